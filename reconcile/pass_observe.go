@@ -1,0 +1,89 @@
+package reconcile
+
+import (
+	"context"
+	"time"
+
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// decide looks at the machines and decides; a second time with the listing of the backups where the first asks for it.
+func (w *worker) decide(ctx context.Context, desired Cluster, state, next *statefile.State, operations *Operations) (Plan, Input, error) {
+	identities, err := w.agent.identities()
+	if err != nil {
+		return Plan{}, Input{}, trouble("IdentityUnusable", "the age identity can't be used: %w", err)
+	}
+	w.renewComparer(desired, identities)
+	w.settleUnsent(next)
+	age := w.writerAge()
+	in := Input{Cluster: desired, State: next, WriterAge: &age, ages: w.known.note(state, w.agent.clocks.Now()), Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
+		Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
+		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags}
+	targets := Targets(desired, state)
+	if err := w.look(ctx, desired, targets, &in); err != nil {
+		return Plan{}, Input{}, err
+	}
+	plan := Decide(in)
+	if plan.NeedKubernetes {
+		in.Kubernetes = w.lookAtKubernetes(ctx, desired, &in)
+		plan = Decide(in)
+	}
+	if plan.NeedBackups {
+		listing := w.listBackups(ctx, desired)
+		in.Backups = &listing
+		// Listing may take long, and what hangs on it must rest on what the machines show now.
+		if err := w.look(ctx, desired, targets, &in); err != nil {
+			return Plan{}, Input{}, err
+		}
+		plan = Decide(in)
+	}
+	return plan, in, nil
+}
+
+// renewComparer makes the comparer anew for another revision, and for other identities: they may open what could not be opened.
+func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
+	if w.compare != nil && w.compare.fleet == w.good.fleet && w.compare.identities == identities {
+		return
+	}
+	compare := NewComparer(w.good.fleet, desired.Object, w.bundle, identities, w.agent.mark)
+	if w.compare != nil {
+		compare.follow(w.compare)
+	}
+	w.compare = compare
+}
+
+// look observes the machines, and compares each with what it should run.
+func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Target, in *Input) error {
+	seen := Observe(ctx, w.nodes, targets, w.agent.timing)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	in.Seen, in.Now = map[string]Seen{}, w.agent.clock.Now()
+	for name, o := range seen {
+		s := w.compare.seen(desired.Machine(name), o)
+		if s.Config.Problem != "" {
+			s.Config.Problem = w.agent.scrubber.Text(s.Config.Problem)
+		}
+		in.Seen[name] = s
+	}
+	// What sealed patches held is known now; nothing of it may reach a log or the state.
+	w.agent.hideOpened(w.compare.identities)
+	w.noteCompared(desired, in)
+	return nil
+}
+
+// noteCompared keeps when each machine was last compared with what it should run.
+func (w *worker) noteCompared(desired Cluster, in *Input) {
+	compared := make(map[string]time.Time, len(desired.Machines))
+	for _, m := range desired.Machines {
+		name := m.Metadata.Name
+		if in.Seen[name].Config.Wanted != "" {
+			compared[name] = in.Now
+		} else if before, ok := w.compared[name]; ok {
+			compared[name] = before
+		}
+	}
+	w.compared = compared
+}
