@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -34,6 +35,8 @@ type RestoreKnown struct {
 	Seen     map[string]Seen
 	NotAsked string
 	Mark     string
+	// Previous is the marker of the last restore from this destination; nil if there is none or it was not read.
+	Previous *recovery.Marker
 	// Inside says which of the stores lies inside of the cluster that is restored.
 	Inside []string
 	// RecoverFlags is what 'ichor restore --recover-cluster' needs besides.
@@ -101,7 +104,7 @@ func (d *description) forecastRestore(restore schema.RestoreOperation) *restoreF
 			in.State.Machines[m.Metadata.Name] = &statefile.MachineState{Managed: true, TakenFrom: in.Seen[m.Metadata.Name].Config.Owner}
 		}
 	}
-	forecast := forecastRestore(in, restore)
+	forecast := forecastRestore(in, restore, d.known.Previous)
 	d.warnOfSilence(in.Seen)
 	return &forecast
 }
@@ -207,6 +210,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 		d.step("a minute later, when their API servers are gone, %s is reset: its EPHEMERAL is wiped, and with it the last of the old etcd; until then a cancel has the others join it again", forecast.Holder)
 		d.step("%s gets the snapshot and recovers from it, %s; what it began with is compared with the snapshot", forecast.Target, raised)
 		if len(back) > 0 {
+			d.warn("the control planes' roles follow etcd's current leader; an election before the restore starts can change them")
 			d.step("%s joins it by itself; %s rebooted for it, one at a time", forecast.Holder, isOrAreList(back))
 		} else {
 			d.step("%s joins it", forecast.Holder)

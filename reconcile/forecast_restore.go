@@ -3,6 +3,7 @@ package reconcile
 import (
 	"strings"
 
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -20,8 +21,8 @@ type restoreForecast struct {
 }
 
 // forecastRestore says how a restore would begin. It needs Cluster, State, Seen, Timing, NodeName, Mark and RecoverFlags of the input. That
-// local data may be lost is left aside: who signs is asked for that.
-func forecastRestore(in Input, spec schema.RestoreOperation) restoreForecast {
+// local data may be lost is left aside: who signs is asked for that. Previous is the marker at the destination, or nil.
+func forecastRestore(in Input, spec schema.RestoreOperation, previous *recovery.Marker) restoreForecast {
 	spec.Confirm, spec.LocalDataLoss = in.Cluster.Name(), localDataLossAccepted
 	d := newDecision(&in)
 	s := situation{decision: d, op: &statefile.OperationState{}, spec: schema.OperationSpec{EtcdRestore: &spec}}
@@ -30,7 +31,9 @@ func forecastRestore(in Input, spec schema.RestoreOperation) restoreForecast {
 	if why != "" {
 		return forecast
 	}
-	forecast.Target, forecast.Holder = way.target, way.holder
+	chosen := &recovery.Marker{Machines: way.machines, Target: way.target, Holder: way.holder, Own: way.own}
+	avoidTarget(chosen, recovery.LastTarget(previous, in.State.LastRestore))
+	forecast.Target, forecast.Holder = chosen.Target, chosen.Holder
 	for _, m := range way.machines {
 		forecast.Machines = append(forecast.Machines, m.Name)
 	}

@@ -28,6 +28,8 @@ type restoration struct {
 	ready *revision.Prepared
 	run   *recovery.Run
 	view  *RestoreView
+	// last is the state's record of the previous restore, or nil.
+	last *statefile.RestoreRecord
 }
 
 func (r *restoration) close() {
@@ -64,7 +66,7 @@ func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrd
 		if order == nil {
 			return
 		}
-		r = &restoration{order: *order}
+		r = &restoration{order: *order, last: in.State.LastRestore}
 		w.restoration = r
 	}
 	if r.run == nil {
@@ -295,8 +297,8 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	}
 	if before != nil {
 		known.LastRestore, m.Driver.Epoch = before.Snapshot.Highest(), before.Driver.Epoch
-		avoidTarget(m, before.Target)
 	}
+	avoidTarget(m, recovery.LastTarget(before, r.last))
 	if err := r.place.Pin(ctx, w.agent.backups.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
 		return err
 	}

@@ -32,6 +32,11 @@ func (r *runOpRun) readSnapshot(ctx context.Context, bundle *talos.Bundle, opene
 	if contents.Marker {
 		fmt.Fprintf(r.err, "warning: a restore's marker stands beside the snapshots (%s): one is under way, or was broken off; 'ichor status' says which\n", r.clean(destination.Location()))
 	}
+	if contents.MarkerEnded {
+		if r.known.Previous, err = (&recoveryMarker{Marker: destination.Marker()}).read(ctx); err != nil {
+			return r.withoutBucket(err)
+		}
+	}
 	if err := r.pickSnapshot(ctx, destination, contents); err != nil {
 		return err
 	}
