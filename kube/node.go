@@ -47,9 +47,19 @@ type Node struct {
 // Schedulable says whether an ordinary pod may be placed on the node: it isn't cordoned, and no taint of its own keeps
 // away what doesn't tolerate it.
 func (n Node) Schedulable() bool {
-	return !n.Unschedulable && !slices.ContainsFunc(n.Taints, func(taint string) bool {
-		return strings.HasSuffix(taint, ":"+string(corev1.TaintEffectNoSchedule)) || strings.HasSuffix(taint, ":"+string(corev1.TaintEffectNoExecute))
+	return !n.Unschedulable && !slices.ContainsFunc(n.Taints, repels)
+}
+
+// TakesPodsOf reports whether pods evicted from another node can be expected to run on n: n is Ready,
+// is not cordoned, and has no taint that they do not already tolerate.
+func (n Node) TakesPodsOf(from Node) bool {
+	return n.Ready == Yes && !n.Unschedulable && !slices.ContainsFunc(n.Taints, func(taint string) bool {
+		return repels(taint) && !slices.Contains(from.Taints, taint)
 	})
+}
+
+func repels(taint string) bool {
+	return strings.HasSuffix(taint, ":"+string(corev1.TaintEffectNoSchedule)) || strings.HasSuffix(taint, ":"+string(corev1.TaintEffectNoExecute))
 }
 
 // pageSize is how many objects are asked for at once.

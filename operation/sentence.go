@@ -34,6 +34,9 @@ func Sentence(spec schema.OperationSpec) string {
 
 func nodeSentence(node schema.NodeOperation, cluster string) string {
 	target := machine(node.MachineRef) + " of " + cluster
+	if node.SkipDrain {
+		target += " without draining it"
+	}
 	switch node.Action {
 	case schema.ActionReboot:
 		return "reboots " + target

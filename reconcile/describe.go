@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -127,9 +128,13 @@ func (d *description) others() {
 		return
 	}
 	for _, other := range d.state.Operations {
+		if !blocksOthers(other) {
+			continue
+		}
 		switch other.Phase {
 		case statefile.OperationPaused:
-			d.block("the operation %s is paused (%s); resume or cancel it first", other.Name, nameOr(other.FailureReason, "no reason given"))
+			d.block("the operation %s is paused (%s); resume or cancel it first ('ichor run-op resume %[1]s', 'ichor run-op cancel %[1]s')",
+				other.Name, nameOr(other.FailureReason, "no reason given"))
 		case statefile.OperationRunning:
 			d.block("the operation %s is running (%s); wait for its end", other.Name, nameOr(other.Step, "it starts"))
 		case statefile.OperationPending:
@@ -147,7 +152,7 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 	if d.state != nil {
 		memory := d.state.Machines[ref.Name]
 		removing := slices.ContainsFunc(d.state.Operations, func(o *statefile.OperationState) bool {
-			return o.Action == schema.ActionRemove && o.Target == ref.Name && !o.Phase.Over()
+			return o.Action == schema.ActionRemove && o.Target == ref.Name && !o.Phase.Over() && !o.Unchanged
 		})
 		switch {
 		case memory != nil && memory.Removed:
@@ -175,6 +180,10 @@ func (d *description) controlPlanes() []string {
 		slices.Sort(members)
 		return members
 	}
+	return d.approvedControlPlanes()
+}
+
+func (d *description) approvedControlPlanes() (members []string) {
 	for _, m := range d.cluster.Machines {
 		if isControlPlane(m) && m.Spec.Approved && !d.removed(m.Metadata.Name) {
 			members = append(members, m.Metadata.Name)
@@ -185,6 +194,44 @@ func (d *description) controlPlanes() []string {
 
 func (d *description) removed(name string) bool {
 	return d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Removed
+}
+
+// evacuates describes the drain before a reboot or shutdown.
+func (d *description) evacuates(name string) {
+	switch {
+	case d.spec.Node.SkipDrain:
+		d.step("%s is not drained (skipDrain)", name)
+	case !podsCanMoveAsDeclared(d.cluster, d.state, name):
+		d.step("%s is not drained, because no other machine in Git can take its pods", name)
+	default:
+		d.drains(name)
+		d.warn("the drain is skipped if no other node can take the pods by then")
+		return
+	}
+	d.warn("the pods on %s stop with it, regardless of PodDisruptionBudgets", name)
+}
+
+// endpoint warns if an action takes away the control plane that the cluster's endpoint points at.
+func (d *description) endpoint(node schema.NodeOperation) {
+	name, endpoint := node.MachineRef.Name, d.cluster.Object.Spec.Endpoint
+	var own []string
+	if m := d.cluster.Machine(name); m != nil {
+		own = append(own, m.Spec.Host(), m.Spec.Hostname)
+	}
+	if d.state != nil && d.state.Machines[name] != nil {
+		own = append(own, host(d.state.Machines[name].Address), d.state.Machines[name].Hostname)
+	}
+	parsed, err := url.Parse(endpoint)
+	if err != nil || !slices.ContainsFunc(own, func(h string) bool { return h != "" && strings.EqualFold(h, parsed.Hostname()) }) {
+		return
+	}
+	lost := fmt.Sprintf("the cluster's spec.endpoint (%s) is the address of %s: clients that use it lose the Kubernetes API", endpoint, name)
+	switch node.Action {
+	case schema.ActionRemove:
+		d.warn("%s permanently; first point spec.endpoint in %s at a virtual IP, a load balancer or a remaining control plane", lost, fileOr(d.cluster.Object))
+	case schema.ActionReboot, schema.ActionShutdown:
+		d.warn("%s until %s is back", lost, name)
+	}
 }
 
 // drains says how a machine is emptied.

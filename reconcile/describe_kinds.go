@@ -30,6 +30,7 @@ func (d *description) node(node schema.NodeOperation) {
 	case schema.ActionRemove:
 		d.remove(m, node)
 	}
+	d.endpoint(node)
 	d.unwell(node, controlPlane)
 }
 
@@ -62,10 +63,12 @@ func (d *description) reboot(name string, controlPlane bool) {
 	if controlPlane {
 		d.away(name, "away", "until it is back")
 		d.step("it starts when %s is Ready and etcd is healthy: all of its members joined", name)
+	} else if d.spec.Node.SkipDrain {
+		d.step("it starts when %s is Ready", name)
 	} else {
 		d.step("it starts when %s is Ready and another node can take its pods", name)
 	}
-	d.drains(name)
+	d.evacuates(name)
 	d.step("%s is rebooted, once", name)
 	back := "be Ready"
 	if controlPlane {
@@ -75,18 +78,14 @@ func (d *description) reboot(name string, controlPlane bool) {
 }
 
 func (d *description) shutdown(name string, controlPlane bool) {
-	switch only := controlPlane && len(d.controlPlanes()) == 1; {
-	case only:
-		d.step("%s is shut down at once: it is the only control plane, so no drain could end", name)
-	case controlPlane:
+	switch {
+	case controlPlane && len(d.controlPlanes()) > 1:
 		d.step("it starts when etcd is healthy and keeps its quorum without %s; that %s is well otherwise is not asked for", name, name)
-		d.step("Talos drains %s, and shuts it down", name)
-		d.evictsAgent(name)
-	default:
+	case !controlPlane && !d.spec.Node.SkipDrain:
 		d.step("it starts when another node can take the pods of %s; that %s is well is not asked for", name, name)
-		d.step("Talos drains %s, and shuts it down", name)
-		d.evictsAgent(name)
 	}
+	d.evacuates(name)
+	d.step("%s is shut down, once", name)
 	d.step("once it stops answering the operation rests as ShutDown and holds nothing up; it completes when somebody switched %s on again", name)
 	if controlPlane {
 		d.away(name, "off", "until somebody switches it on again")
@@ -140,14 +139,15 @@ func (d *description) remove(m *schema.TalosMachine, node schema.NodeOperation) 
 	} else {
 		d.step("it starts when %s answers, since it is to be wiped; one that is off for good is removed with --gone", name)
 	}
-	if controlPlane {
+	neverJoined := node.Gone && d.state != nil && beforeBootstrap(d.state)
+	if controlPlane && !neverJoined {
 		d.removalQuorum(name, node.Gone)
 	}
 	if !node.Gone {
 		d.warn("everything on the system disk of %s is lost: its config, pods, images, local and hostPath volumes", name)
 		d.drains(name)
 	}
-	if controlPlane {
+	if controlPlane && !neverJoined {
 		d.step("its etcd member is removed through another control plane, by an ID that was compared with the machine")
 	}
 	switch {
@@ -160,9 +160,8 @@ func (d *description) remove(m *schema.TalosMachine, node schema.NodeOperation) 
 		d.step("Talos wipes STATE and EPHEMERAL of %s and powers it off; 15 minutes without an answer count as off", name)
 		d.warn("a machine that is off can't say whether its wipe succeeded; --then reboot lets it be seen")
 	}
-	d.step("the Kubernetes Node of %s is deleted", name)
-	if controlPlane && !node.Gone {
-		d.warn("a replacement comes first: it is approved and joins etcd, then %s is removed; count + 1 control planes may be approved for that", name)
+	if !neverJoined {
+		d.step("the Kubernetes Node of %s is deleted", name)
 	}
 	if controlPlane && node.Gone {
 		d.warn("a replacement comes afterwards: it can't join while a dead member is listed")
@@ -183,7 +182,14 @@ func (d *description) removalQuorum(name string, gone bool) {
 	if !slices.Contains(members, name) {
 		return
 	}
-	left := len(members) - 1
+	left, count := len(members)-1, d.cluster.Object.Spec.ControlPlane.Count
+	joining := slices.DeleteFunc(d.approvedControlPlanes(), func(other string) bool { return slices.Contains(members, other) })
+	if !gone && left < count && left+len(joining) >= count {
+		d.step("it waits until the replacement (%s) votes in etcd", list(joining))
+		left = count
+	} else if !gone && left >= count && d.state == nil {
+		d.step("it waits until etcd has %s besides %s", numbered(count, "voting member"), name)
+	}
 	switch {
 	case left == 0:
 		d.block("%s is the last control plane: nothing would be left; add another one first, or restore the cluster elsewhere", name)

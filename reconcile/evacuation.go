@@ -24,10 +24,50 @@ type emptying struct {
 
 func (e emptying) done() bool { return e == emptying{} }
 
-// evacuate moves the pods off a machine: it is cordoned in the name of owner, and what may go is evicted round by round until nothing
-// is left, its volumes included, for at most spec.rollout.drain.timeout. How far it is stands in kept, a place in the next state.
+// evacuate drains a machine that will come back, unless no other node can take its pods: evicting
+// them would only lengthen their outage. A drain that has started is finished.
 func evacuate(in *Input, machine, owner string, kept **statefile.Evacuation) emptying {
-	if e := *kept; e != nil && (e.Drained || e.Undrained != "") {
+	if e := *kept; (e == nil || e.NodeUID == "") && in.Kubernetes != nil && !podsCanMove(in, machine) {
+		return skipDrain(in, machine, owner, kept, "no other node could take its pods")
+	}
+	return drainNode(in, machine, owner, kept)
+}
+
+// skipDrain records that a machine goes down with its pods on it.
+func skipDrain(in *Input, machine, owner string, kept **statefile.Evacuation, why string) emptying {
+	if drainOver(*kept) {
+		return emptying{}
+	}
+	if in.Kubernetes == nil {
+		return emptying{need: true}
+	}
+	e := &statefile.Evacuation{Owner: owner, Since: in.now(), Lifted: true}
+	message := fmt.Sprintf("%s was not drained: %s", machine, why)
+	if _, known := in.Kubernetes.Nodes[machine]; known {
+		e.Skipped = message
+	} else {
+		e.Undrained = message
+	}
+	*kept = e
+	return emptying{}
+}
+
+func drainOver(e *statefile.Evacuation) bool {
+	return e != nil && (e.Drained || e.Undrained != "" || e.Skipped != "")
+}
+
+// drainNote returns the suffix for a result message if the machine was not drained.
+func drainNote(e *statefile.Evacuation) string {
+	if e == nil || e.Undrained == "" && e.Skipped == "" {
+		return ""
+	}
+	return "; " + nameOr(e.Undrained, e.Skipped)
+}
+
+// drainNode moves the pods off a machine: it is cordoned in the name of owner, and what may go is evicted round by round until nothing
+// is left, its volumes included, for at most spec.rollout.drain.timeout. How far it is stands in kept, a place in the next state.
+func drainNode(in *Input, machine, owner string, kept **statefile.Evacuation) emptying {
+	if drainOver(*kept) {
 		return emptying{}
 	}
 	if in.Kubernetes == nil {
@@ -147,7 +187,8 @@ func (d *decision) leftovers() {
 		return
 	}
 	for _, op := range d.next.Operations {
-		if op.Evacuation != nil && op.Phase != statefile.OperationRunning && d.leftover(op.Target, op.Evacuation) {
+		active := op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationShutDown
+		if op.Evacuation != nil && !active && d.leftover(op.Target, op.Evacuation) {
 			return
 		}
 	}

@@ -133,8 +133,8 @@ func (d *decision) control(op *statefile.OperationState, spec schema.OperationSp
 // goesOn lets a paused operation run again. A drain begins anew, its time too: what was moved away may be back by now, the machine having
 // taken pods meanwhile.
 func goesOn(op *statefile.OperationState, now time.Time) {
-	op.Phase, op.FailureReason, op.StepSince = statefile.OperationRunning, "", now
+	op.Phase, op.FailureReason, op.StepSince, op.Unchanged = statefile.OperationRunning, "", now, false
 	if e := op.Evacuation; e != nil && op.Sent[string(ActReboot)]+op.Sent[string(ActShutdown)]+op.Sent[string(ActResetMachine)] == 0 {
-		e.Since, e.Drained, e.Undrained = now, false, ""
+		e.Since, e.Drained, e.Undrained, e.Skipped = now, false, "", ""
 	}
 }

@@ -101,6 +101,9 @@ func (d *decision) mayNotStart(op *statefile.OperationState, spec schema.Operati
 		return why
 	}
 	if other := restoring(d.next); other != nil && other != op {
+		if other.Phase == statefile.OperationPaused {
+			return fmt.Sprintf("it waits for the restore %s, which is paused; run '%s'", other.Name, resumeCommand(d.in.Cluster, other))
+		}
 		return fmt.Sprintf("it waits for the restore %s", other.Name)
 	}
 	proc, _ := procedureFor(spec)
@@ -109,10 +112,9 @@ func (d *decision) mayNotStart(op *statefile.OperationState, spec schema.Operati
 		return wait
 	}
 	for _, other := range d.next.Operations {
-		if other.Phase == statefile.OperationPaused && d.locks(other) {
-			of := fmt.Sprintf("%s --cluster %s --digest %s", other.Name, d.in.Cluster.Name(), other.Digest)
-			return fmt.Sprintf("it waits for %s, which is paused (%s): 'ichor run-op cancel %s' ends that one, 'ichor run-op resume %s --pause %d' goes on with it", other.Name,
-				other.FailureReason, of, of, other.Pause)
+		if other.Phase == statefile.OperationPaused && blocksOthers(other) && d.locks(other) {
+			return fmt.Sprintf("it waits for %s, which is paused (%s): 'ichor run-op cancel %s' ends that one, '%s' goes on with it", other.Name,
+				other.FailureReason, operationArgs(d.in.Cluster, other), resumeCommand(d.in.Cluster, other))
 		}
 	}
 	if why := d.lockTaken(); why != "" {
@@ -373,6 +375,7 @@ func (d *decision) step(op *statefile.OperationState, name string) {
 func (d *decision) pause(op *statefile.OperationState, why string) {
 	op.Phase, op.FailureReason = statefile.OperationPaused, why
 	op.Pause++
+	op.Unchanged = changedNothing(op)
 	op.Message = why
 	if !op.Marked {
 		releaseLock(d.next, operationLock(op.Digest))
@@ -382,7 +385,7 @@ func (d *decision) pause(op *statefile.OperationState, why string) {
 // end ends an operation. What was signed isn't needed any more.
 func (d *decision) end(op *statefile.OperationState, phase statefile.OperationPhase, say string) {
 	op.Phase, op.Message, op.FinishedAt = phase, say, d.operationTime()
-	op.Data, op.Signature, op.FailureReason, op.Answer = "", "", "", ""
+	op.Data, op.Signature, op.FailureReason, op.Answer, op.Unchanged = "", "", "", "", false
 	releaseLock(d.next, operationLock(op.Digest))
 }
 

@@ -21,12 +21,17 @@ func refuseReboot(s situation) (refuse, wait string) {
 	if refuse != "" {
 		return refuse, ""
 	}
-	return s.mayReboot(m)
+	return s.checkReboot(m)
 }
 
-// mayReboot says what speaks against a reboot of a machine by anybody's wish, signed or rolled.
+// mayReboot says what speaks against a reboot of a machine for a rollout.
 func (d *decision) mayReboot(m *schema.TalosMachine) (refuse, wait string) {
-	s, name := situation{decision: d}, m.Metadata.Name
+	return situation{decision: d}.checkReboot(m)
+}
+
+// checkReboot holds the guards of a reboot, signed or rolled.
+func (s situation) checkReboot(m *schema.TalosMachine) (refuse, wait string) {
+	name := m.Metadata.Name
 	seen, refuse := s.within(m)
 	switch {
 	case refuse != "":
@@ -39,7 +44,7 @@ func (d *decision) mayReboot(m *schema.TalosMachine) (refuse, wait string) {
 	if isControlPlane(m) {
 		return s.controlPlane(name)
 	}
-	return s.onlyNode(name), ""
+	return s.onlyNode(name, schema.ActionReboot), ""
 }
 
 // unready says in what way a machine is not running and Ready.
@@ -69,15 +74,16 @@ func nextReboot(s situation) move {
 	m, why := s.target(s.spec.Node.MachineRef)
 	wait := ""
 	if why == "" {
-		why, wait = s.mayReboot(m)
+		why, wait = s.checkReboot(m)
 	}
 	if held, is := s.held(name, why, wait); is {
 		return held
 	}
-	s.say(name, "Rebooting", fmt.Sprintf("%s is emptied of its pods and then rebooted, as %s asks", name, s.op.Name))
 	if empty, is := s.emptied(stepEvacuate, name); !is {
+		s.say(name, "Rebooting", fmt.Sprintf("%s is emptied of its pods and then rebooted, as %s asks", name, s.op.Name))
 		return empty
 	}
+	s.say(name, "Rebooting", fmt.Sprintf("%s is about to reboot, as %s asks", name, s.op.Name))
 	seen, _ := s.in.see(name)
 	s.op.BootID = seen.BootID
 	return move{step: stepRebooted, act: rebootAction(name, seen, fmt.Sprintf("%s reboots, as %s asks", name, s.op.Name))}
@@ -111,7 +117,18 @@ func (s situation) untouched() bool {
 
 // emptied moves the pods off the operation's machine; true once nothing is left to move.
 func (s situation) emptied(step, machine string) (move, bool) {
-	out := evacuate(s.in, machine, cordonOwner(s.op), &s.op.Evacuation)
+	var out emptying
+	switch node, owner := s.spec.Node, cordonOwner(s.op); {
+	case node.SkipDrain:
+		out = skipDrain(s.in, machine, owner, &s.op.Evacuation, "the operation sets skipDrain")
+	case node.Action == schema.ActionRemove:
+		// Always drained: a PodDisruptionBudget may guard the last replica on the disk that is wiped.
+		out = drainNode(s.in, machine, owner, &s.op.Evacuation)
+	default:
+		if out = evacuate(s.in, machine, owner, &s.op.Evacuation); out.stuck != "" {
+			out.stuck += "; " + skipDrainHint(node.Action, machine)
+		}
+	}
 	switch {
 	case out.need:
 		return move{step: step, needKubernetes: true}, false
@@ -165,10 +182,7 @@ func (s situation) comeBack(name string) move {
 func (s situation) rebooted(name string) string {
 	seen, _ := s.in.see(name)
 	said := fmt.Sprintf("%s rebooted (boot %s, before %s) and is Ready", name, short(seen.BootID), short(s.op.BootID))
-	if e := s.op.Evacuation; e != nil && e.Undrained != "" {
-		return said + "; " + e.Undrained
-	}
-	return said
+	return said + drainNote(s.op.Evacuation)
 }
 
 // returned says what is still missing for a machine to be back in another boot than the one it was asked to leave; empty when it is.

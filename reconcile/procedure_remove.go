@@ -61,7 +61,8 @@ func refuseRemove(s situation) (refuse, wait string) {
 	case node.Gone && r.answers:
 		return fmt.Sprintf("%s answers, so it is not gone for good; sign a removal without gone", r.name), ""
 	case !node.Gone && !r.answers:
-		return fmt.Sprintf("%s gives no answer, so it can't be wiped; bring it up, or sign a removal with gone: true if it is off for good", r.name), ""
+		return fmt.Sprintf("%s gives no answer, so it can't be wiped; bring it up, or sign a removal with gone: true if it is off for good (%s)", r.name,
+			removeGoneCommand(r.name)), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.BootID == "":
 		return fmt.Sprintf("the boot ID of %s could not be read: %s", r.name, nameOr(r.seen.Problem, "no reason given")), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.Config.Active == "" && r.seen.Active == nil:
@@ -103,12 +104,33 @@ func (s situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	case !s.etcd.known:
 		return "", fmt.Sprintf("etcd isn't bootstrapped yet, and without its member list %s can't be taken out; the removal begins once etcd answers", r.name)
 	}
-	return s.mayLoseMember(r), ""
+	if refuse = s.mayLoseMember(r); refuse != "" {
+		return refuse, ""
+	}
+	return "", s.awaitReplacement(r.name, count)
+}
+
+// awaitReplacement returns why a healthy member must stay for now: without it, fewer than count would vote.
+func (s situation) awaitReplacement(name string, count int) string {
+	_, healthy, _ := s.etcd.quorum()
+	if !s.etcd.joined[name] || healthy > count {
+		return ""
+	}
+	joining := slices.DeleteFunc(slices.Clone(s.wanted), func(other string) bool { return s.etcd.joined[other] })
+	return fmt.Sprintf("waiting for the replacement (%s) to vote in etcd: without %s there would be %s, and count is %d; "+
+		"'ichor status' shows why it has not joined, and 'ichor run-op cancel %s' withdraws the removal",
+		list(joining), name, numbered(healthy-1, "voting member"), count, operationArgs(s.in.Cluster, s.op))
+}
+
+func removeGoneCommand(machine string) string {
+	return fmt.Sprintf("'ichor run-op node remove %s --gone'", machine)
 }
 
 // beforeEtcd says whether the cluster is new and nobody was ever asked to bootstrap it.
-func (s situation) beforeEtcd() bool {
-	return s.next.Origin == statefile.OriginNew && s.next.Bootstrap == nil && s.next.Intent == nil
+func (s situation) beforeEtcd() bool { return beforeBootstrap(s.next) }
+
+func beforeBootstrap(s *statefile.State) bool {
+	return s.Origin == statefile.OriginNew && s.Bootstrap == nil && s.Intent == nil
 }
 
 // mayLoseMember says what speaks against an etcd without the machine's member.
@@ -116,14 +138,20 @@ func (s situation) mayLoseMember(r removed) string {
 	for _, member := range s.etcd.members {
 		on := s.etcd.machine[member.ID]
 		if !member.Learner && on != r.name && (on == "" || !s.etcd.joined[on]) {
-			return fmt.Sprintf("%s: %s is missing; mend it first", countMembers(s.etcd), nameOr(on, nameOr(member.Name, hexID(member.ID))))
+			remove := "'talosctl etcd remove-member " + hexID(member.ID) + "'"
+			if on != "" {
+				remove = removeGoneCommand(on)
+			}
+			return fmt.Sprintf("%s: %s is missing; mend it first, or run %s if it is permanently off", countMembers(s.etcd),
+				nameOr(on, nameOr(member.Name, hexID(member.ID))), remove)
 		}
 	}
 	if !r.listed {
 		return ""
 	}
 	if !s.spec.Node.Gone && !s.etcd.joined[r.name] && r.seen.Mode == talos.ModeConfigured && !r.member.Learner {
-		return fmt.Sprintf("%s: %s itself is missing; mend it, or shut it down for good and sign a removal with gone: true", countMembers(s.etcd), r.name)
+		return fmt.Sprintf("%s: %s itself is missing; mend it, or shut it down for good and sign a removal with gone: true (%s)", countMembers(s.etcd), r.name,
+			removeGoneCommand(r.name))
 	}
 	voters, healthy, _ := s.etcd.quorum()
 	return quorumWithoutMember(attempt{action: Action{Member: r.member.ID}, etcd: s.etcd}, voters, healthy)

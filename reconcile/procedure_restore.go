@@ -88,7 +88,8 @@ func (d *decision) restoreOnly(op *statefile.OperationState) {
 	}
 	d.cluster = verdict{"Restoring", fmt.Sprintf("%s restores etcd (%s): %s; machines are only looked at otherwise", op.Name, nameOr(op.Step, "it begins"), op.Message)}
 	if op.Phase == statefile.OperationPaused {
-		d.cluster = verdict{"OperationPaused", fmt.Sprintf("the restore %s is paused, and keeps the cluster lock: %s; resume it with ichor run-op resume", op.Name, op.FailureReason)}
+		d.cluster = verdict{"OperationPaused", fmt.Sprintf("the restore %s is paused, and keeps the cluster lock: %s; resume it with %s", op.Name, op.FailureReason,
+			resumeCommand(d.in.Cluster, op))}
 	}
 }
 

@@ -27,7 +27,7 @@ func refuseShutdown(s situation) (refuse, wait string) {
 	case seen.BootID == "":
 		return fmt.Sprintf("the boot ID of %s could not be read: %s", name, nameOr(seen.Problem, "no reason given")), ""
 	}
-	return s.onlyNode(name), ""
+	return s.onlyNode(name, schema.ActionShutdown), ""
 }
 
 // ours looks at a machine that must answer and be Ichor's own, in whatever state it is.
@@ -43,12 +43,12 @@ func (s situation) ours(m *schema.TalosMachine) (Seen, string) {
 	case seen.BootID == "":
 		return seen, fmt.Sprintf("the boot ID of %s could not be read: %s", name, nameOr(seen.Problem, "no reason given"))
 	case memory == nil || !memory.Managed || !marked(s.in, memory, seen.Config.Owner):
-		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first", name, s.why(name, seen))
+		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, s.why(name, seen), name)
 	}
 	return seen, ""
 }
 
-// nextShutdown shuts the machine down once, rests while it is off, and is complete when it is back.
+// nextShutdown drains the machine, shuts it down once, rests while it is off, and is complete when it is back.
 func nextShutdown(s situation) move {
 	name := s.spec.Node.MachineRef.Name
 	switch {
@@ -61,15 +61,15 @@ func nextShutdown(s situation) move {
 	if held, is := s.held(name, refuse, wait); is {
 		return held
 	}
+	if empty, is := s.emptied(stepEvacuate, name); !is {
+		s.say(name, "Operating", fmt.Sprintf("%s is being drained for the shutdown %s", name, s.op.Name))
+		return empty
+	}
 	seen, _ := s.in.see(name)
 	s.op.BootID = seen.BootID
-	force := s.etcd.isVoter(name) && s.etcd.voters() == 1
-	why := fmt.Sprintf("%s shuts down, as %s asks; Talos moves its pods away first", name, s.op.Name)
-	if force {
-		why = fmt.Sprintf("%s shuts down, as %s asks; it is the only control plane, so nobody could move its pods away", name, s.op.Name)
-	}
-	return move{step: stepShutdown, act: &Action{Kind: ActShutdown, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Force: force,
-		Facts: map[string]string{"boot": seen.BootID, "force": yesNo(force)}, Why: why}}
+	// Force only skips Talos's own drain, which powers the machine off even if it fails.
+	return move{step: stepShutdown, act: &Action{Kind: ActShutdown, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Force: true,
+		Facts: map[string]string{"boot": seen.BootID, "force": "yes"}, Why: fmt.Sprintf("%s shuts down, as %s asks", name, s.op.Name)}}
 }
 
 // resting waits, without any lock, until a machine that was shut down is back.
@@ -84,12 +84,18 @@ func (s situation) resting(name string) move {
 		return s.fail(name, fmt.Sprintf("%s runs another boot, and was never seen off: nothing shows that it shut down; cancel this operation, and sign another if it is to be off", name))
 	}
 	if missing == "" {
+		// Whoever holds the lock may rely on the cordon. Then, or without an API, leftovers uncordons later.
+		if l := s.next.Lock; l == nil || l.Holder == operationLock(s.op.Digest) {
+			if back := lift(s.in, name, s.op.Evacuation); back.need || back.act != nil {
+				return move{step: stepShutdown, needKubernetes: back.need, act: back.act}
+			}
+		}
 		said := "it is back"
 		if s.op.SilentSince.IsZero() {
-			said = "it is back without having been seen off (Talos reboots a machine whose drain fails on its way down)"
+			said = "it is back without having been seen off"
 		}
 		seen, _ = s.in.see(name)
-		return move{step: stepShutdown, done: fmt.Sprintf("%s was shut down, and %s (boot %s)", name, said, short(seen.BootID))}
+		return move{step: stepShutdown, done: fmt.Sprintf("%s was shut down, and %s (boot %s)", name, said, short(seen.BootID)) + drainNote(s.op.Evacuation)}
 	}
 	seen, ok := s.in.see(name)
 	if ok && seen.BootID == s.op.BootID && s.op.Phase != statefile.OperationShutDown {
@@ -98,7 +104,7 @@ func (s situation) resting(name string) move {
 		}
 		return move{step: stepShutdown, wait: missing}
 	}
-	rest := fmt.Sprintf("%s is off: the operation completes when it is back", name)
+	rest := fmt.Sprintf("%s is off: the operation completes when it is back", name) + drainNote(s.op.Evacuation)
 	if ok {
 		rest = fmt.Sprintf("%s was off and comes back: %s", name, missing)
 	}

@@ -114,7 +114,7 @@ func (s situation) within(m *schema.TalosMachine) (Seen, string) {
 	case seen.Mode != talos.ModeConfigured:
 		return seen, fmt.Sprintf("%s is in maintenance mode", name)
 	case !s.eligible(name):
-		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first", name, s.why(name, seen))
+		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, s.why(name, seen), name)
 	}
 	return seen, ""
 }
@@ -136,7 +136,8 @@ func (s situation) controlPlane(name string) (refuse, wait string) {
 		return "etcd is not bootstrapped yet, and a control plane is not disturbed before that", ""
 	}
 	if count := s.in.Cluster.Object.Spec.ControlPlane.Count; len(s.etcd.members) > count {
-		return "", fmt.Sprintf("etcd has %d members and count is %d: control planes are not disturbed before one was removed, or count was raised", len(s.etcd.members), count)
+		return "", fmt.Sprintf("etcd has %d members and count is %d: control planes are not disturbed before one was removed, or count was raised; "+
+			"to remove one, run 'ichor run-op node remove MACHINE'", len(s.etcd.members), count)
 	}
 	if why := quorumWithout(s.etcd, name); why != "" {
 		return why, ""
@@ -176,13 +177,21 @@ func quorumWithout(v etcdView, name string) string {
 }
 
 // onlyNode says why a machine must not go because its pods would have nowhere to go: no other Ready machine takes any.
-func (s situation) onlyNode(name string) string {
+func (s situation) onlyNode(name, action string) string {
+	if s.spec.Node != nil && s.spec.Node.SkipDrain {
+		return ""
+	}
 	if s.in.aside.takesPods || slices.ContainsFunc(s.in.Cluster.Machines, func(m *schema.TalosMachine) bool {
 		return m.Metadata.Name != name && takesPods(s.in, m)
 	}) {
 		return ""
 	}
-	return fmt.Sprintf("no other machine is Ready and takes pods, so those on %s would have nowhere to go; bring another one up first, or lift a cordon", name)
+	return fmt.Sprintf("no other machine is Ready and takes pods, so those on %s would have nowhere to go; bring another one up first, or lift a cordon; %s", name,
+		skipDrainHint(action, name))
+}
+
+func skipDrainHint(action, machine string) string {
+	return fmt.Sprintf("to proceed without a drain, run 'ichor run-op node %s %s --skip-drain'", action, machine)
 }
 
 // takesPods says whether a machine is Ready and takes pods.

@@ -3,6 +3,7 @@ package schema
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -75,13 +76,14 @@ func (d *decoder) checkNode(node NodeOperation) {
 	if node.Action == "" {
 		return // it has a problem of its own
 	}
-	only := func(field, action string) {
-		if at := "spec.node." + field; node.Action != action && d.has(at) {
-			d.problem(d.at(at), "%s is for action %s, and the action is %s; leave it out", at, action, node.Action)
+	only := func(field string, actions ...string) {
+		if at := "spec.node." + field; !slices.Contains(actions, node.Action) && d.has(at) {
+			d.problem(d.at(at), "%s is for action %s, and the action is %s; leave it out", at, strings.Join(actions, " or "), node.Action)
 		}
 	}
 	only("service", ActionRestartService)
 	only("allowLeader", ActionEtcdDefrag)
+	only("skipDrain", ActionReboot, ActionShutdown)
 	only("gone", ActionRemove)
 	only("then", ActionRemove)
 	only("confirm", ActionRemove)

@@ -98,6 +98,8 @@ type OperationState struct {
 	SilentSince time.Time `json:"silentSince,omitzero"`
 	Heartbeat   time.Time `json:"heartbeat,omitzero"`
 	Left        bool      `json:"left,omitempty"`
+	// Unchanged is set while it is paused without having changed a machine. It then blocks no other operation.
+	Unchanged bool `json:"unchanged,omitempty"`
 	// Marked: the marker of its restore was written. From then on the cluster lock stays with it, paused too.
 	Marked bool `json:"marked,omitempty"`
 	// Undo is what a cancel would do to a restore past its marker: "rejoin", nothing is lost and those that left etcd join it again; "end",
@@ -137,6 +139,8 @@ type Evacuation struct {
 	Cordoned  bool      `json:"cordoned,omitempty"`
 	Drained   bool      `json:"drained,omitempty"`
 	Undrained string    `json:"undrained,omitempty"`
+	// Skipped is why a Node that exists was not drained. Unlike after Undrained, it must become Ready again.
+	Skipped string `json:"skipped,omitempty"`
 	// Lifted: the cordon is gone again, or was never ours.
 	Lifted bool `json:"lifted,omitempty"`
 }

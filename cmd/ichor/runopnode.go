@@ -20,17 +20,25 @@ func (a *app) runOpNodeCommand() *cobra.Command {
 }
 
 func (a *app) runOpRebootCommand() *cobra.Command {
-	return a.machineArgument(&cobra.Command{
+	return a.drainingCommand(&cobra.Command{
 		Use:   "reboot MACHINE",
 		Short: "Drain a machine, reboot it once, and wait until it is back",
-	}, &runOpFlags{}, schema.OperationNode, schema.ActionReboot)
+	}, schema.ActionReboot)
 }
 
 func (a *app) runOpShutdownCommand() *cobra.Command {
-	return a.machineArgument(&cobra.Command{
+	return a.drainingCommand(&cobra.Command{
 		Use:   "shutdown MACHINE",
 		Short: "Have a machine drained and shut down; it completes when the machine is back",
-	}, &runOpFlags{}, schema.OperationNode, schema.ActionShutdown)
+	}, schema.ActionShutdown)
+}
+
+// drainingCommand completes the command of an action whose drain can be skipped.
+func (a *app) drainingCommand(cmd *cobra.Command, action string) *cobra.Command {
+	f := &runOpFlags{}
+	cmd = a.machineArgument(cmd, f, schema.OperationNode, action)
+	cmd.Flags().BoolVar(&f.request.SkipDrain, "skip-drain", false, "do not drain the machine first (ignores PodDisruptionBudgets)")
+	return cmd
 }
 
 func (a *app) runOpRestartServiceCommand() *cobra.Command {

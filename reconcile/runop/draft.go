@@ -100,7 +100,7 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 			spec.Bootstrap = &schema.BootstrapOperation{MachineRef: ref, Confirm: request.Confirm}
 		default:
 			spec.Node = &schema.NodeOperation{MachineRef: ref, Action: request.Action, Service: request.Service, AllowLeader: request.AllowLeader,
-				Confirm: request.Confirm, Gone: request.Gone, Then: request.Then}
+				SkipDrain: request.SkipDrain, Confirm: request.Confirm, Gone: request.Gone, Then: request.Then}
 		}
 	case schema.OperationEtcdBackup:
 		spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: schema.NameRef{Name: target.Backup.Metadata.Name}}
@@ -234,6 +234,7 @@ func (w *writer) body(spec schema.OperationSpec) {
 		w.line(2, "action", spec.Node.Action)
 		w.line(2, "service", spec.Node.Service)
 		w.flag(2, "allowLeader", spec.Node.AllowLeader)
+		w.flag(2, "skipDrain", spec.Node.SkipDrain)
 		w.line(2, "confirm", spec.Node.Confirm)
 		w.flag(2, "gone", spec.Node.Gone)
 		w.line(2, "then", spec.Node.Then)

@@ -53,6 +53,7 @@ func TestEveryKindIsWrittenAsItIsRead(t *testing.T) {
 		"reboot":          node("reboot", "cp-1"),
 		"shutdown":        node("shutdown", "cp-1"),
 		"restart-service": node("restart-service", "cp-1", func(r *runop.Request) { r.Service = "cri" }),
+		"skip-drain":      node("reboot", "cp-1", func(r *runop.Request) { r.SkipDrain = true }),
 		"defrag":          node("etcd-defrag", "cp-1", func(r *runop.Request) { r.AllowLeader = true }),
 		"forfeit":         node("etcd-forfeit-leadership", "cp-1"),
 		"remove":          node("remove", "cp-1", func(r *runop.Request) { r.Gone = true }),
@@ -78,6 +79,7 @@ func TestEveryKindIsWrittenAsItIsRead(t *testing.T) {
 				require.Equal(t, r.Action, read.Spec.Node.Action)
 				require.Equal(t, r.Service, read.Spec.Node.Service)
 				require.Equal(t, r.AllowLeader, read.Spec.Node.AllowLeader)
+				require.Equal(t, r.SkipDrain, read.Spec.Node.SkipDrain)
 				require.Equal(t, r.Gone, read.Spec.Node.Gone)
 				require.Equal(t, uuid(1), read.Spec.Node.MachineRef.UUID)
 			case read.Spec.EtcdRestore != nil:

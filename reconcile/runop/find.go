@@ -30,6 +30,7 @@ type Request struct {
 	// Of kind node.
 	Service, Then     string
 	AllowLeader, Gone bool
+	SkipDrain         bool
 	// UUID is of a machine that Git doesn't have any more.
 	UUID string
 	// Of resume and cancel: what the state says where they are left out.
