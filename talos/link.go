@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
@@ -105,6 +106,8 @@ type linkKey struct {
 type link struct {
 	session *Session
 	until   time.Time
+
+	installation atomic.Pointer[Installation]
 }
 
 // observeLink gives a kept connection or makes one. fresh says that it was made now.
@@ -134,7 +137,7 @@ func (c *Client) observeLink(ctx context.Context, target Target, role Role, main
 		session.Close()
 		return other.session, false, nil
 	}
-	c.links[key] = &link{session, c.clock.Now().Add(certificateLife)}
+	c.links[key] = &link{session: session, until: c.clock.Now().Add(certificateLife)}
 	return session, true, nil
 }
 

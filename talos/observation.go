@@ -64,6 +64,11 @@ type Observation struct {
 	NodeReady Fact
 	// Unschedulable is whether that Node is cordoned.
 	Unschedulable Fact
+	// StaticPods and APIServer describe the Kubernetes components of a configured control plane.
+	StaticPods []StaticPod
+	APIServer  Readyz
+	// Installation is read from configured machines only.
+	Installation Installation
 }
 
 // Service is one of Talos's own services (etcd, kubelet, trustd, ...).

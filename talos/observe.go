@@ -43,6 +43,7 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 		look.maintenance(ctx)
 	} else {
 		look.configured(ctx)
+		look.dependent(ctx)
 	}
 	err = look.finish(ctx)
 	if err != nil || look.broken {
@@ -53,6 +54,17 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 	}
 	observation.Problem = strings.Join(look.problems, "; ")
 	return observation
+}
+
+// dependent makes the reads that need the results of the others. It leaves time for finish, so
+// that a hanging API server does not make the whole machine appear unreachable.
+func (l *look) dependent(ctx context.Context) {
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)*2/3)
+	defer cancel()
+	l.installation(ctx)
+	l.controlPlane(ctx)
+	l.wg.Wait()
 }
 
 // finish reads the stage, last of all. The connection that it is read over was there before everything else was read and

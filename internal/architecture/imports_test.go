@@ -36,6 +36,9 @@ var simulation = []string{"internal/talossim", "internal/s3gateway", "internal/g
 // mayUseSimulation lists who may.
 var mayUseSimulation = []string{"internal/talossim", "internal/s3gateway", "internal/gittest", "cmd/talossim", "internal/bench", "internal/demo", "internal/soak", "test/kube/harness"}
 
+// aboveTalos are the internal packages that interpret what package talos reads.
+var aboveTalos = []string{"internal/health", "internal/effect"}
+
 type listed struct {
 	ImportPath string
 	Imports    []string
@@ -89,7 +92,7 @@ func forbidden(from, to string) string {
 		if within(from, mayUseSimulation) {
 			return ""
 		}
-		if to == "schema" {
+		if to == "schema" || to == "talos" && within(from, aboveTalos) {
 			return ""
 		}
 		return "a small internal package is below all others"
