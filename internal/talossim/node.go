@@ -149,6 +149,26 @@ func (n *Node) KubeletUp() bool {
 	return m != nil && m.KubeletUp()
 }
 
+// APIServerArgs returns the extra arguments that the API server's current pod was started with.
+func (n *Node) APIServerArgs() []string {
+	if m := n.current(); m != nil {
+		return m.APIServerArgs()
+	}
+	return nil
+}
+
+// Upgrade installs another installer image and restarts the machine. Like `talosctl upgrade`, it
+// changes the version and schematic that the machine reports, and leaves its config alone.
+func (n *Node) Upgrade(image string) error {
+	if !n.store.Installed() {
+		return fmt.Errorf("cannot upgrade %s: Talos is not installed", n.spec.Name)
+	}
+	if err := n.store.SetImage(image); err != nil {
+		return err
+	}
+	return n.PowerCycle()
+}
+
 // Boots counts the boots since the farm was started.
 func (n *Node) Boots() int {
 	n.mu.Lock()

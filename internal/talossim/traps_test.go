@@ -215,7 +215,7 @@ func TestAConfigTakesAMomentToReachTheDisk(t *testing.T) {
 	}
 	require.Equal(t, before, active())
 	_, err = b.admin(n).ApplyConfiguration(t.Context(), &machineapi.ApplyConfigurationRequest{
-		Data: changed, Mode: machineapi.ApplyConfigurationRequest_TRY, TryModeTimeout: durationpb.New(100 * time.Second),
+		Data: changed, Mode: machineapi.ApplyConfigurationRequest_TRY, TryModeTimeout: durationpb.New(5 * time.Second),
 	})
 	require.NoError(t, err)
 	require.Equal(t, string(changed), active())

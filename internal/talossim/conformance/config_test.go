@@ -255,7 +255,7 @@ func configExpectations() []expectation {
 			change := patched(t, original, liveChange)
 
 			actives := e.watchActive(t, node)
-			got, err := e.apply(t, node, try, change, tryFor(e.stretched(8*time.Second)))
+			got, err := e.apply(t, node, try, change, tryFor(8*time.Second))
 			require.NoError(t, err)
 			require.Equal(t, try, got.Mode)
 			require.Contains(t, got.ModeDetails, "The config is applied in 'try' mode and will be automatically reverted back in")
@@ -272,7 +272,7 @@ func configExpectations() []expectation {
 
 			// Whoever is too slow to cancel it in time begins again, with more time.
 			for began := time.Now(); ; began, wait = time.Now(), 2*wait {
-				_, err := e.apply(t, node, try, change, tryFor(e.stretched(wait)))
+				_, err := e.apply(t, node, try, change, tryFor(wait))
 				require.NoError(t, err)
 				_, err = e.apply(t, node, auto, original, dry)
 				require.NoError(t, err)
@@ -405,13 +405,4 @@ func configExpectations() []expectation {
 			})
 		}},
 	}
-}
-
-// stretched is what a caller must name for a node to take d: simulated nodes divide it.
-func (e *cluster) stretched(d time.Duration) time.Duration {
-	if e.simulated() {
-		return time.Duration(float64(d) * e.scale)
-	}
-
-	return d
 }

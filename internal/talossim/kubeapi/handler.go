@@ -69,6 +69,7 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request, who calle
 		http.Error(w, "404 page not found", http.StatusNotFound)
 		return
 	}
+	req.caller = who
 	if err := who.authorize(req); err != nil {
 		fail(w, err)
 		return

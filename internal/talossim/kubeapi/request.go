@@ -16,6 +16,7 @@ type request struct {
 	resource              *resource
 	namespace, name, part string // part is the subresource
 	verb                  string
+	caller                caller // zero for the server's own controllers
 }
 
 // selectors say which objects of a kind a list or a watch is about.

@@ -69,6 +69,9 @@ func (s *Server) create(ctx context.Context, req *request, body []byte, dry bool
 	o.SetDeletionTimestamp(nil)
 	o.SetGeneration(1)
 	born(o)
+	if err := restrictNode(req, nil, o); err != nil {
+		return nil, err
+	}
 	if err := check(res, o); err != nil {
 		return nil, err
 	}
@@ -126,6 +129,9 @@ func (s *Server) change(ctx context.Context, req *request, dry bool, f func(now 
 		}
 		if named != "" && named != now.GetResourceVersion() {
 			return nil, stale
+		}
+		if err := restrictNode(req, now, next); err != nil {
+			return nil, err
 		}
 		changed, err := s.settle(ctx, res, now, next, revision, dry, stale)
 		if err == stale && named == "" { //nolint:errorlint // this very one

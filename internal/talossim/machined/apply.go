@@ -153,12 +153,13 @@ func (m *Machine) applyConfig(ctx context.Context, mode machine.ApplyConfigurati
 ) (string, error) {
 	switch mode {
 	case machine.ApplyConfigurationRequest_TRY:
-		timeout, least := tryTimeout, tryFloor
+		timeout, lasts := tryTimeout, max(m.pace.Of(tryTimeout), tryFloor)
 		if in.GetTryModeTimeout() != nil {
-			timeout, least = in.GetTryModeTimeout().AsDuration(), 0
+			timeout = in.GetTryModeTimeout().AsDuration()
+			lasts = timeout
 		}
 		details += fmt.Sprintf("\nThe config is applied in 'try' mode and will be automatically reverted back in %s", timeout)
-		m.conf.rollbackAfter(max(m.pace.Of(timeout), min(timeout, least)))
+		m.conf.rollbackAfter(lasts)
 		m.conf.setActive(p)
 	case machine.ApplyConfigurationRequest_NO_REBOOT:
 		if err := m.conf.setPersistent(p); err != nil {

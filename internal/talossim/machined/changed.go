@@ -28,8 +28,9 @@ func (m *Machine) configChanged(old, now config.Provider) {
 	m.publishSecrets(now)
 	m.publishEndpoint(now)
 	m.kube.publishComponents(now)
+	kubeletChanged := m.publishKubelet(now)
 	m.front.refresh()
-	if old != nil && old.RawV1Alpha1() != nil && !bytes.Equal(kubeletInputs(old), kubeletInputs(now)) {
+	if old != nil && old.RawV1Alpha1() != nil && (kubeletChanged || !bytes.Equal(kubeletInputs(old), kubeletInputs(now))) {
 		m.kube.restartKubelet()
 	}
 	m.status.poke()
@@ -55,6 +56,7 @@ func (m *Machine) publishCluster(p config.Provider) {
 			spec := etcdres.NewSpec(etcdres.NamespaceName, etcdres.SpecID)
 			s := spec.TypedSpec()
 			s.Name, s.Image = name, p.Cluster().Etcd().Image()
+			s.ExtraArgs = argValues[etcdres.ArgValues](p.Cluster().Etcd().ExtraArgs())
 			s.AdvertisedAddresses = []netip.Addr{m.cfg.Address}
 			s.ListenPeerAddresses, s.ListenClientAddresses = s.AdvertisedAddresses, s.AdvertisedAddresses
 			m.put(spec)
@@ -99,7 +101,7 @@ func (m *Machine) publishEndpoint(p config.Provider) {
 // kubeletInputs is what the kubelet has to be restarted for.
 func kubeletInputs(p config.Provider) []byte {
 	raw := p.RawV1Alpha1()
-	inputs := map[string]any{"kubelet": raw.MachineConfig.MachineKubelet, "taints": raw.MachineConfig.MachineNodeTaints}
+	inputs := map[string]any{"kubelet": raw.MachineConfig.MachineKubelet, "taints": controlPlaneTaints(p)}
 	if c := raw.ClusterConfig; c != nil {
 		inputs["ca"], inputs["acceptedCAs"] = c.ClusterCA, c.ClusterAcceptedCAs
 		inputs["network"], inputs["endpoint"] = c.ClusterNetwork, c.Endpoint()

@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
+	"ichor.maesh.dev/internal/talossim/flagset"
 	"ichor.maesh.dev/internal/talossim/member"
 )
 
@@ -27,7 +28,6 @@ const (
 	etcdPromoteTimeout = 10 * time.Minute
 	etcdPromoteEvery   = 15 * time.Second
 	etcdPromoteAttempt = 30 * time.Second
-	etcdRestartEvery   = 5 * time.Second
 )
 
 // joinFloor is for a host that is so busy that etcd takes long to answer; a change that raft drops costs its caller all of it.
@@ -82,6 +82,12 @@ func (s *etcdSlot) kill() {
 	}
 }
 
+func (s *etcdSlot) isRunning() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.member != nil
+}
+
 func (s *etcdSlot) isHealthy() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,6 +100,7 @@ type etcdService struct {
 	bootstrap, recover, skipSum bool
 
 	// Set by the pre stage for the run that follows it.
+	quota          int64
 	initialCluster string
 	learner        uint64
 	stopPromotion  context.CancelFunc
@@ -108,7 +115,7 @@ func (m *Machine) etcdDef(e *etcdService) serviceDef {
 			m.timeSynced(), m.networkReady(),
 			{"etcd spec", func() bool { return m.hostname() != "" }},
 		},
-		pre: e.pre, run: e.run, after: e.after,
+		configure: e.configure, pre: e.pre, run: e.run, after: e.after,
 		health: m.etcdHealth, healthDelay: 5 * time.Second, healthEvery: 20 * time.Second, healthTimeout: 15 * time.Second,
 		onHealth: m.etcdHealthChanged,
 	}
@@ -136,6 +143,16 @@ func (m *Machine) etcdHealthChanged(healthy bool) {
 		return
 	}
 	m.drop(r)
+}
+
+// configure validates all extra arguments, and applies the quota. Others, such as listeners, could
+// reach beyond the simulated machine.
+func (e *etcdService) configure() error {
+	settings, err := flagset.ParseEtcd(flagset.Format(e.m.conf.current().Cluster().Etcd().ExtraArgs()))
+	if err == nil {
+		e.quota = settings.QuotaBackendBytes
+	}
+	return err
 }
 
 func (e *etcdService) pre(ctx context.Context) error {
@@ -310,7 +327,7 @@ func (e *etcdService) run(ctx context.Context) error {
 		mem, err := member.Start(ctx, member.Config{
 			Name: m.hostname(), Address: m.cfg.Address, DataDir: m.volumes.path(etcdDataPath),
 			InitialCluster: e.initialCluster, New: e.bootstrap, Loose: m.cfg.LooseMembership,
-			Network: m.cfg.World.Network,
+			Quota: e.quota, Network: m.cfg.World.Network,
 		})
 		switch {
 		case err != nil:
@@ -323,7 +340,7 @@ func (e *etcdService) run(ctx context.Context) error {
 			m.etcd.set(nil)
 			m.log.Info("etcd exits", "err", err)
 		}
-		if m.pace.Sleep(ctx, etcdRestartEvery) != nil {
+		if m.pace.Sleep(ctx, restartInterval) != nil {
 			return nil
 		}
 	}

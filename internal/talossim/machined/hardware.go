@@ -27,14 +27,9 @@ import (
 
 var errNoEntry error = syscall.ENOENT
 
-// Version is the Talos release that is simulated.
-const Version = "v1.13.6"
-
 // hardware publishes what doesn't depend on a config.
 func (m *Machine) hardware(context.Context) {
-	version := runtime.NewVersion()
-	version.TypedSpec().Name, version.TypedSpec().Version = "Talos", Version
-	m.put(version)
+	m.publishRelease()
 
 	platform := runtime.NewPlatformMetadataSpec(runtime.NamespaceName, runtime.PlatformMetadataID)
 	platform.TypedSpec().Platform = m.platform()

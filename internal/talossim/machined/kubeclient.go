@@ -41,6 +41,8 @@ type kubeClient struct {
 	cluster string
 	addr    netip.Addr
 	http    *http.Client
+	// talos has Talos's own credentials: an administrator's on a control plane, else the kubelet's.
+	talos *kubeClient
 }
 
 var errNoAPI = errors.New("the Kubernetes API doesn't answer")
@@ -74,8 +76,22 @@ func (k *kubelet) connect(ctx context.Context, p config.Provider) (*kubeClient, 
 	if err != nil {
 		return nil, err
 	}
-	k.client, err = m.newKubeClient(id, addr, cert, kubernetesCAs(p))
-	return k.client, err
+	client, err := m.newKubeClient(id, addr, cert, kubernetesCAs(p))
+	if err != nil {
+		return nil, err
+	}
+	client.talos = client
+	if p.Machine().Type().IsControlPlane() {
+		admin, err := adminCertificate(p)
+		if err != nil {
+			return nil, err
+		}
+		if client.talos, err = m.newKubeClient(id, addr, slices.Concat(admin.Crt, admin.Key), kubernetesCAs(p)); err != nil {
+			return nil, err
+		}
+	}
+	k.client = client
+	return client, nil
 }
 
 // failed takes note of an answer. After one that isn't the API's own, and one that says that etcd doesn't answer there, another API server is tried.
@@ -96,6 +112,7 @@ func (k *kubelet) failed(c *kubeClient, err error) {
 func (k *kubelet) dropLocked() {
 	if k.client != nil {
 		k.client.http.CloseIdleConnections()
+		k.client.talos.http.CloseIdleConnections()
 		k.client = nil
 		k.next++
 	}

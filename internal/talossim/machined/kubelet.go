@@ -141,11 +141,11 @@ func (k *kubelet) work(ctx context.Context, c *kubeClient, p config.Provider) er
 			return err
 		}
 	}
-	k.show(node)
+	k.show(k.applyNode(ctx, c, p, node))
 	return nil
 }
 
-// maintain is a running kubelet's share: status, lease, what Talos wants on the node, and pods.
+// maintain is a running kubelet's share: status, lease and pods.
 func (k *kubelet) maintain(ctx context.Context, c *kubeClient, p config.Provider, node *corev1.Node) (*corev1.Node, error) {
 	if err := k.beat(ctx, c, node); err != nil {
 		return nil, err
@@ -154,13 +154,7 @@ func (k *kubelet) maintain(ctx context.Context, c *kubeClient, p config.Provider
 	if err != nil {
 		return nil, err
 	}
-	if wanted, changed := k.wanted(p, node); changed {
-		if node, err = c.CoreV1().Nodes().Update(ctx, wanted, metav1.UpdateOptions{}); err != nil {
-			return nil, err
-		}
-	}
-	k.booted = k.booted || k.settled
-	return node, k.pods(ctx, c, p, node)
+	return node, k.pods(ctx, c, node)
 }
 
 // beat renews the node's lease, or makes it.

@@ -1,8 +1,6 @@
 package machined
 
 import (
-	"encoding/json"
-	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -25,6 +23,7 @@ func (k *kubelet) newNode(p config.Provider) *corev1.Node {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{
 		Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: runtime.GOARCH},
 	}}
+	node.Spec.Taints = registrationTaints(p)
 	return k.withStatus(p, node, false)
 }
 
@@ -34,7 +33,7 @@ func (k *kubelet) withStatus(p config.Provider, node *corev1.Node, ready bool) *
 	next := node.DeepCopy()
 	image := p.Machine().Kubelet().Image()
 	next.Status.NodeInfo = corev1.NodeSystemInfo{
-		BootID: m.bootID, SystemUUID: m.cfg.UUID, MachineID: strings.ReplaceAll(m.cfg.UUID, "-", ""), OSImage: "Talos (" + Version + ")",
+		BootID: m.bootID, SystemUUID: m.cfg.UUID, MachineID: strings.ReplaceAll(m.cfg.UUID, "-", ""), OSImage: "Talos (" + m.release.version + ")",
 		KubeletVersion: image[strings.LastIndex(image, ":")+1:], OperatingSystem: "linux", Architecture: runtime.GOARCH,
 	}
 	next.Status.Addresses = []corev1.NodeAddress{
@@ -59,72 +58,21 @@ func (k *kubelet) withStatus(p config.Provider, node *corev1.Node, ready bool) *
 	return next
 }
 
-// wanted is the node with the labels, annotations and taints of the config, and without Talos's own cordon once the machine has booted.
-// What Talos once put there and the config no longer names goes (Talos: controllers/k8s/node_apply.go).
-func (k *kubelet) wanted(p config.Provider, node *corev1.Node) (next *corev1.Node, changed bool) {
-	next = node.DeepCopy()
-	labels := maps.Clone(map[string]string(p.Machine().NodeLabels()))
-	taints := maps.Clone(map[string]string(p.Machine().NodeTaints()))
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	if taints == nil {
-		taints = map[string]string{}
-	}
-	if p.Machine().Type().IsControlPlane() {
-		labels[constants.LabelNodeRoleControlPlane] = ""
-		if !p.Cluster().ScheduleOnControlPlanes() {
-			taints[constants.LabelNodeRoleControlPlane] = ":" + string(corev1.TaintEffectNoSchedule)
+// registrationTaints returns the taints that the kubelet registers its Node with.
+func registrationTaints(p config.Provider) []corev1.Taint {
+	var taints []corev1.Taint
+	kubelet := p.Machine().Kubelet()
+	if values := kubelet.ExtraArgs()["register-with-taints"]; len(values) > 0 {
+		for text := range strings.SplitSeq(values[len(values)-1], ",") {
+			pair, effect, _ := strings.Cut(text, ":")
+			key, value, _ := strings.Cut(pair, "=")
+			taints = append(taints, corev1.Taint{Key: key, Value: value, Effect: corev1.TaintEffect(effect)})
 		}
+		return taints
 	}
-	next.Labels = merged(next.Labels, ownedNames(node, constants.AnnotationOwnedLabels), labels)
-	next.Spec.Taints = mergedTaints(next.Spec.Taints, ownedNames(node, constants.AnnotationOwnedTaints), taints)
-	next.Annotations = merged(next.Annotations, ownedNames(node, constants.AnnotationOwnedAnnotations), p.Machine().NodeAnnotations())
-	keepNames(next, constants.AnnotationOwnedLabels, labels)
-	keepNames(next, constants.AnnotationOwnedTaints, taints)
-	keepNames(next, constants.AnnotationOwnedAnnotations, p.Machine().NodeAnnotations())
-	if !k.booted && k.settled && next.Annotations[constants.AnnotationCordonedKey] == constants.AnnotationCordonedValue {
-		next.Spec.Unschedulable = false
-		delete(next.Annotations, constants.AnnotationCordonedKey)
+	_ = convert(kubelet.ExtraConfig()["registerWithTaints"], &taints) // extraConfig is not validated
+	if _, set := taintsByKey(taints)[constants.LabelNodeRoleControlPlane]; set {
+		return taints
 	}
-	return next, !maps.Equal(node.Labels, next.Labels) || !maps.Equal(node.Annotations, next.Annotations) ||
-		!slices.Equal(node.Spec.Taints, next.Spec.Taints) || node.Spec.Unschedulable != next.Spec.Unschedulable
-}
-
-// merged is a map with what is wanted of it, without what Talos once put there, and with what others did.
-func merged(has map[string]string, before []string, wants map[string]string) map[string]string {
-	next := map[string]string{}
-	maps.Copy(next, has)
-	for _, name := range before {
-		delete(next, name)
-	}
-	maps.Copy(next, wants)
-	return next
-}
-
-func mergedTaints(has []corev1.Taint, before []string, wants map[string]string) []corev1.Taint {
-	next := slices.DeleteFunc(slices.Clone(has), func(t corev1.Taint) bool {
-		_, wanted := wants[t.Key]
-		return wanted || slices.Contains(before, t.Key)
-	})
-	for _, name := range slices.Sorted(maps.Keys(wants)) {
-		value, effect, _ := strings.Cut(wants[name], ":")
-		next = append(next, corev1.Taint{Key: name, Value: value, Effect: corev1.TaintEffect(effect)})
-	}
-	return next
-}
-
-func ownedNames(node *corev1.Node, annotation string) []string {
-	var names []string
-	_ = json.Unmarshal([]byte(node.Annotations[annotation]), &names) // none that can be read is none
-	return names
-}
-
-func keepNames(node *corev1.Node, annotation string, owned map[string]string) {
-	if len(owned) == 0 {
-		delete(node.Annotations, annotation)
-		return
-	}
-	data, _ := json.Marshal(slices.Sorted(maps.Keys(owned))) // strings
-	node.Annotations[annotation] = string(data)
+	return append(taints, controlPlaneTaints(p)...)
 }

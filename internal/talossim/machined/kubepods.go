@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -25,28 +24,29 @@ const (
 
 // pods runs the pods that are bound to the node: one that is there is ready, one that is to go is gone after its grace period at the
 // farm's pace. Static pods have their mirrors.
-func (k *kubelet) pods(ctx context.Context, c *kubeClient, p config.Provider, node *corev1.Node) error {
+func (k *kubelet) pods(ctx context.Context, c *kubeClient, node *corev1.Node) error {
 	list, err := c.CoreV1().Pods("").List(ctx, podsOf(node.Name))
 	if err != nil {
 		return err
 	}
-	there := map[string]bool{}
+	there := map[string]*corev1.Pod{}
 	for i := range list.Items {
 		pod := &list.Items[i]
-		there[pod.Namespace+"/"+pod.Name] = true
+		there[pod.Namespace+"/"+pod.Name] = pod
 		if err := k.pod(ctx, c, pod); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 			return err
 		}
 	}
-	if !p.Machine().Type().IsControlPlane() || !k.m.etcd.isHealthy() {
-		return nil
-	}
+	mirrors := c.CoreV1().Pods(metav1.NamespaceSystem)
 	for _, name := range staticPodNames() {
-		mirror := k.mirror(name, node)
-		if there[mirror.Namespace+"/"+mirror.Name] {
-			continue
+		run, old := k.m.pods.pod(name), there[metav1.NamespaceSystem+"/"+name+"-"+node.Name]
+		switch {
+		case old == nil && run != nil:
+			_, err = mirrors.Create(ctx, mirror(run, node), metav1.CreateOptions{})
+		case old != nil && (run == nil || old.Annotations[corev1.MirrorPodAnnotationKey] != run.uid):
+			err = mirrors.Delete(ctx, old.Name, *metav1.NewDeleteOptions(0))
 		}
-		if _, err := c.CoreV1().Pods(mirror.Namespace).Create(ctx, mirror, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
+		if err != nil && !apierrors.IsAlreadyExists(err) && !apierrors.IsNotFound(err) {
 			return err
 		}
 	}
@@ -95,20 +95,12 @@ func podReady(pod *corev1.Pod) bool {
 }
 
 // mirror is what Kubernetes shows of a static pod.
-func (k *kubelet) mirror(name string, node *corev1.Node) *corev1.Pod {
-	image, version := k.m.component(name)
-	controller := true
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: name + "-" + node.Name, Namespace: metav1.NamespaceSystem,
-			Labels: map[string]string{"component": name, "tier": "control-plane", "k8s-app": name},
-			Annotations: map[string]string{
-				corev1.MirrorPodAnnotationKey: version, "kubernetes.io/config.source": "file", constants.AnnotationStaticPodConfigVersion: version,
-			},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID, Controller: &controller}},
-		},
-		Spec: corev1.PodSpec{NodeName: node.Name, HostNetwork: true, Containers: []corev1.Container{{Name: name, Image: image}}},
-	}
+func mirror(run *podRun, node *corev1.Node) *corev1.Pod {
+	pod := run.spec.manifest()
+	pod.Name, pod.Spec.NodeName = pod.Name+"-"+node.Name, node.Name
+	pod.Annotations[corev1.MirrorPodAnnotationKey], pod.Annotations["kubernetes.io/config.source"] = run.uid, "http"
+	pod.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID, Controller: new(true)}}
+	return &pod
 }
 
 // cordon marks the node as unschedulable in Talos's name, unless somebody has cordoned it already.
@@ -122,12 +114,11 @@ func (k *kubelet) cordon(ctx context.Context) error {
 			if err != nil || node.Spec.Unschedulable {
 				return err
 			}
+			// The cordon shares its update with the rest of the config, and is refused with it.
+			node = configuredNode(k.m.conf.current(), node)
 			node.Spec.Unschedulable = true
-			if node.Annotations == nil {
-				node.Annotations = map[string]string{}
-			}
 			node.Annotations[constants.AnnotationCordonedKey] = constants.AnnotationCordonedValue
-			_, err = c.CoreV1().Nodes().Update(ctx, node, metav1.UpdateOptions{})
+			_, err = c.talos.CoreV1().Nodes().Update(ctx, node, metav1.UpdateOptions{})
 			return err
 		})
 		return err == nil || apierrors.IsNotFound(err)

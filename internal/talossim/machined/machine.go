@@ -95,6 +95,7 @@ type Machine struct {
 	log      *slog.Logger
 	bootID   string
 	bootTime time.Time
+	release  release
 
 	ctx    context.Context // the boot
 	cancel context.CancelFunc
@@ -110,6 +111,7 @@ type Machine struct {
 	etcd     *etcdSlot
 	status   *statusControl
 	kube     *kubeControl
+	pods     *staticPods
 	kubelet  *kubelet
 	listener *bufconn.Listener
 	server   *grpc.Server
@@ -124,7 +126,7 @@ func New(cfg Config) *Machine {
 	m := &Machine{
 		cfg: cfg, pace: cfg.Pace, log: cfg.Log.With("machine", cfg.Name), bootID: uuid.NewString(), bootTime: cfg.Pace.Clock.Now(),
 		outcome: make(chan Outcome, 1), listener: bufconn.Listen(1 << 20),
-		events: newEventLog(cfg.Pace.Clock), lock: newSequenceLock(cfg.Pace),
+		events: newEventLog(cfg.Pace.Clock), lock: newSequenceLock(cfg.Pace), release: releaseOf(cfg.Store.image()),
 	}
 	if cfg.Container {
 		m.bootID = cfg.HostBootID
@@ -136,6 +138,7 @@ func New(cfg Config) *Machine {
 	m.etcd = &etcdSlot{}
 	m.status = &statusControl{m: m, wake: make(chan struct{}, 1)}
 	m.kube = &kubeControl{m: m}
+	m.pods = &staticPods{m: m, runs: map[string]*podRun{}}
 	m.kubelet = newKubelet(m)
 	return m
 }
@@ -215,6 +218,7 @@ func (m *Machine) main(ctx context.Context) {
 	m.spawn(m.discover)
 	m.spawn(m.kube.run)
 	m.spawn(m.kubelet.run)
+	m.spawn(m.electControllerManager)
 	for _, s := range []struct {
 		name   string
 		phases func() []phase
@@ -239,18 +243,23 @@ func (m *Machine) start(ctx context.Context, actor, name string, always bool, ph
 	})
 }
 
-// failed is what Talos's main loop does about a sequence that ended: a fatal error reboots the machine.
+// failed is what Talos's main loop does about a sequence that ended: a fatal error reboots the machine,
+// or powers it off if it was shutting down.
 func (m *Machine) failed(name string, err error) {
 	if err == nil || errors.Is(err, errLocked) || errors.Is(err, context.Canceled) || errors.Is(err, errRebooting) || m.ctx.Err() != nil {
 		return
 	}
 	m.fatal.Do(func() {
-		m.log.Error("a sequence failed, the machine reboots", "sequence", name, "err", err)
+		m.log.Error("a sequence failed, the machine goes down", "sequence", name, "err", err)
 		_ = m.pace.Sleep(m.ctx, 2*time.Second) // the volume cleanup
 		m.cfg.Faults.halt(m.ctx, BeforeGoingDown)
 		m.cfg.Front.Cut()
 		_ = m.pace.Sleep(m.ctx, 10*time.Second)
-		_ = m.end(Reboot)
+		outcome := Reboot
+		if name == seqShutdown {
+			outcome = PowerOff
+		}
+		_ = m.end(outcome)
 	})
 }
 

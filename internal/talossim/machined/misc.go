@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	stdx509 "crypto/x509"
 	"errors"
 	"fmt"
 	"runtime"
@@ -15,6 +16,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
@@ -31,7 +33,7 @@ import (
 func (a *api) Version(context.Context, *emptypb.Empty) (*machine.VersionResponse, error) {
 	v := &machine.Version{
 		Version: &machine.VersionInfo{
-			Tag: Version, Sha: "simulated", Built: "", GoVersion: runtime.Version(), Os: "linux", Arch: runtime.GOARCH,
+			Tag: a.m.release.version, Sha: "simulated", Built: "", GoVersion: runtime.Version(), Os: "linux", Arch: runtime.GOARCH,
 		},
 		Platform: &machine.PlatformInfo{Name: a.m.platform(), Mode: a.m.platform()},
 	}
@@ -74,18 +76,28 @@ func (a *api) Kubeconfig(_ *emptypb.Empty, srv grpc.ServerStreamingServer[common
 	return srv.Send(&common.Data{Bytes: buf.Bytes()})
 }
 
-func (m *Machine) kubeconfig() ([]byte, error) {
-	c := m.conf.current().Cluster()
+// adminCertificate issues a Kubernetes administrator's client certificate.
+func adminCertificate(p config.Provider) (*x509.PEMEncodedCertificateAndKey, error) {
+	c := p.Cluster()
 	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(c.IssuingCA())
 	if err != nil {
 		return nil, fmt.Errorf("error getting Kubernetes CA: %w", err)
 	}
 	pair, err := x509.NewKeyPair(ca, x509.CommonName(c.AdminKubeconfig().CommonName()), x509.Organization(c.AdminKubeconfig().CertOrganization()),
-		x509.NotAfter(time.Now().Add(c.AdminKubeconfig().CertLifetime())))
+		x509.NotAfter(time.Now().Add(c.AdminKubeconfig().CertLifetime())), x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}))
 	if err != nil {
 		return nil, fmt.Errorf("error generating admin certificate: %w", err)
 	}
-	admin := x509.NewCertificateAndKeyFromKeyPair(pair)
+	return x509.NewCertificateAndKeyFromKeyPair(pair), nil
+}
+
+func (m *Machine) kubeconfig() ([]byte, error) {
+	p := m.conf.current()
+	admin, err := adminCertificate(p)
+	if err != nil {
+		return nil, err
+	}
+	c := p.Cluster()
 	user := "admin@" + c.Name()
 	return yaml.Marshal(map[string]any{
 		"apiVersion": "v1", "kind": "Config", "current-context": user,
@@ -131,12 +143,12 @@ func (a *api) Containers(_ context.Context, in *machine.ContainersRequest) (*mac
 		return nil, errors.New("CRI inspector is supported only for K8s namespace")
 	}
 	list := &machine.Container{}
-	if in.GetDriver() == common.ContainerDriver_CRI && a.m.kube.containerRuns() {
+	run := a.m.pods.pod(k8s.APIServerID)
+	if in.GetDriver() == common.ContainerDriver_CRI && run != nil && run.container(a.m.pace.Clock.Now()).running {
 		pod := "kube-system/" + k8s.APIServerID + "-" + a.m.hostname()
-		image, _ := a.m.component(k8s.APIServerID)
 		list.Containers = []*machine.ContainerInfo{
 			{Namespace: in.GetNamespace(), Id: pod, Uid: pod, PodId: pod, Name: pod, Status: "SANDBOX_READY"},
-			{Namespace: in.GetNamespace(), Id: pod + ":" + k8s.APIServerID, PodId: pod, Name: k8s.APIServerID, Image: image, Status: "CONTAINER_RUNNING"},
+			{Namespace: in.GetNamespace(), Id: pod + ":" + k8s.APIServerID, PodId: pod, Name: k8s.APIServerID, Image: run.spec.image, Status: "CONTAINER_RUNNING"},
 		}
 	}
 	return &machine.ContainersResponse{Messages: []*machine.Container{list}}, nil

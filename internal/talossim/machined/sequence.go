@@ -150,6 +150,10 @@ func (m *Machine) runSequence(ctx context.Context, name string, always bool, pha
 	if err == nil || errors.Is(err, errRebooting) || m.ctx.Err() != nil {
 		return err
 	}
+	if ctx.Err() == nil {
+		// A task's own timeout can surface as context.Canceled, which must not pass for a takeover.
+		err = errors.New(err.Error())
+	}
 	code := common.Code_FATAL
 	if errors.Is(err, context.Canceled) {
 		code = common.Code_CANCELED

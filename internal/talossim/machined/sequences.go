@@ -104,6 +104,9 @@ func (m *Machine) install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := m.cfg.Store.SetImage(m.conf.current().Machine().Install().Image()); err != nil {
+		return err
+	}
 	if err := m.pace.Sleep(ctx, installTime); err != nil {
 		return err
 	}
@@ -128,12 +131,15 @@ func (m *Machine) bootPhases() []phase {
 		if err := m.pace.Sleep(ctx, earlyTime); err != nil {
 			return err
 		}
+		if err := m.volumes.awaitEncryption(ctx); err != nil {
+			return err
+		}
 		return m.volumes.mountEphemeral()
 	}))
 	if !m.cfg.Container {
 		phases = append(phases, m.takes("udevSetup", "writeUdevRules", phaseTime), m.takes("userDisks", "mountUserDisks", phaseTime))
 	}
-	return append(phases, m.takes("userSetup", "writeUserFiles", phaseTime), one("startEverything", "startAllServices", m.startEverything))
+	return append(phases, one("userSetup", "writeUserFiles", m.writeUserFiles), one("startEverything", "startAllServices", m.startEverything))
 }
 
 // startEverything waits until every service is up: on a control plane that is until etcd is healthy.

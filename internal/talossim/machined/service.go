@@ -26,6 +26,9 @@ const (
 // serviceEvents is how many events of a service ServiceList shows.
 const serviceEvents = 64
 
+// restartInterval is the delay before Talos restarts a process that has exited.
+const restartInterval = 5 * time.Second
+
 // serviceDef is what a service is made of. Every part may be nil.
 type serviceDef struct {
 	id string
@@ -33,6 +36,9 @@ type serviceDef struct {
 	deps []string
 	// waits are further conditions.
 	waits []condition
+	// configure reads the settings, once for each start of the service. If it fails, the process
+	// rejects them and crash-loops until the service is stopped.
+	configure func() error
 	// pre is the pre stage; its failure is final.
 	pre func(context.Context) error
 	// run runs until its context ends; nil is a service that only lasts.
@@ -208,6 +214,10 @@ func (s *service) live(ctx context.Context) {
 		return
 	}
 	s.update(statePreparing, "Running pre state")
+	var rejected error
+	if s.def.configure != nil {
+		rejected = s.def.configure()
+	}
 	if s.def.pre != nil {
 		if err := s.def.pre(ctx); err != nil {
 			if ctx.Err() != nil {
@@ -221,6 +231,10 @@ func (s *service) live(ctx context.Context) {
 	s.update(statePreparing, "Creating service runner")
 	if s.m.pace.Sleep(ctx, phaseTime) != nil {
 		s.update(stateFinished, "Service finished successfully")
+		return
+	}
+	if rejected != nil {
+		s.crashLoop(ctx, rejected)
 		return
 	}
 	s.update(stateRunning, "Started task %s", s.def.id)
@@ -249,6 +263,23 @@ func (s *service) live(ctx context.Context) {
 		return
 	}
 	s.update(stateFinished, "Service finished successfully")
+}
+
+// crashLoop restarts a process that exits at once. As in Talos, the events show only the exit code.
+func (s *service) crashLoop(ctx context.Context, cause error) {
+	defer s.update(stateFinished, "Service finished successfully")
+	s.m.log.Warn("a service rejects its settings", "service", s.def.id, "err", cause)
+	for {
+		s.update(stateRunning, "Started task %s", s.def.id)
+		if s.m.pace.Sleep(ctx, phaseTime) != nil {
+			return
+		}
+		s.update(stateWaiting, "Error running Containerd(%s), going to restart forever: task %[1]q failed: exit code 1", s.def.id)
+		s.setHealth(false, "service not running")
+		if s.m.pace.Sleep(ctx, restartInterval) != nil {
+			return
+		}
+	}
 }
 
 // await waits for the service's conditions, showing what it waits for.

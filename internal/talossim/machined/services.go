@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"ichor.maesh.dev/internal/talossim/flagset"
 )
 
 // services are the machine's registered services.
@@ -181,6 +183,9 @@ func (m *Machine) serviceDef(id string) serviceDef {
 		def := quick(2 * time.Second)
 		def.deps = []string{"cri"}
 		def.waits = []condition{m.ephemeralMounted(), m.timeSynced(), m.networkReady(), {"nodename", func() bool { return m.hostname() != "" }}}
+		def.configure = func() error {
+			return flagset.CheckKubernetes(id, flagset.Format(m.conf.current().Machine().Kubelet().ExtraArgs()))
+		}
 		def.pre = func(ctx context.Context) error { return m.pace.Sleep(ctx, time.Second) } // the image
 		return def
 	case "etcd":

@@ -15,6 +15,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
 	"google.golang.org/protobuf/proto"
+	corev1 "k8s.io/api/core/v1"
 )
 
 // statusControl derives the machine's stage from its events and its readiness from its resources
@@ -239,8 +240,14 @@ func (s *statusControl) staticPods(ctx context.Context) string {
 	}
 	var problems []string
 	for r := range list.All() {
-		if phase, _ := r.TypedSpec().PodStatus["phase"].(string); phase != "Running" {
-			problems = append(problems, r.Metadata().ID()+" "+strings.ToLower(phase))
+		var pod corev1.Pod
+		switch err := convert(r.TypedSpec().PodStatus, &pod.Status); {
+		case err != nil:
+			return err.Error()
+		case pod.Status.Phase != corev1.PodRunning:
+			problems = append(problems, r.Metadata().ID()+" "+strings.ToLower(string(pod.Status.Phase)))
+		case !podReady(&pod):
+			problems = append(problems, r.Metadata().ID()+" not ready")
 		}
 	}
 	return strings.Join(problems, ", ")

@@ -89,10 +89,25 @@ func (s *Store) Install(disk string) error {
 	})
 }
 
+// SetImage records the installer image of the system on the disk. The next boot runs it.
+func (s *Store) SetImage(image string) error {
+	return s.changeDisks(func(d *diskState) { d.Image = image })
+}
+
+// image returns the installer image of the system on the disk, or "" if there is none.
+func (s *Store) image() string {
+	if !s.Installed() {
+		return ""
+	}
+	return s.disks().Image
+}
+
 // diskState is what is known about the disks beyond the partitions' folders.
 type diskState struct {
 	SystemDisk string   `json:"systemDisk,omitempty"`
+	Image      string   `json:"image,omitempty"`
 	Wiped      []string `json:"wiped,omitempty"`
+	Encrypted  []string `json:"encrypted,omitempty"`
 	Ever       bool     `json:"everInstalled,omitempty"`
 }
 

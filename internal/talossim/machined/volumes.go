@@ -38,7 +38,7 @@ func systemPartitions() []struct {
 func (v *volumes) locate() {
 	m := v.m
 	if m.conf.configured() && (m.cfg.Store.Installed() || m.cfg.Container) && !m.cfg.Store.Has(stateLabel) {
-		if err := m.cfg.Store.provision(stateLabel); err != nil {
+		if err := v.provision(stateLabel); err != nil {
 			m.log.Error("making STATE", "err", err)
 		}
 		v.mountState()
@@ -74,6 +74,9 @@ func (v *volumes) publish() {
 			spec.Filesystem = block.FilesystemTypeXFS
 			if p.label == metaLabel {
 				spec.Filesystem = block.FilesystemTypeNone
+			}
+			if v.encrypted(p.label) {
+				spec.EncryptionProvider = block.EncryptionProviderLUKS2
 			}
 			spec.SetSize(p.size)
 			if mounted[p.label] || p.label == metaLabel {
@@ -197,6 +200,9 @@ func (v *volumes) mountState() {
 }
 
 func (v *volumes) mountEphemeral() error {
+	if err := v.provision(ephemeralLabel); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(v.m.cfg.Store.Path(ephemeralLabel, "lib", "etcd"), 0o700); err != nil {
 		return fmt.Errorf("mounting EPHEMERAL: %w", err)
 	}

@@ -40,6 +40,8 @@ type Config struct {
 	New bool
 	// Loose switches etcd's strict checks of member changes off.
 	Loose bool
+	// Quota is the size limit of the database in bytes; 0 is etcd's default.
+	Quota int64
 	// Network is the farm's.
 	Network *world.Network
 }
@@ -130,6 +132,7 @@ func startEmbedded(ec *embed.Config) (*embed.Etcd, error) {
 func (m *Member) config(cfg Config) (*embed.Config, error) {
 	ec := embed.NewConfig()
 	ec.Name, ec.Dir = cfg.Name, cfg.DataDir
+	ec.QuotaBackendBytes = cfg.Quota
 	ec.UnsafeNoFsync = true
 	ec.StrictReconfigCheck = !cfg.Loose
 	ec.EnableGRPCGateway = false

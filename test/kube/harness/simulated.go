@@ -38,8 +38,8 @@ const staticPodPeriod = 100 * time.Millisecond
 // StartSimulated lets a farm's machines run Kubernetes, and starts controllers, all until the test ends. endpoint is a
 // loopback address of the test's own, for the cluster's endpoint (port 6443).
 //
-// A control plane's API server runs while the simulator says that its static pods do: from some seconds after its etcd is
-// healthy until that ends or the machine goes down, which kills it. It is reached over the machine's cable. The simulated
+// A control plane's API server runs with the extra arguments of its simulated static pod, and is killed when that
+// pod terminates or the machine goes down. It is reached over the machine's cable. The simulated
 // kubelet's reports become a Node with the machine's boot ID, a Lease and running pods. The name of a machine in the farm has
 // to be its host name, and the farm one with foreign Kubernetes.
 func StartSimulated(t testing.TB, farm *talossim.Farm, secrets *Secrets, endpoint string) *Simulated {
@@ -80,6 +80,7 @@ func StartSimulated(t testing.TB, farm *talossim.Farm, secrets *Secrets, endpoin
 type staticPod struct {
 	t         testing.TB
 	farm      *talossim.Farm
+	node      *talossim.Node
 	address   netip.Addr
 	clusterID string
 	path      string
@@ -92,7 +93,7 @@ func newStaticPod(t testing.TB, farm *talossim.Farm, node *talossim.Node, secret
 	address, err := netip.ParseAddr(node.Address())
 	require.NoError(t, err)
 	etcd := Etcd{Endpoints: []string{member.ClientURL(address)}}
-	return &staticPod{t: t, farm: farm, address: address, clusterID: secrets.bundle.Cluster.ID, path: path,
+	return &staticPod{t: t, farm: farm, node: node, address: address, clusterID: secrets.bundle.Cluster.ID, path: path,
 		server: newAPIServer(t, secrets, node.Address(), hiddenPort, etcd, endpoint)}
 }
 
@@ -120,7 +121,8 @@ func (p *staticPod) run(ctx context.Context, done chan<- struct{}) {
 }
 
 func (p *staticPod) start() (err error) {
-	if p.server.process, err = launch(p.path, p.server.dir, "kube-apiserver", p.server.args...); err != nil || p.front != nil {
+	args := slices.Concat(p.server.args, p.node.APIServerArgs())
+	if p.server.process, err = launch(p.path, p.server.dir, "kube-apiserver", args...); err != nil || p.front != nil {
 		return err
 	}
 	p.front, err = world.OpenRelay(net.JoinHostPort(p.address.String(), strconv.Itoa(Port)), []string{p.server.Address()},
