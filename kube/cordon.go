@@ -22,7 +22,7 @@ func (c *Client) Cordon(ctx context.Context, node Node, owner string) error {
 	if owner == "" {
 		return errors.New("a cordon needs an owner")
 	}
-	_, err := c.change(ctx, "cordoning "+node.Name, node, func(object *corev1.Node) (*nodePatch, error) {
+	_, err := c.change(ctx, "cordoning "+node.Name, node, func(object *corev1.Node) (nodePatch, error) {
 		by := object.Annotations[cordonAnnotation]
 		switch {
 		case object.Spec.Unschedulable && by == owner:
@@ -31,7 +31,7 @@ func (c *Client) Cordon(ctx context.Context, node Node, owner string) error {
 			return nil, &CordonedError{Node: clean(object.Name), By: clean(by)}
 		}
 		unschedulable := true
-		return &nodePatch{unschedulable: &unschedulable, owner: &owner}, nil
+		return &cordonPatch{unschedulable: &unschedulable, owner: &owner}, nil
 	})
 	return err
 }
@@ -43,26 +43,31 @@ func (c *Client) Uncordon(ctx context.Context, node Node, owner string) (bool, e
 		return false, errors.New("a cordon has an owner, and none is given")
 	}
 	lifted := false
-	_, err := c.change(ctx, "uncordoning "+node.Name, node, func(object *corev1.Node) (*nodePatch, error) {
+	_, err := c.change(ctx, "uncordoning "+node.Name, node, func(object *corev1.Node) (nodePatch, error) {
 		if object.Annotations[cordonAnnotation] != owner {
 			return nil, nil
 		}
 		if object.Spec.Unschedulable {
 			lifted = true
 		}
-		return &nodePatch{}, nil
+		return &cordonPatch{}, nil
 	})
 	return lifted && err == nil, err
 }
 
-// nodePatch is the part of a Node that a cordon changes. A nil field takes the value away.
-type nodePatch struct {
+// nodePatch builds a merge patch for one version of a Node.
+type nodePatch interface {
+	body(*corev1.Node) ([]byte, error)
+}
+
+// cordonPatch is the part of a Node that a cordon changes. A nil field takes the value away.
+type cordonPatch struct {
 	unschedulable *bool
 	owner         *string
 }
 
 // body gives the merge patch, tied to the object that it was decided on.
-func (p *nodePatch) body(object *corev1.Node) ([]byte, error) {
+func (p *cordonPatch) body(object *corev1.Node) ([]byte, error) {
 	return json.Marshal(map[string]any{
 		"metadata": map[string]any{
 			"uid":             object.UID,
@@ -76,7 +81,7 @@ func (p *nodePatch) body(object *corev1.Node) ([]byte, error) {
 // change looks at a node, lets decide say what is to be changed, and changes it, until decide says that nothing is. So each
 // success was seen on the object, and a patch whose answer was lost is found done, not sent blindly again: a second one
 // carries the newer resource version, with which a first one that arrives late can't be accepted.
-func (c *Client) change(ctx context.Context, doing string, node Node, decide func(*corev1.Node) (*nodePatch, error)) (*corev1.Node, error) {
+func (c *Client) change(ctx context.Context, doing string, node Node, decide func(*corev1.Node) (nodePatch, error)) (*corev1.Node, error) {
 	var last error
 	for range maxTries {
 		object, err := c.node(ctx, node.Name)

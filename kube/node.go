@@ -40,6 +40,8 @@ type Node struct {
 	// Taints keep pods away that don't tolerate them, as KEY=VALUE:EFFECT or KEY:EFFECT. Those that Kubernetes sets for
 	// conditions (node.kubernetes.io/...) are not among them.
 	Taints []string
+	// Metadata are all labels, as KEY=VALUE, and all taints. They are for comparison and are not cleaned.
+	Metadata []string
 	// KubeletVersion is like v1.36.3.
 	KubeletVersion string
 }
@@ -142,6 +144,7 @@ func nodeOf(object *corev1.Node, renewed time.Time) Node {
 		SystemUUID:      clean(object.Status.NodeInfo.SystemUUID),
 		KubeletVersion:  clean(object.Status.NodeInfo.KubeletVersion),
 		Heartbeat:       renewed,
+		Metadata:        metadataOf(object),
 	}
 	_, node.ControlPlane = object.Labels[controlPlaneLabel]
 	for _, address := range object.Status.Addresses {
