@@ -1,0 +1,98 @@
+// Package effect classifies config changes by when they take effect.
+//
+// Talos accepts many changes without a reboot that it then acts on only at the next boot, at the
+// next upgrade, or never.
+package effect
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/talos"
+)
+
+// When is the time at which a change takes effect.
+type When int
+
+// The times, earliest first.
+const (
+	Live When = iota
+	AtReboot
+	AtUpgrade
+	Never
+)
+
+// Change lists the fields of a config change that are not live.
+type Change struct {
+	Reboot []string
+	// Deferred take effect AtUpgrade or Never.
+	Deferred []string
+}
+
+// Classify compares the config that a machine runs with the desired one.
+func Classify(active, desired config.Provider) (Change, error) {
+	_, reboot, err := talos.NeedsReboot(active, desired)
+	if err != nil {
+		return Change{}, err
+	}
+	change := Change{Reboot: reboot}
+	for _, f := range fields {
+		switch {
+		case !f.changed(active, desired):
+		case f.when == AtReboot:
+			change.Reboot = append(change.Reboot, f.name)
+		default:
+			change.Deferred = append(change.Deferred, f.name)
+		}
+	}
+	slices.Sort(change.Reboot)
+	return change, nil
+}
+
+func (f field) changed(active, desired config.Provider) bool {
+	before, after := f.items(active), f.items(desired)
+	if !f.addIsLive {
+		return !maps.Equal(before, after)
+	}
+	for name, value := range before {
+		if now, kept := after[name]; kept && now != value || !kept && !f.removeIsLive {
+			return true
+		}
+	}
+	return false
+}
+
+// Of returns when a field in Change.Deferred takes effect.
+func Of(name string) When { return fieldNamed(name).when }
+
+// Explain describes those of the fields that take effect at the given time, with the remedy. It
+// returns "" if there are none.
+func Explain(when When, names []string) string {
+	byRemedy := map[string][]string{}
+	for _, name := range names {
+		if f := fieldNamed(name); f.when == when {
+			byRemedy[f.remedy] = append(byRemedy[f.remedy], name)
+		}
+	}
+	var parts []string
+	for _, remedy := range slices.Sorted(maps.Keys(byRemedy)) {
+		parts = append(parts, fmt.Sprintf("the change to %s %s", strings.Join(byRemedy[remedy], ", "), remedy))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// Hash identifies the value of a field. It is keyed, because a manifest may contain a password.
+func Hash(c config.Provider, name string) string {
+	if c.Machine() == nil {
+		return ""
+	}
+	mac := hmac.New(sha256.New, []byte(c.Machine().Security().Token()))
+	fmt.Fprintf(mac, "%q", fieldNamed(name).items(c))
+	return fmt.Sprintf("%.8x", mac.Sum(nil))
+}

@@ -1,0 +1,188 @@
+package effect
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"go.yaml.in/yaml/v4"
+)
+
+// InstallImage is the installer's repository. Its tag is compared with the running version instead.
+const InstallImage = "machine.install.image"
+
+const (
+	byUpgrade   = "takes effect at the next upgrade ('talosctl upgrade')"
+	byReinstall = "does not affect what is already on disk (wipe the volume or reinstall the machine)"
+	bySync      = "does not reach existing Kubernetes objects (run 'talosctl upgrade-k8s --to' with the current version, or use kubectl)"
+)
+
+// values are the named items of a field.
+type values map[string]any
+
+// field is a part of the config that Talos accepts without a reboot but does not act on at once.
+type field struct {
+	// name is stored in the state.
+	name   string
+	when   When
+	remedy string
+	// controlPlane is set if workers ignore the field.
+	controlPlane bool
+	// addIsLive is set if Talos acts on a new item, and removeIsLive if also on a removed one.
+	addIsLive, removeIsLive bool
+	read                    func(config.Provider) values
+}
+
+var fields = []field{
+	{name: "cluster.etcd", when: AtReboot, controlPlane: true, read: etcd},
+	{name: "EnvironmentConfig", when: AtReboot, read: environment},
+	{name: "machine.kernel.modules", when: AtReboot, addIsLive: true, read: kernelModules},
+	{name: "volumes.encryption", when: AtReboot, addIsLive: true, removeIsLive: true, read: encryptionKeys},
+
+	{name: InstallImage, when: AtUpgrade, remedy: byUpgrade, read: installImage},
+	{name: "machine.install", when: AtUpgrade, remedy: byUpgrade, read: installOptions},
+
+	{name: "machine.install.disk", when: Never, remedy: byReinstall, read: installDisk},
+	{name: "volumes.provisioning", when: Never, remedy: byReinstall, addIsLive: true, removeIsLive: true, read: provisioning},
+
+	// Talos creates the missing objects of a manifest, and never updates or deletes any.
+	{name: "cluster.inlineManifests", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: inlineManifests},
+	{name: "cluster.extraManifests", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: extraManifests},
+	{name: "cluster.proxy", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: proxy},
+	{name: "cluster.coreDNS", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: coreDNS},
+	{name: "cluster.network.cni", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: cni},
+}
+
+func fieldNamed(name string) field {
+	for _, f := range fields {
+		if f.name == name {
+			return f
+		}
+	}
+	return field{}
+}
+
+// items returns the field's values in a comparable form.
+func (f field) items(c config.Provider) map[string]string {
+	if f.read == nil || c.Machine() == nil || f.controlPlane && !c.Machine().Type().IsControlPlane() {
+		return nil
+	}
+	items := map[string]string{}
+	for name, value := range f.read(c) {
+		text, err := yaml.Marshal(value)
+		if err != nil {
+			text = fmt.Append(nil, value)
+		}
+		items[name] = string(text)
+	}
+	return items
+}
+
+func etcd(c config.Provider) values {
+	e := c.Cluster().Etcd()
+	return values{"image": e.Image(), "args": e.ExtraArgs(), "advertised": e.AdvertisedSubnets(), "listen": e.ListenSubnets()}
+}
+
+func environment(c config.Provider) values {
+	for _, document := range c.Documents() {
+		if env, ok := document.(*runtime.EnvironmentV1Alpha1); ok {
+			return values{"": env}
+		}
+	}
+	return nil
+}
+
+func kernelModules(c config.Provider) values {
+	found := values{}
+	for _, module := range c.Machine().Kernel().Modules() {
+		found[module.Name()] = module.Parameters()
+	}
+	return found
+}
+
+func installImage(c config.Provider) values {
+	image, _, _ := strings.Cut(c.Machine().Install().Image(), "@")
+	if colon := strings.LastIndex(image, ":"); colon > strings.LastIndex(image, "/") {
+		image = image[:colon]
+	}
+	return values{"": image}
+}
+
+func install(c config.Provider) v1alpha1.InstallConfig {
+	if machine := c.RawV1Alpha1().MachineConfig; machine != nil && machine.MachineInstall != nil {
+		return *machine.MachineInstall
+	}
+	return v1alpha1.InstallConfig{}
+}
+
+func installOptions(c config.Provider) values {
+	options := install(c)
+	options.InstallImage, options.InstallDisk, options.InstallDiskSelector, options.InstallWipe = "", "", nil, nil
+	return values{"": options}
+}
+
+func installDisk(c config.Provider) values {
+	return values{"disk": install(c).InstallDisk, "selector": install(c).InstallDiskSelector}
+}
+
+func provisioning(c config.Provider) values {
+	found := values{}
+	for name, v := range volumes(c) {
+		found[name] = []any{v.provisioning, v.filesystem}
+		if name != constants.StatePartitionLabel && name != constants.EphemeralPartitionLabel {
+			found[name+" encrypted"] = !v.encryption.IsZero() // BreaksBoot covers the system volumes.
+		}
+	}
+	return found
+}
+
+func encryptionKeys(c config.Provider) values {
+	found := values{}
+	for name, v := range volumes(c) {
+		if !v.encryption.IsZero() {
+			found[name] = v.encryption
+		}
+	}
+	return found
+}
+
+func inlineManifests(c config.Provider) values {
+	found := values{}
+	for _, manifest := range c.Cluster().InlineManifests() {
+		found[manifest.Name()] = manifest.Contents()
+	}
+	return found
+}
+
+func extraManifests(c config.Provider) values {
+	found := values{}
+	for _, url := range slices.Concat(c.Cluster().ExtraManifestURLs(), c.Cluster().ExternalCloudProvider().ManifestURLs()) {
+		found[url] = true
+	}
+	return found
+}
+
+func proxy(c config.Provider) values {
+	if p := c.Cluster().Proxy(); p.Enabled() {
+		return values{"image": p.Image(), "mode": p.Mode(), "args": p.ExtraArgs()}
+	}
+	return nil
+}
+
+func coreDNS(c config.Provider) values {
+	if dns := c.Cluster().CoreDNS(); dns.Enabled() {
+		return values{"image": dns.Image(), "domain": c.Cluster().Network().DNSDomain()}
+	}
+	return nil
+}
+
+func cni(c config.Provider) values {
+	if plugin := c.Cluster().Network().CNI(); plugin.Name() != "none" {
+		return values{"": plugin}
+	}
+	return nil
+}

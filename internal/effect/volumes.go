@@ -1,0 +1,57 @@
+package effect
+
+import (
+	"fmt"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"ichor.maesh.dev/talos"
+)
+
+type volume struct {
+	provisioning block.ProvisioningSpec
+	filesystem   block.FilesystemSpec
+	encryption   block.EncryptionSpec
+}
+
+// volumes returns the provisioned volumes by Talos's ID. EPHEMERAL exists without a document.
+func volumes(c config.Provider) map[string]volume {
+	found := map[string]volume{constants.EphemeralPartitionLabel: {}}
+	for _, document := range c.Documents() {
+		switch d := document.(type) {
+		case *block.VolumeConfigV1Alpha1:
+			found[d.Name()] = volume{provisioning: d.ProvisioningSpec, encryption: d.EncryptionSpec}
+		case *block.UserVolumeConfigV1Alpha1:
+			found[constants.UserVolumePrefix+d.Name()] = volume{d.ProvisioningSpec, d.FilesystemSpec, d.EncryptionSpec}
+		case *block.RawVolumeConfigV1Alpha1:
+			found[constants.RawVolumePrefix+d.Name()] = volume{provisioning: d.ProvisioningSpec, encryption: d.EncryptionSpec}
+		case *block.SwapVolumeConfigV1Alpha1:
+			found[constants.SwapVolumePrefix+d.Name()] = volume{provisioning: d.ProvisioningSpec, encryption: d.EncryptionSpec}
+		}
+	}
+	return found
+}
+
+// BreaksBoot returns why the machine would fail its next boot with the desired config, or "".
+// Talos leaves a mounted volume alone when its encryption changes, and then cannot open it.
+func BreaksBoot(active, desired config.Provider, on talos.Installation) string {
+	for _, system := range []struct {
+		name      string
+		encrypted talos.Fact
+	}{
+		{constants.StatePartitionLabel, on.StateEncrypted},
+		{constants.EphemeralPartitionLabel, on.EphemeralEncrypted},
+	} {
+		is := system.encrypted == talos.Yes || system.encrypted == talos.Unknown && encrypts(active, system.name)
+		if encrypts(desired, system.name) != is {
+			return fmt.Sprintf("encryption of the installed %s volume cannot be turned on or off, and the next boot would fail", system.name)
+		}
+	}
+	return ""
+}
+
+func encrypts(c config.Provider, name string) bool {
+	return !volumes(c)[name].encryption.IsZero() || c.Machine() != nil && c.Machine().SystemDiskEncryption().Get(name) != nil
+}
