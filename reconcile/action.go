@@ -47,6 +47,8 @@ const (
 	ActCordon   ActionKind = "cordon"
 	ActEvict    ActionKind = "evict"
 	ActUncordon ActionKind = "uncordon"
+	// ActUpdateNode sets the labels and taints that a worker may not set itself. It is idempotent.
+	ActUpdateNode ActionKind = "update-node"
 )
 
 // destructive says whether a call of this kind needs the cluster lock.
@@ -59,7 +61,9 @@ func (k ActionKind) destructive() bool {
 }
 
 // cordoning says whether a call is one of those to the Kubernetes API that need no intent.
-func (k ActionKind) cordoning() bool { return k == ActCordon || k == ActEvict || k == ActUncordon }
+func (k ActionKind) cordoning() bool {
+	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode
+}
 
 // Action is one thing to do, as decided from one look at the machines. It says what it saw, and the gate does it only where
 // the machine still shows that.
@@ -95,6 +99,8 @@ type Action struct {
 	// Node and NodeUID are the Kubernetes Node that a call to that API is about, Owner whose its cordon is, and Drain which drain
 	// a round belongs to.
 	Node, NodeUID, Owner, Drain string
+	// Set and Remove are labels and taints, as in kube.Node.Metadata.
+	Set, Remove []string
 }
 
 // carrier is the machine that the call is sent to.
@@ -133,7 +139,7 @@ func (a Action) String() string {
 }
 
 // Plan is what one decision gives: the state as it is to be stored first, and what is to be done then, in that order. The
-// first action of a plan is always safe to do; those after it only as long as each before it is a first config.
+// first action of a plan is always safe to do; those after it only as long as each before it is a first config or a Node update.
 type Plan struct {
 	Next    *statefile.State
 	Actions []Action

@@ -49,6 +49,8 @@ func silentMoment(op *statefile.OperationState) string { return "silence " + op.
 func stepMoment(op *statefile.OperationState) string   { return "step " + op.Digest }
 func callMoment(intent statefile.Intent) string        { return "call " + intent.Nonce }
 func rolloutMoment(r *statefile.RolloutState) string   { return "rollout " + r.Machine }
+func unhealthyMoment(machine string) string            { return "unhealthy " + machine }
+func quietMoment(machine string) string                { return "quiet " + machine }
 func evacuationMoment(machine string, e *statefile.Evacuation) string {
 	return "evacuation " + drainKey(machine, e)
 }
@@ -59,6 +61,12 @@ func moments(s *statefile.State) map[timeMark]bool {
 	add := func(what string, at time.Time) {
 		if !at.IsZero() {
 			all[momentOf(what, at)] = true
+		}
+	}
+	for name, m := range s.Machines {
+		if m.Unhealthy != nil {
+			add(unhealthyMoment(name), m.Unhealthy.Since)
+			add(quietMoment(name), m.Unhealthy.QuietSince)
 		}
 	}
 	for key, join := range s.Joins {

@@ -85,6 +85,7 @@ func operatedOn(s *statefile.State, name string) bool {
 // decide fills the plan. Each step that stops says so and returns; what comes after it in the order is not looked at.
 func (d *decision) decide() {
 	d.remember()
+	d.followRollback()
 	adoptEtcd(d.in, d.next, d.etcd)
 	d.admit()
 	if reason, is := paused(d.in.Cluster.Object.Metadata); is {
@@ -124,6 +125,9 @@ func (d *decision) decide() {
 	d.etcdActs()
 	if len(d.plan.Actions) == 0 {
 		d.leftovers()
+	}
+	if len(d.plan.Actions) == 0 {
+		d.updateNodes()
 	}
 }
 
@@ -304,6 +308,9 @@ func (d *decision) etcdActs() {
 	action, v, need := bootstrap(d.in, d.next, d.wanted, d.eligible, d.says)
 	d.plan.NeedBackups = d.plan.NeedBackups || need
 	d.cluster = v
+	if d.next.Lock != nil && d.next.Lock.Holder == lockRollout {
+		action = nil // A config is being tried, and must be confirmed first.
+	}
 	if action == nil {
 		var says map[string]verdict
 		action, says = joins(d.in, d.next, d.etcd, d.wanted, d.eligible)
@@ -344,10 +351,20 @@ func (d *decision) tell(says map[string]verdict) {
 func (d *decision) remember() {
 	d.next.AgentOn = d.agentOn()
 	for name, memory := range d.next.Machines {
+		trackHealth(d.in, name, memory)
+		if m := d.in.Cluster.Machine(name); m != nil {
+			d.updateConditions(m, memory)
+		}
 		seen, ok := d.in.see(name)
 		if !ok || seen.Mode != talos.ModeConfigured {
 			continue
 		}
+		if memory.StagedDigest != "" && memory.StagedDigest == nameOr(seen.Config.Persistent, seen.Config.Active) {
+			memory.PersistentDigest, memory.StagedDigest = memory.StagedDigest, ""
+		}
+		versions := talos.VersionsOf(seen.Active)
+		kubernetes, _, _ := strings.Cut(nameOr(versions.APIServer, versions.Kubelet), "@")
+		keep(&memory.Kubernetes, kubernetes)
 		keep(&memory.BootID, seen.BootID)
 		keep(&memory.Hostname, seen.Hostname)
 		keep(&memory.TalosVersion, seen.TalosVersion)
@@ -391,6 +408,7 @@ func cloneState(s *statefile.State) *statefile.State {
 	c.LastRestore = clonePointer(s.LastRestore)
 	c.Intent = clonePointer(s.Intent)
 	c.Lock = clonePointer(s.Lock)
+	c.Rollback = clonePointer(s.Rollback)
 	c.Rollout = clonePointer(s.Rollout)
 	if c.Rollout != nil {
 		c.Rollout.Evacuation = clonePointer(s.Rollout.Evacuation)

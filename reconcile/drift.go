@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"fmt"
-	"sort"
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -12,7 +11,7 @@ import (
 // The phases of a rollout on one machine.
 const (
 	phaseTry     = "try"     // the config is being tried: the node takes it back by itself
-	phaseTried   = "tried"   // it was seen to run; it is confirmed once the machine is no less Ready than before
+	phaseTried   = "tried"   // it was seen to run; it is confirmed once the machine is healthy
 	phaseConfirm = "confirm" // it is being made to stay
 	phaseSettle  = "settle"  // it stays; the next machine comes when this one runs and is Ready
 	phaseStage   = "stage"   // it is being stored for the next boot
@@ -23,17 +22,17 @@ const (
 func phaseWords(phase string) string {
 	switch phase {
 	case phaseDrain:
-		return "being emptied of its pods"
+		return "draining"
 	case phaseReboot:
 		return "rebooting"
 	case phaseLift:
-		return "taking pods again"
+		return "uncordoning"
 	case phaseLater:
 		return "to be tried again"
 	case phaseTry:
 		return "being tried"
 	case phaseConfirm:
-		return "being made to stay"
+		return "being confirmed"
 	case phaseSettle:
 		return "settling"
 	case phaseStage:
@@ -99,7 +98,7 @@ func tries(r *statefile.RolloutState, view ConfigView) bool {
 }
 
 // rollout decides how a changed config travels: one machine at a time, tried first and made to stay once the machine has
-// answered, the next when the last runs and is Ready. What needs a reboot is stored for the next boot.
+// been healthy with it. What needs a reboot is stored for the next boot.
 func rollout(in *Input, next *statefile.State, etcd etcdView, wanted []string, eligible func(string) bool,
 	aside func(*schema.TalosMachine) bool, reboots roller) (*Action, map[string]verdict) {
 	says := map[string]verdict{}
@@ -113,6 +112,10 @@ func rollout(in *Input, next *statefile.State, etcd etcdView, wanted []string, e
 			continue
 		}
 		states[name] = compareConfigs(next, name, seen.Config)
+		if seen.Config.Unsafe != "" {
+			says[name] = unsafeChange(name, seen)
+			continue
+		}
 		switch states[name] {
 		case configForeign:
 			says[name] = verdict{"ForeignConfig", fmt.Sprintf("a config that Ichor did not send is staged or tried on %s (active %s, at the next boot %s): "+
@@ -120,7 +123,7 @@ func rollout(in *Input, next *statefile.State, etcd etcdView, wanted []string, e
 		case configStaged:
 			staged = append(staged, m)
 		case configChange, configUnstored:
-			says[name] = verdict{"ChangePending", fmt.Sprintf("the config of %s differs from Git and waits for its turn", name)}
+			says[name] = queued(next, name, seen)
 			changed = append(changed, m)
 		}
 	}
@@ -138,25 +141,25 @@ func rollout(in *Input, next *statefile.State, etcd etcdView, wanted []string, e
 			return action, says
 		}
 	}
-	sortRollout(changed)
-	sortRollout(staged)
+	sortRollout(in, next, changed)
+	sortRollout(in, next, staged)
 	reboot := reboots.beginReboot(staged)
 	if next.Rollout != nil {
 		return reboot, says
 	}
 	if len(staged) > 0 && in.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
-		changed = withoutStaging(in, staged[0], changed, states, says)
+		changed = withoutStaging(in, next, staged[0], changed, states, says)
 	}
 	return begin(in, next, etcd, wanted, changed, states, says), says
 }
 
 // withoutStaging leaves out the machines on which a change would be stored while another one waits for its reboot with it: what a boot
 // makes of it is seen on one machine first.
-func withoutStaging(in *Input, first *schema.TalosMachine, changed []*schema.TalosMachine, states map[string]configState, says map[string]verdict) []*schema.TalosMachine {
+func withoutStaging(in *Input, next *statefile.State, first *schema.TalosMachine, changed []*schema.TalosMachine, states map[string]configState, says map[string]verdict) []*schema.TalosMachine {
 	var left []*schema.TalosMachine
 	for _, m := range changed {
 		seen, _ := in.see(m.Metadata.Name)
-		if kindOf(states[m.Metadata.Name], seen) != ActStage {
+		if kindOf(states[m.Metadata.Name], seen) != ActStage || needsRepair(in, next, m.Metadata.Name) || next.Rollback != nil {
 			left = append(left, m)
 			continue
 		}
@@ -173,7 +176,12 @@ func rolling(in *Input, next *statefile.State, etcd etcdView, wanted []string, m
 	state, compared := states[name]
 	late := in.passed(rolloutMoment(r), r.Since) > in.Timing.ComeBack
 	if compared && seen.Config.Wanted != r.Digest {
-		if r.Stopped == "" && tries(r, seen.Config) && !late {
+		if tries(r, seen.Config) && !late {
+			if seen.Config.Wanted == r.From && (next.Lock == nil || next.Lock.Holder == lockRollout) {
+				action := configAction(in, next, ActConfirm, name, seen)
+				action.Why = fmt.Sprintf("rolling %s back to its previous config", name)
+				return action, false
+			}
 			// A second try would be taken back to the first one, not to what was there before it.
 			says[name] = verdict{"RollingOut", fmt.Sprintf("Git changed while %s tried the former change, which it takes back first", name)}
 			return nil, false
@@ -186,7 +194,7 @@ func rolling(in *Input, next *statefile.State, etcd etcdView, wanted []string, m
 		return nil, true
 	}
 	says[name] = verdict{"RollingOut", fmt.Sprintf("a changed config is being rolled to %s (%s since %s)", name, phaseWords(r.Phase), r.Since.Format("15:04:05Z"))}
-	back := ok && seen.Mode == talos.ModeConfigured && atLeastAsReady(r, seen)
+	back := ok && seen.Mode == talos.ModeConfigured && recovered(in, next, seen)
 	arrived := compared && (state == configSame || state == configStaged)
 	switch {
 	case r.Stopped != "" && back && arrived:
@@ -197,8 +205,8 @@ func rolling(in *Input, next *statefile.State, etcd etcdView, wanted []string, m
 		return nil, false
 	case r.Phase == phaseAgain && compared && !arrived:
 		return rollAgain(in, next, etcd, wanted, m, state, says), false
-	case r.Phase == phaseTried && compared && state == configUnstored && back:
-		return configAction(in, next, ActConfirm, name, seen), false
+	case r.Phase == phaseTried && compared && state == configUnstored && !late:
+		return verifyTry(in, next, m, seen, says), false
 	case (r.Phase == phaseTried || r.Phase == phaseTry) && compared && state == configChange:
 		revertedTry(in, next, seen, says)
 		return nil, false
@@ -206,14 +214,18 @@ func rolling(in *Input, next *statefile.State, etcd etcdView, wanted []string, m
 		endRollout(next)
 		return nil, true
 	case late:
-		stop(next, fmt.Sprintf("%s did not come back within %s after its config changed (it was %s): %s", name, in.Timing.ComeBack, phaseWords(r.Phase),
-			waysOn), says)
+		stop(next, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, in.Timing.ComeBack,
+			nameOr(unhealthy(in, next, name), phaseWords(r.Phase)), waysOn), says)
+	case r.Phase == phaseTried && !ok:
+		r.Cause = noResponse
 	}
 	return nil, false
 }
 
+const noResponse = "the Talos API did not respond"
+
 // waysOn ends the sentence of a rollout that stopped at a machine that isn't there.
-const waysOn = "the rollout goes no further; mend it or change Git; paused or taken out of Git it lets the others go on"
+const waysOn = "the rollout is stopped until you repair the machine, correct the commit, or pause the machine"
 
 // rollAgain sends once more what came to nothing, when a pause is over and nothing speaks against it.
 func rollAgain(in *Input, next *statefile.State, etcd etcdView, wanted []string, m *schema.TalosMachine, state configState,
@@ -248,13 +260,12 @@ func again(in *Input, next *statefile.State, why string) {
 func revertedTry(in *Input, next *statefile.State, seen Seen, says map[string]verdict) {
 	r := next.Rollout
 	switch {
-	case r.Epoch != next.Writer.Epoch:
+	case r.Epoch != next.Writer.Epoch, r.Phase == phaseTried && r.Cause == "" && seen.BootID == r.BootID:
 		again(in, next, "nobody was there to confirm it")
 	case r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID:
 		again(in, next, "the machine was booted while it tried the change")
 	default:
-		stop(next, fmt.Sprintf("%s took the changed config back: while it was tried the machine did not answer, or was less Ready than before; the "+
-			"rollout goes no further until Git changes", r.Machine), says)
+		stop(next, rolledBack(r.Machine, nameOr(r.Cause, noResponse)), says)
 		return
 	}
 	if r.Stopped != "" {
@@ -278,9 +289,18 @@ func begin(in *Input, next *statefile.State, etcd etcdView, wanted []string, cha
 			says[name] = verdict{"ChangePending", fmt.Sprintf("the config of %s differs from Git; it waits: %s", name, why)}
 			continue
 		}
+		if why := unhealthy(in, next, name); why != "" && abandonedTry(next.Machines[name], states[name], seen) {
+			says[name] = verdict{"RollingOut", fmt.Sprintf("%s is trying a new config: %s", name, why)}
+			return nil
+		}
 		return configAction(in, next, kindOf(states[name], seen), name, seen)
 	}
 	return nil
+}
+
+// abandonedTry reports a try that outlived its rollout, as when the machine was paused briefly.
+func abandonedTry(memory *statefile.MachineState, state configState, seen Seen) bool {
+	return state == configUnstored && seen.Config.Active != memory.ConfigDigest
 }
 
 // kindOf is the call that a machine's change needs next.
@@ -294,84 +314,21 @@ func kindOf(state configState, seen Seen) ActionKind {
 	return ActTry
 }
 
-// mayNotRoll says why a machine's turn has not come.
-func mayNotRoll(in *Input, next *statefile.State, etcd etcdView, wanted []string, m *schema.TalosMachine) string {
-	name := m.Metadata.Name
-	seen, _ := in.see(name)
-	if next.Lock != nil && next.Lock.Holder != lockRollout {
-		return fmt.Sprintf("the cluster lock is held by %s (%s)", next.Lock.Holder, next.Lock.Reason)
-	}
-	if in.turn != "" {
-		return fmt.Sprintf("the operation %s comes first", in.turn)
-	}
-	if seen.Stage != "running" && seen.Stage != "booting" {
-		return fmt.Sprintf("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))
-	}
-	if isControlPlane(m) {
-		switch {
-		case next.Bootstrap == nil:
-			return ""
-		case next.Bootstrap.Done.IsZero():
-			return "etcd is being bootstrapped"
-		}
-		if ok, why := etcd.healthy(wanted); !ok {
-			return "control planes change only while etcd is healthy, and " + why
-		}
-		if count := in.Cluster.Object.Spec.ControlPlane.Count; len(etcd.members) > count {
-			return fmt.Sprintf("etcd has %d members and count is %d; control planes change again once one was removed, or count was raised",
-				len(etcd.members), count)
-		}
-		return ""
-	}
-	return tooManyWorkersDown(in, name, false)
-}
-
-// tooManyWorkersDown counts the other workers that are not available against maxUnavailableWorkers. Before a machine is emptied, one that takes
-// no pods counts too.
-func tooManyWorkersDown(in *Input, name string, emptied bool) string {
-	total, down := in.aside.approved, in.aside.down
-	if emptied {
-		down = in.aside.downOrCordoned
-	}
-	for _, m := range in.Cluster.Machines {
-		if isControlPlane(m) || !m.Spec.Approved {
-			continue
-		}
-		total++
-		if m.Metadata.Name != name && unavailable(in, m, emptied) {
-			down++
-		}
-	}
-	limit, err := in.Cluster.Object.Spec.Rollout.MaxUnavailableWorkers.Of(total)
-	if err != nil {
-		return "spec.rollout.maxUnavailableWorkers: " + err.Error()
-	}
-	if down >= limit {
-		if emptied {
-			return fmt.Sprintf("%d other workers of %d are not Ready, or are cordoned, and maxUnavailableWorkers is %d", down, total, limit)
-		}
-		return fmt.Sprintf("%d other workers of %d are not Ready and maxUnavailableWorkers is %d", down, total, limit)
-	}
-	return ""
-}
-
-// unavailable says whether a machine is not there for pods; where one is to be emptied, a cordoned one is not either.
-func unavailable(in *Input, m *schema.TalosMachine, emptied bool) bool {
-	seen, ok := in.see(m.Metadata.Name)
-	return !ok || !runsReady(seen) || emptied && seen.Unschedulable == talos.Yes
-}
-
 func configAction(in *Input, next *statefile.State, kind ActionKind, name string, seen Seen) *Action {
 	why := map[ActionKind]string{
-		ActTry:     "the config of %s differs from Git: it is tried, and taken back by the machine unless it answers",
-		ActConfirm: "%s runs the config of Git and answers: the config is made to stay",
+		ActTry:     "the config of %s differs from Git: applying it in try mode",
+		ActConfirm: "confirming the config that %s runs",
 		ActStage:   "the config of %s differs from Git in what needs a reboot: it is stored for the next boot",
 	}[kind]
-	return &Action{
+	action := &Action{
 		Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Wanted, Lock: lockRollout, Attempt: 1,
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "ready": yesNo(runsReady(seen))},
 		Why:   fmt.Sprintf(why, name),
 	}
+	if failing := problemKeys(seen); failing != "" {
+		action.Facts["failing"] = failing
+	}
+	return action
 }
 
 // endRollout ends the rollout at a machine. A cordon that it could not lift is remembered: the next that can be done about it is done.
@@ -388,30 +345,6 @@ func releaseLock(next *statefile.State, holder string) {
 	if next.Lock != nil && next.Lock.Holder == holder {
 		next.Lock = nil
 	}
-}
-
-// runsReady says whether a machine runs and is Ready, its Kubernetes Node included where that is known.
-func runsReady(seen Seen) bool {
-	return seen.Mode == talos.ModeConfigured && seen.Stage == "running" && seen.Ready && seen.NodeReady != talos.No
-}
-
-// atLeastAsReady says whether a machine is no less Ready than before its config changed.
-func atLeastAsReady(r *statefile.RolloutState, seen Seen) bool {
-	if r.WasReady {
-		return runsReady(seen)
-	}
-	return seen.Stage == "running" || seen.Stage == "booting"
-}
-
-// sortRollout puts control planes before workers, each by name.
-func sortRollout(machines []*schema.TalosMachine) {
-	sort.SliceStable(machines, func(i, j int) bool {
-		a, b := machines[i], machines[j]
-		if isControlPlane(a) != isControlPlane(b) {
-			return isControlPlane(a)
-		}
-		return a.Metadata.Name < b.Metadata.Name
-	})
 }
 
 func short(digest string) string {

@@ -53,7 +53,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *Action {
 			continue
 		}
 		f.next.Rollout = &statefile.RolloutState{Machine: name, Digest: seen.Config.Wanted, Phase: phaseDrain, Since: f.in.now(), BootID: seen.BootID,
-			From: seen.Config.Active, WasReady: true, Epoch: f.next.Writer.Epoch}
+			From: seen.Config.Active, WasReady: runsReady(seen), Epoch: f.next.Writer.Epoch}
 		f.next.Lock = &statefile.Lock{Holder: lockRollout, Reason: "the reboot of " + name + " for a changed config", Since: f.in.now()}
 		action, _ := f.reboot(m, configStaged, true)
 		return action
@@ -69,8 +69,8 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	case schema.RebootsManual:
 		return fmt.Sprintf("reboot it with ichor run-op node reboot %s", name)
 	case schema.RebootsWindow:
-		if open, next := f.in.windowOpen(f.next); !open {
-			return fmt.Sprintf("it is rebooted once a window opens (%s)", next)
+		if open, next := f.in.windowOpen(f.next); !open && f.next.Rollback == nil {
+			return fmt.Sprintf("it is rebooted once a window opens (%s), or by 'ichor run-op node reboot %s'", next, name)
 		}
 	}
 	if why := mayNotRoll(f.in, f.next, f.etcd, f.wanted, m); why != "" {
@@ -80,7 +80,7 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 		return "it waits: " + nameOr(why, wait)
 	}
 	if !isControlPlane(m) {
-		if why := tooManyWorkersDown(f.in, name, true); why != "" {
+		if why := tooManyWorkersDown(f.in, f.next, name, true); why != "" {
 			return "it waits: " + why
 		}
 	}
@@ -129,18 +129,22 @@ func windowOpen(windows []schema.Window, now time.Time) (open bool, next string)
 func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool) (action *Action, done bool) {
 	r, name := f.next.Rollout, m.Metadata.Name
 	seen, ok := f.in.see(name)
+	if (r.Stopped != "" || r.Phase == phaseLater) && r.DrainSettings != "" && r.DrainSettings != drainSettings(f.in) {
+		endRollout(f.next) // The new settings may let the drain succeed, so start again at once.
+		return nil, true
+	}
 	if r.Stopped != "" {
 		if act, lifted := f.lifted(name); !lifted && act != nil {
 			return act, false
 		}
 		f.says[name] = verdict{"RolloutStopped", r.Stopped}
-		if !compared || seen.Config.Wanted == r.Digest && (state != configSame || !runsReady(seen)) {
+		if !compared || seen.Config.Wanted == r.Digest && (state != configSame || unhealthy(f.in, f.next, name) != "") {
 			return nil, false
 		}
 		endRollout(f.next)
 		return nil, true
 	}
-	f.says[name] = verdict{"RollingOut", fmt.Sprintf("%s is rebooted for a changed config (%s since %s)", name, phaseWords(r.Phase), r.Since.Format("15:04:05Z"))}
+	f.says[name] = verdict{"RollingOut", fmt.Sprintf("%s has a config change that needs a reboot (%s since %s)", name, phaseWords(r.Phase), r.Since.Format("15:04:05Z"))}
 	switch r.Phase {
 	case phaseDrain:
 		if compared && state != configStaged || f.in.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
@@ -153,16 +157,20 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 		return f.back(m, state, compared)
 	case phaseLater:
 		if f.in.passed(rolloutMoment(r), r.Since) < f.in.Timing.ComeBack && (!compared || state == configStaged) {
-			f.says[name] = verdict{"RebootRequired", fmt.Sprintf("%s could not be emptied for its reboot and is tried again %s after %s", name, f.in.Timing.ComeBack, r.Since.Format("15:04:05Z"))}
+			f.says[name] = verdict{"RebootRequired", fmt.Sprintf("%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
+				name, nameOr(r.Cause, "it could not be drained"), r.Since.Add(f.in.Timing.ComeBack).Format("15:04:05Z"), skipDrainHint(schema.ActionReboot, name))}
 			return nil, false
 		}
-		if compared && state == configStaged && f.mayNotRebootYet(m) == "" {
-			r.Evacuation = nil
+		if why := f.mayNotRebootYet(m); why != "" {
+			f.says[name] = verdict{"RebootRequired", fmt.Sprintf("%s has a config change that needs a reboot; %s", name, why)}
+		} else if compared && state == configStaged {
+			r.Evacuation, r.Cause, r.DrainSettings = nil, "", ""
 			f.next.Lock = &statefile.Lock{Holder: lockRollout, Reason: "the reboot of " + name + " for a changed config", Since: f.in.now()}
 			f.phase(phaseDrain)
 			return f.reboot(m, state, compared)
 		}
 		if compared && state != configStaged || f.in.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
+			delete(f.says, name)
 			endRollout(f.next)
 			return nil, true
 		}
@@ -199,6 +207,12 @@ func (f *roller) drain(m *schema.TalosMachine, seen Seen, there bool) *Action {
 		f.says[name] = verdict{"RollingOut", fmt.Sprintf("%s is to be rebooted for a changed config, and waits: %s", name, nameOr(why, nameOr(wait, "it gives no answer")))}
 		return nil
 	}
+	if why := cannotDrain(f.in, m, seen); why != "" && !r.WasReady {
+		if r.Evacuation == nil {
+			r.Evacuation = &statefile.Evacuation{Owner: cordonForRollout, Since: f.in.now()}
+		}
+		r.Evacuation.Undrained = why
+	}
 	out := evacuate(f.in, name, cordonForRollout, &r.Evacuation)
 	if e := r.Evacuation; e != nil && e.Cordoned { // a cordon that an earlier rollout left there is this one's now
 		f.next.Cordons = slices.DeleteFunc(f.next.Cordons, func(left statefile.LeftCordon) bool { return left.NodeUID == e.NodeUID })
@@ -227,15 +241,21 @@ func (f *roller) drain(m *schema.TalosMachine, seen Seen, there bool) *Action {
 func (f *roller) giveUp(name, why string) *Action {
 	r := f.next.Rollout
 	r.Failures++
+	r.Cause, r.DrainSettings = why, drainSettings(f.in)
 	if r.Failures >= mostFailures {
-		stop(f.next, fmt.Sprintf("%s was to be rebooted for a changed config and that came to nothing %d times, last: %s; the rollout goes no further until Git changes or %s is "+
-			"rebooted (ichor run-op node reboot %s)", name, r.Failures, why, name, name), f.says)
+		stop(f.next, fmt.Sprintf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes; %s",
+			name, r.Failures, why, skipDrainHint(schema.ActionReboot, name)), f.says)
 		return nil
 	}
 	f.phase(phaseLift)
 	f.says[name] = verdict{"RollingOut", why}
 	act, _ := f.lifted(name)
 	return act
+}
+
+func drainSettings(in *Input) string {
+	drain := in.Cluster.Object.Spec.Rollout.Drain
+	return fmt.Sprintf("timeout=%s force=%t", drain.Limit(), drain.Force)
 }
 
 // back waits for a machine that was rebooted.
@@ -249,11 +269,18 @@ func (f *roller) back(m *schema.TalosMachine, state configState, compared bool) 
 		}
 		missing = nodeReturned(f.in, name)
 	}
+	seen, _ := f.in.see(name)
+	booted := compared && seen.BootID != "" && seen.BootID != r.BootID
 	switch {
 	case missing == "":
 		r.Failures = 0
 		f.phase(phaseLift)
 		return f.reboot(m, state, compared)
+	case booted && (seen.Config.Wanted != r.Digest || !r.WasReady) && needsRepair(f.in, f.next, name):
+		// It needs the corrected config, or it depends on other machines that need this one.
+		endRollout(f.next)
+		return nil, true
+	case booted && failingFor(f.in, f.next, name, f.in.Timing.ComeBack) && startRollback(f.next, unhealthy(f.in, f.next, name)):
 	case f.in.passed(rolloutMoment(r), r.Since) >= f.in.Timing.Return:
 		stop(f.next, fmt.Sprintf("%s did not come back within %s of its reboot for a changed config: %s; it is not rebooted again: %s", name, f.in.Timing.Return, missing, waysOn), f.says)
 		return nil, false
@@ -284,7 +311,7 @@ func resolveRolledReboot(in *Input, next *statefile.State, intent statefile.Inte
 		r.Phase = phaseDrain
 		if failure := refusedByMachine(intent).failure; failure != "" {
 			r.Failures++
-			r.Phase, r.Since = phaseLift, in.now()
+			r.Phase, r.Since, r.Cause = phaseLift, in.now(), failure
 			if r.Failures >= mostFailures {
 				r.Stopped = failure + "; the rollout goes no further until Git changes"
 			}

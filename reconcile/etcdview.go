@@ -26,15 +26,18 @@ type etcdView struct {
 	// joined says which machines are started voters, caught up and healthy; working those that would be but for an alarm that etcd is
 	// out of space, which is what a defragmentation is against.
 	joined, working map[string]bool
+	// stopped are the machines that respond and show that their etcd is not running.
+	stopped map[string]bool
 }
 
 // viewEtcd puts the observations of all control planes together.
 func viewEtcd(in *Input) etcdView {
 	v := etcdView{machine: map[uint64]string{}, member: map[string]talos.EtcdMember{}, joined: map[string]bool{},
-		working: map[string]bool{}}
+		working: map[string]bool{}, stopped: map[string]bool{}}
 	names := controlPlaneNames(in)
 	for _, name := range names {
 		seen, ok := in.see(name)
+		v.stopped[name] = etcdStopped(seen)
 		if !ok || seen.Etcd.Members == nil {
 			continue
 		}
@@ -64,6 +67,12 @@ func viewEtcd(in *Input) etcdView {
 		v.working[name] = works && onlyOutOfSpace(etcd)
 	}
 	return v
+}
+
+// etcdStopped requires the service list as evidence. An etcd that runs but does not respond may
+// still be voting.
+func etcdStopped(seen Seen) bool {
+	return len(seen.Services) > 0 && seen.Etcd.Service != "Running" && seen.Etcd.MemberID == 0
 }
 
 // note keeps the longer list when two differ by a change under way, and says so when they have no member in common: then

@@ -63,6 +63,10 @@ func Foretell(in Input) Forecast { return foretell(in, true) }
 
 // foretell is Foretell; inParts lets it follow rollouts through a part of the machines at a time.
 func foretell(in Input, inParts bool) Forecast {
+	in.Timing.Quiet = 0 // Nothing crashes in a forecast.
+	if in.NodeName == "" && in.LocalAddresses == nil {
+		in.NodeName = in.hostname(in.State.AgentOn) // The order depends on where the agent runs.
+	}
 	f := &foretelling{in: in, world: imagine(&in)}
 	// A machine is tried, confirmed, waited for; the rest is for joins, mending and what was under way.
 	limit := 200 + 20*len(in.Cluster.Machines)
@@ -149,6 +153,9 @@ func (f *foretelling) act(plan Plan) (acted, refused bool) {
 		if action.Kind.cordoning() {
 			f.world.do(action)
 			f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine})
+			if acted = true; action.Kind == ActUpdateNode {
+				continue
+			}
 			return true, false
 		}
 		next := f.in.State

@@ -103,7 +103,8 @@ func (f *foretelling) standsBy(m *schema.TalosMachine, window bool) (waits, inLi
 		policy := f.in.Cluster.Object.Spec.Rollout.RebootPolicy()
 		return policy == schema.RebootsManual || policy == schema.RebootsWindow && !window, false
 	case "ChangePending":
-		return true, true
+		inOrder := turnOf(&f.in, state, m) == workerTurn
+		return inOrder, inOrder
 	}
 	return true, false
 }
@@ -117,12 +118,16 @@ func (f *foretelling) windowOpen() bool {
 func (f *foretelling) enough(plan Plan) bool {
 	refusal := f.refusals(plan.Next)
 	return len(plan.Actions) > 0 && f.windowOpen() == f.part.window &&
-		!slices.ContainsFunc(plan.Actions, func(a Action) bool { return refusal(a) != "" })
+		!slices.ContainsFunc(plan.Actions, func(a Action) bool {
+			// These come after every other worker, including those that were put aside.
+			last := a.Kind == ActUpdateNode || a.Machine == plan.Next.AgentOn
+			return last || refusal(a) != ""
+		})
 }
 
 // add counts a worker in.
 func (c *asideWorkers) add(in *Input, m *schema.TalosMachine) {
-	if m.Spec.Approved {
+	if m.Spec.Approved && !in.remembered(m.Metadata.Name).Removed {
 		c.approved++
 		if unavailable(in, m, false) {
 			c.down++

@@ -256,7 +256,7 @@ func (g *Gate) intend(ctx context.Context, c call, a attempt) (statefile.Intent,
 func (g *Gate) send(ctx context.Context, s Session, a attempt, c call) error {
 	switch c.action.Kind {
 	case ActFirstConfig, ActTry, ActConfirm, ActStage:
-		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: c.config, Mode: a.mode})
+		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: c.config, Mode: a.mode, TryFor: g.Timing.tryFor(!c.worker)})
 	case ActBootstrap:
 		return s.Bootstrap(ctx)
 	case ActRemoveMember:

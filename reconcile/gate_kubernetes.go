@@ -45,6 +45,12 @@ func (g *Gate) cordoning(ctx context.Context, c call) error {
 			return nil // as good; the next look shows whose it is
 		}
 		return err
+	case ActUpdateNode:
+		updater, ok := g.Kubernetes.(nodeUpdater)
+		if !ok {
+			return errors.New("this Kubernetes client cannot set labels and taints")
+		}
+		return updater.UpdateNode(ctx, node, c.action.Set, c.action.Remove)
 	case ActUncordon:
 		_, err := g.Kubernetes.Uncordon(ctx, node, c.action.Owner)
 		return err

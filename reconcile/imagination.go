@@ -25,6 +25,8 @@ type imagination struct {
 	drained string
 	// etcds are the machines that may have an etcd.
 	etcds []string
+	// metadata are the labels and taints that Ichor has set on each Node.
+	metadata map[string][]string
 }
 
 // cordonOfOthers owns the cordons that the state knows nothing of.
@@ -38,6 +40,12 @@ func imagine(in *Input) *imagination {
 	for name, s := range w.seen {
 		if s.Unschedulable == talos.Yes {
 			w.cordons[name] = cordonOfOthers
+		}
+	}
+	w.metadata = map[string][]string{}
+	for name, memory := range in.State.Machines {
+		if memory.Node != nil && memory.Node.InSync {
+			w.metadata[name] = memory.Node.Owned
 		}
 	}
 	w.etcds = controlPlaneNames(in)
@@ -74,7 +82,7 @@ func (w *imagination) kubernetes() *KubernetesView {
 			continue
 		}
 		node := kube.Node{Name: nameOr(s.Hostname, name), UID: "forecast-" + name, SystemUUID: s.UUID, BootID: s.BootID, CordonedBy: w.cordons[name]}
-		node.Unschedulable = node.CordonedBy != ""
+		node.Unschedulable, node.Metadata = node.CordonedBy != "", w.metadata[name]
 		if runsReady(s) {
 			node.Ready = kube.Yes
 		}
@@ -94,6 +102,9 @@ func (w *imagination) do(a Action) {
 		delete(w.cordons, a.Machine)
 		w.schedulable(a.Machine)
 		return
+	case ActUpdateNode:
+		w.metadata[a.Machine] = a.Set
+		return
 	case ActEvict:
 		w.drained = a.Drain
 		return
@@ -104,7 +115,7 @@ func (w *imagination) do(a Action) {
 	case ActFirstConfig:
 		w.configure(&s, a)
 	case ActTry:
-		c.Active, c.Owner = a.Digest, w.in.Mark
+		c.Active, c.Owner, s.StaticPods = a.Digest, w.in.Mark, nil
 		arrive(c)
 	case ActConfirm:
 		c.Active, c.Persistent = a.Digest, a.Digest
@@ -161,6 +172,7 @@ func (w *imagination) boot(s *Seen) {
 		s.BootID = fmt.Sprintf("forecast-%d", w.boots)
 	}
 	s.Stage, s.Ready, s.Unmet = "booting", false, nil
+	s.Services, s.StaticPods = nil, nil
 	if c := &s.Config; c.Persistent != "" {
 		c.Active = c.Persistent
 		if c.Active == c.Wanted {
@@ -201,6 +213,7 @@ func (w *imagination) live(f *Forecast) bool {
 			}
 		}
 		s.Stage, s.Ready, s.NodeReady = "running", true, talos.Yes
+		s.Services, s.StaticPods = nil, nil
 		w.seen[name] = s
 		w.schedulable(name)
 		changed = true

@@ -85,6 +85,9 @@ func rename(s *statefile.State, old, name string) {
 	if s.Rollout != nil {
 		to(&s.Rollout.Machine)
 	}
+	if s.Rollback != nil {
+		to(&s.Rollback.Machine)
+	}
 	for n := range s.Cordons {
 		to(&s.Cordons[n].Machine)
 	}

@@ -33,12 +33,15 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in Input) 
 			if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {
 				return false, w.fenced(err)
 			}
-			if action.Kind == ActFirstConfig && errors.Is(err, errUntouched) {
+			if action.Kind == ActFirstConfig && errors.Is(err, errUntouched) || action.Kind == ActUpdateNode && !errors.Is(err, errRefused) {
 				w.deferred[action.Machine] = deferral{w.agent.scrubber.Text(err.Error()), w.agent.clock.Now().Add(12 * w.agent.timing.Retry)}
 				w.log.Warn("not configured", "machine", action.Machine, "why", err)
 				continue
 			}
 			return acted, trouble("NotDone", "%w", err)
+		}
+		if action.Kind == ActUpdateNode {
+			continue
 		}
 		if action.Kind.cordoning() {
 			return false, nil // pods need a moment to go: the next look comes when the pass is over
@@ -96,7 +99,7 @@ func (w *worker) call(desired Cluster, action Action, in Input, base *statefile.
 		if target == nil {
 			return call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git", action.Kind, action.Machine)
 		}
-		rendered, err := w.compare.Render(target, in.Seen[action.Machine].Active, true)
+		rendered, err := w.configFor(target, action, in.Seen[action.Machine])
 		if err != nil {
 			return call{}, trouble("RenderFailed", "%w", err)
 		}

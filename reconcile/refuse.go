@@ -260,6 +260,9 @@ func refuseQuorum(a attempt) string {
 	if a.etcd.split != "" {
 		return a.etcd.split + "; look at both, and restore one from a backup"
 	}
+	if a.action.Kind == ActReboot && a.action.Lock != lockJoins && a.etcd.stopped[a.action.Machine] {
+		return "" // No quorum depends on it.
+	}
 	if !a.etcd.known {
 		if a.state.Bootstrap == nil {
 			return ""

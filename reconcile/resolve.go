@@ -45,6 +45,9 @@ func begun(s *statefile.State, a Action, intent statefile.Intent) {
 		phase := phaseTry
 		if a.Kind == ActStage {
 			phase = phaseStage
+			// The machine may not respond again until this rollout is forgotten.
+			m := s.Machines[a.Machine]
+			m.ConfigDigest, m.PersistentDigest, m.StagedDigest = a.Facts["active"], a.Facts["persistent"], a.Digest
 		}
 		s.Rollout = newRollout(s, a, phase, intent)
 	case ActConfirm:
@@ -64,9 +67,9 @@ func begun(s *statefile.State, a Action, intent statefile.Intent) {
 // newRollout is a rollout that comes to a machine. What came to nothing there before is remembered.
 func newRollout(s *statefile.State, a Action, phase string, intent statefile.Intent) *statefile.RolloutState {
 	r := &statefile.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
-		From: nameOr(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Epoch: s.Writer.Epoch}
+		From: nameOr(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"], Epoch: s.Writer.Epoch}
 	if had := s.Rollout; had != nil && had.Machine == a.Machine && had.Digest == a.Digest {
-		r.Failures, r.WasReady = had.Failures, had.WasReady
+		r.Failures, r.WasReady, r.Failing = had.Failures, had.WasReady, had.Failing
 	}
 	return r
 }
@@ -243,9 +246,10 @@ func resolveConfig(in *Input, next *statefile.State, intent statefile.Intent) (r
 	switch {
 	case answered && kind == ActTry && view.Active == intent.Digest:
 		next.Rollout.Phase, next.Rollout.Since = phaseTried, in.now()
+		restartQuietPeriod(in, intent.Machine, memory)
 		return resolveDone, "it runs the tried config"
 	case answered && kind == ActConfirm && view.Active == intent.Digest && view.Persistent == intent.Digest:
-		memory.ConfigDigest, memory.PersistentDigest = intent.Digest, intent.Digest
+		memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest = intent.Digest, intent.Digest, ""
 		next.Rollout.Phase, next.Rollout.Since = phaseSettle, in.now()
 		return resolveDone, "the config stays"
 	case answered && kind == ActStage && view.Persistent == intent.Digest:
@@ -253,7 +257,11 @@ func resolveConfig(in *Input, next *statefile.State, intent statefile.Intent) (r
 		return resolveDone, "the config waits for the next boot"
 	case answered && intent.Outcome == statefile.OutcomeRefused:
 		return refusedConfig(in, next, intent)
-	case answered && noEffect(in, next, intent, in.Timing.TryTimeout):
+	case answered && noEffect(in, next, intent, min(in.Timing.TryTimeout, time.Minute)):
+		if r := next.Rollout; kind == ActConfirm && intent.Outcome != statefile.OutcomeOK && tries(r, view) && view.Active != memory.ConfigDigest {
+			r.Phase = phaseTried // The try is still running, and its timeout bounds the retries.
+			return resolveNone, "the machine shows no trace of it"
+		}
 		if kind == ActTry && intent.Outcome == statefile.OutcomeOK {
 			// It took the config, and took it back before anybody saw it: the rollout judges why.
 			return resolveNone, "it no longer runs the tried config"
@@ -365,6 +373,9 @@ func dropCondition(m *statefile.MachineState, kind string) {
 	for i := range m.Conditions {
 		if m.Conditions[i].Type == kind {
 			m.Conditions = append(m.Conditions[:i:i], m.Conditions[i+1:]...)
+			if len(m.Conditions) == 0 {
+				m.Conditions = nil // as it is read back
+			}
 			return
 		}
 	}

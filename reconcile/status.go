@@ -3,6 +3,7 @@ package reconcile
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"sort"
 	"strings"
 
@@ -21,9 +22,12 @@ func (d *decision) conclude() {
 		if !said || v.none() {
 			v = d.shown(m)
 		}
+		if b := d.next.Rollback; b != nil && b.Machine == name {
+			v = rollingBack(b, v)
+		}
 		memory := d.next.Machines[name]
 		d.set(&memory.Ready, v.reason == "Ready", v)
-		if v.reason == "NotApproved" {
+		if v.reason == "NotApproved" || v.reason == "Removed" {
 			continue
 		}
 		total++
@@ -41,7 +45,8 @@ func (d *decision) conclude() {
 	d.plan.Held = len(d.held) > 0
 	d.set(&d.next.Ready, false, d.overall(ready, total, notReady))
 	d.next.Ready.Status = d.next.Ready.Reason == "Ready"
-	if !d.next.Ready.Status && d.next.Ready.Reason != "Paused" && d.next.Ready.Reason != "OperationPaused" && d.next.Ready.Reason != "ClockSkew" {
+	awaitsRemoval := d.next.Ready.Reason == "Transitioning" && ready == total
+	if !d.next.Ready.Status && !awaitsRemoval && d.next.Ready.Reason != "Paused" && d.next.Ready.Reason != "OperationPaused" && d.next.Ready.Reason != "ClockSkew" {
 		d.plan.Busy = true
 	}
 	d.plan.Next = d.next
@@ -52,6 +57,7 @@ func (d *decision) overall(ready, total int, notReady []string) verdict {
 	etcdOK, etcdWhy := d.etcd.healthy(d.wanted)
 	bootstrapped := d.next.Bootstrap != nil && !d.next.Bootstrap.Done.IsZero()
 	sort.Strings(notReady)
+	transition := d.transition()
 	switch {
 	case !d.cluster.none():
 		return d.cluster
@@ -59,6 +65,10 @@ func (d *decision) overall(ready, total int, notReady []string) verdict {
 		return verdict{"NoMachines", "no machine is approved; set spec.approved: true on one TalosMachine of role controlplane"}
 	case d.etcd.split != "":
 		return verdict{"EtcdSplit", d.etcd.split + "; nothing is done: look at both, and restore one from a backup"}
+	case transition != "" && ready < total:
+		return verdict{"Transitioning", fmt.Sprintf("%s; not Ready: %s%s", transition, list(notReady), d.also())}
+	case transition != "":
+		return verdict{"Transitioning", transition + d.also()}
 	case ready < total:
 		return verdict{"MachinesNotReady", fmt.Sprintf("%d of %d machines are Ready; not: %s%s", ready, total, list(notReady), d.also())}
 	case bootstrapped && !etcdOK:
@@ -72,7 +82,27 @@ func (d *decision) overall(ready, total int, notReady []string) verdict {
 	if why := d.skewed(); why != "" {
 		return verdict{"ClockSkew", why}
 	}
-	return verdict{"Ready", fmt.Sprintf("%d machines are as Git wants them, and etcd is healthy with %d members%s", total, len(d.etcd.members), d.also())}
+	return verdict{"Ready", d.readySummary(total) + d.also()}
+}
+
+// readySummary claims that the machines match Git only if every change is in effect.
+func (d *decision) readySummary(total int) string {
+	var kinds []string
+	for _, m := range d.in.Cluster.Machines {
+		kinds = append(kinds, outstanding(d.next.Machines[m.Metadata.Name])...)
+	}
+	machines, them := fmt.Sprintf("%d machines are", total), "them"
+	if total == 1 {
+		machines, them = "1 machine is", "it"
+	}
+	etcd := fmt.Sprintf("etcd is healthy with %d members", len(d.etcd.members))
+	if len(d.etcd.members) == 1 {
+		etcd = "etcd is healthy with 1 member"
+	}
+	if slices.Sort(kinds); len(kinds) > 0 {
+		return fmt.Sprintf("%s healthy, and %s; some changes in Git are not in effect (%s)", machines, etcd, list(slices.Compact(kinds)))
+	}
+	return fmt.Sprintf("%s as Git wants %s, and %s", machines, them, etcd)
 }
 
 // also names members that no machine in Git explains, and operations that wait for a person.
@@ -108,26 +138,30 @@ func (d *decision) shown(m *schema.TalosMachine) verdict {
 		return verdict{"WaitingForBootstrap", fmt.Sprintf("%s is configured and waits for etcd's bootstrap", name)}
 	}
 	if isControlPlane(m) && d.etcd.known && !d.etcd.joined[name] {
-		return verdict{"Joining", fmt.Sprintf("%s has not joined etcd yet (its etcd service is %s)", name, nameOr(seen.Etcd.Service, "not listed"))}
+		return d.notJoined(name, seen)
 	}
+	why := unhealthy(d.in, d.next, name)
 	switch {
 	case seen.Config.Problem == "" && seen.Config.Active == "":
 		return verdict{"ConfigUnread", fmt.Sprintf("the config that %s runs could not be read, so it isn't known to be what Git wants: %s", name,
 			nameOr(seen.Problem, "no reason given"))}
-	case !seen.Ready:
-		return verdict{"NotReady", fmt.Sprintf("%s is %s and not ready: %s", name, seen.Stage, nameOr(strings.Join(seen.Unmet, "; "), "no reason given"))}
-	case seen.Stage != "running":
+	case seen.Ready && seen.Stage != "running":
 		return verdict{"Booting", fmt.Sprintf("%s is booting", name)}
-	case seen.NodeReady == talos.No:
-		return verdict{"NodeNotReady", fmt.Sprintf("the Kubernetes Node of %s is not Ready", name)}
+	case seen.Ready && seen.NodeReady == talos.No:
+		return verdict{"NodeNotReady", fmt.Sprintf("%s is not ready: %s; %s", name, why, inspectHint(d.in, name))}
+	case !runsReady(seen):
+		return verdict{"NotReady", fmt.Sprintf("%s is not ready: %s; %s", name, why, inspectHint(d.in, name))}
 	case seen.Config.Problem != "":
 		return verdict{"RenderFailed", fmt.Sprintf("the config of %s can't be rendered: %s", name, seen.Config.Problem)}
-	case seen.Config.Upgrade != "":
-		return verdict{"UpgradePending", fmt.Sprintf("%s runs another version than Git wants (%s); this version of Ichor doesn't upgrade: "+
-			"use talosctl, or put the old version back", name, seen.Config.Upgrade)}
 	}
 	if v := d.differs(m, seen); !v.none() {
 		return v
+	}
+	if why != "" {
+		return verdict{"Stabilizing", fmt.Sprintf("%s is stabilizing: %s", name, why)}
+	}
+	if kinds := outstanding(d.next.Machines[name]); len(kinds) > 0 {
+		return verdict{"Ready", fmt.Sprintf("%s is healthy; some changes in Git are not in effect (%s)", name, list(kinds))}
 	}
 	return verdict{"Ready", fmt.Sprintf("%s runs what Git wants", name)}
 }
@@ -142,13 +176,33 @@ func (d *decision) differs(m *schema.TalosMachine, seen Seen) verdict {
 	if v := adopt(d.in, d.next, m, seen); !v.none() {
 		return v
 	}
+	if seen.Config.Unsafe != "" {
+		return unsafeChange(name, seen)
+	}
 	if compareConfigs(d.next, name, seen.Config) == configSame {
-		return verdict{}
+		return d.nodeUpdatePending(m)
 	}
 	if r := d.next.Rollout; r != nil && r.Machine == name {
 		return verdict{"RollingOut", fmt.Sprintf("a changed config is being rolled to %s (%s since %s)", name, phaseWords(r.Phase), r.Since.Format("15:04:05Z"))}
 	}
-	return verdict{"ChangePending", fmt.Sprintf("the config of %s differs from Git and waits for its turn", name)}
+	return queued(d.next, name, seen)
+}
+
+// queued is the status of a machine that the rollout has not reached.
+func queued(s *statefile.State, name string, seen Seen) verdict {
+	message := fmt.Sprintf("the config of %s differs from Git", name)
+	if seen.Config.NeedsReboot {
+		message += " (takes effect at a reboot)"
+	}
+	if r := s.Rollout; r != nil && r.Stopped != "" {
+		return verdict{"ChangePending", fmt.Sprintf("%s; the rollout is stopped at %s", message, r.Machine)}
+	}
+	return verdict{"ChangePending", message + " and waits for its turn"}
+}
+
+func unsafeChange(name string, seen Seen) verdict {
+	return verdict{"ChangeRefused", fmt.Sprintf("the config in Git is unsafe for %s: %s; revert the commit, or reinstall the machine with 'ichor run-op node remove %s'",
+		name, seen.Config.Unsafe, name)}
 }
 
 // set writes a condition; its time moves only with its status or reason, so that an unchanged verdict changes nothing.

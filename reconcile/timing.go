@@ -1,9 +1,14 @@
 package reconcile
 
-import "time"
+import (
+	"cmp"
+	"time"
+
+	"ichor.maesh.dev/internal/health"
+)
 
 // Timing holds every duration that a decision or the gate rests on. Talos's own constants are behind most of them: it
-// promotes learners for 10 minutes, loops 30 minutes to join, and gives a try 1 minute. docs/decisions.md explains each.
+// promotes learners for 10 minutes and loops 30 minutes to join. docs/decisions.md explains each.
 type Timing struct {
 	// LearnerGrace is how long a learner may wait for its promotion; Talos gives up after 10 minutes.
 	LearnerGrace time.Duration
@@ -17,6 +22,11 @@ type Timing struct {
 	BootstrapQuiet time.Duration
 	// TryTimeout is how long a tried config lives before the node reverts it.
 	TryTimeout time.Duration
+	// ControlPlaneTry replaces TryTimeout on control planes, where it is longer: an API server can
+	// take two minutes to restart.
+	ControlPlaneTry time.Duration
+	// Quiet is how long all components of a machine must stay ready before it is healthy.
+	Quiet time.Duration
 	// ComeBack is how long a machine may take to be Ready again after a change.
 	ComeBack time.Duration
 	// Return is how long a machine may take to come back from what a signed operation asked of it.
@@ -47,29 +57,39 @@ type Timing struct {
 // DefaultTiming is what agents use.
 func DefaultTiming() Timing {
 	return Timing{
-		LearnerGrace:   12 * time.Minute,
-		NamelessGrace:  5 * time.Minute,
-		MendCap:        20 * time.Minute,
-		WriterQuiet:    15 * time.Second,
-		BootstrapQuiet: 60 * time.Second,
-		TryTimeout:     time.Minute,
-		ComeBack:       10 * time.Minute,
-		Return:         20 * time.Minute,
-		Silent:         2 * time.Minute,
-		Wiped:          15 * time.Minute,
-		Patience:       2 * time.Minute,
-		ServiceQuiet:   15 * time.Second,
-		Retry:          5 * time.Second,
-		Busy:           2 * time.Second,
-		Steady:         15 * time.Second,
-		Held:           15 * time.Second,
-		Inbox:          time.Minute,
-		InboxList:      time.Hour,
-		Reread:         time.Minute,
-		Observe:        25 * time.Second,
-		Call:           20 * time.Second,
-		Defragment:     10 * time.Minute,
+		LearnerGrace:    12 * time.Minute,
+		NamelessGrace:   5 * time.Minute,
+		MendCap:         20 * time.Minute,
+		WriterQuiet:     15 * time.Second,
+		BootstrapQuiet:  60 * time.Second,
+		TryTimeout:      2 * time.Minute,
+		ControlPlaneTry: 5 * time.Minute,
+		Quiet:           health.QuietPeriod,
+		ComeBack:        10 * time.Minute,
+		Return:          20 * time.Minute,
+		Silent:          2 * time.Minute,
+		Wiped:           15 * time.Minute,
+		Patience:        2 * time.Minute,
+		ServiceQuiet:    15 * time.Second,
+		Retry:           5 * time.Second,
+		Busy:            2 * time.Second,
+		Steady:          15 * time.Second,
+		Held:            15 * time.Second,
+		Inbox:           time.Minute,
+		InboxList:       time.Hour,
+		Reread:          time.Minute,
+		Observe:         25 * time.Second,
+		Call:            20 * time.Second,
+		Defragment:      10 * time.Minute,
 	}
+}
+
+// tryFor returns how long a machine has to become healthy with a tried config.
+func (t Timing) tryFor(controlPlane bool) time.Duration {
+	if !controlPlane {
+		return t.TryTimeout
+	}
+	return max(t.TryTimeout, cmp.Or(t.ControlPlaneTry, DefaultTiming().ControlPlaneTry))
 }
 
 // Scaled divides what rests on Talos's own constants by n, for nodes whose time runs n times as fast. The bounds of single
@@ -85,7 +105,7 @@ func (t Timing) Scaled(n float64) Timing {
 	}{
 		{&t.LearnerGrace, 4 * time.Minute}, {&t.NamelessGrace, time.Minute}, {&t.MendCap, 4 * time.Minute}, {&t.ComeBack, 2 * time.Minute},
 		{&t.Return, 4 * time.Minute}, {&t.Silent, 5 * time.Second}, {&t.Wiped, 10 * time.Second}, {&t.Patience, 30 * time.Second}, {&t.ServiceQuiet, time.Second},
-		{&t.TryTimeout, 30 * time.Second}, {&t.BootstrapQuiet, 5 * time.Second},
+		{&t.TryTimeout, 30 * time.Second}, {&t.ControlPlaneTry, 45 * time.Second}, {&t.Quiet, time.Second}, {&t.BootstrapQuiet, 5 * time.Second},
 		{&t.Retry, 0}, {&t.Busy, 0}, {&t.Steady, 0}, {&t.Held, 0}, {&t.Inbox, 0}, {&t.InboxList, 0}, {&t.Reread, 0},
 	} {
 		*s.duration = max(time.Duration(float64(*s.duration)/n), min(*s.duration, s.least))

@@ -39,6 +39,8 @@ func (c Cluster) Machine(name string) *schema.TalosMachine {
 type Seen struct {
 	talos.Observation
 	Config ConfigView
+	// previous compares the machine with the config that it is being rolled back to.
+	previous *ConfigView
 }
 
 // ConfigView compares a machine's configs with the one it should run. Digests are SHA-256 (hex) of the canonical form.
@@ -50,9 +52,13 @@ type ConfigView struct {
 	// Diff is the redacted difference from active to wanted; empty when there is none. BareSame is that there is none but Ichor's own mark.
 	Diff     string
 	BareSame bool
-	// NeedsReboot is whether Talos can't take the change live, and Why names the first field behind it.
+	// NeedsReboot reports whether the change takes effect only at a boot, and Why names the fields.
 	NeedsReboot bool
 	Why         string
+	// Deferred lists the changed fields that take effect at an upgrade or never, separated by spaces.
+	Deferred string
+	// Unsafe is why the desired config must not be applied to this machine.
+	Unsafe string
 	// Owner is the state's mark that the active config bears; empty when none.
 	Owner string
 	// Upgrade names a version that Git wants and the machine doesn't run: "Kubernetes v1.36.1 to v1.36.2".
@@ -96,7 +102,7 @@ type Input struct {
 	TrustedNetworks []netip.Prefix
 	// Mark is the hash of the state's location that managed machines bear.
 	Mark string
-	// Deferred are machines in maintenance mode that could not be given their config a moment ago, and why: the others come first.
+	// Deferred are machines whose first config or Node update failed a moment ago, and why: the others come first.
 	Deferred map[string]string
 	// Restore is what the last step of a restore left; nil where this process made none.
 	Restore *RestoreView

@@ -13,6 +13,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -34,12 +35,16 @@ type Comparer struct {
 	// earlier is what was rendered for the revision before, if it was of the same cluster, and earlierDigests what was hashed then.
 	earlier        map[renderKey]renderResult
 	earlierDigests map[[sha256.Size]byte]string
+
+	// previous is the target of the latest rollback. Only the worker uses it.
+	previous *previousConfig
 }
 
 type renderKey struct {
-	machine string
-	running talos.Versions
-	marked  bool
+	machine      string
+	running      talos.Versions
+	talosVersion string
+	marked       bool
 }
 
 // renderResult is a config, the machine that it was rendered for, and the files that it was rendered from.
@@ -57,7 +62,10 @@ type renderedFile struct {
 	sum  [sha256.Size]byte
 }
 
-type viewKey struct{ machine, wanted, active, persistent string }
+type viewKey struct {
+	machine, wanted, active, persistent, talosVersion string
+	installation                                      talos.Installation
+}
 
 // NewComparer makes one for a cluster of a fleet, its bundle, and the mark that its managed machines bear.
 func NewComparer(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle, identities *sealed.Identities, mark string) *Comparer {
@@ -86,7 +94,20 @@ func (c *Comparer) stands(r renderResult, m *schema.TalosMachine) bool {
 
 // Render gives the config that a machine should run, with the versions that it runs.
 func (c *Comparer) Render(m *schema.TalosMachine, active config.Provider, marked bool) (*talos.Rendered, error) {
-	key := renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(active), marked: marked}
+	return c.render(m, renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(active), marked: marked})
+}
+
+// Desired returns the config that the agent sends to an observed machine. Unlike Render, it takes
+// the Talos version that the machine reports into account.
+func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
+	key := renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(o.Active), marked: true}
+	if o.Active != nil {
+		key.talosVersion = o.TalosVersion
+	}
+	return c.render(m, key)
+}
+
+func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendered, error) {
 	c.mu.Lock()
 	known, ok := c.rendered[key]
 	earlier, was := c.earlier[key]
@@ -98,7 +119,7 @@ func (c *Comparer) Render(m *schema.TalosMachine, active config.Provider, marked
 	if was && c.stands(earlier, m) {
 		result.config, result.files = earlier.config, earlier.files
 	} else {
-		options := talos.RenderOptions{Identities: c.identities, Running: key.running}
+		options := talos.RenderOptions{Identities: c.identities, Running: key.running, TalosVersion: key.talosVersion}
 		options.Read = func(from string, ref schema.FileRef) (string, []byte, error) {
 			name, data, err := c.fleet.ReadRef(from, ref)
 			if err == nil {
@@ -106,7 +127,7 @@ func (c *Comparer) Render(m *schema.TalosMachine, active config.Provider, marked
 			}
 			return name, data, err
 		}
-		if marked {
+		if key.marked {
 			options.StateAnnotation = c.mark
 		}
 		result.config, result.err = talos.Render(c.cluster, m, c.bundle, options)
@@ -132,7 +153,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	var v ConfigView
 	v.Owner = talos.StateAnnotationOf(o.Active)
 	v.Active, v.Persistent = c.digest(o.Active), c.digest(o.Persistent)
-	wanted, err := c.Render(m, o.Active, true)
+	wanted, err := c.Desired(m, o)
 	if err != nil {
 		v.Problem = err.Error()
 		return v
@@ -142,12 +163,15 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		v.Disk, v.DiskProblem = installDisk(m, wanted.Config, o.Disks)
 		return v
 	}
-	v.Upgrade = strings.Join(wanted.Pending, "; ")
+	v.Upgrade = pendingUpgrade(wanted, o.Installation)
+	if v.Active != "" {
+		v.Unsafe = effect.BreaksBoot(o.Active, wanted.Config, o.Installation)
+	}
 	if v.Active == "" || v.Active == v.Wanted {
 		v.BareSame = v.Active == v.Wanted
 		return v
 	}
-	key := viewKey{m.Metadata.Name, v.Wanted, v.Active, v.Persistent}
+	key := viewKey{m.Metadata.Name, v.Wanted, v.Active, v.Persistent, o.TalosVersion, o.Installation}
 	c.mu.Lock()
 	known, ok := c.views[key]
 	c.mu.Unlock()
@@ -167,15 +191,34 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 		v.Problem = err.Error()
 		return
 	}
-	needs, because, err := talos.NeedsReboot(o.Active, wanted.Config)
+	change, err := effect.Classify(o.Active, wanted.Config)
 	if err != nil {
 		v.Problem = err.Error()
 		return
 	}
-	v.NeedsReboot, v.Why = needs, strings.Join(because, ", ")
-	if v.BareSame, err = talos.Equal(o.Active, wanted.Config, true); err != nil {
+	v.NeedsReboot, v.Why = len(change.Reboot) > 0, list(change.Reboot)
+	v.Deferred = strings.Join(slices.DeleteFunc(change.Deferred, func(field string) bool {
+		return field == effect.InstallImage && wanted.Installer.SameSchematic(o.Installation) == talos.Yes
+	}), " ")
+	// An installer tag that an upgrade left behind does not prevent adoption.
+	if talos.VersionsOf(wanted.Config).Installer != talos.VersionsOf(o.Active).Installer {
+		wanted, err = c.Render(m, o.Active, true)
+	}
+	if err == nil {
+		v.BareSame, err = talos.Equal(o.Active, wanted.Config, true)
+	}
+	if err != nil {
 		v.Problem = err.Error()
 	}
+}
+
+// pendingUpgrade lists the versions and the schematic that the machine should run but does not.
+func pendingUpgrade(wanted *talos.Rendered, on talos.Installation) string {
+	pending := slices.Clip(wanted.Pending)
+	if wanted.Installer.SameSchematic(on) == talos.No {
+		pending = append(pending, fmt.Sprintf("schematic %.12s, wanted %.12s", nameOr(on.Schematic, "none"), wanted.Installer.Schematic))
+	}
+	return strings.Join(pending, "; ")
 }
 
 // digest is talos.Digest, remembered by the config's bytes; empty when there is no config.

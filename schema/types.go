@@ -20,6 +20,9 @@ const (
 const (
 	// AnnotationPaused stops all acting on a cluster or machine; its value is the reason.
 	AnnotationPaused = "ichor.maesh.dev/paused"
+	// AnnotationAcknowledged, on a cluster, clears the conditions about changes that Talos accepted
+	// but did not act on whenever its value changes.
+	AnnotationAcknowledged = "ichor.maesh.dev/acknowledged"
 	// AnnotationAllowDelete, with the object's own name as its value, permits the removal of that object.
 	AnnotationAllowDelete = "ichor.maesh.dev/allow-delete"
 	// AnnotationDomain is where only the annotations named here are known: a misspelt one is refused, since a pause that

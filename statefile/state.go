@@ -34,6 +34,8 @@ type State struct {
 	Joins map[string]*JoinState `json:"joins,omitempty"`
 	// Rollout is the change that travels over the machines, if one does.
 	Rollout *RolloutState `json:"rollout,omitempty"`
+	// Rollback is set while a failed change is being rolled back.
+	Rollback *Rollback `json:"rollback,omitempty"`
 	// Cordons are those of rollouts that ended before they could be lifted.
 	Cordons []LeftCordon `json:"cordons,omitempty"`
 	// Operations are the signed operations in the order in which they were first seen, those that are over too until 30 days after
@@ -45,6 +47,8 @@ type State struct {
 	OperationsFrom string `json:"operationsFrom,omitempty"`
 	// LastRestore is the last restore of its etcd, by an agent or by command.
 	LastRestore *RestoreRecord `json:"lastRestore,omitempty"`
+	// RaisedRevision is the highest etcd revision that any restore was to start at. It is written before the restore starts.
+	RaisedRevision int64 `json:"raisedRevision,omitempty"`
 	// Backups holds what is remembered of each TalosEtcdBackup, by name.
 	Backups map[string]*BackupState `json:"backups,omitempty"`
 	Audit   AuditHead               `json:"audit"`
@@ -134,6 +138,14 @@ type MachineState struct {
 	Removed bool `json:"removed,omitempty"`
 	// PersistentDigest is of the config that the machine's next boot uses, as Ichor last left it there.
 	PersistentDigest string `json:"persistentDigest,omitempty"`
+	// StagedDigest is of a config that Ichor sent for the next boot and the machine has not shown yet.
+	StagedDigest string `json:"stagedDigest,omitempty"`
+	// Unhealthy is nil while the machine is healthy.
+	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
+	// Deferred are changes that are not in effect.
+	Deferred []DeferredChange `json:"deferred,omitempty"`
+	// Node is nil unless Ichor sets labels or taints for the machine.
+	Node *NodeMetadata `json:"node,omitempty"`
 	// LastReconciled is when the machine was last compared with what it should be.
 	LastReconciled time.Time `json:"lastReconciled,omitzero"`
 }
@@ -217,6 +229,12 @@ type RolloutState struct {
 	// From is the digest that the machine ran before, and WasReady whether it was Ready then.
 	From     string `json:"from,omitempty"`
 	WasReady bool   `json:"wasReady,omitempty"`
+	// Failing lists the components that failed before the change, separated by commas.
+	Failing string `json:"failing,omitempty"`
+	// Cause is the latest reason why the change, or the drain for it, was failing.
+	Cause string `json:"cause,omitempty"`
+	// DrainSettings are those with which the drain failed.
+	DrainSettings string `json:"drainSettings,omitempty"`
 	// Epoch is the writer's that tried it: another writer may try once more what was reverted when its predecessor died.
 	Epoch uint64 `json:"epoch,omitempty"`
 	// BootID is of the boot on which it was tried.

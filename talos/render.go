@@ -39,6 +39,9 @@ type RenderOptions struct {
 	// Running are the versions the machine runs (VersionsOf its active config), which the config then keeps: versions are
 	// moved by an upgrade only. The zero value renders those of the spec, for a first config.
 	Running Versions
+	// TalosVersion is the version that the machine reports. If it is set, it decides whether an
+	// upgrade is pending, and the installer's tag follows the spec once the machine runs that version.
+	TalosVersion string
 	// StateAnnotation is the value of AnnotationState, applied after everything else. Empty: none.
 	StateAnnotation string
 	// Platform is what the config is validated for: metal (the default), cloud or container.
@@ -57,6 +60,8 @@ type Rendered struct {
 	Warnings []string
 	// Pending lists what the spec wants in another version than the machine runs ("kubelet v1.36.1, wanted v1.36.2").
 	Pending []string
+	// Installer is what the spec and its patches ask to have installed.
+	Installer Installer
 
 	hidden hiddenPaths
 	// hostname is what the patches left of it.
@@ -161,9 +166,11 @@ func (r *renderer) settle() (*Rendered, error) {
 		return nil, err
 	}
 	var pending []string
+	var installer Installer
 	finished, err := patched.PatchV1Alpha1(func(c *v1alpha1.Config) error {
 		r.finish(c)
-		pending = r.options.Running.pin(c)
+		installer = installerOf(c.Machine().Install().Image(), r.cluster.Spec.TalosVersion)
+		pending = r.options.Running.pin(c, r.options.TalosVersion, installer.Version)
 		return nil
 	})
 	if err != nil {
@@ -185,7 +192,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	for n, warning := range warnings {
 		warnings[n] = r.hidden.words(warning)
 	}
-	return &Rendered{Config: loaded, Bytes: text, Warnings: warnings, Pending: pending, hidden: r.hidden, hostname: hostnameOf(patched)}, nil
+	return &Rendered{Config: loaded, Bytes: text, Warnings: warnings, Pending: pending, Installer: installer, hidden: r.hidden, hostname: hostnameOf(patched)}, nil
 }
 
 // blame finds the patch that makes the config invalid: the first with which what the validator says comes up.
@@ -344,29 +351,6 @@ func (r *renderer) declareInstall(c *v1alpha1.Config) error {
 	return nil
 }
 
-func (r *renderer) declareNode(c *v1alpha1.Config) error {
-	for key, value := range r.machine.Spec.Labels {
-		if c.MachineConfig.MachineNodeLabels == nil {
-			c.MachineConfig.MachineNodeLabels = map[string]string{}
-		}
-		c.MachineConfig.MachineNodeLabels[key] = value
-	}
-	for n, taint := range r.machine.Spec.Taints {
-		key, value, err := splitTaint(taint)
-		if err != nil {
-			return at(r.machine.Source, fmt.Sprintf("spec.taints[%d]", n), err)
-		}
-		if c.MachineConfig.MachineNodeTaints == nil {
-			c.MachineConfig.MachineNodeTaints = map[string]string{}
-		}
-		if _, twice := c.MachineConfig.MachineNodeTaints[key]; twice {
-			return at(r.machine.Source, fmt.Sprintf("spec.taints[%d]", n), fmt.Errorf("taint %q stands here twice, and Talos holds one a key", key))
-		}
-		c.MachineConfig.MachineNodeTaints[key] = value
-	}
-	return nil
-}
-
 // declareHostname sets the static hostname where the machine has one, in the form that the contract uses.
 func (r *renderer) declareHostname(provider config.Provider) (config.Provider, error) {
 	if r.machine.Spec.Hostname == "" {
@@ -386,6 +370,7 @@ func (r *renderer) declareHostname(provider config.Provider) (config.Provider, e
 
 // finish is applied after the patches, because no patch may take it away.
 func (r *renderer) finish(c *v1alpha1.Config) {
+	r.registerWithTaints(c)
 	if host := r.machine.Spec.Host(); !slices.Contains(c.MachineConfig.MachineCertSANs, host) {
 		c.MachineConfig.MachineCertSANs = append(c.MachineConfig.MachineCertSANs, host)
 	}
@@ -413,16 +398,6 @@ func machineType(role schema.Role) (machine.Type, error) {
 		return machine.TypeWorker, nil
 	}
 	return machine.TypeUnknown, fmt.Errorf("role %q is not known; want controlplane or worker", role)
-}
-
-// splitTaint takes key=value:Effect or key:Effect apart into the form of machine.nodeTaints.
-func splitTaint(taint string) (key, value string, err error) {
-	head, effect, ok := strings.Cut(taint, ":")
-	if !ok || head == "" || effect == "" {
-		return "", "", fmt.Errorf("%q is no taint; write it as in key=value:NoSchedule", taint)
-	}
-	key, value, _ = strings.Cut(head, "=")
-	return key, value + ":" + effect, nil
 }
 
 // Digest identifies a config by what it says: the SHA-256, in hex, of its canonical text. Comments, order of documents and

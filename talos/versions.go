@@ -69,7 +69,15 @@ func components(c *v1alpha1.Config, versions *Versions) []component {
 }
 
 // pin puts the running versions into a config, which keeps its repositories, and lists what was wanted otherwise.
-func (v Versions) pin(c *v1alpha1.Config) (pending []string) {
+//
+// An upgrade does not rewrite the installer's tag, so the tag represents the Talos version only if
+// the machine has not reported one.
+func (v Versions) pin(c *v1alpha1.Config, reported, desired string) (pending []string) {
+	if reported == desired {
+		v.Installer = ""
+	} else if reported != "" {
+		pending = append(pending, fmt.Sprintf("Talos %s, wanted %s", reported, desired))
+	}
 	for _, component := range components(c, &v) {
 		repository, wanted := splitImage(*component.image)
 		if *component.running == "" || *component.image == "" || wanted == *component.running {
@@ -79,7 +87,9 @@ func (v Versions) pin(c *v1alpha1.Config) (pending []string) {
 		if strings.HasPrefix(*component.running, "@") {
 			*component.image = repository + *component.running
 		}
-		pending = append(pending, fmt.Sprintf("%s %s, wanted %s", component.name, *component.running, wanted))
+		if component.running != &v.Installer || reported == "" {
+			pending = append(pending, fmt.Sprintf("%s %s, wanted %s", component.name, *component.running, wanted))
+		}
 	}
 	return pending
 }

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -85,7 +86,14 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 	view := seen.Config
 	was, known := started[name]
 	m.Upgrade = c.clean(view.Upgrade)
-	m.Outcome = outcome(did, m.Reason, view)
+	deferred := strings.Fields(view.Deferred)
+	m.AtUpgrade, m.Never = effect.Explain(effect.AtUpgrade, deferred), effect.Explain(effect.Never, deferred)
+	switch m.Outcome = outcome(did, m.Reason, view); {
+	case m.Outcome == OutcomeLive && m.AtUpgrade != "":
+		m.Outcome = OutcomeUpgrade
+	case m.Outcome == OutcomeLive && m.Never != "":
+		m.Outcome = OutcomeNever
+	}
 	if m.Outcome == OutcomeWaiting && known && was == m.Reason && (view.Diff == "" || !declared.Spec.Approved) {
 		m.Outcome = OutcomeNothing // as it was before the change
 	}
@@ -113,7 +121,7 @@ func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigVie
 		return OutcomeFirstConfig
 	case slices.Contains(did, reconcile.ActStage), reason == "RebootRequired":
 		return OutcomeReboot
-	case slices.Contains(did, reconcile.ActTry), slices.Contains(did, reconcile.ActConfirm):
+	case slices.Contains(did, reconcile.ActTry), slices.Contains(did, reconcile.ActConfirm), slices.Contains(did, reconcile.ActUpdateNode):
 		return OutcomeLive
 	case reason == "Ready", reason == "Joining", reason == "WaitingForBootstrap" && view.Diff == "":
 		return OutcomeNothing
@@ -123,7 +131,7 @@ func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigVie
 
 // diff is how the config of a machine changes, with what came from a sealed patch of either side hidden.
 func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) string {
-	wanted, err := c.after.compare.Render(m, seen.Active, true)
+	wanted, err := c.after.compare.Desired(m, seen.Observation)
 	if err != nil {
 		return ""
 	}
@@ -151,6 +159,10 @@ func (c *clusterPlan) count(m Machine) {
 		counts.Live++
 	case OutcomeReboot:
 		counts.Reboot++
+	case OutcomeUpgrade:
+		counts.Upgrade++
+	case OutcomeNever:
+		counts.Never++
 	case OutcomeWaiting:
 		counts.Waiting++
 	case OutcomeUnknown:
@@ -175,7 +187,7 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	case reconcile.ActFirstConfig:
 		sentence = fmt.Sprintf("%s gets its first config: Talos is installed, and it boots from its disk", s.Machine)
 	case reconcile.ActTry:
-		sentence = fmt.Sprintf("%s tries its changed config, which it takes back by itself unless it answers", s.Machine)
+		sentence = fmt.Sprintf("%s tries its changed config, and rolls it back unless it stays healthy", s.Machine)
 	case reconcile.ActConfirm:
 		sentence = fmt.Sprintf("%s keeps its changed config", s.Machine)
 	case reconcile.ActStage:
@@ -252,8 +264,14 @@ func (c *clusterPlan) assumptions(in reconcile.Input, f reconcile.Forecast) {
 			unproven = append(unproven, m.Name)
 		}
 	}
+	if first > 0 && slices.ContainsFunc(c.out.Machines, func(m Machine) bool { return m.Upgrade != "" }) {
+		c.note("new machines get the versions in Git, which the others do not run yet; upgrade the control planes first")
+	}
 	if c.options.Look != nil {
 		return
+	}
+	if len(c.out.Reboots) > 1 {
+		c.note("the etcd leader reboots last among the control planes, and the agent's own node last of all; --live with --state shows that order")
 	}
 	if first > 0 {
 		c.note("machines that are new here are taken to wait in maintenance mode, with their install disk there and empty")

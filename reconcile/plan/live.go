@@ -90,7 +90,7 @@ func (c *clusterPlan) dryRuns(ctx context.Context, in reconcile.Input) error {
 			continue
 		}
 		m.Live = &Live{Mode: cmp.Or(string(s.Mode), "unreachable"), Stage: s.Stage, Ready: s.Ready, TalosVersion: c.clean(s.TalosVersion), Problem: c.clean(s.Problem)}
-		if m.Outcome != OutcomeLive && m.Outcome != OutcomeReboot && (m.Outcome != OutcomeWaiting || m.Diff == "") {
+		if m.Outcome != OutcomeLive && m.Outcome != OutcomeReboot && m.Diff == "" {
 			m.Live.DryRun = "not-sent"
 			continue
 		}
@@ -122,7 +122,7 @@ func notAsked(in reconcile.Input, name string, s reconcile.Seen) string {
 
 func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine, s reconcile.Seen) {
 	declared := in.Cluster.Machine(m.Name)
-	rendered, err := c.after.compare.Render(declared, s.Active, true)
+	rendered, err := c.after.compare.Desired(declared, s.Observation)
 	if err == nil {
 		bounded, cancel := context.WithTimeout(ctx, in.Timing.Call)
 		defer cancel()

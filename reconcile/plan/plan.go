@@ -231,6 +231,8 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 			seen := settled.Seen[name]
 			if rendered, err := c.before.compare.Render(m, nil, true); err == nil && seen.Mode == talos.ModeConfigured {
 				seen.Active, seen.Persistent = rendered.Config, rendered.Config
+				seen.TalosVersion = rendered.Installer.Version
+				seen.Installation = talos.Installation{Known: rendered.Installer.Schematic != "", Schematic: rendered.Installer.Schematic}
 			}
 			stood[strings.ToLower(m.Spec.UUID)] = seen
 			if c.after.cluster.Machine(name) == nil {

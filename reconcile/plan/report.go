@@ -48,6 +48,8 @@ type Counts struct {
 	Unknown     int `json:"unknown"`
 	Unmanaged   int `json:"unmanaged"`
 	Nothing     int `json:"nothing"`
+	Upgrade     int `json:"upgrade,omitempty"`
+	Never       int `json:"never,omitempty"`
 }
 
 // Outcome is what happens to a machine.
@@ -59,6 +61,8 @@ const (
 	OutcomeFirstConfig Outcome = "first-config" // it gets its first config and Talos is installed
 	OutcomeLive        Outcome = "live"         // its config changes without a reboot
 	OutcomeReboot      Outcome = "reboot"       // its config changes at its next boot
+	OutcomeUpgrade     Outcome = "upgrade"      // its config changes, but some of it takes effect only at an upgrade
+	OutcomeNever       Outcome = "never"        // its config changes, but Talos never acts on some of it
 	OutcomeWaiting     Outcome = "waiting"      // something keeps it from being changed: Reason says what
 	OutcomeUnknown     Outcome = "unknown"      // it can't be told from here
 	OutcomeUnmanaged   Outcome = "unmanaged"    // it is no longer in Git, and runs on as it is
@@ -79,6 +83,9 @@ type Machine struct {
 	RebootBecause string `json:"rebootBecause"`
 	// Upgrade are versions that Git wants and that no config change brings.
 	Upgrade string `json:"upgrade"`
+	// AtUpgrade and Never explain the changed fields that Talos accepts but does not act on.
+	AtUpgrade string `json:"atUpgrade,omitempty"`
+	Never     string `json:"never,omitempty"`
 	// Live is what the machine showed; null without a look.
 	Live *Live `json:"live"`
 }

@@ -46,7 +46,7 @@ func (p *planner) conclude() {
 
 func (c Counts) plus(o Counts) Counts {
 	return Counts{c.FirstConfig + o.FirstConfig, c.Live + o.Live, c.Reboot + o.Reboot, c.Waiting + o.Waiting, c.Unknown + o.Unknown,
-		c.Unmanaged + o.Unmanaged, c.Nothing + o.Nothing}
+		c.Unmanaged + o.Unmanaged, c.Nothing + o.Nothing, c.Upgrade + o.Upgrade, c.Never + o.Never}
 }
 
 // sentence says the counts in words: "2 machines change without a reboot, 1 needs a reboot, 3 stay as they are".
@@ -69,6 +69,8 @@ func (c Counts) sentence(documents int) string {
 	add(c.FirstConfig, "gets its first config", "get their first config")
 	add(c.Live, "changes without a reboot", "change without a reboot")
 	add(c.Reboot, "needs a reboot", "need a reboot")
+	add(c.Upgrade, "needs an upgrade", "need an upgrade")
+	add(c.Never, "gets a change that does not take effect", "get a change that does not take effect")
 	add(c.Waiting, "is not changed now", "are not changed now")
 	add(c.Unknown, "can't be told about from here", "can't be told about from here")
 	add(c.Unmanaged, "is no longer managed", "are no longer managed")

@@ -115,16 +115,14 @@ func (c *Cluster) lines() []string {
 	for _, m := range c.Machines {
 		switch m.Outcome {
 		case OutcomeWaiting:
-			if m.Message != "" && m.Reason != "Ready" && m.Reason != "UpgradePending" {
+			if m.Message != "" && m.Reason != "Ready" {
 				add("%s (%s): %s", m.Name, m.Reason, m.Message)
 			}
 		case OutcomeUnknown, OutcomeUnmanaged:
 			add("%s (%s): %s", m.Name, m.Reason, m.Message)
 		}
 	}
-	for _, m := range c.upgrades() {
-		add("%s", m)
-	}
+	lines = append(lines, c.notInEffect()...)
 	for _, m := range c.Machines {
 		if l := m.Live; l != nil && (l.Problem != "" || l.DryRun == "refused" || l.DryRun == "unknown" || l.DryRunMessage != "") {
 			add("%s is %s: %s", m.Name, cmp.Or(l.Stage, l.Mode), joined("; ", l.Problem, dryRunText(l)))
@@ -165,22 +163,28 @@ func dryRunText(l *Live) string {
 	return fmt.Sprintf("dry run %s: %s", l.DryRun, l.DryRunMessage)
 }
 
-// upgrades are the versions that wait, machines with the same ones together.
-func (c *Cluster) upgrades() []string {
+// notInEffect lists the changes that the rollout does not bring into effect, grouping machines.
+func (c *Cluster) notInEffect() []string {
 	who := map[string][]string{}
 	var order []string
+	add := func(machine, format, detail string) {
+		if detail == "" {
+			return
+		}
+		text := fmt.Sprintf(format, detail)
+		if who[text] == nil {
+			order = append(order, text)
+		}
+		who[text] = append(who[text], machine)
+	}
 	for _, m := range c.Machines {
-		if m.Upgrade == "" {
-			continue
-		}
-		if who[m.Upgrade] == nil {
-			order = append(order, m.Upgrade)
-		}
-		who[m.Upgrade] = append(who[m.Upgrade], m.Name)
+		add(m.Name, "(UpgradePending): no config change brings another version (%s)", m.Upgrade)
+		add(m.Name, "(UpgradePending): %s", m.AtUpgrade)
+		add(m.Name, "(NotInEffect): %s", m.Never)
 	}
 	var lines []string
-	for _, versions := range order {
-		lines = append(lines, fmt.Sprintf("%s (UpgradePending): no config change brings another version (%s)", list(who[versions]), versions))
+	for _, text := range order {
+		lines = append(lines, list(who[text])+" "+text)
 	}
 	return lines
 }

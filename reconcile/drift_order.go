@@ -1,0 +1,117 @@
+package reconcile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The order of a rollout. Changes without a reboot use only controlPlaneTurn and workerTurn.
+const (
+	controlPlaneTurn = iota
+	leaderTurn       // last among the control planes, so that etcd holds one election
+	cordonedTurn     // already unavailable, so every other worker may be waiting for it
+	workerTurn
+	agentTurn // rebooting this machine interrupts the rollout
+)
+
+// sortRollout orders machines by turn. They must already be sorted by name.
+func sortRollout(in *Input, next *statefile.State, machines []*schema.TalosMachine) {
+	turns := make(map[*schema.TalosMachine]int, len(machines))
+	for _, m := range machines {
+		turns[m] = turnOf(in, next, m)
+	}
+	slices.SortStableFunc(machines, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
+}
+
+func turnOf(in *Input, s *statefile.State, m *schema.TalosMachine) int {
+	seen, _ := in.see(m.Metadata.Name)
+	switch reboots := seen.Config.NeedsReboot; {
+	case reboots && m.Metadata.Name == s.AgentOn:
+		return agentTurn
+	case reboots && seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader:
+		return leaderTurn
+	case isControlPlane(m):
+		return controlPlaneTurn
+	case reboots && seen.Unschedulable == talos.Yes:
+		return cordonedTurn
+	}
+	return workerTurn
+}
+
+// mayNotRoll returns why a machine must not be changed now, or "".
+func mayNotRoll(in *Input, next *statefile.State, etcd etcdView, wanted []string, m *schema.TalosMachine) string {
+	name := m.Metadata.Name
+	seen, _ := in.see(name)
+	switch {
+	case next.Rollback != nil && next.Rollback.Machine != name:
+		return fmt.Sprintf("the change failed on %s; %s", next.Rollback.Machine, fixTheCommit)
+	case next.Lock != nil && next.Lock.Holder != lockRollout:
+		return fmt.Sprintf("the cluster lock is held by %s (%s)", next.Lock.Holder, next.Lock.Reason)
+	case in.turn != "":
+		return fmt.Sprintf("the operation %s comes first", in.turn)
+	case seen.Stage != "running" && seen.Stage != "booting":
+		return fmt.Sprintf("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))
+	case !isControlPlane(m):
+		return tooManyWorkersDown(in, next, name, false)
+	case next.Bootstrap == nil:
+		return ""
+	case needsRepair(in, next, name) && seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil:
+		return "" // It is not part of a quorum, and its config may be the reason.
+	case next.Bootstrap.Done.IsZero():
+		return "etcd is being bootstrapped"
+	}
+	if ok, why := etcd.healthy(wanted); !ok {
+		return "control planes change only while etcd is healthy, and " + why + deadMemberHint(in, etcd)
+	}
+	if count := in.Cluster.Object.Spec.ControlPlane.Count; len(etcd.members) > count && !needsRepair(in, next, name) {
+		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(etcd.members), count, finishReplacement)
+	}
+	return otherAPIServerDown(in, next, wanted, name)
+}
+
+// tooManyWorkersDown checks the other workers against maxUnavailableWorkers. Before a drain,
+// cordoned workers count as unavailable.
+func tooManyWorkersDown(in *Input, next *statefile.State, name string, drain bool) string {
+	if needsRepair(in, next, name) {
+		return ""
+	}
+	total, down := in.aside.approved, in.aside.down
+	if drain {
+		down = in.aside.downOrCordoned
+	}
+	first := ""
+	for _, m := range in.Cluster.Machines {
+		if isControlPlane(m) || !m.Spec.Approved || in.remembered(m.Metadata.Name).Removed {
+			continue
+		}
+		total++
+		if m.Metadata.Name != name && unavailable(in, m, drain) {
+			down++
+			first = cmp.Or(first, m.Metadata.Name)
+		}
+	}
+	limit, err := in.Cluster.Object.Spec.Rollout.MaxUnavailableWorkers.Of(total)
+	if err != nil {
+		return "spec.rollout.maxUnavailableWorkers: " + err.Error()
+	}
+	if down < limit {
+		return ""
+	}
+	state, remedy := "not Ready", fmt.Sprintf("repair it, remove it with 'ichor run-op node remove %s'", first)
+	if seen, _ := in.see(first); runsReady(seen) {
+		state, remedy = "cordoned", fmt.Sprintf("run 'kubectl uncordon %s'", in.hostname(first))
+	}
+	return fmt.Sprintf("%s is %s (%d of %d workers unavailable, maxUnavailableWorkers is %d); %s, or raise spec.rollout.maxUnavailableWorkers",
+		first, state, down, total, limit, remedy)
+}
+
+// unavailable reports whether a machine cannot run pods or, before a drain, take new ones.
+func unavailable(in *Input, m *schema.TalosMachine, drain bool) bool {
+	seen, ok := in.see(m.Metadata.Name)
+	return !ok || !runsReady(seen) || drain && seen.Unschedulable == talos.Yes
+}

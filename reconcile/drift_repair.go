@@ -1,0 +1,39 @@
+package reconcile
+
+import (
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// A machine that booted with a bad config never becomes healthy, so the reboot that brings the
+// corrected config cannot require health.
+
+// repairedByReboot reports whether a failing machine has the desired config staged.
+func (d *decision) repairedByReboot(name string) bool {
+	seen, _ := d.in.see(name)
+	stored := nameOr(seen.Config.Persistent, seen.PersistentDigest)
+	staged := stored != "" && stored != nameOr(seen.Config.Active, seen.ActiveDigest)
+	return staged && stored == d.next.Machines[name].PersistentDigest && needsRepair(d.in, d.next, name)
+}
+
+// mayRebootToRepair is mayReboot for such a machine. A running etcd member keeps its protection.
+func (d *decision) mayRebootToRepair(m *schema.TalosMachine) (refuse, wait string) {
+	if name := m.Metadata.Name; isControlPlane(m) && !d.etcd.stopped[name] {
+		return situation{decision: d}.controlPlane(name)
+	}
+	return "", ""
+}
+
+// cannotDrain returns why the failure that a reboot is to repair also prevents the drain, or "".
+func cannotDrain(in *Input, m *schema.TalosMachine, seen Seen) string {
+	problems := health.Check(seen.Observation)
+	_, listed := talos.ServiceNamed(seen.Services, health.Kubelet)
+	switch {
+	case problems.Has(health.Kubelet) || !listed && problems.Has(health.Boot):
+		return "it was not drained, because its kubelet does not run"
+	case isControlPlane(m) && len(problems) > 0 && in.Kubernetes != nil && in.Kubernetes.Problem != "":
+		return "it was not drained, because the Kubernetes API is down"
+	}
+	return ""
+}

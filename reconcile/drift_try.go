@@ -1,0 +1,67 @@
+package reconcile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// verifyTry confirms a tried config once the machine is healthy with it. Talos rolls back a config
+// that is not confirmed in time.
+func verifyTry(in *Input, next *statefile.State, m *schema.TalosMachine, seen Seen, says map[string]verdict) *Action {
+	r, name := next.Rollout, m.Metadata.Name
+	why, caused := unhealthy(in, next, name), newProblems(r, seen)
+	limit := in.Timing.tryFor(isControlPlane(m))
+	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
+	noWorse := !r.WasReady && len(caused) == 0 && !runsReady(seen) && in.passed(rolloutMoment(r), r.Since) >= limit/2
+	if why == "" || noWorse {
+		return configAction(in, next, ActConfirm, name, seen)
+	}
+	if len(caused) > 0 {
+		r.Cause = caused.String()
+	}
+	if apiServerCrashes(r, seen) && startRollback(next, r.Cause) {
+		return nil
+	}
+	says[name] = verdict{"RollingOut", fmt.Sprintf("%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)}
+	return nil
+}
+
+// problemKeys lists a machine's problems in the form of RolloutState.Failing.
+func problemKeys(seen Seen) string {
+	var keys []string
+	for _, problem := range health.Check(seen.Observation) {
+		keys = append(keys, problem.Key())
+	}
+	return strings.Join(keys, ",")
+}
+
+// newProblems returns the problems that the machine did not have before the change. A component
+// that the change reconfigured always counts.
+func newProblems(r *statefile.RolloutState, seen Seen) health.Problems {
+	before := strings.Split(r.Failing, ",")
+	return slices.DeleteFunc(health.Check(seen.Observation), func(p health.Problem) bool {
+		return slices.Contains(before, p.Key())
+	})
+}
+
+// apiServerCrashes reports a failure that is not worth waiting out. Other components do not
+// qualify: they exit whenever their API server restarts.
+func apiServerCrashes(r *statefile.RolloutState, seen Seen) bool {
+	return r.WasReady && slices.ContainsFunc(health.Check(seen.Observation), func(p health.Problem) bool {
+		return p.Component == health.APIServer && p.CrashLoop
+	})
+}
+
+// recovered reports whether the rollout may leave a machine that has its new config.
+func recovered(in *Input, next *statefile.State, seen Seen) bool {
+	r := next.Rollout
+	if r.WasReady {
+		return unhealthy(in, next, r.Machine) == ""
+	}
+	return seen.Stage == "running" || seen.Stage == "booting"
+}

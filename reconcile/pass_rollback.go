@@ -1,0 +1,75 @@
+package reconcile
+
+import (
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// previousConfig renders a machine's config as of an earlier commit.
+type previousConfig struct {
+	digest  string
+	compare *Comparer
+	machine *schema.TalosMachine
+}
+
+// observePrevious compares the machine that is being rolled back with its previous config.
+//
+// Talos forgets that config at a reboot, and the state holds no secrets, so it is rendered again
+// from Git history. The digest proves that it is exactly what the machine ran.
+func (w *worker) observePrevious(in *Input) {
+	b := in.State.Rollback
+	if b == nil {
+		return
+	}
+	seen, _ := in.see(b.Machine)
+	if seen.Active == nil {
+		return
+	}
+	if p := w.compare.previous; p == nil || p.digest != b.To {
+		w.compare.previous = w.findPrevious(b.Machine, b.To, seen.Observation)
+	}
+	if p := w.compare.previous; p != nil {
+		if view := p.compare.View(p.machine, seen.Observation); view.Wanted == b.To {
+			seen.previous = &view
+			in.Seen[b.Machine] = seen
+		}
+	}
+}
+
+// rollbackDepth bounds the search, which loads a fleet for each commit.
+const rollbackDepth = 200
+
+// findPrevious returns the newest commit's rendering that has the digest, or nil.
+func (w *worker) findPrevious(machine, digest string, o talos.Observation) (found *previousConfig) {
+	history, depth := w.agent.history, 0
+	// An error means that the history ended without a match.
+	_, _ = history.newestThat(w.good.revision, func(r *gitsource.Revision) bool {
+		if depth++; depth > rollbackDepth {
+			return true
+		}
+		if history.commits.unsigned(r, w.agent.clock.Now()) != "" {
+			return false
+		}
+		at := history.load(r)
+		cluster := at.cluster(w.name)
+		m := cluster.Machine(machine)
+		if m == nil {
+			return false
+		}
+		compare := NewComparer(at.fleet, cluster.Object, w.bundle, w.compare.identities, w.agent.mark)
+		if rendered, err := compare.Desired(m, o); err == nil && rendered.Digest == digest {
+			found = &previousConfig{digest: digest, compare: compare, machine: m}
+		}
+		return found != nil
+	})
+	return found
+}
+
+// configFor renders the config that an action sends.
+func (w *worker) configFor(m *schema.TalosMachine, action Action, seen Seen) (*talos.Rendered, error) {
+	if p := w.compare.previous; seen.previous != nil && p.digest == action.Digest {
+		return p.compare.Desired(p.machine, seen.Observation)
+	}
+	return w.compare.Desired(m, seen.Observation)
+}
