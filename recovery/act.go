@@ -58,7 +58,7 @@ type Fence interface {
 	Hold(ctx context.Context) error
 	// Begin is Hold for a call that is about to be made: where agents keep such intents it is written there, before the marker.
 	Begin(ctx context.Context, intent Intent) error
-	// Check is Hold for a call that nothing hangs on, as to Kubernetes: it writes nothing.
+	// Check is Hold without a write. It comes right before every call.
 	Check(ctx context.Context) error
 }
 
@@ -135,6 +135,10 @@ func (r *Run) do(ctx context.Context, a *action) error {
 	}); err != nil {
 		r.notBegun(intent.Nonce)
 		return fmt.Errorf("%s on %s was not begun: %w", a.Kind, a.Machine, err)
+	}
+	// The lease may have expired while the intent was written.
+	if err := r.Fence.Check(looking); err != nil {
+		return errors.Join(err, r.outcome(ctx, intent, statefile.OutcomeRefused, notSent+r.Scrubber.Text(err.Error())))
 	}
 	if elapsed := r.Clocks.Now().Since(started); elapsed >= r.Timing.Fresh || ctx.Err() != nil {
 		return r.outcome(ctx, intent, statefile.OutcomeRefused, fmt.Sprintf("%swriting its intent took %s", notSent, elapsed.Round(time.Millisecond)))

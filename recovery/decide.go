@@ -77,6 +77,8 @@ type input struct {
 	// Drains are what the last round of each drain left, DrainLimit how long one may take; zero: 15 minutes.
 	Drains     map[string]kube.Drain
 	DrainLimit time.Duration
+	// DrainStarts holds the value of Driven at which this process started each drain.
+	DrainStarts map[string]time.Duration
 	// Kubernetes is what a look at the Kubernetes API showed; nil in the phases that don't ask it.
 	Kubernetes *kubernetesSeen
 	// Stuck is for how long this process has seen no survivor come right while the Kubernetes API answered.

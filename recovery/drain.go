@@ -38,10 +38,12 @@ func (d *decision) emptied(name string) (step nextStep, undrained string) {
 	switch {
 	case !known:
 		return nextStep{}, k.Doubts[name]
+	case e == nil && !k.podsCanMove(node):
+		return nextStep{}, "no other node could take them"
 	case node.Unschedulable && node.CordonedBy != d.m.ID:
 		// Somebody else's cordon, which stays; what is on it is moved all the same.
 	case !node.Unschedulable:
-		if e != nil && d.Now.Sub(e.Since) >= d.drainLimit() {
+		if e != nil && d.draining(name) >= d.drainLimit() {
 			return nextStep{}, fmt.Sprintf("it could not be kept from taking pods within %s", d.drainLimit())
 		}
 		return d.onNode(ActCordon, name, node, fmt.Sprintf("%s is to take no more pods, since it is rebooted next", name)), ""
@@ -57,13 +59,17 @@ func (d *decision) evicted(name string, node kube.Node) (nextStep, string) {
 		says = left.Sentence()
 	}
 	if e != nil {
-		spent := d.Now.Sub(e.Since)
+		spent := d.draining(name)
 		if spent >= d.drainLimit() || looked && len(left.Blocked) > 0 && spent >= blockedPatience {
 			return nextStep{}, says
 		}
 	}
 	return d.onNode(ActEvict, name, node, fmt.Sprintf("the pods on %s are moved away: %s", name, says)), ""
 }
+
+// draining returns how long a drain has run by the monotonic clock. One that an earlier driver started
+// counts from the takeover: a wrong clock must not cut it short and so override a disruption budget.
+func (d *decision) draining(name string) time.Duration { return d.Driven - d.DrainStarts[name] }
 
 func (d *decision) drainLimit() time.Duration {
 	if d.DrainLimit <= 0 {
@@ -133,10 +139,20 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 			return nil
 		})
 	}
+	if r.marker.Drains[a.Machine] == nil {
+		r.drainStarts[a.Machine] = r.passed()
+	}
+	// noteFirst is for a write that a call follows: the lease may expire during it.
+	noteFirst := func(change func(*statefile.Evacuation)) error {
+		if err := note(change); err != nil {
+			return err
+		}
+		return r.Fence.Check(ctx)
+	}
 	r.progress(a.Why)
 	switch a.Kind {
 	case ActCordon:
-		if err := note(func(e *statefile.Evacuation) { e.Cordoned, e.Lifted = true, false }); err != nil {
+		if err := noteFirst(func(e *statefile.Evacuation) { e.Cordoned, e.Lifted = true, false }); err != nil {
 			return err
 		}
 		return r.Kubernetes.Cordon(ctx, a.Node, r.marker.ID)
@@ -147,7 +163,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 		return note(func(e *statefile.Evacuation) { e.Lifted = true })
 	}
 	if r.marker.Drains[a.Machine] == nil {
-		if err := note(func(*statefile.Evacuation) {}); err != nil {
+		if err := noteFirst(func(*statefile.Evacuation) {}); err != nil {
 			return err
 		}
 	}

@@ -25,6 +25,45 @@ type Kubernetes interface {
 	DeleteAgent(ctx context.Context, agent kube.Agent) error
 }
 
+// managerLease is an optional extension of Kubernetes. Without it the controller manager is assumed to run.
+type managerLease interface {
+	ControllerManagerRenewed(ctx context.Context) (time.Time, error)
+}
+
+var _ managerLease = (*kube.Client)(nil)
+
+// managerTimeout is how long one observed renewal counts. The lease is renewed every two seconds.
+const managerTimeout = 30 * time.Second
+
+// managerDown reports whether kube-controller-manager has not been seen to renew its lease lately.
+// The lease is restored with the snapshot, so only a change between two reads is evidence.
+func (r *Run) managerDown(ctx context.Context) (bool, error) {
+	api, ok := r.Kubernetes.(managerLease)
+	if !ok {
+		return false, nil
+	}
+	renewed, err := api.ControllerManagerRenewed(ctx)
+	if err != nil {
+		return true, err
+	}
+	if r.managerRenewed != nil && !renewed.Equal(*r.managerRenewed) {
+		r.managerUntil = r.passed() + managerTimeout
+	}
+	r.managerRenewed = &renewed
+	return r.passed() >= r.managerUntil, nil
+}
+
+// podsCanMove reports whether another node can take a node's pods. Readiness is ignored: right after a
+// restore, Nodes report the snapshot's conditions or are about to become Ready.
+func (k *kubernetesSeen) podsCanMove(from kube.Node) bool {
+	for _, node := range k.Nodes {
+		if node.Ready = kube.Yes; node.Name != from.Name && node.TakesPodsOf(from) {
+			return true
+		}
+	}
+	return len(k.Strangers) > 0
+}
+
 // silent says whether it has kept silent for so long that what needs it is done without.
 func (k *kubernetesSeen) silent(limit time.Duration) bool {
 	return k.None || k.Problem != "" && k.Away >= limit
@@ -48,6 +87,8 @@ type kubernetesSeen struct {
 	// Agents are the pods that keep the nodes' forwarding, and Revision what etcd has reached; only in PhaseReconciling.
 	Agents   []kube.Agent
 	Revision int64
+	// ManagerDown is set while nothing shows that a deleted pod would be replaced.
+	ManagerDown bool
 }
 
 // asksKubernetes says in which phases there is an etcd for the Kubernetes API to serve from.
@@ -84,6 +125,12 @@ func (r *Run) askKubernetes(ctx context.Context) (look *kubernetesSeen, err erro
 			return nil, err
 		}
 		if look.Agents, err = r.Kubernetes.Agents(ctx); err != nil {
+			return nil, err
+		}
+	}
+	// An API server that still serves the old etcd would show another lease.
+	if len(look.Agents) > 0 && look.Revision >= r.marker.Snapshot.at() {
+		if look.ManagerDown, err = r.managerDown(ctx); err != nil {
 			return nil, err
 		}
 	}

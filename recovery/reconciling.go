@@ -202,6 +202,8 @@ func (d *decision) pod(p SurvivingPod) nextStep {
 		switch {
 		case agent.UID == p.UID && agent.Going:
 			return wait("the pod %s was deleted and has not ended on %s yet", p.Name, p.Machine)
+		case agent.UID == p.UID && d.Kubernetes.ManagerDown:
+			return wait("the pod %s on %s is not deleted until kube-controller-manager, which replaces it, renews its lease", p.Name, p.Machine)
 		case agent.UID == p.UID:
 			return nextStep{Action: &action{Kind: ActReplace, Machine: p.Machine, Pod: p,
 				Why: fmt.Sprintf("the pod %s on %s lived through the restore: it is deleted, and %s makes it anew", p.Name, p.Machine, p.DaemonSet)}}

@@ -72,6 +72,11 @@ type Run struct {
 	// unjoined is since when a member has been a learner, or without a name, by its ID in hex; drains are what the last rounds left.
 	unjoined map[string]time.Duration
 	drains   map[string]kube.Drain
+	// drainStarts is when this process started each drain.
+	drainStarts map[string]time.Duration
+	// managerRenewed is the controller manager's lease as last read, managerUntil how long it counts as running.
+	managerRenewed *time.Time
+	managerUntil   time.Duration
 	// away is since when the Kubernetes API has been asked in vain; notSeen: it answered, or was not asked.
 	away time.Duration
 	// moved is since when nothing that lived through the restore has come right, and open how many things are not right; see input.Stuck.
@@ -118,6 +123,7 @@ func (r *Run) Begin(ctx context.Context, marker *Marker) error {
 	}
 	r.marker, r.started, r.seen = next, r.Clocks.Now(), map[string]Seen{}
 	r.outside, r.unjoined, r.drains = map[string]time.Duration{}, map[string]time.Duration{}, map[string]kube.Drain{}
+	r.drainStarts = map[string]time.Duration{}
 	r.silent, r.away, r.moved, r.calls = notSeen, notSeen, notSeen, map[string]callTimes{}
 	return nil
 }
@@ -178,7 +184,7 @@ func (r *Run) Go(ctx context.Context) (*Marker, error) {
 	return r.marker, nil
 }
 
-// Advance looks once and does at most one thing. It gives the marker as it stands then, and what is done or waited for. Errors are those of
+// Advance looks once and does one thing, or one batch of calls. It gives the marker as it stands then, and what is done or waited for. Errors are those of
 // [Run.Go]; what passes by itself is none.
 func (r *Run) Advance(ctx context.Context) (*Marker, string, error) {
 	if r.marker.Phase == PhaseDone {
@@ -205,14 +211,14 @@ func (r *Run) once(ctx context.Context) (waits bool, err error) {
 	r.look(ctx)
 	driven := r.passed()
 	in := input{Marker: r.marker, Seen: r.seen, Driven: driven, Calls: r.callAges(), Kubernetes: r.lookAtKubernetes(ctx), Timing: r.Timing, Cancel: r.Cancel,
-		Drains: r.drains, DrainLimit: r.DrainLimit}
+		Drains: r.drains, DrainStarts: r.drainStarts, DrainLimit: r.DrainLimit}
 	in.Now = r.now()
 	if r.silent != notSeen {
 		in.Silent = driven - r.silent
 	}
 	in.Outside, in.Unjoined = ages(r.outside, driven), ages(r.unjoined, driven)
 	in.Stuck = r.stuck(in)
-	step := decide(in)
+	step := r.redact(decide(in))
 	r.notice(step.Open)
 	switch {
 	case step.Stop != "":
@@ -301,22 +307,41 @@ func (r *Run) notice(open int) {
 	}
 }
 
-// doAll makes a call. Kubelets are restarted on one look, as many as there is time for: a look at many machines takes long where some are off,
+// doAll makes a call. Batched calls are made on one look, as many as there is time for: a look at many machines takes long where some are off,
 // and each call looks again at its own.
 func (r *Run) doAll(ctx context.Context, in input, a *action) error {
 	began := r.Clocks.Now()
 	for {
 		err := r.do(ctx, a)
-		if err != nil || a.Kind != ActRestart || r.Clocks.Now().Since(began) > r.Timing.Call {
+		if err != nil || !a.batched() || r.Clocks.Now().Since(began) > r.Timing.Call {
 			return err
 		}
 		in.Marker, in.Calls = r.marker, r.callAges()
-		next := decide(in)
-		if next.Action == nil || next.Action.Kind != ActRestart {
+		next := r.redact(decide(in))
+		if next.Action == nil || !next.Action.batched() {
 			return nil
 		}
 		a = next.Action
 	}
+}
+
+// batched reports whether a call goes to all of its machines in one pass. The old etcd's members are
+// reset together so that none comes back and rejoins the others.
+func (a *action) batched() bool {
+	return a.Kind == ActRestart || a.Kind == ActReset && a.Facts["reason"] == "old"
+}
+
+// redact removes secrets from a step's messages, which quote machines. Facts stay exact, because later
+// decisions compare them.
+func (r *Run) redact(step nextStep) nextStep {
+	messages := []*string{&step.Wait, &step.Stop, &step.Note}
+	if a := step.Action; a != nil {
+		messages = append(messages, &a.Why, &a.Note, &a.Undrained)
+	}
+	for _, message := range messages {
+		*message = r.Scrubber.Text(*message)
+	}
+	return step
 }
 
 func (r *Run) progress(line string) {
