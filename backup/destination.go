@@ -71,8 +71,19 @@ func NewDestination(objects Objects, prefix string, owner Owner) *Destination {
 		sealer: owner.Sealer}
 }
 
-// Location says where it is, without credentials.
+// Location identifies the destination, without credentials. Messages use [DisplayLocation] of it.
 func (d *Destination) Location() string { return d.objects.Location() }
+
+// DisplayLocation formats a store's location for people. An S3 location starts with the server, which
+// would read as the bucket's name.
+func DisplayLocation(location string) string {
+	rest, isS3 := strings.CutPrefix(location, "s3://")
+	server, path, found := strings.Cut(rest, "/")
+	if !isS3 || !found {
+		return location
+	}
+	return fmt.Sprintf("s3://%s (on %s)", strings.TrimSuffix(path, "/"), server)
+}
 
 // sealedKey is an object's key as its seal covers it: with the prefix, so that an index can't be put under another one.
 func (d *Destination) sealedKey(key string) string {
@@ -85,7 +96,7 @@ func (d *Destination) sealedKey(key string) string {
 // Probe tries the destination with a throw-away object and says which permissions are missing, of "read", "write", "list" and "delete".
 // Only a missing right to delete is no error: then nothing is pruned.
 func (d *Destination) Probe(ctx context.Context) (*statefile.ProbeResult, error) {
-	result, err := statefile.ProbeKey(ctx, d.objects, probeKey, "the backup destination "+d.Location())
+	result, err := statefile.ProbeKey(ctx, d.objects, probeKey, "the backup destination "+DisplayLocation(d.Location()))
 	if err == nil {
 		err = d.objects.Delete(ctx, probeKey)
 		if errors.Is(err, statefile.ErrPermission) {
@@ -108,6 +119,8 @@ type Contents struct {
 	// Indexed says that there is an index, and IndexProblem why it can't be trusted.
 	Indexed      bool
 	IndexProblem error
+	// IndexETag is the version of the index that was read; empty if there is none.
+	IndexETag string
 	// Sizes are of every snapshot's object that the bucket lists, in bytes.
 	Sizes map[string]int64
 }
@@ -144,7 +157,7 @@ func (d *Destination) Look(ctx context.Context) (Contents, error) {
 		if _, ok := ParseName(o.Key); ok {
 			if len(found) == mostObjects {
 				return fmt.Errorf("more than %d objects in %s are called like snapshots, which no cluster stored: find out who can write there, and delete them",
-					mostObjects, d.Location())
+					mostObjects, DisplayLocation(d.Location()))
 			}
 			found[o.Key] = o
 			c.Sizes[o.Key] = o.Size
@@ -164,7 +177,7 @@ func (d *Destination) Look(ctx context.Context) (Contents, error) {
 	case err != nil:
 		c.IndexProblem, list = err, &indexAt{}
 	case list.record != nil:
-		c.Indexed = true
+		c.Indexed, c.IndexETag = true, list.etag
 	}
 	if c.Marker {
 		if err := d.lookAtMarker(ctx, &c); err != nil {

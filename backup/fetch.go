@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"slices"
 
 	"ichor.maesh.dev/statefile"
 )
@@ -195,7 +196,10 @@ func Bad(err error) bool {
 	return false
 }
 
-// Find gives the listed snapshot of a name; with an empty name, the newest that is there.
+// ErrOnlyPreRestore is returned when there is no default snapshot, but a pre-restore one could be named.
+var ErrOnlyPreRestore = errors.New("there are only pre-restore snapshots, which are never chosen by default")
+
+// Find gives the listed snapshot of a name; with an empty name, the newest that is there and is not a pre-restore snapshot.
 func (c Contents) Find(name string) (Snapshot, error) {
 	for _, s := range c.Snapshots {
 		switch {
@@ -209,9 +213,12 @@ func (c Contents) Find(name string) (Snapshot, error) {
 			}
 			return Snapshot{}, fmt.Errorf("the snapshot %s is listed, and the bucket doesn't hold it any more; take another from the list, and find out who "+
 				"can delete from the bucket: %w", name, statefile.ErrNotFound)
-		case name == s.Name, name == "" && !s.Missing && !s.Deleting:
+		case name == s.Name, name == "" && !s.Missing && !s.Deleting && !s.PreRestore:
 			return s, nil
 		}
+	}
+	if name == "" && slices.ContainsFunc(c.Snapshots, func(s Snapshot) bool { return s.PreRestore && !s.Missing && !s.Deleting }) {
+		return Snapshot{}, ErrOnlyPreRestore
 	}
 	if name == "" {
 		return Snapshot{}, fmt.Errorf("there is no snapshot yet: %w", statefile.ErrNotFound)

@@ -38,7 +38,7 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 		case wanted[s.Name]:
 		case g.Named[s.Name] != "":
 			kept = append(kept, fmt.Sprintf("%s stays: %s is to restore it", s.Name, g.Named[s.Name]))
-		case s.Name == newest:
+		case s.Name == newest, s.PreRestore && s.Name > newest:
 			kept = append(kept, fmt.Sprintf("%s stays: it is the newest", s.Name))
 		case s.Name == drilled:
 			kept = append(kept, fmt.Sprintf("%s stays: it is the newest that a drill has proved", s.Name))
@@ -84,9 +84,10 @@ func (r Retention) want(newestFirst []Snapshot, wanted map[string]bool) {
 }
 
 // newestOf gives the newest snapshot that is known to be there, and the newest of which a drill has passed.
+// A pre-restore snapshot displaces neither.
 func newestOf(newestFirst []Snapshot) (newest, drilled string) {
 	for _, s := range newestFirst {
-		if s.Missing || s.Deleting {
+		if s.Missing || s.Deleting || s.PreRestore {
 			continue
 		}
 		if newest == "" {

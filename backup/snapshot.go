@@ -24,6 +24,8 @@ type Snapshot struct {
 	Member            string `json:"member,omitempty"`
 	TalosVersion      string `json:"talosVersion,omitempty"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// PreRestore marks the safety snapshot of the data that a restore was about to replace. It is never a default.
+	PreRestore bool `json:"preRestore,omitempty"`
 	// Deleting says that retention has let it go, and its object may be gone.
 	Deleting bool `json:"deleting,omitempty"`
 	// Drill is the newest drill of it.

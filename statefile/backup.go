@@ -9,6 +9,8 @@ type BackupState struct {
 	Destination string `json:"destination,omitempty"`
 	// LastAttempt is when the last attempt was begun, whatever became of it.
 	LastAttempt time.Time `json:"lastAttempt,omitzero"`
+	// AfterRestore is State.LastRestore.At as of the last attempt. A snapshot is due when the two differ.
+	AfterRestore time.Time `json:"afterRestore,omitzero"`
 	// LastSuccess is when the newest snapshot that was stored was begun.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
 	// LastReason and LastError are why the last attempt failed; empty when it didn't.
@@ -64,6 +66,7 @@ type StoredSnapshot struct {
 	Member            string    `json:"member,omitempty"`
 	TalosVersion      string    `json:"talosVersion,omitempty"`
 	KubernetesVersion string    `json:"kubernetesVersion,omitempty"`
+	PreRestore        bool      `json:"preRestore,omitempty"`
 }
 
 // BackupRequest is a snapshot that was asked for. It is acted on once.
@@ -94,6 +97,8 @@ type BackupSnapshot struct {
 	Time     time.Time `json:"time"`
 	Size     int64     `json:"size"`
 	Revision int64     `json:"revision"`
+	// PreRestore marks the safety snapshot of a restore.
+	PreRestore bool `json:"preRestore,omitempty"`
 	// Drill is "passed", "failed" or empty.
 	Drill string `json:"drill,omitempty"`
 	// Missing: the bucket doesn't hold it any more as it was stored. Lost: the index doesn't list it any more, and nothing pruned it.

@@ -77,6 +77,10 @@ type facts struct {
 	LookFailed, Marker bool
 	// FinishAt is when the destination may be asked again about what was left open.
 	FinishAt time.Time
+	// Restored is when the last restore ended. It is only compared for equality: another clock stamped it.
+	Restored time.Time
+	// Reconfigured is set if the destination or its credentials changed since the last attempt.
+	Reconfigured bool
 }
 
 // decision is the step to do now; none: the time at which to decide again, zero if only a change can bring one.
@@ -108,6 +112,9 @@ func decide(f facts) decision {
 	look := f.at(f.nextLook(), stepLook)
 	if f.Order.Suspended {
 		return look
+	}
+	if !f.Restored.Equal(m.AfterRestore) || f.Reconfigured && m.LastError != "" {
+		return decision{Step: stepAttempt}
 	}
 	attempt := f.at(f.Order.Schedule.Due(backup.History{LastAttempt: m.LastAttempt, LastSuccess: m.LastSuccess, Failed: m.LastError != ""}), stepAttempt)
 	all := []decision{attempt}
@@ -164,7 +171,7 @@ func first(all []decision, also time.Time) decision {
 // drillable says whether there is a snapshot that can be drilled.
 func drillable(list []statefile.BackupSnapshot) bool {
 	for _, s := range list {
-		if !s.Missing && !s.Lost && !s.Deleting {
+		if !s.Missing && !s.Lost && !s.Deleting && !s.PreRestore {
 			return true
 		}
 	}

@@ -50,6 +50,8 @@ type host struct {
 	// drill and drillLimit are the keeper's own where they are not given.
 	drill      func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (drill.Counts, error)
 	drillLimit time.Duration
+	// typo is appended to the secret key.
+	typo string
 }
 
 // newHost makes one, and gives a snapshot that a control plane may stream.
@@ -85,12 +87,12 @@ func (h *host) keep(t *testing.T, name string, node backup.Node) *kept {
 // Open implements keeper.Opener.
 func (h *host) Open(ctx context.Context, _ *schema.Fleet, b *schema.TalosEtcdBackup, owner backup.Owner) (*keeper.Place, error) {
 	config := statefile.S3Config{Endpoint: h.server.Endpoint, Region: s3gateway.Region, Bucket: b.Spec.Destination.S3.Bucket, Prefix: b.Spec.Destination.S3.Prefix,
-		Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}, Timeout: time.Minute}
+		Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret + h.typo}, Timeout: time.Minute}
 	opened, err := backup.OpenDestination(ctx, config, owner)
 	if err != nil {
 		return nil, err
 	}
-	return &keeper.Place{Destination: opened.Destination, Key: config.Prefix, Close: opened.Close}, nil
+	return &keeper.Place{Destination: opened.Destination, Key: config.Prefix + h.typo, Close: opened.Close}, nil
 }
 
 func (k *kept) memory() statefile.BackupState {

@@ -84,7 +84,7 @@ func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosE
 	}
 	if Within(opened.Location(), p.StateLocation) {
 		return nil, &problem{"DestinationUnusable", errors.Join(fmt.Errorf("the destination %s is where the agent's state is: whoever may write snapshots could "+
-			"write the state; give another bucket, or another prefix", opened.Location()), opened.Close())}
+			"write the state; give another bucket, or another prefix", backup.DisplayLocation(opened.Location())), opened.Close())}
 	}
 	return &Place{Destination: opened.Destination, Key: key(config), Close: opened.Close}, nil
 }

@@ -25,8 +25,7 @@ const (
 
 // open opens the destination, and tries it with a throw-away object when that was not done yet.
 func (t *tender) open(ctx context.Context) (*Place, error) {
-	want := t.keeper.wanted()
-	place, err := t.keeper.options.Opener.Open(ctx, want.Fleet, t.document(), want.Owner)
+	place, err := t.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +62,7 @@ func (t *tender) saw(at time.Time, c backup.Contents, err error) {
 	if !same(t.looked, t.document()) {
 		t.looked, t.seen = t.document(), Seen{NoDelete: t.seen.NoDelete}
 	}
-	t.seen.Looked = at
+	t.seen.Looked, t.watched.polled, t.watched.indexETag = at, at, c.IndexETag
 	if err != nil {
 		t.seen.Problem = t.verdict(ofStore(err))
 		return
@@ -130,7 +129,7 @@ func (t *tender) finish(ctx context.Context) error {
 		defer func() { _ = place.Close() }()
 		if place.Location() != a.Destination {
 			return t.fail(ctx, Verdict{"Failed", "the agent that began it ended, and the destination was changed before anyone could see whether it was stored: " +
-				"look at " + a.Destination})
+				"look at " + backup.DisplayLocation(a.Destination)})
 		}
 		var stored bool
 		if stored, err = place.Finish(ctx, described(a.Snapshot)); err == nil {
@@ -190,11 +189,11 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
-	before := t.memory().LastAttempt
+	before := t.memory()
 	var began time.Time
 	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
 		began = t.now(s)
-		m.LastAttempt = began
+		m.LastAttempt, m.AfterRestore = began, restoredAt(s)
 		m.Attempt = &statefile.BackupAttempt{At: began, Writer: s.Writer}
 		if requested && m.Request != nil {
 			m.Attempt.Request, m.Request.Started = m.Request.Digest, began
@@ -208,13 +207,14 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 		return false, ctx.Err() // the next process finds the attempt
 	}
 	t.saw(began, c, err)
+	t.watched.reconfigured = false
 	if err != nil {
 		return true, t.fail(ctx, t.verdict(ofStore(err)))
 	}
 	defer func() { _ = place.Close() }()
 	if c.Marker {
 		return true, t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
-			m.Attempt, m.LastAttempt = nil, before
+			m.Attempt, m.LastAttempt, m.AfterRestore = nil, before.LastAttempt, before.AfterRestore
 			if m.Request != nil && requested {
 				m.Request.Started = time.Time{}
 			}
@@ -243,8 +243,11 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, began time.Time
 		kubernetesVersion = c.Spec.KubernetesVersion
 	}
 	snapshot := place.Describe(taken, talosVersion, kubernetesVersion)
-	err = t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
+	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
 		if m.Attempt != nil {
+			snapshot.PreRestore = slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
+				return op.Digest == m.Attempt.Request && op.Kind == string(schema.OperationEtcdRestore)
+			})
 			m.Attempt.Snapshot, m.Attempt.Destination = stored(snapshot), place.Location()
 		}
 	})

@@ -38,6 +38,7 @@ type tender struct {
 
 	// The rest belongs to the loop.
 	seen     Seen
+	watched  watched
 	looked   *schema.TalosEtcdBackup // what was looked at
 	proved   string                  // the key of the place that was tried with a throw-away object
 	finishAt time.Time
@@ -128,6 +129,7 @@ func (t *tender) round(ctx context.Context) (wait time.Duration, err error) {
 		if err != nil {
 			return idle, t.write(ctx, nil) // the schema has refused it before
 		}
+		t.noticeChanges(ctx, state)
 		d := decide(t.facts(state, order))
 		if d.Step == "" {
 			return t.until(d.Next, state), t.write(ctx, nil)
@@ -161,7 +163,8 @@ func (t *tender) until(next time.Time, state *statefile.State) time.Duration {
 
 func (t *tender) facts(state *statefile.State, order order) facts {
 	f := facts{Order: order, Held: t.keeper.wanted().Hold.Reason != "", Now: t.now(state), Looked: t.seen.Looked,
-		LookFailed: t.seen.Problem.Reason != "", Marker: t.seen.Marker, FinishAt: t.finishAt}
+		LookFailed: t.seen.Problem.Reason != "", Marker: t.seen.Marker, FinishAt: t.finishAt,
+		Restored: restoredAt(state), Reconfigured: t.watched.reconfigured}
 	if !same(t.looked, t.document()) {
 		f.Looked = time.Time{}
 	}

@@ -1,0 +1,90 @@
+package keeper_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+func (h *host) destination(t *testing.T, k *kept) *backup.Destination {
+	place, err := h.Open(t.Context(), k.want.Fleet, k.want.Backups[0], k.want.Owner)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = place.Close() })
+	return place.Destination
+}
+
+func TestKeeper_PreRestoreSnapshotIsNeverTheDefault(t *testing.T) {
+	h, data := newHost(t)
+	k, one := h.keep(t, "prod", streaming{data}), 1
+	k.want.Backups[0].Spec.Retention = &schema.Retention{KeepLast: &one}
+	k.keeper.Once(t.Context(), k.want)
+	good := k.memory().Snapshots[0].Name
+
+	h.clock.Step(time.Minute)
+	require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
+		s.Operations = []*statefile.OperationState{{Digest: "d1", Kind: string(schema.OperationEtcdRestore)}}
+		s.Backups["hourly"].Request = &statefile.BackupRequest{Digest: "d1"}
+		return nil
+	}))
+	k.keeper.Once(t.Context(), k.want)
+	contents, err := h.destination(t, k).Contents(t.Context())
+	require.NoError(t, err)
+	latest, err := contents.Find("")
+	require.NoError(t, err)
+	require.Equal(t, good, latest.Name)
+	_, err = contents.Find(backup.ObjectName(h.clock.Now()))
+	require.NoError(t, err, "it can still be named")
+}
+
+func TestKeeper_TakesOneSnapshotAfterEachRestore(t *testing.T) {
+	h, data := newHost(t)
+	k := h.keep(t, "prod", streaming{data})
+	k.keeper.Once(t.Context(), k.want)
+	for n, skew := range []time.Duration{0, -time.Hour, time.Hour} {
+		require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
+			s.LastRestore = &statefile.RestoreRecord{At: h.clock.Now().Add(skew)}
+			return nil
+		}))
+		for range 2 {
+			h.clock.Step(time.Second)
+			k.keeper.Once(t.Context(), k.want)
+			require.Len(t, k.memory().Snapshots, n+2, "the restore's clock was off by %s", skew)
+		}
+	}
+}
+
+func TestKeeper_NoticesManualDrill(t *testing.T) {
+	h, data := newHost(t)
+	k := h.keep(t, "prod", streaming{data})
+	k.keeper.Once(t.Context(), k.want)
+	name := k.memory().Snapshots[0].Name
+	require.NoError(t, h.destination(t, k).NoteDrill(t.Context(), name, backup.DrillResult{At: h.clock.Now(), Passed: true}))
+	h.clock.Step(time.Minute)
+	k.keeper.Once(t.Context(), k.want)
+	require.NotNil(t, k.memory().Drill)
+
+	_, before := k.state.Known()
+	h.clock.Step(time.Minute)
+	k.keeper.Once(t.Context(), k.want)
+	_, after := k.state.Known()
+	require.Equal(t, before, after, "polling writes nothing")
+}
+
+func TestKeeper_RetriesWhenCredentialsChange(t *testing.T) {
+	h, data := newHost(t)
+	h.typo = "x"
+	k := h.keep(t, "prod", streaming{data})
+	for range 2 {
+		k.want.Fleet = &schema.Fleet{}
+		k.keeper.Once(t.Context(), k.want)
+		require.Equal(t, 1, k.memory().Failures, "an unrelated commit causes no retry")
+	}
+	h.typo, k.want.Fleet = "", &schema.Fleet{}
+	k.keeper.Once(t.Context(), k.want)
+	require.True(t, k.memory().Ready.Status, k.memory().Ready.Message)
+}
