@@ -35,6 +35,11 @@ type Snapshot struct {
 	Missing bool `json:"-"`
 }
 
+// PreRestoreWarning returns what a plan says before it restores a pre-restore snapshot.
+func (s *Snapshot) PreRestoreWarning() string {
+	return s.Name + " is a pre-restore snapshot: it holds the data that an earlier restore was meant to replace"
+}
+
 // errDiffers: an entry of the index is wrong although the digest in it is right.
 var errDiffers = errors.New("the entry was not written by who stored it")
 

@@ -28,6 +28,8 @@ type RestoreKnown struct {
 	Unlisted string
 	Newer    int
 	Proved   *backup.Snapshot
+	// PreRestore names the newest snapshot if that is a pre-restore one and was not chosen.
+	PreRestore string
 	// Opened is what the snapshot holds; nil: it was not fetched, and NotOpened says why.
 	Opened    *keyspace.Counts
 	NotOpened string
@@ -142,6 +144,9 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		}
 	} else {
 		say("%s; %s; etcd's revision %d; taken from %s", line, bytesize.Text(s.Size), s.Revision, nameOr(s.Member, "a control plane"))
+		if s.PreRestore {
+			d.warn("%s", s.PreRestoreWarning())
+		}
 		switch {
 		case s.Drill == nil:
 			say("no drill has proved it; 'ichor backup drill %s' does, on this machine", s.Name)
@@ -150,6 +155,9 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		default:
 			d.block("its last drill failed at %s: %s; take another snapshot, or drill it again if that was this machine's fault", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Problem)
 		}
+	}
+	if known.PreRestore != "" {
+		say("the newer %s is a pre-restore snapshot, which is restored only by name", known.PreRestore)
 	}
 	if known.Newer > 0 {
 		say("it is not the newest: %s newer ('ichor backup list' names all)", isOrAre(known.Newer, "listed snapshot"))
@@ -189,7 +197,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 	if !restore.BumpsRevision() {
 		raised = "its revision left as it is"
 	}
-	d.step("nothing is changed before the snapshot %s was fetched, opened and compared with its signed digest; where etcd answers, a snapshot of now is stored first, so that the "+
+	d.step("nothing is changed before the snapshot %s was fetched, opened and compared with its signed digest; where etcd answers, a pre-restore snapshot is stored first, so that the "+
 		"restore can be undone", restore.Snapshot.Name)
 	switch {
 	case forecast == nil:
@@ -224,6 +232,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 	}
 	d.step("when the Kubernetes API answers, the kubelets of machines that were neither wiped nor rebooted are restarted, and their pods of kube-proxy, cilium and " +
 		"kube-flannel are replaced one by one; what doesn't come right within ten minutes is said, and fails nothing")
+	d.step("a snapshot of the restored etcd is stored, and becomes the default for the next restore")
 	d.step("%s", lasts(len(names), forecast))
 }
 

@@ -40,6 +40,8 @@ type RestoreOrder struct {
 	Workers []recovery.Machine
 	// Own is the control plane that the agent runs on; empty where it is none of them.
 	Own string
+	// watch only asks whether a paused restore was finished by hand.
+	watch bool
 }
 
 // RestoreView is what the last step of a restore left in this process.
@@ -82,6 +84,9 @@ func restoring(s *statefile.State) *statefile.OperationState {
 // restoreOnly carries on a restore and nothing else: machines are only looked at.
 func (d *decision) restoreOnly(op *statefile.OperationState) {
 	d.operate()
+	if op.Phase == statefile.OperationPaused && op.Marked {
+		d.endIfFinishedByHand(op)
+	}
 	d.plan.Busy = true
 	if restoring(d.next) == nil {
 		return
@@ -363,14 +368,14 @@ func nextRestore(s situation) move {
 	m := move{step: nameOr(view.Step, stepPreparing)}
 	switch {
 	case view.Done:
-		m.done, m.cancelled = view.Say, view.Cancelled
-		s.op.Undo = ""
-		if view.Restored != nil {
-			s.next.LastRestore = view.Restored
+		note, pending := s.snapshotAfter(view)
+		if pending {
+			order.Marked = true
+			s.plan.Restore, s.op.Undo = order, string(recovery.UndoEnd)
+			return move{step: stepRequested, wait: "etcd is restored; taking a snapshot of it"}
 		}
-		for _, name := range slices.Sorted(maps.Keys(view.Cordons)) {
-			s.next.Cordons = append(s.next.Cordons, statefile.LeftCordon{Machine: name, Evacuation: view.Cordons[name]})
-		}
+		m = s.finishRestore(view)
+		m.done += note
 	case view.Problem != "" && !s.op.Marked:
 		m.pause = nothingChanged + view.Problem
 	case view.Problem != "":

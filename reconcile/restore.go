@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -28,8 +27,10 @@ type restoration struct {
 	ready *revision.Prepared
 	run   *recovery.Run
 	view  *RestoreView
-	// last is the state's record of the previous restore, or nil.
-	last *statefile.RestoreRecord
+	// state is that of the current pass.
+	state *statefile.State
+	// watched is when the marker of a paused restore was last read.
+	watched *statefile.Instant
 }
 
 func (r *restoration) close() {
@@ -58,16 +59,21 @@ func (w *worker) dropRestore() {
 	w.restoration = nil
 }
 
-// restore makes the next step of a restore: at most one call. What came of it is decided on in the next pass.
+// restore makes the next step of a restore. What came of it is decided on in the next pass.
 func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrder, in Input) {
 	r := w.restoration
-	if order == nil || r == nil || r.order.Digest != order.Digest || r.order.Pause != order.Pause {
+	if order == nil || r == nil || r.order.Digest != order.Digest || r.order.Pause != order.Pause || r.order.watch != order.watch {
 		w.dropRestore()
 		if order == nil {
 			return
 		}
-		r = &restoration{order: *order, last: in.State.LastRestore}
+		r = &restoration{order: *order}
 		w.restoration = r
+	}
+	r.state = in.State
+	if order.watch {
+		w.watchRestore(ctx, desired, r, in)
+		return
 	}
 	if r.run == nil {
 		view := RestoreView{Digest: order.Digest, Pause: order.Pause, Marked: order.Marked}
@@ -194,16 +200,7 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 			err = &awayError{fmt.Errorf("it waits: %w", err)}
 		}
 	}()
-	spec := r.order.Spec
-	at := slices.IndexFunc(desired.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == spec.BackupRef.Name })
-	if at < 0 {
-		return fmt.Errorf("there is no TalosEtcdBackup %s in the revision that is acted on (%.12s)", spec.BackupRef.Name, desired.Commit)
-	}
-	owner, err := w.owner()
-	if err != nil {
-		return err
-	}
-	if r.place, err = w.agent.backups.Opener.Open(ctx, w.good.fleet, desired.Backups[at], owner); err != nil {
+	if r.place, err = w.openBackup(ctx, desired, r.order.Spec.BackupRef.Name); err != nil {
 		return err
 	}
 	file := r.place.Marker()
@@ -226,16 +223,57 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 		return nil
 	case r.order.Marked && (found == nil || found.Phase == recovery.PhaseDone):
 		view.Undo = recovery.UndoEnd
-		return fmt.Errorf("%w (%s); it can only be cancelled", errRestoreLost, file.Location())
+		return fmt.Errorf("%w (%s); it can only be cancelled", errRestoreLost, backup.DisplayLocation(file.Location()))
 	case r.order.Marked:
-		return fmt.Errorf("%w: %s", errRestoreLost, file.Location())
+		return fmt.Errorf("%w: %s", errRestoreLost, backup.DisplayLocation(file.Location()))
 	case found != nil && found.Phase != recovery.PhaseDone:
 		return fmt.Errorf("the marker of another restore (%s, from %s, begun %s) stands at %s; let that end first", found.ID, found.Snapshot.Name, found.Began.Format("2006-01-02T15:04:05Z"),
-			file.Location())
+			backup.DisplayLocation(file.Location()))
 	case r.order.Refuse != "":
 		return errors.New(r.order.Refuse)
 	}
 	return w.newRestore(ctx, desired, r, file, found, view)
+}
+
+// openBackup opens the destination of a TalosEtcdBackup.
+func (w *worker) openBackup(ctx context.Context, desired Cluster, name string) (*keeper.Place, error) {
+	at := slices.IndexFunc(desired.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == name })
+	if at < 0 {
+		return nil, fmt.Errorf("there is no TalosEtcdBackup %s in the revision that is acted on (%.12s)", name, desired.Commit)
+	}
+	owner, err := w.owner()
+	if err != nil {
+		return nil, err
+	}
+	return w.agent.backups.Opener.Open(ctx, w.good.fleet, desired.Backups[at], owner)
+}
+
+// watchRestore reads the marker of a paused restore, and leaves a view only if the restore is over.
+func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restoration, in Input) {
+	now := w.agent.clocks.Now()
+	if r.watched != nil && now.Since(*r.watched) < w.agent.timing.Steady {
+		return
+	}
+	r.watched = &now
+	defer r.close()
+	var found *recovery.Marker
+	var err error
+	if r.place, err = w.openBackup(ctx, desired, r.order.Spec.BackupRef.Name); err == nil {
+		found, err = readMarker(ctx, r.place.Marker())
+	}
+	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause}
+	switch op := accepted(in.State, r.order.Digest); {
+	case err != nil:
+		w.tell("marker", stable(err.Error()), func() { w.log.Warn("cannot read the marker of a paused restore", "error", w.agent.scrubber.Error(err)) })
+	case found == nil || found.Phase != recovery.PhaseDone:
+	case found.Operation == r.order.Digest:
+		w.endRestore(ctx, r, &view, found)
+	case op != nil && found.Began.After(op.StartedAt): // --start-over, and not an old marker that was put back
+		view.Done, view.Cancelled, view.Say = true, true, "it was superseded by a recovery from "+found.Snapshot.Name
+	}
+	if view.Done {
+		w.keepRestore(r, view, in)
+	}
 }
 
 // followed is how old a marker may be that an agent goes on with.
@@ -256,6 +294,14 @@ func readMarker(ctx context.Context, file *backup.Marker) (*recovery.Marker, err
 // goOnRestore makes this process the driver of the restore that a marker speaks of.
 func (w *worker) goOnRestore(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, found *recovery.Marker, view *RestoreView) (err error) {
 	if !r.order.Cancel || found.Undo() != recovery.UndoRejoin { // a cancel must not fail for want of a snapshot
+		if err := found.RaiseAbove(r.state.RaisedRevision); err != nil {
+			return err
+		}
+		if found.Snapshot.Highest() > r.state.RaisedRevision {
+			if err := (restoreFence{w, r.order.Digest}).reserve(ctx, found.Snapshot.Highest()); err != nil {
+				return err
+			}
+		}
 		raised := func(int64) (int64, error) { return found.Snapshot.Raised, nil }
 		if r.ready, err = w.readyFor(ctx, r.place, found.Pinned, found.Snapshot.SHA256, 0, raised); err != nil {
 			return err
@@ -284,7 +330,7 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 		return fmt.Errorf("the index lists %s with the SHA-256 %s, and what was signed says %s: it is another snapshot; sign anew for the one that is meant", listed.Name,
 			listed.SHA256, spec.Snapshot.SHA256)
 	}
-	known := revision.Known{}
+	known := w.revisionsElsewhere(ctx, desired, r)
 	for _, s := range contents.Snapshots {
 		known.NewestListed = max(known.NewestListed, s.Revision)
 	}
@@ -296,9 +342,9 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 		m.Wipe = append(m.Wipe, machine.Name)
 	}
 	if before != nil {
-		known.LastRestore, m.Driver.Epoch = before.Snapshot.Highest(), before.Driver.Epoch
+		known.LastRestore, m.Driver.Epoch = max(known.LastRestore, before.Snapshot.Highest()), before.Driver.Epoch
 	}
-	avoidTarget(m, recovery.LastTarget(before, r.last))
+	avoidTarget(m, recovery.LastTarget(before, r.state.LastRestore))
 	if err := r.place.Pin(ctx, w.agent.backups.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
 		return err
 	}
@@ -307,7 +353,7 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 			return 0, nil
 		}
 		known.Snapshot = own
-		return revision.Target(known)
+		return revision.Target(known.Known)
 	}); err != nil {
 		if (restoreFence{w, r.order.Digest}).lease() != nil {
 			return err // whoever holds the cluster now may rest on the same copy
@@ -316,7 +362,7 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	}
 	m.Snapshot = recovery.Snapshot{Name: spec.Snapshot.Name, SHA256: spec.Snapshot.SHA256, Revision: r.ready.Before.Revision, Keys: r.ready.Before.Keys}
 	m.Snapshot.Raise(r.ready.After.Revision, known.LastRestore)
-	if err := (restoreFence{w, r.order.Digest}).Hold(ctx); err != nil {
+	if err := (restoreFence{w, r.order.Digest}).reserve(ctx, m.Snapshot.Highest()); err != nil {
 		return err
 	}
 	if err := w.drive(ctx, desired, r, file, m); errors.Is(err, statefile.ErrUnacknowledged) {
@@ -381,6 +427,25 @@ func (w *worker) restoreKubernetes(desired Cluster) recovery.Kubernetes {
 	return api
 }
 
+// revisionsElsewhere collects revisions from the state and from the cluster's other destinations.
+func (w *worker) revisionsElsewhere(ctx context.Context, desired Cluster, r *restoration) (known recovery.Revisions) {
+	known.AddState(r.state)
+	for _, b := range desired.Backups {
+		name := b.Metadata.Name
+		if name == r.order.Spec.BackupRef.Name {
+			continue
+		}
+		place, err := w.openBackup(ctx, desired, name)
+		if err == nil {
+			err = errors.Join(known.AddDestination(ctx, place.Destination), place.Close())
+		}
+		if err != nil {
+			w.log.Warn("cannot read the revisions of another backup; restoring without them", "backup", name, "error", w.agent.scrubber.Error(err))
+		}
+	}
+	return known
+}
+
 // revisionOfAPI is the revision that the Kubernetes API has reached; zero where it doesn't answer.
 func (w *worker) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
 	api := w.restoreKubernetes(desired)
@@ -395,72 +460,6 @@ func (w *worker) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
 		return 0
 	}
 	return at
-}
-
-// restoreFence lets a restore do something only while its operation runs, holds the cluster lock, and this process is the state's writer with
-// a young lease. The state is swapped for each effect, before the marker is.
-type restoreFence struct {
-	w      *worker
-	digest string
-}
-
-// Hold is for what only the marker changes by: the phases.
-func (f restoreFence) Hold(ctx context.Context) error {
-	return f.write(ctx, nil, statefile.Event{Action: "RestoreStep", Operation: f.digest, Message: "the restore comes to its next step; its marker says which"})
-}
-
-// Begin writes an intent into the state's audit, before the marker has it. With the first reset it ends the time in which a cancel is
-// accepted: a cancel that was accepted before is what this very write finds.
-func (f restoreFence) Begin(ctx context.Context, i recovery.Intent) error {
-	return f.write(ctx, func(op *statefile.OperationState) error {
-		if i.Action != recovery.ActReset || op.Undo == string(recovery.UndoEnd) {
-			return nil
-		}
-		if op.Cancelling && i.Facts["reason"] == "old" {
-			return &recovery.FenceError{Why: "the restore was cancelled: nothing is wiped any more"}
-		}
-		op.Undo = ""
-		return nil
-	}, statefile.Event{Action: "Intent", Machine: i.Machine, Operation: f.digest, Message: fmt.Sprintf("a restore: %s on %s", i.Action, i.Machine),
-		Details: map[string]string{"call": fmt.Sprintf("%s %s", i.Action, i.Machine), "nonce": i.Nonce, "action": string(i.Action), "carrier": i.Machine,
-			"boot": i.BootID, "attempt": strconv.Itoa(i.Attempt), "lock": operationLock(f.digest)}})
-}
-
-func (f restoreFence) write(ctx context.Context, change func(*statefile.OperationState) error, event statefile.Event) error {
-	if err := f.lease(); err != nil {
-		return err
-	}
-	err := f.w.state.Swap(ctx, func(s *statefile.State) error {
-		op := accepted(s, f.digest)
-		switch {
-		case op == nil || op.Phase != statefile.OperationRunning || op.JudgedEpoch != s.Writer.Epoch:
-			return &recovery.FenceError{Why: "the operation of this restore does not run any more, or was not verified by this agent"}
-		case s.Lock == nil || s.Lock.Holder != operationLock(f.digest):
-			return &recovery.FenceError{Why: "the cluster lock is not this restore's any more"}
-		}
-		if op.Sent == nil {
-			op.Sent = map[string]int{}
-		}
-		op.Sent[sentRestore]++
-		if change != nil {
-			return change(op)
-		}
-		return nil
-	}, event)
-	if err != nil {
-		return fmt.Errorf("the state could not be written before a step of the restore: %w", err)
-	}
-	return f.lease()
-}
-
-// Check wants a young lease, and that the last pass found the restore to be this process's.
-func (f restoreFence) Check(context.Context) error { return f.lease() }
-
-func (f restoreFence) lease() error {
-	if age, held := f.w.agent.leaseOf(f.w.name).Age(); !held || age >= freshLease {
-		return &recovery.FenceError{Why: fmt.Sprintf("the lease is not held, or is too old (%s)", age)}
-	}
-	return nil
 }
 
 // localAddresses are those of this machine that others may know it by.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/statefile"
 )
 
 var restoreMatrix = flag.Bool("restore-matrix", false, "play every scenario of a restore on simulated machines, not only those that CI plays (takes many minutes)")
@@ -121,6 +122,7 @@ func stages() []stage {
 			{"what pods keep must be given up in writing, and then it is wiped", true, singleIsWiped},
 			{"its revision is left as it is", true, singleKeepsItsRevision},
 			{"the agent on it is told the command", true, singleWithTheAgentIsRefused},
+			{"a paused restore ends once its marker is done", true, finishedByHand},
 		}},
 	}
 }
@@ -129,6 +131,7 @@ func stages() []stage {
 func gentleWithTwoAgents(l *restoreLab) {
 	m := l.moment()
 	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover", "ServiceRestart")
+	asPlanned := l.requirePlanned(l.editState(func(s *statefile.State) { s.LastRestore = &statefile.RestoreRecord{Target: "cp-1"} }))
 	l.restores("gentle", m, accepting)
 	l.agent(func(Report) bool { return since()["EtcdLeaveCluster"]["cp-1"] > 0 })
 	report := l.agent(whole("gentle"))
@@ -140,9 +143,16 @@ func gentleWithTwoAgents(l *restoreLab) {
 		require.Equal(l.t, 1, times, name)
 		require.Zero(l.t, took["EtcdLeaveCluster"][name], "the one that is wiped did not leave")
 	}
-	require.Equal(l.t, map[string]int{"cp-1": 1}, took["Bootstrap"])
-	require.Equal(l.t, map[string]int{"cp-1": 1, "w-1": 1}, took["ServiceRestart"], "the kubelets that lived through it")
-	require.Greater(l.t, l.contents().Snapshots[0].Revision, m.snapshot.Revision, "a snapshot of what was lost is kept")
+	asPlanned()
+	require.NotEqual(l.t, "cp-1", l.target(), "the last restore's target is avoided")
+	require.Equal(l.t, map[string]int{l.target(): 1}, took["Bootstrap"])
+	require.Equal(l.t, map[string]int{l.target(): 1, "w-1": 1}, took["ServiceRestart"], "the kubelets that lived through it")
+	after, before := l.contents().Snapshots[0], l.contents().Snapshots[1]
+	require.Greater(l.t, before.Revision, m.snapshot.Revision, "a snapshot of what was lost is kept")
+	require.True(l.t, before.PreRestore)
+	require.False(l.t, after.PreRestore)
+	require.GreaterOrEqual(l.t, after.Revision, l.marker().Snapshot.Raised, "the newest snapshot is of the restored etcd")
+	require.Equal(l.t, l.marker().Snapshot.Raised, report.Clusters[0].State.RaisedRevision)
 }
 
 func singleIsWiped(l *restoreLab) {
@@ -152,8 +162,14 @@ func singleIsWiped(l *restoreLab) {
 	require.Contains(l.t, op.FailureReason, "nothing was changed: pods may run on the control planes of prod")
 	require.Empty(l.t, l.accepted("Reset"))
 	l.cancelled(op)
+	l.editState(func(s *statefile.State) { s.RaisedRevision = 5_000_000_000 }) // by a restore from elsewhere
 	l.restores("single", m, accepting)
-	l.cameBack(l.agent(whole("single")), "single", m)
+	l.killed("after state BackupStored")  // the pre-restore snapshot
+	l.killed("before state BackupStored") // the snapshot after the restore
+	report := l.agent(whole("single"))
+	l.cameBack(report, "single", m)
+	require.Contains(l.t, l.operation(report, "single").Message, "a snapshot of the restored etcd is stored")
+	require.EqualValues(l.t, 6_000_000_000, l.marker().Snapshot.Raised)
 	require.Equal(l.t, map[string]int{"cp-1": 1}, l.accepted("Reset"))
 	require.Empty(l.t, l.accepted("EtcdLeaveCluster"))
 }

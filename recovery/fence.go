@@ -26,6 +26,8 @@ type StateFence struct {
 	State *statefile.Cluster
 	// ID is the recovery's.
 	ID string
+	// Revision is the highest that the recovery raises etcd to. Take records it in the state.
+	Revision int64
 }
 
 // Standing says whose recovery the state's lock names, empty where none, and which call of an agent stands in the state without an end,
@@ -50,7 +52,8 @@ func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentit
 	lock := &statefile.Lock{Holder: f.ID, Reason: "the cluster is recovered from a snapshot", Since: now}
 	state, err := f.State.TakeOver(ctx)
 	if errors.Is(err, statefile.ErrNotFound) {
-		return f.State.Create(ctx, &statefile.State{SchemaVersion: statefile.SchemaVersion, Cluster: identity, Origin: statefile.OriginLost, Lock: lock},
+		return f.State.Create(ctx, &statefile.State{SchemaVersion: statefile.SchemaVersion, Cluster: identity, Origin: statefile.OriginLost, Lock: lock,
+			RaisedRevision: f.Revision},
 			statefile.Event{Action: "StateCreated", Message: "made for a recovery: there was none"})
 	}
 	if err != nil {
@@ -67,6 +70,7 @@ func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentit
 		if s.Lock == nil || s.Lock.Holder != f.ID {
 			s.Lock = lock
 		}
+		s.RaisedRevision = max(s.RaisedRevision, f.Revision)
 		return nil
 	}, statefile.Event{Action: "RecoveryBegun", Message: f.ID + " holds the cluster lock: agents only look"})
 }

@@ -56,6 +56,9 @@ func (f *backupFlags) addFile(cmd *cobra.Command) {
 
 // load reads everything that the flags name. It sends nothing.
 func (f *backupFlags) load(cmd *cobra.Command) error {
+	if f.secrets != nil {
+		return nil // loading again would forget the secrets that were decrypted since
+	}
 	f.scrubber = scrub.New(os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN"))
 	err := f.loadAll(cmd)
 	f.scrubber.Add(f.opened.Values()...)

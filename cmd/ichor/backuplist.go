@@ -23,7 +23,8 @@ func (a *app) backupListCommand() *cobra.Command {
 		Short: "Show the snapshots of a cluster and whether something is wrong with them",
 		Long: `Lists the bucket and compares it with the sealed index, newest first. Marks: missing (the index lists it, and the bucket
 doesn't hold it as it was stored), deleting (retention has let it go), unlisted (it says it is this cluster's, and the index
-doesn't know it), foreign (another cluster's, or nobody knows whose).
+doesn't know it), foreign (another cluster's, or nobody knows whose). A pre-restore snapshot holds what a restore replaced,
+and is used only when named.
 
 It ends with 1 when a snapshot is missing or foreign, when the index can't be trusted, and when there is no snapshot.`,
 		Example: `  ichor backup list --fleet . --cluster prod --age-identity key.txt
@@ -64,6 +65,7 @@ type listedSnapshot struct {
 	TalosVersion      string              `json:"talosVersion,omitempty"`
 	KubernetesVersion string              `json:"kubernetesVersion,omitempty"`
 	Drill             *backup.DrillResult `json:"drill,omitempty"`
+	PreRestore        bool                `json:"preRestore,omitempty"`
 	// State is "listed", "missing", "deleting", "unlisted" or "foreign".
 	State string `json:"state"`
 }
@@ -120,7 +122,7 @@ func problemOf(answer backupList, contents backup.Contents) error {
 	case len(problems) > 0:
 		return answerNo(errors.New(strings.Join(problems, "; ")), "docs/backups.md says what each means")
 	case len(answer.Snapshots) == 0:
-		return answerNo(fmt.Errorf("%s holds no snapshot", answer.Location), "is this the bucket and the prefix? Without a slash at the end, prod and prod-2 are two prefixes")
+		return answerNo(fmt.Errorf("%s holds no snapshot", backup.DisplayLocation(answer.Location)), "is this the bucket and the prefix? Without a slash at the end, prod and prod-2 are two prefixes")
 	}
 	return nil
 }
@@ -130,7 +132,7 @@ func listedOf(contents backup.Contents, now time.Time) []listedSnapshot {
 	list := []listedSnapshot{}
 	for _, s := range contents.Snapshots {
 		one := listedSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, SealedSize: s.SealedSize, SHA256: s.SHA256, Revision: s.Revision, Member: s.Member,
-			TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, Drill: s.Drill, State: "listed"}
+			TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, Drill: s.Drill, PreRestore: s.PreRestore, State: "listed"}
 		switch {
 		case s.Deleting:
 			one.State = "deleting"
@@ -163,7 +165,7 @@ func (a *app) printBackups(answer backupList) error {
 			size, revision = bytesize.Text(s.Size), fmt.Sprint(s.Revision)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, shortAge(time.Duration(s.AgeSeconds)*time.Second), size, revision,
-			dash(a.clean(s.TalosVersion)), dash(a.clean(s.KubernetesVersion)), drilledText(s.Drill), s.State)
+			dash(a.clean(s.TalosVersion)), dash(a.clean(s.KubernetesVersion)), drilledText(s.Drill), s.State+preRestoreLabel(s.PreRestore))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -172,6 +174,13 @@ func (a *app) printBackups(answer backupList) error {
 		fmt.Fprintln(a.err, "a restore's marker (etcd-restore.marker.json) stands beside the snapshots")
 	}
 	return nil
+}
+
+func preRestoreLabel(is bool) string {
+	if is {
+		return " (pre-restore)"
+	}
+	return ""
 }
 
 func drilledText(d *backup.DrillResult) string {

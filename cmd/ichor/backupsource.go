@@ -95,16 +95,18 @@ func (s *backupSource) look(cmd *cobra.Command) error {
 		return nil
 	case backup.Bad(err):
 		return err
+	case errors.Is(err, backup.ErrOnlyPreRestore):
+		return answerNo(err, "name one from 'ichor backup list' to use it")
 	case there: // not in the index, and named all the same
 		s.size, s.unlisted = size, "the index doesn't list it"
 	case s.name == "" && len(contents.Sizes) > 0 && contents.IndexProblem == nil:
-		return answerNo(fmt.Errorf("%s holds %d snapshots, and none that its index lists", s.destination.Location(), len(contents.Sizes)),
+		return answerNo(fmt.Errorf("%s holds %d snapshots, and none that its index lists", backup.DisplayLocation(s.destination.Location()), len(contents.Sizes)),
 			"'ichor backup list' names them; name one to use it all the same")
 	case contents.IndexProblem != nil && s.name == "":
 		return answerNo(fmt.Errorf("which snapshot is the newest of this cluster can't be told: %w", contents.IndexProblem),
 			"'ichor backup list' names what is there; name one to use it all the same")
 	default:
-		return fmt.Errorf("%s: %w", s.destination.Location(), err)
+		return fmt.Errorf("%s: %w", backup.DisplayLocation(s.destination.Location()), err)
 	}
 	if contents.IndexProblem != nil {
 		s.unlisted = contents.IndexProblem.Error()

@@ -21,6 +21,8 @@ type restoreFlags struct {
 	state stateFlags
 
 	recover, live, startOver, bump bool
+	dryRun                         bool
+	minRevision                    int64
 	snapshot                       string
 	controlPlanes                  []string
 	without, wipe, trusted         []string
@@ -79,7 +81,7 @@ A control plane that holds etcd data is refused unless --wipe names it. Killed o
 	flags := cmd.Flags()
 	flags.BoolVar(&f.live, "live", false, "the cluster works, or has an agent that does: have the agent restore a snapshot, by a signed operation")
 	flags.BoolVar(&f.recover, "recover-cluster", false, "the cluster's etcd is lost: recover it on control planes that are empty")
-	flags.StringVar(&f.snapshot, "snapshot", "latest", "the snapshot's name in the bucket, as 'ichor backup list' shows it, or latest")
+	flags.StringVar(&f.snapshot, "snapshot", "latest", "the snapshot's name in the bucket, as 'ichor backup list' shows it, or latest (the newest that is not pre-restore)")
 	flags.StringArrayVar(&f.controlPlanes, "control-plane", nil,
 		"a control plane as NAME=ADDRESS, or NAME of one in the checkout; given once or more, only these count (default: all approved ones in the checkout)")
 	flags.StringArrayVar(&f.without, "without", nil, "leave out this control plane, which is gone for good (may be repeated)")
@@ -87,6 +89,8 @@ A control plane that holds etcd data is refused unless --wipe names it. Killed o
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,
 		"network (CIDR) in which a machine in maintenance mode gets its config without a fingerprint (may be repeated)")
 	flags.BoolVar(&f.bump, "revision-bump", true, "raise etcd's revision, so that clients that live through this are told to read everything anew")
+	flags.Int64Var(&f.minRevision, "min-revision", 0, "with --recover-cluster: start etcd above this revision, if no state or backup records it")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing; exits 1 if the restore is blocked")
 	flags.BoolVar(&f.startOver, "start-over", false, "give up the recovery that is under way, and begin a new one")
 	flags.StringVar(&f.spool, "spool", "", "a private folder with room for three times the snapshot (default: in the user's cache folder)")
 	flags.StringVar(&f.work, "work", "", "where the recovery's marker is kept when the snapshot is a file (default: in the user's cache folder)")
@@ -149,6 +153,9 @@ func quoted(word string) string {
 func (f *restoreFlags) loadRestore(cmd *cobra.Command, a *app) error {
 	if f.file != "" && cmd.Flags().Changed("snapshot") {
 		return usageError(errors.New("--file and --snapshot exclude each other"), "give one of them")
+	}
+	if f.minRevision < 0 || f.minRevision > 0 && !f.bump {
+		return usageError(errors.New("--min-revision must be positive, and cannot be combined with --revision-bump=false"), "correct it, or leave it out")
 	}
 	if err := f.load(cmd); err != nil {
 		return err

@@ -226,6 +226,13 @@ func TestEveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 	_, _, warned := b.run(b.typed(list)...)
 	require.NotContains(t, warned, "marker", "a restore that has ended stops no backup")
 
+	destination, owner := b.place()
+	contents, err := destination.Contents(t.Context())
+	require.NoError(t, err)
+	latest, err := contents.Find("")
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, latest.Revision, int64(1000000301), "the default snapshot is of the recovered etcd")
+
 	// The same once more finds machines that run an etcd, and touches none.
 	code, _, said = b.runUntil(nil, b.typed(fresh)...)
 	require.Equal(t, exitNo, code, said)
@@ -234,6 +241,7 @@ func TestEveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 	require.Contains(t, said, "to give it up all the same, go on with --wipe: ichor restore --recover-cluster")
 
 	// With all of them named it is broken off just after a machine was told to recover, and gone on with.
+	_, reached, _ := b.etcd("cp-1")
 	code, _, said = b.runUntil(func() bool { return b.accepted("cp-2", "Bootstrap") == 1 }, b.typed(wiping)...)
 	require.Equal(t, exitCannot, code, said)
 	require.Contains(t, said, "was broken off")
@@ -241,7 +249,10 @@ func TestEveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 	code, out, said = b.runUntil(nil, b.typed(fresh)...)
 	require.Zero(t, code, said)
 	require.Contains(t, said, "is under way")
-	require.Contains(t, out, "300 keys, at revision 2000000301")
+	raised := b.withState(owner, nil).RaisedRevision
+	require.GreaterOrEqual(t, raised, reached+1000000000)
+	require.Contains(t, out, "recovered from "+latest.Name)
+	require.Contains(t, out, fmt.Sprintf("keys, at revision %d", raised))
 	require.Equal(t, []int{1, 1, 0}, b.bootstraps(), "another machine than the last one recovers, once")
 	b.whole(300, "cp-1", "cp-2", "cp-3")
 

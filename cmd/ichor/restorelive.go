@@ -64,7 +64,7 @@ func (l *liveRestore) refuse(restore *cobra.Command, belongs func(name string) b
 
 // run takes the flags over and runs the operation.
 func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRestore) error {
-	recovers := []string{"wipe", "control-plane", "trust-maintenance-network", "start-over", "work", "file", "bundle", "from", "s3-endpoint", "s3-region", "s3-ca", "s3-addressing"}
+	recovers := []string{"wipe", "control-plane", "trust-maintenance-network", "start-over", "min-revision", "work", "file", "bundle", "from", "s3-endpoint", "s3-region", "s3-ca", "s3-addressing"}
 	if err := l.refuse(restore, func(name string) bool { return slices.Contains(recovers, name) }, "--recover-cluster, for a cluster that is gone"); err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func TestARecoveryOutlivesItsSnapshot(t *testing.T) {
 	record := b.withState(owner, nil).LastRestore
 	require.Equal(t, []string{"prod", agents}, []string{record.Backup, record.Pinned})
 
-	b.bucket(time.Date(2026, 11, 29, 11, 0, 0, 0, time.UTC), 60)
+	b.bucket(time.Now().Add(time.Second), 60) // after the snapshot that the recovery stored
 	contents, err = destination.Look(ctx)
 	require.NoError(t, err)
 	second, err := contents.Find("")

@@ -56,7 +56,7 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 	case err != nil:
 		return cannot(err, "")
 	case found != nil && found.Cluster.Name != r.name && (!r.fleeted || found.Phase != recovery.PhaseDone):
-		return answerNo(fmt.Errorf("%s is of a recovery of %s, and the cluster's name is given as %s", r.marker.Location(), r.clean(found.Cluster.Name), r.name),
+		return answerNo(fmt.Errorf("%s is of a recovery of %s, and the cluster's name is given as %s", backup.DisplayLocation(r.marker.Location()), r.clean(found.Cluster.Name), r.name),
 			"give --cluster "+r.clean(found.Cluster.Name))
 	case found != nil && found.Phase == recovery.PhaseDone:
 		if released, err := r.releaseEnded(cmd.Context(), found); released || err != nil {
@@ -99,6 +99,7 @@ func (r *recoverer) open(ctx context.Context) (err error) {
 		return err
 	}
 	r.config = recoveryConfigs(reconcile.NewComparer(r.tree, cluster, r.secrets, r.opened, r.mark), r.declared, networks)
+	learnPatchSecrets(r.scrubber, r.tree, cluster, r.opened)
 	return nil
 }
 
@@ -131,6 +132,10 @@ func (r *recoverer) releaseEnded(ctx context.Context, found *recovery.Marker) (b
 	if id != found.ID {
 		return false, nil
 	}
+	if r.dryRun {
+		fmt.Fprintf(r.out, "the recovery of %s has already ended; only its lock would be released\n", r.name)
+		return true, r.endDryRun()
+	}
 	last := r.lastRestore(ctx)
 	if err := r.fence(id).Release(ctx, "it was at its end already", r.record(found)); err != nil {
 		return false, r.stateTrouble(err)
@@ -161,17 +166,29 @@ func (r *recoverer) stateTrouble(err error) error {
 func (r *recoverer) goOn(ctx context.Context, found *recovery.Marker) error {
 	switch {
 	case found.Cluster.ID != r.owner.ClusterID:
-		return answerNo(fmt.Errorf("%s is of a recovery of another cluster", r.marker.Location()), "give the bundle of that cluster")
+		return answerNo(fmt.Errorf("%s is of a recovery of another cluster", backup.DisplayLocation(r.marker.Location())), "give the bundle of that cluster")
 	case r.snapshot != "latest" && r.snapshot != found.Snapshot.Name:
 		return answerNo(fmt.Errorf("a recovery from %s is under way", found.Snapshot.Name), "leave --snapshot out to go on with it, or give --start-over to begin anew")
 	}
-	fmt.Fprintf(r.err, "a recovery of %s from %s, begun at %s, is under way (%s); it is gone on with\n", r.name, r.clean(found.Snapshot.Name),
-		found.Began.Format(time.RFC3339), found.Phase)
+	if !r.dryRun {
+		fmt.Fprintf(r.err, "a recovery of %s from %s, begun at %s, is under way (%s); it is gone on with\n", r.name, r.clean(found.Snapshot.Name),
+			found.Began.Format(time.RFC3339), found.Phase)
+	}
 	if found.Problem != "" {
 		fmt.Fprintf(r.err, "  the last run stopped: %s\n", r.clean(found.Problem))
 	}
 	if err := r.adjust(found); err != nil {
 		return err
+	}
+	state, err := r.loadState(ctx)
+	if err != nil {
+		return err
+	}
+	if err := found.RaiseAbove(max(state.RaisedRevision, r.minRevision)); err != nil {
+		return cannot(err, "")
+	}
+	if max(found.Snapshot.Raised, found.Snapshot.Revision) < r.minRevision {
+		return answerNo(errors.New("the recovery in progress can no longer be raised to --min-revision"), "leave the flag out, or add --start-over")
 	}
 	found.Resume(r.clock.Now(), found.Pause)
 	spool, err := backup.OpenSpool(r.spool)
@@ -186,6 +203,10 @@ func (r *recoverer) goOn(ctx context.Context, found *recovery.Marker) error {
 		ready = &readySnapshot{name: found.Snapshot.Name}
 	} else {
 		defer func() { _ = ready.Close() }()
+	}
+	if r.dryRun {
+		r.showResume(found)
+		return r.endDryRun()
 	}
 	return r.drive(ctx, found, ready, spool)
 }
@@ -224,11 +245,11 @@ func (r *recoverer) beginAnew(ctx context.Context, before *recovery.Marker) erro
 	if err != nil {
 		return cannot(err, "give another folder with --spool")
 	}
-	known := revision.Known{NewestListed: r.marker.newest}
-	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.wipe, Mark: r.mark}
-	if before != nil {
-		known.LastRestore, assessment.LastTarget = before.Snapshot.Highest(), before.Target
+	state, err := r.loadState(ctx)
+	if err != nil {
+		return err
 	}
+	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.wipe, Mark: r.mark, LastTarget: recovery.LastTarget(before, state.LastRestore)}
 	plan, err := r.assess(ctx, assessment)
 	if err != nil {
 		return err
@@ -240,18 +261,23 @@ func (r *recoverer) beginAnew(ctx context.Context, before *recovery.Marker) erro
 		}
 		return answerNo(fmt.Errorf("the recovery can't begin, and nothing was changed: %s", strings.Join(plan.Blockers, "; ")), hint)
 	}
+	known := r.revisions(ctx, state, before)
 	ready, err := r.prepare(r.cmd, r.app, r.snapshot, spool, func(own int64) (int64, error) {
 		if !r.bump {
 			return 0, nil
 		}
 		known.Snapshot = own
-		return revision.Target(known)
+		return revision.Target(known.Known)
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = ready.Close() }()
-	r.show(plan, ready)
+	if r.dryRun {
+		r.show(r.out, plan, ready)
+		return r.endDryRun()
+	}
+	r.show(r.err, plan, ready)
 	m := &recovery.Marker{
 		Cluster:  recovery.Cluster{Name: r.name, ID: r.owner.ClusterID},
 		Snapshot: recovery.Snapshot{Name: ready.name, SHA256: ready.digest, Revision: ready.Before.Revision, Keys: ready.Before.Keys},
@@ -269,7 +295,10 @@ func (r *recoverer) beginAnew(ctx context.Context, before *recovery.Marker) erro
 
 // assess looks at the machines until all is known.
 func (r *recoverer) assess(ctx context.Context, assessment recovery.Assessment) (recovery.Plan, error) {
-	began, said := r.clock.Now(), ""
+	began, said, limit := r.clock.Now(), "", answerLimit
+	if r.dryRun {
+		limit = restoreWait
+	}
 	for {
 		assessment.Seen = recovery.LookAt(ctx, r.nodes, r.machines, r.config)
 		assessment.Strangers, assessment.Others = recovery.Beside(ctx, r.nodes, r.machines, r.others(), assessment.Seen)
@@ -281,8 +310,8 @@ func (r *recoverer) assess(ctx context.Context, assessment recovery.Assessment) 
 			said = line
 			r.say("waiting: " + line)
 		}
-		if r.clock.Since(began) > answerLimit {
-			return plan, answerNo(fmt.Errorf("nothing was changed: after %s it is still so: %s", answerLimit, said), "power on what doesn't answer, or leave it out with --without NAME")
+		if r.clock.Since(began) > limit {
+			return plan, answerNo(fmt.Errorf("nothing was changed: after %s it is still so: %s", limit, said), "power on what doesn't answer, or leave it out with --without NAME")
 		}
 		timer := r.clock.NewTimer(r.timing.Look)
 		select {
@@ -292,27 +321,6 @@ func (r *recoverer) assess(ctx context.Context, assessment recovery.Assessment) 
 		case <-timer.C():
 		}
 	}
-}
-
-// show prints what would be done.
-func (r *recoverer) show(plan recovery.Plan, ready *readySnapshot) {
-	fmt.Fprintf(r.err, "\nrecover %s from %s: %d keys, revision %d", r.clean(r.name), r.clean(ready.name), ready.Before.Keys, ready.Before.Revision)
-	if at, ok := backup.ParseName(ready.name); ok {
-		fmt.Fprintf(r.err, ", taken %s ago", r.clock.Since(at).Round(time.Minute))
-	}
-	fmt.Fprintln(r.err, "\n  everything that changed in Kubernetes since then is lost")
-	if ready.After.Revision != ready.Before.Revision {
-		fmt.Fprintf(r.err, "  its revision is raised to %d: clients that lived through the loss read everything anew\n", ready.After.Revision)
-	} else {
-		fmt.Fprintln(r.err, "  its revision is not raised: clients that lived through the loss may be wrong without noticing; restart them all")
-	}
-	for _, line := range plan.Lines {
-		fmt.Fprintf(r.err, "  %s\n", r.clean(line))
-	}
-	for _, line := range plan.Warnings {
-		fmt.Fprintf(r.err, "  WARNING: %s\n", r.clean(line))
-	}
-	fmt.Fprintln(r.err)
 }
 
 // drive asks, fences, and runs to the end.
@@ -330,7 +338,7 @@ func (r *recoverer) drive(ctx context.Context, m *recovery.Marker, ready *readyS
 	if err != nil {
 		return err
 	}
-	kubernetes, err := r.kubernetes(m)
+	kubernetes, err := r.kubernetes(m.Machines)
 	if err != nil {
 		return err
 	}
@@ -347,6 +355,9 @@ func (r *recoverer) drive(ctx context.Context, m *recovery.Marker, ready *readyS
 	ended, err := run.Go(ctx)
 	if err != nil {
 		return r.brokenOff(err)
+	}
+	if ended.Recovered != nil {
+		r.snapshotAfter(ctx, ended, spool)
 	}
 	return r.end(ctx, fence, ended)
 }
@@ -385,14 +396,19 @@ func (r *recoverer) end(ctx context.Context, fence recovery.Fence, ended *recove
 	for _, note := range ended.Notes {
 		fmt.Fprintf(r.out, "%s\n", r.clean(note))
 	}
+	for _, name := range r.without {
+		if r.declared[name] != nil {
+			fmt.Fprintf(r.out, "%[1]s was left out; once the agent runs, remove it with 'ichor run-op node remove %[1]s --gone'\n", name)
+		}
+	}
 	fmt.Fprintln(r.out, "now start the agent; one that ran meanwhile goes on by itself")
 	return nil
 }
 
 // kubernetes gives the way to the Kubernetes API of the recovered control planes, with certificates minted from the bundle.
-func (r *recoverer) kubernetes(m *recovery.Marker) (recovery.Kubernetes, error) {
+func (r *recoverer) kubernetes(machines []recovery.Machine) (recovery.Kubernetes, error) {
 	var servers []string
-	for _, machine := range m.Machines {
+	for _, machine := range machines {
 		servers = append(servers, net.JoinHostPort(talos.Target{Endpoint: machine.Endpoint}.Host(), "6443"))
 	}
 	if r.endpoint != "" {
@@ -426,6 +442,7 @@ func (r *recoverer) takeFence(ctx context.Context, m *recovery.Marker) (recovery
 		}
 	}
 	fence := r.fence(m.ID)
+	fence.Revision = m.Snapshot.Highest()
 	identity := statefile.ClusterIdentity{Name: r.name, ID: r.owner.ClusterID, BundleFingerprint: r.secrets.Fingerprint(), CAs: r.secrets.CAs()}
 	if err := fence.Take(ctx, identity, r.clock.Now().UTC()); err != nil {
 		return nil, r.stateTrouble(err)

@@ -28,8 +28,8 @@ type recoveryMarker struct {
 	close func() error
 	// destination is the bucket of the snapshots; nil where the snapshot is a file.
 	destination *backup.Opened
-	// newest is the revision of the newest listed snapshot; zero where there is no list.
-	newest int64
+	// snapshots are those that the destination lists, newest first.
+	snapshots []backup.Snapshot
 }
 
 func (f *restoreFlags) openMarker(cmd *cobra.Command) (*recoveryMarker, error) {
@@ -50,9 +50,7 @@ func (f *restoreFlags) openMarker(cmd *cobra.Command) (*recoveryMarker, error) {
 		_ = destination.Close()
 		return nil, cannot(fmt.Errorf("the snapshots can't be listed: %w", err), "with a snapshot on this machine, give --file")
 	}
-	for _, s := range contents.Snapshots {
-		marker.newest = max(marker.newest, s.Revision)
-	}
+	marker.snapshots = contents.Snapshots
 	return marker, nil
 }
 
@@ -64,7 +62,7 @@ func (m *recoveryMarker) read(ctx context.Context) (*recovery.Marker, error) {
 	}
 	found, err := recovery.DecodeMarker(content)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", m.Location(), err)
+		return nil, fmt.Errorf("%s: %w", backup.DisplayLocation(m.Location()), err)
 	}
 	return found, nil
 }

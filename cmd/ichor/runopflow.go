@@ -139,6 +139,11 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	r.plan = runop.Plan(engine, r.desk.fleet, r.state, r.draft, r.known, now)
+	for _, lines := range [][]string{r.plan.Steps, r.plan.Restores, r.plan.Lost, r.plan.Warnings, r.plan.Blockers} {
+		for n := range lines {
+			lines[n] = r.scrubber.Text(lines[n]) // they quote machines, and are also printed as JSON
+		}
+	}
 	return nil
 }
 

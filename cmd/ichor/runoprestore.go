@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -31,7 +32,7 @@ type restoreOpFlags struct {
 
 func (f *restoreOpFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.snapshot, "snapshot", "", "the snapshot's name, as 'ichor backup list' shows it (default: the newest; on a terminal the newest ones are shown to choose from)")
+	flags.StringVar(&f.snapshot, "snapshot", "", "the snapshot's name, as 'ichor backup list' shows it (default: the newest that is not pre-restore; on a terminal the newest ones are shown to choose from)")
 	flags.StringVar(&f.digest, "sha256", "", "the snapshot's SHA-256 as it is stored, where the bucket can't be read from here; with --snapshot")
 	flags.StringArrayVar(&f.without, "without", nil, "a control plane that is off for good: not restored on, and not waited for (may be repeated)")
 	flags.StringVar(&f.localDataLoss, "local-data-loss", "", `"accepted": what pods keep on control planes that are wiped may be lost; asked for where pods may run there`)
@@ -122,7 +123,7 @@ func (r *runOpRun) openSecrets() (*talos.Bundle, *sealed.Identities, error) {
 		return nil, nil, err
 	}
 	bundle, err := reconcile.OpenBundle(r.desk.fleet, r.target.Cluster.Object, opened)
-	r.scrubber.Add(opened.Values()...)
+	learnPatchSecrets(r.scrubber, r.desk.fleet, r.target.Cluster.Object, opened)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -188,14 +189,15 @@ func (r *runOpRun) askLocalDataLoss(ctx context.Context) error {
 	return nil
 }
 
-// chooseSnapshot shows the newest snapshots and asks for one. Enter takes the first.
+// chooseSnapshot shows the newest snapshots and asks for one. Enter takes the first that is not pre-restore, which must exist.
 func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (backup.Snapshot, error) {
 	const most = 12
-	shown := list[:min(len(list), most)]
+	preset := slices.IndexFunc(list, func(s backup.Snapshot) bool { return !s.PreRestore })
+	shown := list[:min(len(list), max(most, preset+1))]
 	table := tabwriter.NewWriter(r.err, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\tSNAPSHOT\tAGE\tSIZE\tREVISION\tDRILLED")
 	for n, s := range shown {
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%d\t%s\n", n+1, s.Name, shortAge(r.clock.Since(s.Time)), bytesize.Text(s.Size), s.Revision, drilledText(s.Drill))
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%d\t%s\n", n+1, s.Name+preRestoreLabel(s.PreRestore), shortAge(r.clock.Since(s.Time)), bytesize.Text(s.Size), s.Revision, drilledText(s.Drill))
 	}
 	if err := table.Flush(); err != nil {
 		return backup.Snapshot{}, err
@@ -203,14 +205,14 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 	if more := len(list) - len(shown); more > 0 {
 		fmt.Fprintf(r.err, "and %d older ones: 'ichor backup list' names them, and --snapshot takes one\n", more)
 	}
-	fmt.Fprint(r.err, "which one? [1] ")
+	fmt.Fprintf(r.err, "which one? [%d] ", preset+1)
 	answer, err := r.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return backup.Snapshot{}, cannot(fmt.Errorf("nothing was signed: %w", err), "")
 	}
 	answer = strings.TrimSpace(answer)
 	if answer == "" {
-		return shown[0], nil
+		return shown[preset], nil
 	}
 	n, err := strconv.Atoi(answer)
 	if err != nil || n < 1 || n > len(shown) {

@@ -30,7 +30,7 @@ func (r *runOpRun) readSnapshot(ctx context.Context, bundle *talos.Bundle, opene
 		return r.withoutBucket(err)
 	}
 	if contents.Marker {
-		fmt.Fprintf(r.err, "warning: a restore's marker stands beside the snapshots (%s): one is under way, or was broken off; 'ichor status' says which\n", r.clean(destination.Location()))
+		fmt.Fprintf(r.err, "warning: a restore's marker stands beside the snapshots (%s): one is under way, or was broken off; 'ichor status' says which\n", r.clean(backup.DisplayLocation(destination.Location())))
 	}
 	if contents.MarkerEnded {
 		if r.known.Previous, err = (&recoveryMarker{Marker: destination.Marker()}).read(ctx); err != nil {
@@ -106,22 +106,20 @@ func useS3Keys(config *statefile.S3Config, file string, opened *sealed.Identitie
 func (r *runOpRun) pickSnapshot(ctx context.Context, destination *backup.Opened, contents backup.Contents) error {
 	f, ref := r.f.restore, &r.f.request.Restore.Snapshot
 	list := restorable(contents)
-	var found backup.Snapshot
-	var err error
+	found, err := contents.Find(f.snapshot)
 	switch {
 	case f.snapshot != "":
-		found, err = contents.Find(f.snapshot)
 	case contents.IndexProblem != nil:
 		return answerNo(fmt.Errorf("which snapshot is the newest of this cluster can't be told: %w", contents.IndexProblem), "find out who can write the bucket (docs/backups.md); name one with --snapshot to use it all the same")
 	case len(list) == 0:
-		return answerNo(fmt.Errorf("%s holds no snapshot of this cluster that its index lists", destination.Location()), "'ichor backup list' says what is there")
+		return answerNo(fmt.Errorf("%s holds no snapshot of this cluster that its index lists", backup.DisplayLocation(destination.Location())), "'ichor backup list' says what is there")
+	case err != nil:
+		return answerNo(err, "name one from 'ichor backup list' with --snapshot")
 	case r.interactive && f.digest == "" && r.f.confirm == "" && len(list) > 1 && !r.f.dryRun:
 		found, err = r.chooseSnapshot(ctx, list)
 		if err != nil {
 			return err
 		}
-	default:
-		found = list[0]
 	}
 	switch {
 	case err == nil && f.digest != "" && f.digest != found.SHA256:
@@ -135,7 +133,13 @@ func (r *runOpRun) pickSnapshot(ctx context.Context, destination *backup.Opened,
 			return err
 		}
 	}
+	if len(list) > 0 && list[0].PreRestore && list[0].Name > ref.Name {
+		r.known.PreRestore = list[0].Name
+	}
 	for n := range list {
+		if list[n].PreRestore {
+			continue
+		}
 		if list[n].Name > ref.Name {
 			r.known.Newer++
 		}
@@ -161,7 +165,7 @@ func restorable(contents backup.Contents) []backup.Snapshot {
 func (r *runOpRun) unlisted(ctx context.Context, destination *backup.Opened, contents backup.Contents) error {
 	f, ref := r.f.restore, &r.f.request.Restore.Snapshot
 	if _, there := contents.Sizes[f.snapshot]; !there {
-		return answerNo(fmt.Errorf("%s holds no snapshot %s", destination.Location(), f.snapshot), "'ichor backup list' names what is there; retention may have let it go")
+		return answerNo(fmt.Errorf("%s holds no snapshot %s", backup.DisplayLocation(destination.Location()), f.snapshot), "'ichor backup list' names what is there; retention may have let it go")
 	}
 	r.known.Unlisted = "the index doesn't list it"
 	switch {

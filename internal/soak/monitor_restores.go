@@ -141,6 +141,9 @@ func (o *monitor) keys(m *recovery.Marker, t taken, what string) {
 	if want := o.restores[m.Operation]; err != nil || counts.Keys != want {
 		o.breach("%s recovers from a snapshot of %d keys (%v), and %d were signed", what, counts.Keys, err, want)
 	}
+	if state := o.w.stateOf(t.m.c.name); state != nil && state.RaisedRevision < m.Snapshot.Raised {
+		o.breach("%s recovers at revision %d, and the state records only %d", what, m.Snapshot.Raised, state.RaisedRevision)
+	}
 }
 
 // restored notes the etcd that came of a recovery, which the machine has just begun.

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/utils/clock"
+	testclock "k8s.io/utils/clock/testing"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestRecoverCluster_Plan(t *testing.T) {
+	b := newRestoreBench(t, "127.0.89.121", 1)
+	b.bucket(time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC), 50)
+	b.backup()
+	destination, owner := b.place()
+	work := filepath.Join(b.dir, "work")
+	command := append(b.typed(pageCommands(t)[1]), "--backup", "prod", "--work", work)
+	// declined returns the plan of a recovery that is then not confirmed.
+	declined := func(more ...string) string {
+		_, _, said := b.runUntil(nil, slices.Concat(command, []string{"--confirm", "no"}, more)...)
+		return said
+	}
+	mark := func(t *testing.T, file *backup.Marker, m recovery.Marker) {
+		m.SchemaVersion, m.Kind, m.Cluster = 1, "recover-cluster", recovery.Cluster{Name: "prod", ID: owner.ClusterID}
+		content, err := json.Marshal(m)
+		require.NoError(t, err)
+		_, err = file.Read(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, file.Swap(t.Context(), content))
+	}
+
+	t.Run("a dry run changes nothing", func(t *testing.T) {
+		code, out, said := b.runUntil(nil, append(slices.Clone(command), "--dry-run")...)
+		require.Zero(t, code, said)
+		require.Contains(t, out, "raised to 1000000051")
+		require.Contains(t, out, "cp-1 recovers etcd")
+		require.Zero(t, b.accepted("cp-1", "ApplyConfiguration"))
+		require.NoFileExists(t, filepath.Join(b.state, "prod", "state.json"))
+		contents, err := destination.Look(t.Context())
+		require.NoError(t, err)
+		require.False(t, contents.Marker || contents.MarkerEnded)
+		requireCopy(t, destination, false, backup.PinnedName(contents.Snapshots[0].SHA256), "")
+	})
+	t.Run("above a restore from another destination", func(t *testing.T) {
+		text, err := os.ReadFile(filepath.Join(b.fleet, "clusters/prod/backup.yaml"))
+		require.NoError(t, err)
+		second := strings.NewReplacer("metadata: {name: prod}", "metadata: {name: second}", "prefix: prod", "prefix: second").Replace(string(text))
+		require.NoError(t, os.WriteFile(filepath.Join(b.fleet, "clusters/prod/second.yaml"), []byte(second), 0o600))
+		other, err := backup.OpenDestination(t.Context(), statefile.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "second"}, owner)
+		require.NoError(t, err)
+		defer func() { _ = other.Close() }()
+		mark(t, other.Marker(), recovery.Marker{Phase: recovery.PhaseDone, Snapshot: recovery.Snapshot{Raised: 1000001183}})
+		require.Contains(t, declined(), "raised to 2000001183")
+	})
+	t.Run("above an unfinished restore from a file", func(t *testing.T) {
+		folder, err := statefile.OpenFolder(work, statefile.FolderOptions{})
+		require.NoError(t, err)
+		mark(t, backup.NewMarker(folder, owner.Sealer), recovery.Marker{Phase: recovery.PhaseJoining, Snapshot: recovery.Snapshot{Raised: 2000000000}})
+		require.NoError(t, folder.Close())
+		require.Contains(t, declined(), "raised to 3000000000")
+	})
+	t.Run("above a recovery that only took the lock", func(t *testing.T) {
+		b.withState(owner, func(c *statefile.Cluster) {
+			fence := &recovery.StateFence{State: c, ID: recovery.NewID(), Revision: 3000000000}
+			require.NoError(t, fence.Take(t.Context(), statefile.ClusterIdentity{Name: "prod"}, time.Now()))
+		})
+		require.Contains(t, declined(), "raised to 4000000000")
+	})
+	t.Run("above --min-revision", func(t *testing.T) {
+		require.Contains(t, declined("--min-revision", "7000000000"), "raised to 8000000000")
+		require.Contains(t, declined("--min-revision", "7", "--revision-bump=false"), "cannot be combined")
+	})
+	t.Run("a pre-restore snapshot is used only by name", func(t *testing.T) {
+		spool, err := backup.OpenSpool(t.TempDir())
+		require.NoError(t, err)
+		taken, err := backup.Take(t.Context(), []backup.Node{&madeUpMember{dir: t.TempDir(), keys: 5, valueSize: 5}}, spool, owner.Passphrase,
+			testclock.NewFakeClock(time.Date(2026, 11, 29, 11, 0, 0, 0, time.UTC)))
+		require.NoError(t, err)
+		defer func() { _ = taken.Close() }()
+		damaged := destination.Describe(taken, "", "")
+		damaged.PreRestore = true
+		require.NoError(t, destination.Store(t.Context(), damaged, taken))
+
+		require.Contains(t, declined(), "recover prod from etcd-20261129T100000Z")
+		require.Contains(t, declined("--snapshot", damaged.Name), "WARNING: "+damaged.Name+" is a pre-restore snapshot")
+		_, listed, _ := b.run(append(b.typed(pageCommands(t)[0]), "--backup", "prod")...)
+		require.Regexp(t, damaged.Name+`.* \(pre-restore\)`, listed)
+
+		contents, err := destination.Look(t.Context())
+		require.NoError(t, err)
+		for _, interactive := range []bool{false, true} {
+			var out strings.Builder
+			live := &runOpRun{app: &app{terminal: &terminal{in: strings.NewReader("\n"), err: &out, interactive: interactive}, clock: clock.RealClock{}},
+				f: &runOpFlags{restore: &restoreOpFlags{}}, known: &reconcile.RestoreKnown{}}
+			require.NoError(t, live.pickSnapshot(t.Context(), destination, contents))
+			require.Equal(t, "etcd-20261129T100000Z.snapshot.age", live.known.Snapshot.Name)
+			require.Equal(t, interactive, strings.Contains(out.String(), "which one? [2]"))
+		}
+	})
+	t.Run("a dry run does not resume a recovery", func(t *testing.T) {
+		contents, err := destination.Look(t.Context())
+		require.NoError(t, err)
+		from := contents.Snapshots[0]
+		mark(t, destination.Marker(), recovery.Marker{Phase: recovery.PhaseConfiguring, Target: "cp-1", Snapshot: recovery.Snapshot{Name: from.Name, SHA256: from.SHA256}})
+		before, err := destination.Marker().Read(t.Context())
+		require.NoError(t, err)
+		code, out, said := b.runUntil(nil, append(slices.Clone(command), "--dry-run")...)
+		require.Zero(t, code, said)
+		require.Contains(t, out, "resume the recovery of prod")
+		after, err := destination.Marker().Read(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, before, after)
+	})
+}

@@ -1,0 +1,79 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/statefile"
+)
+
+// restoreFence lets a restore do something only while its operation runs, holds the cluster lock, and this process is the state's writer with
+// a young lease. The state is swapped for each effect, before the marker is.
+type restoreFence struct {
+	w      *worker
+	digest string
+}
+
+// Hold is for what only the marker changes by: the phases.
+func (f restoreFence) Hold(ctx context.Context) error { return f.reserve(ctx, 0) }
+
+// reserve is Hold that also records the revision that the restore raises etcd to.
+func (f restoreFence) reserve(ctx context.Context, raised int64) error {
+	return f.write(ctx, func(s *statefile.State, _ *statefile.OperationState) error {
+		s.RaisedRevision = max(s.RaisedRevision, raised)
+		return nil
+	}, statefile.Event{Action: "RestoreStep", Operation: f.digest, Message: "the restore comes to its next step; its marker says which"})
+}
+
+// Begin writes an intent into the state's audit, before the marker has it. With the first reset it ends the time in which a cancel is
+// accepted: a cancel that was accepted before is what this very write finds.
+func (f restoreFence) Begin(ctx context.Context, i recovery.Intent) error {
+	return f.write(ctx, func(_ *statefile.State, op *statefile.OperationState) error {
+		if i.Action != recovery.ActReset || op.Undo == string(recovery.UndoEnd) {
+			return nil
+		}
+		if op.Cancelling && i.Facts["reason"] == "old" {
+			return &recovery.FenceError{Why: "the restore was cancelled: nothing is wiped any more"}
+		}
+		op.Undo = ""
+		return nil
+	}, statefile.Event{Action: "Intent", Machine: i.Machine, Operation: f.digest, Message: fmt.Sprintf("a restore: %s on %s", i.Action, i.Machine),
+		Details: map[string]string{"call": fmt.Sprintf("%s %s", i.Action, i.Machine), "nonce": i.Nonce, "action": string(i.Action), "carrier": i.Machine,
+			"boot": i.BootID, "attempt": strconv.Itoa(i.Attempt), "lock": operationLock(f.digest)}})
+}
+
+func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *statefile.OperationState) error, event statefile.Event) error {
+	if err := f.lease(); err != nil {
+		return err
+	}
+	err := f.w.state.Swap(ctx, func(s *statefile.State) error {
+		op := accepted(s, f.digest)
+		switch {
+		case op == nil || op.Phase != statefile.OperationRunning || op.JudgedEpoch != s.Writer.Epoch:
+			return &recovery.FenceError{Why: "the operation of this restore does not run any more, or was not verified by this agent"}
+		case s.Lock == nil || s.Lock.Holder != operationLock(f.digest):
+			return &recovery.FenceError{Why: "the cluster lock is not this restore's any more"}
+		}
+		if op.Sent == nil {
+			op.Sent = map[string]int{}
+		}
+		op.Sent[sentRestore]++
+		return change(s, op)
+	}, event)
+	if err != nil {
+		return fmt.Errorf("the state could not be written before a step of the restore: %w", err)
+	}
+	return f.lease()
+}
+
+// Check wants a young lease, and that the last pass found the restore to be this process's.
+func (f restoreFence) Check(context.Context) error { return f.lease() }
+
+func (f restoreFence) lease() error {
+	if age, held := f.w.agent.leaseOf(f.w.name).Age(); !held || age >= freshLease {
+		return &recovery.FenceError{Why: fmt.Sprintf("the lease is not held, or is too old (%s)", age)}
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package reconcile
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// editState changes the state while no agent runs, and returns it.
+func (l *restoreLab) editState(change func(*statefile.State)) *statefile.State {
+	material := l.fleet.bundle.SealingMaterial()
+	sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
+	require.NoError(l.t, err)
+	handle, err := statefile.OpenCluster(l.store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: statefile.NewNonce()})
+	require.NoError(l.t, err)
+	_, err = handle.TakeOver(l.t.Context())
+	require.NoError(l.t, err)
+	require.NoError(l.t, handle.Swap(l.t.Context(), func(s *statefile.State) error { change(s); return nil }))
+	state, _ := handle.Known()
+	return state
+}
+
+// requirePlanned observes a healthy cluster before a restore. The function that it returns compares the
+// plan for that observation with the calls that the machines have accepted since.
+func (l *restoreLab) requirePlanned(state *statefile.State) func() {
+	fleet, _ := schema.Load(l.fleet.files, []string{"."})
+	cluster := ClusterOf(fleet, "prod", "")
+	spec := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: "hourly"}, ControlPlanes: map[string]string{}}
+	client := talos.NewClient(l.fleet.bundle, talos.ClientOptions{})
+	defer client.Close()
+	observed := map[string]talos.Observation{}
+	for _, name := range l.controlPlanes() {
+		spec.ControlPlanes[name] = l.uuid(name)
+		require.Eventually(l.t, func() bool {
+			o := client.Observe(l.t.Context(), talos.Target{Name: name, Endpoint: l.farm.Node(name).Address(), ControlPlane: true})
+			observed[name] = o
+			return o.Problem == "" && o.Etcd.Members != nil && o.Etcd.ServiceHealthy == talos.Yes
+		}, ample, 100*time.Millisecond)
+	}
+	since := l.tally(mutations()...)
+	return func() {
+		// A busy host causes elections, of which the plan warns. Plan for the leader that the agent found.
+		for name, o := range observed {
+			o.Etcd.Leader = observed[l.marker().Holder].Etcd.MemberID
+			observed[name] = o
+		}
+		plan := DescribeRestore(cluster, state, &schema.TalosOperation{Spec: schema.OperationSpec{EtcdRestore: spec}},
+			RestoreKnown{Seen: SeenForRestore(observed), Mark: statefile.LocationHash(l.store)})
+		steps := strings.Join(plan.Steps, "\n")
+		for method, phrase := range map[string]string{"EtcdLeaveCluster": " go out of etcd", "Reset": " is reset", "Bootstrap": " gets the snapshot", "Reboot": " is rebooted"} {
+			machines := slices.Sorted(maps.Keys(since()[method]))
+			require.NotEmpty(l.t, machines, method)
+			require.Contains(l.t, steps, list(machines)+phrase)
+		}
+	}
+}
+
+// finishedByHand leaves a restore paused and its marker done, as 'restore --recover-cluster' does.
+func finishedByHand(l *restoreLab) {
+	since := l.tally(mutations()...)
+	for _, want := range []statefile.OperationPhase{statefile.OperationCompleted, statefile.OperationCancelled} {
+		name := "by-hand-" + strings.ToLower(string(want))
+		l.restores(name, kept{snapshot: l.contents().Snapshots[0]}, "")
+		op := l.paused(name)
+		l.editState(func(s *statefile.State) {
+			operationNamed(s, name).Marked, s.Lock = true, &statefile.Lock{Holder: operationLock(op.Digest)}
+		})
+		marker, file := l.marker(), l.bucket.Marker()
+		marker.Operation, marker.Began = op.Digest, op.StartedAt.Add(time.Second)
+		if want == statefile.OperationCancelled {
+			marker.Operation = "" // --start-over
+		}
+		content, err := json.Marshal(marker)
+		require.NoError(l.t, err)
+		_, err = file.Read(l.t.Context())
+		require.NoError(l.t, err)
+		require.NoError(l.t, file.Swap(l.t.Context(), content))
+
+		report := l.runFor(l.config("after-"+name), ample, inPhase(name, want))
+		require.Equal(l.t, want, l.operation(report, name).Phase)
+		require.Nil(l.t, report.Clusters[0].State.Lock)
+	}
+	l.tookNothing(since)
+}
