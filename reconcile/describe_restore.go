@@ -231,7 +231,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 		}
 	}
 	d.step("when the Kubernetes API answers, the kubelets of machines that were neither wiped nor rebooted are restarted, and their pods of kube-proxy, cilium and " +
-		"kube-flannel are replaced one by one; what doesn't come right within ten minutes is said, and fails nothing")
+		"kube-flannel are replaced one by one; then every machine must be healthy; after ten minutes without progress, a control plane that is not pauses the restore, and anything else is reported")
 	d.step("a snapshot of the restored etcd is stored, and becomes the default for the next restore")
 	d.step("%s", lasts(len(names), forecast))
 }

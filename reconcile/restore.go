@@ -407,7 +407,7 @@ func (w *worker) readyFor(ctx context.Context, place *keeper.Place, name, digest
 func (w *worker) drive(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, m *recovery.Marker) error {
 	drain := desired.Object.Spec.Rollout.Drain
 	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: w.nodes.Recovery(), Marker: file, Fence: restoreFence{w, r.order.Digest}, Prepared: r.ready,
-		Kubernetes: w.restoreKubernetes(desired), Count: recovery.CountIn(w.agent.backups.Spool),
+		StopIfUnhealthy: true, Kubernetes: w.restoreKubernetes(desired), Count: recovery.CountIn(w.agent.backups.Spool),
 		Say:   func(line string) { w.log.Info("restore", "says", w.agent.scrubber.Text(line)) },
 		Clock: w.agent.clock, Clocks: w.agent.clocks, Timing: w.agent.config.RecoveryTiming, Scrubber: w.agent.scrubber}
 	if err := run.Begin(ctx, m); err != nil {

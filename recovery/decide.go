@@ -72,6 +72,9 @@ type input struct {
 	Outside map[string]time.Duration
 	// Unjoined is for how long it has seen a learner, or a member without a name, by the member's ID in hex.
 	Unjoined map[string]time.Duration
+	// Healthy is for how long it has seen each machine pass the health check, by healthKey.
+	Healthy         map[string]time.Duration
+	StopIfUnhealthy bool
 	// Cancel: a person cancelled it.
 	Cancel bool
 	// Drains are what the last round of each drain left, DrainLimit how long one may take; zero: 15 minutes.
@@ -112,6 +115,8 @@ type nextStep struct {
 	Phase  Phase
 	Member uint64
 	Note   string
+	// Unhealthy is set if the restore ends with unhealthy control planes.
+	Unhealthy string
 	// Open is how many things are not right yet in PhaseReconciling.
 	Open int
 	// Survivors are to be noted.

@@ -89,6 +89,8 @@ type Marker struct {
 	Survivors *Survivors `json:"survivors,omitempty"`
 	// Notes are sentences about what was not done as it should be, and is said at the end.
 	Notes []string `json:"notes,omitempty"`
+	// Unhealthy describes the control planes that were not healthy when it ended.
+	Unhealthy string `json:"unhealthy,omitempty"`
 	// Problem is why the last run stopped.
 	Problem string `json:"problem,omitempty"`
 }

@@ -16,7 +16,7 @@ const factKubelet = "kubelet"
 
 // reconciling waits until the Kubernetes API serves what was recovered. Then whoever lived through the restore is made to read everything
 // anew: kubelets are restarted once, and the pods that keep their machines' forwarding are replaced one by one. What doesn't come right is
-// said in the end and fails nothing: etcd is restored.
+// reported in the end; only an unhealthy control plane fails the restore.
 func (d *decision) reconciling() nextStep {
 	k := d.Kubernetes
 	switch {
@@ -36,7 +36,11 @@ func (d *decision) reconciling() nextStep {
 	case len(open) == 0:
 		return nextStep{Phase: PhaseDone, Note: strings.Join(d.remarks(), "; ")}
 	case d.Stuck > d.Timing.Converge:
-		return nextStep{Phase: PhaseDone, Note: fmt.Sprintf("%d things were not right after %s without progress: %s", len(open), d.Stuck.Round(time.Minute),
+		unhealthy := d.unhealthyControlPlanes()
+		if unhealthy != "" && d.StopIfUnhealthy {
+			return stop("etcd is restored, but %s; if the fix is a config change, end this restore first with 'ichor run-op cancel', which keeps the restored etcd", unhealthy)
+		}
+		return nextStep{Phase: PhaseDone, Unhealthy: unhealthy, Note: fmt.Sprintf("%d things were not right after %s without progress: %s", len(open), d.Stuck.Round(time.Minute),
 			strings.Join(append(open, d.remarks()...), "; "))}
 	}
 	if next.none() {
@@ -220,7 +224,7 @@ func (d *decision) pod(p SurvivingPod) nextStep {
 	return nextStep{}
 }
 
-// unready says why a machine isn't a Ready node of this boot; empty when it is, or is none that this waits for.
+// unready says why a machine isn't a healthy, Ready node of this boot; empty when it is, or is none that this waits for.
 func (d *decision) unready(m Machine) string {
 	seen := d.Seen[m.Name]
 	node, has := d.Kubernetes.Nodes[m.Name]
@@ -239,7 +243,7 @@ func (d *decision) unready(m Machine) string {
 	case !service.Started.IsZero() && !node.Heartbeat.After(service.Started):
 		return m.Name + " has sent no heartbeat since its kubelet started"
 	}
-	return ""
+	return d.unhealthy(m.Name)
 }
 
 // remarks are on what isn't waited for: only somebody else can change it.

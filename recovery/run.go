@@ -53,6 +53,9 @@ type Run struct {
 	DrainForce bool
 	// Cancel: a person cancelled it.
 	Cancel bool
+	// StopIfUnhealthy stops the run if a control plane does not become healthy. Otherwise it ends with
+	// Marker.Unhealthy set, for callers that have no cancel with which to release the cluster.
+	StopIfUnhealthy bool
 	// Say shows a line of progress.
 	Say      func(line string)
 	Clock    clock.WithTicker
@@ -72,6 +75,8 @@ type Run struct {
 	// unjoined is since when a member has been a learner, or without a name, by its ID in hex; drains are what the last rounds left.
 	unjoined map[string]time.Duration
 	drains   map[string]kube.Drain
+	// healthy is since when each machine has passed the health check.
+	healthy map[string]time.Duration
 	// drainStarts is when this process started each drain.
 	drainStarts map[string]time.Duration
 	// managerRenewed is the controller manager's lease as last read, managerUntil how long it counts as running.
@@ -123,7 +128,7 @@ func (r *Run) Begin(ctx context.Context, marker *Marker) error {
 	}
 	r.marker, r.started, r.seen = next, r.Clocks.Now(), map[string]Seen{}
 	r.outside, r.unjoined, r.drains = map[string]time.Duration{}, map[string]time.Duration{}, map[string]kube.Drain{}
-	r.drainStarts = map[string]time.Duration{}
+	r.drainStarts, r.healthy = map[string]time.Duration{}, map[string]time.Duration{}
 	r.silent, r.away, r.moved, r.calls = notSeen, notSeen, notSeen, map[string]callTimes{}
 	return nil
 }
@@ -217,6 +222,7 @@ func (r *Run) once(ctx context.Context) (waits bool, err error) {
 		in.Silent = driven - r.silent
 	}
 	in.Outside, in.Unjoined = ages(r.outside, driven), ages(r.unjoined, driven)
+	in.Healthy, in.StopIfUnhealthy = ages(r.healthy, driven), r.StopIfUnhealthy
 	in.Stuck = r.stuck(in)
 	step := r.redact(decide(in))
 	r.notice(step.Open)
@@ -268,7 +274,7 @@ func (r *Run) enter(ctx context.Context, step nextStep) error {
 			return nil
 		}
 		before := m.Phase
-		m.Phase = step.Phase
+		m.Phase, m.Unhealthy = step.Phase, step.Unhealthy
 		m.note(step.Note)
 		switch step.Phase {
 		case PhaseJoining:
@@ -334,7 +340,7 @@ func (a *action) batched() bool {
 // redact removes secrets from a step's messages, which quote machines. Facts stay exact, because later
 // decisions compare them.
 func (r *Run) redact(step nextStep) nextStep {
-	messages := []*string{&step.Wait, &step.Stop, &step.Note}
+	messages := []*string{&step.Wait, &step.Stop, &step.Note, &step.Unhealthy}
 	if a := step.Action; a != nil {
 		messages = append(messages, &a.Why, &a.Note, &a.Undrained)
 	}
@@ -369,6 +375,7 @@ func (r *Run) look(ctx context.Context) {
 		maps.Copy(seen, lookAt(ctx, r.Nodes, r.marker.Workers, workerTarget, nil))
 	}
 	r.seen = seen
+	r.watchHealth()
 	on := seen[r.marker.Target]
 	if on.Etcd.Data != talos.Yes || on.Etcd.Members != nil {
 		r.silent = notSeen

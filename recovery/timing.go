@@ -1,6 +1,10 @@
 package recovery
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/internal/health"
+)
 
 // Timing is how long things wait. All are of real time.
 type Timing struct {
@@ -34,6 +38,8 @@ type Timing struct {
 	Standing time.Duration
 	// Converge is for how long what lived through the restore may come no further before that is said and the restore ends.
 	Converge time.Duration
+	// Quiet is how long a machine must stay healthy before the restore ends.
+	Quiet time.Duration
 	// Recover bounds a restore until the target has recovered, All the whole; each counts from its beginning or the last resume.
 	Recover, All time.Duration
 }
@@ -44,7 +50,7 @@ func DefaultTiming() Timing {
 		Look: 2 * time.Second, Call: 30 * time.Second, Fresh: 5 * time.Second, Settle: 15 * time.Second, Retry: 10 * time.Second,
 		Config: 10 * time.Minute, Again: 10 * time.Minute, Trace: time.Minute, Broken: 5 * time.Minute, Standing: 10 * time.Minute,
 		Servers: 2 * time.Minute, Serves: 10 * time.Minute, Leave: 9 * time.Minute, Converge: 10 * time.Minute,
-		Learner: 12 * time.Minute, Nameless: 5 * time.Minute,
+		Learner: 12 * time.Minute, Nameless: 5 * time.Minute, Quiet: health.QuietPeriod,
 		Recover: time.Hour, All: 150 * time.Minute,
 	}
 }
@@ -70,7 +76,8 @@ func (t Timing) Scaled(n float64) Timing {
 		duration *time.Duration
 		least    time.Duration
 	}{{&t.Look, 50 * time.Millisecond}, {&t.Retry, 200 * time.Millisecond}, {&t.Config, time.Minute}, {&t.Again, time.Minute},
-		{&t.Servers, 10 * time.Second}, {&t.Serves, 20 * time.Second}, {&t.Learner, time.Minute}, {&t.Nameless, time.Minute}, {&t.Converge, time.Minute}} {
+		{&t.Servers, 10 * time.Second}, {&t.Serves, 20 * time.Second}, {&t.Learner, time.Minute}, {&t.Nameless, time.Minute}, {&t.Converge, time.Minute},
+		{&t.Quiet, time.Second}} {
 		*s.duration = max(time.Duration(float64(*s.duration)/n), min(*s.duration, s.least))
 	}
 	return t

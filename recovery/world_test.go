@@ -100,6 +100,7 @@ type box struct {
 	nameless, learner int
 	// mute: what runs on it can't be asked. unsaid: its etcd gives no status, so that nobody knows which member it is.
 	mute, unsaid bool
+	staticPods   []talos.StaticPod
 }
 
 func newWorld(names ...string) *world {
@@ -243,6 +244,7 @@ func (w *world) Observe(_ context.Context, to talos.Target) talos.Observation {
 		o.Mode, o.Stage, o.MachineType, o.Fingerprint = talos.ModeMaintenance, "maintenance", "", b.fingerprint()
 		return o
 	}
+	o.Ready, o.StaticPods = true, b.staticPods
 	o.ActiveDigest, o.PersistentDigest = "digest", "digest"+b.kubelet.staged
 	o.BootID, o.Hostname, o.Services, o.Etcd.Data = b.bootID(), b.name, []talos.Service{b.service, b.kubelet.service}, talos.No
 	if b.worker {

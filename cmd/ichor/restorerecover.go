@@ -401,6 +401,9 @@ func (r *recoverer) end(ctx context.Context, fence recovery.Fence, ended *recove
 			fmt.Fprintf(r.out, "%[1]s was left out; once the agent runs, remove it with 'ichor run-op node remove %[1]s --gone'\n", name)
 		}
 	}
+	if ended.Unhealthy != "" {
+		return answerNo(fmt.Errorf("etcd is recovered, but %s", ended.Unhealthy), "do not recover again: fix the machine or its config in Git, start the agent, and check 'ichor status'")
+	}
 	fmt.Fprintln(r.out, "now start the agent; one that ran meanwhile goes on by itself")
 	return nil
 }

@@ -1,0 +1,46 @@
+package recovery
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/talos"
+)
+
+func TestRun_EndsAfterQuietPeriod(t *testing.T) {
+	s := working(t)
+	withKubernetes(s)
+	r, _, ctx := s.process(0)
+	require.NoError(t, s.begin(ctx, r))
+	// The scheduler is ready at every observation, but restarts between them.
+	s.advanceUntil(r, func() bool {
+		s.machines["cp-2"].staticPods = []talos.StaticPod{{Name: "kube-scheduler", Current: true, Ready: true, Started: s.clock.Now()}}
+		return r.marker.Survivors != nil && s.clock.Since(r.marker.Survivors.Since) > 5*time.Minute
+	})
+	stable := s.clock.Now()
+	m, err := r.Go(ctx)
+	require.NoError(t, err)
+	require.Empty(t, m.Notes)
+	require.GreaterOrEqual(t, m.Ended.Sub(stable), health.QuietPeriod)
+}
+
+func TestRun_UnhealthyControlPlaneIsNoSuccess(t *testing.T) {
+	s := working(t)
+	withKubernetes(s)
+	s.machines["cp-2"].staticPods = []talos.StaticPod{{Name: health.APIServer, Waiting: "CrashLoopBackOff"}}
+	const want = "cp-2 is not healthy: kube-apiserver is not running"
+	r, _, ctx := s.process(0)
+	r.StopIfUnhealthy = true
+	require.NoError(t, s.begin(ctx, r))
+	_, err := r.Go(ctx)
+	require.ErrorContains(t, err, want)
+
+	m, _, err := s.run(0)
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(m.Notes), want)
+	require.Contains(t, m.Unhealthy, want)
+}
