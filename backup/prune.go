@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -21,8 +22,9 @@ type Pruned struct {
 type ForeignError struct{ Names []string }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%d snapshots under the prefix are not this cluster's, first %s: nothing is pruned; move them away, or give this backup a prefix "+
-		"of its own", len(e.Names), e.Names[0])
+	return fmt.Sprintf("%s not this cluster's, first %s: nothing is pruned; move them away, or give this backup a prefix "+
+		"of its own",
+		plural.Of(len(e.Names), "snapshot under the prefix is", "snapshots under the prefix are"), e.Names[0])
 }
 
 // Prune deletes what the retention lets go and the guard doesn't hold. The index says so first, so that a deletion that is cut off is

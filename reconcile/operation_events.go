@@ -42,15 +42,15 @@ func operationEvents(before, next *statefile.State) []statefile.Event {
 	}
 	if len(skipped) > 0 {
 		named := skipped[:min(len(skipped), mostNamed)]
-		message := fmt.Sprintf("%d operations that were there when the state was made are skipped: %s", len(skipped), strings.Join(named, ", "))
+		message := fmt.Sprintf("skipped %s that existed when the state was created: %s", numbered(len(skipped), "operation"), strings.Join(named, ", "))
 		if len(named) < len(skipped) {
 			message += fmt.Sprintf(" and %d more", len(skipped)-len(named))
 		}
 		events = append(events, statefile.Event{Action: "OperationsSkipped", Message: message})
 	}
 	if before.RefusedMore == 0 && next.RefusedMore > 0 {
-		events = append(events, statefile.Event{Action: "OperationsRefused", Message: fmt.Sprintf("%d more operations are refused than the %d that are named; "+
-			"they are counted", next.RefusedMore, mostRefused)})
+		events = append(events, statefile.Event{Action: "OperationsRefused", Message: fmt.Sprintf("%s refused than the %d that are named; "+
+			"they are counted", isOrAre(next.RefusedMore, "more operation"), mostRefused)})
 	}
 	return events
 }

@@ -24,7 +24,7 @@ func refuseSignedBootstrap(s situation) (refuse, wait string) {
 	case record != nil && record.Machine != name:
 		return fmt.Sprintf("a bootstrap of %s was begun at %s, and no other machine is ever bootstrapped", record.Machine, record.At.Format(time.RFC3339)), ""
 	case s.etcd.known:
-		return fmt.Sprintf("the etcd of %s answers with %d members", s.etcd.source, len(s.etcd.members)), ""
+		return fmt.Sprintf("the etcd of %s answers with %s", s.etcd.source, numbered(len(s.etcd.members), "member")), ""
 	case !slices.Contains(s.wanted, name):
 		return fmt.Sprintf("%s is not a wanted control plane", name), ""
 	}

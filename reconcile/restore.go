@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -150,7 +151,8 @@ func restored(m *recovery.Marker) string {
 	if m.Cancelled && m.Recovered == nil {
 		return strings.Join(m.Notes, "; ")
 	}
-	said := fmt.Sprintf("etcd is restored from %s on %s, and %d control planes have joined: %s", m.Snapshot.Name, m.Target, len(m.Machines), m.Recovered.Verified)
+	said := fmt.Sprintf("etcd is restored from %s on %s, and %s joined: %s", m.Snapshot.Name, m.Target,
+		plural.Of(len(m.Machines), "control plane has", "control planes have"), m.Recovered.Verified)
 	if m.Cancelled {
 		said = fmt.Sprintf("etcd is restored from %s on %s", m.Snapshot.Name, m.Target)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/talos"
 )
 
@@ -132,7 +133,8 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 	case slices.Contains(a.Wipe, m.Name):
 		p.Lines = append(p.Lines, where+" is WIPED: its EPHEMERAL partition, with its etcd data and all that pods keep on it, is lost")
 		if len(seen.Etcd.Members) > 0 {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("the etcd on %s answers, with %d members: it is not lost; take a snapshot of it before it is", where, len(seen.Etcd.Members)))
+			p.Warnings = append(p.Warnings, fmt.Sprintf("the etcd on %s answers, with %s: it is not lost; take a snapshot of it before it is", where,
+				plural.Of(len(seen.Etcd.Members), "member", "members")))
 		}
 	default:
 		block("%s; %s", holds(where, seen), mayWipe(m.Name))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -335,7 +336,8 @@ func holds(name string, seen Seen) string {
 	text := name + " runs an etcd with data"
 	switch {
 	case len(seen.Etcd.Members) > 0:
-		text += fmt.Sprintf(", and that answers: it has %d members", len(seen.Etcd.Members))
+		text += fmt.Sprintf(", and that answers: it has %s",
+			plural.Of(len(seen.Etcd.Members), "member", "members"))
 	case seen.Etcd.MemberID != 0:
 		text += fmt.Sprintf(" (member %s)", hexID(seen.Etcd.MemberID))
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -40,7 +41,8 @@ func (d *decision) reconciling() nextStep {
 		if unhealthy != "" && d.StopIfUnhealthy {
 			return stop("etcd is restored, but %s; if the fix is a config change, end this restore first with 'ichor run-op cancel', which keeps the restored etcd", unhealthy)
 		}
-		return nextStep{Phase: PhaseDone, Unhealthy: unhealthy, Note: fmt.Sprintf("%d things were not right after %s without progress: %s", len(open), d.Stuck.Round(time.Minute),
+		return nextStep{Phase: PhaseDone, Unhealthy: unhealthy, Note: fmt.Sprintf("%s not right after %s without progress: %s",
+			plural.Of(len(open), "thing was", "things were"), d.Stuck.Round(time.Minute),
 			strings.Join(append(open, d.remarks()...), "; "))}
 	}
 	if next.none() {

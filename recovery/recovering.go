@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -145,8 +146,9 @@ func (d *decision) restored() nextStep {
 			continue
 		}
 		if !member.Restored() {
-			return stop("%s is member %s of an etcd that was not recovered from the snapshot (it has %d members): another control plane runs the "+
-				"old one still; find it, and power it off or wipe it", name, hexID(member.ID), len(etcd.Members))
+			return stop("%s is member %s of an etcd that was not recovered from the snapshot (it has %s): another control plane runs the "+
+				"old one still; find it, and power it off or wipe it", name, hexID(member.ID),
+				plural.Of(len(etcd.Members), "member", "members"))
 		}
 		if etcd.ServiceHealthy == talos.Yes {
 			return nextStep{Phase: PhaseJoining, Member: member.ID}

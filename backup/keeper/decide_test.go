@@ -181,7 +181,7 @@ func TestTheVerdictNamesWhatIsWrongAndTheWayOut(t *testing.T) {
 		{"a snapshot that is gone", situation{Memory: with(good, func(m *statefile.BackupState) { m.Snapshots = []statefile.BackupSnapshot{{Name: "g", Missing: true}} })},
 			"SnapshotsMissing", []string{"first g"}},
 		{"an index of old", situation{Memory: with(good, func(m *statefile.BackupState) { m.Snapshots = []statefile.BackupSnapshot{{Name: "g", Lost: true}} })},
-			"SnapshotsMissing", []string{"no longer lists 1 snapshots", "first g"}},
+			"SnapshotsMissing", []string{"no longer lists 1 snapshot that was", "first g"}},
 		{"one that is being pruned is no loss", situation{Memory: with(good, func(m *statefile.BackupState) {
 			m.Snapshots = []statefile.BackupSnapshot{{Name: "g", Missing: true, Deleting: true}}
 		})}, "Succeeded", nil},

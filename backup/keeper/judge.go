@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -74,14 +75,17 @@ func (s situation) verdict() (bool, Verdict) {
 	case s.Seen.Marker:
 		return false, Verdict{"RestoreInProgress", "a restore's marker stands beside the snapshots: nothing is taken, drilled or pruned until the restore has ended"}
 	case len(s.Seen.Foreign) > 0:
-		return false, Verdict{"ForeignSnapshots", fmt.Sprintf("%d snapshots under the prefix are not this cluster's, first %s: snapshots are taken and "+
-			"none is pruned; move them away, or give this backup a prefix of its own", len(s.Seen.Foreign), s.Seen.Foreign[0])}
+		return false, Verdict{"ForeignSnapshots", fmt.Sprintf("%s not this cluster's, first %s: snapshots are taken and "+
+			"none is pruned; move them away, or give this backup a prefix of its own",
+			plural.Of(len(s.Seen.Foreign), "snapshot under the prefix is", "snapshots under the prefix are"), s.Seen.Foreign[0])}
 	case len(lost) > 0:
-		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("the index no longer lists %d snapshots that were stored, first %s, and nothing pruned them: "+
-			"an older index was put in its place; find out who can write the bucket, and put the newest version of the index back", len(lost), lost[0])}
+		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("the index no longer lists %s, first %s, and nothing pruned them: "+
+			"an older index was put in its place; find out who can write the bucket, and put the newest version of the index back",
+			plural.Of(len(lost), "snapshot that was stored", "snapshots that were stored"), lost[0])}
 	case len(missing) > 0:
-		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("%d snapshots that were stored are gone from the bucket or were replaced, first %s: find out "+
-			"who can write there; what is missing is forgotten once the retention would let it go", len(missing), missing[0])}
+		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("%s gone from the bucket or replaced, first %s: find out "+
+			"who can write there; what is missing is forgotten once the retention would let it go",
+			plural.Of(len(missing), "snapshot that was stored is", "snapshots that were stored are"), missing[0])}
 	case s.Clock.Add(behind).Before(s.Latest):
 		return false, Verdict{"ClockBehind", fmt.Sprintf("this machine's clock says %s and the state has seen %s: nothing is due until it has caught up; "+
 			"set it right, or if that of an earlier agent was wrong, wait", stamped(s.Clock), stamped(s.Latest))}
@@ -141,7 +145,7 @@ func (s situation) wellDone() string {
 		parts = append(parts, "the keys may not delete, so nothing is pruned")
 	}
 	if n := len(s.Seen.Unlisted); n > 0 {
-		parts = append(parts, fmt.Sprintf("%d objects say that they are this cluster's and are not in the index, first %s: they are left alone", n, s.Seen.Unlisted[0]))
+		parts = append(parts, fmt.Sprintf("ignoring %s marked as this cluster's but not in the index, first %s", plural.Of(n, "object", "objects"), s.Seen.Unlisted[0]))
 	}
 	return strings.Join(parts, "; ")
 }

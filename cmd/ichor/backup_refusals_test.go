@@ -160,12 +160,12 @@ func TestWhatIsNoGoodInTheBucketIsRefusedWithTheReason(t *testing.T) {
 		"nothing there": {func(t *testing.T, s *site) { require.NoError(t, os.RemoveAll(s.objects)) },
 			map[string]string{"list": "holds no snapshot", "get": "there is no snapshot yet", "verify": "there is no snapshot yet", "drill": "there is no snapshot yet"}},
 		"the object is gone": {func(t *testing.T, s *site) { require.NoError(t, os.Remove(filepath.Join(s.objects, s.newer))) },
-			map[string]string{"list": "1 listed snapshots are gone or were changed, first etcd-20261129T110000Z", "verify NEWER": "the bucket doesn't hold it any more",
+			map[string]string{"list": "1 listed snapshot is gone or was changed, first etcd-20261129T110000Z", "verify NEWER": "the bucket doesn't hold it any more",
 				"get NEWER": "the bucket doesn't hold it any more", "drill NEWER": "the bucket doesn't hold it any more"}},
 		"the object was cut off": {func(t *testing.T, s *site) {
 			require.NoError(t, os.Truncate(filepath.Join(s.objects, s.newer), 70_000))
 		},
-			map[string]string{"list": "1 listed snapshots are gone or were changed", "verify NEWER": "has 70000 bytes in the bucket, and", "get NEWER --decrypt": "has 70000 bytes in the bucket, and",
+			map[string]string{"list": "1 listed snapshot is gone or was changed", "verify NEWER": "has 70000 bytes in the bucket, and", "get NEWER --decrypt": "has 70000 bytes in the bucket, and",
 				"drill NEWER": "has 70000 bytes in the bucket, and"}},
 		"the object was replaced by another snapshot": {func(t *testing.T, s *site) { s.swap(t) },
 			map[string]string{"list": "2 listed snapshots are gone or were changed", "get NEWER": "so it was replaced or damaged"}},
@@ -188,7 +188,7 @@ func TestWhatIsNoGoodInTheBucketIsRefusedWithTheReason(t *testing.T) {
 			map[string]string{"list": "the index etcd-index.json is gone", "verify": "holds 2 snapshots, and none that its index lists"}},
 		"an object of which nobody knows whose it is": {func(t *testing.T, s *site) {
 			require.NoError(t, os.WriteFile(filepath.Join(s.objects, "etcd-20261129T110001Z.snapshot.age"), []byte("hello"), 0o600))
-		}, map[string]string{"list": "1 snapshots are not this cluster's, first etcd-20261129T110001Z", "get etcd-20261129T110001Z.snapshot.age --decrypt": "it is no sealed snapshot"}},
+		}, map[string]string{"list": "1 snapshot is not this cluster's, first etcd-20261129T110001Z", "get etcd-20261129T110001Z.snapshot.age --decrypt": "it is no sealed snapshot"}},
 		"it was sealed with a heavier work factor": {func(t *testing.T, s *site) { s.heavier(t) },
 			map[string]string{"get etcd-20261129T110002Z.snapshot.age --decrypt": "it asks for more work than", "verify etcd-20261129T110002Z.snapshot.age": "it asks for more work than",
 				"drill etcd-20261129T110002Z.snapshot.age": "it asks for more work than"}},

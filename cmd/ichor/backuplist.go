@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/plural"
 )
 
 func (a *app) backupListCommand() *cobra.Command {
@@ -113,10 +114,12 @@ func problemOf(answer backupList, contents backup.Contents) error {
 		problems = append(problems, "the index etcd-index.json is gone, which proves what is this cluster's: find out who can write the bucket")
 	}
 	if missing := contents.Missing(); len(missing) > 0 {
-		problems = append(problems, fmt.Sprintf("%d listed snapshots are gone or were changed, first %s: find out who can write the bucket", len(missing), missing[0]))
+		problems = append(problems, fmt.Sprintf("%s changed, first %s: find out who can write the bucket",
+			plural.Of(len(missing), "listed snapshot is gone or was", "listed snapshots are gone or were"), missing[0]))
 	}
 	if foreign := contents.Foreign; len(foreign) > 0 {
-		problems = append(problems, fmt.Sprintf("%d snapshots are not this cluster's, first %s: move them away, or give this backup a prefix of its own", len(foreign), foreign[0]))
+		problems = append(problems, fmt.Sprintf("%s not this cluster's, first %s: move them away, or give this backup a prefix of its own",
+			plural.Of(len(foreign), "snapshot is", "snapshots are"), foreign[0]))
 	}
 	switch {
 	case len(problems) > 0:

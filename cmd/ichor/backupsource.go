@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -100,7 +101,8 @@ func (s *backupSource) look(cmd *cobra.Command) error {
 	case there: // not in the index, and named all the same
 		s.size, s.unlisted = size, "the index doesn't list it"
 	case s.name == "" && len(contents.Sizes) > 0 && contents.IndexProblem == nil:
-		return answerNo(fmt.Errorf("%s holds %d snapshots, and none that its index lists", backup.DisplayLocation(s.destination.Location()), len(contents.Sizes)),
+		return answerNo(fmt.Errorf("%s holds %s, and none that its index lists", backup.DisplayLocation(s.destination.Location()),
+			plural.Of(len(contents.Sizes), "snapshot", "snapshots")),
 			"'ichor backup list' names them; name one to use it all the same")
 	case contents.IndexProblem != nil && s.name == "":
 		return answerNo(fmt.Errorf("which snapshot is the newest of this cluster can't be told: %w", contents.IndexProblem),

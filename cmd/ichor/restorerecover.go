@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
@@ -387,11 +388,12 @@ func (r *recoverer) end(ctx context.Context, fence recovery.Fence, ended *recove
 		fmt.Fprintf(r.out, "%s is not restored: a cancel of the restore from %s had been begun, and is at its end\n", r.name, r.clean(ended.Snapshot.Name))
 	} else {
 		r.unpin(ctx, ended, last)
-		fmt.Fprintf(r.out, "%s is recovered from %s: %s; %d control planes have joined\n", r.name, r.clean(ended.Snapshot.Name), ended.Recovered.Verified, len(ended.Machines))
+		fmt.Fprintf(r.out, "%s is recovered from %s: %s; %s joined\n", r.name, r.clean(ended.Snapshot.Name), ended.Recovered.Verified,
+			plural.Of(len(ended.Machines), "control plane has", "control planes have"))
 	}
 	if ended.Survivors != nil {
-		fmt.Fprintf(r.out, "its Kubernetes API answers; %d kubelets lived through it and %d of the pods that keep their machines' forwarding\n",
-			len(ended.Survivors.Kubelets), len(ended.Survivors.Pods))
+		fmt.Fprintf(r.out, "its Kubernetes API answers; %s and %s needed a restart\n",
+			counted(len(ended.Survivors.Kubelets), "kubelet"), counted(len(ended.Survivors.Pods), "network pod"))
 	}
 	for _, note := range ended.Notes {
 		fmt.Fprintf(r.out, "%s\n", r.clean(note))

@@ -203,7 +203,7 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 		return backup.Snapshot{}, err
 	}
 	if more := len(list) - len(shown); more > 0 {
-		fmt.Fprintf(r.err, "and %d older ones: 'ichor backup list' names them, and --snapshot takes one\n", more)
+		fmt.Fprintf(r.err, "and %d more: 'ichor backup list' names them, and --snapshot takes one\n", more)
 	}
 	fmt.Fprintf(r.err, "which one? [%d] ", preset+1)
 	answer, err := r.readLine(ctx)
