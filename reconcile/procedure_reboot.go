@@ -38,28 +38,15 @@ func (s situation) checkReboot(m *schema.TalosMachine) (refuse, wait string) {
 		return refuse, ""
 	case seen.BootID == "":
 		return fmt.Sprintf("the boot ID of %s could not be read, so whether it rebooted could not be told: %s", name, nameOr(seen.Problem, "no reason given")), ""
+	case s.repairedByReboot(name):
+		return s.mayRebootToRepair(m)
 	case !runsReady(seen):
-		return fmt.Sprintf("%s is not Ready: %s", name, unready(seen)), ""
+		return fmt.Sprintf("%s is not Ready: %s", name, unhealthy(s.in, s.next, name)), ""
 	}
 	if isControlPlane(m) {
 		return s.controlPlane(name)
 	}
 	return s.onlyNode(name, schema.ActionReboot), ""
-}
-
-// unready says in what way a machine is not running and Ready.
-func unready(seen Seen) string {
-	switch {
-	case seen.Mode != talos.ModeConfigured:
-		return "it is not configured"
-	case seen.Stage != "running":
-		return "it is " + nameOr(seen.Stage, "in an unknown stage")
-	case !seen.Ready:
-		return nameOr(list(seen.Unmet), "it says so itself, without a reason")
-	case seen.NodeReady == talos.No:
-		return "its Node in Kubernetes is not Ready"
-	}
-	return "it has just become so"
 }
 
 // nextReboot empties the machine, reboots it once, waits until it is back, and lets it take pods again.
@@ -197,8 +184,9 @@ func returned(d *decision, name, left string) string {
 		return fmt.Sprintf("the boot ID of %s could not be read", name)
 	case seen.BootID == left:
 		return fmt.Sprintf("%s still shows the boot that it was asked to leave (%s)", name, short(left))
-	case !runsReady(seen):
-		return fmt.Sprintf("%s is up again and not Ready: %s", name, unready(seen))
+	}
+	if why := unhealthy(d.in, d.next, name); why != "" {
+		return fmt.Sprintf("%s is up again and not Ready: %s", name, why)
 	}
 	m := d.in.Cluster.Machine(name)
 	if m != nil && isControlPlane(m) && !d.etcd.joined[name] {

@@ -110,11 +110,16 @@ func (s situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	return "", s.awaitReplacement(r.name, count)
 }
 
-// awaitReplacement returns why a healthy member must stay for now: without it, fewer than count would vote.
+// awaitReplacement returns why a healthy member must stay for now: without it, fewer than count would vote,
+// or one of those does not serve the Kubernetes API yet.
 func (s situation) awaitReplacement(name string, count int) string {
 	_, healthy, _ := s.etcd.quorum()
-	if !s.etcd.joined[name] || healthy > count {
+	if !s.etcd.joined[name] {
 		return ""
+	}
+	if healthy > count {
+		voters := slices.DeleteFunc(slices.Clone(s.wanted), func(other string) bool { return !s.etcd.joined[other] })
+		return otherAPIServerDown(s.in, s.next, voters, name)
 	}
 	joining := slices.DeleteFunc(slices.Clone(s.wanted), func(other string) bool { return s.etcd.joined[other] })
 	return fmt.Sprintf("waiting for the replacement (%s) to vote in etcd: without %s there would be %s, and count is %d; "+

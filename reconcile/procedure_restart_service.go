@@ -60,15 +60,15 @@ func (s situation) readyAgain(name, id string) move {
 	seen, ok := s.in.see(name)
 	service, _ := serviceOf(seen, id)
 	missing := ""
-	switch {
+	switch why := unhealthy(s.in, s.next, name); {
 	case s.in.certainly(stepMoment(s.op), s.op.StepSince) < s.in.Timing.ServiceQuiet:
 		missing = fmt.Sprintf("%s started again; its Node is believed to be Ready again %s after that", id, s.in.Timing.ServiceQuiet)
 	case !ok:
 		missing = name + " gives no answer"
 	case service.State != "Running" || service.Healthy == talos.No:
 		missing = fmt.Sprintf("%s is %s and not healthy", id, nameOr(service.State, "not listed"))
-	case !runsReady(seen):
-		missing = fmt.Sprintf("%s is not Ready again: %s", name, unready(seen))
+	case why != "":
+		missing = fmt.Sprintf("%s is not Ready again: %s", name, why)
 	default:
 		return move{step: stepRestart, done: fmt.Sprintf("%s was restarted on %s, runs and is healthy, and %s is Ready", id, name, name)}
 	}

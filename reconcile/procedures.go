@@ -145,7 +145,7 @@ func (s situation) controlPlane(name string) (refuse, wait string) {
 	if ok, why := s.etcd.healthy(s.wanted); !ok {
 		return fmt.Sprintf("%s: %s; wait until etcd is healthy, or mend it", countMembers(s.etcd), why), ""
 	}
-	return "", ""
+	return "", otherAPIServerDown(s.in, s.next, s.wanted, name)
 }
 
 // countMembers is "2 of 3 etcd members are healthy".
