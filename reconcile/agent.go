@@ -473,7 +473,11 @@ func (a *Agent) hideOpened(identities *sealed.Identities) {
 }
 
 func (a *Agent) openState(name string, bundle *talos.Bundle) (StateStore, error) {
-	return a.config.OpenState(name, bundle)
+	store, err := a.config.OpenState(name, bundle)
+	if err != nil {
+		return nil, err
+	}
+	return redactingStore{store, a.scrubber}, nil
 }
 
 func (a *Agent) openNodes(bundle *talos.Bundle) Nodes { return a.config.OpenNodes(bundle) }

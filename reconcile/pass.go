@@ -79,6 +79,7 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	if err != nil {
 		return w.agent.timing.Busy, err
 	}
+	redactMessages(plan.Next, w.agent.scrubber) // before comparing: the stored messages are redacted
 	idle := plan.idle(state)
 	if remembered && !idle {
 		return 0, errFromMemory

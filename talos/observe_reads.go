@@ -138,7 +138,7 @@ func (s *Session) readVersion(ctx context.Context) (func(*Observation), error) {
 	if err != nil {
 		return nil, err
 	}
-	tag := sane(s.scrubber, one.GetVersion().GetTag())
+	tag := s.fact(one.GetVersion().GetTag())
 	return func(o *Observation) { o.TalosVersion = tag }, nil
 }
 
@@ -150,7 +150,7 @@ func (s *Session) readHostname(ctx context.Context) (func(*Observation), error) 
 	if err != nil {
 		return nil, err
 	}
-	name := sane(s.scrubber, found.TypedSpec().Hostname)
+	name := s.fact(found.TypedSpec().Hostname)
 	return func(o *Observation) { o.Hostname = name }, nil
 }
 
@@ -210,7 +210,7 @@ func (s *Session) services(ctx context.Context) ([]Service, error) {
 	}
 	var services []Service
 	for _, info := range one.GetServices() {
-		service := Service{ID: sane(s.scrubber, info.GetId()), State: sane(s.scrubber, info.GetState())}
+		service := Service{ID: s.fact(info.GetId()), State: s.fact(info.GetState())}
 		if health := info.GetHealth(); health != nil && !health.GetUnknown() {
 			service.Healthy = factOf(health.GetHealthy(), nil)
 		}
@@ -279,7 +279,7 @@ func (s *Session) readDiscovery(ctx context.Context) (func(*Observation), error)
 	found := []DiscoveredMember{}
 	for _, member := range members {
 		spec := member.TypedSpec()
-		one := DiscoveredMember{Name: sane(s.scrubber, spec.Hostname), MachineType: spec.MachineType.String()}
+		one := DiscoveredMember{Name: s.fact(spec.Hostname), MachineType: spec.MachineType.String()}
 		for _, address := range spec.Addresses {
 			one.Addresses = append(one.Addresses, address.String())
 		}
@@ -322,22 +322,21 @@ func (s *Session) readDisks(ctx context.Context) (func(*Observation), error) {
 
 func (s *Session) disk(disk *block.Disk, volumes []*block.DiscoveredVolume) Disk {
 	spec := disk.TypedSpec()
-	clean := func(text string) string { return sane(s.scrubber, text) }
 	found := Disk{
-		Path: clean(spec.DevPath), Size: spec.Size, Model: clean(spec.Model), Serial: clean(spec.Serial), WWID: clean(spec.WWID), ReadOnly: spec.Readonly,
-		Modalias: clean(spec.Modalias), UUID: clean(spec.UUID), BusPath: clean(spec.BusPath), Transport: clean(spec.Transport),
+		Path: s.fact(spec.DevPath), Size: spec.Size, Model: s.fact(spec.Model), Serial: s.fact(spec.Serial), WWID: s.fact(spec.WWID), ReadOnly: spec.Readonly,
+		Modalias: s.fact(spec.Modalias), UUID: s.fact(spec.UUID), BusPath: s.fact(spec.BusPath), Transport: s.fact(spec.Transport),
 		Rotational: spec.Rotational, CDROM: spec.CDROM,
 	}
 	for _, link := range spec.Symlinks {
-		found.Symlinks = append(found.Symlinks, clean(link))
+		found.Symlinks = append(found.Symlinks, s.fact(link))
 	}
 	for _, volume := range volumes {
 		on := volume.TypedSpec()
 		switch {
 		case on.ParentDevPath == spec.DevPath || (on.Parent != "" && on.Parent == disk.Metadata().ID()):
-			found.Contents = append(found.Contents, clean(strings.Join(strings.Fields("partition "+on.PartitionLabel+" "+on.Name), " ")))
+			found.Contents = append(found.Contents, s.fact(strings.Join(strings.Fields("partition "+on.PartitionLabel+" "+on.Name), " ")))
 		case on.DevPath == spec.DevPath && on.Name != "":
-			found.Contents = append(found.Contents, clean(on.Name))
+			found.Contents = append(found.Contents, s.fact(on.Name))
 		}
 	}
 	slices.Sort(found.Contents)

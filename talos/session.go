@@ -10,6 +10,7 @@ import (
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 
+	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
 )
 
@@ -98,12 +99,24 @@ type Stage struct {
 	Unmet []string
 }
 
-// sane bounds a text from a node.
+// maxNodeText bounds one text from a node, in bytes.
+const maxNodeText = 300
+
+// fact returns a value that decisions depend on, without control characters but not redacted:
+// encrypted patches also hold ordinary values, such as addresses and partition labels.
+func (s *Session) fact(text string) string {
+	if len(text) > maxNodeText {
+		// Truncation could split a secret, which later redaction would then miss.
+		return sane(s.scrubber, text)
+	}
+	return strings.TrimSpace(printable.Text(text))
+}
+
+// sane redacts and bounds free text from a node. Nothing may be decided on its result.
 func sane(scrubber *scrub.Scrubber, text string) string {
-	const limit = 300
 	text = strings.TrimSpace(scrubber.Text(text))
-	if len(text) > limit {
-		text = strings.ToValidUTF8(text[:limit], "") + "…"
+	if len(text) > maxNodeText {
+		text = strings.ToValidUTF8(text[:maxNodeText], "") + "…"
 	}
 	return text
 }

@@ -42,7 +42,7 @@ func (s *Session) uuid(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	uuid := strings.ToLower(strings.TrimSpace(s.scrubber.Text(found.TypedSpec().UUID)))
+	uuid := strings.ToLower(s.fact(found.TypedSpec().UUID))
 	if uuid == "" {
 		return "", errors.New("its system information holds no UUID")
 	}
@@ -184,9 +184,9 @@ func (s *Session) members(ctx context.Context) ([]EtcdMember, error) {
 	}
 	members := make([]EtcdMember, 0, len(list.GetMembers()))
 	for _, member := range list.GetMembers() {
-		found := EtcdMember{ID: member.GetId(), Name: sane(s.scrubber, member.GetHostname()), Learner: member.GetIsLearner()}
+		found := EtcdMember{ID: member.GetId(), Name: s.fact(member.GetHostname()), Learner: member.GetIsLearner()}
 		for _, url := range member.GetPeerUrls() {
-			found.PeerURLs = append(found.PeerURLs, sane(s.scrubber, url))
+			found.PeerURLs = append(found.PeerURLs, s.fact(url))
 		}
 		members = append(members, found)
 	}

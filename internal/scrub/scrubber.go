@@ -1,6 +1,7 @@
 package scrub
 
 import (
+	"strings"
 	"sync"
 
 	"ichor.maesh.dev/internal/printable"
@@ -38,6 +39,9 @@ func (s *Scrubber) Add(secrets ...string) {
 	for _, secret := range secrets {
 		if _, ok := s.known[secret]; ok || len(secret) < MinLength {
 			continue
+		}
+		if strings.Contains(Hidden, secret) {
+			continue // stored messages are redacted on every write, and must not grow each time
 		}
 		if s.known == nil {
 			s.known = map[string]struct{}{}

@@ -1,0 +1,8 @@
+package main
+
+// These commands print what nodes report. Observations are not redacted, so their clean overrides
+// that of the terminal and also removes secrets.
+
+func (r *recoverer) clean(text string) string { return r.scrubber.Text(text) }
+
+func (r *runOpRun) clean(text string) string { return r.scrubber.Text(text) }

@@ -1,0 +1,70 @@
+package reconcile
+
+import (
+	"context"
+	"slices"
+
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/statefile"
+)
+
+// redactingStore removes secrets from the messages of every state and audit event that the agent
+// writes. Decisions can therefore quote observed facts, which are not redacted.
+type redactingStore struct {
+	StateStore
+	scrubber *scrub.Scrubber
+}
+
+// Swap implements StateStore.
+func (r redactingStore) Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error {
+	events = slices.Clone(events)
+	for n := range events {
+		events[n].Message = r.scrubber.String(events[n].Message)
+	}
+	return r.StateStore.Swap(ctx, func(s *statefile.State) error {
+		if err := change(s); err != nil {
+			return err
+		}
+		redactMessages(s, r.scrubber)
+		return nil
+	}, events...)
+}
+
+// redactMessages removes secrets from the fields that only people read and that can quote a node.
+// Fields that later decisions depend on, such as hostnames, stay unchanged.
+func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
+	redact := func(texts ...*string) {
+		for _, text := range texts {
+			*text = scrubber.String(*text)
+		}
+	}
+	redactDrain := func(e *statefile.Evacuation) {
+		if e != nil {
+			redact(&e.Undrained, &e.Skipped)
+		}
+	}
+	redact(&s.Ready.Message)
+	for _, m := range s.Machines {
+		redact(&m.Ready.Message)
+		for n := range m.Conditions {
+			redact(&m.Conditions[n].Message)
+		}
+	}
+	if s.Lock != nil {
+		redact(&s.Lock.Reason)
+	}
+	if s.Rollout != nil {
+		redact(&s.Rollout.Stopped, &s.Rollout.Cause)
+		redactDrain(s.Rollout.Evacuation)
+	}
+	if s.Rollback != nil {
+		redact(&s.Rollback.Cause)
+	}
+	for n := range s.Cordons {
+		redactDrain(&s.Cordons[n].Evacuation)
+	}
+	for _, op := range s.Operations {
+		redact(&op.Message, &op.FailureReason, &op.Answer)
+		redactDrain(op.Evacuation)
+	}
+}
