@@ -40,10 +40,11 @@ type Checker struct {
 
 // checked is what came of one rendering.
 type checked struct {
-	once     sync.Once
-	hostname string
-	machine  *schema.TalosMachine
-	err      error
+	once       sync.Once
+	hostname   string
+	machine    *schema.TalosMachine
+	err        error
+	inspection Inspection
 }
 
 // NewChecker makes a checker for the machines of a cluster.
@@ -61,6 +62,12 @@ func (c *Checker) Distinct() int {
 
 // Check gives the error that Render would give for the machine, or nil.
 func (c *Checker) Check(machine *schema.TalosMachine) error {
+	_, err := c.Inspect(machine)
+	return err
+}
+
+// Inspect is Check, and also examines a valid config. Machines that are alike share the result.
+func (c *Checker) Inspect(machine *schema.TalosMachine) (Inspection, error) {
 	alike := likenessOf(machine)
 	common := c.rendering(c.common, alike.key(machine), standInFor(machine))
 	if common.err == nil {
@@ -69,7 +76,7 @@ func (c *Checker) Check(machine *schema.TalosMachine) error {
 			hostname = machine.Spec.Hostname
 		}
 		if hostnameProblem(machine, hostname) == nil && c.ownProblem(machine) == nil {
-			return nil
+			return common.inspection, nil
 		}
 	}
 	alike.Own = ownOf(machine)
@@ -78,7 +85,7 @@ func (c *Checker) Check(machine *schema.TalosMachine) error {
 	if err == nil {
 		err = hostnameProblem(machine, own.hostname)
 	}
-	return c.failed(machine, own.machine, err)
+	return own.inspection, c.failed(machine, own.machine, err)
 }
 
 // rendering renders a machine's config unless that was done for a machine like it.
@@ -92,7 +99,13 @@ func (c *Checker) rendering(known map[string]*checked, key string, machine *sche
 	c.mu.Unlock()
 	found.once.Do(func() {
 		r := &renderer{cluster: c.cluster, machine: found.machine, bundle: c.bundle, options: c.options, shared: c}
-		rendered, err := r.guarded(r.settle)
+		rendered, err := r.guarded(func() (*Rendered, error) {
+			rendered, err := r.settle()
+			if err == nil {
+				found.inspection = r.inspect(rendered.Config)
+			}
+			return rendered, err
+		})
 		if err != nil {
 			found.err = err
 			return

@@ -44,6 +44,12 @@ var rulesInWords = []struct{ name, text string }{
 		"# This is no CEL rule: it looks at the clock.\n"},
 	{RuleSignature, "# An operation that is new or changed bears the signature of someone who may sign it.\n" +
 		"# This is no CEL rule: it asks the files that --allowed-signers and --revoked-signers name.\n"},
+	{RuleMachineFiles, "# Each machine.files entry has a valid op, and creates files only where Talos allows it. Otherwise the boot fails.\n" +
+		"# This is no CEL rule: it checks the rendered configs.\n"},
+	{RuleNodeRestriction, "# No patch gives a worker taints, or labels that the NodeRestriction admission plugin forbids.\n" +
+		"# This is no CEL rule: it checks the rendered configs.\n"},
+	{RuleVolumeEncryption, "# The encryption provider of STATE and EPHEMERAL does not change on an approved machine.\n" +
+		"# This is no CEL rule: it compares the rendered configs with those of the base.\n"},
 	{RuleBothSides, "# An object that the branch and its base both changed since they parted, each in its own way, has no one meaning.\n" +
 		"# This is no CEL rule: it is asked while the change is laid over the base.\n"},
 }

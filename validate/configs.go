@@ -36,13 +36,24 @@ type Rendering struct {
 // cluster's own secrets where identities open them, else with secrets made up for it. What the rules report already (a
 // cluster or a file that isn't there) is not reported again.
 func RenderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (Rendering, error) {
-	standIn, err := talos.GenerateBundle(StandInContract)
+	return RenderChange(nil, fleet, identities, nil)
+}
+
+// standInBundle is generated once, because the agent renders for every commit.
+var standInBundle = sync.OnceValues(func() (*talos.Bundle, error) { return talos.GenerateBundle(StandInContract) })
+
+func renderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (*configs, error) {
+	standIn, err := standInBundle()
 	if err != nil {
-		return Rendering{}, fmt.Errorf("making secrets to render configs with: %w", err)
+		return nil, fmt.Errorf("making secrets to render configs with: %w", err)
 	}
 	c := &configs{fleet: fleet, identities: identities, standIn: standIn, tries: make([]renderTry, len(fleet.Machines))}
 	c.renderAll()
-	result := gather(fleet, c.tries)
+	return c, nil
+}
+
+func (c *configs) rendering() Rendering {
+	result := gather(c.fleet, c.tries)
 	for _, cluster := range c.clusters {
 		result.Distinct += cluster.distinct()
 		result.Findings = append(result.Findings, cluster.findings...)
@@ -50,7 +61,7 @@ func RenderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (Renderin
 			result.Opened = append(result.Opened, cluster.spec.Metadata.Name)
 		}
 	}
-	return result, nil
+	return result
 }
 
 // configs is one RenderConfigs.
@@ -81,6 +92,7 @@ type clusterConfigs struct {
 type renderTry struct {
 	rendered bool
 	failed   *talos.RenderError
+	talos.Inspection
 }
 
 // errUnread marks the failure to read a file, which the rule file-exists reports.
@@ -127,10 +139,10 @@ func (c *configs) renderAll() {
 
 func (c *configs) try(cluster *clusterConfigs, machine *schema.TalosMachine) renderTry {
 	cluster.once.Do(func() { cluster.open(c) })
-	err := cluster.checker.Check(machine)
+	inspection, err := cluster.checker.Inspect(machine)
 	var failed *talos.RenderError
 	if err == nil || errors.Is(err, errUnread) || !errors.As(err, &failed) {
-		return renderTry{rendered: err == nil}
+		return renderTry{rendered: err == nil, Inspection: inspection}
 	}
 	return renderTry{failed: failed}
 }
@@ -143,7 +155,7 @@ func (k *clusterConfigs) open(c *configs) {
 	case err != nil:
 		k.findings = append(k.findings, Finding{
 			Rule: RuleConfig, Severity: Error, Position: k.spec.Source.At("spec.secrets.file"), Kind: schema.KindCluster,
-			Name: k.spec.Metadata.Name, Cluster: k.spec.Metadata.Name, Message: err.Error(),
+			Name: k.spec.Metadata.Name, Cluster: k.spec.Metadata.Name, Message: err.Error(), cause: err.Error(),
 		})
 	case own != nil:
 		bundle, k.opened = own, true
@@ -209,39 +221,58 @@ const maxNamed = 3
 // gather makes one finding of what several machines have in common: a patch for all of them fails on each.
 func gather(fleet *schema.Fleet, tries []renderTry) Rendering {
 	result := Rendering{}
-	type cause struct {
-		schema.Position
-		cluster, message string
-	}
-	hit := map[cause][]string{}
-	var causes []cause
+	var groups findingGroups
 	for n, try := range tries {
-		switch machine := fleet.Machines[n]; {
+		add := func(rule string, failures ...*talos.RenderError) {
+			for _, failed := range failures {
+				groups.add(fleet.Machines[n], rule, Error, failed.Position, strings.TrimPrefix(failed.Message, failed.Machine+": "))
+			}
+		}
+		switch {
 		case try.rendered:
 			result.Rendered++
+			add(RuleMachineFiles, try.Files...)
+			add(RuleNodeRestriction, try.Restricted...)
 		case try.failed == nil:
 		case errors.Is(try.failed, sealed.ErrNoIdentity), errors.Is(try.failed, sealed.ErrOtherRecipients):
 			result.Sealed++
 		default:
 			result.Rendered++
-			why := strings.TrimPrefix(try.failed.Message, machine.Metadata.Name+": ")
-			key := cause{try.failed.Position, machine.Spec.ClusterRef.Name, why}
-			if hit[key] == nil {
-				causes = append(causes, key)
-			}
-			hit[key] = append(hit[key], machine.Metadata.Name)
+			add(RuleConfig, try.failed)
 		}
 	}
-	for _, found := range causes {
-		machines := hit[found]
-		slices.Sort(machines)
-		result.Findings = append(result.Findings, Finding{
-			Rule: RuleConfig, Severity: Error, Position: found.Position, Kind: schema.KindMachine,
-			Name: machines[0], Cluster: found.cluster,
-			Message: fmt.Sprintf("no config can be made for %s: %s", someOf(machines), found.message),
-		})
-	}
+	result.Findings = groups.findings()
 	return result
+}
+
+// findingGroups merges the findings of machines that have the same cause and position.
+type findingGroups struct {
+	order    []Finding
+	machines map[Finding][]string
+}
+
+func (g *findingGroups) add(m *schema.TalosMachine, rule string, severity Severity, at schema.Position, cause string) {
+	f := Finding{Rule: rule, Severity: severity, Position: at, Kind: schema.KindMachine, Cluster: m.Spec.ClusterRef.Name, cause: cause}
+	if g.machines == nil {
+		g.machines = map[Finding][]string{}
+	}
+	if g.machines[f] == nil {
+		g.order = append(g.order, f)
+	}
+	g.machines[f] = append(g.machines[f], m.Metadata.Name)
+}
+
+func (g *findingGroups) findings() []Finding {
+	var findings []Finding
+	for _, f := range g.order {
+		machines := slices.Sorted(slices.Values(g.machines[f]))
+		f.Name, f.Message = machines[0], someOf(machines)+": "+f.cause
+		if f.Rule == RuleConfig {
+			f.Message = "no config can be made for " + f.Message
+		}
+		findings = append(findings, f)
+	}
+	return findings
 }
 
 // someOf names the first few and counts the rest.

@@ -198,3 +198,37 @@ func TestAFindingNamesAFewOfTheMachinesItHitsAndCountsTheRest(t *testing.T) {
 	require.Contains(t, got.Findings[0].Message, "no config can be made for cp-1, w-1, w-10 and 8 more: ")
 	require.Equal(t, 11, got.Rendered)
 }
+
+func TestRenderConfigs_SettingsThatFailOnTheNode(t *testing.T) {
+	for setting, want := range map[string]string{
+		"files: [{path: /var/motd}]":                                             "machine-files: cp-1 and w-1: ",
+		"files: [{path: /var/motd, op: write}]":                                  "set op to create, append or overwrite",
+		"files: [{path: /etc/motd, op: create}]":                                 "only under /var",
+		"files: [{path: /variant/motd, op: create}]":                             "only under /var",
+		"files: [{path: /etc/kubernetes/manifests/a/b.yaml, op: create}]":        "only under /var",
+		"files: [{path: /etc/kubernetes/manifests/b.yaml, op: create}]":          "",
+		"files: [{path: /etc/cri/conf.d/20-customization.part, op: create}]":     "",
+		"files: [{path: /var/motd, op: create}, {path: /etc/hosts, op: append}]": "",
+		"nodeTaints: {dedicated: 'db:NoSchedule'}":                               `node-restriction: w-1: machine.nodeTaints entry "dedicated"`,
+		"nodeLabels: {node-role.kubernetes.io/worker: ''}":                       "move it to spec.labels",
+		"nodeLabels: {topology.kubernetes.io/zone: a, example.com/rack: b}":      "",
+	} {
+		findings := renderWithPatch(t, map[string]string{"c/patch.yaml": "machine:\n  " + setting}).Findings
+		if want == "" {
+			require.Empty(t, findings, setting)
+			continue
+		}
+		require.Len(t, findings, 1, setting)
+		require.Contains(t, findings[0].String(), "c/patch.yaml:2:")
+		require.Contains(t, findings[0].String(), want)
+	}
+}
+
+func TestRenderConfigs_HidesEntriesOfEncryptedPatches(t *testing.T) {
+	identities, patch := sealedFor(t, []byte("machine: {files: [{path: /etc/canary, op: create}]}"))
+	_, bundle := sealedFor(t, []byte("for another identity"))
+	findings := renderFiles(t, map[string]string{"c/patch.yaml": patch, "c/secrets.age": bundle}, identities).Findings
+	require.Len(t, findings, 1)
+	require.Equal(t, validate.RuleMachineFiles, findings[0].Rule)
+	require.NotContains(t, findings[0].Message, "canary")
+}

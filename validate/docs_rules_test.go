@@ -97,7 +97,9 @@ func TestEachRuleHasItsSection(t *testing.T) {
 	for _, name := range withoutCEL() {
 		severities[name] = map[Severity]bool{Error: true}
 	}
-	severities[RulePolicy] = map[Severity]bool{Error: true, Warning: true}
+	for _, name := range []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption} {
+		severities[name] = map[Severity]bool{Error: true, Warning: true}
+	}
 	for name, of := range severities {
 		text := found[name]
 		require.NotEmpty(t, text, "docs/rules.md has no section ### `%s`", name)

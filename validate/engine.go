@@ -21,6 +21,9 @@ type Option func(*options)
 type options struct {
 	skip     []string
 	problems []schema.Problem
+	running  map[string]Running
+	history  History
+	removals map[string]bool
 }
 
 // Without leaves rules out by name.
@@ -69,6 +72,7 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 		set(&o)
 	}
 	w := newWorld(e.compiler.set, old, proposed, o.problems)
+	w.setRemovalOutcomes(o.removals)
 	policies, findings := e.policyRules(proposed)
 	asked := func(r *rule) bool { return !slices.Contains(o.skip, r.Name) && (old != nil || !r.needsBase) }
 	findings = append(findings, checkAll(w, kept(e.rules, asked))...)
@@ -76,6 +80,9 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 		findings = append(findings, r.check(w)...)
 	}
 	if w.hasBase {
+		for n := range findings {
+			o.reviewDowngrade(&findings[n], old, proposed)
+		}
 		findings = append(findings, e.loosened(w, policies, findings)...)
 	}
 	findings = append(findings, e.introduced(w, policies, findings)...)

@@ -45,6 +45,8 @@ type Finding struct {
 	Message string `json:"message"`
 	// failed says that the rule could not be evaluated.
 	failed bool
+	// cause is the message of a finding about configs without the machine names.
+	cause string
 }
 
 // MarshalJSON writes every field, also the empty ones, so that a reader never asks whether a key is there.

@@ -25,6 +25,8 @@ type list struct {
 	staying map[*list]*list
 	// removes are the remove operations of the list by the machine they name.
 	removes map[string][]*schema.TalosOperation
+	// outcomes is the argument of WithRemovalOutcomes.
+	outcomes map[string]bool
 }
 
 func (l *list) add(o *object) { l.objects = append(l.objects, o) }
@@ -127,7 +129,7 @@ func (l *list) removing(o *object) bool {
 	return false
 }
 
-// removals gives the `remove` operations of the list, by the machine that each names.
+// removals gives the `remove` operations of the list that were not abandoned, by the machine that each names.
 func (l *list) removals() map[string][]*schema.TalosOperation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,7 +138,7 @@ func (l *list) removals() map[string][]*schema.TalosOperation {
 	}
 	l.removes = map[string][]*schema.TalosOperation{}
 	for _, o := range l.objects {
-		if op, ok := o.native().(*schema.TalosOperation); ok && op.Spec.Node != nil && op.Spec.Node.Action == "remove" {
+		if op, ok := o.native().(*schema.TalosOperation); ok && op.Spec.Node != nil && op.Spec.Node.Action == "remove" && !l.abandoned(op) {
 			ref := op.Spec.Node.MachineRef
 			l.removes[machineID(ref.Name, ref.UUID)] = append(l.removes[machineID(ref.Name, ref.UUID)], op)
 		}

@@ -102,6 +102,10 @@ func TestWhatTheRepositoryKnowsOfANewOperation(t *testing.T) {
 		{"a defragmentation of a control plane", fleetOfThree, nodeOf("etcd-defrag", "cp-1"), nil, ""},
 		{"a restart of the kubelet of a worker", fleetOfThree, nodeOf("restart-service", "w-1"), nil, ""},
 		{"a reboot of the only worker", fleetOfThree, nodeOf("reboot", "w-1"), func(f *schema.Fleet) { f.Machines = f.Machines[:4] }, "last-schedulable"},
+		{"a reboot of the only worker without a drain", fleetOfThree, operationOf("reboot-w-1", schema.OperationNode, func(s *schema.OperationSpec) {
+			s.Node = nodeOf("reboot", "w-1").Spec.Node
+			s.Node.SkipDrain = true
+		}), func(f *schema.Fleet) { f.Machines = f.Machines[:4] }, ""},
 		{"a shutdown of the only approved worker", fleetOfThree, nodeOf("shutdown", "w-1"), func(f *schema.Fleet) { f.Machines[4].Spec.Approved = false }, "last-schedulable"},
 		{"a restart of the kubelet of the only worker", fleetOfThree, nodeOf("restart-service", "w-1"), func(f *schema.Fleet) { f.Machines[4].Spec.Approved = false }, ""},
 		{"a removal that leaves too few", fleetOfThree, nodeOf("remove", "cp-1"), nil, "control-plane-count"},

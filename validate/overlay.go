@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io/fs"
 	"path"
+	"sync"
 
 	"ichor.maesh.dev/schema"
 )
@@ -12,6 +13,7 @@ import (
 // others as they are on the base. It is for looking up files, not for walking.
 type overlay struct {
 	fork, base, branch fs.FS
+	mu                 sync.Mutex      // configs are rendered concurrently
 	known              map[string]bool // whether a file comes from the base
 }
 
@@ -21,6 +23,8 @@ func newOverlay(fork, base, branch fs.FS) *overlay {
 
 // fromBase says whether the branch left a file as it was at the fork.
 func (o *overlay) fromBase(name string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	is, known := o.known[name]
 	if !known {
 		is = sameFile(o.fork, o.branch, name)

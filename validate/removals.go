@@ -7,15 +7,20 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
 
 // CheckRemovals asks approval-cap once more about approvals that pass only because a `remove` takes another machine away. One
 // without a signature takes nothing away, whoever may sign: then the approval is refused. One whose signature nobody checked may take
 // nothing away: then that is a warning, unless signed says that signatures were checked.
+// Without an older fleet it warns about each cluster that is over the cap.
 func (e *Engine) CheckRemovals(old, proposed *schema.Fleet, problems []schema.Problem, signed bool) []Finding {
+	if old == nil {
+		return overCap(newSide(e.compiler.set, proposed))
+	}
 	unsigned, unchecked := removals(proposed)
-	if old == nil || len(unsigned)+len(unchecked) == 0 {
+	if len(unsigned)+len(unchecked) == 0 {
 		return nil
 	}
 	said := map[key]bool{}
@@ -85,4 +90,47 @@ func taking(operations []*schema.TalosOperation, cluster string) string {
 		return names[0] + " takes"
 	}
 	return strings.Join(names, " and ") + " take"
+}
+
+// overCap warns about clusters with more than count + 1 approved control planes. One revision cannot
+// show whether machines were approved, which is an error, or count was lowered, which is not.
+func overCap(s *side) []Finding {
+	var found []Finding
+	for _, c := range s.fleet.Clusters {
+		name, count := c.Metadata.Name, c.Spec.ControlPlane.Count
+		approved := s.of(name).machines.approvedAs(schema.RoleControlPlane).stayingDespite(s.of(name).operations).objects
+		if len(approved) > count+1 {
+			found = append(found, Finding{Rule: RuleApprovalCap, Severity: Warning, Position: place(&c.Source, "spec.controlPlane.count"),
+				Kind: schema.KindCluster, Name: name, Cluster: name,
+				Message: fmt.Sprintf("%s has %d approved control planes (%s) and count is %d, so at most %d can join; raise spec.controlPlane.count or remove some",
+					name, len(approved), nameAll(approved), count, count+1)})
+		}
+	}
+	return found
+}
+
+// WithRemovalOutcomes specifies, by digest, whether `remove` operations take their machine out. It
+// overrides the `cancel` operations in Git, which may have been refused or sent through the inbox.
+func WithRemovalOutcomes(outcomes map[string]bool) Option {
+	return func(o *options) { o.removals = outcomes }
+}
+
+func (w *world) setRemovalOutcomes(outcomes map[string]bool) {
+	for _, s := range []*side{w.old, w.new} {
+		for _, of := range s.scopes {
+			of.operations.outcomes = outcomes
+		}
+	}
+}
+
+// abandoned reports whether a removal leaves its machine in the cluster although its file is in Git.
+func (l *list) abandoned(removal *schema.TalosOperation) bool {
+	digest := operation.Digest(removal.Raw)
+	if removes, known := l.outcomes[digest]; known {
+		return !removes
+	}
+	return slices.ContainsFunc(l.objects, func(o *object) bool {
+		op, ok := o.native().(*schema.TalosOperation)
+		return ok && op.Spec.Cancel != nil && op.Spec.Cancel.Operation == removal.Metadata.Name && op.Spec.Cancel.Digest == digest
+	})
 }

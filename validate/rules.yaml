@@ -669,7 +669,7 @@ spec:
     scope: operation
     field: spec.node.machineRef.name
     when: >-
-      !oldSelf.hasValue() && self.spec.kind == 'node' && self.spec.node.action in ['reboot', 'shutdown']
+      !oldSelf.hasValue() && self.spec.kind == 'node' && self.spec.node.action in ['reboot', 'shutdown'] && !self.spec.node.skipDrain
       && !cluster.spec.controlPlane.schedulable && fleet.targets(self).exists(m, m.spec.role == 'worker' && m.spec.approved)
     expr: staying(approved(machines, 'worker'), operations).size() > 1
     message: >-

@@ -159,3 +159,22 @@ func TestWhatTalosHasAgainstAnUpgrade(t *testing.T) {
 	_, err = releaseOf("v1.13")
 	require.Error(t, err)
 }
+
+func TestCheck_DowngradeWithRunningVersions(t *testing.T) {
+	engine, err := New()
+	require.NoError(t, err)
+	old, proposed := fleetOf(t, "cluster prod kubernetes=v1.36.3"), fleetOf(t, "cluster prod kubernetes=v1.36.2")
+	for name, test := range map[string]struct {
+		running Running
+		want    Severity
+	}{
+		"no node runs the bump": {Running{Kubernetes: map[string]string{"cp-1": "v1.36.2", "w-1": ""}}, Warning},
+		"one node runs it":      {Running{Kubernetes: map[string]string{"cp-1": "v1.36.2", "w-1": "v1.36.3"}}, Error},
+		"an older state":        {Running{Kubernetes: map[string]string{"cp-1": ""}}, Error},
+		"nothing is installed":  {Running{Uninstalled: true}, Warning},
+	} {
+		findings := engine.Check(old, proposed, WithRunning("prod", test.running))
+		require.Len(t, findings, 1, name)
+		require.Equal(t, test.want, findings[0].Severity, name)
+	}
+}

@@ -1,0 +1,129 @@
+package talos
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/noderestriction"
+	"ichor.maesh.dev/schema"
+)
+
+// Inspection describes the settings of a valid config that can still fail on a node.
+type Inspection struct {
+	// Files are the machine.files entries that fail the boot.
+	Files []*RenderError
+	// Restricted are the taints and labels from patches that a worker may not set on its Node.
+	Restricted []*RenderError
+	// Encryption is the encryption provider of each system volume, or "none".
+	Encryption map[string]string
+}
+
+// inspect examines a config that r rendered.
+func (r *renderer) inspect(provider config.Provider) Inspection {
+	found := Inspection{Encryption: map[string]string{}}
+	for _, label := range []string{constants.StatePartitionLabel, constants.EphemeralPartitionLabel} {
+		volume, _ := provider.Volumes().ByName(label)
+		encryption := volume.Encryption()
+		if encryption == nil {
+			encryption = provider.Machine().SystemDiskEncryption().Get(label)
+		}
+		found.Encryption[label] = "none"
+		if encryption != nil {
+			found.Encryption[label] = encryption.Provider().String()
+		}
+	}
+	files, _ := provider.Machine().Files() // never fails
+	for _, file := range files {
+		if why := fileEntryProblem(file); why != "" {
+			found.Files = append(found.Files, r.blameEntry("files", file.Path(), why))
+		}
+	}
+	if r.machine.Spec.Role == schema.RoleWorker {
+		found.Restricted = r.restrictedEntries(provider.Machine())
+	}
+	return found
+}
+
+// FilesProblem returns why the machine.files of a config fail the boot, or "" if nothing shows
+// that they do. It quotes no value of the config.
+func FilesProblem(provider config.Provider) string {
+	files, _ := provider.Machine().Files() // never fails
+	for n, file := range files {
+		if why := fileEntryProblem(file); why != "" {
+			return fmt.Sprintf("machine.files[%d] %s", n, why)
+		}
+	}
+	return ""
+}
+
+// fileEntryProblem applies the checks that Talos only makes during the boot.
+func fileEntryProblem(file coreconfig.File) string {
+	top, _, _ := strings.Cut(strings.TrimLeft(file.Path(), "/"), "/")
+	creatable := top == "var" || path.Dir(file.Path()) == constants.ManifestsDirectory ||
+		file.Path() == path.Join("/etc", constants.CRICustomizationConfigPart)
+	switch {
+	case !slices.Contains([]string{"create", "append", "overwrite"}, file.Op()):
+		return "would fail the boot: set op to create, append or overwrite"
+	case file.Op() == "create" && !creatable:
+		return "would fail the boot: Talos creates files only under /var; move it there, or use op: overwrite for a file that exists"
+	}
+	return ""
+}
+
+// restrictedEntries returns what makes NodeRestriction reject a worker's update of its Node.
+func (r *renderer) restrictedEntries(machine coreconfig.MachineConfig) []*RenderError {
+	const why = "cannot be set by a worker, and Kubernetes (NodeRestriction) rejects its other labels and annotations with it; move it to spec.%s of the TalosMachine"
+	var found []*RenderError
+	for _, key := range slices.Sorted(maps.Keys(machine.NodeTaints())) {
+		found = append(found, r.blameEntry("nodeTaints", key, fmt.Sprintf(why, "taints")))
+	}
+	for _, key := range slices.Sorted(maps.Keys(machine.NodeLabels())) {
+		if !noderestriction.AllowsLabel(key) {
+			found = append(found, r.blameEntry("nodeLabels", key, fmt.Sprintf(why, "labels")))
+		}
+	}
+	return found
+}
+
+// blameEntry returns an error about an entry of machine.<field>, at the last patch that sets it.
+func (r *renderer) blameEntry(field, name, why string) *RenderError {
+	err := fmt.Errorf("machine.%s entry %q %s", field, r.hidden.words(name), why)
+	patches, _ := r.patches() // they were loaded for the rendering
+	for _, patch := range slices.Backward(patches) {
+		if entry := patch.machineEntry(field, name); entry != nil {
+			err = patch.problem(spotOf(entry), err)
+			break
+		}
+	}
+	var failed *RenderError
+	errors.As(r.failure(err), &failed)
+	return failed
+}
+
+// machineEntry finds the entry of machine.<field> with this key or, in a list, this path.
+func (p *loadedPatch) machineEntry(field, name string) *yaml.Node {
+	for _, document := range p.nodes {
+		entries := lookUp(content(document), []string{"machine", field})
+		if entries == nil {
+			continue
+		}
+		if key, _ := locate(entries, []string{name}); key != nil {
+			return key
+		}
+		for _, item := range entries.Content {
+			if file := lookUp(item, []string{"path"}); file != nil && file.Value == name {
+				return item
+			}
+		}
+	}
+	return nil
+}

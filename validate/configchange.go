@@ -1,0 +1,172 @@
+package validate
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/schema"
+)
+
+// Rules about configs that Talos accepts, but that fail on a node.
+const (
+	// RuleMachineFiles is the rule of a machine.files entry that fails the boot.
+	RuleMachineFiles = "machine-files"
+	// RuleNodeRestriction is the rule of a patch that gives a worker taints or restricted labels.
+	RuleNodeRestriction = "node-restriction"
+	// RuleVolumeEncryption is the rule of a changed encryption provider on an installed machine.
+	RuleVolumeEncryption = "volume-encryption"
+)
+
+// RenderChange is RenderConfigs for a change; old may be nil. It also checks RuleVolumeEncryption,
+// and reports findings of RuleMachineFiles and RuleNodeRestriction that old already has as warnings.
+func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, history History) (Rendering, error) {
+	after, err := renderConfigs(proposed, identities)
+	if err != nil {
+		return Rendering{}, err
+	}
+	result := after.rendering()
+	if old == nil {
+		return result, nil
+	}
+	for _, cluster := range old.Clusters {
+		name := cluster.Metadata.Name
+		before := after
+		if was := onlyCluster(old, name); renderInputs(was) != renderInputs(onlyCluster(proposed, name)) {
+			if before, err = renderConfigs(was, identities); err != nil {
+				return Rendering{}, err
+			}
+			result.Findings = append(result.Findings, encryptionChanges(name, before, after, history)...)
+		}
+		for n, f := range result.Findings {
+			if f.Cluster == name && f.Rule != RuleConfig && before.reports(f) {
+				result.Findings[n].Severity = Warning
+			}
+		}
+	}
+	return result, nil
+}
+
+// NewConfigFindings returns the findings of RenderConfigs for one cluster whose cause old does not
+// have. If old is nil, nothing shows what the machines already run, so only RuleConfig is reported.
+func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *sealed.Identities) ([]Finding, error) {
+	proposed = onlyCluster(proposed, cluster)
+	if old != nil {
+		if old = onlyCluster(old, cluster); renderInputs(old) == renderInputs(proposed) {
+			return nil, nil
+		}
+	}
+	after, err := RenderConfigs(proposed, identities)
+	if err != nil || len(after.Findings) == 0 {
+		return nil, err
+	}
+	if old == nil {
+		return slices.DeleteFunc(after.Findings, func(f Finding) bool { return f.Rule != RuleConfig }), nil
+	}
+	before, err := renderConfigs(old, identities)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(after.Findings, before.reports), nil
+}
+
+// reports returns whether these configs have a finding with the same cause.
+func (c *configs) reports(f Finding) bool {
+	return slices.ContainsFunc(c.rendering().Findings, func(known Finding) bool {
+		return known.Rule == f.Rule && known.Cluster == f.Cluster && known.cause == f.cause
+	})
+}
+
+// onlyCluster returns a fleet with one cluster and its machines.
+func onlyCluster(fleet *schema.Fleet, name string) *schema.Fleet {
+	part := &schema.Fleet{Tree: fleet.Tree}
+	if cluster := fleet.Cluster(name); cluster != nil {
+		part.Clusters, part.Machines = []*schema.TalosCluster{cluster}, fleet.MachinesOf(name)
+	}
+	return part
+}
+
+// renderInputs returns a digest of the specs and files that a fleet's configs are rendered from.
+func renderInputs(fleet *schema.Fleet) string {
+	sum := sha256.New()
+	add := func(from string, spec any, files []schema.Patch) {
+		if json.NewEncoder(sum).Encode(spec) != nil {
+			fmt.Fprintf(sum, "%p", fleet) // equal to no other fleet
+		}
+		for _, file := range files {
+			if file.File != "" {
+				_, data, _ := fleet.ReadRef(from, schema.FileRef{File: file.File}) // file-exists reports errors
+				fmt.Fprintf(sum, "%d:%s", len(data), data)
+			}
+		}
+	}
+	for _, c := range fleet.Clusters {
+		p := c.Spec.Patches
+		add(c.Source.File, c.Spec, slices.Concat(p.All, p.ControlPlane, p.Worker, []schema.Patch{{File: c.Spec.Secrets.File}}))
+	}
+	for _, m := range fleet.Machines {
+		add(m.Source.File, m.Spec, m.Spec.Patches)
+	}
+	return string(sum.Sum(nil))
+}
+
+// installation identifies one installation of Talos: a machine is installed once per approval.
+func installation(m *schema.TalosMachine) string {
+	id := strings.ToLower(m.Spec.UUID)
+	if decision := m.Spec.ApprovalDecision; decision != nil && !decision.At.IsZero() {
+		id += decision.At.UTC().String()
+	}
+	return id
+}
+
+// encryption returns the providers of each approved machine whose config could be rendered, by
+// installation.
+func (c *configs) encryption() map[string]map[string]string {
+	providers := map[string]map[string]string{}
+	for n, m := range c.fleet.Machines {
+		if m.Spec.Approved && c.tries[n].rendered {
+			providers[installation(m)] = c.tries[n].Encryption
+		}
+	}
+	return providers
+}
+
+// encryptionChanges reports the installed machines of a cluster whose encryption provider changes.
+func encryptionChanges(cluster string, before, after *configs, history History) []Finding {
+	was, is := before.encryption(), after.encryption()
+	changed := slices.DeleteFunc(after.fleet.MachinesOf(cluster), func(m *schema.TalosMachine) bool {
+		id := installation(m)
+		return was[id] == nil || is[id] == nil || maps.Equal(was[id], is[id])
+	})
+	if len(changed) == 0 {
+		return nil
+	}
+	reverted := map[string]bool{}
+	for earlier := range history.configs(cluster, before.identities) {
+		for id, providers := range earlier.encryption() {
+			reverted[id] = reverted[id] || maps.Equal(providers, is[id])
+		}
+		if !slices.ContainsFunc(changed, func(m *schema.TalosMachine) bool { return !reverted[installation(m)] }) {
+			break
+		}
+	}
+	var groups findingGroups
+	for _, m := range changed {
+		id := installation(m)
+		severity, advice := Error, "Talos cannot convert an installed volume and would fail the next boot; remove the machine, then add it again with this setting"
+		if reverted[id] {
+			severity, advice = Warning, "this reverts an earlier change, and is applied only if it matches the node"
+		}
+		for _, volume := range slices.Sorted(maps.Keys(is[id])) {
+			if from, to := was[id][volume], is[id][volume]; from != to {
+				groups.add(m, RuleVolumeEncryption, severity, place(&after.fleet.Cluster(cluster).Source, "spec.patches"),
+					fmt.Sprintf("the encryption provider of %s changes from %s to %s: %s", volume, from, to, advice))
+			}
+		}
+	}
+	return groups.findings()
+}
