@@ -175,3 +175,20 @@ func FuzzBucketsAnswer(f *testing.F) {
 		}
 	})
 }
+
+func TestS3_MissingETagIsNoOutage(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Last-Modified", "Mon, 30 Nov 2026 03:00:00 GMT")
+		_, _ = io.WriteString(w, "<ListBucketResult/>")
+	}))
+	defer server.Close()
+	store, err := OpenS3(t.Context(), S3Config{Bucket: "state", Endpoint: server.URL, Credentials: &S3Credentials{AccessKeyID: "a-key-of-the-test", SecretAccessKey: "a-secret-of-the-test"}})
+	require.NoError(t, err)
+	defer store.Close()
+	_, readErr := store.Get(t.Context(), "prod/state.json", "")
+	_, probeErr := Probe(t.Context(), store)
+	for _, err := range []error{readErr, probeErr} {
+		require.ErrorContains(t, err, "no ETag")
+		require.NotErrorIs(t, err, ErrUnavailable)
+	}
+}

@@ -48,7 +48,8 @@ type Lease struct {
 	opts  LeaseOptions
 	key   string
 
-	ticking sync.Mutex // one Tick, or Release, at a time
+	ticking  sync.Mutex // one Tick, or Release, at a time
+	progress publisher
 
 	mu sync.Mutex
 	// What was last read or written.
@@ -81,7 +82,7 @@ type leaseRecord struct {
 	Token         uint64 `json:"token"`
 	Generation    uint64 `json:"generation"`
 	Nonce         string `json:"nonce"`
-	// RenewedAt is the holder's wall clock, for people. Nothing compares it.
+	// RenewedAt is the holder's wall clock, for the age of a status. No takeover depends on it.
 	RenewedAt time.Time `json:"renewedAt"`
 }
 
@@ -138,6 +139,9 @@ func (l *Lease) Tick(ctx context.Context) (time.Duration, error) {
 	defer cancel()
 	start := l.opts.Clocks.Now()
 	err := l.tick(ctx, start)
+	if err == nil {
+		err = l.publish(ctx)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.problem = ""
@@ -220,6 +224,7 @@ func (l *Lease) renew(ctx context.Context, start Instant) error {
 }
 
 func (l *Lease) take(ctx context.Context, start Instant, token uint64, cond If) error {
+	l.progress = publisher{report: l.progress.report, previous: l.record}
 	err := l.write(ctx, start, l.opts.Holder, token, cond)
 	if errors.Is(err, errLostRace) {
 		return nil // another was first, which is as good
@@ -290,6 +295,7 @@ func (l *Lease) Release(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaseCall)
 	defer cancel()
+	unpublished := l.publish(ctx)
 	err := l.write(ctx, l.opts.Clocks.Now(), "", l.record.Token, IfMatch(l.etag))
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -297,7 +303,7 @@ func (l *Lease) Release(ctx context.Context) error {
 	if err != nil && !errors.Is(err, errLostRace) {
 		return fmt.Errorf("giving the lease back, which then ends by itself in %s: %w", LeaseTTL, err)
 	}
-	return nil
+	return unpublished
 }
 
 // Run ticks until the context ends, and then returns nil. It calls changed, if not nil, after each Tick that changed whether or under
@@ -323,15 +329,25 @@ func (l *Lease) Run(ctx context.Context, changed func(LeaseStatus)) error {
 
 // ReadLease reads a lease's record for showing it. [ErrNotFound]: nobody ever took it.
 func ReadLease(ctx context.Context, store Store, shard int) (*LeaseStatus, error) {
-	object, err := store.Get(ctx, leaseKey(shard), "")
-	if err != nil {
-		return nil, fmt.Errorf("looking at the lease of shard %d: %w", shard, err)
-	}
-	record, err := decodeLease(object.Key, object.Data)
+	record, _, err := readLease(ctx, store, shard)
 	if err != nil {
 		return nil, err
 	}
-	return &LeaseStatus{Held: record.Holder != "", Holder: record.Holder, Token: record.Token}, nil
+	return record.status(), nil
+}
+
+// readLease returns a lease's record, and when it was written by the store's clock.
+func readLease(ctx context.Context, store Store, shard int) (*leaseRecord, time.Time, error) {
+	object, err := store.Get(ctx, leaseKey(shard), "")
+	if err != nil {
+		return nil, time.Time{}, fmt.Errorf("looking at the lease of shard %d: %w", shard, err)
+	}
+	record, err := decodeLease(object.Key, object.Data)
+	return record, object.Modified, err
+}
+
+func (r *leaseRecord) status() *LeaseStatus {
+	return &LeaseStatus{Held: r.Holder != "", Holder: r.Holder, Token: r.Token}
 }
 
 func decodeLease(key string, data []byte) (*leaseRecord, error) {
@@ -396,8 +412,12 @@ func AgreeShards(ctx context.Context, store Store, shards int) error {
 		return err
 	}
 	if there != shards {
-		return fmt.Errorf("this state has %d shards, and --shards says %d; start with --shards %d, or stop every agent and remove %s to change it",
-			there, shards, there, shardsKey)
+		noun := "shards"
+		if there == 1 {
+			noun = "shard"
+		}
+		return fmt.Errorf("this state has %d %s, and --shards says %d; start with --shards %d, or stop every agent and remove %s to change it",
+			there, noun, shards, there, shardsKey)
 	}
 	return nil
 }

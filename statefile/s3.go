@@ -171,7 +171,7 @@ func (s *s3Store) getOnce(ctx context.Context, key, known string) (*Object, erro
 	case info.Size >= 0 && int64(len(data)) != info.Size:
 		return nil, fmt.Errorf("%d bytes came of %d: %w", len(data), info.Size, io.ErrUnexpectedEOF)
 	case info.ETag == "":
-		return nil, errors.New("the store gave no ETag, so the object can't be swapped")
+		return nil, errNoETag
 	case known != "" && info.ETag == known:
 		return nil, ErrUnchanged // the server did not honour If-None-Match on a read
 	}
@@ -211,7 +211,7 @@ func (s *s3Store) Put(ctx context.Context, key string, data []byte, cond If) (st
 	case err != nil:
 		return "", s.wrap("writing", key, classifyWrite(late(err), connected.Load()))
 	case info.ETag == "":
-		return "", fmt.Errorf("writing %s: the store gave no ETag: %w", s.name(key), ErrUnacknowledged)
+		return "", fmt.Errorf("writing %s: %w: %w", s.name(key), errNoETag, ErrUnacknowledged)
 	}
 	return info.ETag, nil
 }

@@ -32,6 +32,8 @@ func (e *storeError) Is(target error) bool {
 	return false
 }
 
+var errNoETag = errors.New("the store gave no ETag, which conditional writes need; check whether a proxy removes that header")
+
 // lateError is a call that took longer than one may.
 type lateError struct{ limit time.Duration }
 
@@ -62,7 +64,8 @@ func answer(err error) *minio.ErrorResponse {
 
 // classifyRead names an error of a call that changes nothing, or may be repeated.
 func classifyRead(err error) error {
-	if err == nil || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrUnchanged) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrLocked) {
+	if err == nil || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrUnchanged) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrLocked) ||
+		errors.Is(err, errNoETag) {
 		return err
 	}
 	response := answer(err)

@@ -27,6 +27,8 @@ type S3Credentials struct {
 	SessionToken    string
 	// CA is PEM that came with the credentials; the caller passes it on as [S3Config.CA].
 	CA []byte
+	// Reload, if set, returns the current keys before each request. If it fails, the last keys are used.
+	Reload func() (*S3Credentials, error) `json:"-"`
 }
 
 // String hides the values.
@@ -80,6 +82,8 @@ func newS3Keys(given *S3Credentials, endpoint *url.URL) (*s3Keys, error) {
 	shared := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
 	profile := os.Getenv("AWS_PROFILE")
 	switch {
+	case given != nil && given.Reload != nil:
+		keys.minio = credentials.New(&reloadingKeys{reload: given.Reload, last: given})
 	case given != nil:
 		keys.minio = credentials.NewStaticV4(given.AccessKeyID, given.SecretAccessKey, given.SessionToken)
 	case access != "" && secret != "":
@@ -94,6 +98,26 @@ func newS3Keys(given *S3Credentials, endpoint *url.URL) (*s3Keys, error) {
 		return nil, errors.New("there are no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give a credentials file")
 	}
 	return keys, nil
+}
+
+// reloadingKeys is a credentials.Provider for keys that can be rotated. Its caller serializes calls.
+type reloadingKeys struct {
+	reload func() (*S3Credentials, error)
+	last   *S3Credentials
+}
+
+func (k *reloadingKeys) IsExpired() bool { return true }
+
+func (k *reloadingKeys) Retrieve() (credentials.Value, error) {
+	if current, err := k.reload(); err == nil { // a half-written file must not cost the lease
+		k.last = current
+	}
+	return credentials.Value{AccessKeyID: k.last.AccessKeyID, SecretAccessKey: k.last.SecretAccessKey, SessionToken: k.last.SessionToken,
+		SignerType: credentials.SignatureV4}, nil
+}
+
+func (k *reloadingKeys) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return k.Retrieve()
 }
 
 // instanceNamed says whether the environment names where an instance's credentials come from.

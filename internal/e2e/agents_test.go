@@ -119,7 +119,7 @@ func TestOneOfTwoAgentsActsAndTheOtherGoesOnWhenItIsKilledDuringBringUp(t *testi
 		before := w.changes()
 		got := w.ichor(append(w.agentArguments("three"), "--shards", "2")...)
 		assert.Equal(t, 2, got.code)
-		assert.Contains(t, got.err, "this state has 1 shards, and --shards says 2")
+		assert.Contains(t, got.err, "this state has 1 shard, and --shards says 2")
 		assert.Equal(t, before, w.changes())
 	})
 }

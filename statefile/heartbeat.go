@@ -1,0 +1,172 @@
+package statefile
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+)
+
+// Progress is how recently an agent observed a cluster. An idle pass writes nothing, so the state
+// cannot show that, and the lease alone shows only that the process is alive.
+type Progress struct {
+	// Current means that passes succeed, so each renewal of the lease confirms the state.
+	Current bool `json:"current,omitempty"`
+	// ObservedAt is the last successful pass, if known, when the cluster is not Current.
+	ObservedAt time.Time `json:"observedAt,omitzero"`
+	// Once means that `agent --once` made that pass, so no further one is expected.
+	Once bool `json:"once,omitempty"`
+	// Problem is why the last pass failed.
+	Problem string `json:"problem,omitempty"`
+}
+
+// ShardProgress is what an agent reports about the clusters of a shard.
+type ShardProgress struct {
+	Clusters map[string]Progress
+	// Once means that the agent runs with --once and has not failed.
+	Once bool
+}
+
+// progressRecord is the content of leases/<shard>.progress.json. It is a separate object because
+// older agents refuse a lease with fields that they do not know.
+type progressRecord struct {
+	SchemaVersion int `json:"schemaVersion"`
+	// Token is that of the lease that the record belongs to.
+	Token    uint64              `json:"token"`
+	Clusters map[string]Progress `json:"clusters"`
+}
+
+func progressKey(shard int) string { return fmt.Sprintf("%s/%d.progress.json", leasesFolder, shard) }
+
+// readProgress returns nil if there is no record. A malformed one confirms no cluster.
+func readProgress(ctx context.Context, store Store, shard int, token uint64) (*progressRecord, error) {
+	object, err := store.Get(ctx, progressKey(shard), "")
+	if errors.Is(err, ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the progress of shard %d: %w", shard, err)
+	}
+	var record progressRecord
+	if json.Unmarshal(object.Data, &record) != nil {
+		return &progressRecord{Token: token}, nil
+	}
+	return &record, nil
+}
+
+// publisher is the part of a Lease that writes the progress record. Lease.ticking guards it.
+type publisher struct {
+	report func() ShardProgress
+	// previous is the lease as it was before this process took it; nil if there was none.
+	previous *leaseRecord
+	// inherited is what earlier holders observed; nil until it is read.
+	inherited map[string]Progress
+	written   []byte
+}
+
+// PublishProgress makes the holder call report after each renewal and before the release, and
+// store the result if it changed.
+func (l *Lease) PublishProgress(report func() ShardProgress) {
+	l.ticking.Lock()
+	defer l.ticking.Unlock()
+	l.progress.report = report
+}
+
+// RenewedAt returns when this process last renewed the lease; zero if it never held it.
+func (l *Lease) RenewedAt() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.renewed.Wall
+}
+
+func (l *Lease) publish(ctx context.Context) error {
+	p := &l.progress
+	if _, held := l.Age(); !held || p.report == nil {
+		return nil
+	}
+	if p.inherited == nil {
+		record, err := readProgress(ctx, l.store, l.opts.Shard, l.record.Token)
+		if err != nil {
+			return err
+		}
+		p.inherited = inheritProgress(record, p.previous)
+	}
+	data, err := json.Marshal(progressRecord{SchemaVersion, l.record.Token, mergeProgress(p.inherited, p.report())})
+	if err != nil || bytes.Equal(data, p.written) {
+		return err
+	}
+	p.written = nil // a write that fails may still arrive
+	if _, err := l.store.Put(ctx, progressKey(l.opts.Shard), data, If{}); err != nil {
+		return fmt.Errorf("writing the progress of shard %d: %w", l.opts.Shard, err)
+	}
+	p.written = data
+	return nil
+}
+
+// inheritProgress freezes the previous holder's progress at its last heartbeat. A failover then
+// causes no gap, and an agent that keeps restarting does not make an old state look fresh.
+func inheritProgress(record *progressRecord, lease *leaseRecord) map[string]Progress {
+	inherited := map[string]Progress{}
+	if record == nil {
+		return inherited
+	}
+	for name, p := range record.Clusters {
+		if p.Current && lease != nil && lease.Token == record.Token {
+			p.ObservedAt = lease.RenewedAt
+		}
+		inherited[name] = Progress{ObservedAt: p.ObservedAt, Once: p.Once}
+	}
+	return inherited
+}
+
+// mergeProgress combines an agent's report with what it inherited.
+func mergeProgress(inherited map[string]Progress, report ShardProgress) map[string]Progress {
+	merged := maps.Clone(inherited)
+	for name, p := range report.Clusters {
+		if before := inherited[name]; !p.Current && p.ObservedAt.IsZero() {
+			p.ObservedAt, p.Once = before.ObservedAt, before.Once
+		}
+		merged[name] = p
+	}
+	for name, p := range merged {
+		p.Once = p.Once && report.Once && p.Problem == ""
+		merged[name] = p
+	}
+	return merged
+}
+
+// Heartbeat is the evidence that a cluster's state is still true.
+type Heartbeat struct {
+	Progress
+	Lease LeaseStatus
+	// RenewedAt is the last write of the lease, by its holder's clock.
+	RenewedAt time.Time
+	// Skew is how far the reader's clock is ahead of the holder's.
+	Skew time.Duration
+}
+
+// ReadHeartbeat reads the heartbeat of a cluster of this shard. [ErrNotFound] means that no agent
+// ever held the lease.
+func ReadHeartbeat(ctx context.Context, store Store, shard int, cluster string) (Heartbeat, error) {
+	lease, modified, err := readLease(ctx, store, shard)
+	if err != nil {
+		return Heartbeat{}, err
+	}
+	progress, err := readProgress(ctx, store, shard, lease.Token)
+	if err != nil {
+		return Heartbeat{}, err
+	}
+	h := Heartbeat{Lease: *lease.status(), RenewedAt: lease.RenewedAt}
+	if server, is := store.(interface{ Skew() time.Duration }); is && !modified.IsZero() {
+		// Both clocks are measured against the S3 server's. A folder is on the agent's own machine.
+		h.Skew = server.Skew() + modified.Sub(lease.RenewedAt)
+	}
+	h.Current = true // an older agent publishes no progress: its lease is all there is
+	if progress != nil && progress.Token == lease.Token {
+		h.Progress = progress.Clusters[cluster]
+	}
+	return h, nil
+}
