@@ -124,10 +124,14 @@ type Agent struct {
 	sorted string
 	// single says that the agent makes one pass.
 	single bool
+	// aborted means that this pass was interrupted or could not start.
+	aborted atomic.Bool
 
 	mu         sync.Mutex
 	newest     *gitsource.Revision
 	gitProblem string
+	// rewound is set while gitProblem is a force-push.
+	rewound *gitsource.RewoundError
 	// untrusted is why the newest revision isn't even believed in which clusters there are; empty when it is.
 	untrusted string
 	workers   map[string]*worker
@@ -152,6 +156,7 @@ func New(config Config) *Agent {
 		trusted: config.TrustedNetworks, timing: config.Timing, clock: config.Clock, clocks: config.Clocks, log: config.Log,
 		scrubber: config.Scrubber, workers: map[string]*worker{}, on: map[string]string{}, polled: make(chan struct{}), poll: make(chan struct{}, 1)}
 	a.history = newHistory(config.Source, config.Validator, config.Paths, config.AllowRewind, config.Backups != nil)
+	a.history.identities = config.Identities
 	if config.CommitSigners != nil {
 		a.history.commits = &commitJudge{source: config.Source, signers: config.CommitSigners}
 	}
@@ -218,6 +223,7 @@ func (a *Agent) greetSigners() {
 // it waits until that can't arrive any more (Timing.WriterQuiet), and makes the pass then. A config that is being tried is seen
 // through: the machine would take it back by itself; and so is an operation that it begins, since a machine must not be left drained.
 func (a *Agent) Once(ctx context.Context) (Report, error) {
+	a.single = true
 	a.greet()
 	leasing, stopLeasing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopLeasing()
@@ -233,19 +239,19 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 			})
 		})
 	}
-	end := func() {
+	end := func(completed bool) {
+		a.aborted.Store(!completed)
 		stopLeasing()
 		background.Wait()
 		a.release()
 	}
-	a.single = true
 	a.pollOnce(ctx)
 	switch head, gitProblem := a.head(); {
 	case head == nil:
-		end()
+		end(false)
 		return Report{}, fmt.Errorf("the repository can't be read: %s", gitProblem)
 	case a.sorted != head.Commit:
-		end()
+		end(false)
 		return Report{}, fmt.Errorf("which clusters there are at revision %.12s could not be settled; the log says why", head.Commit)
 	}
 	a.awaitLeases(ctx, ready)
@@ -264,7 +270,7 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 	}
 	a.backupsOnce(ctx)
 	report := a.Report()
-	end()
+	end(ctx.Err() == nil)
 	return report, ctx.Err()
 }
 
@@ -351,8 +357,17 @@ func (a *Agent) keepLease(ctx context.Context, shard int, lease ShardLease) {
 }
 
 func (a *Agent) runLease(ctx context.Context, shard int, lease ShardLease, also func(statefile.LeaseStatus)) {
+	if publisher, is := lease.(progressLease); is {
+		publisher.PublishProgress(func() statefile.ShardProgress { return a.shardProgress(shard) })
+	}
+	held := false
 	err := lease.Run(ctx, func(s statefile.LeaseStatus) {
-		a.log.Info("lease", "shard", shard, "held", s.Held, "holder", s.Holder, "token", s.Token)
+		level := slog.LevelInfo
+		if held && !s.Held {
+			level = slog.LevelWarn
+		}
+		held = s.Held
+		a.log.Log(ctx, level, "lease", "shard", shard, "held", s.Held, "holder", s.Holder, "token", s.Token)
 		a.wakeAll()
 		if also != nil {
 			also(s)
@@ -365,7 +380,11 @@ func (a *Agent) runLease(ctx context.Context, shard int, lease ShardLease, also 
 
 // release gives the leases back. All workers have ended, so no call is open.
 func (a *Agent) release() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	timeout := time.Second
+	if a.single {
+		timeout = statefile.LeaseRenew // without the release, the run looks like an agent that died
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	var group sync.WaitGroup
 	for n, lease := range a.leases {

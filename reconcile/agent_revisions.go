@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -34,6 +35,8 @@ func (a *Agent) pollOnce(ctx context.Context) {
 		return
 	}
 	said := ""
+	var rewound *gitsource.RewoundError
+	errors.As(err, &rewound)
 	if err != nil {
 		said = stable(a.scrubber.Text(err.Error()))
 		if revision, err = a.source.Seen(); err != nil {
@@ -46,7 +49,7 @@ func (a *Agent) pollOnce(ctx context.Context) {
 	if revision != nil {
 		a.newest = revision
 	}
-	a.gitProblem = said
+	a.gitProblem, a.rewound = said, rewound
 	a.mu.Unlock()
 	if changed && said != "" {
 		a.log.Error("the repository can't be read; clusters stay on what is known", "problem", said)

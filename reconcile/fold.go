@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -39,6 +40,8 @@ type fleetAt struct {
 	problems []schema.Problem
 	// byName are the clusters of the fleet, so that a pass doesn't look for its machines among all others.
 	byName map[string]Cluster
+	// secrets returns the plaintext secrets in the revision's files.
+	secrets func() []validate.Finding
 }
 
 func newFleetAt(revision *gitsource.Revision, fleet *schema.Fleet, problems []schema.Problem) *fleetAt {
@@ -55,6 +58,8 @@ func (f *fleetAt) cluster(name string) Cluster {
 // commits; what two walks share is computed once.
 type history struct {
 	source Source
+	// identities decrypt patches. If nil, only the rules of the validator are checked.
+	identities func() (*sealed.Identities, error)
 	// commits judges signatures; nil: none are asked for.
 	commits       *commitJudge
 	validator     Validator
@@ -92,6 +97,7 @@ func (h *history) load(revision *gitsource.Revision) *fleetAt {
 	}
 	fleet, problems := schema.Load(revision.Tree, h.roots)
 	f := newFleetAt(revision, fleet, problems)
+	f.secrets = sync.OnceValue(func() []validate.Finding { return validate.FindSecrets(revision.Tree, h.roots, fleet).Findings })
 	h.fleets[revision.Commit] = f
 	return f
 }
@@ -114,13 +120,13 @@ func (h *history) judge(base, revision *gitsource.Revision) validate.Stopped {
 	return verdict()
 }
 
-func (h *history) judged(base, revision *gitsource.Revision) validate.Stopped {
+func (h *history) judged(base, revision *gitsource.Revision, options ...validate.Option) validate.Stopped {
 	var old *schema.Fleet
 	if base != nil {
 		old = h.load(base).fleet
 	}
 	f := h.load(revision)
-	findings := h.validator.Check(old, f.fleet, validate.WithProblems(f.problems))
+	findings := h.validator.Check(old, f.fleet, append(options, validate.WithProblems(f.problems))...)
 	findings = append(findings, validate.FromProblems(f.problems)...)
 	findings = append(findings, leftAlone(f.fleet, h.backups)...)
 	stopped := validate.Stops(findings, kindsLeftAlone(h.backups)...)
@@ -143,6 +149,8 @@ type folded struct {
 	// head is the newest commit that was judged, empty where the walk judged none; stops are the findings at it.
 	head  string
 	stops []string
+	// evidence is what the result depends on besides Git; nil if it depends on Git alone.
+	evidence *evidence
 	// good is the newest revision that is legal for the cluster, nil if none is.
 	good *fleetAt
 	// refused are the findings at the newest commit when that isn't good; empty when it is.
@@ -163,6 +171,8 @@ type place struct {
 	applied, verified string
 	// now is when the rights of signers are judged.
 	now time.Time
+	// evidence is nil if the state is unknown.
+	evidence *evidence
 }
 
 // errRewound says that the newest revision does not descend from the one a cluster is on.
@@ -174,7 +184,7 @@ var errRewound = errors.New("history was rewound")
 // one for weeks while hundreds are pushed.
 func (h *history) fold(ctx context.Context, cluster string, on place, head *gitsource.Revision, last folded) (folded, error) {
 	if on.applied == "" {
-		return h.start(cluster, head, on.now), nil
+		return h.first(cluster, head, on), nil
 	}
 	if on.applied == head.Commit {
 		return folded{good: h.load(head), notYet: documents(h.judge(nil, head), cluster), verified: h.verified(head.Commit)}, nil
@@ -184,7 +194,7 @@ func (h *history) fold(ctx context.Context, cluster string, on place, head *gits
 		return folded{}, err
 	}
 	if base == nil {
-		began := h.start(cluster, head, on.now)
+		began := h.first(cluster, head, on)
 		if began.good != nil { // one that is refused is no rewind that was let pass
 			h.mu.Lock()
 			h.rewindAllowed[cluster] = true
@@ -197,7 +207,7 @@ func (h *history) fold(ctx context.Context, cluster string, on place, head *gits
 		return folded{good: h.load(base)}, err
 	}
 	signed, why := h.signedOf(commits, on)
-	result := h.walk(cluster, base, commits[:signed], last)
+	result := h.walk(cluster, base, commits[:signed], last, on.evidence)
 	if why != "" {
 		result.refused, result.unsigned, result.unsignedWhy = []string{why + vouch(result.good.revision.Commit, head.Commit)}, commits[signed], why
 	}
@@ -215,20 +225,23 @@ func (h *history) signedOf(commits []*gitsource.Revision, on place) (int, string
 }
 
 // walk judges commits, oldest first, that stand on base.
-func (h *history) walk(cluster string, base *gitsource.Revision, commits []*gitsource.Revision, last folded) folded {
+func (h *history) walk(cluster string, base *gitsource.Revision, commits []*gitsource.Revision, last folded, known *evidence) folded {
 	result := folded{verified: h.verified(base.Commit)}
 	if last.good != nil && last.good.revision.Commit == base.Commit {
 		if n := slices.IndexFunc(commits, func(r *gitsource.Revision) bool { return r.Commit == last.head }); n >= 0 {
-			result = folded{head: last.head, stops: last.stops, notYet: last.notYet, verified: h.verified(last.head)}
+			result = folded{head: last.head, stops: last.stops, evidence: last.evidence, notYet: last.notYet, verified: h.verified(last.head)}
 			commits = commits[n+1:]
 		}
 	}
 	good := base
 	for _, revision := range commits {
-		stopped := h.judge(good, revision)
-		result.head, result.stops, result.verified = revision.Commit, sentences(stopped.Of(cluster)), h.verified(revision.Commit)
+		findings, provisional := h.refusals(cluster, good, revision, known)
+		if provisional {
+			result.evidence = known
+		}
+		result.head, result.stops, result.verified = revision.Commit, sentences(findings), h.verified(revision.Commit)
 		if len(result.stops) == 0 {
-			good, result.notYet = revision, documents(stopped, cluster)
+			good, result.notYet = revision, documents(h.judge(good, revision), cluster)
 		}
 	}
 	result.good, result.refused = h.load(good), result.stops

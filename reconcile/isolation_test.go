@@ -163,13 +163,13 @@ spec:
 `, name, cluster, role, n, len(b.files)+10, len(b.files)+n*256, approved))
 }
 
-func (b *bench) run(change func(*Config)) *Agent {
+func (b *bench) config() Config {
 	engine, err := validate.New()
 	require.NoError(b.t, err)
 	scrubber := scrub.New()
 	timing := DefaultTiming()
 	timing.Busy, timing.Steady, timing.Held = 20*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
-	config := Config{Source: b.source, Validator: engine, PollInterval: 50 * time.Millisecond, Leases: []ShardLease{&heldLease{token: 1}}, Mark: "mark",
+	return Config{Source: b.source, Validator: engine, PollInterval: 50 * time.Millisecond, Leases: []ShardLease{&heldLease{token: 1}}, Mark: "mark",
 		Timing: timing, Clock: clock.RealClock{}, Clocks: statefile.SystemClocks(),
 		Log: slog.New(scrubber.Handler(slog.NewTextHandler(b.log, nil))), Scrubber: scrubber,
 		Identities: func() (*sealed.Identities, error) {
@@ -192,6 +192,10 @@ func (b *bench) run(change func(*Config)) *Agent {
 		},
 		OpenNodes: func(bundle *talos.Bundle) Nodes { return silentNodes{looks: &b.looks} },
 	}
+}
+
+func (b *bench) run(change func(*Config)) *Agent {
+	config := b.config()
 	if change != nil {
 		change(&config)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -71,14 +70,16 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	if err != nil {
 		return w.agent.timing.Busy, err
 	}
-	desired, next, err := w.desired(ctx, state, head, gitProblem)
+	plan, in, err := w.plan(ctx, state, state, head, gitProblem)
+	if err == nil && w.folded.outdatedBy(plan.Next) {
+		// A commit was validated against stored versions, and the nodes now report others.
+		plan, in, err = w.plan(ctx, state, plan.Next, head, gitProblem)
+	}
 	if err != nil {
 		return w.agent.timing.Busy, err
 	}
-	plan, in, err := w.decide(ctx, desired, state, next, w.operations(ctx, desired, state, head, gitProblem))
-	if err != nil {
-		return w.agent.timing.Busy, err
-	}
+	desired := in.Cluster
+	w.reportForcePush(state, plan.Next)
 	redactMessages(plan.Next, w.agent.scrubber) // before comparing: the stored messages are redacted
 	idle := plan.idle(state)
 	if remembered && !idle {
@@ -88,6 +89,7 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	if err := w.store(ctx, state, plan); err != nil {
 		return w.agent.timing.Busy, err
 	}
+	w.noteObserved(in.Now)
 	for _, digest := range plan.Judged {
 		w.judged[digest] = true
 	}
@@ -111,6 +113,18 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 		return min(w.agent.timing.Held, w.agent.timing.Steady), nil
 	}
 	return w.agent.timing.Steady, nil
+}
+
+// plan selects the revision, validating commits against the evidence in latest, and decides.
+func (w *worker) plan(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision, gitProblem string) (Plan, Input, error) {
+	if err := w.selectRevision(ctx, state, latest, head); err != nil {
+		return Plan{}, Input{}, err
+	}
+	desired, next, err := w.desired(ctx, state, head, gitProblem)
+	if err != nil {
+		return Plan{}, Input{}, err
+	}
+	return w.decide(ctx, desired, state, next, w.operations(ctx, desired, state, head, gitProblem))
 }
 
 // open makes the handles on the cluster's nodes and state once the secrets bundle can be opened, and again when it changed.
@@ -211,109 +225,6 @@ func (w *worker) standing(ctx context.Context, head *gitsource.Revision) (*fleet
 		return nil, trouble("RevisionRefused", "commit %.12s is refused and no earlier one is known: %s", head.Commit, strings.Join(result.refused, "; "))
 	}
 	return nil, trouble("NoCluster", "commit %.12s holds no TalosCluster %s", head.Commit, w.name)
-}
-
-// desired walks the commits up to the newest legal one and puts what is remembered of revisions and approvals into next.
-func (w *worker) desired(ctx context.Context, state *statefile.State, head *gitsource.Revision, gitProblem string) (Cluster, *statefile.State, error) {
-	from := state.Revision.Applied
-	if w.good != nil && w.good.revision.Commit != from {
-		w.good = nil
-	}
-	key := [2]string{from, head.Commit}
-	on := place{applied: from, verified: state.Revision.Verified, now: state.Time(w.agent.clock.Now())}
-	if w.foldKey != key || w.folded.good == nil || w.signedMeanwhile(on.now) {
-		result, err := w.agent.history.fold(ctx, w.name, on, head, w.folded)
-		if err != nil {
-			reason := "GitUnavailable"
-			if errors.Is(err, errRewound) {
-				reason = "RevisionRewound"
-			}
-			return Cluster{}, nil, &problem{Reason: reason, Err: err}
-		}
-		w.folded, w.foldKey = result, key
-	}
-	result := w.folded
-	if result.good == nil {
-		return Cluster{}, nil, trouble("RevisionRefused", "commit %.12s is refused and no earlier one is known: %s", head.Commit, strings.Join(result.refused, "; "))
-	}
-	w.good = result.good
-	desired := w.good.cluster(w.name)
-	if desired.Object == nil {
-		return Cluster{}, nil, w.gone(ctx, state)
-	}
-	next := cloneState(state)
-	setAside(next, desired) // before it is asked since when a machine is approved
-	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.notYet
-	next.Revision.Refused, next.Revision.Verified = nil, result.verified
-	if len(result.refused) > 0 {
-		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.refused}
-	}
-	next.SingleAgent = w.agent.config.SingleAgent
-	next.Cluster = statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID()),
-		BundleFingerprint: w.bundle.Fingerprint(), CAs: w.bundle.CAs()}
-	if w.agent.backups == nil {
-		// An agent that takes no backups refuses the documents that ask for them, as if they weren't there.
-		desired.Backups = nil
-	}
-	if err := w.approvals(ctx, desired, next); err != nil {
-		return Cluster{}, nil, trouble("GitUnavailable", "when machines were approved can't be read from history: %w", err)
-	}
-	return desired, next, nil
-}
-
-// signedMeanwhile says whether the commit at which the walk ended is judged in another way by now: a signer was added, a key expired, the
-// file of signers can be read again.
-func (w *worker) signedMeanwhile(now time.Time) bool {
-	f := w.folded
-	return f.unsigned != nil && w.agent.history.commits.unsigned(f.unsigned, now) != f.unsignedWhy
-}
-
-// gone says, in the state too, that a cluster was taken out of Git.
-func (w *worker) gone(ctx context.Context, state *statefile.State) error {
-	commit := w.good.revision.Commit
-	why := trouble("NoCluster", "the TalosCluster %s is no longer in Git (commit %.12s): nothing is done to its machines, which run on as they are",
-		w.name, commit)
-	next := cloneState(state)
-	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: w.folded.verified}
-	if next.Ready.Reason != "NoCluster" {
-		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: stamp(w.agent.clock.Now())}
-	}
-	if err := w.store(ctx, state, Plan{Next: next}); err != nil {
-		return err
-	}
-	return why
-}
-
-// approvals finds when machines without a time of their own were approved: in the commit that did it.
-func (w *worker) approvals(ctx context.Context, desired Cluster, next *statefile.State) error {
-	for _, m := range desired.Machines {
-		name := m.Metadata.Name
-		if !m.Spec.Approved || m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() {
-			continue
-		}
-		memory := next.Machines[name]
-		if memory != nil && !memory.FirstApproved.IsZero() {
-			continue
-		}
-		found, err := w.agent.source.Approved(ctx, w.good.revision, m.Source.File, func(r *gitsource.Revision) (bool, error) {
-			fleet, _ := schema.Load(r.Tree, []string{"."})
-			for _, then := range fleet.MachinesOf(w.name) {
-				if then.Metadata.Name == name {
-					return then.Spec.Approved, nil
-				}
-			}
-			return false, nil
-		})
-		if err != nil {
-			return err
-		}
-		if memory == nil {
-			memory = &statefile.MachineState{}
-			next.Machines[name] = memory
-		}
-		memory.FirstApproved = stamp(found.Committed)
-	}
-	return nil
 }
 
 // deferral is a machine whose first config could not be sent: it is left out until a moment, so that the others go on.

@@ -3,8 +3,10 @@ package reconcile
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"ichor.maesh.dev/statefile"
 )
@@ -14,6 +16,10 @@ type StatusReader struct {
 	Store statefile.Store
 	// Sealer makes what a cluster's seal is checked with; its error is why the seal of that cluster is not checked.
 	Sealer func(cluster string) (*statefile.Sealer, error)
+	// Now is the reader's clock; nil means time.Now.
+	Now func() time.Time
+	// MaxAge is passed to [ClusterStatus.Expire].
+	MaxAge time.Duration
 }
 
 // Read reads the status of the named clusters.
@@ -47,13 +53,17 @@ func (r StatusReader) cluster(ctx context.Context, name string, shards int) (Clu
 	if err != nil {
 		return ClusterStatus{}, err
 	}
-	var lease *statefile.LeaseStatus
-	if found, err := statefile.ReadLease(ctx, r.Store, statefile.ShardOf(name, shards)); err == nil {
-		lease = found
+	heartbeat, err := statefile.ReadHeartbeat(ctx, r.Store, statefile.ShardOf(name, shards), name)
+	if err != nil && !errors.Is(err, statefile.ErrNotFound) {
+		heartbeat.Lease.Problem = err.Error()
 	}
-	one := StatusOf(state, lease)
-	one.Seal = seal
-	return one, nil
+	now := time.Now
+	if r.Now != nil {
+		now = r.Now
+	}
+	one := StatusOf(state, &heartbeat.Lease)
+	one.Seal, one.Freshness = seal, FreshnessOf(state, heartbeat, now())
+	return one.Expire(r.MaxAge), nil
 }
 
 // WriteJSON writes any part of a status as `ichor status -o json` does.

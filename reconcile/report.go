@@ -15,6 +15,8 @@ import (
 type Report struct {
 	// Git is why the repository can't be read; empty when it can, or when it was not asked yet.
 	Git string
+	// Rewound means that the repository answers, and Git describes a force-push.
+	Rewound bool
 	// Newest is the newest revision that is known; nil when none is.
 	Newest *gitsource.Revision
 	// Leases are how this agent stands to the lease of each shard.
@@ -33,6 +35,8 @@ type ClusterReport struct {
 	State *statefile.State
 	// Lease is of the cluster's shard.
 	Lease statefile.LeaseStatus
+	// Heartbeat is this agent's own; nil if its lease does not keep one.
+	Heartbeat *statefile.Heartbeat
 	// Passes counts the passes of this process.
 	Passes PassCount
 	// Compared is when each machine was last compared with what it should be by this process. It is shared: nobody may
@@ -54,6 +58,7 @@ func (a *Agent) Report() Report {
 	newest, gitProblem := a.head()
 	report := Report{Git: gitProblem, Newest: newest}
 	a.mu.Lock()
+	report.Rewound = a.rewound != nil
 	if report.Git == "" && len(a.workers) == 0 { // no cluster says it
 		report.Git = a.untrusted
 	}
@@ -64,9 +69,21 @@ func (a *Agent) Report() Report {
 	for _, w := range a.current() {
 		cluster := w.report()
 		cluster.Lease = report.Leases[a.shard(cluster.Name)]
+		if lease, is := a.leaseOf(w.name).(progressLease); is {
+			cluster.Heartbeat = &statefile.Heartbeat{Progress: w.progress(), Lease: cluster.Lease, RenewedAt: lease.RenewedAt()}
+		}
 		report.Clusters = append(report.Clusters, cluster)
 	}
 	return report
+}
+
+// Status returns the status of State, which must not be nil, expired if it is too old at now.
+func (c ClusterReport) Status(now time.Time) ClusterStatus {
+	status := StatusOf(c.State, &c.Lease)
+	if c.Heartbeat != nil {
+		status.Freshness = FreshnessOf(c.State, *c.Heartbeat, now)
+	}
+	return status.Expire(0)
 }
 
 // machines are sentences on the machines that aren't Ready, where the cluster's own doesn't say it already.

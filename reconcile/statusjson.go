@@ -22,6 +22,8 @@ type ClusterStatus struct {
 	Ready   bool   `json:"ready"`
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
+	// Freshness is nil in the result of StatusOf, which has no clock.
+	Freshness *Freshness `json:"freshness,omitempty"`
 	// Seal is "checked", or why the state's seal could not be checked.
 	Seal     string         `json:"seal"`
 	Revision RevisionStatus `json:"revision"`

@@ -81,11 +81,16 @@ type worker struct {
 	restoration *restoration
 
 	passes PassCount
+	// observed means that the current pass has stored its observation.
+	observed bool
 	// compared is replaced, never changed: reports share it.
 	compared map[string]time.Time
 
 	mu   sync.Mutex
 	last ClusterReport
+	// observedAt is the time of the last stored observation, and failure why a later pass stored none.
+	observedAt time.Time
+	failure    string
 }
 
 func newWorker(a *Agent, name string) *worker {
@@ -137,6 +142,7 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 		w.keep(trouble("InternalError", "the pass failed: %s", text))
 	})
 	began := w.agent.clock.Now()
+	w.observed = false
 	next, err := w.pass(ctx)
 	if w.keeper != nil && !w.owned {
 		w.keeper.Stop() // another process is the writer, or may soon be
@@ -186,6 +192,7 @@ func (w *worker) keep(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.last = report
+	w.noteFailure(report.Ready)
 }
 
 // sameCause is a text that stays the same while the cause does: a store that can't be reached is one cause, whatever was
@@ -215,11 +222,11 @@ func (w *worker) tell(key, text string, log func()) {
 func (w *worker) say(plan Plan, in Input) {
 	next := plan.Next
 	w.tell("cluster", next.Ready.Reason+next.Ready.Message, func() {
-		w.log.Info("cluster", "ready", next.Ready.Status, "reason", next.Ready.Reason, "message", next.Ready.Message)
+		w.log.Log(context.Background(), levelOf(next.Ready), "cluster", "ready", next.Ready.Status, "reason", next.Ready.Reason, "message", next.Ready.Message)
 	})
 	for name, m := range next.Machines {
 		w.tell("machine "+name, m.Ready.Reason+m.Ready.Message, func() {
-			w.log.Info("machine", "machine", name, "ready", m.Ready.Status, "reason", m.Ready.Reason, "message", m.Ready.Message)
+			w.log.Log(context.Background(), levelOf(m.Ready), "machine", "machine", name, "ready", m.Ready.Status, "reason", m.Ready.Reason, "message", m.Ready.Message)
 		})
 	}
 	w.sayOperations(next)
@@ -235,4 +242,19 @@ func (w *worker) say(plan Plan, in Input) {
 	if plan.Resolved != nil {
 		w.log.Info("resolved", "action", plan.Resolved.Intent.Action, "machine", plan.Resolved.Intent.Machine, "outcome", plan.Resolved.Outcome)
 	}
+}
+
+// levelOf returns the log level of a Ready condition. A reason that is not listed is a warning.
+func levelOf(c statefile.Condition) slog.Level {
+	switch c.Reason {
+	case "RenderFailed", "RolloutStopped", "ChangeRefused", "EtcdSplit", "MendFailed", "BootstrapRefused", "WrongMachine":
+		return slog.LevelError
+	case "Ready", "NotApproved", "NotLookedAt", "Paused", "Waiting", "InProgress", "Configuring", "Booting", "WaitingForBootstrap",
+		"NotBootstrapped", "Bootstrapping", "Joining", "Transitioning", "ChangePending", "RollingOut", "Operating", "Locked",
+		"Restoring", "Removing", "Removed", "Stabilizing", "NodeUpdatePending":
+		return slog.LevelInfo
+	case "MachinesNotReady":
+		return slog.LevelInfo // each machine is logged at its own level
+	}
+	return slog.LevelWarn
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -78,4 +79,29 @@ func fileNames(closed []string) string {
 		}
 	}
 	return strings.Join(names, ", ")
+}
+
+// rotatedFiles reports a backup whose spec is unchanged but whose credentials or CA file changed.
+func (c *clusterPlan) rotatedFiles(was, is *schema.TalosEtcdBackup) {
+	s3 := is.Spec.Destination.S3
+	if s3 == nil {
+		return
+	}
+	content := func(fleet *schema.Fleet, from string, ref schema.FileRef) []byte {
+		name, data, _ := fleet.ReadRef(from, ref) // file-exists reports errors
+		if plain, _, err := c.options.Identities.Open(name, data); err == nil {
+			return plain // encrypting the same content again is no change
+		}
+		return data
+	}
+	var changed []string
+	for _, ref := range []*schema.FileRef{s3.Credentials, s3.CA} {
+		if ref != nil && !bytes.Equal(content(c.change.Base, was.Source.File, *ref), content(c.change.Proposed, is.Source.File, *ref)) {
+			changed = append(changed, ref.File)
+		}
+	}
+	if len(changed) > 0 {
+		c.out.Backups = append(c.out.Backups, Document{is.Metadata.Name, "changed",
+			c.clean("the bucket is accessed with the new content of " + strings.Join(changed, " and "))})
+	}
 }

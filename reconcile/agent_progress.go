@@ -1,0 +1,51 @@
+package reconcile
+
+import (
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// passOverdue is how long after a successful pass a cluster stays current. It exceeds the default
+// Timing.Steady plus Timing.Observe, so that an idle agent's progress never changes.
+const passOverdue = 45 * time.Second
+
+// progressLease is a ShardLease that publishes progress; *statefile.Lease is one.
+type progressLease interface {
+	PublishProgress(report func() statefile.ShardProgress)
+	RenewedAt() time.Time
+}
+
+func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
+	report := statefile.ShardProgress{Clusters: map[string]statefile.Progress{}, Once: a.single && !a.aborted.Load()}
+	for _, w := range a.current() {
+		if a.shard(w.name) == shard {
+			report.Clusters[w.name] = w.progress()
+		}
+	}
+	return report
+}
+
+// noteObserved records that the stored state reflects an observation made at this time.
+func (w *worker) noteObserved(at time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.observed, w.observedAt, w.failure = true, at, ""
+}
+
+// noteFailure records why a pass ended before it stored an observation. The caller holds w.mu.
+func (w *worker) noteFailure(why statefile.Condition) {
+	if !w.observed && why.Reason != "Standby" {
+		w.failure = fmt.Sprintf("%s: %.300s", why.Reason, stable(why.Message))
+	}
+}
+
+func (w *worker) progress() statefile.Progress {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.agent.single && w.failure == "" && w.agent.clock.Since(w.observedAt) <= passOverdue {
+		return statefile.Progress{Current: true}
+	}
+	return statefile.Progress{ObservedAt: w.observedAt.UTC(), Once: w.agent.single && !w.observedAt.IsZero(), Problem: w.failure}
+}

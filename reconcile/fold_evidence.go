@@ -1,0 +1,58 @@
+package reconcile
+
+import (
+	"reflect"
+	"slices"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/validate"
+)
+
+// evidence is what the state knows about a cluster and Git cannot show.
+type evidence struct {
+	running  validate.Running
+	removals map[string]bool
+}
+
+func evidenceOf(s *statefile.State) *evidence {
+	return &evidence{running: RunningVersions(s), removals: RemovalOutcomes(s)}
+}
+
+// couldClear reports whether it is worth validating again with the evidence.
+func (e *evidence) couldClear(f validate.Finding) bool {
+	return len(e.removals) > 0 || slices.Contains([]string{"talos-upgrade", "kubernetes-upgrade"}, f.Rule)
+}
+
+// RunningVersions returns the versions that a cluster's nodes last reported.
+func RunningVersions(s *statefile.State) validate.Running {
+	running := validate.Running{Talos: map[string]string{}, Kubernetes: map[string]string{}, Uninstalled: s.Origin == statefile.OriginNew}
+	for name, m := range s.Machines {
+		if !m.Removed && (m.Managed || m.ConfigSentFor != "" || m.TalosVersion != "") {
+			running.Talos[name], running.Kubernetes[name], running.Uninstalled = m.TalosVersion, m.Kubernetes, false
+		}
+	}
+	return running
+}
+
+// RemovalOutcomes returns, by digest, whether each removal in a state takes its machine out of the
+// cluster. The state may be nil.
+func RemovalOutcomes(s *statefile.State) map[string]bool {
+	if s == nil {
+		return nil
+	}
+	outcomes := map[string]bool{}
+	for _, op := range s.Operations {
+		if op.Kind != string(schema.OperationNode) || op.Action != "remove" {
+			continue
+		}
+		abandoned := op.Phase == statefile.OperationCancelled || op.Phase == statefile.OperationRefused
+		outcomes[op.Digest] = outcomes[op.Digest] || !abandoned || op.Left
+	}
+	return outcomes
+}
+
+// outdatedBy reports whether the result depends on evidence that differs from that of a state.
+func (f folded) outdatedBy(s *statefile.State) bool {
+	return f.evidence != nil && !reflect.DeepEqual(f.evidence, evidenceOf(s))
+}

@@ -1,0 +1,63 @@
+package reconcile
+
+import (
+	"fmt"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/validate"
+)
+
+// Four control planes are approved and count is 3. Deleting cp-4 is valid only if cp-1 stays.
+func TestFold_CancelledRemovalKeepsItsMachine(t *testing.T) {
+	const header = `apiVersion: ichor.maesh.dev/v1alpha1
+kind: TalosOperation
+metadata:
+  name: %s
+spec:
+  clusterRef:
+    name: prod
+    id: "1f3a9c0d2b4e6f70"
+  createdAt: 2026-11-30T10:00:00Z
+  expiresAt: 2026-11-30T22:00:00Z
+`
+	removal := fmt.Appendf(nil, header+"  kind: node\n  node:\n    machineRef:\n      name: cp-1\n      uuid: 4c4c4544-0039-4a10-8033-000000000001\n    action: remove\n    confirm: cp-1\n", "remove")
+	digest := operation.Digest(removal)
+	engine, err := validate.New()
+	require.NoError(t, err)
+	for name, test := range map[string]struct {
+		cancels string
+		stored  statefile.OperationState
+		refused bool
+	}{
+		"pending":                     {stored: statefile.OperationState{Phase: statefile.OperationPending}, refused: true},
+		"cancelled in Git":            {cancels: digest},
+		"a cancel of another file":    {cancels: operation.Digest(nil), refused: true},
+		"cancelled through the inbox": {stored: statefile.OperationState{Phase: statefile.OperationCancelled}},
+		"refused":                     {stored: statefile.OperationState{Phase: statefile.OperationRefused}},
+		"cancelled after it left":     {stored: statefile.OperationState{Phase: statefile.OperationCancelled, Left: true}, refused: true},
+	} {
+		files := approvals{count: map[string]int{"prod": 3, "test": 1},
+			machines: map[string]map[string]bool{"prod": {"cp-1": true, "cp-2": true, "cp-3": true, "cp-4": true}}}.files()
+		files["operations/remove.yaml"] = &fstest.MapFile{Data: removal}
+		if test.cancels != "" {
+			files["operations/cancel.yaml"] = &fstest.MapFile{Data: fmt.Appendf(nil, header+"  kind: cancel\n  cancel:\n    operation: remove\n    digest: %s\n", "cancel", test.cancels)}
+		}
+		source := &memorySource{}
+		on := place{applied: source.push(files)}
+		if op := test.stored; op.Phase != "" {
+			op.Kind, op.Action, op.Digest = "node", "remove", digest
+			on.evidence = evidenceOf(&statefile.State{Operations: []*statefile.OperationState{&op}})
+		}
+		delete(files, "clusters/prod/cp-4.yaml")
+		source.push(files)
+		got, err := newHistory(source, engine, nil, false, false).fold(t.Context(), "prod", on, source.revisions[1], folded{})
+		require.NoError(t, err)
+		require.Empty(t, got.good.problems)
+		require.Equal(t, test.refused, len(got.refused) > 0, "%s: %v", name, got.refused)
+	}
+}

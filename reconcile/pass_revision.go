@@ -1,0 +1,169 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// selectRevision walks the commits up to head and sets w.good to the newest valid one.
+func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision) error {
+	from := state.Revision.Applied
+	if w.good != nil && w.good.revision.Commit != from {
+		w.good = nil
+	}
+	if _, err := w.agent.identities(); err != nil { // encrypted patches would pass unchecked
+		return trouble("IdentityUnusable", "the age identity can't be used: %w", err)
+	}
+	if w.folded.outdatedBy(latest) {
+		w.folded = folded{}
+	}
+	key := [2]string{from, head.Commit}
+	on := place{applied: from, verified: state.Revision.Verified, now: state.Time(w.agent.clock.Now())}
+	if w.foldKey != key || w.folded.good == nil && w.folded.head == "" || w.signedMeanwhile(on.now) {
+		on.evidence = evidenceOf(latest)
+		result, err := w.agent.history.fold(ctx, w.name, on, head, w.folded)
+		if errors.Is(err, errRewound) {
+			return w.refuseRevision(ctx, state, head, []string{forcePushed}, &problem{Reason: "RevisionRewound", Err: err})
+		}
+		if err != nil {
+			return &problem{Reason: "GitUnavailable", Err: err}
+		}
+		w.folded, w.foldKey = result, key
+	}
+	if w.folded.good == nil {
+		return w.refuseRevision(ctx, state, head, w.folded.refused, &problem{Reason: "RevisionRefused",
+			Err: fmt.Errorf("commit %.12s is refused and no earlier one is known: %s", head.Commit, strings.Join(w.folded.refused, "; "))})
+	}
+	w.good = w.folded.good
+	return nil
+}
+
+// forcePushed is the finding about the tip of a rewritten branch.
+const forcePushed = "the branch was force-pushed"
+
+// refuseRevision records in the state that the cluster has no usable revision, and returns why.
+func (w *worker) refuseRevision(ctx context.Context, state *statefile.State, head *gitsource.Revision, findings []string, why *problem) error {
+	next := cloneState(state)
+	next.Revision.Observed, next.Revision.Refused = head.Commit, &statefile.RefusedRevision{Commit: head.Commit, Findings: findings}
+	if next.Ready.Reason != "EtcdSplit" { // which suspends backups
+		next.Ready = w.notReady(state, why.Reason, why.Error())
+	}
+	if err := w.store(ctx, state, Plan{Next: next}); err != nil {
+		return err
+	}
+	return why
+}
+
+// reportForcePush marks a cluster whose branch was rewritten. The agent keeps managing it at the
+// last revision that it saw, but it no longer follows Git.
+func (w *worker) reportForcePush(state, next *statefile.State) {
+	w.agent.mu.Lock()
+	rewound := w.agent.rewound
+	w.agent.mu.Unlock()
+	if rewound == nil {
+		return
+	}
+	next.Revision.Refused = &statefile.RefusedRevision{Commit: rewound.Tip, Findings: []string{forcePushed}}
+	if next.Ready.Reason == "EtcdSplit" {
+		return // more urgent, and it suspends backups
+	}
+	next.Ready = w.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", forcePushed, next.Ready.Message))
+}
+
+// notReady returns a Ready condition that is false, and keeps its time while the reason stays.
+func (w *worker) notReady(state *statefile.State, reason, message string) statefile.Condition {
+	since := state.Ready.Since
+	if state.Ready.Reason != reason {
+		since = stamp(w.agent.clock.Now())
+	}
+	return statefile.Condition{Type: "Ready", Reason: reason, Message: message, Since: since}
+}
+
+// desired returns the cluster at the selected revision, and puts what is remembered of revisions and approvals into next.
+func (w *worker) desired(ctx context.Context, state *statefile.State, head *gitsource.Revision, gitProblem string) (Cluster, *statefile.State, error) {
+	result := w.folded
+	desired := w.good.cluster(w.name)
+	if desired.Object == nil {
+		return Cluster{}, nil, w.gone(ctx, state)
+	}
+	next := cloneState(state)
+	setAside(next, desired) // before it is asked since when a machine is approved
+	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.notYet
+	next.Revision.Refused, next.Revision.Verified = nil, result.verified
+	if len(result.refused) > 0 {
+		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.refused}
+	}
+	next.SingleAgent = w.agent.config.SingleAgent
+	next.Cluster = statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID()),
+		BundleFingerprint: w.bundle.Fingerprint(), CAs: w.bundle.CAs()}
+	if w.agent.backups == nil {
+		// An agent that takes no backups refuses the documents that ask for them, as if they weren't there.
+		desired.Backups = nil
+	}
+	if err := w.approvals(ctx, desired, next); err != nil {
+		return Cluster{}, nil, trouble("GitUnavailable", "when machines were approved can't be read from history: %w", err)
+	}
+	return desired, next, nil
+}
+
+// signedMeanwhile says whether the commit at which the walk ended is judged in another way by now: a signer was added, a key expired, the
+// file of signers can be read again.
+func (w *worker) signedMeanwhile(now time.Time) bool {
+	f := w.folded
+	return f.unsigned != nil && w.agent.history.commits.unsigned(f.unsigned, now) != f.unsignedWhy
+}
+
+// gone says, in the state too, that a cluster was taken out of Git.
+func (w *worker) gone(ctx context.Context, state *statefile.State) error {
+	commit := w.good.revision.Commit
+	why := trouble("NoCluster", "the TalosCluster %s is no longer in Git (commit %.12s): nothing is done to its machines, which run on as they are",
+		w.name, commit)
+	next := cloneState(state)
+	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: w.folded.verified}
+	if next.Ready.Reason != "NoCluster" {
+		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: stamp(w.agent.clock.Now())}
+	}
+	if err := w.store(ctx, state, Plan{Next: next}); err != nil {
+		return err
+	}
+	return why
+}
+
+// approvals finds when machines without a time of their own were approved: in the commit that did it.
+func (w *worker) approvals(ctx context.Context, desired Cluster, next *statefile.State) error {
+	for _, m := range desired.Machines {
+		name := m.Metadata.Name
+		if !m.Spec.Approved || m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() {
+			continue
+		}
+		memory := next.Machines[name]
+		if memory != nil && !memory.FirstApproved.IsZero() {
+			continue
+		}
+		found, err := w.agent.source.Approved(ctx, w.good.revision, m.Source.File, func(r *gitsource.Revision) (bool, error) {
+			fleet, _ := schema.Load(r.Tree, []string{"."})
+			for _, then := range fleet.MachinesOf(w.name) {
+				if then.Metadata.Name == name {
+					return then.Spec.Approved, nil
+				}
+			}
+			return false, nil
+		})
+		if err != nil {
+			return err
+		}
+		if memory == nil {
+			memory = &statefile.MachineState{}
+			next.Machines[name] = memory
+		}
+		memory.FirstApproved = stamp(found.Committed)
+	}
+	return nil
+}

@@ -1,0 +1,185 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/talos"
+)
+
+// agingBench runs agents with real leases and default timing in virtual time.
+type agingBench struct {
+	*bench
+	memory *storetest.Memory
+	began  time.Time
+	// writes counts all writes except those of the lease.
+	writes atomic.Int64
+}
+
+type agingStore struct {
+	statefile.Store
+	writes *atomic.Int64
+}
+
+func (s agingStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+	if key != "leases/0.json" {
+		s.writes.Add(1)
+	}
+	return s.Store.Put(ctx, key, data, cond)
+}
+
+func withAgingBench(t *testing.T, test func(*testing.T, *agingBench)) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &agingBench{bench: newBench(t, "prod"), memory: storetest.NewMemory(), began: time.Now()}
+		b.store.Store = agingStore{b.memory, &b.writes}
+		test(t, b)
+	})
+}
+
+// Now implements statefile.Clocks.
+func (b *agingBench) Now() statefile.Instant {
+	return statefile.Instant{Wall: time.Now(), Monotonic: time.Since(b.began), Boot: time.Since(b.began)}
+}
+
+func (b *agingBench) newAgent() Config {
+	config := b.config()
+	lease, err := statefile.NewLease(b.store, statefile.LeaseOptions{Holder: statefile.NewNonce(), Clocks: b})
+	require.NoError(b.t, err)
+	config.Leases, config.Clocks, config.Timing, config.PollInterval = []ShardLease{lease}, b, DefaultTiming(), time.Minute
+	return config
+}
+
+// statusAfter reads the status as `ichor status` does.
+func (b *agingBench) statusAfter(wait, maxAge time.Duration) ClusterStatus {
+	time.Sleep(wait)
+	synctest.Wait()
+	status, err := StatusReader{Store: b.memory, MaxAge: maxAge,
+		Sealer: func(string) (*statefile.Sealer, error) { return nil, errors.New("no identity") }}.Read(b.t.Context(), []string{"prod"})
+	require.NoError(b.t, err)
+	return status.Clusters[0]
+}
+
+func noIdentity() (*sealed.Identities, error) { return nil, errors.New("the file is gone") }
+
+func TestStatus_ExpiresAfterLastHeartbeat(t *testing.T) {
+	withAgingBench(t, func(t *testing.T, b *agingBench) {
+		_, stop := start(b.newAgent())
+		defer stop()
+		b.statusAfter(time.Minute, 0)
+		writes := b.writes.Load()
+		idle := b.statusAfter(5*time.Minute, 0)
+		require.Equal(t, "OriginUnknown", idle.Reason)
+		require.LessOrEqual(t, idle.Freshness.AgeSeconds, int64(5))
+		require.Equal(t, writes, b.writes.Load(), "an idle agent writes only its lease")
+
+		b.store.fail(statefile.ErrUnavailable) // to a reader, the same as a killed agent
+		require.False(t, b.statusAfter(50*time.Second, 0).Freshness.Stale)
+		require.True(t, b.statusAfter(0, 30*time.Second).Freshness.Stale)
+		dead := b.statusAfter(10*time.Second, 0)
+		require.Equal(t, "Unknown", dead.Reason)
+		require.Equal(t, "Unknown", dead.Machines[0].Reason)
+		require.Contains(t, dead.Freshness.Problem, "last heartbeat")
+		require.False(t, b.statusAfter(0, time.Hour).Freshness.Stale)
+
+		b.store.fail(nil)
+		require.False(t, b.statusAfter(15*time.Second, 0).Freshness.Stale)
+		stop()
+		require.Equal(t, "Unknown", b.statusAfter(time.Minute, 0).Reason, "an agent that was stopped")
+	})
+}
+
+// hangingNodes stop answering, regardless of deadlines, while hang is set.
+type hangingNodes struct {
+	Nodes
+	hang *atomic.Bool
+}
+
+func (n hangingNodes) Observe(ctx context.Context, target talos.Target) talos.Observation {
+	for n.hang.Load() {
+		time.Sleep(time.Second)
+	}
+	return n.Nodes.Observe(ctx, target)
+}
+
+func TestStatus_ExpiresWhileLeaseIsHeld(t *testing.T) {
+	withAgingBench(t, func(t *testing.T, b *agingBench) {
+		var fail, hang atomic.Bool
+		config := b.newAgent()
+		config.OpenNodes = func(*talos.Bundle) Nodes { return hangingNodes{silentNodes{looks: &b.looks}, &hang} }
+		config.Identities = func() (*sealed.Identities, error) {
+			if fail.Load() {
+				return noIdentity()
+			}
+			return b.identities, nil
+		}
+		agent, stop := start(config)
+		defer stop()
+		for want, fault := range map[string]*atomic.Bool{"IdentityUnusable": &fail, "has not completed a pass": &hang} {
+			require.False(t, b.statusAfter(time.Minute, 0).Freshness.Stale)
+			fault.Store(true)
+			status, served := b.statusAfter(time.Minute, 0), agent.Report().Clusters[0].Status(time.Now())
+			fault.Store(false)
+			require.Equal(t, "Unknown", status.Reason)
+			require.Contains(t, status.Freshness.Problem, want)
+			require.Equal(t, status.Freshness, served.Freshness)
+		}
+	})
+}
+
+func TestStatus_KeepsItsAgeAcrossRestarts(t *testing.T) {
+	withAgingBench(t, func(t *testing.T, b *agingBench) {
+		_, stop := start(b.newAgent())
+		b.statusAfter(5*time.Minute, 0)
+		stop()
+		for _, stale := range []bool{false, false, true} {
+			config := b.newAgent()
+			config.Identities = noIdentity
+			_, stop := start(config)
+			status := b.statusAfter(25*time.Second, 0)
+			stop()
+			require.Equal(t, stale, status.Freshness.Stale)
+		}
+	})
+}
+
+func TestStatus_AfterAgentOnce(t *testing.T) {
+	withAgingBench(t, func(t *testing.T, b *agingBench) {
+		_, err := New(b.newAgent()).Once(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, &Freshness{ConfirmedAt: when(b.began), AgeSeconds: 3600, Once: true}, b.statusAfter(time.Hour, 0).Freshness)
+		require.Equal(t, "Unknown", b.statusAfter(0, time.Minute).Reason)
+
+		config := b.newAgent()
+		config.Identities = noIdentity
+		_, err = New(config).Once(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "Unknown", b.statusAfter(0, 0).Reason, "a run that observed nothing confirms nothing")
+	})
+}
+
+// skewedStore is an S3 store whose reader's clock is an hour ahead of the server's.
+type skewedStore struct{ statefile.Store }
+
+func (skewedStore) Skew() time.Duration { return time.Hour }
+
+func TestFreshness_OlderAgentAndSkewedClocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := skewedStore{storetest.NewMemory()}
+		lease := `{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":"AT"}`
+		_, err := store.Put(t.Context(), "leases/0.json", []byte(strings.Replace(lease, "AT", when(time.Now().Add(-time.Hour)), 1)), statefile.If{})
+		require.NoError(t, err)
+		heartbeat, err := statefile.ReadHeartbeat(t.Context(), store, 0, "prod")
+		require.NoError(t, err)
+		require.EqualValues(t, 7, FreshnessOf(&statefile.State{}, heartbeat, time.Now().Add(time.Hour+7*time.Second)).AgeSeconds)
+	})
+}
