@@ -43,7 +43,7 @@ type collector struct {
 	clusterReady, clusterWorked, refused, lastPass, passes          *prometheus.Desc
 	pending, locked                                                 *prometheus.Desc
 	operations, operationsRefusedMore, operationStarted             *prometheus.Desc
-	machineReady, machineReconciled                                 *prometheus.Desc
+	machineReady, machineReconciled, machineCondition               *prometheus.Desc
 	backupReady, backupSuccess, backupFailures, backupSize          *prometheus.Desc
 	backupDuration, backupSnapshots, backupDrill, backupDrillPassed *prometheus.Desc
 }
@@ -84,6 +84,7 @@ func newCollector(server *Server) *collector {
 	c.backupDrill = desc("etcd_backup_last_drill_timestamp_seconds", "When a snapshot was last restored into a throw-away etcd, whatever came of it.", "cluster", "backup")
 	c.backupDrillPassed = desc("etcd_backup_last_drill_passed", "1 when the last drill passed, 0 when it failed.", "cluster", "backup")
 	c.machineReady = desc("machine_ready", "1 when the machine is as Git wants it and ready.", "cluster", "machine")
+	c.machineCondition = desc("machine_condition", "1 while a condition other than Ready applies to the machine; absent otherwise.", "cluster", "machine", "condition")
 	c.machineReconciled = desc("machine_last_reconciled_timestamp_seconds", "When the machine was last compared with what Git wants.", "cluster", "machine")
 	return c
 }
@@ -114,7 +115,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	git := from.git()
-	out.truth(c.gitReachable, report.Git == "" && report.Newest != nil)
+	out.truth(c.gitReachable, report.Rewound || report.Git == "" && report.Newest != nil)
 	out.moment(c.gitPoll, git.LastSuccess)
 	out.counter(c.gitPolls, float64(git.Polls))
 	out.counter(c.gitFetches, float64(git.Fetches))
@@ -132,7 +133,12 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 
 // cluster gives the metrics of a cluster that this agent works for.
 func (c *collector) cluster(out output, r reconcile.ClusterReport) {
-	out.truth(c.clusterReady, r.Ready.Status, r.Name)
+	stale := false
+	if r.State != nil {
+		freshness := r.Status(c.server.config.Clock.Now()).Freshness
+		stale = freshness != nil && freshness.Stale
+	}
+	out.truth(c.clusterReady, r.Ready.Status && !stale, r.Name)
 	out.truth(c.clusterWorked, !r.Blocked, r.Name)
 	out.moment(c.lastPass, r.Passes.LastWhole, r.Name)
 	out.summary(c.passes, r.Passes.Count, r.Passes.Spent, r.Name)
@@ -147,7 +153,12 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 		c.backup(out, b, r.Name, name)
 	}
 	for name, m := range r.State.Machines {
-		out.truth(c.machineReady, m.Ready.Status, r.Name, name)
+		out.truth(c.machineReady, m.Ready.Status && !stale, r.Name, name)
+		for _, condition := range m.Conditions {
+			if condition.Status {
+				out.gauge(c.machineCondition, 1, r.Name, name, condition.Type)
+			}
+		}
 		compared := r.Compared[name]
 		if m.LastReconciled.After(compared) {
 			compared = m.LastReconciled

@@ -51,6 +51,7 @@ type clusterView struct {
 	Lock       *lockView
 	Waiting    *waitingView
 	Findings   list
+	Confirmed  instant
 	Backups    []backupView
 	Operations []operationView
 }
@@ -162,6 +163,9 @@ func newCluster(now time.Time, c reconcile.ClusterStatus) clusterView {
 		}
 	}
 	slices.SortStableFunc(c.Machines, func(a, b reconcile.MachineStatus) int { return troubledFirst(a.Ready, b.Ready) })
+	if f := c.Freshness; f != nil && f.ConfirmedAt != "" {
+		v.Confirmed = newInstant(now.Add(-time.Duration(f.AgeSeconds)*time.Second), now)
+	}
 	if c.Lock != nil {
 		v.Lock = &lockView{*c.Lock, newInstant(c.Lock.Since, now)}
 	}

@@ -114,7 +114,7 @@ func (s *Server) read(ctx context.Context) (*sources, *reconcile.Report, *reconc
 	}
 	others := from.stored.get(ctx, standing, working)
 	for _, c := range report.Clusters {
-		status.Clusters = append(status.Clusters, clusterStatus(c, others[c.Name]))
+		status.Clusters = append(status.Clusters, clusterStatus(c, others[c.Name], s.config.Clock.Now()))
 		delete(others, c.Name)
 	}
 	for _, other := range others {
@@ -125,9 +125,9 @@ func (s *Server) read(ctx context.Context) (*sources, *reconcile.Report, *reconc
 }
 
 // clusterStatus is a cluster's status from what the agent says of it and, where it doesn't work for it, what the store holds.
-func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus) reconcile.ClusterStatus {
+func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus, now time.Time) reconcile.ClusterStatus {
 	if !c.Blocked && c.State != nil {
-		one := reconcile.StatusOf(c.State, &c.Lease)
+		one := c.Status(now)
 		one.Seal = "checked"
 		return one
 	}
@@ -137,7 +137,7 @@ func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus) r
 	case stored != nil:
 		one = *stored
 	case c.State != nil:
-		one = reconcile.StatusOf(c.State, &c.Lease)
+		one = c.Status(now)
 		one.Seal = "checked when it was last read"
 	}
 	// That another agent works for the cluster is no fault of it: what that one wrote is the truth.

@@ -38,7 +38,7 @@ func (b *bench) put(r reconcile.ClusterReport) *statefile.State {
 // command is what `ichor status -o json` prints.
 func (b *bench) command(clusters ...string) string {
 	b.t.Helper()
-	status, err := reconcile.StatusReader{Store: b.store,
+	status, err := reconcile.StatusReader{Store: b.store, Now: b.clock.Now,
 		Sealer: func(string) (*statefile.Sealer, error) { return sealer(b.t), nil }}.Read(b.t.Context(), clusters)
 	require.NoError(b.t, err)
 	var text bytes.Buffer
@@ -46,9 +46,13 @@ func (b *bench) command(clusters ...string) string {
 	return text.String()
 }
 
+type clocksAtNoon struct{}
+
+func (clocksAtNoon) Now() statefile.Instant { return statefile.Instant{Wall: noon} }
+
 func (b *bench) holdLease() statefile.LeaseStatus {
 	b.t.Helper()
-	lease, err := statefile.NewLease(b.store, statefile.LeaseOptions{Holder: "a3f1"})
+	lease, err := statefile.NewLease(b.store, statefile.LeaseOptions{Holder: "a3f1", Clocks: clocksAtNoon{}})
 	require.NoError(b.t, err)
 	_, err = lease.Tick(b.t.Context())
 	require.NoError(b.t, err)
@@ -61,6 +65,9 @@ func TestTheAPIIsWhatTheCommandPrints(t *testing.T) {
 	report.State = b.put(report)
 	b.agent.report = working(report)
 	b.agent.report.Clusters[0].Lease = b.holdLease()
+	heartbeat, err := statefile.ReadHeartbeat(t.Context(), b.store, 0, "prod")
+	require.NoError(t, err)
+	b.agent.report.Clusters[0].Heartbeat = &heartbeat
 
 	answer := b.get("/api/v1/status")
 	require.Equal(t, http.StatusOK, answer.Code)
@@ -329,4 +336,31 @@ func TestOddPathsAreAnsweredWithASentence(t *testing.T) {
 		require.Contains(t, []int{http.StatusMovedPermanently, http.StatusTemporaryRedirect}, answer.Code, path)
 		require.Equal(t, to, answer.Header().Get("Location"), "a redirect never leaves this server")
 	}
+}
+
+func TestStatus_ShowsAgeAndConditions(t *testing.T) {
+	b := newBench(t, nil)
+	report := prod()
+	report.Ready, report.State.Ready = ready("prod"), ready("prod")
+	report.Heartbeat = &statefile.Heartbeat{Progress: statefile.Progress{ObservedAt: noon.Add(-50 * time.Second)}}
+	for _, name := range []string{"cp-1", "cp-2"} {
+		report.State.Machines[name].Conditions = []statefile.Condition{{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"}}
+	}
+	b.agent.report = working(report)
+	require.Contains(t, b.get("/").Body.String(), "50 s ago")
+	require.Contains(t, b.get("/").Body.String(), "UpgradePending (cp-1, cp-2): Talos v1.13.7 is desired")
+	require.Contains(t, b.get("/metrics").Body.String(), `ichor_machine_condition{cluster="prod",condition="UpgradePending",machine="cp-1"} 1`)
+	require.Contains(t, b.get("/metrics").Body.String(), `ichor_cluster_ready{cluster="prod"} 1`)
+
+	b.clock.Step(10 * time.Second)
+	require.Contains(t, b.get("/").Body.String(), "prod is not Ready")
+	require.Contains(t, b.get("/api/v1/status").Body.String(), `"stale": true`)
+	require.NotContains(t, b.get("/api/v1/status").Body.String(), `"ready": true`)
+	require.Contains(t, b.get("/metrics").Body.String(), `ichor_cluster_ready{cluster="prod"} 0`)
+}
+
+func TestMetrics_ForcePushIsNoOutage(t *testing.T) {
+	b := newBench(t, nil)
+	b.agent.report.Git, b.agent.report.Rewound = "branch main was rewound", true
+	require.Contains(t, b.get("/metrics").Body.String(), "ichor_git_reachable 1\n")
 }

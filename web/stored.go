@@ -51,6 +51,17 @@ type storedStatus struct {
 	status *reconcile.ClusterStatus // nil: it could not be read
 }
 
+// at returns the status with the time in the cache added to its age.
+func (s storedStatus) at(now time.Time) *reconcile.ClusterStatus {
+	status, freshness := *s.status, *s.status.Freshness
+	if freshness.ConfirmedAt != "" {
+		freshness.AgeSeconds += int64(now.Sub(s.read) / time.Second)
+	}
+	status.Freshness = &freshness
+	status = status.Expire(0)
+	return &status
+}
+
 func newStored(store statefile.Store, clock clock.PassiveClock, failed func(value any)) *stored {
 	return &stored{store: store, clock: clock, limit: storedLimit, failed: failed, known: map[string]storedStatus{}}
 }
@@ -74,7 +85,7 @@ func (s *stored) get(ctx context.Context, others []string, working map[string]bo
 	found := map[string]*reconcile.ClusterStatus{}
 	for name, one := range s.known {
 		if one.status != nil && !working[name] {
-			found[name] = one.status
+			found[name] = one.at(s.clock.Now())
 		}
 	}
 	return found
@@ -131,7 +142,7 @@ func (s *stored) readAll(ctx context.Context, names []string) {
 	s.mu.Lock()
 	old := s.old(names)
 	s.mu.Unlock()
-	reader := reconcile.StatusReader{Store: s.store, Sealer: func(string) (*statefile.Sealer, error) { return nil, errNoSealer }}
+	reader := reconcile.StatusReader{Store: s.store, Now: s.clock.Now, Sealer: func(string) (*statefile.Sealer, error) { return nil, errNoSealer }}
 	var group errgroup.Group
 	group.SetLimit(readAtOnce)
 	for _, name := range old {
