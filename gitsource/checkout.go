@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -172,3 +173,19 @@ func authorByGit(ctx context.Context, arguments ...string) Author {
 	}
 	return Author{Name: get("user.name"), Email: get("user.email")}
 }
+
+// Ancestors yields the first-parent ancestors of a revision that the checkout has, newest first.
+func (c *Checkout) Ancestors(revision *Revision) iter.Seq[*Revision] {
+	return func(yield func(*Revision) bool) {
+		at, err := c.store.commit(plumbing.NewHash(revision.Commit))
+		for err == nil && len(at.parents) > 0 && c.store.has(at.parents[0]) {
+			if at, err = c.store.commit(at.parents[0]); err != nil || !yield(c.revision(at)) {
+				return
+			}
+		}
+	}
+}
+
+// Incomplete reports whether a read of any revision has failed so far because a Git object is
+// missing or corrupt, as in a partial clone.
+func (c *Checkout) Incomplete() bool { return !c.store.usable() }

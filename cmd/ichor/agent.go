@@ -37,6 +37,7 @@ type agentFlags struct {
 	single      bool
 	trusted     []string
 	logFormat   string
+	logLevel    string
 	timeScale   float64
 	allowRewind bool
 	spool       string
@@ -89,6 +90,7 @@ repository or the state can't be used. It stops on SIGTERM and Ctrl-C, once no c
 		"operations (by name) that are run although they were there already when the state of their cluster was made anew (may be repeated)")
 	flags.StringVar(&f.node, "node-name", "", "the Kubernetes Node that this agent runs on, where it runs inside of a cluster that it manages; CLUSTER/NODE where clusters have machines of the same names")
 	flags.StringVar(&f.logFormat, "log-format", "text", "how the log is written: text or json")
+	flags.StringVar(&f.logLevel, "log-level", "info", "lowest level that is logged: debug, info, warn or error")
 	flags.Float64Var(&f.timeScale, "time-scale", 1, "how many times as fast the time of the machines runs; for simulated ones only")
 	return cmd
 }
@@ -106,7 +108,7 @@ func (f *agentFlags) addGit(cmd *cobra.Command) {
 
 func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	scrubber := scrub.New()
-	log, err := a.logger(f.logFormat, scrubber)
+	log, err := a.logger(f.logFormat, f.logLevel, scrubber)
 	if err != nil {
 		return err
 	}
@@ -298,7 +300,7 @@ func (f *agentFlags) keep(scrubber *scrub.Scrubber, store statefile.Store) (*rec
 		}
 	}
 	if f.state.credentials != "" {
-		if places.Keys, err = f.state.keys(); err != nil {
+		if places.Keys, err = f.state.keys(scrubber); err != nil {
 			return nil, cannot(fmt.Errorf("--state-credentials %s: %w", f.state.credentials, err), "")
 		}
 	}
@@ -398,13 +400,18 @@ func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {
 }
 
 // logger writes the agent's log to standard error, scrubbed.
-func (a *app) logger(format string, scrubber *scrub.Scrubber) (*slog.Logger, error) {
+func (a *app) logger(format, level string, scrubber *scrub.Scrubber) (*slog.Logger, error) {
+	var lowest slog.Level
+	if lowest.UnmarshalText([]byte(level)) != nil {
+		return nil, usageError(fmt.Errorf("--log-level %s is not known", level), "want debug, info, warn or error")
+	}
+	options := &slog.HandlerOptions{Level: lowest}
 	var handler slog.Handler
 	switch format {
 	case "text":
-		handler = slog.NewTextHandler(a.err, nil)
+		handler = slog.NewTextHandler(a.err, options)
 	case "json":
-		handler = slog.NewJSONHandler(a.err, nil)
+		handler = slog.NewJSONHandler(a.err, options)
 	default:
 		return nil, usageError(fmt.Errorf("--log-format %s is not known", format), "want text or json")
 	}

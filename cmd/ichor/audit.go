@@ -139,7 +139,7 @@ func (a *app) printAudits(f *auditFlags, answer auditAnswer) error {
 		if len(one.Problems) > 0 {
 			verdict = "NOT whole"
 		}
-		fmt.Fprintf(a.out, "%s: %d events, %s; seal %s\n", a.clean(one.Name), one.Events, verdict, one.Seal)
+		fmt.Fprintf(a.out, "%s: %s, %s; seal %s\n", a.clean(one.Name), counted(one.Events, "event"), verdict, one.Seal)
 		for _, problem := range one.Problems {
 			fmt.Fprintf(a.out, "  %s\n", a.clean(problem))
 		}

@@ -3,9 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
+	"iter"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
 
 // baseRevision is what the change is meant for.
@@ -27,7 +29,7 @@ func (a *app) findBase(name string, place *repository) (*baseRevision, error) {
 	}
 	if place.checkout == nil {
 		if name == "" {
-			return nil, nil
+			return nil, cannot(fmt.Errorf("the base can't be read%s: there is no Git checkout", candidates[0].how()), "check the repository out with git")
 		}
 		return nil, cannot(errors.New("--base needs a Git checkout, and there is none"), "check the repository out with git")
 	}
@@ -53,14 +55,45 @@ func (a *app) findBase(name string, place *repository) (*baseRevision, error) {
 	return nil, cannot(fmt.Errorf("the base can't be read%s: %w", last.how(), err), last.fetched(place.checkout.Shallow()))
 }
 
-// load reads the base's tip, and what the branch started from. What can't be read there is no concern of this change.
-func (b *baseRevision) load(place *repository) (tip, fork *schema.Fleet) {
-	tip, _ = place.load(b.tip.Tree)
+// load reads the base's tip, its problems, and what the branch started from.
+func (b *baseRevision) load(place *repository) (tip, fork *schema.Fleet, problems []schema.Problem) {
+	tip, problems = place.load(b.tip.Tree)
 	if b.fork.Commit == b.tip.Commit {
-		return tip, tip
+		return tip, tip, problems
 	}
 	fork, _ = place.load(b.fork.Tree)
-	return tip, fork
+	return tip, fork, problems
+}
+
+// maxHistory is how many commits before the base are searched for an earlier value.
+const maxHistory = 1000
+
+// history returns the fleets of the commits before the base.
+func (b *baseRevision) history(place *repository) validate.History {
+	return func(files ...string) iter.Seq[*schema.Fleet] {
+		if len(files) == 0 {
+			files = place.roots
+		}
+		return func(yield func(*schema.Fleet) bool) {
+			left := maxHistory
+			for revision := range place.checkout.Ancestors(b.tip) {
+				fleet, _ := schema.Load(revision.Tree, files)
+				if left--; !yield(fleet) || left == 0 {
+					return
+				}
+			}
+		}
+	}
+}
+
+// checkBase fails if any part of the base could not be read. Patches are read on demand, so call it
+// after all checks and before printing their result.
+func (c *change) checkBase() error {
+	if c.base == nil || !c.place.checkout.Incomplete() {
+		return nil
+	}
+	return cannot(errors.New("the base can't be read: Git objects are missing or corrupt"),
+		"in a partial clone, run `git fetch --refetch --no-filter origin` or clone without --filter; otherwise run `git fsck`")
 }
 
 // sayBase says what the change was compared with.

@@ -21,6 +21,7 @@ type change struct {
 	// base and old are nil where there is nothing to compare with.
 	base     *baseRevision
 	old      *schema.Fleet
+	history  validate.History
 	proposal validate.Proposal
 }
 
@@ -40,9 +41,10 @@ func (a *app) findChange(path, baseName string, options ...schema.LoadOption) (*
 	fleet, problems := place.load(place.tree, options...)
 	c.proposal = validate.Proposal{Fleet: fleet, Problems: problems}
 	if c.base != nil {
-		var fork *schema.Fleet
-		c.old, fork = c.base.load(place)
-		c.proposal = validate.Propose(fork, c.old, fleet, problems)
+		tip, fork, broken := c.base.load(place)
+		c.history = c.base.history(place)
+		c.old = c.history.Repair(tip, broken)
+		c.proposal = validate.Propose(fork, tip, fleet, problems)
 	}
 	if fleet.Files == 0 && (c.old == nil || c.old.Files == 0) && len(problems) == 0 {
 		c.close()

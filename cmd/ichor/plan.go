@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -110,12 +111,15 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 	if change.base != nil {
 		asked.BaseCommit = change.base.tip.Commit
 	}
-	if asked.Findings, err = judge(engine, change.old, change.proposal, identities); err != nil {
+	if asked.Findings, err = judge(engine, change, identities, runningVersions(ctx, options, asked.Proposed)); err != nil {
 		return cannot(err, "this is a fault of ichor itself; please report it")
 	}
 	report, err := plan.Of(ctx, asked, options)
 	if err != nil {
 		return cannot(err, "")
+	}
+	if err := change.checkBase(); err != nil {
+		return err
 	}
 	if err := write(report, a.out); err != nil {
 		return cannot(err, "")
@@ -139,16 +143,37 @@ func (f *planFlags) end(report *plan.Report) error {
 }
 
 // judge gives every finding about a change, as validate does.
-func judge(engine *validate.Engine, old *schema.Fleet, proposal validate.Proposal, identities *sealed.Identities) ([]validate.Finding, error) {
+func judge(engine *validate.Engine, c *change, identities *sealed.Identities, options []validate.Option) ([]validate.Finding, error) {
+	old, proposal := c.old, c.proposal
+	options = append(options, validate.WithProblems(proposal.Problems), validate.WithHistory(c.history))
 	findings := append(validate.FromProblems(proposal.Problems), proposal.Findings...)
-	findings = append(findings, engine.Check(old, proposal.Fleet, validate.WithProblems(proposal.Problems))...)
-	configs, err := validate.RenderConfigs(proposal.Fleet, identities)
+	findings = append(findings, engine.Check(old, proposal.Fleet, options...)...)
+	configs, err := validate.RenderChange(old, proposal.Fleet, identities, c.history)
 	if err != nil {
 		return nil, err
 	}
 	findings = append(findings, configs.Findings...)
 	validate.Sort(findings)
 	return findings, nil
+}
+
+// runningVersions returns what the nodes run according to --state, so that a lowered version is
+// validated as in the agent. The plan itself reports a bundle or state that cannot be read.
+func runningVersions(ctx context.Context, options plan.Options, fleet *schema.Fleet) []validate.Option {
+	if options.Look == nil || options.Look.State == nil {
+		return nil
+	}
+	var running []validate.Option
+	for _, cluster := range fleet.Clusters {
+		bundle, err := reconcile.OpenBundle(fleet, cluster, options.Identities)
+		if err != nil {
+			continue
+		}
+		if state, err := options.Look.State(ctx, cluster.Metadata.Name, bundle); err == nil && state != nil {
+			running = append(running, validate.WithRunning(cluster.Metadata.Name, reconcile.RunningVersions(state)))
+		}
+	}
+	return running
 }
 
 // look opens what --live reads. Nothing is written to it.

@@ -122,7 +122,7 @@ func (a *app) secretsSealCommand() *cobra.Command {
 		Short: "Seal any file: S3 credentials, a patch that holds a secret",
 		Long: `Seals FILE to the recipients and writes it beside FILE with the ending .age, or to --out. - reads standard input, and then
 --out is needed. FILE itself stays as it is: delete it, and never commit it.`,
-		Example: "  ichor secrets seal clusters/prod/s3.yaml",
+		Example: "  ichor secrets seal clusters/prod/s3.yaml\n  ichor secrets seal --force clusters/prod/s3.yaml   # rotate: replace s3.age",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := checkOutput(f.output, "text", "json"); err != nil {
@@ -143,6 +143,10 @@ func (a *app) secretsSealCommand() *cobra.Command {
 			}
 			if sealed.IsSealed(data) {
 				return answerNo(fmt.Errorf("%s is sealed already", args[0]), "to seal it to those that recipients.txt names now, use 'ichor secrets rekey'")
+			}
+			if _, err := os.Lstat(f.out); err == nil && !f.force {
+				return answerNo(fmt.Errorf("%s exists, and what is in it may be the only copy", f.out),
+					"to rotate the secret, replace the file with --force; or write to another file with --out")
 			}
 			count, err := f.write(data)
 			if err != nil {

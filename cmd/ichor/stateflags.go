@@ -29,7 +29,7 @@ func (f *stateFlags) add(cmd *cobra.Command) {
 func (f *stateFlags) addPlace(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.url, "state", "", "where the state is: s3://bucket/prefix or file:///path")
-	flags.StringVar(&f.credentials, "state-credentials", "", "file with the S3 keys (accessKeyID, secretAccessKey), sealed or not; else AWS_* is used")
+	flags.StringVar(&f.credentials, "state-credentials", "", "file with the S3 keys (accessKeyID, secretAccessKey), sealed or not, read again when it changes; else AWS_* is used")
 	flags.StringVar(&f.endpoint, "state-endpoint", "", "URL of the S3 server, if it isn't AWS's")
 	flags.StringVar(&f.region, "state-region", "", "region of the bucket")
 	flags.StringVar(&f.ca, "state-ca", "", "file with the authority of the S3 server's certificate")
@@ -90,14 +90,12 @@ func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent b
 		}
 	}
 	if f.credentials != "" {
-		identities, err := f.load()
-		if err == nil {
-			err = useS3Keys(&config, f.credentials, identities)
-		}
-		if err != nil {
+		if config.Credentials, err = f.keys(scrubber); err != nil {
 			return nil, cannot(fmt.Errorf("--state-credentials %s: %w", f.credentials, err), "")
 		}
-		scrubber.Add(config.Credentials.SecretAccessKey, config.Credentials.SessionToken)
+		if len(config.CA) == 0 {
+			config.CA = config.Credentials.CA
+		}
 	}
 	scrubber.Add(os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN"))
 	store, err := statefile.OpenS3(ctx, config)
@@ -107,10 +105,23 @@ func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent b
 	return store, nil
 }
 
-func (f *stateFlags) keys() (*statefile.S3Credentials, error) {
-	identities, err := f.load()
-	if err != nil {
-		return nil, err
+// keys reads --state-credentials. The result follows later changes of the file.
+func (f *stateFlags) keys(scrubber *scrub.Scrubber) (*statefile.S3Credentials, error) {
+	loader := &fileLoader[*statefile.S3Credentials]{what: "reading it", files: []string{f.credentials}}
+	loader.read = func() (*statefile.S3Credentials, error) {
+		identities, err := f.load()
+		if err != nil {
+			return nil, err
+		}
+		keys, err := readS3Keys(f.credentials, identities)
+		if err != nil {
+			return nil, err
+		}
+		scrubber.Add(keys.SecretAccessKey, keys.SessionToken)
+		if info, err := os.Stat(f.credentials); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
+			keys.Reload = loader.load
+		}
+		return keys, nil
 	}
-	return readS3Keys(f.credentials, identities)
+	return loader.load()
 }

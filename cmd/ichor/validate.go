@@ -92,7 +92,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 	go func() { // while the rules are asked, since both only read
 		searched <- search.Finish(change.place.tree, change.place.roots, proposal.Fleet)
 	}()
-	report.Findings = append(report.Findings, engine.Check(old, proposal.Fleet, validate.WithProblems(proposal.Problems))...)
+	report.Findings = append(report.Findings, engine.Check(old, proposal.Fleet, validate.WithProblems(proposal.Problems), validate.WithHistory(change.history))...)
 	secrets, err := a.judgeSecrets(change, <-searched)
 	if err != nil {
 		return err
@@ -103,8 +103,11 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 		return err
 	}
 	report.Findings = append(report.Findings, operations...)
-	configs, err := a.renderConfigs(f, proposal.Fleet)
+	configs, err := a.renderConfigs(f, change)
 	if err != nil {
+		return err
+	}
+	if err := change.checkBase(); err != nil {
 		return err
 	}
 	report.Findings = append(report.Findings, configs.Findings...)
@@ -116,7 +119,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 }
 
 // renderConfigs renders the configs, unless that isn't wanted, and says what could not be opened for it.
-func (a *app) renderConfigs(f *validateFlags, fleet *schema.Fleet) (validate.Rendering, error) {
+func (a *app) renderConfigs(f *validateFlags, c *change) (validate.Rendering, error) {
 	if f.noRender {
 		return validate.Rendering{}, nil
 	}
@@ -124,7 +127,8 @@ func (a *app) renderConfigs(f *validateFlags, fleet *schema.Fleet) (validate.Ren
 	if err != nil {
 		return validate.Rendering{}, cannot(fmt.Errorf("--age-identity: %w", err), "give files with an age identity each, as age-keygen writes them, or SSH keys")
 	}
-	configs, err := validate.RenderConfigs(fleet, identities)
+	fleet := c.proposal.Fleet
+	configs, err := validate.RenderChange(c.old, fleet, identities, c.history)
 	if err != nil {
 		return configs, cannot(err, "this is a fault of ichor itself; please report it")
 	}

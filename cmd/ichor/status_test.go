@@ -1,0 +1,64 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestStatus_Text(t *testing.T) {
+	b := newStateBench(t)
+	state := &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Status: true, Reason: "Ready"},
+		Machines: map[string]*statefile.MachineState{}, Backups: map[string]*statefile.BackupState{"hourly": {}}}
+	for _, name := range []string{"w-1", "w-10"} {
+		state.Machines[name] = &statefile.MachineState{Ready: statefile.Condition{Reason: "Waiting", Message: "w-1 goes first"},
+			Conditions: []statefile.Condition{{Type: "UpgradePending", Status: true, Message: name + " runs v1.13.5"}, {Type: "NotInEffect", Message: "over"}}}
+	}
+	require.NoError(t, b.agent().Create(t.Context(), state))
+	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`,
+		time.Now().Add(-2*time.Hour).Format(time.RFC3339))
+	require.NoError(t, os.MkdirAll(filepath.Join(b.state, "leases"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(b.state, "leases/0.json"), []byte(lease), 0o600))
+
+	code, out, _ := b.run("status", "--state", "file://"+b.state)
+	require.Equal(t, exitNo, code, out)
+	require.Contains(t, out, "cluster prod: Unknown\n")
+	require.Regexp(t, `confirmed 2h\w+ ago; the agent's last heartbeat was at `, out)
+
+	code, out, _ = b.run("status", "--state", "file://"+b.state, "--max-age", "3h")
+	require.Equal(t, exitOK, code, out)
+	require.Contains(t, out, "\n\n  MACHINE")
+	require.Contains(t, out, "\n  Waiting (w-1, w-10): w-1 goes first\n  UpgradePending (w-1, w-10): <machine> runs v1.13.5\n\n  BACKUP")
+}
+
+func TestStateCredentials_AreReloaded(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+		w.Header().Set("ETag", `"1"`)
+		fmt.Fprint(w, r.Header.Get("Authorization"))
+	}))
+	defer server.Close()
+	f := &stateFlags{url: "s3://state/prod", endpoint: server.URL, credentials: filepath.Join(t.TempDir(), "keys")}
+	require.NoError(t, os.WriteFile(f.credentials, []byte("{accessKeyID: first, secretAccessKey: old-secret}"), 0o600))
+	scrubber := scrub.New()
+	store, err := f.open(t.Context(), scrubber, true)
+	require.NoError(t, err)
+	defer store.Close()
+
+	for _, content := range []string{"{accessKeyID: second, secretAccessKey: new-secret}", "{accessKeyID: half-writ"} {
+		require.NoError(t, os.WriteFile(f.credentials, []byte(content), 0o600))
+		object, err := store.Get(t.Context(), "a", "")
+		require.NoError(t, err)
+		require.Contains(t, string(object.Data), "Credential=second/")
+	}
+	require.Equal(t, scrub.Hidden, scrubber.Text("new-secret"))
+}

@@ -1,0 +1,172 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// printCluster prints one cluster: how it stands, its revision, and a line a machine.
+func (a *app) printCluster(c reconcile.ClusterStatus) {
+	fmt.Fprintf(a.out, "cluster %s: %s\n", a.clean(c.Name), a.clean(c.Reason))
+	fmt.Fprintf(a.out, "  %s\n", a.clean(c.Message))
+	if c.Freshness != nil {
+		fmt.Fprintf(a.out, "  %s\n", a.clean(describeAge(*c.Freshness)))
+	}
+	fmt.Fprintf(a.out, "  revision %s applied", shortCommit(c.Revision.Applied))
+	if c.Revision.Observed != c.Revision.Applied {
+		fmt.Fprintf(a.out, ", %s is the newest", shortCommit(c.Revision.Observed))
+	}
+	fmt.Fprintf(a.out, "; seal %s\n", a.clean(c.Seal))
+	if r := c.Revision.Refused; r != nil {
+		fmt.Fprintf(a.out, "  commit %s is refused:\n", shortCommit(r.Commit))
+		for _, finding := range r.Findings {
+			fmt.Fprintf(a.out, "    %s\n", a.clean(finding))
+		}
+	}
+	if c.Revision.Problem != "" {
+		fmt.Fprintf(a.out, "  %s\n", a.clean(c.Revision.Problem))
+	}
+	for _, document := range c.Revision.NotYet {
+		fmt.Fprintf(a.out, "  %s\n", a.clean(document))
+	}
+	if c.Waiting != nil {
+		fmt.Fprintf(a.out, "  waiting for %s on %s since %s\n", a.clean(c.Waiting.Action), a.clean(c.Waiting.Machine), a.clean(c.Waiting.Since))
+	}
+	fmt.Fprintln(a.out)
+	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "  MACHINE\tROLE\tADDRESS\tTALOS\tREADY\tREASON")
+	for _, m := range c.Machines {
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%t\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(m.TalosVersion), m.Ready, a.clean(m.Reason))
+	}
+	table.Flush()
+	for _, group := range slices.Concat(c.NotReadyGroups(), c.ConditionGroups()) {
+		fmt.Fprintf(a.out, "  %s\n", a.clean(group.String()))
+	}
+	said := map[string]bool{}
+	for _, m := range c.Machines {
+		said[m.Message] = !m.Ready && !strings.Contains(c.Message, m.Message)
+	}
+	a.printOperationStatus(c, said)
+	a.printBackupStatus(c.Backups)
+}
+
+func describeAge(f reconcile.Freshness) string {
+	text := fmt.Sprintf("confirmed %s ago", time.Duration(f.AgeSeconds)*time.Second)
+	switch {
+	case f.ConfirmedAt == "":
+		text = "age unknown"
+	case f.Once:
+		text += " by 'ichor agent --once'"
+	case f.Problem == "":
+		text += " by the agent's heartbeat"
+	}
+	if f.Problem != "" {
+		text += "; " + f.Problem
+	}
+	return text
+}
+
+// mostOperations is how many operations that are over a table names.
+const mostOperations = 5
+
+// printOperationStatus prints a line an operation: those that go on or wait, and the last few that are over. What was said of a
+// machine already isn't said again.
+func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bool) {
+	var shown []reconcile.OperationStatus
+	ended := 0
+	for _, op := range slices.Backward(c.Operations) {
+		if op.FinishedAt != "" {
+			if ended++; ended > mostOperations {
+				continue
+			}
+		}
+		shown = append(shown, op)
+	}
+	if len(shown) == 0 {
+		return
+	}
+	slices.Reverse(shown)
+	fmt.Fprintln(a.out)
+	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "  OPERATION\tWHAT\tTARGET\tPHASE\tSTEP\tSTARTED")
+	for _, op := range shown {
+		phase, step := op.Phase, op.Step
+		if statefile.OperationPhase(op.Phase).Over() {
+			step = ""
+		}
+		if op.Phase == "Refused" && op.FailureReason != "" {
+			phase += " (" + op.FailureReason + ")"
+		}
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\n", a.clean(op.Name), a.clean(strings.TrimSpace(op.Kind+" "+op.Action)), a.clean(op.Target), a.clean(phase),
+			a.clean(dash(step)), a.clean(dash(op.StartedAt)))
+	}
+	table.Flush()
+	for _, op := range shown {
+		if op.Message != "" && op.Phase != "Completed" && !said[op.Message] {
+			fmt.Fprintf(a.out, "  %s: %s\n", a.clean(op.Name), a.clean(op.Message))
+		}
+		if op.WayOut != "" {
+			fmt.Fprintf(a.out, "  %s: to end it by hand, stop the agent and type: %s\n", a.clean(op.Name), a.clean(op.WayOut))
+		}
+	}
+	if ended > mostOperations {
+		fmt.Fprintf(a.out, "  %s over; 'ichor op list' names all\n", isOrAre(ended-mostOperations, "more operation"))
+	}
+	if c.OperationsRefusedMore > 0 {
+		fmt.Fprintf(a.out, "  %s refused longer ago; they are only counted, and the audit names them\n", isOrAre(c.OperationsRefusedMore, "more operation"))
+	}
+}
+
+// isOrAre is "1 pod is" and "2 pods are".
+func isOrAre(n int, what string) string {
+	if n == 1 {
+		return counted(n, what) + " is"
+	}
+	return counted(n, what) + " are"
+}
+
+// printBackupStatus prints a line a backup, and its sentence.
+func (a *app) printBackupStatus(backups []reconcile.BackupStatus) {
+	if len(backups) == 0 {
+		return
+	}
+	fmt.Fprintln(a.out)
+	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "  BACKUP\tREADY\tREASON\tLAST SUCCESS\tSNAPSHOTS\tLAST DRILL")
+	for _, b := range backups {
+		drilled := "(none)"
+		if b.Drill != nil {
+			drilled = map[bool]string{true: "passed ", false: "failed "}[b.Drill.Passed] + b.Drill.At.UTC().Format(time.RFC3339)
+		}
+		success := b.LastSuccess
+		if success == "" {
+			success = "(none)"
+		}
+		fmt.Fprintf(table, "  %s\t%t\t%s\t%s\t%d\t%s\n", a.clean(b.Name), b.Ready, a.clean(b.Reason), a.clean(success), len(b.Snapshots), drilled)
+	}
+	table.Flush()
+	for _, b := range backups {
+		if !b.Ready {
+			fmt.Fprintf(a.out, "  %s: %s\n", a.clean(b.Name), a.clean(b.Message))
+		}
+	}
+}
+
+// shortCommit is the beginning of a commit's name, fit for a terminal: a state whose seal isn't checked may hold anything.
+func shortCommit(commit string) string {
+	commit = printable.Text(commit)
+	if len(commit) > 12 {
+		return commit[:12]
+	}
+	if commit == "" {
+		return "(none)"
+	}
+	return commit
+}
