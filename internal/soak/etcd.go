@@ -129,7 +129,7 @@ func (m *machine) peer() string { return "https://" + m.ip + ":2380" }
 
 // etcdStep is what a control plane's etcd does by itself.
 func (m *machine) etcdStep(now time.Time) {
-	if !m.up() {
+	if !m.up() || m.active.has(settingStopsBoot) {
 		return
 	}
 	if !m.controlPlane() {
@@ -142,6 +142,8 @@ func (m *machine) etcdStep(now time.Time) {
 		return
 	}
 	switch {
+	case m.service == "" && m.active.has(flagStopsEtcd):
+		m.serve("Waiting", "going to restart forever")
 	case m.service == "" && m.etcd != nil:
 		m.serve("Running", "started")
 	case m.service == "":
@@ -156,7 +158,7 @@ func (m *machine) etcdStep(now time.Time) {
 		}
 		m.learner, m.promoteAt = false, time.Time{}
 	}
-	if m.stage == stageBooting && m.etcd != nil && !m.learner && m.etcd.has(m.member) && now.Sub(m.since) >= m.lasts("booting", 8*time.Second, 30*time.Second) {
+	if m.stage == stageBooting && m.service != "Waiting" && m.etcd != nil && !m.learner && m.etcd.has(m.member) && now.Sub(m.since) >= m.lasts("booting", 8*time.Second, 30*time.Second) {
 		m.enter(now, stageRunning, 0, nil)
 	}
 }

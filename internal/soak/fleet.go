@@ -53,7 +53,7 @@ func (c *wantedCluster) settings() map[string]string {
 	if c.live > 0 {
 		s["vm.max_map_count"] = fmt.Sprint(c.live)
 	}
-	if c.spoiled != "" {
+	if c.spoiled != "" && c.spoiled != flagStopsAPIServer {
 		s[c.spoiled] = "1"
 	}
 	return s
@@ -71,6 +71,15 @@ func (c *wantedCluster) patch() string {
 	return text
 }
 
+// controlPlanePatch restarts the API servers at every second live change.
+func (c *wantedCluster) controlPlanePatch() string {
+	text := fmt.Sprintf("cluster:\n  apiServer:\n    extraArgs:\n      event-ttl: %dh\n", 1+c.live/2)
+	if c.spoiled == flagStopsAPIServer {
+		text += "      " + flagStopsAPIServer + ": x\n"
+	}
+	return text
+}
+
 // files are the documents of the repository.
 func (f *fleet) files() map[string]string {
 	files := map[string]string{}
@@ -78,6 +87,7 @@ func (f *fleet) files() map[string]string {
 		folder := "clusters/" + c.c.name + "/"
 		files[folder+"secrets.age"] = c.c.keys.Sealed
 		files[folder+"all.yaml"] = c.patch()
+		files[folder+"controlplane.yaml"] = c.controlPlanePatch()
 		files[folder+"cluster.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosCluster
 metadata: {name: %s}
@@ -93,6 +103,7 @@ spec:
   rollout: {reboots: %s}
   patches:
     all: [{file: all.yaml}]
+    controlPlane: [{file: controlplane.yaml}]
 `, c.c.name, c.c.keys.ID, c.endpoint, c.count, c.reboots)
 		if c.backups {
 			files[folder+"backup.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1

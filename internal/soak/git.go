@@ -29,8 +29,12 @@ func (b *branch) push(w *World, subject string, files map[string]string) string 
 		b.parent = map[string]string{}
 	}
 	b.parent[commit] = b.tip
+	var parents []string
+	if b.tip != "" {
+		parents = []string{b.tip}
+	}
 	b.commits = append(b.commits, &gitsource.Revision{Commit: commit, TreeHash: commit, Tree: tree, Committed: time.Now().UTC().Truncate(time.Second),
-		Subject: subject, Author: "alice"})
+		Subject: subject, Author: "alice", Parents: parents})
 	b.tip = commit
 	return commit
 }

@@ -145,6 +145,9 @@ func (r *run) pushOverCap() bool {
 func (r *run) pushSpoiled() bool {
 	c := r.aCluster()
 	c.spoiled = []string{settingRefused, settingLocksOut}[r.lot.IntN(2)]
+	if r.w.draw("spoiled", r.steps)%3 == 0 {
+		c.spoiled = flagStopsAPIServer
+	}
 	r.push("spoiled: " + c.spoiled + " on " + c.c.name)
 	c.spoiled = ""
 	return true

@@ -23,7 +23,7 @@ func (c *cluster) served() bool {
 		return false
 	}
 	for _, m := range c.machines {
-		if m.controlPlane() && m.stage == stageRunning && m.power && m.etcd != nil && m.etcd.quorumFor(m) && !m.alone {
+		if m.serves(time.Now()) && !m.alone {
 			return true
 		}
 	}
@@ -32,7 +32,7 @@ func (c *cluster) served() bool {
 
 // kubeletStep is what a machine's kubelet does by itself: it registers its Node and tells that it lives.
 func (m *machine) kubeletStep(now time.Time) {
-	if m.kubeletStarted.IsZero() && m.up() && now.Sub(m.since) >= 4*time.Second {
+	if m.kubeletStarted.IsZero() && m.up() && now.Sub(m.since) >= 4*time.Second && !m.active.has(settingStopsBoot) {
 		m.kubeletStarted = now
 	}
 	served := m.c.served()

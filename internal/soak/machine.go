@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"sync"
@@ -60,8 +61,11 @@ type machine struct {
 	upload      []byte
 	servesUntil time.Time
 
-	kubeletStarted time.Time
-	node           *kubeNode
+	// version and schematic are those of the installed Talos.
+	version, schematic string
+	api                apiServer
+	kubeletStarted     time.Time
+	node               *kubeNode
 	// alone: the other machines can't reach it, nor it them. drops: it answers OK to what would take it down, and drops it.
 	alone, drops bool
 	// byUs: a call of an agent's took it down, at downAt; byHand: when somebody else last did.
@@ -77,6 +81,8 @@ type machineConfig struct {
 	bytes    []byte
 	provider config.Provider
 	digest   string
+	// settings caches the results of has.
+	settings sync.Map
 }
 
 var parsedConfigs sync.Map // of every seed: configs are the same again and again
@@ -241,7 +247,7 @@ func (m *machine) apply(now time.Time, request talos.ApplyRequest) error {
 		if m.before == nil {
 			m.before = m.active
 		}
-		m.active, m.triedUntil = parsed, now.Add(time.Minute)
+		m.active, m.triedUntil = parsed, now.Add(cmp.Or(request.TryFor, time.Minute))
 	case talos.ApplyNoReboot:
 		m.active, m.persistent, m.before, m.shown = parsed, parsed, nil, true
 	case talos.ApplyStaged:

@@ -31,6 +31,8 @@ type monitor struct {
 	late int
 	// written is when a state was last written.
 	written time.Time
+	// notReadyAt is the pass count from which a process has only observed a machine while it was not ready.
+	notReadyAt map[sighting]uint64
 	watch
 }
 
@@ -54,7 +56,7 @@ type taken struct {
 
 func newMonitor(w *World) *monitor {
 	return &monitor{w: w, intents: map[string]*meant{}, signed: map[string]bool{}, bootstraps: map[string]int{}, onBoot: map[string][]time.Time{},
-		byOperation: map[string]int{}, watch: newWatch()}
+		byOperation: map[string]int{}, notReadyAt: map[sighting]uint64{}, watch: newWatch()}
 }
 
 // breach notes a broken promise.
@@ -219,7 +221,7 @@ func (o *monitor) quorum(t taken, what string) {
 	default:
 		return
 	}
-	if e == nil || !e.has(gone) {
+	if e == nil || !e.has(gone) || t.action == "reboot" && t.m.service != "Running" { // A stopped member has no vote to lose.
 		return
 	}
 	all, left := 0, 0

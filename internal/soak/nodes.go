@@ -85,8 +85,10 @@ func (n agentNodes) Observe(ctx context.Context, target talos.Target) talos.Obse
 	if err != nil {
 		return talos.Observation{At: now, Problem: fmt.Sprintf("%s can't be reached: %v", target.Name, err)}
 	}
+	report := n.p.agent.Report()
 	n.p.w.mu.Lock()
 	defer n.p.w.mu.Unlock()
+	n.p.w.monitor.observed(n.p, m, report)
 	o := n.p.w.see(m).observe(time.Now())
 	o.At = now
 	if m.c != n.c && o.Mode == talos.ModeConfigured {

@@ -13,7 +13,7 @@ func (m *machine) observe(now time.Time) talos.Observation {
 	if !m.answers() {
 		return talos.Observation{Problem: m.name + " can't be reached: it refuses the connection"}
 	}
-	o := talos.Observation{UUID: m.uuid, Stage: m.stage, Hostname: m.hostname, Addresses: []string{m.ip}, TalosVersion: "v1.13.6",
+	o := talos.Observation{UUID: m.uuid, Stage: m.stage, Hostname: m.hostname, Addresses: []string{m.ip}, TalosVersion: m.version,
 		Disks: []talos.Disk{{Path: "/dev/sda", Size: 100 << 30}}}
 	if m.stage == stageMaintenance {
 		o.Mode, o.Fingerprint, o.Ready = talos.ModeMaintenance, m.fingerprint(), true
@@ -28,7 +28,7 @@ func (m *machine) observe(now time.Time) talos.Observation {
 	if m.mounted(now) {
 		o.EphemeralMounted = talos.Yes
 	}
-	o.Services = m.services(now)
+	o.Services, o.Installation = m.services(now), talos.Installation{Known: true, Schematic: m.schematic}
 	if m.node != nil && m.c.served() {
 		o.NodeReady, o.Unschedulable = talos.No, talos.No
 		if m.node.Ready == kube.Yes {
@@ -40,6 +40,7 @@ func (m *machine) observe(now time.Time) talos.Observation {
 	}
 	if m.controlPlane() {
 		o.Etcd = m.etcdObservation(now)
+		m.observeAPIServer(now, &o)
 	}
 	o.Ready = m.stage == stageRunning && (!m.controlPlane() || o.Etcd.ServiceHealthy == talos.Yes)
 	if !o.Ready {
@@ -69,7 +70,7 @@ func (m *machine) services(now time.Time) []talos.Service {
 	}
 	if !m.kubeletStarted.IsZero() {
 		healthy := talos.No
-		if now.Sub(m.kubeletStarted) >= 5*time.Second {
+		if now.Sub(m.kubeletStarted) >= 5*time.Second && !m.active.has(flagStopsKubelet) {
 			healthy = talos.Yes
 		}
 		services = append(services, talos.Service{ID: "kubelet", State: "Running", Healthy: healthy, Started: m.kubeletStarted})

@@ -77,12 +77,16 @@ type Options struct {
 	patience time.Duration
 }
 
+func newRun(seed uint64, keys *Keys) *run {
+	return &run{w: newWorld(seed, keys), keys: keys, seed: seed, lot: lotOf(seed, 0), stopping: make(chan struct{}), resumed: map[string]bool{},
+		fleet: &fleet{operations: map[string]string{}, bad: map[string]string{}}}
+}
+
 // Run drives one history. It must run inside of a bubble of testing/synctest.
 func Run(seed uint64, keys *Keys, options Options) *Result {
 	time.Sleep(time.Until(epoch))
-	r := &run{w: newWorld(seed, keys), keys: keys, seed: seed, lot: lotOf(seed, 0), stopping: make(chan struct{}), resumed: map[string]bool{},
-		fleet: &fleet{operations: map[string]string{}, bad: map[string]string{}}, events: options.events, enough: options.enough}
-	r.w.sabotage = options.sabotage
+	r := newRun(seed, keys)
+	r.events, r.enough, r.w.sabotage = options.events, options.enough, options.sabotage
 	r.hosted = options.Hosted || r.w.draw("hosted")%5 == 0
 	r.frozen = options.Frozen || r.w.draw("frozen")%5 == 0
 	if options.Restores || r.w.draw("backups")%3 == 0 {

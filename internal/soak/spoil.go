@@ -13,7 +13,15 @@ const (
 )
 
 func (c *machineConfig) has(setting string) bool {
-	return c != nil && bytes.Contains(c.bytes, []byte(setting+":"))
+	if c == nil {
+		return false
+	}
+	found, known := c.settings.Load(setting)
+	if !known {
+		found = bytes.Contains(c.bytes, []byte(setting+":"))
+		c.settings.Store(setting, found)
+	}
+	return found.(bool)
 }
 
 // lockedOut says whether what it tries keeps everybody from reaching it.

@@ -107,7 +107,7 @@ func (w *World) addMachine(c *cluster, name string, role schema.Role) *machine {
 	last := 11 + len(c.machines)
 	ip := netip.AddrFrom4([4]byte{10, 0, byte(c.number), byte(last)}).String()
 	m := &machine{w: w, c: c, name: name, hostname: name, ip: ip, uuid: fmt.Sprintf("4c4c4544-00%02x-4000-8000-0000000000%02x", c.number, last), role: role,
-		power: true, stage: stageMaintenance, boot: 1}
+		power: true, stage: stageMaintenance, boot: 1, version: "v1.13.6"}
 	c.machines = append(c.machines, m)
 	w.byIP[ip] = m
 	return m
@@ -151,6 +151,7 @@ func (c *cluster) tick(now time.Time) {
 	}
 	for _, m := range c.machines {
 		m.etcdStep(now)
+		m.apiServerStep(now)
 		m.kubeletStep(now)
 	}
 }

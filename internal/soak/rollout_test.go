@@ -1,0 +1,230 @@
+package soak
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+func apiServerFlag(name string) string {
+	return fmt.Sprintf("cluster: {apiServer: {extraArgs: {%s: '1'}}}", name)
+}
+
+func etcdFlag(name string) string {
+	return fmt.Sprintf("cluster: {etcd: {extraArgs: {%s: '1'}}}", name)
+}
+
+func kubeletFlag(name string) string {
+	return fmt.Sprintf("machine: {kubelet: {extraArgs: {%s: '1'}}}", name)
+}
+
+func fileWith(name string) string {
+	return fmt.Sprintf("machine: {files: [{path: /var/f, op: create, permissions: 0o644, content: '%s: 1'}]}", name)
+}
+
+// badChange is a patch that Talos accepts and that stops a component.
+type badChange struct {
+	component, setting string
+	patch              func(setting string) string
+}
+
+var badChanges = []badChange{
+	{"kube-apiserver", flagStopsAPIServer, apiServerFlag},
+	{"kubelet", flagStopsKubelet, kubeletFlag},
+	{"etcd", flagStopsEtcd, etcdFlag},
+	{"boot", settingStopsBoot, fileWith},
+}
+
+func eachBadChange(t *testing.T, script func(*scenario, badChange)) {
+	for _, bad := range badChanges {
+		for _, count := range []int{1, 3} {
+			t.Run(fmt.Sprintf("%s/%d", bad.component, count), func(t *testing.T) {
+				play(t, count, 1, func(s *scenario) { script(s, bad) })
+			})
+		}
+	}
+}
+
+// awaitRollback returns the stopped rollout once its machine has recovered.
+func (s *scenario) awaitRollback() *statefile.RolloutState {
+	s.t.Helper()
+	s.await("the rollback", func(state *statefile.State) bool {
+		r := state.Rollout
+		return r != nil && r.Stopped != "" && state.Rollback == nil && s.machine(r.Machine).notReady(time.Now()) == ""
+	})
+	return s.state().Rollout
+}
+
+func TestRollout_RestartsOneAPIServerAtATime(t *testing.T) {
+	play(t, 3, 0, func(s *scenario) {
+		s.commit(apiServerFlag("valid"))
+		s.awaitReady()
+		require.Len(s.t, s.having("valid"), 3)
+		require.Equal(s.t, 2, s.fewestServing)
+	})
+}
+
+func TestRollout_RollsBackBadChange(t *testing.T) {
+	eachBadChange(t, func(s *scenario, bad badChange) {
+		s.commit(bad.patch(bad.setting))
+		stopped := s.awaitRollback()
+		s.awaitStatus(stopped.Machine, "^RolloutStopped: .* was rolled back: .*"+bad.component)
+		time.Sleep(15 * time.Minute)
+		require.Empty(s.t, s.having(bad.setting))
+		require.Subset(s.t, []string{stopped.Machine}, append(s.calls("config-try"), s.calls("config-stage")...))
+
+		s.commit("")
+		s.awaitReady()
+		require.GreaterOrEqual(s.t, s.fewestServing, s.cluster.count-1)
+	})
+}
+
+func TestRollout_CorrectionOvertakesRollback(t *testing.T) {
+	eachBadChange(t, func(s *scenario, bad badChange) {
+		s.commit(bad.patch(bad.setting))
+		s.await("the bad config", func(state *statefile.State) bool {
+			return state.Rollout != nil && s.machine(state.Rollout.Machine).active.has(bad.setting)
+		})
+		s.commit(bad.patch("valid"))
+		s.awaitReady()
+		require.Empty(s.t, s.having(bad.setting))
+		require.GreaterOrEqual(s.t, s.fewestServing, s.cluster.count-1)
+	})
+}
+
+func TestRollout_RepairsClusterThatIsDown(t *testing.T) {
+	eachBadChange(t, func(s *scenario, bad badChange) {
+		s.locked(func() {
+			for _, m := range s.cluster.c.machines {
+				if patch := bad.patch(bad.setting); m.controlPlane() || !forControlPlanes(patch) {
+					s.patchByHand(m, patch)
+				}
+				m.cycle(time.Now())
+			}
+		})
+		s.await("the outage", func(state *statefile.State) bool { return !state.Ready.Status })
+		s.awaitReady()
+		require.Empty(s.t, s.having(bad.setting))
+	})
+}
+
+func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		m := s.machine("cp-1")
+		s.cluster.reboots = "manual"
+		s.commit("")
+		s.awaitReady()
+		s.locked(func() {
+			s.patchByHand(m, etcdFlag(flagStopsEtcd))
+			m.cycle(time.Now())
+		})
+		s.awaitStatus("cp-1", "^RebootRequired: .*ichor run-op node reboot cp-1 --skip-drain")
+		s.push(s.sign(m.c, nodeBody(m, schema.ActionReboot, "    skipDrain: true\n"), false, time.Hour))
+		s.awaitReady()
+	})
+}
+
+// TestRollback_AgentKilled kills the agent after each state write of a failing change in turn.
+func TestRollback_AgentKilled(t *testing.T) {
+	for _, bad := range []badChange{badChanges[0], badChanges[2]} {
+		for write, killed := 1, true; killed; write++ {
+			killed = false
+			t.Run(fmt.Sprintf("%s/%d", bad.component, write), func(t *testing.T) {
+				play(t, 3, 0, func(s *scenario) {
+					first := s.hosts[0].process
+					killAfterWrites(first, write)
+					s.commit(bad.patch(bad.setting))
+					s.await("the rollout to stop", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
+					killed = first.isDead()
+					if r := s.state().Rollout; strings.Contains(r.Stopped, "did not reboot") {
+						// The agent died before sending a reboot. Its successor must not risk a second one.
+						m := s.machine(r.Machine)
+						s.commit("")
+						s.locked(func() { m.cycle(time.Now()) })
+					} else {
+						s.awaitRollback()
+						require.Empty(s.t, s.having(bad.setting))
+						s.commit("")
+					}
+					s.awaitReady()
+					require.Empty(s.t, s.having(bad.setting))
+					require.LessOrEqual(s.t, len(s.calls("reboot")), 2)
+					require.Equal(s.t, 2, s.fewestServing)
+				})
+			})
+		}
+	}
+}
+
+func killAfterWrites(p *process, writes int) {
+	p.after(1, func(point string) {
+		if point == "after put prod/state.json" {
+			writes--
+		}
+		if writes == 0 {
+			p.kill(point)
+			return
+		}
+		killAfterWrites(p, writes)
+	})
+}
+
+func TestRollout_RebootOrder(t *testing.T) {
+	play(t, 3, 3, func(s *scenario) {
+		s.locked(func() {
+			require.Equal(s.t, s.machine("cp-1").member, s.machine("cp-1").etcd.leader)
+			s.w.spoil = func(_ *process, c *reconcile.Config) { c.NodeName = "w-1" }
+			s.machine("w-3").node.Unschedulable = true
+		})
+		s.hosts[0].process.kill("to move to w-1")
+		s.commit(fileWith("valid"))
+		s.awaitStatus("w-2", "w-3 is cordoned.*kubectl uncordon w-3")
+		s.locked(func() { s.machine("w-3").node.Unschedulable = false })
+		s.awaitReady()
+		require.Equal(s.t, []string{"cp-2", "cp-3", "cp-1", "w-3", "w-2", "w-1"}, s.calls("reboot"))
+	})
+}
+
+func TestRollout_RetriesWhenDrainSettingsChange(t *testing.T) {
+	play(t, 3, 0, func(s *scenario) {
+		node := s.machine("cp-2").node
+		s.locked(func() { node.pods, node.held = 1, "is held by the budget shop/web" })
+		s.commit(fileWith("valid"))
+		s.awaitStatus("cp-2", "^RebootRequired: cp-2 was not rebooted: .*budget shop/web.*--skip-drain")
+
+		s.locked(func() { node.held = "" })
+		s.cluster.reboots = "automatic, drain: {force: true}"
+		s.push("force drains")
+		pushed := time.Now()
+		s.await("the reboot", func(*statefile.State) bool { return s.machine("cp-2").active.has("valid") })
+		require.Less(s.t, time.Since(pushed), 5*time.Minute, "the back-off lasts ten modelled minutes")
+	})
+}
+
+func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		m := s.machine("cp-1")
+		s.locked(func() {
+			s.w.look = func(m *machine) *machine {
+				if m.persistent.has("first") {
+					return &machine{name: m.name, c: m.c}
+				}
+				return m
+			}
+		})
+		s.commit(fileWith("first"))
+		s.await("the agent to give up", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
+		s.commit(fileWith("second"))
+		s.await("the commit", func(*statefile.State) bool { return true })
+		s.locked(func() { s.w.look = nil })
+		s.awaitReady()
+		require.Equal(s.t, []string{m.name}, s.having("second"))
+	})
+}

@@ -1,0 +1,152 @@
+package soak
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// scenario is a scripted history: one real agent, one modelled cluster and the monitor.
+type scenario struct {
+	*run
+	t       *testing.T
+	cluster *wantedCluster
+	// fewestServing is the lowest number of ready API servers since the cluster came up.
+	fewestServing int
+}
+
+// play brings a cluster up and runs the script on it.
+func play(t *testing.T, controlPlanes, workers int, script func(*scenario)) {
+	t.Helper()
+	keys := sharedKeys(t)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(epoch))
+		r := newRun(1, keys)
+		s := &scenario{run: r, t: t, cluster: &wantedCluster{c: r.w.addCluster("prod", 1, keys.Clusters[0]),
+			endpoint: "10.0.1.10", count: controlPlanes, reboots: "automatic", machines: map[string]*wantedMachine{}}}
+		for n := range controlPlanes {
+			r.want(s.cluster, fmt.Sprintf("cp-%d", n+1), schema.RoleControlPlane, true)
+		}
+		for n := range workers {
+			r.want(s.cluster, fmt.Sprintf("w-%d", n+1), schema.RoleWorker, true)
+		}
+		r.fleet.clusters = []*wantedCluster{s.cluster}
+		r.hosts = []*host{{w: r.w, name: "agent", number: 1, links: map[string]*link{}}}
+		r.w.hosts = r.hosts
+		var world sync.WaitGroup
+		world.Go(func() { r.w.run(r.stopping) })
+		r.push("the fleet")
+		r.supervised.Go(func() { r.supervise(r.hosts[0]) })
+		defer func() {
+			r.end()
+			world.Wait()
+			time.Sleep(2 * time.Minute) // Let calls in flight time out.
+			if t.Failed() {
+				t.Log(r.w.history(), "\n", r.hosts[0].process.log)
+			}
+		}()
+		s.awaitReady()
+		s.fewestServing = controlPlanes
+		script(s)
+		r.locked(func() { require.Empty(t, r.w.monitor.broken) })
+	})
+}
+
+func (s *scenario) machine(name string) *machine { return s.cluster.c.machine(name) }
+
+func (s *scenario) state() *statefile.State { return s.stateOf(s.cluster.c) }
+
+func forControlPlanes(patch string) bool { return strings.HasPrefix(patch, "cluster:") }
+
+// commit pushes the original fleet with one patch replaced. The empty patch is a revert.
+func (s *scenario) commit(patch string) {
+	clear(s.fleet.bad)
+	if forControlPlanes(patch) {
+		s.fleet.bad["clusters/prod/controlplane.yaml"] = patch
+	} else if patch != "" {
+		s.fleet.bad["clusters/prod/all.yaml"] = patch
+	}
+	s.push("patch: " + patch)
+}
+
+// await polls until the agent has applied the latest commit and holds returns true.
+func (s *scenario) await(what string, holds func(*statefile.State) bool) {
+	s.t.Helper()
+	require.True(s.t, s.until(2*time.Hour, func() (done bool) {
+		s.locked(func() {
+			serving := 0
+			for _, m := range s.cluster.c.machines {
+				if m.serves(time.Now()) {
+					serving++
+				}
+			}
+			s.fewestServing = min(s.fewestServing, serving)
+			state := s.w.stateOf("prod")
+			done = state != nil && state.Revision.Applied == s.w.git.tip && holds(state)
+		})
+		return done
+	}), "timed out waiting for %s", what)
+}
+
+func (s *scenario) awaitReady() {
+	s.t.Helper()
+	s.await("Ready", func(state *statefile.State) bool { return state.Ready.Status && state.Rollout == nil })
+}
+
+// awaitStatus waits until "Reason: message" of a machine matches the pattern.
+func (s *scenario) awaitStatus(name, pattern string) {
+	s.t.Helper()
+	match := regexp.MustCompile(pattern)
+	s.await(pattern, func(state *statefile.State) bool {
+		return match.MatchString(state.Machines[name].Ready.Reason + ": " + state.Machines[name].Ready.Message)
+	})
+}
+
+// having lists the machines whose active or stored config has the setting.
+func (s *scenario) having(setting string) (names []string) {
+	s.locked(func() {
+		for _, m := range s.cluster.c.machines {
+			if m.active.has(setting) || m.persistent.has(setting) {
+				names = append(names, m.name)
+			}
+		}
+	})
+	return names
+}
+
+// calls lists the machines that accepted the action, in order.
+func (s *scenario) calls(action string) (names []string) {
+	s.locked(func() {
+		for _, i := range slices.SortedFunc(maps.Values(s.w.monitor.intents), func(a, b *meant) int { return a.At.Compare(b.At) }) {
+			if i.Action == action && i.accepted > 0 {
+				names = append(names, i.Machine)
+			}
+		}
+	})
+	return names
+}
+
+// patchByHand changes a machine's config as 'talosctl patch' does.
+func (s *scenario) patchByHand(m *machine, text string) {
+	patch, err := configpatcher.LoadPatch([]byte(text))
+	require.NoError(s.t, err)
+	out, err := configpatcher.Apply(configpatcher.WithBytes(m.active.bytes), []configpatcher.Patch{patch})
+	require.NoError(s.t, err)
+	data, err := out.Bytes()
+	require.NoError(s.t, err)
+	m.active, err = parseConfig(data)
+	require.NoError(s.t, err)
+	m.persistent, m.shown, m.byHand = m.active, true, time.Now()
+}
