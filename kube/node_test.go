@@ -48,6 +48,7 @@ func TestWhatANodeSays(t *testing.T) {
 	require.Equal(t, Node{
 		Name: "cp", UID: "u0", ResourceVersion: nodes[0].ResourceVersion, Unschedulable: true, CordonedBy: "sha256:1", BootID: "b0", SystemUUID: "s0",
 		Addresses: []string{"10.0.0.11", "cp"}, ControlPlane: true, Taints: []string{"node-role.kubernetes.io/control-plane:NoSchedule"}, KubeletVersion: "v1.36.3",
+		Metadata: []string{"node-role.kubernetes.io/control-plane:NoSchedule", "node-role.kubernetes.io/control-plane=", "node.kubernetes.io/unschedulable:NoSchedule"},
 	}, nodes[0])
 	for i, want := range []struct {
 		ready     Fact

@@ -311,6 +311,10 @@ func (d *decision) etcdActs() {
 	if d.next.Lock != nil && d.next.Lock.Holder == lockRollout {
 		action = nil // A config is being tried, and must be confirmed first.
 	}
+	if d.bootstrapAwaitsRepair() {
+		action = nil
+		releaseLock(d.next, lockBootstrap)
+	}
 	if action == nil {
 		var says map[string]verdict
 		action, says = joins(d.in, d.next, d.etcd, d.wanted, d.eligible)

@@ -285,7 +285,7 @@ func begin(in *Input, next *statefile.State, etcd etcdView, wanted []string, cha
 	for _, m := range changed {
 		name := m.Metadata.Name
 		seen, _ := in.see(name)
-		if why := mayNotRoll(in, next, etcd, wanted, m); why != "" {
+		if why := nameOr(mayNotRoll(in, next, etcd, wanted, m), outOfTurn(in, next, wanted, changed[0], m)); why != "" {
 			says[name] = verdict{"ChangePending", fmt.Sprintf("the config of %s differs from Git; it waits: %s", name, why)}
 			continue
 		}

@@ -43,6 +43,23 @@ func turnOf(in *Input, s *statefile.State, m *schema.TalosMachine) int {
 	return workerTurn
 }
 
+// outOfTurn returns why m must not overtake first, which has to wait. Overtaking is normally
+// allowed: a dead control plane does not hold up the workers.
+func outOfTurn(in *Input, s *statefile.State, controlPlanes []string, first, m *schema.TalosMachine) string {
+	if m == first || s.Rollback != nil || unavailable(in, m, true) && turnOf(in, s, m) != cordonedTurn {
+		return ""
+	}
+	briefWait := slices.ContainsFunc(controlPlanes, func(name string) bool {
+		seen, _ := in.see(name)
+		record := s.Machines[name].Unhealthy
+		return record != nil && runsReady(seen) && in.passed(unhealthyMoment(name), record.Since) < in.Timing.ComeBack
+	})
+	if briefWait || turnOf(in, s, m) == agentTurn {
+		return first.Metadata.Name + " comes first"
+	}
+	return ""
+}
+
 // mayNotRoll returns why a machine must not be changed now, or "".
 func mayNotRoll(in *Input, next *statefile.State, etcd etcdView, wanted []string, m *schema.TalosMachine) string {
 	name := m.Metadata.Name

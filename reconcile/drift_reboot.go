@@ -52,6 +52,10 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *Action {
 			f.says[name] = verdict{"RebootRequired", stored + "; " + why}
 			continue
 		}
+		if why := outOfTurn(f.in, f.next, f.wanted, staged[0], m); why != "" {
+			f.says[name] = verdict{"RebootRequired", stored + "; it waits: " + why}
+			continue
+		}
 		f.next.Rollout = &statefile.RolloutState{Machine: name, Digest: seen.Config.Wanted, Phase: phaseDrain, Since: f.in.now(), BootID: seen.BootID,
 			From: seen.Config.Active, WasReady: runsReady(seen), Epoch: f.next.Writer.Epoch}
 		f.next.Lock = &statefile.Lock{Holder: lockRollout, Reason: "the reboot of " + name + " for a changed config", Since: f.in.now()}
@@ -67,6 +71,9 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	policy := f.in.Cluster.Object.Spec.Rollout
 	switch policy.RebootPolicy() {
 	case schema.RebootsManual:
+		if needsRepair(f.in, f.next, name) {
+			return fmt.Sprintf("it is failing (%s); reboot it with 'ichor run-op node reboot %s --skip-drain'", unhealthy(f.in, f.next, name), name)
+		}
 		return fmt.Sprintf("reboot it with ichor run-op node reboot %s", name)
 	case schema.RebootsWindow:
 		if open, next := f.in.windowOpen(f.next); !open && f.next.Rollback == nil {

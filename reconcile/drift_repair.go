@@ -37,3 +37,14 @@ func cannotDrain(in *Input, m *schema.TalosMachine, seen Seen) string {
 	}
 	return ""
 }
+
+// bootstrapAwaitsRepair reports whether etcd fails to start on the bootstrap target, and Git has a
+// different config for it. The bootstrap record still rules out every other target.
+func (d *decision) bootstrapAwaitsRepair() bool {
+	b := d.next.Bootstrap
+	if b == nil || !b.Done.IsZero() {
+		return false
+	}
+	seen, _ := d.in.see(b.Machine)
+	return seen.Etcd.Data == talos.No && seen.Etcd.Service != "Preparing" && seen.Config.NeedsReboot && needsRepair(d.in, d.next, b.Machine)
+}

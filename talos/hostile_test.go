@@ -23,7 +23,7 @@ func TestAnAnswerThatNoDecoderForesawTakesNoProcessDown(t *testing.T) {
 	client := NewClient(nil, ClientOptions{})
 	channel, err := grpc.NewClient("passthrough:///nobody", grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
-	client.links[linkKey{target.Address(), RoleReader, true}] = &link{&Session{target: target, maintenance: true, state: unreadable{}, channel: channel}, time.Now().Add(time.Hour)}
+	client.links[linkKey{target.Address(), RoleReader, true}] = &link{session: &Session{target: target, maintenance: true, state: unreadable{}, channel: channel}, until: time.Now().Add(time.Hour)}
 	seen := client.Observe(t.Context(), target)
 	require.Equal(t, ModeUnknown, seen.Mode)
 	require.Contains(t, seen.Problem, "cp-1: looking at it: what it sent could not be handled (panic: a decoder fell over what it read)")

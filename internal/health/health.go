@@ -77,16 +77,18 @@ func Check(o talos.Observation) Problems {
 	case talos.ModeMaintenance:
 		return Problems{{Component: Boot, Message: "the machine is in maintenance mode"}}
 	}
-	problems := append(checkServices(o), checkStaticPods(o)...)
+	var problems Problems
+	if o.Stage != "running" {
+		problems = Problems{{Component: Boot, Message: "the machine is " + cmp.Or(o.Stage, "in an unknown stage")}}
+	}
+	problems = slices.Concat(checkServices(o), problems, checkStaticPods(o))
 	if !o.Ready {
 		for _, unmet := range o.Unmet {
 			name, _, _ := strings.Cut(unmet, ":")
 			problems = append(problems, Problem{Component: name, Message: unmet})
 		}
 	}
-	if o.Stage != "running" {
-		problems = append(problems, Problem{Component: Boot, Message: "the machine is " + cmp.Or(o.Stage, "in an unknown stage")})
-	} else if !o.Ready && len(o.Unmet) == 0 {
+	if o.Stage == "running" && !o.Ready && len(o.Unmet) == 0 {
 		problems = append(problems, Problem{Component: "talos", Message: "Talos reports that it is not ready"})
 	}
 	if o.NodeReady == talos.No && !problems.Has(Node) {

@@ -108,6 +108,11 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 	if seen.Mode == talos.ModeConfigured && view.Active != "" && view.Active != view.Wanted && view.Problem == "" && declared.Spec.Approved {
 		m.Diff, m.RebootBecause = c.diff(declared, seen), c.clean(view.Why)
 	}
+	for _, condition := range memory.Conditions {
+		if m.Reason == "Ready" && m.Upgrade != "" && condition.Type == "UpgradePending" {
+			m.Reason, m.Message = condition.Reason, c.clean(condition.Message)
+		}
+	}
 	if (m.Upgrade != "" || m.Diff != "") && m.Outcome == OutcomeNothing {
 		m.Outcome = OutcomeWaiting
 	}

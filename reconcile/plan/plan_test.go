@@ -175,10 +175,10 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 		{"nothing changes", func(*repository) {}, "w-1", "nothing Ready", 0, "5 machines stay as they are"},
 		{"a live change is tried and kept on each", func(r *repository) { r.spec(live) }, "w-2", "live Ready", 10, "5 machines change without a reboot"},
 		{"a change that needs a reboot is stored, and the machines are rebooted one by one", func(r *repository) {
-			r.spec("  patches: {worker: [{inline: {machine: {kernel: {modules: [{name: x}]}, systemDiskEncryption: {ephemeral: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}}}}]}\n")
+			r.spec("  patches: {worker: [{inline: {machine: {kernel: {modules: [{name: x}]}, env: {A: b}}}}]}\n")
 		}, "w-1", "reboot Ready", 10, "w-1 reboots: a changed config waits for its boot"},
 		{"a change that needs a reboot waits for a hand where reboots are manual", func(r *repository) {
-			r.spec("  rollout: {reboots: manual}\n  patches: {worker: [{inline: {machine: {systemDiskEncryption: {ephemeral: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}}}}]}\n")
+			r.spec("  rollout: {reboots: manual}\n  patches: {worker: [{inline: {machine: {env: {A: b}}}}]}\n")
 		}, "w-1", "reboot RebootRequired", 2, "w-1: it waits (rollout.reboots is manual)"},
 		{"a control plane's reboot says what it means for etcd", func(r *repository) {
 			r.edit("clusters/prod/machines/cp-2.yaml", "approved: true", "patches: [{inline: {machine: {files: [{path: /var/x, content: y, permissions: 0o600, op: create}]}}}]\n  approved: true")
@@ -211,6 +211,18 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 		{"a version is not brought by a config change", func(r *repository) {
 			r.edit("clusters/prod/cluster.yaml", "v1.36.2", "v1.36.3")
 		}, "cp-1", "waiting UpgradePending", 0, "cp-1, cp-2, cp-3 (UpgradePending)"},
+		{"a schematic needs an upgrade", func(r *repository) {
+			r.edit("clusters/prod/cluster.yaml", "install: {", "install: {image: factory.example.com/installer/"+strings.Repeat("ab", 32)+", ")
+		}, "w-1", "upgrade UpgradePending", 10, "5 machines need an upgrade"},
+		{"etcd settings need a reboot", func(r *repository) {
+			r.spec("  patches: {controlPlane: [{inline: {cluster: {etcd: {extraArgs: {log-level: warn}}}}}]}\n")
+		}, "cp-1", "reboot Ready", 15, "3 machines need a reboot"},
+		{"kube-proxy settings never take effect", func(r *repository) {
+			r.spec("  patches: {controlPlane: [{inline: {cluster: {proxy: {mode: ipvs}}}}]}\n")
+		}, "cp-1", "never Ready", 6, "cp-1, cp-2, cp-3 (NotInEffect): the change to cluster.proxy does not reach existing Kubernetes objects"},
+		{"a worker's role label is set through Kubernetes", func(r *repository) {
+			r.edit("clusters/prod/machines/w-1.yaml", "approved: true", "labels: {node-role.kubernetes.io/db: ''}\n  approved: true")
+		}, "w-1", "live Ready", 1, "set node-role.kubernetes.io/db="},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := base.copy()

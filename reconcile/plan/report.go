@@ -48,8 +48,8 @@ type Counts struct {
 	Unknown     int `json:"unknown"`
 	Unmanaged   int `json:"unmanaged"`
 	Nothing     int `json:"nothing"`
-	Upgrade     int `json:"upgrade,omitempty"`
-	Never       int `json:"never,omitempty"`
+	Upgrade     int `json:"upgrade"`
+	Never       int `json:"never"`
 }
 
 // Outcome is what happens to a machine.
@@ -84,8 +84,8 @@ type Machine struct {
 	// Upgrade are versions that Git wants and that no config change brings.
 	Upgrade string `json:"upgrade"`
 	// AtUpgrade and Never explain the changed fields that Talos accepts but does not act on.
-	AtUpgrade string `json:"atUpgrade,omitempty"`
-	Never     string `json:"never,omitempty"`
+	AtUpgrade string `json:"atUpgrade"`
+	Never     string `json:"never"`
 	// Live is what the machine showed; null without a look.
 	Live *Live `json:"live"`
 }

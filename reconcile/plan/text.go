@@ -115,7 +115,7 @@ func (c *Cluster) lines() []string {
 	for _, m := range c.Machines {
 		switch m.Outcome {
 		case OutcomeWaiting:
-			if m.Message != "" && m.Reason != "Ready" {
+			if m.Message != "" && m.Reason != "Ready" && m.Reason != "UpgradePending" {
 				add("%s (%s): %s", m.Name, m.Reason, m.Message)
 			}
 		case OutcomeUnknown, OutcomeUnmanaged:
