@@ -201,8 +201,7 @@ func queued(s *statefile.State, name string, seen Seen) verdict {
 }
 
 func unsafeChange(name string, seen Seen) verdict {
-	return verdict{"ChangeRefused", fmt.Sprintf("the config in Git is unsafe for %s: %s; revert the commit, or reinstall the machine with 'ichor run-op node remove %s'",
-		name, seen.Config.Unsafe, name)}
+	return verdict{"ChangeRefused", fmt.Sprintf("the config in Git is unsafe for %s: %s; revert or correct the commit", name, seen.Config.Unsafe)}
 }
 
 // set writes a condition; its time moves only with its status or reason, so that an unchanged verdict changes nothing.

@@ -161,6 +161,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	v.Wanted = wanted.Digest
 	if o.Mode == talos.ModeMaintenance {
 		v.Disk, v.DiskProblem = installDisk(m, wanted.Config, o.Disks)
+		v.Problem = talos.FilesProblem(wanted.Config)
 		return v
 	}
 	v.Upgrade = pendingUpgrade(wanted, o.Installation)
@@ -186,6 +187,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 }
 
 func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
+	v.Unsafe = nameOr(v.Unsafe, talos.FilesProblem(wanted.Config))
 	var err error
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {
 		v.Problem = err.Error()

@@ -6,6 +6,6 @@
 // Session: one TCP connection to the machine itself which never reconnects, so that a call made on it reaches the very
 // boot that was looked at, or nothing. The calls that change a machine exist on Session only.
 //
-// Texts that come from a node pass the scrubber and lose their control characters before they leave this package; texts
-// that may hold a whole machine config never leave it.
+// Free text from a node is redacted before it leaves this package. Facts that decisions depend on only lose their control
+// characters, so callers redact what they print. Texts that may hold a whole machine config never leave it.
 package talos

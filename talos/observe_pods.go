@@ -83,7 +83,7 @@ func (s *Session) readStaticPods(ctx context.Context, pods []StaticPod) error {
 			if pods[n], err = staticPodOf(definition, statuses); err != nil {
 				return err
 			}
-			pods[n].Waiting = sane(s.scrubber, pods[n].Waiting)
+			pods[n].Waiting = s.fact(pods[n].Waiting)
 		}
 	}
 	return nil

@@ -46,7 +46,7 @@ func BreaksBoot(active, desired config.Provider, on talos.Installation) string {
 	} {
 		is := system.encrypted == talos.Yes || system.encrypted == talos.Unknown && encrypts(active, system.name)
 		if encrypts(desired, system.name) != is {
-			return fmt.Sprintf("encryption of the installed %s volume cannot be turned on or off, and the next boot would fail", system.name)
+			return fmt.Sprintf("encryption of the installed %s volume cannot be turned on or off without reinstalling the machine, and the next boot would fail", system.name)
 		}
 	}
 	return ""

@@ -27,6 +27,8 @@ func (c *clusterPlan) documents() {
 			c.backup("new", b)
 		case !reflect.DeepEqual(was.Spec, b.Spec):
 			c.backup("changed", b)
+		default:
+			c.rotatedFiles(was, b)
 		}
 	}
 	for _, b := range backupsOf(c.change.Base, c.name) {
