@@ -40,8 +40,6 @@ type fleetAt struct {
 	problems []schema.Problem
 	// byName are the clusters of the fleet, so that a pass doesn't look for its machines among all others.
 	byName map[string]Cluster
-	// secrets returns the plaintext secrets in the revision's files.
-	secrets func() []validate.Finding
 }
 
 func newFleetAt(revision *gitsource.Revision, fleet *schema.Fleet, problems []schema.Problem) *fleetAt {
@@ -70,6 +68,7 @@ type history struct {
 	mu            sync.Mutex
 	fleets        map[string]*fleetAt
 	verdicts      map[[2]string]func() validate.Stopped
+	contents      map[[2]string]func() stepContent
 	kept          int // verdicts and the findings in them
 	rewindAllowed map[string]bool
 }
@@ -82,7 +81,8 @@ func newHistory(source Source, validator Validator, roots []string, allowRewind,
 		roots = []string{"."}
 	}
 	return &history{source: source, validator: validator, roots: roots, allowRewind: allowRewind, backups: backups, limit: 64,
-		fleets: map[string]*fleetAt{}, verdicts: map[[2]string]func() validate.Stopped{}, rewindAllowed: map[string]bool{}}
+		fleets: map[string]*fleetAt{}, verdicts: map[[2]string]func() validate.Stopped{}, rewindAllowed: map[string]bool{},
+		contents: map[[2]string]func() stepContent{}}
 }
 
 // load reads a revision's documents.
@@ -97,7 +97,6 @@ func (h *history) load(revision *gitsource.Revision) *fleetAt {
 	}
 	fleet, problems := schema.Load(revision.Tree, h.roots)
 	f := newFleetAt(revision, fleet, problems)
-	f.secrets = sync.OnceValue(func() []validate.Finding { return validate.FindSecrets(revision.Tree, h.roots, fleet).Findings })
 	h.fleets[revision.Commit] = f
 	return f
 }
@@ -105,28 +104,12 @@ func (h *history) load(revision *gitsource.Revision) *fleetAt {
 // judge says what the step from base (nil for none) to a revision stops. All clusters ask for the same step, most of them at the same moment,
 // when a revision arrives: it is judged once, and the others wait for that. A step that was judged is not read again.
 func (h *history) judge(base, revision *gitsource.Revision) validate.Stopped {
-	key := [2]string{"", revision.Commit}
-	if base != nil {
-		key[0] = base.Commit
-	}
-	h.mu.Lock()
-	verdict, known := h.verdicts[key]
-	if !known {
-		verdict = sync.OnceValue(func() validate.Stopped { return h.judged(base, revision) })
-		h.keep(1)
-		h.verdicts[key] = verdict
-	}
-	h.mu.Unlock()
-	return verdict()
+	return oncePerStep(h, h.verdicts, base, revision, func() validate.Stopped { return h.judged(base, revision) })
 }
 
 func (h *history) judged(base, revision *gitsource.Revision, options ...validate.Option) validate.Stopped {
-	var old *schema.Fleet
-	if base != nil {
-		old = h.load(base).fleet
-	}
 	f := h.load(revision)
-	findings := h.validator.Check(old, f.fleet, append(options, validate.WithProblems(f.problems))...)
+	findings := h.validator.Check(h.fleetOf(base), f.fleet, append(options, validate.WithProblems(f.problems))...)
 	findings = append(findings, validate.FromProblems(f.problems)...)
 	findings = append(findings, leftAlone(f.fleet, h.backups)...)
 	stopped := validate.Stops(findings, kindsLeftAlone(h.backups)...)
@@ -140,6 +123,7 @@ func (h *history) judged(base, revision *gitsource.Revision, options ...validate
 func (h *history) keep(more int) {
 	if h.kept += more; h.kept > mostKept {
 		clear(h.verdicts)
+		clear(h.contents)
 		h.kept = more
 	}
 }

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"slices"
+	"sync"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/schema"
@@ -31,22 +32,70 @@ func (h *history) contentFindings(cluster string, base, revision *gitsource.Revi
 	if h.identities == nil {
 		return nil
 	}
-	var old *schema.Fleet
-	if base != nil {
-		old = h.load(base).fleet
+	step := h.content(base, revision)
+	secrets := step.secrets.Of(cluster)
+	if !step.changed[cluster] {
+		return secrets
 	}
 	identities, _ := h.identities() // selectRevision has checked them
-	findings, err := validate.NewConfigFindings(old, h.load(revision).fleet, cluster, identities)
+	findings, err := validate.NewConfigFindings(h.fleetOf(base), h.load(revision).fleet, cluster, identities)
 	if err != nil {
 		findings = []validate.Finding{{Rule: validate.RuleConfig, Severity: validate.Error, Cluster: cluster, Message: err.Error()}}
 	}
-	for _, f := range validate.Stops(h.load(revision).secrets()).Of(cluster) {
-		same := func(known validate.Finding) bool { return known.File == f.File && known.Message == f.Message }
-		if base == nil || !slices.ContainsFunc(h.load(base).secrets(), same) {
-			findings = append(findings, f)
+	return append(findings, secrets...)
+}
+
+// stepContent is the part of contentFindings that all clusters share.
+type stepContent struct {
+	// changed are the clusters whose configs must be rendered.
+	changed map[string]bool
+	// secrets are the plaintext secrets that the step introduces.
+	secrets validate.Stopped
+}
+
+// content compares two revisions once, so that a cluster that the step leaves alone reads neither.
+func (h *history) content(base, revision *gitsource.Revision) stepContent {
+	return oncePerStep(h, h.contents, base, revision, func() stepContent {
+		secretsOf := func(r *gitsource.Revision) []validate.Finding {
+			return validate.FindSecrets(r.Tree, h.roots, h.fleetOf(r)).Findings
 		}
+		secrets := secretsOf(revision)
+		if base != nil && len(secrets) > 0 {
+			for _, known := range secretsOf(base) {
+				secrets = slices.DeleteFunc(secrets, func(f validate.Finding) bool { return f.File == known.File && f.Message == known.Message })
+			}
+		}
+		changed := validate.ChangedClusters(h.fleetOf(base), h.fleetOf(revision))
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.keep(len(changed) + len(secrets))
+		return stepContent{changed, validate.Stops(secrets)}
+	})
+}
+
+// oncePerStep returns the cached result for a step. Concurrent callers wait for one computation.
+func oncePerStep[T any](h *history, cache map[[2]string]func() T, base, revision *gitsource.Revision, compute func() T) T {
+	key := [2]string{"", revision.Commit}
+	if base != nil {
+		key[0] = base.Commit
 	}
-	return findings
+	h.mu.Lock()
+	result, known := cache[key]
+	if !known {
+		result = sync.OnceValue(compute)
+		h.keep(1)
+		cache[key] = result
+	}
+	h.mu.Unlock()
+	return result()
+}
+
+// fleetOf returns the fleet of a revision, or nil for a nil revision.
+func (h *history) fleetOf(revision *gitsource.Revision) *schema.Fleet {
+	if revision == nil {
+		return nil
+	}
+	return h.load(revision).fleet
 }
 
 // first validates the revision that a cluster starts from.

@@ -53,6 +53,18 @@ func TestAgent_RefusesWhatValidateRefuses(t *testing.T) {
 	}
 }
 
+func TestAgent_RestartsWhileBundleIsRefused(t *testing.T) {
+	b := newBench(t, "prod")
+	_, err := New(b.config()).Once(t.Context())
+	require.NoError(t, err)
+	b.write("clusters/prod/secrets.age", sealBundle(t, b.recipients, newBundle(t)))
+	b.source.push(b.files)
+	report, err := New(b.config()).Once(t.Context())
+	require.NoError(t, err)
+	require.False(t, report.Clusters[0].Blocked, report.Clusters[0].Ready.Message)
+	require.NotNil(t, report.Clusters[0].State.Revision.Refused)
+}
+
 func TestAgent_RefusesInvalidFirstRevision(t *testing.T) {
 	b := newBench(t, "prod")
 	valid := b.read(prodFile)

@@ -130,18 +130,23 @@ func (w *worker) plan(ctx context.Context, state, latest *statefile.State, head 
 // open makes the handles on the cluster's nodes and state once the secrets bundle can be opened, and again when it changed.
 // Where it can't, a newer revision may hold one that can: the next pass does not insist on this one.
 func (w *worker) open(ctx context.Context, head *gitsource.Revision) error {
-	err := w.openBundle(ctx, head)
+	f, err := w.standing(ctx, head)
+	if err == nil {
+		err = w.openBundle(f)
+	}
+	if why := new(problem); w.good == nil && errors.As(err, &why) && why.Reason == "SecretsUnreadable" {
+		// A commit with a broken bundle is refused, and a restart must not change that.
+		if last, missing := w.agent.source.LastGood(); missing == nil && w.openBundle(w.agent.history.load(last)) == nil {
+			w.earlier, err = why.Error(), nil
+		}
+	}
 	if err != nil {
 		w.good = nil
 	}
 	return err
 }
 
-func (w *worker) openBundle(ctx context.Context, head *gitsource.Revision) error {
-	f, err := w.standing(ctx, head)
-	if err != nil {
-		return err
-	}
+func (w *worker) openBundle(f *fleetAt) error {
 	if w.bundle != nil && w.opened == f {
 		return nil
 	}

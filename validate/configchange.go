@@ -33,11 +33,12 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 	if old == nil {
 		return result, nil
 	}
+	changed := ChangedClusters(old, proposed)
 	for _, cluster := range old.Clusters {
 		name := cluster.Metadata.Name
 		before := after
-		if was := onlyCluster(old, name); renderInputs(was) != renderInputs(onlyCluster(proposed, name)) {
-			if before, err = renderConfigs(was, identities); err != nil {
+		if changed[name] {
+			if before, err = renderConfigs(onlyCluster(old, name), identities); err != nil {
 				return Rendering{}, err
 			}
 			result.Findings = append(result.Findings, encryptionChanges(name, before, after, history)...)
@@ -51,23 +52,30 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 	return result, nil
 }
 
+// ChangedClusters returns the clusters of proposed whose configs can differ from those of old, which
+// may be nil. It renders nothing.
+func ChangedClusters(old, proposed *schema.Fleet) map[string]bool {
+	changed := map[string]bool{}
+	for _, cluster := range proposed.Clusters {
+		name := cluster.Metadata.Name
+		if old == nil || renderInputs(onlyCluster(old, name)) != renderInputs(onlyCluster(proposed, name)) {
+			changed[name] = true
+		}
+	}
+	return changed
+}
+
 // NewConfigFindings returns the findings of RenderConfigs for one cluster whose cause old does not
 // have. If old is nil, nothing shows what the machines already run, so only RuleConfig is reported.
 func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *sealed.Identities) ([]Finding, error) {
-	proposed = onlyCluster(proposed, cluster)
-	if old != nil {
-		if old = onlyCluster(old, cluster); renderInputs(old) == renderInputs(proposed) {
-			return nil, nil
-		}
-	}
-	after, err := RenderConfigs(proposed, identities)
+	after, err := RenderConfigs(onlyCluster(proposed, cluster), identities)
 	if err != nil || len(after.Findings) == 0 {
 		return nil, err
 	}
 	if old == nil {
 		return slices.DeleteFunc(after.Findings, func(f Finding) bool { return f.Rule != RuleConfig }), nil
 	}
-	before, err := renderConfigs(old, identities)
+	before, err := renderConfigs(onlyCluster(old, cluster), identities)
 	if err != nil {
 		return nil, err
 	}
