@@ -18,7 +18,7 @@ gotest = $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --
 	  -- -parallel 3 -timeout 90m -ldflags=-w $(3); status=$$?; \
 	go run ./internal/testlog bin/$(1).json || status=1
 
-.PHONY: build test test-kube crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
+.PHONY: build test test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build -ldflags "-s -w -X main.version=$(VERSION)" -o bin/ ./cmd/ichor ./cmd/talossim
@@ -34,6 +34,13 @@ test: lint cross ## every check and every test
 
 test-kube: kube-servers ## the Kubernetes side, against Kubernetes's own servers
 	export ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers; $(call gotest,test-kube,./test/kube/...,-count=1); exit $$status
+
+# The test binary is run directly, because `go test` would not pass the typed confirmation to it.
+test-talos: build $(if $(NODES),,kube-servers) ## the acceptance run of docs/acceptance.md: on the simulator, or on NODES, which it wipes
+	go test -c -ldflags=-w -o bin/acceptance.test ./test/acceptance
+	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers bin/acceptance.test -test.v -test.run '^TestAcceptance$$' -ichor bin/ichor \
+	  -nodes "$(NODES)" -init-flags "$(INIT_FLAGS)" -patch "$(TALOS_PATCH)" $(if $(INSTALL_DISK),-install-disk "$(INSTALL_DISK)") \
+	  $(if $(TIME_SCALE),-time-scale $(TIME_SCALE)) $(if $(WAIT),-wait $(WAIT))
 
 kube-servers: ## bin/kube-servers: Kubernetes's API server, controller manager and scheduler (minutes, the first time)
 	cd test/kube/servers && go build -o $(CURDIR)/bin/kube-servers -ldflags "-s -w -X k8s.io/component-base/version.gitVersion=$(KUBERNETES) \

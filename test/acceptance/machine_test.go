@@ -1,0 +1,160 @@
+package acceptance
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cosi-project/runtime/pkg/safe"
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/resources/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+// machine reads facts from one machine's APIs, using none of Ichor's code. Every read makes a new
+// connection, so that none fails on a connection to an earlier boot.
+type machine struct {
+	name, uuid  string
+	address     netip.Addr
+	talosconfig string
+	// http and kube reach a control plane's own API server.
+	http *http.Client
+	kube kubernetes.Interface
+}
+
+// connect gives every machine administrator credentials.
+func (c *cluster) connect(t *testing.T) {
+	c.ichor(t, "talosconfig", clusterName, "--fleet", "fleet", "--ttl", "24h", "--out", "talosconfig", "--role", "admin")
+	c.ichor(t, "kubeconfig", clusterName, "--fleet", "fleet", "--ttl", "24h", "--out", "kubeconfig", "--user", clusterName)
+	for _, m := range c.machines {
+		kubeconfig, err := clientcmd.BuildConfigFromFlags(m.apiServerURL(), c.path("kubeconfig"))
+		require.NoError(t, err)
+		kubeconfig.ServerName = "kubernetes.default.svc"
+		credentials, err := rest.TLSConfigFor(kubeconfig)
+		require.NoError(t, err)
+		m.talosconfig = c.path("talosconfig")
+		m.http = &http.Client{Timeout: callTimeout, Transport: &http.Transport{TLSClientConfig: credentials, DisableKeepAlives: true}}
+		m.kube, err = kubernetes.NewForConfigAndClient(kubeconfig, m.http)
+		require.NoError(t, err)
+	}
+}
+
+func (m *machine) file() string { return clusterDir + "machines/" + m.name + ".yaml" }
+
+func (m *machine) apiServerURL() string {
+	return "https://" + netip.AddrPortFrom(m.address, 6443).String()
+}
+
+func (m *machine) dial(ctx context.Context, credentials client.OptionFunc) (*client.Client, error) {
+	return client.New(ctx, credentials, client.WithEndpoints(m.address.String()))
+}
+
+// talos returns an administrator's client that lasts until the end of the step.
+func (m *machine) talos(t *testing.T) *client.Client {
+	talos, err := m.dial(t.Context(), client.WithConfigFromFile(m.talosconfig))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = talos.Close() })
+	return talos
+}
+
+func (m *machine) bootID(t *testing.T) string {
+	file, err := m.talos(t).Read(call(t), "/proc/sys/kernel/random/boot_id")
+	require.NoError(t, err, m.name)
+	defer file.Close()
+	id, err := io.ReadAll(file)
+	require.NoError(t, err, m.name)
+	return strings.TrimSpace(string(id))
+}
+
+// hasAPIServerArg reports whether the active or the persistent config sets an API server flag.
+func (m *machine) hasAPIServerArg(ctx context.Context, configID, name string) (bool, error) {
+	talos, err := m.dial(ctx, client.WithConfigFromFile(m.talosconfig))
+	if err != nil {
+		return false, err
+	}
+	defer talos.Close()
+	r, err := safe.StateGetByID[*config.MachineConfig](ctx, talos.COSI, configID)
+	if err != nil {
+		return false, err
+	}
+	_, found := r.Provider().Cluster().APIServer().ExtraArgs()[name]
+	return found, nil
+}
+
+// inMaintenance returns nil if the machine waits for a config.
+func (m *machine) inMaintenance(ctx context.Context) error {
+	// Its certificate is self-signed then, and nothing secret is sent.
+	talos, err := m.dial(ctx, client.WithTLSConfig(&tls.Config{InsecureSkipVerify: true}))
+	if err != nil {
+		return err
+	}
+	defer talos.Close()
+	status, err := safe.StateGetByID[*runtime.MachineStatus](ctx, talos.COSI, runtime.MachineStatusID)
+	if err == nil && status.TypedSpec().Stage != runtime.MachineStageMaintenance {
+		err = fmt.Errorf("%s is %s", m.name, status.TypedSpec().Stage)
+	}
+	return err
+}
+
+// readyz returns the response headers of the machine's API server, if it is ready.
+func (m *machine) readyz(ctx context.Context) (http.Header, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, m.apiServerURL()+"/readyz", nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := m.http.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("/readyz of %s: %s", m.name, response.Status)
+	}
+	return response.Header, nil
+}
+
+// requireHealthy checks, without waiting, for one etcd of three voters, three ready API servers and
+// a ready, schedulable Node for every machine.
+func (c *cluster) requireHealthy(t *testing.T) {
+	t.Helper()
+	for _, m := range c.controlPlanes() {
+		list, err := m.talos(t).EtcdMemberList(call(t), &machineapi.EtcdMemberListRequest{QueryLocal: true})
+		require.NoError(t, err, m.name)
+		voters := map[string]bool{}
+		for _, member := range list.GetMessages()[0].GetMembers() {
+			voters[member.GetHostname()] = !member.GetIsLearner()
+		}
+		require.Equal(t, map[string]bool{"cp-1": true, "cp-2": true, "cp-3": true}, voters, "etcd's voters on %s", m.name)
+		_, err = m.readyz(call(t))
+		require.NoError(t, err)
+	}
+	for _, m := range c.machines {
+		node, err := c.machines[0].kube.CoreV1().Nodes().Get(call(t), m.name, metav1.GetOptions{})
+		require.NoError(t, err)
+		require.False(t, node.Spec.Unschedulable, "%s is cordoned", m.name)
+		require.True(t, slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+		}), "the Node of %s is not ready", m.name)
+	}
+}
+
+func (c *cluster) bootIDs(t *testing.T) map[string]string {
+	ids := map[string]string{}
+	for _, m := range c.machines {
+		ids[m.name] = m.bootID(t)
+	}
+	return ids
+}
