@@ -260,7 +260,7 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 		a.waitFor(ctx, left)
 		a.passAll(ctx)
 	}
-	for ends := a.clock.Now().Add(a.timing.TryTimeout); a.trying() && ctx.Err() == nil && a.clock.Now().Before(ends); {
+	for ends := a.clock.Now().Add(a.timing.tryFor(true) + a.timing.Observe); a.trying() && ctx.Err() == nil && a.clock.Now().Before(ends); {
 		a.waitFor(ctx, a.timing.Busy)
 		a.passAll(ctx)
 	}
@@ -298,7 +298,7 @@ func (a *Agent) quietLeft() time.Duration {
 // trying says whether a config is being tried somewhere, which somebody must confirm.
 func (a *Agent) trying() bool {
 	for _, c := range a.Report().Clusters {
-		if s := c.State; s != nil && !c.Blocked && s.Rollout != nil && (s.Rollout.Phase == phaseTry || s.Rollout.Phase == phaseTried) {
+		if s := c.State; s != nil && !c.Blocked && s.Rollout != nil && s.Rollout.Stopped == "" && (s.Rollout.Phase == phaseTry || s.Rollout.Phase == phaseTried) {
 			return true
 		}
 	}

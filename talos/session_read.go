@@ -81,7 +81,7 @@ func (s *Session) stage(ctx context.Context) (Stage, error) {
 	spec := found.TypedSpec()
 	stage := Stage{Name: spec.Stage.String(), Ready: spec.Status.Ready}
 	for _, unmet := range spec.Status.UnmetConditions {
-		stage.Unmet = append(stage.Unmet, sane(s.scrubber, unmet.Name+": "+unmet.Reason))
+		stage.Unmet = append(stage.Unmet, s.fact(unmet.Name)+": "+sane(s.scrubber, unmet.Reason))
 	}
 	return stage, nil
 }
