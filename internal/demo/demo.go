@@ -71,6 +71,7 @@ func (d *demo) scenes() []scene {
 		{"Who may order reboots is written down, outside of the repository", d.makeKeys},
 		{"The agent starts, and the cluster comes up from nothing", d.bringUp},
 		{"A change is pushed, and every machine runs it", d.pushChange},
+		{"A bad commit stops at one machine and is rolled back, and its revert gets through", d.stopBadChange},
 		{"A backup is asked for in Git: a snapshot of etcd is stored, and listed, verified and drilled from the bucket alone", d.takeBackup},
 		{"A setting is changed behind Git's back, and put back", d.mendDrift},
 		{"A change that would break a rule is pushed, and refused without touching anything", d.refuseChange},
