@@ -18,7 +18,7 @@ func TestRun_EndsAfterQuietPeriod(t *testing.T) {
 	require.NoError(t, s.begin(ctx, r))
 	// The scheduler is ready at every observation, but restarts between them.
 	s.advanceUntil(r, func() bool {
-		s.machines["cp-2"].staticPods = []talos.StaticPod{{Name: "kube-scheduler", Current: true, Ready: true, Started: s.clock.Now()}}
+		s.machines["cp-2"].staticPods = []talos.StaticPod{{Name: "kube-scheduler", Current: true, Ready: true, Started: s.machines["cp-2"].kubelet.clock(s.world)}}
 		return r.marker.Survivors != nil && s.clock.Since(r.marker.Survivors.Since) > 5*time.Minute
 	})
 	stable := s.clock.Now()

@@ -66,6 +66,12 @@ var stops = []struct {
 		"it can't be cancelled any more: the wipe of cp-3 was begun, and etcd has not recovered yet, so that there is none to go back to; it must go on"},
 	{"a cancel of one that wipes all", PhaseConfiguring, func(in *input) { in.Cancel, in.Marker.Wipe = true, []string{"cp-1", "cp-2"} },
 		"it can't be cancelled any more: the wipe of cp-1, cp-2 was begun, and etcd has not recovered yet, so that there is none to go back to; it must go on"},
+	{"a control plane that does not become healthy", PhaseReconciling, func(in *input) {
+		in.Marker.Machines, in.Marker.Survivors, in.Kubernetes = in.Marker.Machines[:1], &Survivors{}, &kubernetesSeen{}
+		in.Stuck, in.StopIfUnhealthy = 11*time.Minute, true
+		in.see("cp-1", func(o *talos.Observation) { o.Ready, o.StaticPods = true, []talos.StaticPod{{Name: "kube-scheduler"}} })
+	}, "etcd is restored, but cp-1 is not healthy: kube-scheduler has not started; if the fix is a config change, end this restore first with " +
+		"'ichor run-op cancel', which keeps the restored etcd"},
 	{"a marker of another ichor", "wiping", func(*input) {}, `the marker is in the phase "wiping", which this ichor doesn't know`},
 	{"an hour in which cp-2 does not answer", PhaseConfiguring, func(in *input) {
 		in.Driven = 61 * time.Minute
