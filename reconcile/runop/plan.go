@@ -23,7 +23,7 @@ func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, 
 	proposed := *fleet
 	proposed.Operations = append(slices.Clone(fleet.Operations), draft.Operation)
 	var objections, warnings []string
-	for _, f := range engine.Check(fleet, &proposed) {
+	for _, f := range engine.Check(fleet, &proposed, validate.WithRemovalOutcomes(reconcile.RemovalOutcomes(state))) {
 		if f.Kind != schema.KindOperation || f.Name != draft.Operation.Metadata.Name {
 			continue
 		}
