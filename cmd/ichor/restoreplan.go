@@ -34,10 +34,10 @@ func (r *recoverer) show(w io.Writer, plan recovery.Plan, ready *readySnapshot) 
 		plan.Lines = append(plan.Lines, "a snapshot of the recovered etcd is stored")
 	}
 	for _, line := range plan.Lines {
-		fmt.Fprintf(w, "  %s\n", r.clean(r.scrubber.Text(line)))
+		fmt.Fprintf(w, "  %s\n", r.clean(line))
 	}
 	for _, line := range plan.Warnings {
-		fmt.Fprintf(w, "  WARNING: %s\n", r.clean(r.scrubber.Text(line)))
+		fmt.Fprintf(w, "  WARNING: %s\n", r.clean(line))
 	}
 	fmt.Fprintln(w)
 }

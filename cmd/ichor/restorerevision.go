@@ -34,7 +34,7 @@ func (r *recoverer) revisions(ctx context.Context, state *statefile.State, befor
 	warn := func(source string, err error) {
 		if err != nil && r.bump {
 			fmt.Fprintf(r.err, "WARNING: cannot check %s for earlier restores (%s); if there was one, pass its revision with --min-revision\n",
-				r.clean(source), r.clean(r.scrubber.Text(err.Error())))
+				r.clean(source), r.clean(err.Error()))
 		}
 	}
 	known.LastRestore = r.minRevision
