@@ -141,20 +141,20 @@ func (k *kubelet) work(ctx context.Context, c *kubeClient, p config.Provider) er
 			return err
 		}
 	}
+	// Talos watches the Node by itself, so pods that cannot be listed do not hide it.
 	k.show(k.applyNode(ctx, c, p, node))
+	if k.reports() {
+		return k.pods(ctx, c, node)
+	}
 	return nil
 }
 
-// maintain is a running kubelet's share: status, lease and pods.
+// maintain is a running kubelet's share: status and lease.
 func (k *kubelet) maintain(ctx context.Context, c *kubeClient, p config.Provider, node *corev1.Node) (*corev1.Node, error) {
 	if err := k.beat(ctx, c, node); err != nil {
 		return nil, err
 	}
-	node, err := k.report(ctx, c, p, node)
-	if err != nil {
-		return nil, err
-	}
-	return node, k.pods(ctx, c, node)
+	return k.report(ctx, c, p, node)
 }
 
 // beat renews the node's lease, or makes it.

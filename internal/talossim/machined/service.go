@@ -325,7 +325,7 @@ func (s *service) probe(ctx context.Context) {
 		return
 	}
 	for {
-		// It asks a real process, which a busy host lets wait, and the API server falls with it: so it has all its time, whatever the scale.
+		// It asks a real process, which a busy host lets wait, so it has all its time, whatever the scale.
 		checkCtx, cancel := s.m.pace.after(ctx, s.def.healthTimeout)
 		err := s.def.health(checkCtx)
 		cancel()
