@@ -366,6 +366,9 @@ func (d *decision) remember() {
 		if memory.StagedDigest != "" && memory.StagedDigest == nameOr(seen.Config.Persistent, seen.Config.Active) {
 			memory.PersistentDigest, memory.StagedDigest = memory.StagedDigest, ""
 		}
+		if memory.Managed && seen.Config.Active == memory.PersistentDigest {
+			keep(&memory.ConfigDigest, seen.Config.Active) // It has booted with the staged config.
+		}
 		versions := talos.VersionsOf(seen.Active)
 		kubernetes, _, _ := strings.Cut(nameOr(versions.APIServer, versions.Kubelet), "@")
 		keep(&memory.Kubernetes, kubernetes)

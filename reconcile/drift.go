@@ -177,7 +177,7 @@ func rolling(in *Input, next *statefile.State, etcd etcdView, wanted []string, m
 	late := in.passed(rolloutMoment(r), r.Since) > in.Timing.ComeBack
 	if compared && seen.Config.Wanted != r.Digest {
 		if tries(r, seen.Config) && !late {
-			if seen.Config.Wanted == r.From && (next.Lock == nil || next.Lock.Holder == lockRollout) {
+			if seen.Config.Wanted == r.From && !seen.Config.NeedsReboot && (next.Lock == nil || next.Lock.Holder == lockRollout) {
 				action := configAction(in, next, ActConfirm, name, seen)
 				action.Why = fmt.Sprintf("rolling %s back to its previous config", name)
 				return action, false

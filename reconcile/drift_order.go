@@ -94,7 +94,8 @@ func mayNotRoll(in *Input, next *statefile.State, etcd etcdView, wanted []string
 // tooManyWorkersDown checks the other workers against maxUnavailableWorkers. Before a drain,
 // cordoned workers count as unavailable.
 func tooManyWorkersDown(in *Input, next *statefile.State, name string, drain bool) string {
-	if needsRepair(in, next, name) {
+	repair := needsRepair(in, next, name)
+	if repair && (!drain || !acceptsPods(in, name)) {
 		return ""
 	}
 	total, down := in.aside.approved, in.aside.down
@@ -107,7 +108,8 @@ func tooManyWorkersDown(in *Input, next *statefile.State, name string, drain boo
 			continue
 		}
 		total++
-		if m.Metadata.Name != name && unavailable(in, m, drain) {
+		// Workers that share a minor failure must not wait for each other forever.
+		if m.Metadata.Name != name && unavailable(in, m, drain) && !(repair && acceptsPods(in, m.Metadata.Name)) {
 			down++
 			first = cmp.Or(first, m.Metadata.Name)
 		}

@@ -57,7 +57,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *Action {
 			continue
 		}
 		f.next.Rollout = &statefile.RolloutState{Machine: name, Digest: seen.Config.Wanted, Phase: phaseDrain, Since: f.in.now(), BootID: seen.BootID,
-			From: seen.Config.Active, WasReady: runsReady(seen), Epoch: f.next.Writer.Epoch}
+			From: seen.Config.Active, WasReady: runsReady(seen), Failing: problemKeys(seen), Epoch: f.next.Writer.Epoch}
 		f.next.Lock = &statefile.Lock{Holder: lockRollout, Reason: "the reboot of " + name + " for a changed config", Since: f.in.now()}
 		action, _ := f.reboot(m, configStaged, true)
 		return action
@@ -279,13 +279,12 @@ func (f *roller) back(m *schema.TalosMachine, state configState, compared bool) 
 	seen, _ := f.in.see(name)
 	booted := compared && seen.BootID != "" && seen.BootID != r.BootID
 	switch {
-	case missing == "":
+	case missing == "", booted && noWorseAfterReboot(r, seen) && needsRepair(f.in, f.next, name):
 		r.Failures = 0
 		f.phase(phaseLift)
 		return f.reboot(m, state, compared)
-	case booted && (seen.Config.Wanted != r.Digest || !r.WasReady) && needsRepair(f.in, f.next, name):
-		// It needs the corrected config, or it depends on other machines that need this one.
-		endRollout(f.next)
+	case booted && seen.Config.Wanted != r.Digest && needsRepair(f.in, f.next, name):
+		endRollout(f.next) // It needs the corrected config.
 		return nil, true
 	case booted && failingFor(f.in, f.next, name, f.in.Timing.ComeBack) && startRollback(f.next, unhealthy(f.in, f.next, name)):
 	case f.in.passed(rolloutMoment(r), r.Since) >= f.in.Timing.Return:

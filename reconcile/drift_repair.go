@@ -1,8 +1,12 @@
 package reconcile
 
 import (
+	"slices"
+	"strings"
+
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -23,6 +27,25 @@ func (d *decision) mayRebootToRepair(m *schema.TalosMachine) (refuse, wait strin
 		return situation{decision: d}.controlPlane(name)
 	}
 	return "", ""
+}
+
+// noWorseAfterReboot reports whether the rollout may leave a machine that failed before its reboot
+// and still does. It may depend on other machines that need the same change.
+func noWorseAfterReboot(r *statefile.RolloutState, seen Seen) bool {
+	var before []string
+	for key := range strings.SplitSeq(r.Failing, ",") {
+		component, _, _ := strings.Cut(key, "@") // Revisions start again at a boot.
+		before = append(before, component)
+	}
+	isNew := func(p health.Problem) bool { return !slices.Contains(before, p.Component) }
+	return slices.Contains(before, health.Boot) || !r.WasReady && !slices.ContainsFunc(health.Check(seen.Observation), isNew)
+}
+
+// acceptsPods reports whether a machine runs and accepts pods, whatever else fails on it.
+func acceptsPods(in *Input, name string) bool {
+	seen, ok := in.see(name)
+	problems := health.Check(seen.Observation)
+	return ok && seen.Unschedulable != talos.Yes && !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)
 }
 
 // cannotDrain returns why the failure that a reboot is to repair also prevents the drain, or "".

@@ -24,7 +24,8 @@ func verifyTry(in *Input, next *statefile.State, m *schema.TalosMachine, seen Se
 	if len(caused) > 0 {
 		r.Cause = caused.String()
 	}
-	if apiServerCrashes(r, seen) && startRollback(next, r.Cause) {
+	// If From was only staged, or was edited by hand, leave the rollback to Talos.
+	if apiServerCrashes(r, seen) && r.From == next.Machines[name].ConfigDigest && startRollback(next, r.Cause) {
 		return nil
 	}
 	says[name] = verdict{"RollingOut", fmt.Sprintf("%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)}

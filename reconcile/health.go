@@ -88,7 +88,7 @@ func failingFor(in *Input, s *statefile.State, name string, limit time.Duration)
 }
 
 // needsRepair reports whether a machine has failed for too long to be merely starting. A change
-// cannot make such a machine less available, and may be what fixes it.
+// may be what fixes it, so the change must not wait for it to be healthy.
 func needsRepair(in *Input, s *statefile.State, name string) bool {
 	return failingFor(in, s, name, in.Timing.Patience)
 }

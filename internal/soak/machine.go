@@ -68,6 +68,8 @@ type machine struct {
 	node               *kubeNode
 	// alone: the other machines can't reach it, nor it them. drops: it answers OK to what would take it down, and drops it.
 	alone, drops bool
+	// unmet is a failing readiness check of Talos that does not affect pods.
+	unmet string
 	// byUs: a call of an agent's took it down, at downAt; byHand: when somebody else last did.
 	byUs   string
 	downAt time.Time

@@ -46,6 +46,9 @@ func (m *machine) observe(now time.Time) talos.Observation {
 	if !o.Ready {
 		o.Unmet = []string{"services: not all are healthy"}
 	}
+	if m.unmet != "" {
+		o.Ready, o.Unmet = false, append(o.Unmet, m.unmet)
+	}
 	return o
 }
 

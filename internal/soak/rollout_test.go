@@ -115,6 +115,37 @@ func TestRollout_RepairsClusterThatIsDown(t *testing.T) {
 	})
 }
 
+func TestRollout_MachinesThatWereAlreadyFailing(t *testing.T) {
+	play(t, 1, 3, func(s *scenario) {
+		s.locked(func() {
+			for _, m := range s.cluster.c.machines {
+				m.unmet = "time: time is not synced"
+			}
+		})
+		s.commit(fileWith(settingStopsBoot))
+		stopped := s.awaitRollback()
+		require.Equal(s.t, []string{stopped.Machine, stopped.Machine}, s.calls("reboot"))
+
+		s.commit(fileWith("valid"))
+		s.await("the last worker", func(state *statefile.State) bool { return s.machine("w-3").active.has("valid") })
+		s.locked(func() {
+			require.False(s.t, s.machine("w-1").node.Unschedulable)
+			require.False(s.t, s.machine("w-2").node.Unschedulable)
+		})
+	})
+}
+
+func TestRollout_RollsBackCrashingAPIServerEarly(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		s.commit(fileWith("valid"))
+		s.awaitReady()
+		s.fleet.bad["clusters/prod/controlplane.yaml"] = apiServerFlag(flagStopsAPIServer)
+		s.push("a bad flag after a reboot")
+		s.awaitRollback()
+		require.Equal(s.t, []string{"cp-1"}, s.calls("config-confirm"), "Ichor applies the previous config itself")
+	})
+}
+
 func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")

@@ -129,12 +129,13 @@ func seeming(m *machine) *machine {
 	if shown.goingDown() || shown.stage == stageAway && shown.power {
 		shown.boot++
 	}
-	shown.power, shown.stage, shown.since, shown.active = true, stageRunning, time.Now().Add(-time.Minute), m.persistent
+	shown.power, shown.stage, shown.since, shown.active = true, stageRunning, epoch, m.persistent
 	if shown.kubeletStarted.IsZero() {
 		shown.kubeletStarted = shown.since
 	}
 	if shown.etcd != nil {
 		shown.service = "Running"
+		shown.api = apiServer{revision: 1, running: 1, started: epoch, status: talos.StaticPod{Started: epoch, Ready: true}}
 	}
 	return shown.withNode()
 }
