@@ -158,6 +158,7 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	require.NoError(t, err)
 	timing := reconcile.DefaultTiming()
 	timing.WriterQuiet, timing.Busy, timing.Steady, timing.Inbox = 300*time.Millisecond, 200*time.Millisecond, 500*time.Millisecond, time.Second
+	timing.Quiet = timing.Scaled(20).Quiet // at the speed of the machines
 	a := &agent{t: t, w: w, store: store, signer: signer, clock: turnedClock{ahead: &atomic.Int64{}}}
 	scrubber := scrub.New()
 	a.agent = reconcile.New(reconcile.Config{
