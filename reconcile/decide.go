@@ -363,12 +363,7 @@ func (d *decision) remember() {
 		if !ok || seen.Mode != talos.ModeConfigured {
 			continue
 		}
-		if memory.StagedDigest != "" && memory.StagedDigest == nameOr(seen.Config.Persistent, seen.Config.Active) {
-			memory.PersistentDigest, memory.StagedDigest = memory.StagedDigest, ""
-		}
-		if memory.Managed && seen.Config.Active == memory.PersistentDigest {
-			keep(&memory.ConfigDigest, seen.Config.Active) // It has booted with the staged config.
-		}
+		followStaged(memory, seen.Config)
 		versions := talos.VersionsOf(seen.Active)
 		kubernetes, _, _ := strings.Cut(nameOr(versions.APIServer, versions.Kubelet), "@")
 		keep(&memory.Kubernetes, kubernetes)

@@ -25,7 +25,7 @@ func TestAMachineWhoseNodeIsInDoubtIsNeitherTakenForEmptyNorForGone(t *testing.T
 
 	its := stranger
 	its.Addresses = []string{"10.0.0.11"}
-	look(its)
+	look(its, kube.Node{Name: "other", UID: "o", Ready: kube.Yes}) // Without another node there is no drain.
 	kept = nil
 	require.Equal(t, ActCordon, evacuate(s.in, "cp-1", "op-1", &kept).act.Kind)
 	require.Contains(t, s.runs("cp-1"), "its Node is Ready")

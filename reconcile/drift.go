@@ -88,6 +88,22 @@ func compareConfigs(s *statefile.State, name string, view ConfigView) configStat
 	return configChange
 }
 
+// followStaged records that a machine has stored, or booted with, a config that Ichor staged.
+func followStaged(memory *statefile.MachineState, view ConfigView) {
+	if view.Active == "" || !memory.Managed {
+		return
+	}
+	if memory.StagedDigest == nameOr(view.Persistent, view.Active) {
+		memory.PersistentDigest = memory.StagedDigest
+	}
+	if view.Active == memory.PersistentDigest {
+		memory.ConfigDigest = view.Active
+	}
+	if view.Active == memory.StagedDigest {
+		memory.StagedDigest = ""
+	}
+}
+
 // tries says whether the machine runs the rollout's config without having stored it.
 func tries(r *statefile.RolloutState, view ConfigView) bool {
 	switch r.Phase {

@@ -69,11 +69,14 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *Action {
 func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	name := m.Metadata.Name
 	policy := f.in.Cluster.Object.Spec.Rollout
+	// Older releases never rebooted a failing machine and did not record StagedDigest. Installing
+	// this one must not reboot the machines that they left waiting.
+	byHand := policy.RebootPolicy() == schema.RebootsManual || f.next.Machines[name].StagedDigest == ""
+	if byHand && needsRepair(f.in, f.next, name) {
+		return fmt.Sprintf("it is failing (%s); reboot it with 'ichor run-op node reboot %s --skip-drain'", unhealthy(f.in, f.next, name), name)
+	}
 	switch policy.RebootPolicy() {
 	case schema.RebootsManual:
-		if needsRepair(f.in, f.next, name) {
-			return fmt.Sprintf("it is failing (%s); reboot it with 'ichor run-op node reboot %s --skip-drain'", unhealthy(f.in, f.next, name), name)
-		}
 		return fmt.Sprintf("reboot it with ichor run-op node reboot %s", name)
 	case schema.RebootsWindow:
 		if open, next := f.in.windowOpen(f.next); !open && f.next.Rollback == nil {

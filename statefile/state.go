@@ -138,7 +138,7 @@ type MachineState struct {
 	Removed bool `json:"removed,omitempty"`
 	// PersistentDigest is of the config that the machine's next boot uses, as Ichor last left it there.
 	PersistentDigest string `json:"persistentDigest,omitempty"`
-	// StagedDigest is of a config that Ichor sent for the next boot and the machine has not shown yet.
+	// StagedDigest is of a config that Ichor sent for the next boot and the machine has not booted with yet.
 	StagedDigest string `json:"stagedDigest,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`

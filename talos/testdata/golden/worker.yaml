@@ -11,6 +11,14 @@ machine:
         - 10.0.0.21
     kubelet:
         image: ghcr.io/siderolabs/kubelet:v1.36.2
+        extraConfig:
+            registerWithTaints:
+                - effect: NoSchedule
+                  key: dedicated
+                  value: gpu
+                - effect: PreferNoSchedule
+                  key: spot
+                  value: ""
         defaultRuntimeSeccompProfileEnabled: true
         disableManifestsDirectory: true
     install:
@@ -34,9 +42,6 @@ machine:
         c: "3"
     nodeAnnotations:
         ichor.maesh.dev/state: 9f86d081884c7d65
-    nodeTaints:
-        dedicated: gpu:NoSchedule
-        spot: :PreferNoSchedule
 cluster:
     id: Zy7JCKkboTELgK3DQDIQOtvX3zdfWFU7tzDcdu_vzKk=
     secret: TPew1qrJ611odiRqjpJIpICeqNB5I1uPfDf+jvTvTkM=
