@@ -126,3 +126,23 @@ func TestRollout_KeepsTwoAPIServersReady(t *testing.T) {
 	require.Equal(t, map[string]bool{stopped: true}, broken)
 	l.promisesKept()
 }
+
+// The old API server keeps serving, so only the pod's definition reveals the failure.
+func TestRollout_RejectsFlagThatTalosReserves(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "127.0.121.21", 1, 0, 50)
+	config := l.config("agent-1")
+	require.True(t, allReady(l.run(config, allReady)))
+
+	const file = "clusters/prod/cluster.yaml"
+	l.fleet.write(file, string(l.fleet.files[file].Data)+"  patches: {all: [{inline: {cluster: {apiServer: {extraArgs: {etcd-servers: other}}}}}]}\n")
+	commit := l.source.push(l.fleet.files)
+	report := l.run(config, func(r Report) bool {
+		if len(r.Clusters) == 0 || r.Clusters[0].State == nil {
+			return false
+		}
+		state := r.Clusters[0].State
+		return state.Revision.Applied == commit && (allReady(r) || state.Rollout != nil && state.Rollout.Stopped != "")
+	})
+	require.Regexp(t, "was rolled back: .*kube-apiserver", report.Clusters[0].State.Machines["cp-1"].Ready.Message)
+}

@@ -67,6 +67,8 @@ type Observation struct {
 	// StaticPods and APIServer describe the Kubernetes components of a configured control plane.
 	StaticPods []StaticPod
 	APIServer  Readyz
+	// KubeletOutdated reports that Talos has not shown a kubelet definition for the active config.
+	KubeletOutdated bool
 	// Installation is read from configured machines only.
 	Installation Installation
 }

@@ -63,6 +63,7 @@ func (l *look) dependent(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)*2/3)
 	defer cancel()
 	l.installation(ctx)
+	l.kubelet(ctx)
 	l.controlPlane(ctx)
 	l.wg.Wait()
 }

@@ -18,6 +18,8 @@ type StaticPod struct {
 	Name string
 	// Revision changes whenever Talos changes the pod's definition. It is empty if there is none.
 	Revision string
+	// Outdated reports that Talos has not updated the definition for the active config.
+	Outdated bool
 	// Started is when the latest container started, by the machine's clock; zero if none has.
 	Started time.Time
 	// Current reports whether that container started after the definition last changed.
@@ -39,8 +41,12 @@ func (l *look) controlPlane(ctx context.Context) {
 	// If the read fails, the expected pods remain listed and are not ready.
 	l.observation.StaticPods = expectedPods(active)
 	l.read(ctx, "reading its static pods", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+		admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false)
+		if err != nil {
+			return nil, err
+		}
 		pods := expectedPods(active)
-		err := l.session.readStaticPods(ctx, pods)
+		err = admin.readStaticPods(ctx, pods)
 		return func(o *Observation) { o.StaticPods = pods }, err
 	})
 	l.observation.APIServer = Readyz{Ready: No, Detail: "not checked, because etcd is not healthy"}
@@ -81,6 +87,9 @@ func (s *Session) readStaticPods(ctx context.Context, pods []StaticPod) error {
 				continue
 			}
 			if pods[n], err = staticPodOf(definition, statuses); err != nil {
+				return err
+			}
+			if pods[n].Outdated, err = s.podOutdated(ctx, definition); err != nil {
 				return err
 			}
 			pods[n].Waiting = s.fact(pods[n].Waiting)

@@ -81,7 +81,7 @@ func Check(o talos.Observation) Problems {
 	if o.Stage != "running" {
 		problems = Problems{{Component: Boot, Message: "the machine is " + cmp.Or(o.Stage, "in an unknown stage")}}
 	}
-	problems = slices.Concat(checkServices(o), problems, checkStaticPods(o))
+	problems = slices.Concat(checkServices(o), problems, checkStaticPods(o), checkDefinitions(o))
 	if !o.Ready {
 		for _, unmet := range o.Unmet {
 			name, _, _ := strings.Cut(unmet, ":")
@@ -147,6 +147,23 @@ func checkStaticPods(o talos.Observation) (problems Problems) {
 			continue
 		}
 		problems = append(problems, problem)
+	}
+	return problems
+}
+
+// checkDefinitions finds settings that Talos accepted but could not use. The component still runs,
+// so the problem is not filed under its name.
+func checkDefinitions(o talos.Observation) (problems Problems) {
+	add := func(name string) {
+		problems = append(problems, Problem{Component: name + "/definition", Message: "Talos has not applied the settings of " + name})
+	}
+	if o.KubeletOutdated {
+		add(Kubelet)
+	}
+	for _, pod := range o.StaticPods {
+		if pod.Outdated {
+			add(pod.Name)
+		}
 	}
 	return problems
 }

@@ -62,3 +62,19 @@ func ParseEtcd(args []string) (*etcd.Config, error) {
 	}
 	return config, set.Parse(args)
 }
+
+// reserved are the flags that Talos's controllers do not let a config override.
+var reserved = map[string]string{
+	"kube-apiserver": `authorization-config client-ca-file encryption-provider-config etcd-cafile etcd-certfile
+		etcd-keyfile etcd-servers kubelet-client-certificate kubelet-client-key proxy-client-cert-file
+		proxy-client-key-file requestheader-client-ca-file service-account-key-file
+		service-account-signing-key-file tls-cert-file tls-private-key-file`,
+	"kube-controller-manager": `authentication-kubeconfig authorization-kubeconfig cluster-signing-cert-file
+		cluster-signing-key-file root-ca-file service-account-private-key-file`,
+	"kube-scheduler": "authentication-kubeconfig authorization-kubeconfig config kubeconfig",
+}
+
+// OverridesReserved reports whether Talos refuses to define a static pod with the extra arguments.
+func OverridesReserved(program string, extra map[string][]string) bool {
+	return slices.ContainsFunc(strings.Fields(reserved[program]), func(name string) bool { return len(extra[name]) > 0 })
+}

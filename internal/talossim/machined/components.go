@@ -30,6 +30,7 @@ func (k *kubeControl) publishComponents(p config.Provider) {
 		spec := podSpec{name: name, image: image, args: flagset.Format(extra)}
 		spec.version = podVersion{config: m.resourceVersion(r), secrets: secrets}
 		spec.crashes = flagset.CheckKubernetes(name, spec.args) != nil
+		spec.refused = flagset.OverridesReserved(name, extra)
 		if api := c.APIServer(); name == k8s.APIServerID {
 			// Talos versions these files together, so a scheduler change restarts the API server too.
 			spec.version.configFiles = k.configFiles.of(api.AdmissionControl(), api.AuditPolicy(),

@@ -35,6 +35,8 @@ type podSpec struct {
 	version     podVersion
 	// crashes is set if the program rejects args.
 	crashes bool
+	// refused is set if Talos rejects args.
+	refused bool
 }
 
 func (s podSpec) manifest() corev1.Pod {
@@ -123,6 +125,11 @@ func (s *staticPods) publish() {
 		specs = nil
 	case !s.m.etcd.isHealthy():
 		return
+	}
+	for _, spec := range specs {
+		if spec.refused {
+			return // Talos's controller fails and leaves the old definitions.
+		}
 	}
 	for _, name := range staticPodNames() {
 		spec, wanted := specs[name]
