@@ -51,20 +51,6 @@ const (
 	ActUpdateNode ActionKind = "update-node"
 )
 
-// destructive says whether a call of this kind needs the cluster lock.
-func (k ActionKind) destructive() bool {
-	switch k {
-	case ActBootstrap, ActRemoveMember, ActReset, ActReboot, ActShutdown, ActResetMachine, ActDefragment, ActForfeit, ActDeleteNode:
-		return true
-	}
-	return false
-}
-
-// cordoning says whether a call is one of those to the Kubernetes API that need no intent.
-func (k ActionKind) cordoning() bool {
-	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode
-}
-
 // Action is one thing to do, as decided from one look at the machines. It says what it saw, and the gate does it only where
 // the machine still shows that.
 type Action struct {

@@ -85,7 +85,7 @@ func (d *drive) pass() (*Action, error) {
 	if err := d.check(a, in); err != nil {
 		return &a, err
 	}
-	if a.Kind.cordoning() {
+	if a.Kind.idempotent() {
 		d.log = append(d.log, a.String())
 		d.model.askKubernetes(a)
 		return &a, nil
@@ -105,7 +105,7 @@ func (d *drive) pass() (*Action, error) {
 
 // check asks the gate's refusals about an action, as the gate does with what a connection shows.
 func (d *drive) check(a Action, in Input) error {
-	if a.Kind.cordoning() {
+	if a.Kind.idempotent() {
 		return nil
 	}
 	carrier := d.model.nodes[a.carrier()]

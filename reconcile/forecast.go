@@ -150,7 +150,7 @@ func (f *foretelling) act(plan Plan) (acted, refused bool) {
 			f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine, Refused: why})
 			return acted, true
 		}
-		if action.Kind.cordoning() {
+		if action.Kind.idempotent() {
 			f.world.do(action)
 			f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine})
 			if acted = true; action.Kind == ActUpdateNode {
@@ -181,7 +181,7 @@ func (f *foretelling) refusals(state *statefile.State) func(Action) string {
 	in.State = state
 	etcd := sync.OnceValue(func() etcdView { return viewEtcd(&in) })
 	return func(action Action) string {
-		if action.Kind.cordoning() {
+		if action.Kind.idempotent() {
 			return ""
 		}
 		carrier, target := in.Cluster.Machine(action.carrier()), in.Cluster.Machine(action.Machine)
@@ -190,7 +190,7 @@ func (f *foretelling) refusals(state *statefile.State) func(Action) string {
 		}
 		a := attempt{action: action, cluster: in.Cluster.Object, bundleID: in.Cluster.Object.Spec.ID, declared: carrier.Spec.UUID,
 			uuid: action.UUID, boot: action.Boot, facts: action.Facts, state: state, etcd: etcd(), leaseHeld: true, hasDeadline: true,
-			worker: !isControlPlane(target), mode: modeOf(action.Kind), partitions: partitionsOf(action.Kind)}
+			worker: !isControlPlane(target), mode: callSpecs[action.Kind].mode, partitions: callSpecs[action.Kind].partitions}
 		if action.Kind == ActBootstrap {
 			a.against = againstBootstrap(in, state, action.Operation != "")
 		}

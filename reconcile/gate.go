@@ -74,8 +74,12 @@ var errStale = errors.New("the state changed since this was decided; it is decid
 // Do makes one call. A nil error means that it was sent and that its outcome stands in the state, whatever it is; errRefused
 // that it was not sent. Any other error: the state tells, and the next pass reads it.
 func (g *Gate) Do(ctx context.Context, c call) error {
-	if c.action.Kind.cordoning() {
-		return g.cordoning(ctx, c)
+	spec := callSpecs[c.action.Kind]
+	if part := spec.missing(); part != "" {
+		return fmt.Errorf("%s on %s is %w: the call declares no %s", c.action.Kind, c.action.Machine, errRefused, part)
+	}
+	if spec.idempotent {
+		return g.doIdempotent(ctx, c, spec)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*g.Timing.Call)
 	defer cancel()
@@ -110,14 +114,14 @@ func (g *Gate) Do(ctx context.Context, c call) error {
 	if err := ctx.Err(); err != nil {
 		return g.unsent(ctx, intent, "the agent is stopping")
 	}
-	sending, stop := context.WithTimeout(context.WithoutCancel(ctx), g.limit(c.action.Kind))
+	sending, stop := context.WithTimeout(context.WithoutCancel(ctx), spec.timeout(g.Timing))
 	defer stop()
 	age, held := g.Lease.Age()
 	if elapsed := g.Clocks.Now().Since(started); !held || age >= freshLease || elapsed >= freshIntent {
 		return g.unsent(sending, intent, fmt.Sprintf("writing its intent took %s and the lease is %s old (held: %t)",
 			elapsed.Round(time.Millisecond), age.Round(time.Millisecond), held))
 	}
-	err = g.send(sending, session, a, c)
+	err = spec.send(sending, delivery{call: c, spec: spec, gate: g, session: session})
 	// 6.
 	return g.record(sending, c.action, intent, err)
 }
@@ -126,7 +130,7 @@ func (g *Gate) Do(ctx context.Context, c call) error {
 func (g *Gate) look(ctx context.Context, c call) (Session, attempt, error) {
 	a := attempt{
 		action: c.action, cluster: c.cluster, bundleID: g.BundleID, declared: c.declared, state: c.base, etcd: c.etcd, against: c.against,
-		worker: c.worker, mode: modeOf(c.action.Kind), partitions: partitionsOf(c.action.Kind), routed: talos.Routed(ctx),
+		worker: c.worker, mode: callSpecs[c.action.Kind].mode, partitions: callSpecs[c.action.Kind].partitions, routed: talos.Routed(ctx),
 	}
 	_, a.hasDeadline = ctx.Deadline()
 	if c.action.Kind == ActDeleteNode {
@@ -250,35 +254,6 @@ func (g *Gate) intend(ctx context.Context, c call, a attempt) (statefile.Intent,
 	}
 	g.Log.Info("begun", "action", c.action.Kind, "machine", c.action.Machine, "why", c.action.Why, "boot", a.boot, "attempt", intent.Attempt)
 	return intent, nil
-}
-
-// send makes the one call.
-func (g *Gate) send(ctx context.Context, s Session, a attempt, c call) error {
-	switch c.action.Kind {
-	case ActFirstConfig, ActTry, ActConfirm, ActStage:
-		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: c.config, Mode: a.mode, TryFor: g.Timing.tryFor(!c.worker)})
-	case ActBootstrap:
-		return s.Bootstrap(ctx)
-	case ActRemoveMember:
-		return s.RemoveMember(ctx, c.action.Member)
-	case ActReset:
-		return s.Reset(ctx, talos.ResetRequest{Partitions: partitionLabels(a.partitions), Reboot: true})
-	case ActResetMachine:
-		return s.Reset(ctx, talos.ResetRequest{Partitions: partitionLabels(a.partitions), Reboot: !c.action.PowerOff})
-	case ActReboot:
-		return s.Reboot(ctx, talos.RebootDefault)
-	case ActShutdown:
-		return s.Shutdown(ctx, c.action.Force)
-	case ActRestartService:
-		return s.RestartService(ctx, c.action.Service)
-	case ActDefragment:
-		return s.Defragment(ctx)
-	case ActForfeit:
-		return s.ForfeitLeadership(ctx)
-	case ActDeleteNode:
-		return g.Kubernetes.DeleteNode(ctx, c.action.Node, c.action.NodeUID)
-	}
-	return fmt.Errorf("%s is no call that is known: %w", c.action.Kind, talos.ErrNotSent)
 }
 
 // record swaps the outcome into the state.

@@ -10,59 +10,57 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// evictLimit bounds one round of a drain: it asks for each pod by itself.
-const evictLimit = time.Minute
-
 // errNoKubernetes is in the error of a call to the Kubernetes API where the agent has no way to it.
 var errNoKubernetes = errors.New("this agent has no way to the Kubernetes API")
 
-// limit is how long a call may take.
-func (g *Gate) limit(kind ActionKind) time.Duration {
-	if kind == ActDefragment {
-		return g.Timing.Defragment
-	}
-	return g.Timing.Call
-}
-
-// cordoning makes a call to the Kubernetes API that needs a young lease and nothing else: each carries the UID, and where the object
-// is changed its version, of what it was decided on, so that one that is late, or is made twice, does no harm.
-func (g *Gate) cordoning(ctx context.Context, c call) error {
+// doIdempotent makes a call that needs a fresh lease but no intent.
+func (g *Gate) doIdempotent(ctx context.Context, c call, spec callSpec) error {
 	if why := refuseLease(attempt{action: c.action, state: c.base, leaseAge: leaseAge(g.Lease), leaseHeld: held(g.Lease)}); why != "" {
 		return fmt.Errorf("%s on %s is %w: %s", c.action.Kind, c.action.Machine, errRefused, why)
 	}
 	if g.Kubernetes == nil {
 		return fmt.Errorf("%s on %s was not begun: %w", c.action.Kind, c.action.Machine, errNoKubernetes)
 	}
-	ctx, cancel := context.WithTimeout(ctx, evictLimit)
+	ctx, cancel := context.WithTimeout(ctx, spec.timeout(g.Timing))
 	defer cancel()
-	node := kube.Node{Name: c.action.Node, UID: c.action.NodeUID}
-	g.Log.Debug("asked of Kubernetes", "action", c.action.Kind, "node", node.Name, "why", c.action.Why)
-	switch c.action.Kind {
-	case ActCordon:
-		err := g.Kubernetes.Cordon(ctx, node, c.action.Owner)
-		var others *kube.CordonedError
-		if errors.As(err, &others) {
-			return nil // as good; the next look shows whose it is
-		}
-		return err
-	case ActUpdateNode:
-		updater, ok := g.Kubernetes.(nodeUpdater)
-		if !ok {
-			return errors.New("this Kubernetes client cannot set labels and taints")
-		}
-		return updater.UpdateNode(ctx, node, c.action.Set, c.action.Remove)
-	case ActUncordon:
-		_, err := g.Kubernetes.Uncordon(ctx, node, c.action.Owner)
-		return err
+	g.Log.Debug("asked of Kubernetes", "action", c.action.Kind, "node", c.action.Node, "why", c.action.Why)
+	return spec.send(ctx, delivery{call: c, spec: spec, gate: g})
+}
+
+func (d delivery) node() kube.Node { return kube.Node{Name: d.action.Node, UID: d.action.NodeUID} }
+
+func sendCordon(ctx context.Context, d delivery) error {
+	err := d.gate.Kubernetes.Cordon(ctx, d.node(), d.action.Owner)
+	var others *kube.CordonedError
+	if errors.As(err, &others) {
+		return nil // Any cordon will do. The next observation shows its owner.
 	}
-	drain, err := g.Kubernetes.Evict(ctx, node, kube.EvictOptions{Force: c.action.Force})
-	if err != nil {
-		return err
+	return err
+}
+
+func sendUncordon(ctx context.Context, d delivery) error {
+	_, err := d.gate.Kubernetes.Uncordon(ctx, d.node(), d.action.Owner)
+	return err
+}
+
+func sendEvict(ctx context.Context, d delivery) error {
+	drain, err := d.gate.Kubernetes.Evict(ctx, d.node(), kube.EvictOptions{Force: d.action.Force})
+	if err == nil && d.drained != nil {
+		d.drained(d.action.Drain, drain)
 	}
-	if c.drained != nil {
-		c.drained(c.action.Drain, drain)
+	return err
+}
+
+func sendUpdateNode(ctx context.Context, d delivery) error {
+	updater, ok := d.gate.Kubernetes.(nodeUpdater)
+	if !ok {
+		return errors.New("this Kubernetes client cannot set labels and taints")
 	}
-	return nil
+	return updater.UpdateNode(ctx, d.node(), d.action.Set, d.action.Remove)
+}
+
+func sendDeleteNode(ctx context.Context, d delivery) error {
+	return d.gate.Kubernetes.DeleteNode(ctx, d.action.Node, d.action.NodeUID)
 }
 
 func leaseAge(l Lease) time.Duration { age, _ := l.Age(); return age }

@@ -370,7 +370,7 @@ func (m *model) apply(a Action) (statefile.Outcome, error) {
 		m.said = m.kept
 		return statefile.OutcomeUnknown, nil
 	}
-	if a.Kind.cordoning() || a.Kind == ActDeleteNode {
+	if a.Kind.idempotent() || a.Kind == ActDeleteNode {
 		m.askKubernetes(a)
 		return statefile.OutcomeOK, nil
 	}

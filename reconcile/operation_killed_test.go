@@ -251,7 +251,7 @@ func (k killed) completed(t *testing.T, w *world) {
 	for call, count := range w.model.accepted {
 		kind := ActionKind(strings.Fields(call)[0])
 		switch {
-		case kind.cordoning(): // is made again as often as need be
+		case kind.idempotent(): // is made again as often as need be
 		case slices.Contains(k.unsure, kind):
 			require.LessOrEqual(t, count, 1+resumed, call)
 		default:

@@ -15,7 +15,7 @@ func changedNothing(op *statefile.OperationState) bool {
 		return false
 	}
 	for call, times := range op.Sent {
-		if times > 0 && call != stepRequested && !ActionKind(call).cordoning() {
+		if times > 0 && call != stepRequested && !ActionKind(call).idempotent() {
 			return false
 		}
 	}

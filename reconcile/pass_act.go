@@ -43,7 +43,7 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in Input) 
 		if action.Kind == ActUpdateNode {
 			continue
 		}
-		if action.Kind.cordoning() {
+		if action.Kind.idempotent() {
 			return false, nil // pods need a moment to go: the next look comes when the pass is over
 		}
 		acted = true
@@ -79,7 +79,7 @@ func (w *worker) settled(ctx context.Context, base *statefile.State) (*statefile
 // call puts together what an action is sent with.
 func (w *worker) call(desired Cluster, action Action, in Input, base *statefile.State) (call, error) {
 	carrier, found := reached(desired, base, action.carrier())
-	if !found && !action.Kind.cordoning() { // what is asked of Kubernetes is carried by no machine
+	if !found && !action.Kind.idempotent() { // what is asked of Kubernetes is carried by no machine
 		return call{}, trouble("NotDone", "%s on %s: the machine is neither in Git nor in the state any more", action.Kind, action.Machine)
 	}
 	c := call{action: action, cluster: desired.Object, declared: carrier.uuid, base: base, target: carrier.Target}
@@ -88,13 +88,14 @@ func (w *worker) call(desired Cluster, action Action, in Input, base *statefile.
 	if m, found := reached(desired, base, action.Machine); found {
 		c.worker = !m.ControlPlane
 	}
-	if asksEtcd(action) && base.Bootstrap != nil && !c.worker {
+	spec := callSpecs[action.Kind]
+	if spec.quorum != leavesEtcdAlone && base.Bootstrap != nil && !c.worker {
 		c.lookAtEtcd = func(ctx context.Context) etcdView { return w.etcdNow(ctx, desired, in) }
 	}
-	switch action.Kind {
-	case ActBootstrap:
+	switch {
+	case action.Kind == ActBootstrap:
 		c.against = againstBootstrap(in, base, action.Operation != "")
-	case ActFirstConfig, ActTry, ActConfirm, ActStage:
+	case spec.mode != "":
 		target := desired.Machine(action.Machine)
 		if target == nil {
 			return call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git", action.Kind, action.Machine)
@@ -127,15 +128,6 @@ func reached(desired Cluster, s *statefile.State, name string) (reachable, bool)
 		return reachable{}, false
 	}
 	return reachable{talos.Target{Name: name, Endpoint: m.Address, ControlPlane: m.Role == string(schema.RoleControlPlane)}, m.UUID}, true
-}
-
-// asksEtcd says whether a call rests on what etcd says at its very moment.
-func asksEtcd(a Action) bool {
-	switch a.Kind {
-	case ActReset, ActReboot, ActShutdown, ActResetMachine, ActRemoveMember, ActDefragment, ActForfeit:
-		return true
-	}
-	return false
 }
 
 // etcdNow asks every control plane for its etcd.

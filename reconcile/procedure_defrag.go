@@ -80,23 +80,23 @@ func nextDefragment(s situation) move {
 
 // resolveDefragment wants the machine's own reply, and no alarm left: Ichor disarms none, since what filled the database is a person's to
 // see. Without a reply the member must answer again, and what became of it stays unknown.
-func resolveDefragment(in *Input, intent statefile.Intent) ended {
+func resolveDefragment(s situation, intent statefile.Intent) ended {
 	name := intent.Machine
-	seen, ok := in.see(name)
+	seen, ok := s.in.see(name)
 	answers := ok && seen.Etcd.MemberID != 0 && seen.Etcd.ServiceHealthy == talos.Yes
-	age := in.age(intent)
+	age := s.in.age(intent)
 	switch {
 	case answers && len(seen.Etcd.Alarms) > 0 && intent.Outcome == statefile.OutcomeOK:
 		return ended{result: resolveGiven, say: "it replied, and an alarm stands", failure: fmt.Sprintf("etcd on %s is defragmented (its database takes %s, of which %s are in use), "+
 			"and an alarm stands: %s; Ichor disarms none: see that there is room, and then talosctl -n %s etcd alarm disarm", name, size(seen.Etcd.DBSize),
-			size(seen.Etcd.DBSizeInUse), seen.Etcd.Alarms[0].Kind, in.endpoint(name))}
+			size(seen.Etcd.DBSizeInUse), seen.Etcd.Alarms[0].Kind, s.in.endpoint(name))}
 	case answers && len(seen.Etcd.Errors) == 0 && intent.Outcome == statefile.OutcomeOK:
 		return ended{result: resolveDone, say: "it replied, and its etcd answers"}
-	case answers && intent.Outcome == statefile.OutcomeUnknown, answers && intent.Outcome == "" && age >= in.Timing.Patience:
+	case answers && intent.Outcome == statefile.OutcomeUnknown, answers && intent.Outcome == "" && age >= s.in.Timing.Patience:
 		return ended{result: resolveGiven, say: "its etcd answers again, and what became of the defragmentation is not known", failure: fmt.Sprintf("what became of the defragmentation on "+
 			"%s is not known (%s); its etcd answers again, and its database takes %s, of which %s are in use: it is done again only when this operation is resumed", name,
 			nameOr(intent.Message, "no answer came"), size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}
-	case age >= in.Timing.Defragment+in.Timing.ComeBack:
+	case age >= s.in.Timing.Defragment+s.in.Timing.ComeBack:
 		return ended{result: resolveGiven, say: "its etcd doesn't answer", failure: fmt.Sprintf("etcd on %s has not answered since it was defragmented (its service is %s): %s",
 			name, nameOr(seen.Etcd.Service, "not listed"), nameOr(seen.Etcd.ServiceMessage, "no message"))}
 	}

@@ -45,14 +45,14 @@ func nextForfeit(s situation) move {
 }
 
 // resolveForfeit waits for another leader.
-func resolveForfeit(in *Input, intent statefile.Intent) ended {
+func resolveForfeit(s situation, intent statefile.Intent) ended {
 	name := intent.Machine
-	seen, ok := in.see(name)
-	age := in.age(intent)
+	seen, ok := s.in.see(name)
+	age := s.in.age(intent)
 	switch {
 	case ok && seen.Etcd.Leader != 0 && seen.Etcd.MemberID != 0 && !leads(seen):
 		return ended{result: resolveDone, say: "another member leads"}
-	case ok && leads(seen) && age >= in.Timing.ServiceQuiet && intent.Outcome != "" || age >= in.Timing.Patience:
+	case ok && leads(seen) && age >= s.in.Timing.ServiceQuiet && intent.Outcome != "" || age >= s.in.Timing.Patience:
 		e := ended{result: resolveGiven, say: "it still leads"}
 		switch {
 		case !ok:

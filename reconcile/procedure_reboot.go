@@ -95,7 +95,7 @@ func (s situation) held(machine, why, wait string) (move, bool) {
 // untouched says whether nothing was done for the operation yet, to no machine and in no Node.
 func (s situation) untouched() bool {
 	for kind, calls := range s.op.Sent {
-		if calls > 0 && !ActionKind(kind).cordoning() {
+		if calls > 0 && !ActionKind(kind).idempotent() {
 			return false
 		}
 	}

@@ -79,21 +79,21 @@ func (s situation) readyAgain(name, id string) move {
 }
 
 // resolveRestartService waits for a later start of the service, healthy.
-func resolveRestartService(in *Input, intent statefile.Intent) ended {
+func resolveRestartService(s situation, intent statefile.Intent) ended {
 	id, name := intent.Facts["service"], intent.Machine
-	seen, ok := in.see(name)
+	seen, ok := s.in.see(name)
 	service, _ := serviceOf(seen, id)
 	again := ok && service.State == "Running" && !service.Started.IsZero() && startedFact(seen.Services, id) != intent.Facts["started"]
-	age := in.age(intent)
+	age := s.in.age(intent)
 	switch {
 	case again && service.Healthy != talos.No:
 		return ended{result: resolveDone, say: id + " started again"}
-	case !again && intent.Outcome == statefile.OutcomeUnknown && intent.Message != "" && age >= in.Timing.ServiceQuiet:
+	case !again && intent.Outcome == statefile.OutcomeUnknown && intent.Message != "" && age >= s.in.Timing.ServiceQuiet:
 		return ended{result: resolveGiven, say: "it did not start again", failure: fmt.Sprintf("%s did not restart %s: %s", name, id, intent.Message)}
-	case age >= in.Timing.Patience && !again:
+	case age >= s.in.Timing.Patience && !again:
 		return ended{result: resolveGiven, say: "it was not seen to start again", failure: fmt.Sprintf("%s was not seen to start again on %s within %s (it is %s; the answer was: %s)",
-			id, name, in.Timing.Patience, nameOr(service.State, "not listed"), nameOr(intent.Message, nameOr(string(intent.Outcome), "none")))}
-	case age >= in.Timing.ComeBack:
+			id, name, s.in.Timing.Patience, nameOr(service.State, "not listed"), nameOr(intent.Message, nameOr(string(intent.Outcome), "none")))}
+	case age >= s.in.Timing.ComeBack:
 		return ended{result: resolveGiven, say: "it is not healthy", failure: fmt.Sprintf("%s started again on %s and is not healthy: %s", id, name, service.Message)}
 	}
 	return waiting(fmt.Sprintf("%s is restarted on %s: it is %s", id, name, nameOr(service.State, "not listed")))

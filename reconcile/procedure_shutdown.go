@@ -114,28 +114,28 @@ func (s situation) resting(name string) move {
 
 // resolveShutdown waits until a machine is off: it has given no answer for a while, and somebody else says the same. A machine that can't be
 // reached isn't off, and one that is forgotten while it runs would be missed by nobody.
-func resolveShutdown(in *Input, op *statefile.OperationState, intent statefile.Intent) ended {
+func resolveShutdown(s situation, intent statefile.Intent) ended {
 	name := intent.Machine
-	seen, ok := in.see(name)
-	late := in.age(intent) >= in.Timing.Return
+	seen, ok := s.in.see(name)
+	late := s.in.age(intent) >= s.in.Timing.Return
 	switch {
-	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK && op.SilentSince.IsZero():
+	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK && s.op.SilentSince.IsZero():
 		return ended{result: resolveGiven, say: "it runs another boot, and nobody saw it off", failure: fmt.Sprintf("%s runs another boot, and whether it was asked to shut down is not "+
 			"known (%s); nobody saw it off: cancel this operation, and sign another if it is to be off", name, nameOr(intent.Message, "who was to ask ended over it"))}
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
 		return ended{result: resolveDone, say: "it runs another boot"}
 	case ok && late:
 		return ended{result: resolveGiven, say: "it is still up", failure: fmt.Sprintf("%s did not shut down within %s (%s%s); it is not asked twice by one operation: "+
-			"look at its console, cancel this operation and sign another", name, in.Timing.Return, stillThere(in, intent), answered(intent))}
+			"look at its console, cancel this operation and sign another", name, s.in.Timing.Return, stillThere(s.in, intent), answered(intent))}
 	case ok:
-		op.SilentSince, op.Heartbeat = time.Time{}, time.Time{}
-		return waiting(fmt.Sprintf("%s was asked to shut down at %s: %s", name, intent.At.Format("15:04:05Z"), stillThere(in, intent)))
+		s.op.SilentSince, s.op.Heartbeat = time.Time{}, time.Time{}
+		return waiting(fmt.Sprintf("%s was asked to shut down at %s: %s", name, intent.At.Format("15:04:05Z"), stillThere(s.in, intent)))
 	}
-	off, say := goneSilent(in, op, name, in.Timing.Silent)
+	off, say := goneSilent(s.in, s.op, name, s.in.Timing.Silent)
 	switch {
 	case off:
 		return ended{result: resolveDone, say: say}
-	case late && in.watchedFor(in.Timing.Silent):
+	case late && s.in.watchedFor(s.in.Timing.Silent):
 		return ended{result: resolveGiven, say: say, failure: fmt.Sprintf("%s was asked to shut down, and that it is off is not certain: %s; look at it: once it is off, or "+
 			"is back, resume this operation", name, say)}
 	}

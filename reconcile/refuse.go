@@ -27,31 +27,6 @@ type wipe struct {
 	Wipe  bool
 }
 
-// modeOf is how the config of a call is applied; empty for calls without one.
-func modeOf(kind ActionKind) talos.ApplyMode {
-	switch kind {
-	case ActFirstConfig, ActConfirm:
-		return talos.ApplyNoReboot
-	case ActTry:
-		return talos.ApplyTry
-	case ActStage:
-		return talos.ApplyStaged
-	}
-	return ""
-}
-
-// partitionsOf are what a reset wipes.
-func partitionsOf(kind ActionKind) []wipe {
-	switch kind {
-	case ActReset:
-		return []wipe{{Label: "EPHEMERAL", Wipe: true}}
-	case ActResetMachine:
-		// Talos wipes them in this order and stops at the first that fails. STATE comes last: a machine in maintenance mode has lost EPHEMERAL too.
-		return []wipe{{Label: "EPHEMERAL", Wipe: true}, {Label: "STATE", Wipe: true}}
-	}
-	return nil
-}
-
 // attempt is a call as it is about to be made, with everything a refusal can rest on.
 type attempt struct {
 	action Action
@@ -101,12 +76,12 @@ func refuseForm(a attempt) string {
 	case !a.hasDeadline:
 		return "it has no deadline, and a node may never answer"
 	}
-	switch a.action.Kind {
-	case ActFirstConfig, ActTry, ActConfirm, ActStage:
+	switch spec := callSpecs[a.action.Kind]; {
+	case spec.mode != "":
 		if a.mode != talos.ApplyNoReboot && a.mode != talos.ApplyStaged && a.mode != talos.ApplyTry {
 			return fmt.Sprintf("mode %q may reboot the machine (a config without a mode does); want NO_REBOOT, STAGED or TRY", a.mode)
 		}
-	case ActReset, ActResetMachine:
+	case spec.partitions != nil:
 		if len(a.partitions) == 0 {
 			return "a reset without partitions wipes the whole disk; name EPHEMERAL, STATE or both"
 		}
@@ -162,33 +137,19 @@ func refuseFacts(a attempt) string {
 
 // neededFacts are those without which a call of a kind is never made.
 func neededFacts(a Action) []string {
-	switch a.Kind {
-	case ActFirstConfig:
-		return []string{"mode"}
-	case ActTry, ActConfirm, ActStage:
-		return []string{"active", "persistent"}
-	case ActBootstrap, ActReset:
-		return []string{"data"}
-	case ActReboot:
-		if a.Lock == lockJoins {
-			return []string{"data"} // only a machine without any is rebooted to mend its join
-		}
-	case ActRemoveMember:
-		return []string{"member"}
-	case ActRestartService:
-		return []string{"started"}
-	case ActDefragment, ActForfeit:
-		return []string{"leads"}
-	case ActDeleteNode:
-		return []string{"node"}
+	if a.Kind == ActReboot && a.Lock == lockJoins {
+		return []string{"data"} // Only a machine without etcd data is rebooted to repair its join.
 	}
-	return nil
+	return callSpecs[a.Kind].facts
 }
+
+// readableFacts are those that readFacts and lookAtNode can read.
+var readableFacts = []string{"mode", "data", "member", "active", "persistent", "started", "leads", "node"}
 
 // checkedFacts are the facts that the gate reads again. The others only explain.
 func checkedFacts(a Action) []string {
 	var keys []string
-	for _, key := range []string{"mode", "data", "member", "active", "persistent", "started", "leads", "node"} {
+	for _, key := range readableFacts {
 		if _, is := a.Facts[key]; is {
 			keys = append(keys, key)
 		}
@@ -198,26 +159,19 @@ func checkedFacts(a Action) []string {
 
 // refuseLease wants the right to act: a young lease, a free or own lock, and no other call whose end isn't known.
 func refuseLease(a attempt) string {
-	switch {
+	switch lock := callSpecs[a.action.Kind].lock; {
 	case !a.leaseHeld:
 		return "the lease of this cluster's shard is not held; another agent may be acting"
 	case a.leaseAge >= freshLease:
 		return fmt.Sprintf("the lease was last renewed %s ago, and only one younger than %s serves", a.leaseAge.Round(time.Millisecond), freshLease)
 	case a.state.Intent != nil:
 		return fmt.Sprintf("what became of %s on %s is not known yet", a.state.Intent.Action, a.state.Intent.Machine)
-	case a.state.Lock != nil && a.state.Lock.Holder != a.action.Lock && !besideOwnLock(a):
+	case a.state.Lock != nil && a.state.Lock.Holder != a.action.Lock && (lock != lockShared || !ownLock(a.state.Lock)):
 		return fmt.Sprintf("the cluster lock is held by %s (%s)", a.state.Lock.Holder, a.state.Lock.Reason)
-	case a.action.Kind.destructive() && a.action.Lock == "":
+	case lock == lockRequired && a.action.Lock == "":
 		return "it needs the cluster lock and asks for none"
 	}
 	return ""
-}
-
-// besideOwnLock says whether the call may be made while another of the agent's own acts holds the lock: a first config disturbs
-// nothing that runs, and a machine that waits for one may be what the others wait for; nor does a cordon disturb anything that is lifted,
-// which an operation that is over left behind.
-func besideOwnLock(a attempt) bool {
-	return (a.action.Kind == ActFirstConfig || a.action.Kind == ActUncordon) && ownLock(a.state.Lock)
 }
 
 // refuseBootstrap keeps a second bootstrap from ever being sent.
@@ -248,13 +202,8 @@ func refuseBootstrap(a attempt) string {
 // refuseQuorum keeps etcd able to decide: for good, and meanwhile where it has two or more members. A signed operation doesn't even
 // begin while a member is missing.
 func refuseQuorum(a attempt) string {
-	switch a.action.Kind {
-	case ActReset, ActReboot, ActShutdown, ActResetMachine:
-		if a.worker {
-			return ""
-		}
-	case ActRemoveMember, ActDefragment, ActForfeit:
-	default:
+	policy := callSpecs[a.action.Kind].quorum
+	if policy == leavesEtcdAlone || a.worker && policy != removesMember && policy != pausesMember {
 		return ""
 	}
 	if a.etcd.split != "" {
@@ -269,26 +218,26 @@ func refuseQuorum(a attempt) string {
 		}
 		return "no control plane gives a member list, so whether etcd would keep its quorum is not known; wait for etcd, or restore it"
 	}
-	if a.action.Kind == ActRemoveMember {
-		if why := refuseMissing(a); why != "" {
-			return why
-		}
-		voters, healthy, _ := a.etcd.quorum()
-		return quorumWithoutMember(a, voters, healthy)
-	}
 	if why := refuseMissing(a); why != "" {
 		return why
 	}
 	name := a.action.Machine
-	if a.action.Kind == ActReset && a.etcd.isVoter(name) && a.etcd.voters() == 1 {
-		return fmt.Sprintf("%s is the only etcd member, and its data would be lost for good; take a backup and restore it instead", name)
-	}
-	if a.action.Kind == ActResetMachine {
+	switch policy {
+	case pausesMember:
+		return ""
+	case removesMember:
+		voters, healthy, _ := a.etcd.quorum()
+		return quorumWithoutMember(a, voters, healthy)
+	case erasesMember:
+		if a.etcd.isVoter(name) && a.etcd.voters() == 1 {
+			return fmt.Sprintf("%s is the only etcd member, and its data would be lost for good; take a backup and restore it instead", name)
+		}
+	case erasesFormerMember:
 		if member, may := a.etcd.mayHold(name); may {
 			return fmt.Sprintf("%s is still a member of etcd, or may be one (%s), and etcd would miss it; it is taken out of etcd first", name, member)
 		}
 	}
-	if why := quorumWithout(a.etcd, name); why != "" && a.action.Kind != ActDefragment && a.action.Kind != ActForfeit {
+	if why := quorumWithout(a.etcd, name); why != "" {
 		return why + "; wait until all have joined"
 	}
 	return ""

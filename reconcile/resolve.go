@@ -113,11 +113,10 @@ func resolve(in *Input, next *statefile.State, etcd etcdView) (resolution, strin
 	switch kind := ActionKind(intent.Action); {
 	case intent.Operation != "" && kind != ActBootstrap:
 		result, say = resolveOperation(in, next, intent, etcd)
+	case callSpecs[kind].resolveOwn == nil:
+		return resolveWait, fmt.Sprintf("%s was begun by another version of Ichor, which must finish it", what)
 	default:
-		var known bool
-		if result, say, known = resolveOwn(in, next, intent, etcd); !known {
-			return resolveWait, fmt.Sprintf("%s was begun by another version of Ichor, which must finish it", what)
-		}
+		result, say = callSpecs[kind].resolveOwn(in, next, intent, etcd)
 	}
 	if result != resolveWait {
 		next.Intent = nil
@@ -132,27 +131,12 @@ func resolve(in *Input, next *statefile.State, etcd etcdView) (resolution, strin
 	return result, fmt.Sprintf("%s: %s", what, say)
 }
 
-// resolveOwn looks for the end of one of the agent's own acts; known is false for what this version doesn't do.
-func resolveOwn(in *Input, next *statefile.State, intent statefile.Intent, etcd etcdView) (result resolution, say string, known bool) {
-	switch ActionKind(intent.Action) {
-	case ActFirstConfig:
-		result, say = resolveFirstConfig(in, next, intent)
-	case ActBootstrap:
-		result, say = resolveBootstrap(in, next, intent, etcd)
-	case ActTry, ActConfirm, ActStage:
-		result, say = resolveConfig(in, next, intent)
-	case ActRemoveMember:
-		result, say = resolveRemoval(in, next, intent, etcd)
-	case ActReset, ActReboot:
-		if r := next.Rollout; r != nil && r.Phase == phaseReboot && r.Machine == intent.Machine && intent.Digest != "" {
-			result, say = resolveRolledReboot(in, next, intent)
-			break
-		}
-		result, say = resolveMending(in, next, intent, etcd)
-	default:
-		return resolveWait, "", false
+// resolveOwnReboot tells a rolling reboot from one that repairs a join.
+func resolveOwnReboot(in *Input, next *statefile.State, intent statefile.Intent, etcd etcdView) (resolution, string) {
+	if r := next.Rollout; r != nil && r.Phase == phaseReboot && r.Machine == intent.Machine && intent.Digest != "" {
+		return resolveRolledReboot(in, next, intent)
 	}
-	return result, say, true
+	return resolveMending(in, next, intent, etcd)
 }
 
 // noEffect says whether a call without a certain outcome may be taken as not sent, the machine showing no trace of it: the
@@ -179,7 +163,7 @@ func (in *Input) age(intent statefile.Intent) time.Duration {
 	return age
 }
 
-func resolveFirstConfig(in *Input, next *statefile.State, intent statefile.Intent) (resolution, string) {
+func resolveFirstConfig(in *Input, next *statefile.State, intent statefile.Intent, _ etcdView) (resolution, string) {
 	memory := next.Machines[intent.Machine]
 	seen, ok := in.see(intent.Machine)
 	switch {
@@ -234,7 +218,7 @@ func resolveBootstrap(in *Input, next *statefile.State, intent statefile.Intent,
 	return resolveWait, "it has no etcd data yet"
 }
 
-func resolveConfig(in *Input, next *statefile.State, intent statefile.Intent) (resolution, string) {
+func resolveConfig(in *Input, next *statefile.State, intent statefile.Intent, _ etcdView) (resolution, string) {
 	memory := next.Machines[intent.Machine]
 	if memory == nil || next.Rollout == nil {
 		return resolveGiven, "the machine is no longer known"

@@ -23,13 +23,15 @@ func waiting(say string) ended { return ended{result: resolveWait, say: say} }
 func resolveOperation(in *Input, next *statefile.State, intent statefile.Intent, etcd etcdView) (resolution, string) {
 	op := operationOf(next, intent.Operation)
 	var e ended
-	switch {
+	switch resolver := callSpecs[ActionKind(intent.Action)].resolveSigned; {
 	case intent.Outcome == statefile.OutcomeRefused:
 		e = refusedByMachine(intent)
 	case op == nil:
 		return resolveWait, "the operation that asked for it is not known"
+	case resolver == nil:
+		e = waiting("it was begun by another version of Ichor, which must finish it")
 	default:
-		e = resolveCall(in, next, op, intent, etcd)
+		e = resolver(situation{decision: &decision{in: in, next: next, etcd: etcd}, op: op}, intent)
 	}
 	if op == nil {
 		return e.result, e.say
@@ -44,28 +46,6 @@ func resolveOperation(in *Input, next *statefile.State, intent statefile.Intent,
 		op.FailureReason = e.failure
 	}
 	return e.result, e.say
-}
-
-func resolveCall(in *Input, next *statefile.State, op *statefile.OperationState, intent statefile.Intent, etcd etcdView) ended {
-	switch ActionKind(intent.Action) {
-	case ActReboot:
-		return resolveReboot(in, intent)
-	case ActShutdown:
-		return resolveShutdown(in, op, intent)
-	case ActRestartService:
-		return resolveRestartService(in, intent)
-	case ActDefragment:
-		return resolveDefragment(in, intent)
-	case ActForfeit:
-		return resolveForfeit(in, intent)
-	case ActRemoveMember:
-		return resolveLeave(in, next, op, intent, etcd)
-	case ActResetMachine:
-		return resolveWipe(in, next, op, intent)
-	case ActDeleteNode:
-		return resolveDeleteNode(in, next, op, intent)
-	}
-	return waiting("it was begun by another version of Ichor, which must finish it")
 }
 
 // refusedByMachine ends a call of which it is certain that nothing was begun: the machine said so, or this program never sent it.

@@ -14,7 +14,7 @@ import (
 // TestMaintenanceModeShowsThatAllWasWiped: Talos wipes one partition after the other and ends at the first that it can't, and a machine without
 // STATE is in maintenance mode whatever else it holds.
 func TestMaintenanceModeShowsThatAllWasWiped(t *testing.T) {
-	require.Equal(t, []string{"EPHEMERAL", "STATE"}, partitionLabels(partitionsOf(ActResetMachine)))
+	require.Equal(t, []string{"EPHEMERAL", "STATE"}, partitionLabels(callSpecs[ActResetMachine].partitions))
 }
 
 // TestOnlyAWipeOfItsOwnIsCalledOne: a machine that was in maintenance mode before its removal may hold everything but its config.
