@@ -44,17 +44,9 @@ func describe(cluster Cluster, state *statefile.State, op *schema.TalosOperation
 	d.plan.Blockers = append(d.plan.Blockers, objections...)
 	d.confirmed()
 	d.others()
-	switch {
-	case op.Spec.Node != nil:
-		d.node(*op.Spec.Node)
-	case op.Spec.EtcdBackup != nil:
-		d.backup(op.Spec.EtcdBackup.BackupRef.Name)
-	case op.Spec.EtcdRestore != nil:
-		d.restore(*op.Spec.EtcdRestore)
-	case op.Spec.Adopt != nil:
-		d.adopt(op.Spec.Adopt.MachineRef)
-	case op.Spec.Bootstrap != nil:
-		d.bootstrap(op.Spec.Bootstrap.MachineRef)
+	switch proc, found := procedureFor(op.Spec); {
+	case found:
+		proc.describe(d)
 	case op.Spec.Resume != nil:
 		d.resume(*op.Spec.Resume)
 	case op.Spec.Cancel != nil:

@@ -50,8 +50,9 @@ func DescribeRestore(cluster Cluster, state *statefile.State, op *schema.TalosOp
 	return describe(cluster, state, op, &known, objections...)
 }
 
-// restore describes a restore.
-func (d *description) restore(restore schema.RestoreOperation) {
+// describeRestore describes a restore.
+func describeRestore(d *description) {
+	restore := *d.spec.EtcdRestore
 	forecast := d.forecastRestore(restore)
 	d.restores(restore)
 	d.restoreSteps(restore, forecast)

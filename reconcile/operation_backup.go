@@ -101,3 +101,22 @@ func (o BackupOrder) place(s *statefile.State) error {
 	memory.Request = &statefile.BackupRequest{Digest: o.Digest, At: o.At}
 	return nil
 }
+
+func describeBackup(d *description) {
+	name := d.spec.EtcdBackup.BackupRef.Name
+	where := ""
+	for _, b := range d.cluster.Backups {
+		if b.Metadata.Name != name {
+			continue
+		}
+		if s3 := b.Spec.Destination.S3; s3 != nil {
+			where = fmt.Sprintf(" to s3://%s/%s", s3.Bucket, s3.Prefix)
+		}
+		if b.Spec.Suspend {
+			d.block("the backup %s is suspended and takes no snapshots; set spec.suspend: false in %s", name, b.Source.File)
+		}
+	}
+	d.step("a snapshot is taken from a healthy control plane, a follower before the leader, and its digest is checked")
+	d.step("it is sealed and uploaded%s, and then the retention of %s is applied", where, name)
+	d.warn("it is asked for once, whether it succeeds or not; the schedule counts from it")
+}

@@ -43,6 +43,8 @@ type procedure struct {
 	// next decides the next move. It is called again and again until it says done or pause, by this process or the next one, and
 	// rests on the state and the machines alone.
 	next func(situation) move
+	// describe writes the plan that is shown before signing.
+	describe func(*description)
 	// lock says whether the cluster lock is held from start to end.
 	lock bool
 }

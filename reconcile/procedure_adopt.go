@@ -63,3 +63,15 @@ func (s situation) adopted(name string, seen Seen) string {
 	}
 	return said + "; what differs from Git" + inLines(seen.Config.Diff) + " is rolled out next"
 }
+
+func describeAdopt(d *description) {
+	ref := d.spec.Adopt.MachineRef
+	name := ref.Name
+	d.target(ref)
+	d.step("from then on Ichor changes %s: its config becomes what Git says, live where Talos can, staged for a reboot where it can't", name)
+	d.warn("'ichor plan --live' shows the changes; what stands in the machine's config and not in Git goes")
+	d.warn("if %s is managed by another Ichor, this one takes it over; stop the other one first", name)
+	if d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Managed && d.lastSeen(name) != "ManagedElsewhere" {
+		d.block("%s is managed by this Ichor already, so nothing would change", name)
+	}
+}

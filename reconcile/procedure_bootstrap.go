@@ -53,3 +53,23 @@ func nextSignedBootstrap(s situation) move {
 		Facts: map[string]string{"data": seen.Etcd.Data.Presence()},
 		Why:   fmt.Sprintf("%s permits it, whatever speaks of a past", s.op.Name)}}
 }
+
+func describeBootstrap(d *description) {
+	ref := d.spec.Bootstrap.MachineRef
+	name := ref.Name
+	d.target(ref)
+	d.step("it starts when every wanted control plane is configured, booted, and holds no etcd data")
+	d.step("etcd begins anew on %s, empty, although there may have been one: that is asked for once in a cluster's life", name)
+	d.step("the other control planes join it")
+	d.warn("what an etcd of %s held before is not in it; to keep that, restore a snapshot ('ichor restore --recover-cluster') instead", d.cluster.Name())
+	d.warn("if another etcd of %s is alive somewhere, there are two clusters afterwards", d.cluster.Name())
+	if d.state != nil && d.state.Bootstrap != nil {
+		record := d.state.Bootstrap
+		when := "was begun"
+		if !record.Done.IsZero() {
+			when = "was done"
+		}
+		d.block("the bootstrap of %s %s on %s at %s, and a second one would make a second cluster", d.cluster.Name(), when, record.Machine,
+			record.At.UTC().Format(time.RFC3339))
+	}
+}

@@ -111,3 +111,19 @@ func size(bytes int64) string {
 	}
 	return fmt.Sprintf("%d MiB", bytes/mib)
 }
+
+func describeDefragment(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
+	name, allowLeader := node.MachineRef.Name, node.AllowLeader
+	only := len(d.controlPlanes()) == 1
+	d.step("it starts when all etcd members are there and healthy")
+	d.step("the database of %s is defragmented, which may take 10 minutes; the member answers nothing meanwhile", name)
+	d.step("afterwards etcd must have no alarms; Ichor doesn't disarm any")
+	switch {
+	case only:
+		d.warn("%s is the only etcd member: the Kubernetes API of %s answers nothing until it is done", name, d.cluster.Name())
+	case allowLeader:
+		d.warn("if %s leads etcd, writes pause while it is defragmented", name)
+	default:
+		d.warn("if %s leads etcd the operation pauses, and nothing is defragmented; give --allow-leader, or have it forfeit its leadership first", name)
+	}
+}

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"fmt"
 
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -66,4 +67,14 @@ func resolveForfeit(s situation, intent statefile.Intent) ended {
 		return e
 	}
 	return waiting(fmt.Sprintf("%s hands the leadership on", name))
+}
+
+func describeForfeit(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
+	name := node.MachineRef.Name
+	d.step("it starts when %s leads etcd and all members are there and healthy", name)
+	d.step("%s hands its leadership over; it is done when it reports another leader", name)
+	d.warn("writes pause for the moment of the election")
+	if members := d.controlPlanes(); len(members) == 1 {
+		d.block("%s is the only control plane, so no other member can lead", members[0])
+	}
 }

@@ -211,3 +211,22 @@ func nodeReturned(in *Input, name string) string {
 	}
 	return ""
 }
+
+func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
+	name, controlPlane := node.MachineRef.Name, m != nil && isControlPlane(m)
+	if controlPlane {
+		d.away(name, "away", "until it is back")
+		d.step("it starts when %s is Ready and etcd is healthy: all of its members joined", name)
+	} else if d.spec.Node.SkipDrain {
+		d.step("it starts when %s is Ready", name)
+	} else {
+		d.step("it starts when %s is Ready and another node can take its pods", name)
+	}
+	d.evacuates(name)
+	d.step("%s is rebooted, once", name)
+	back := "be Ready"
+	if controlPlane {
+		back = "be Ready, and rejoin etcd"
+	}
+	d.step("it has 20 minutes to show another boot ID and to %s; then what Ichor cordoned takes pods again", back)
+}

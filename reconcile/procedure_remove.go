@@ -474,3 +474,73 @@ func removing(s *statefile.State, name string) *statefile.OperationState {
 	}
 	return nil
 }
+
+func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
+	name := node.MachineRef.Name
+	controlPlane := m != nil && isControlPlane(m) || d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Role == string(schema.RoleControlPlane)
+	if node.Gone {
+		d.step("it starts only while %s gives no answer", name)
+	} else {
+		d.step("it starts when %s answers, since it is to be wiped; one that is off for good is removed with --gone", name)
+	}
+	neverJoined := node.Gone && d.state != nil && beforeBootstrap(d.state)
+	if controlPlane && !neverJoined {
+		d.removalQuorum(name, node.Gone)
+	}
+	if !node.Gone {
+		d.warn("everything on the system disk of %s is lost: its config, pods, images, local and hostPath volumes", name)
+		d.drains(name)
+	}
+	if controlPlane && !neverJoined {
+		d.step("its etcd member is removed through another control plane, by an ID that was compared with the machine")
+	}
+	switch {
+	case node.Gone:
+		d.step("%s itself is not touched, because it is off for good", name)
+		d.warn("%s must never be switched on again as it is: it holds this cluster's secrets and data; wipe it before it serves for anything else", name)
+	case node.Then == "reboot":
+		d.step("Talos wipes STATE and EPHEMERAL of %s and reboots it; it is done when %s is seen in maintenance mode", name, name)
+	default:
+		d.step("Talos wipes STATE and EPHEMERAL of %s and powers it off; 15 minutes without an answer count as off", name)
+		d.warn("a machine that is off can't say whether its wipe succeeded; --then reboot lets it be seen")
+	}
+	if !neverJoined {
+		d.step("the Kubernetes Node of %s is deleted", name)
+	}
+	if controlPlane && node.Gone {
+		d.warn("a replacement comes afterwards: it can't join while a dead member is listed")
+	}
+	if m != nil {
+		d.warn("%s stays Removed, and gets no config again, until a revision without its YAML (%s) was seen; take the file out of Git", name, m.Source.File)
+	} else {
+		d.warn("%s is no longer in Git; what the state remembers of it is removed", name)
+	}
+	if d.state != nil && d.state.Machines[name] == nil && m == nil {
+		d.block("neither Git nor the state knows a machine %s; look at ichor status", name)
+	}
+}
+
+// removalQuorum says what etcd is without a member.
+func (d *description) removalQuorum(name string, gone bool) {
+	members := d.controlPlanes()
+	if !slices.Contains(members, name) {
+		return
+	}
+	left, count := len(members)-1, d.cluster.Object.Spec.ControlPlane.Count
+	joining := slices.DeleteFunc(d.approvedControlPlanes(), func(other string) bool { return slices.Contains(members, other) })
+	if !gone && left < count && left+len(joining) >= count {
+		d.step("it waits until the replacement (%s) votes in etcd", list(joining))
+		left = count
+	} else if !gone && left >= count && d.state == nil {
+		d.step("it waits until etcd has %s besides %s", numbered(count, "voting member"), name)
+	}
+	switch {
+	case left == 0:
+		d.block("%s is the last control plane: nothing would be left; add another one first, or restore the cluster elsewhere", name)
+	case gone:
+		d.step("the other %s must be healthy and a quorum of %d; this is the one action that starts with a member missing",
+			numbered(left, "member"), len(members)/2+1)
+	default:
+		d.step("all members of etcd must be healthy; afterwards it has %s, and quorum is %d", numbered(left, "member"), left/2+1)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -97,4 +98,16 @@ func resolveRestartService(s situation, intent statefile.Intent) ended {
 		return ended{result: resolveGiven, say: "it is not healthy", failure: fmt.Sprintf("%s started again on %s and is not healthy: %s", id, name, service.Message)}
 	}
 	return waiting(fmt.Sprintf("%s is restarted on %s: it is %s", id, name, nameOr(service.State, "not listed")))
+}
+
+func describeRestartService(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
+	name, service := node.MachineRef.Name, node.Service
+	if service == "kubelet" {
+		service = "the kubelet"
+	}
+	d.step("Talos restarts %s on %s", service, name)
+	d.step("it is done when Talos reports %s running and healthy, and the Node is Ready again (not before 15 s)", service)
+	if service != "the kubelet" {
+		d.warn("Talos 1.13 accepts only the kubelet: for %s the operation pauses with Talos's own sentence", service)
+	}
 }

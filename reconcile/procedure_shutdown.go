@@ -186,3 +186,22 @@ func onlyControlPlane(in *Input, name string) bool {
 	m := in.Cluster.Machine(name)
 	return m != nil && isControlPlane(m) && len(wantedControlPlanes(in, nil)) == 1
 }
+
+func describeShutdown(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
+	name, controlPlane := node.MachineRef.Name, m != nil && isControlPlane(m)
+	switch {
+	case controlPlane && len(d.controlPlanes()) > 1:
+		d.step("it starts when etcd is healthy and keeps its quorum without %s; that %s is well otherwise is not asked for", name, name)
+	case !controlPlane && !d.spec.Node.SkipDrain:
+		d.step("it starts when another node can take the pods of %s; that %s is well is not asked for", name, name)
+	}
+	d.evacuates(name)
+	d.step("%s is shut down, once", name)
+	d.step("once it stops answering the operation rests as ShutDown and holds nothing up; it completes when somebody switched %s on again", name)
+	if controlPlane {
+		d.away(name, "off", "until somebody switches it on again")
+		if len(d.controlPlanes()) > 2 {
+			d.warn("while %s is off it counts as missing: nothing that takes away another control plane starts", name)
+		}
+	}
+}

@@ -11,44 +11,6 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// procedureFor gives what carries an operation out; false where nothing does, or where the engine does it itself (resume and cancel).
-func procedureFor(spec schema.OperationSpec) (procedure, bool) {
-	switch spec.Kind {
-	case schema.OperationEtcdBackup:
-		return procedure{refuse: refuseBackup, next: nextBackup}, true
-	case schema.OperationEtcdRestore:
-		return procedure{refuse: refuseRestore, next: nextRestore, lock: true}, true
-	case schema.OperationNode:
-		return nodeProcedure(spec.Node)
-	case schema.OperationAdopt:
-		return procedure{refuse: refuseAdopt, next: nextAdopt}, true
-	case schema.OperationBootstrap:
-		return procedure{refuse: refuseSignedBootstrap, next: nextSignedBootstrap, lock: true}, true
-	}
-	return procedure{}, false
-}
-
-func nodeProcedure(node *schema.NodeOperation) (procedure, bool) {
-	if node == nil {
-		return procedure{}, false
-	}
-	switch node.Action {
-	case schema.ActionReboot:
-		return procedure{refuse: refuseReboot, next: nextReboot, lock: true}, true
-	case schema.ActionShutdown:
-		return procedure{refuse: refuseShutdown, next: nextShutdown, lock: true}, true
-	case schema.ActionRestartService:
-		return procedure{refuse: refuseRestartService, next: nextRestartService, lock: true}, true
-	case schema.ActionEtcdDefrag:
-		return procedure{refuse: refuseDefragment, next: nextDefragment, lock: true}, true
-	case schema.ActionEtcdForfeit:
-		return procedure{refuse: refuseForfeit, next: nextForfeit, lock: true}, true
-	case schema.ActionRemove:
-		return procedure{refuse: refuseRemove, next: nextRemove, lock: true}, true
-	}
-	return procedure{}, false
-}
-
 // sent says how many calls of a kind were begun for the operation, those left aside that proved to have begun nothing.
 func (s situation) sent(kind ActionKind) int { return s.op.Sent[string(kind)] }
 
