@@ -1,0 +1,163 @@
+package soak
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"maps"
+	"os"
+	"slices"
+	"testing"
+	"testing/fstest"
+	"testing/synctest"
+	"time"
+
+	"filippo.io/age"
+	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/ssh"
+
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/storetest"
+)
+
+var recordFixture = flag.String("soak.record", "", "write a release fixture to this file")
+
+func TestRecordReleaseFixture(t *testing.T) {
+	if *recordFixture == "" {
+		t.Skip("runs once per release, with -soak.record")
+	}
+	keys := *sharedKeys(t)
+	var f releaseFixture
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(epoch))
+		f.generateKeys(t, &keys) // In the bubble, so that certificates are valid at the fake time.
+		f.record(t, &keys)
+	})
+	data, err := json.Marshal(f)
+	require.NoError(t, err)
+	// Checkpoints repeat each other at distances beyond gzip's window.
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(*recordFixture, encoder.EncodeAll(data, nil), 0o644))
+}
+
+func (f *releaseFixture) generateKeys(t *testing.T, keys *Keys) {
+	identity, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	recipients, err := sealed.ParseRecipients("recipients", []byte(identity.Recipient().String()))
+	require.NoError(t, err)
+	cluster, err := newClusterKeys(recipients)
+	require.NoError(t, err)
+	bundle, err := cluster.Bundle.Marshal()
+	require.NoError(t, err)
+	f.AgeIdentity, f.Bundle = identity.String(), string(bundle)
+	f.AllowedSigners = `operator namespaces="ichor-operation@*,ichor-override@*" ` +
+		string(ssh.MarshalAuthorizedKey(keys.alice.PublicKey()))
+	f.useKeys(t, keys, cluster)
+}
+
+func (f *releaseFixture) useKeys(t *testing.T, keys *Keys, cluster *ClusterKeys) {
+	var err error
+	keys.Clusters = []*ClusterKeys{cluster}
+	keys.Identities, err = sealed.ParseIdentities("identity", []byte(f.AgeIdentity))
+	require.NoError(t, err)
+	keys.Signers, err = operation.ParseAllowedSigners("allowed_signers", []byte(f.AllowedSigners))
+	require.NoError(t, err)
+}
+
+// record creates a cluster, reboots a control plane and restores a snapshot.
+func (f *releaseFixture) record(t *testing.T, keys *Keys) {
+	r, c := newFixtureRun(t, keys, "released")
+	want := &wantedCluster{c: c, endpoint: "10.0.1.10", count: 3, reboots: "automatic", backups: true,
+		reboot: 1, machines: map[string]*wantedMachine{}}
+	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+		r.want(want, name, schema.RoleControlPlane, true)
+	}
+	r.want(want, "w-1", schema.RoleWorker, true)
+	r.fleet.clusters = []*wantedCluster{want}
+	r.push("create the cluster")
+
+	var kind, op string // The operation in progress.
+	save := func(step string) {
+		name := kind + "/" + step
+		if op != "" && !slices.ContainsFunc(f.Checkpoints, func(p *checkpoint) bool { return p.Name == name }) {
+			f.Checkpoints = append(f.Checkpoints, saveCheckpoint(t, r.w, name, op))
+		}
+	}
+	// Save after the node has accepted a call and before the agent can record the outcome.
+	r.w.hand = func(ctx context.Context, s *session, call taken, send func(context.Context) error) error {
+		err := send(ctx)
+		r.locked(func() {
+			for _, p := range f.Checkpoints {
+				if p.Operation == op {
+					p.Remaining = append(p.Remaining, call.action+" "+s.name)
+				}
+			}
+			save("after-" + call.action)
+		})
+		return err
+	}
+	defer startFixtureRun(t, r)()
+	require.True(t, r.until(time.Hour, func() bool {
+		_, snapshots := r.listed(c)
+		return r.ready() && len(snapshots) > 0
+	}))
+
+	m := c.machine("cp-2")
+	r.locked(func() { kind, op, m.node.pods, m.node.held = "reboot", "op-1", 2, "disruption budget" })
+	r.push(r.sign(c, nodeBody(m, schema.ActionReboot, ""), false, time.Hour))
+	time.Sleep(time.Minute)
+	r.locked(func() {
+		require.True(t, m.node.Unschedulable)
+		save("draining")
+		m.node.held = ""
+	})
+	awaitCompleted(t, r, op)
+
+	r.locked(func() { kind, op = "restore", "op-2" })
+	require.True(t, r.restore(want, 0, ""))
+	awaitCompleted(t, r, op)
+	r.locked(func() { require.Empty(t, r.w.monitor.broken) })
+	for _, p := range f.Checkpoints {
+		t.Log(p.Name, p.Remaining)
+	}
+}
+
+// saveCheckpoint copies the world. The caller holds its lock.
+func saveCheckpoint(t *testing.T, w *World, name, op string) *checkpoint {
+	c := w.clusters[0]
+	p := &checkpoint{
+		Name: name, Operation: op, At: time.Now(), LastGood: w.hosts[0].good, NextMemberID: c.nextID,
+		State: saveObjects(t, w.store), Backups: saveObjects(t, w.bucket), Labels: maps.Clone(w.labels),
+		Signed: maps.Clone(w.monitor.signed), SnapshotKeys: maps.Clone(w.monitor.restores),
+	}
+	for _, commit := range w.git.commits {
+		p.Commits = append(p.Commits, savedCommit{commit.Subject, commit.Committed, commit.Tree.(fstest.MapFS)})
+	}
+	for _, e := range c.etcds {
+		p.Etcds = append(p.Etcds, savedEtcd{slices.Clone(e.members), e.leader, e.began, e.data, e.raised})
+	}
+	for _, m := range c.machines {
+		require.False(t, m.learner, "a checkpoint cannot hold a learner")
+		p.Machines = append(p.Machines, savedMachine{
+			Name: m.name, Role: string(m.role), Stage: m.stage, Since: m.since, DownFor: m.byUs, Boot: m.boot,
+			Config: m.persistent.bytes, Upload: m.upload, Etcd: slices.Index(c.etcds, m.etcd), Member: m.member,
+			Service: m.service, ServiceMessage: m.serviceMessage, ServiceChanged: m.serviceChanged,
+			ServesUntil: m.servesUntil, KubeletStarted: m.kubeletStarted, Node: m.node.Node, Pods: m.node.pods,
+		})
+	}
+	return p
+}
+
+func saveObjects(t *testing.T, store *storetest.Memory) (objects []*statefile.Object) {
+	for _, key := range slices.Sorted(maps.Keys(store.Snapshot())) {
+		object, err := store.Get(t.Context(), key, "")
+		require.NoError(t, err)
+		objects = append(objects, object)
+	}
+	return objects
+}
