@@ -1,0 +1,97 @@
+package compat
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var record = flag.String("record", "", "build this Git revision and write its commands.txt")
+
+func TestCommands(t *testing.T) {
+	// Read the sources: the test cache cannot see what 'go build' reads.
+	newSource(t, os.DirFS(root), dependencies(t)).public()
+	bin := buildPrograms(t, root)
+	current := describePrograms(t, bin)
+	forEachRelease(t, func(t *testing.T, release string) {
+		text, err := os.ReadFile(filepath.Join("testdata", release, "commands.txt"))
+		require.NoError(t, err)
+		reportMissing(t, expand(string(text)), expand(current))
+	})
+	// One rule derives the ICHOR_* variables from flag names, so one flag is enough to check it.
+	t.Run("variables", func(t *testing.T) {
+		cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "ichor"), "agent")
+		cmd.Env = []string{"ICHOR_TIME_SCALE=invalid"}
+		out, err := cmd.CombinedOutput()
+		require.Error(t, err)
+		require.Contains(t, string(out), `"invalid" for "--time-scale"`)
+	})
+}
+
+func TestRecordCommands(t *testing.T) {
+	if *record == "" {
+		t.Skip("runs once per release, with -record")
+	}
+	tree, dir := t.TempDir(), filepath.Join("testdata", *record)
+	require.NoError(t, os.CopyFS(tree, releaseFiles(t, *record)))
+	text := describePrograms(t, buildPrograms(t, tree))
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "commands.txt"), []byte(text), 0o644))
+}
+
+func buildPrograms(t *testing.T, tree string) (bin string) {
+	bin = t.TempDir()
+	run(t, tree, "go", "build", "-ldflags=-w", "-o", bin, "./cmd/...")
+	return bin
+}
+
+// describePrograms returns a line for each command: its path and its flags, separated by tabs.
+func describePrograms(t *testing.T, bin string) (text string) {
+	programs, err := os.ReadDir(bin)
+	require.NoError(t, err)
+	for _, program := range programs {
+		text += describeCommand(t, bin, program.Name())
+	}
+	return text
+}
+
+var flagHelp = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \S+)?  .*?( \(default [^()]+\))?$`)
+
+func describeCommand(t *testing.T, bin, command string) string {
+	words := strings.Fields(command + " --help")
+	help := string(run(t, bin, filepath.Join(bin, words[0]), words[1:]...))
+	text := command
+	_, flags, _ := strings.Cut(help, "\nFlags:\n")
+	for _, match := range flagHelp.FindAllStringSubmatch(flags, -1) {
+		short, long, kind, value := match[1], match[2], match[3], match[4]
+		text += "\t" + long + kind + value
+		if short != "" {
+			text += "\t" + short + " for " + long
+		}
+	}
+	text += "\n"
+	_, children, _ := strings.Cut(help, "\nAvailable Commands:\n")
+	children, _, _ = strings.Cut(children, "\n\n")
+	for line := range strings.Lines(children) {
+		text += describeCommand(t, bin, command+" "+strings.Fields(line)[0])
+	}
+	return text
+}
+
+// expand returns an entry for each command and for each of its flags.
+func expand(text string) (entries []string) {
+	for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
+		fields := strings.Split(line, "\t")
+		entries = append(entries, fields[0])
+		for _, field := range fields[1:] {
+			entries = append(entries, fields[0]+" "+field)
+		}
+	}
+	return entries
+}
