@@ -48,7 +48,9 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	want := p.Remaining
 	if p.Name == "restore/after-upload" {
 		// An upload with no recorded outcome may be incomplete, and repeating it is harmless.
-		want = append(want, "upload "+r.w.monitor.marker(c).Target)
+		marker := r.w.monitor.marker(c)
+		require.NotNil(t, marker, r.w.monitor.broken)
+		want = append(want, "upload "+marker.Target)
 	}
 	var calls []string
 	r.w.hand = func(ctx context.Context, s *session, call taken, send func(context.Context) error) error {
