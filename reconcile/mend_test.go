@@ -37,14 +37,18 @@ func TestAMachinePowerCycledOnItsWayIntoEtcdIsMended(t *testing.T) {
 			config := l.config("agent-1")
 			leap := &leapClock{}
 			config.Clock, config.Clocks = leap, turnedTimes{statefile.SystemClocks(), &leap.ahead}
-			leapt := false
+			leapt, firstSeen := false, uint64(0)
 			report := l.run(config, func(r Report) bool {
 				select {
 				case <-cut:
 				default:
 					return false
 				}
-				if !leapt && joining(r, "cp-2") {
+				if firstSeen == 0 && joining(r, "cp-2") {
+					firstSeen = r.Clusters[0].Passes.Count
+				}
+				// The agent starts to time the join in the pass after the one that records it.
+				if !leapt && firstSeen != 0 && r.Clusters[0].Passes.Count > firstSeen {
 					// Nobody promotes it and nobody names it any more: the grace is over all at once.
 					leap.by(max(config.Timing.LearnerGrace, config.Timing.NamelessGrace))
 					leapt = true
