@@ -10,8 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gofrs/flock"
+
 	"ichor.maesh.dev/internal/diskspace"
-	"ichor.maesh.dev/internal/filelock"
 )
 
 // spoolPrefix starts the name of everything in a spool folder.
@@ -65,30 +66,28 @@ func sweep(path string) error {
 		return err
 	}
 	if info.IsDir() {
-		lock, err := openLock(filepath.Join(path, lockName))
+		held, err := isLocked(filepath.Join(path, lockName))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			if time.Since(info.ModTime()) < time.Minute {
 				return nil
 			}
-		case err != nil:
+		case err != nil, held:
 			return err
-		default:
-			free, err := filelock.Try(lock)
-			if err = errors.Join(err, lock.Close()); err != nil || !free {
-				return err
-			}
 		}
 	}
 	return os.RemoveAll(path)
 }
 
-// openLock opens the lock of a folder. What isn't a file has none: a pipe would wait for its other end.
-func openLock(path string) (*os.File, error) {
+// isLocked reports whether a process holds a lock file. Anything but a regular file counts as
+// missing, because opening a pipe would block.
+func isLocked(path string) (bool, error) {
 	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() {
-		return nil, errors.Join(err, fs.ErrNotExist)
+		return false, errors.Join(err, fs.ErrNotExist)
 	}
-	return os.Open(path)
+	lock := flock.New(path, flock.SetFlag(os.O_RDONLY))
+	free, err := lock.TryLock()
+	return !free, errors.Join(err, lock.Close())
 }
 
 // Free is how many bytes can still be written.
@@ -115,11 +114,8 @@ func (s *Spool) Folder() (*SpoolFolder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("spool: %w", err)
 	}
-	f := &SpoolFolder{Dir: dir}
-	if f.lock, err = os.OpenFile(filepath.Join(dir, lockName), os.O_CREATE|os.O_RDWR, 0o600); err == nil {
-		_, err = filelock.Try(f.lock)
-	}
-	if err != nil {
+	f := &SpoolFolder{Dir: dir, lock: flock.New(filepath.Join(dir, lockName), flock.SetFlag(os.O_CREATE|os.O_RDWR))}
+	if _, err := f.lock.TryLock(); err != nil {
 		return nil, fmt.Errorf("spool: %w", errors.Join(err, f.Close()))
 	}
 	return f, nil
@@ -129,7 +125,7 @@ func (s *Spool) Folder() (*SpoolFolder, error) {
 type SpoolFolder struct {
 	// Dir is its path.
 	Dir  string
-	lock *os.File
+	lock *flock.Flock
 }
 
 // Write stores what is read in a new file of the folder, and gives its path. What can't be read is the reader's error, as it is; any other

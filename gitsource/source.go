@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
+	"github.com/gofrs/flock"
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/printable"
@@ -24,7 +25,7 @@ type Source struct {
 	config   Config
 	clock    clock.Clock
 	location location
-	lock     *os.File
+	lock     *flock.Flock
 	store    *store
 	history  *history
 
@@ -74,7 +75,8 @@ func Open(config Config, clk clock.Clock) (*Source, error) {
 	if err := os.MkdirAll(config.Cache, 0o700); err != nil {
 		return nil, explainCache(config.Cache, err)
 	}
-	lock, free, err := lockFile(filepath.Join(config.Cache, "lock"))
+	lock := flock.New(filepath.Join(config.Cache, "lock"), flock.SetFlag(os.O_RDWR|os.O_CREATE))
+	free, err := lock.TryLock()
 	if err != nil {
 		return nil, explainCache(config.Cache, err)
 	}
@@ -83,11 +85,11 @@ func Open(config Config, clk clock.Clock) (*Source, error) {
 	}
 	s.lock = lock
 	if s.record, err = readRecord(s.recordPath()); err != nil {
-		_ = unlockFile(lock)
+		_ = lock.Unlock()
 		return nil, err
 	}
 	if other := s.record.Repository; other != "" && other != where.shown {
-		_ = unlockFile(lock)
+		_ = lock.Unlock()
 		return nil, fmt.Errorf("the cache folder %s is that of another repository, %s: commits of the one must not be taken for those of the other; give "+
 			"another folder by --cache, or, if the repository has moved, remove this one", config.Cache, printable.Text(other))
 	}
@@ -126,7 +128,7 @@ func (s *Source) Close() error {
 		s.http.CloseIdleConnections()
 	}
 	s.store.close()
-	return unlockFile(s.lock)
+	return s.lock.Unlock()
 }
 
 // Seen gives the newest revision that Poll accepted, also before a restart, without the network. ErrNone if there is none.

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"ichor.maesh.dev/internal/filelock"
+	"github.com/gofrs/flock"
 )
 
 // Names in a state folder that are no objects. Keys have no segment that starts with a dot.
@@ -45,7 +45,7 @@ type FolderOptions struct {
 type folderStore struct {
 	path  string
 	root  *os.Root
-	agent *os.File // the agent's lock, or nil
+	agent *flock.Flock // the agent's lock, or nil
 
 	mu sync.Mutex // one writer at a time in this process; the write lock is for others
 	// create opens a new file for writing; tests put a full disk here.
@@ -100,13 +100,34 @@ func openFolder(folder string, opts FolderOptions, network func(path string) str
 	return store, nil
 }
 
+// lockFile returns an unlocked lock. Package flock opens files by path, so the file is created
+// through the root, which rejects links that leave the folder, and must be the one at that path.
+func (s *folderStore) lockFile(name string) (*flock.Flock, error) {
+	file, err := s.root.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	created, err := file.Stat()
+	if err = errors.Join(err, file.Close()); err != nil {
+		return nil, err
+	}
+	found, err := os.Stat(s.name(name))
+	if err != nil {
+		return nil, err
+	}
+	if !os.SameFile(created, found) {
+		return nil, errors.New("the folder was replaced while in use")
+	}
+	return flock.New(s.name(name), flock.SetFlag(os.O_RDWR)), nil
+}
+
 // lockForAgent takes the agent's lock and removes what an agent that was killed in the middle of a write left behind.
 func (s *folderStore) lockForAgent() error {
-	file, err := s.root.OpenFile(agentLockName, os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := s.lockFile(agentLockName)
 	if err != nil {
 		return fmt.Errorf("locking the state folder %s: %w", s.path, plain(err))
 	}
-	locked, err := filelock.Try(file)
+	locked, err := file.TryLock()
 	if err != nil || !locked {
 		_ = file.Close()
 		if err != nil {
@@ -372,13 +393,13 @@ func (s *folderStore) lockForWrite(ctx context.Context) (release func(), err err
 	ctx, cancel := context.WithTimeout(ctx, folderTimeout)
 	defer cancel()
 	s.mu.Lock()
-	file, err := s.root.OpenFile(writeLockName, os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := s.lockFile(writeLockName)
 	if err != nil {
 		s.mu.Unlock()
 		return nil, fmt.Errorf("locking the state folder %s for a write: %w", s.path, plain(err))
 	}
 	for {
-		locked, err := filelock.Try(file)
+		locked, err := file.TryLock()
 		if locked {
 			return func() {
 				_ = file.Close()

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/diskspace"
+	"ichor.maesh.dev/internal/wholefile"
 )
 
 // backupGetFlags are the command line of backup get.
@@ -77,7 +78,7 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 		return f.refuse(err)
 	}
 	answer := backupAnswer{Name: source.name, SealedSize: source.size, Listed: source.listed != nil, File: f.out}
-	err = writeStream(f.out, 0o600, false, func(w io.Writer) error {
+	err = wholefile.SaveStream(f.out, 0o600, false, func(w io.Writer) error {
 		var plain io.Reader = source.Checked
 		if f.decrypt {
 			var err error

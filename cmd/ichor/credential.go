@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -73,7 +74,7 @@ func (a *app) writeCredential(c credential) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return cannot(fmt.Errorf("what stands in %s can't be read: %w", c.out, err), "write to another file")
 	}
-	if err := writeWhole(c.out, c.text, 0o600, err == nil); err != nil {
+	if err := wholefile.Save(c.out, c.text, 0o600, err == nil); err != nil {
 		return cannot(fmt.Errorf("writing %s: %w", c.out, err), "")
 	}
 	if full, err := filepath.Abs(c.out); err == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -128,11 +129,11 @@ func TestFindingsAreWrittenThroughWhatIsNoFile(t *testing.T) {
 	folder := t.TempDir()
 	link := filepath.Join(folder, "stdout") // as /dev/stdout is one
 	require.NoError(t, os.Symlink("/dev/null", link))
-	require.NoError(t, writeWhole(link, []byte("findings"), 0o644, true))
+	require.NoError(t, wholefile.Save(link, []byte("findings"), 0o644, true))
 	target, err := os.Readlink(link)
 	require.NoError(t, err, "the link was replaced")
 	require.Equal(t, "/dev/null", target)
-	require.ErrorIs(t, writeWhole(link, []byte("findings"), 0o644, false), os.ErrExist)
+	require.ErrorIs(t, wholefile.Save(link, []byte("findings"), 0o644, false), os.ErrExist)
 }
 
 func TestAListIsReadAlikeByEveryCommand(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
@@ -82,7 +83,7 @@ func (a *app) opSign(ctx context.Context, f *opSignFlags, file string) error {
 	if now, err := readOperation(file); err != nil || !bytes.Equal(now, data) {
 		return answerNo(fmt.Errorf("%s changed while it was being signed, and nothing was written", file), "read it again, and sign what it says now")
 	}
-	if err := writeWhole(target, armoured, 0o644, f.force); err != nil {
+	if err := wholefile.Save(target, armoured, 0o644, f.force); err != nil {
 		return cannot(fmt.Errorf("writing %s: %w", target, err), "")
 	}
 	a.saySigned(op, file, namespace, signer, sure)

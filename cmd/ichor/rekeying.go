@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -313,7 +314,7 @@ func (r *rekeying) write(ctx context.Context) error {
 		return cannot(fmt.Errorf("it was stopped, and nothing was changed: %w", err), "")
 	}
 	for n, file := range r.files {
-		err := writeWhole(r.path(file), file.sealed, file.mode, true)
+		err := wholefile.Save(r.path(file), file.sealed, file.mode, true)
 		if err == nil {
 			err = r.check(file)
 		}
@@ -350,7 +351,7 @@ func (r *rekeying) check(file *rekeyFile) error {
 func (r *rekeying) undo(files []*rekeyFile, cause error) error {
 	hint := "all files are as they were"
 	for _, file := range files {
-		if err := writeWhole(r.path(file), file.old, file.mode, true); err != nil {
+		if err := wholefile.Save(r.path(file), file.old, file.mode, true); err != nil {
 			cause = fmt.Errorf("%w; and %s can't be put back: %w", cause, file.name, err)
 			hint = "take the old files that are named from Git ('git checkout'); the others are as they were"
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -63,7 +64,7 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 	var text bytes.Buffer
 	err := write(&text)
 	if err == nil {
-		err = writeWhole(f.outputFile, text.Bytes(), 0o644, true)
+		err = wholefile.Save(f.outputFile, text.Bytes(), 0o644, true)
 	}
 	if err != nil {
 		return cannot(fmt.Errorf("the findings can't be written to %s: %w", f.outputFile, err), "give another --output-file")

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 )
@@ -59,10 +60,10 @@ func (r *runOpRun) writeFiles(signature []byte) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return failed(err)
 	}
-	if err := writeWhole(file+operation.SignatureSuffix, signature, 0o644, false); err != nil {
+	if err := wholefile.Save(file+operation.SignatureSuffix, signature, 0o644, false); err != nil {
 		return failed(err)
 	}
-	if err := writeWhole(file, r.draft.Data, 0o644, false); err != nil {
+	if err := wholefile.Save(file, r.draft.Data, 0o644, false); err != nil {
 		_ = os.Remove(file + operation.SignatureSuffix)
 		return failed(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 )
 
@@ -64,7 +65,7 @@ func writeSchemas(dir string, kinds []string) error {
 			return err
 		}
 		name := filepath.Join(dir, kind+".json")
-		if err := writeWhole(name, append(text, '\n'), 0o644, true); err != nil {
+		if err := wholefile.Save(name, append(text, '\n'), 0o644, true); err != nil {
 			return cannot(fmt.Errorf("write the schema of %s: %w", kind, err), "")
 		}
 	}

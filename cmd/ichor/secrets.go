@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -230,7 +231,7 @@ func (f *secretsFlags) write(data []byte) (int, error) {
 	if err != nil {
 		return 0, cannot(err, "")
 	}
-	if err := writeWhole(f.out, sealedText, 0o644, f.force); err != nil {
+	if err := wholefile.Save(f.out, sealedText, 0o644, f.force); err != nil {
 		return 0, cannot(fmt.Errorf("writing %s: %w", f.out, err), "")
 	}
 	return len(recipients), nil

@@ -1,4 +1,4 @@
-package main
+package wholefile
 
 import (
 	"bytes"
@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gofrs/flock"
 	"github.com/stretchr/testify/require"
-
-	"ichor.maesh.dev/internal/filelock"
 )
 
 func TestWhatAKilledProcessLeftIsSweptByTheNext(t *testing.T) {
@@ -29,15 +28,14 @@ func TestWhatAKilledProcessLeftIsSweptByTheNext(t *testing.T) {
 	held := make(".ichor-125", longAgo)
 	users := make(".ichor-notes", longAgo)
 	other := make("ichor-126", longAgo)
-	writing, err := os.OpenFile(held, os.O_RDWR, 0)
-	require.NoError(t, err)
+	writing := flock.New(held)
 	defer func() { _ = writing.Close() }()
-	free, err := filelock.Try(writing)
+	free, err := writing.TryLock()
 	require.NoError(t, err)
 	require.True(t, free)
 	require.NoError(t, os.Mkdir(filepath.Join(folder, ".ichor-127"), 0o700))
 
-	require.NoError(t, writeWhole(filepath.Join(folder, "new"), []byte("whole"), 0o600, false))
+	require.NoError(t, Save(filepath.Join(folder, "new"), []byte("whole"), 0o600, false))
 	require.NoFileExists(t, stale)
 	for _, name := range []string{fresh, held, users, other, filepath.Join(folder, "new")} {
 		require.FileExists(t, name)
@@ -47,7 +45,7 @@ func TestWhatAKilledProcessLeftIsSweptByTheNext(t *testing.T) {
 
 func TestAFileThatIsBeingWrittenIsNotSweptHoweverLongItTakes(t *testing.T) {
 	folder := t.TempDir()
-	require.NoError(t, writeStream(filepath.Join(folder, "slow"), 0o600, false, func(w io.Writer) error {
+	require.NoError(t, SaveStream(filepath.Join(folder, "slow"), 0o600, false, func(w io.Writer) error {
 		sweepTemporary(folder, time.Now().Add(24*time.Hour))
 		_, err := w.Write([]byte("whole"))
 		return err
@@ -56,7 +54,7 @@ func TestAFileThatIsBeingWrittenIsNotSweptHoweverLongItTakes(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, bytes.Equal([]byte("whole"), text))
 
-	require.ErrorContains(t, writeStream(filepath.Join(folder, "none"), 0o600, false, func(io.Writer) error { return errors.New("broke off") }), "broke off")
+	require.ErrorContains(t, SaveStream(filepath.Join(folder, "none"), 0o600, false, func(io.Writer) error { return errors.New("broke off") }), "broke off")
 	entries, err := os.ReadDir(folder)
 	require.NoError(t, err)
 	require.Len(t, entries, 1)
