@@ -35,6 +35,11 @@ type Observation struct {
 	Mode Mode
 	// Problem is why the machine, or a part of it, could not be read; scrubbed. Empty when all was read.
 	Problem string
+	// DialProblem is why no connection was established, without the machine's name and address; scrubbed.
+	DialProblem string
+	// ClientCertificateRequired reports that the machine rejected the connection for lack of a
+	// certificate from its own CA.
+	ClientCertificateRequired bool
 	// Fingerprint is that of the certificate shown in maintenance mode.
 	Fingerprint string
 	UUID        string

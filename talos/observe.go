@@ -36,6 +36,10 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 	session, err := c.reach(ctx, target)
 	if err != nil {
 		observation.Problem = c.scrubber.Text(err.Error())
+		if dial, ok := errors.AsType[*dialFailure](err); ok {
+			observation.DialProblem = c.scrubber.Text(dial.text)
+			observation.ClientCertificateRequired = isCertificateDemand(dial.err)
+		}
 		return observation
 	}
 	look := &look{client: c, target: target, session: session, observation: &observation}

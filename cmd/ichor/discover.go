@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -110,7 +108,7 @@ func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) 
 
 // askAll asks every address and gives the machines in maintenance mode, in the order of their addresses.
 func (a *app) askAll(ctx context.Context, f *discoverFlags, list []addresses.Address) ([]discoveredMachine, error) {
-	answers, once, err := a.askTwice(ctx, f, list, func(address string) talos.Observation { return a.ask(ctx, f.timeout, address) })
+	answers, once, err := a.askTwice(ctx, f, list, func(address string) probe { return a.ask(ctx, f.timeout, address) })
 	if err != nil {
 		return nil, err
 	}
@@ -120,10 +118,10 @@ func (a *app) askAll(ctx context.Context, f *discoverFlags, list []addresses.Add
 	for i, answer := range answers {
 		where := list[i].Text
 		if answer.Mode != talos.ModeMaintenance || !isUUID(answer.UUID) {
-			if answer.Problem == noneInTime && !list[i].Named {
+			if answer.port == portTimedOut && !list[i].Named {
 				silent++
-			} else if list[i].Named || answer.Problem != noConnection {
-				fmt.Fprintf(a.err, "%s: %s\n", a.clean(where), a.clean(silence(answer)))
+			} else if list[i].Named || answer.port != portClosed {
+				fmt.Fprintf(a.err, "%s: %s\n", a.clean(where), a.clean(probeFailure(answer)))
 			}
 			continue
 		}
@@ -160,8 +158,8 @@ func (f *discoverFlags) duration(silent int) time.Duration {
 
 // askTwice asks every address, and those once more that a busy machine or network may have kept from answering. It says whether those of a network that
 // took no connection were asked only once, since there are so many of them.
-func (a *app) askTwice(ctx context.Context, f *discoverFlags, list []addresses.Address, ask func(address string) talos.Observation) (answers []talos.Observation, once bool, err error) {
-	answers = make([]talos.Observation, len(list))
+func (a *app) askTwice(ctx context.Context, f *discoverFlags, list []addresses.Address, ask func(address string) probe) (answers []probe, once bool, err error) {
+	answers = make([]probe, len(list))
 	all := make([]int, len(list))
 	for i := range all {
 		all[i] = i
@@ -169,8 +167,8 @@ func (a *app) askTwice(ctx context.Context, f *discoverFlags, list []addresses.A
 	if err := a.askEach(ctx, f.parallel, list, all, "", answers, ask); err != nil {
 		return nil, false, err
 	}
-	silent := func(i int) bool { return answers[i].Problem == noneInTime && !list[i].Named }
-	due := slices.DeleteFunc(slices.Clone(all), func(i int) bool { return !mayAnswerYet(answers[i]) })
+	silent := func(i int) bool { return answers[i].port == portTimedOut && !list[i].Named }
+	due := slices.DeleteFunc(slices.Clone(all), func(i int) bool { return !shouldRetry(answers[i]) })
 	count := 0
 	for _, i := range due {
 		if silent(i) {
@@ -184,7 +182,7 @@ func (a *app) askTwice(ctx context.Context, f *discoverFlags, list []addresses.A
 }
 
 // askEach asks those of a list that are due, and says how far it is.
-func (a *app) askEach(ctx context.Context, parallel int, list []addresses.Address, due []int, again string, answers []talos.Observation, ask func(address string) talos.Observation) error {
+func (a *app) askEach(ctx context.Context, parallel int, list []addresses.Address, due []int, again string, answers []probe, ask func(address string) probe) error {
 	var asked atomic.Int64
 	done := make(chan struct{})
 	reported := a.reportProgress(done, &asked, len(due), again)
@@ -209,87 +207,12 @@ func (a *app) askEach(ctx context.Context, parallel int, list []addresses.Addres
 	return nil
 }
 
-// mayAnswerYet says whether an address is worth another try: it took a connection and told nothing of use, or took none in time. One that
-// refuses connections, or that told what it is, is not.
-func mayAnswerYet(answer talos.Observation) bool {
-	switch {
-	case answer.Mode == talos.ModeMaintenance:
-		return answer.UUID == ""
-	case answer.Mode == talos.ModeConfigured, answer.Problem == "", answer.Problem == noConnection:
-		return false
-	}
-	return !strings.Contains(answer.Problem, wantsCertificate)
-}
-
-// onceMore looks, and looks once more where the first look told nothing that may yet come.
-func onceMore(look func() talos.Observation) talos.Observation {
-	found := look()
-	if mayAnswerYet(found) {
-		found = look()
-	}
-	return found
-}
-
-const (
-	// noConnection is the Problem of an address where nothing takes a connection, noneInTime of one where nothing did in time.
-	noConnection = "nothing answers"
-	noneInTime   = "nothing answers in time"
-	// wantsCertificate is in the Problem of a configured machine.
-	wantsCertificate = "wants a client certificate"
-)
-
-// ask looks at one address: quickly where nothing takes a connection.
-func (a *app) ask(ctx context.Context, timeout time.Duration, address string) talos.Observation {
-	dialer := net.Dialer{Timeout: timeout}
-	conn, err := dialer.DialContext(ctx, "tcp", talos.Target{Endpoint: address}.Address())
-	var late net.Error
-	switch {
-	case errors.As(err, &late) && late.Timeout():
-		return talos.Observation{Problem: noneInTime}
-	case err != nil:
-		return talos.Observation{Problem: noConnection}
-	}
-	_ = conn.Close()
-	return a.observeMaintenance(ctx, address)
-}
-
-// observeMaintenance looks at a machine as anyone may who has no secrets of it.
-func (a *app) observeMaintenance(ctx context.Context, address string) talos.Observation {
-	client := talos.NewClient(nil, talos.ClientOptions{Clock: a.clock})
-	defer client.Close()
-	return client.Observe(ctx, talos.Target{Name: address, Endpoint: address})
-}
-
-// silence says why an answer is of no machine that can be used.
-func silence(answer talos.Observation) string {
-	switch {
-	case answer.Mode == talos.ModeMaintenance && answer.UUID == "":
-		return "it waits in maintenance mode and tells no UUID: " + answer.Problem
-	case answer.Mode == talos.ModeMaintenance:
-		return "it waits in maintenance mode and tells a UUID that is none"
-	case answer.Problem == noConnection:
-		return "nothing answers on the port of the Talos API"
-	case answer.Problem == noneInTime:
-		return "nothing answers on the port of the Talos API in time, asked twice; --timeout gives it longer"
-	case answer.Problem == "":
-		return "what answers there is no machine in maintenance mode"
-	}
-	problem := answer.Problem
-	if _, cause, found := strings.Cut(problem, " can't be reached at "); found {
-		_, problem, _ = strings.Cut(cause, ": ")
-	}
-	if strings.Contains(problem, wantsCertificate) {
-		return "a machine is there, and it is configured already"
-	}
-	return "no machine in maintenance mode was seen there: " + problem
-}
-
 func isUUID(text string) bool {
 	return regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`).MatchString(text)
 }
 
 // describe takes what is printed of a machine, without what could act on a terminal.
-func (a *app) describe(endpoint string, o talos.Observation) discoveredMachine {
+func (a *app) describe(endpoint string, o probe) discoveredMachine {
 	m := discoveredMachine{Endpoint: endpoint, UUID: strings.ToLower(o.UUID), Fingerprint: a.clean(o.Fingerprint),
 		Hostname: a.clean(o.Hostname), TalosVersion: a.clean(o.TalosVersion)}
 	for _, address := range o.Addresses {

@@ -15,24 +15,24 @@ import (
 )
 
 func TestAnAddressIsAskedOnceMoreWhereItMayAnswerYet(t *testing.T) {
-	found := talos.Observation{Mode: talos.ModeMaintenance, UUID: "4c4c4544-0039-4a10-8033-000000000001"}
+	found := probe{Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: "4c4c4544-0039-4a10-8033-000000000001"}}
 	for name, test := range map[string]struct {
-		first talos.Observation
+		first probe
 		asked int
 	}{
 		"a machine in maintenance mode is found at once":    {found, 1},
-		"one that was too busy to tell its UUID":            {talos.Observation{Mode: talos.ModeMaintenance, Problem: "reading its UUID: no answer"}, 2},
-		"one whose port is open and that told nothing":      {talos.Observation{Problem: "10.0.0.1 can't be reached at 10.0.0.1:50000: no answer within 4s"}, 2},
-		"one that took no connection in time":               {talos.Observation{Problem: noneInTime}, 2},
-		"a port that is closed":                             {talos.Observation{Problem: noConnection}, 1},
-		"a machine that is configured already":              {talos.Observation{Problem: "10.0.0.1 can't be reached at 10.0.0.1:50000: it " + wantsCertificate}, 1},
-		"a machine that answers as one that was configured": {talos.Observation{Mode: talos.ModeConfigured}, 1},
+		"one that was too busy to tell its UUID":            {probe{Observation: talos.Observation{Mode: talos.ModeMaintenance, Problem: "reading its UUID: no answer"}}, 2},
+		"one whose port is open and that told nothing":      {probe{Observation: talos.Observation{Problem: "10.0.0.1 can't be reached at 10.0.0.1:50000: no answer within 4s"}}, 2},
+		"one that took no connection in time":               {probe{port: portTimedOut}, 2},
+		"a port that is closed":                             {probe{port: portClosed}, 1},
+		"a machine that is configured already":              {probe{Observation: talos.Observation{Problem: "10.0.0.1 can't be reached at 10.0.0.1:50000: rejected", ClientCertificateRequired: true}}, 1},
+		"a machine that answers as one that was configured": {probe{Observation: talos.Observation{Mode: talos.ModeConfigured}}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := &app{terminal: &terminal{err: io.Discard}, clock: clock.RealClock{}}
 			var mu sync.Mutex
 			asked := map[string]int{}
-			answers, _, err := a.askTwice(t.Context(), &discoverFlags{timeout: time.Second, parallel: 4}, []addresses.Address{{Text: "10.0.0.1"}, {Text: "10.0.0.2"}}, func(address string) talos.Observation {
+			answers, _, err := a.askTwice(t.Context(), &discoverFlags{timeout: time.Second, parallel: 4}, []addresses.Address{{Text: "10.0.0.1"}, {Text: "10.0.0.2"}}, func(address string) probe {
 				mu.Lock()
 				defer mu.Unlock()
 				if asked[address]++; address == "10.0.0.1" && asked[address] == 1 {
@@ -45,9 +45,9 @@ func TestAnAddressIsAskedOnceMoreWhereItMayAnswerYet(t *testing.T) {
 			if test.asked == 2 {
 				require.Equal(t, found, answers[0])
 			}
-			looks := []talos.Observation{test.first, found}
+			looks := []probe{test.first, found}
 			asked["alone"] = 0
-			alone := onceMore(func() talos.Observation { asked["alone"]++; return looks[asked["alone"]-1] })
+			alone := retryOnce(func() probe { asked["alone"]++; return looks[asked["alone"]-1] })
 			require.Equal(t, looks[test.asked-1], alone)
 			require.Equal(t, test.asked, asked["alone"])
 		})
@@ -77,14 +77,14 @@ func TestTheSilentOfANetworkAreAskedOnceMoreWhereThereIsTime(t *testing.T) {
 			var mu sync.Mutex
 			asked := map[string]int{}
 			f := &discoverFlags{timeout: test.timeout, parallel: test.parallel}
-			_, once, err := a.askTwice(t.Context(), f, list, func(address string) talos.Observation {
+			_, once, err := a.askTwice(t.Context(), f, list, func(address string) probe {
 				mu.Lock()
 				defer mu.Unlock()
 				asked[address]++
 				if address == "10.0.0.9" {
-					return talos.Observation{Problem: "the connection broke"}
+					return probe{Observation: talos.Observation{Problem: "the connection broke"}}
 				}
-				return talos.Observation{Problem: noneInTime}
+				return probe{port: portTimedOut}
 			})
 			require.NoError(t, err)
 			require.Equal(t, test.times == 1, once)

@@ -189,9 +189,9 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 		if machines[i].uuid != "" {
 			continue
 		}
-		found := onceMore(func() talos.Observation { return a.observeMaintenance(ctx, machines[i].endpoint) })
+		found := retryOnce(func() probe { return a.observeMaintenance(ctx, machines[i].endpoint) })
 		if found.UUID == "" {
-			return nil, cannot(fmt.Errorf("the UUID of %s can't be asked of %s: %s", machines[i].name, machines[i].endpoint, silence(found)),
+			return nil, cannot(fmt.Errorf("the UUID of %s can't be asked of %s: %s", machines[i].name, machines[i].endpoint, probeFailure(found)),
 				fmt.Sprintf("boot it into maintenance mode, or give its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))
 		}
 		machines[i].uuid = found.UUID

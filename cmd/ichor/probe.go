@@ -1,0 +1,88 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"ichor.maesh.dev/talos"
+)
+
+// portState is the result of a TCP connection to the Talos API port.
+type portState int
+
+const (
+	portOpen portState = iota // or not checked
+	portClosed
+	portTimedOut
+)
+
+// probe is the result of contacting an address without credentials.
+type probe struct {
+	talos.Observation
+	port portState
+}
+
+// shouldRetry reports whether a busy machine or network could explain the result.
+func shouldRetry(answer probe) bool {
+	switch {
+	case answer.port != portOpen:
+		return answer.port == portTimedOut
+	case answer.Mode == talos.ModeMaintenance:
+		return answer.UUID == ""
+	case answer.Mode == talos.ModeConfigured, answer.Problem == "":
+		return false
+	}
+	return !answer.ClientCertificateRequired
+}
+
+func retryOnce(try func() probe) probe {
+	found := try()
+	if shouldRetry(found) {
+		found = try()
+	}
+	return found
+}
+
+// ask probes an address. It checks the port first to skip unused addresses quickly.
+func (a *app) ask(ctx context.Context, timeout time.Duration, address string) probe {
+	dialer := net.Dialer{Timeout: timeout}
+	conn, err := dialer.DialContext(ctx, "tcp", talos.Target{Endpoint: address}.Address())
+	var late net.Error
+	switch {
+	case errors.As(err, &late) && late.Timeout():
+		return probe{port: portTimedOut}
+	case err != nil:
+		return probe{port: portClosed}
+	}
+	_ = conn.Close()
+	return a.observeMaintenance(ctx, address)
+}
+
+// observeMaintenance observes a machine without credentials.
+func (a *app) observeMaintenance(ctx context.Context, address string) probe {
+	client := talos.NewClient(nil, talos.ClientOptions{Clock: a.clock})
+	defer client.Close()
+	return probe{Observation: client.Observe(ctx, talos.Target{Name: address, Endpoint: address})}
+}
+
+// probeFailure explains why a probe found no usable machine.
+func probeFailure(answer probe) string {
+	switch {
+	case answer.Mode == talos.ModeMaintenance && answer.UUID == "":
+		return "it waits in maintenance mode and tells no UUID: " + answer.Problem
+	case answer.Mode == talos.ModeMaintenance:
+		return "it waits in maintenance mode and tells a UUID that is none"
+	case answer.port == portClosed:
+		return "nothing answers on the port of the Talos API"
+	case answer.port == portTimedOut:
+		return "nothing answers on the port of the Talos API in time, asked twice; --timeout gives it longer"
+	case answer.Problem == "":
+		return "what answers there is no machine in maintenance mode"
+	case answer.ClientCertificateRequired:
+		return "a machine is there, and it is configured already"
+	}
+	return "no machine in maintenance mode was seen there: " + cmp.Or(answer.DialProblem, answer.Problem)
+}
