@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -190,7 +191,7 @@ func (f *agentFlags) config(ctx context.Context, a *app, store statefile.Store, 
 	}
 	config := reconcile.Config{
 		Validator: engine, Paths: f.git.Paths, AllowRewind: f.allowRewind, PollInterval: f.interval,
-		Identities: f.identities(), StateEndpoint: storeHost(store), Mark: statefile.LocationHash(store), SingleAgent: f.single,
+		Identities: f.identities(), StateEndpoint: access.StoreHost(store), Mark: statefile.LocationHash(store), SingleAgent: f.single,
 		Timing: reconcile.DefaultTiming().Scaled(f.timeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.timeScale), RecoverFlags: f.recoverFlags(),
 		Clock: a.clock, Clocks: statefile.SystemClocks(), Log: log, Scrubber: scrubber,
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
@@ -243,7 +244,7 @@ func (f *agentFlags) work(ctx context.Context, a *app, config *reconcile.Config,
 	}
 	states := statefile.InTurn(store, statefile.AtOnce)
 	config.OpenState = func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
-		sealer, err := sealerOf(bundle)
+		sealer, err := access.Sealer(bundle)
 		if err != nil {
 			return nil, err
 		}
@@ -269,15 +270,6 @@ func (f *agentFlags) operate(config *reconcile.Config, store statefile.Store) {
 	if clock, is := store.(interface{ Skew() time.Duration }); is {
 		config.Skew = clock.Skew
 	}
-}
-
-// storeHost is the host of a bucket's server; empty for a folder.
-func storeHost(store statefile.Store) string {
-	where, err := url.Parse(store.Location())
-	if err != nil || where.Scheme != "s3" {
-		return ""
-	}
-	return where.Host
 }
 
 // takesAtOnce is how many snapshots an agent takes at the same time, over all clusters: few enough that their memory stays small (some
@@ -312,12 +304,6 @@ func (f *agentFlags) keep(scrubber *scrub.Scrubber, store statefile.Store) (*rec
 		return nil, cannot(err, "give a private folder on disk with --spool DIR")
 	}
 	return &reconcile.Backups{Opener: places, Spool: spool, Limits: keeper.NewLimits(takesAtOnce)}, nil
-}
-
-// sealerOf makes the sealer of a cluster's records from its secrets bundle.
-func sealerOf(bundle *talos.Bundle) (*statefile.Sealer, error) {
-	material := bundle.SealingMaterial()
-	return statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
 }
 
 // storeRetry is how often a store that can't be reached when the agent starts is tried again.

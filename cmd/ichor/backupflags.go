@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
@@ -180,7 +181,7 @@ func (f *backupFlags) loadBucket() (err error) {
 		return err
 	}
 	if f.keyFile != "" {
-		if err := useS3Keys(&f.config, f.keyFile, f.opened); err != nil {
+		if err := access.UseS3Keys(&f.config, f.keyFile, f.opened); err != nil {
 			return cannot(fmt.Errorf("--s3-credentials %s: %w", f.keyFile, err), "")
 		}
 	}
@@ -248,10 +249,7 @@ func (f *backupFlags) scrub(err error) error {
 	if err == nil {
 		return nil
 	}
-	var exit *exitError
-	if !errors.As(err, &exit) {
-		exit = &exitError{code: exitCannot, err: err}
-	}
+	exit := asExit(err)
 	if exit.err == nil {
 		return exit
 	}

@@ -11,12 +11,12 @@ import (
 type completion = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective)
 
 // complete makes a completion of one argument out of what is committed in the checkout: a shell waits for it, so no server is asked.
-func complete(f *deskFlags, words func(fleet *schema.Fleet, cluster string) []string) completion {
+func complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluster string) []string) completion {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		checkout, err := gitsource.OpenCheckout(f.repo)
+		checkout, err := gitsource.OpenCheckout(f.Repo)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -24,7 +24,7 @@ func complete(f *deskFlags, words func(fleet *schema.Fleet, cluster string) []st
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		roots := f.paths
+		roots := f.Paths
 		if len(roots) == 0 {
 			roots = []string{"."}
 		}
@@ -34,7 +34,7 @@ func complete(f *deskFlags, words func(fleet *schema.Fleet, cluster string) []st
 	}
 }
 
-func (a *app) completeMachines(f *deskFlags, action string) completion {
+func (a *app) completeMachines(f *workspaceFlags, action string) completion {
 	return complete(f, func(fleet *schema.Fleet, cluster string) []string {
 		var words []string
 		for _, m := range fleet.Machines {
@@ -48,7 +48,7 @@ func (a *app) completeMachines(f *deskFlags, action string) completion {
 	})
 }
 
-func (a *app) completeBackups(f *deskFlags) completion {
+func (a *app) completeBackups(f *workspaceFlags) completion {
 	return complete(f, func(fleet *schema.Fleet, cluster string) []string {
 		var words []string
 		for _, b := range fleet.Backups {
@@ -60,7 +60,7 @@ func (a *app) completeBackups(f *deskFlags) completion {
 	})
 }
 
-func (a *app) completeOperations(f *deskFlags) completion {
+func (a *app) completeOperations(f *workspaceFlags) completion {
 	return complete(f, func(fleet *schema.Fleet, cluster string) []string {
 		var words []string
 		for _, o := range fleet.Operations {

@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+
+	"ichor.maesh.dev/internal/failure"
 )
 
 // How a command ends. A script can tell "the answer is no" from "there is no answer".
@@ -34,12 +36,24 @@ func cannot(err error, hint string) error { return &exitError{code: exitCannot, 
 // usageError is a command line that makes no sense.
 func usageError(err error, hint string) error { return cannot(err, hint) }
 
+// asExit returns the exit code and hint for an error.
+func asExit(err error) *exitError {
+	if exit, ok := errors.AsType[*exitError](err); ok {
+		return exit
+	}
+	exit := &exitError{code: exitCannot, err: err}
+	if failed, ok := errors.AsType[*failure.Error](err); ok {
+		exit.hint = failed.Hint
+		if failed.Refused {
+			exit.code = exitNo
+		}
+	}
+	return exit
+}
+
 // fail prints an error as people should see it, and gives the exit code.
 func (a *app) fail(err error) int {
-	var exit *exitError
-	if !errors.As(err, &exit) {
-		exit = &exitError{code: exitCannot, err: err}
-	}
+	exit := asExit(err)
 	if exit.err == nil {
 		return exit.code
 	}

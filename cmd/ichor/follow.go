@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
@@ -42,11 +43,13 @@ func (f *followFlags) add(cmd *cobra.Command) {
 
 // look says how a cluster stands: by an agent where one is named, else by the state.
 func (r *runOpRun) look() runop.Look {
-	cluster := r.target.Cluster
+	cluster := r.Draft.Target.Cluster
 	if r.f.follow.agent != "" {
 		return r.f.follow.askAgent(cluster.Name())
 	}
-	return lookInto(r.store, cluster.Name(), func(string) (*statefile.Sealer, error) { return r.f.state.sealerFor(r.desk.fleet, cluster.Object) }, r.scrubber.Error)
+	return lookInto(r.store, cluster.Name(), func(string) (*statefile.Sealer, error) {
+		return access.FleetSealer(r.workspace.Fleet, cluster.Object, r.f.state.identities)
+	}, r.scrubber.Error)
 }
 
 // lookInto reads how a cluster stands from a state.

@@ -10,7 +10,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/submit"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -19,14 +21,14 @@ import (
 
 // opLookFlags say where operations are looked for.
 type opLookFlags struct {
-	desk    deskFlags
-	state   stateFlags
-	cluster string
-	output  string
+	workspace workspaceFlags
+	state     stateFlags
+	cluster   string
+	output    string
 }
 
 func (f *opLookFlags) add(cmd *cobra.Command) {
-	f.desk.add(cmd)
+	f.workspace.add(cmd)
 	f.state.add(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.cluster, "cluster", "", "the cluster (default: all)")
@@ -62,15 +64,15 @@ repository that no agent has taken in. One of both is enough.`,
 
 // opLook is what was found of operations.
 type opLook struct {
-	desk     *desk
-	store    statefile.Store
-	scrubber *scrub.Scrubber
-	clusters []reconcile.ClusterStatus
+	workspace *submit.Workspace
+	store     statefile.Store
+	scrubber  *scrub.Scrubber
+	clusters  []reconcile.ClusterStatus
 }
 
 func (l *opLook) close() {
-	if l.desk != nil {
-		l.desk.close()
+	if l.workspace != nil {
+		l.workspace.Close()
 	}
 	if l.store != nil {
 		_ = l.store.Close()
@@ -79,19 +81,19 @@ func (l *opLook) close() {
 
 // fleet is nil where there is no repository here.
 func (l *opLook) fleet() *schema.Fleet {
-	if l.desk == nil {
+	if l.workspace == nil {
 		return nil
 	}
-	return l.desk.fleet
+	return l.workspace.Fleet
 }
 
 // sealer makes what a cluster's state is checked with.
 func (l *opLook) sealer(f *stateFlags) func(string) (*statefile.Sealer, error) {
 	return func(name string) (*statefile.Sealer, error) {
-		if l.desk == nil || l.desk.fleet.Cluster(name) == nil {
+		if l.workspace == nil || l.workspace.Fleet.Cluster(name) == nil {
 			return nil, fmt.Errorf("there is no TalosCluster %s here; give --repo CHECKOUT", name)
 		}
-		return f.sealerFor(l.desk.fleet, l.desk.fleet.Cluster(name))
+		return access.FleetSealer(l.workspace.Fleet, l.workspace.Fleet.Cluster(name), f.identities)
 	}
 }
 
@@ -102,7 +104,7 @@ func (a *app) lookAtOperations(ctx context.Context, f *opLookFlags) (*opLook, er
 	}
 	l := &opLook{scrubber: scrub.New()}
 	var err error
-	l.desk, err = a.openDesk(ctx, &f.desk, false)
+	l.workspace, err = a.openWorkspace(ctx, &f.workspace, false)
 	if err != nil && !(errors.Is(err, gitsource.ErrNoCheckout) && f.state.url != "") {
 		return nil, err
 	}

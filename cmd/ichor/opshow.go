@@ -30,7 +30,7 @@ time, each call with its outcome, why it paused, and the commands by which it go
 step until it is over or paused.`,
 		Example:           "  ichor op show 20261129-reboot-w-1 --state s3://ichor/prod --follow",
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeOperations(&f.desk),
+		ValidArgsFunction: a.completeOperations(&f.workspace),
 		RunE:              func(cmd *cobra.Command, args []string) error { return a.opShow(cmd.Context(), f, args[0]) },
 	}
 	f.add(cmd)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -203,7 +204,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 	}
 	look.Mark = statefile.LocationHash(store)
 	look.State = func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error) {
-		sealer, err := sealerOf(bundle)
+		sealer, err := access.Sealer(bundle)
 		if err != nil {
 			return nil, err
 		}

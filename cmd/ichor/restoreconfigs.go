@@ -3,10 +3,7 @@ package main
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -38,27 +35,4 @@ func recoveryConfigs(comparer *reconcile.Comparer, machines map[string]*schema.T
 		}
 		return recovery.Config{Bytes: rendered.Bytes, Digest: rendered.Digest}, ""
 	}
-}
-
-// learnPatchSecrets adds the values in a cluster's encrypted patches to a scrubber, because machines
-// may quote them. A patch that cannot be read is reported only if a config needs it.
-func learnPatchSecrets(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) {
-	learn := func(from string, patches []schema.Patch) {
-		for _, patch := range patches {
-			if patch.File == "" {
-				continue
-			}
-			if name, data, err := fleet.ReadRef(from, schema.FileRef{File: patch.File}); err == nil {
-				_, _, _ = identities.Open(name, data)
-			}
-		}
-	}
-	patches := cluster.Spec.Patches
-	learn(cluster.Source.File, slices.Concat(patches.All, patches.ControlPlane, patches.Worker))
-	for _, m := range fleet.Machines {
-		if m.Spec.ClusterRef.Name == cluster.Metadata.Name {
-			learn(m.Source.File, m.Spec.Patches)
-		}
-	}
-	scrubber.Add(identities.Values()...)
 }

@@ -86,7 +86,7 @@ func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRe
 	f := l.flags
 	given := restore.Flags()
 	if given.Changed("fleet") && !given.Changed("repo") {
-		f.desk.repo = given.Lookup("fleet").Value.String()
+		f.workspace.Repo = given.Lookup("fleet").Value.String()
 	}
 	if f.restore.snapshot == "latest" {
 		f.restore.snapshot = ""

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,8 +15,11 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/internal/gittest"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -97,14 +101,27 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		_, listed, _ := b.run(append(b.typed(pageCommands(t)[0]), "--backup", "prod")...)
 		require.Regexp(t, damaged.Name+`.* \(pre-restore\)`, listed)
 
-		contents, err := destination.Look(t.Context())
-		require.NoError(t, err)
+		repo := gittest.New(t)
+		files := gittest.Files{}
+		require.NoError(t, fs.WalkDir(os.DirFS(b.fleet), "clusters", func(name string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			content, err := os.ReadFile(filepath.Join(b.fleet, name))
+			files[name] = string(content)
+			return err
+		}))
+		repo.Commit(files)
 		for _, interactive := range []bool{false, true} {
 			var out strings.Builder
 			live := &runOpRun{app: &app{terminal: &terminal{in: strings.NewReader("\n"), err: &out, interactive: interactive}, clock: clock.RealClock{}},
-				f: &runOpFlags{restore: &restoreOpFlags{}}, known: &reconcile.RestoreKnown{}}
-			require.NoError(t, live.pickSnapshot(t.Context(), destination, contents))
-			require.Equal(t, "etcd-20261129T100000Z.snapshot.age", live.known.Snapshot.Name)
+				scrubber: scrub.New(), f: &runOpFlags{print: true, restore: &restoreOpFlags{noFetch: true, noLook: true}}}
+			live.getenv = func(string) string { return "" }
+			live.f.workspace.Repo, live.f.state.identities = repo.URL(), []string{b.keys}
+			live.f.request = runop.Request{Kind: schema.OperationEtcdRestore, Target: "prod", Life: time.Hour}
+			t.Cleanup(live.close)
+			require.NoError(t, live.prepare(t.Context()))
+			require.Equal(t, "etcd-20261129T100000Z.snapshot.age", live.Draft.Operation.Spec.EtcdRestore.Snapshot.Name)
 			require.Equal(t, interactive, strings.Contains(out.String(), "which one? [2]"))
 		}
 	})

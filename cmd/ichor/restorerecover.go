@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
@@ -100,7 +101,7 @@ func (r *recoverer) open(ctx context.Context) (err error) {
 		return err
 	}
 	r.config = recoveryConfigs(reconcile.NewComparer(r.tree, cluster, r.secrets, r.opened, r.mark), r.declared, networks)
-	learnPatchSecrets(r.scrubber, r.tree, cluster, r.opened)
+	access.RedactPatches(r.scrubber, r.tree, cluster, r.opened)
 	return nil
 }
 
@@ -472,3 +473,6 @@ func (r *recoverer) takeFence(ctx context.Context, m *recovery.Marker) (recovery
 	}
 	return fence, nil
 }
+
+// restoreWait bounds one round of observing the machines.
+const restoreWait = 20 * time.Second

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -54,17 +55,9 @@ func (f *restoreFlags) openMarker(cmd *cobra.Command) (*recoveryMarker, error) {
 	return marker, nil
 }
 
-// read gives the marker that is there, nil where there is none.
+// read returns the marker, or nil if there is none.
 func (m *recoveryMarker) read(ctx context.Context) (*recovery.Marker, error) {
-	content, err := m.Read(ctx)
-	if err != nil || content == nil {
-		return nil, err
-	}
-	found, err := recovery.DecodeMarker(content)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", backup.DisplayLocation(m.Location()), err)
-	}
-	return found, nil
+	return access.ReadMarker(ctx, m.Marker)
 }
 
 // readySnapshot is a snapshot that is ready to be uploaded, and which it is.

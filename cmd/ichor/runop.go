@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/submit"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
@@ -28,12 +29,12 @@ The fleet is read at the tip of that branch. With --state what runs or is paused
 
 // runOpFlags are the command line of every run-op.
 type runOpFlags struct {
-	desk    deskFlags
-	state   stateFlags
-	signers signerFlags
-	follow  followFlags
-	sign    opSignFlags
-	request runop.Request
+	workspace workspaceFlags
+	state     stateFlags
+	signers   signerFlags
+	follow    followFlags
+	sign      opSignFlags
+	request   runop.Request
 	// restore is of an etcd-restore, else nil.
 	restore *restoreOpFlags
 
@@ -42,7 +43,7 @@ type runOpFlags struct {
 }
 
 func (f *runOpFlags) add(cmd *cobra.Command) {
-	f.desk.add(cmd)
+	f.workspace.add(cmd)
 	f.state.add(cmd)
 	flags := cmd.Flags()
 	f.signers.add(flags)
@@ -60,6 +61,16 @@ func (f *runOpFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.print, "print", false, "print the file and don't sign it: for someone else's key, with 'ichor op sign'")
 	flags.StringVar(&f.branch, "branch", "", "push to another branch, which has to be merged into the watched one")
 	flags.BoolVar(&f.viaState, "via-state", false, "put the two files into the state's inbox, for the day when Git is down")
+}
+
+func (f *runOpFlags) destination() submit.Destination {
+	switch {
+	case f.noPush:
+		return submit.Checkout
+	case f.viaState:
+		return submit.Inbox
+	}
+	return submit.Git
 }
 
 // addConfirm adds the flag for what must be typed.
@@ -101,7 +112,7 @@ func (f *runOpFlags) check(a *app) error {
 // machineArgument makes a command that takes the name of one machine, and completes it.
 func (a *app) machineArgument(cmd *cobra.Command, f *runOpFlags, kind schema.OperationKind, action string) *cobra.Command {
 	cmd.Args = cobra.ExactArgs(1)
-	cmd.ValidArgsFunction = a.completeMachines(&f.desk, action)
+	cmd.ValidArgsFunction = a.completeMachines(&f.workspace, action)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		f.request.Kind, f.request.Action, f.request.Target = kind, action, args[0]
 		return a.runOp(cmd.Context(), f)

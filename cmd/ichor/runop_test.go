@@ -22,6 +22,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/gittest"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/operation"
@@ -57,7 +58,7 @@ func newOpBench(t *testing.T) *opBench {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(b.sig, append([]byte(`alice@example.com namespaces="ichor-*@prod" `), public...), 0o600))
 
-	sealer, err := sealerOf(bundle)
+	sealer, err := access.Sealer(bundle)
 	require.NoError(t, err)
 	b.store, err = statefile.OpenFolder(b.state, statefile.FolderOptions{})
 	require.NoError(t, err)

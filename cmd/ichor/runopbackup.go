@@ -28,7 +28,7 @@ name of the TalosEtcdBackup, which may be left out where the cluster has one onl
 func (a *app) backupArgument(cmd *cobra.Command) *cobra.Command {
 	f := &runOpFlags{}
 	cmd.Args = cobra.MaximumNArgs(1)
-	cmd.ValidArgsFunction = a.completeBackups(&f.desk)
+	cmd.ValidArgsFunction = a.completeBackups(&f.workspace)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		f.request.Kind = schema.OperationEtcdBackup
 		if len(args) == 1 {

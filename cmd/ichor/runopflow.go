@@ -6,37 +6,25 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 
-	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/submit"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
-// runOpRun is one run of run-op.
+// runOpRun is the terminal interface to package submit for one operation.
 type runOpRun struct {
 	*app
-	f        *runOpFlags
-	scrubber *scrub.Scrubber
-	desk     *desk
-	target   *runop.Target
-	// store is nil where no state was named; state is nil where nothing of the cluster is in it.
-	store statefile.Store
-	state *statefile.State
-	// known is what was found out for a restore, else nil; passphrase opens its snapshots.
-	known      *reconcile.RestoreKnown
-	passphrase backup.Passphrase
-	// supposed says that the file accepts a loss that nobody was asked about yet.
-	supposed bool
-	draft    *runop.Draft
-	plan     reconcile.OperationPlan
-	// signCommit signs the commit that brings the operation, with the key that signed it.
+	*submit.Proposal
+	f         *runOpFlags
+	scrubber  *scrub.Scrubber
+	workspace *submit.Workspace
+	store     statefile.Store // nil without --state
+	// signCommit signs the commit with the key that signed the operation.
 	signCommit func(object []byte) ([]byte, error)
 }
 
@@ -56,8 +44,8 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	if err := r.showPlan(); err != nil {
 		return err
 	}
-	if len(r.plan.Blockers) > 0 {
-		return answerNo(fmt.Errorf("%s is not done: %s", r.draft.Operation.Metadata.Name, counted(len(r.plan.Blockers), "thing")+" in the way"), "see what is blocked above")
+	if err := r.Blocked(); err != nil {
+		return err
 	}
 	if f.dryRun {
 		return nil
@@ -66,10 +54,10 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 		return err
 	}
 	if f.print {
-		if _, err := a.out.Write(r.draft.Data); err != nil {
+		if _, err := a.out.Write(r.Draft.Data); err != nil {
 			return err
 		}
-		fmt.Fprintf(a.err, "save it as %s; 'ichor op sign %s' signs it; commit both files, and push them to the branch that the agent watches\n", a.clean(r.draft.Path), a.clean(r.draft.Path))
+		fmt.Fprintf(a.err, "save it as %s; 'ichor op sign %s' signs it; commit both files, and push them to the branch that the agent watches\n", a.clean(r.Draft.Path), a.clean(r.Draft.Path))
 		return nil
 	}
 	signature, err := r.signDraft(ctx, signers)
@@ -82,157 +70,47 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	if !f.follow.follow {
 		return nil
 	}
-	cluster := r.draft.Target.Cluster.Name()
-	err = a.followOperation(ctx, &f.follow, r.look(), cluster, r.draft.Operation.Metadata.Name, operation.Digest(r.draft.Data))
-	if resumed := r.draft.Operation.Spec.Resume; err == nil && resumed != nil { // a resume is over at once, and what it is about begins
+	cluster := r.Draft.Target.Cluster.Name()
+	err = a.followOperation(ctx, &f.follow, r.look(), cluster, r.Draft.Operation.Metadata.Name, operation.Digest(r.Draft.Data))
+	if resumed := r.Draft.Operation.Spec.Resume; err == nil && resumed != nil { // a resume is over at once, and what it is about begins
 		return a.followOperation(ctx, &f.follow, r.look(), cluster, resumed.Operation, resumed.Digest)
 	}
 	return err
 }
 
 func (r *runOpRun) close() {
-	if r.desk != nil {
-		r.desk.close()
+	if r.workspace != nil {
+		r.workspace.Close()
 	}
 	if r.store != nil {
 		_ = r.store.Close()
 	}
 }
 
-// prepare reads everything and writes the draft. Nothing leaves this machine.
+// prepare builds the proposal from the flags.
 func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	f := r.f
-	if r.desk, err = r.openDesk(ctx, &f.desk, !(f.dryRun || f.print || f.noPush || f.viaState)); err != nil {
+	push := f.destination() == submit.Git && !f.dryRun && !f.print
+	if r.workspace, err = r.openWorkspace(ctx, &f.workspace, push); err != nil {
 		return err
 	}
-	if f.noPush && r.desk.checkout == nil {
-		return usageError(errors.New("--no-push writes into a checkout, and the repository was given by its URL"), "name a checkout with --repo, or use --print")
+	sources := submit.Sources{
+		Workspace: r.workspace, IdentityFiles: f.state.identities, Rules: r.engine, Scrubber: r.scrubber, Clock: r.clock,
+		Warn: func(message string) { fmt.Fprintln(r.err, message) },
 	}
-	if r.target, err = runop.Find(r.desk.fleet, r.desk.revision.Commit, f.request); err != nil {
-		return usageOf(err)
+	if f.state.url != "" {
+		sources.State = func(ctx context.Context) (_ statefile.Store, err error) {
+			r.store, err = f.state.open(ctx, r.scrubber, false)
+			return r.store, err
+		}
 	}
-	if err := r.loadState(ctx); err != nil {
-		return err
-	}
+	request := submit.Request{Request: f.request, Destination: f.destination(), Branch: f.branch}
 	if f.restore != nil {
-		if err := r.prepareRestore(ctx); err != nil {
-			return err
-		}
+		sources.Restore, request.Restore = r.restoreSources(), f.restore.request()
+		request.ProposeLocalDataLoss = r.interactive && !f.dryRun
 	}
-	switch {
-	case f.request.Action == schema.ActionRemove:
-		f.request.Confirm = f.request.Target
-	case f.request.Kind == schema.OperationBootstrap:
-		f.request.Confirm = r.target.Cluster.Name()
-	}
-	taken, err := r.taken(ctx)
-	if err != nil {
-		return err
-	}
-	now := r.clock.Now()
-	r.draft, err = runop.Write(r.target, f.request, runop.Options{Now: now, Folder: r.desk.operations(), State: r.state, Taken: taken})
-	if err != nil {
-		return usageOf(err)
-	}
-	engine, err := r.engine()
-	if err != nil {
-		return err
-	}
-	r.plan = runop.Plan(engine, r.desk.fleet, r.state, r.draft, r.known, now)
-	for _, lines := range [][]string{r.plan.Steps, r.plan.Restores, r.plan.Lost, r.plan.Warnings, r.plan.Blockers} {
-		for n := range lines {
-			lines[n] = r.scrubber.Text(lines[n]) // they quote machines, and are also printed as JSON
-		}
-	}
-	return nil
-}
-
-// usageOf gives an error of package runop its exit code and hint.
-func usageOf(err error) error {
-	var usage *runop.UsageError
-	if errors.As(err, &usage) {
-		return usageError(err, usage.Hint)
-	}
-	return cannot(err, "")
-}
-
-// loadState reads what is remembered of the cluster, where it is said where that is.
-func (r *runOpRun) loadState(ctx context.Context) (err error) {
-	f := r.f
-	if f.state.url == "" {
-		return nil
-	}
-	if r.store, err = f.state.open(ctx, r.scrubber, false); err != nil {
-		return err
-	}
-	cluster := r.target.Cluster
-	sealer, why := f.state.sealerFor(r.desk.fleet, cluster.Object)
-	if why != nil {
-		fmt.Fprintf(r.err, "the seal of the state of %s is not checked: %s\n", cluster.Name(), r.clean(r.scrubber.Error(why).Error()))
-	}
-	handle, err := statefile.OpenCluster(r.store, statefile.Options{Name: cluster.Name(), Sealer: sealer, Clock: r.clock})
-	if err == nil {
-		r.state, err = handle.Load(ctx)
-	}
-	switch {
-	case errors.Is(err, statefile.ErrNotFound):
-		fmt.Fprintf(r.err, "the state holds nothing of %s yet\n", cluster.Name())
-	case err != nil:
-		return cannot(r.scrubber.Error(err), "mend that, or leave --state out and go on without knowing what runs or is paused")
-	}
-	return nil
-}
-
-// sealerFor makes what a cluster's state is checked with, from the bundle in its fleet. The error is why it can't.
-func (f *stateFlags) sealerFor(fleet *schema.Fleet, cluster *schema.TalosCluster) (*statefile.Sealer, error) {
-	if len(f.identities) == 0 {
-		return nil, errors.New("no --age-identity was given")
-	}
-	identities, err := f.load()
-	if err != nil {
-		return nil, err
-	}
-	bundle, err := reconcile.OpenBundle(fleet, cluster, identities)
-	if err != nil {
-		return nil, err
-	}
-	return sealerOf(bundle)
-}
-
-// taken says which names are used: in Git, in the state, in its inbox, in the checkout.
-func (r *runOpRun) taken(ctx context.Context) (func(string) bool, error) {
-	used := map[string]bool{}
-	for _, op := range r.desk.fleet.Operations {
-		used[op.Metadata.Name] = true
-	}
-	if r.state != nil {
-		for _, op := range r.state.Operations {
-			used[op.Name] = true
-		}
-	}
-	if r.f.viaState {
-		files, _, err := statefile.ReadInbox(ctx, r.store, r.target.Cluster.Name())
-		if err != nil {
-			return nil, cannot(r.scrubber.Error(err), "")
-		}
-		for _, file := range files {
-			used[file.Name] = true
-		}
-	}
-	return func(name string) bool {
-		if used[name] {
-			return true
-		}
-		file := r.desk.operations() + "/" + name + ".yaml"
-		if _, err := r.desk.revision.Tree.Open(file); err == nil || !errors.Is(err, os.ErrNotExist) {
-			return true
-		}
-		if !r.f.noPush {
-			return false
-		}
-		_, err := os.Lstat(filepath.Join(r.desk.checkout.Dir, filepath.FromSlash(file)))
-		return err == nil
-	}, nil
+	r.Proposal, err = submit.Prepare(ctx, sources, request)
+	return err
 }
 
 // runOpPlan is the plan in JSON.
@@ -248,12 +126,12 @@ type runOpPlan struct {
 
 // showPlan prints the plan: to standard output, unless the file itself goes there.
 func (r *runOpRun) showPlan() error {
-	op := r.draft.Operation
+	op := r.Draft.Operation
 	if r.f.output == "json" {
 		encoder := json.NewEncoder(r.out)
 		encoder.SetIndent("", "  ")
-		return encoder.Encode(runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.draft.Path, Does: operation.Sentence(op.Spec),
-			ReadAt: r.desk.readAt, Expires: op.Spec.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z07:00"), Plan: r.plan})
+		return encoder.Encode(runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.Draft.Path, Does: operation.Sentence(op.Spec),
+			ReadAt: r.workspace.ReadAt, Expires: op.Spec.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z07:00"), Plan: r.Plan})
 	}
 	to := r.out
 	if r.f.print {
@@ -264,24 +142,24 @@ func (r *runOpRun) showPlan() error {
 			fmt.Fprintln(to, r.clean(line))
 		}
 	}
-	fmt.Fprintf(to, "  fleet: %s\n", r.clean(r.desk.readAt))
-	r.list(to, "what is restored:", r.plan.Restores, false)
-	r.list(to, "what is done:", r.plan.Steps, true)
-	r.list(to, "what is lost:", r.plan.Lost, false)
-	r.list(to, "what to know:", r.plan.Warnings, false)
-	if r.plan.WayOut != "" {
-		r.list(to, "the way out, if it stops half way (write it down):", []string{r.plan.WayOut}, false)
+	fmt.Fprintf(to, "  fleet: %s\n", r.clean(r.workspace.ReadAt))
+	r.list(to, "what is restored:", r.Plan.Restores, false)
+	r.list(to, "what is done:", r.Plan.Steps, true)
+	r.list(to, "what is lost:", r.Plan.Lost, false)
+	r.list(to, "what to know:", r.Plan.Warnings, false)
+	if r.Plan.WayOut != "" {
+		r.list(to, "the way out, if it stops half way (write it down):", []string{r.Plan.WayOut}, false)
 	}
-	r.list(to, "blocked:", r.plan.Blockers, false)
+	r.list(to, "blocked:", r.Plan.Blockers, false)
 	return nil
 }
 
 // asked is the operation as far as a person has said what is in it: what is only supposed is not said to be accepted before it was asked.
 func (r *runOpRun) asked() *schema.TalosOperation {
-	if !r.supposed {
-		return r.draft.Operation
+	if !r.ConfirmLocalDataLoss {
+		return r.Draft.Operation
 	}
-	op, restore := *r.draft.Operation, *r.draft.Operation.Spec.EtcdRestore
+	op, restore := *r.Draft.Operation, *r.Draft.Operation.Spec.EtcdRestore
 	restore.LocalDataLoss = ""
 	op.Spec.EtcdRestore = &restore
 	return &op
@@ -311,25 +189,17 @@ func (r *runOpRun) goal() string {
 	case r.f.viaState:
 		return "sign it and put it into the state's inbox"
 	}
-	return fmt.Sprintf("sign it and push it to %s of %s", r.branch(), r.desk.remote.Shown())
-}
-
-// branch is the one that is pushed to.
-func (r *runOpRun) branch() string {
-	if r.f.branch != "" {
-		return r.f.branch
-	}
-	return r.desk.watched
+	return fmt.Sprintf("sign it and push it to %s of %s", r.Branch, r.workspace.Server())
 }
 
 // ask wants a yes, or the name that must be typed.
 func (r *runOpRun) ask(ctx context.Context) error {
-	if r.supposed {
+	if r.ConfirmLocalDataLoss {
 		if err := r.askLocalDataLoss(ctx); err != nil {
 			return err
 		}
 	}
-	if name := r.plan.Confirm; name != "" {
+	if name := r.Plan.Confirm; name != "" {
 		return r.askName(ctx, name)
 	}
 	switch {

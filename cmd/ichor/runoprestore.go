@@ -5,21 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/internal/submit"
+	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/validate"
 )
 
 // restoreOpFlags are the flags of an etcd-restore beside those of every run-op.
@@ -56,7 +54,7 @@ BACKUP is the name of the TalosEtcdBackup, which may be left out where the clust
 It says which of the two ways would be taken and why, what is lost, how long it takes, and how it is ended by hand. 'ichor restore --live'
 is the same, and follows it to its end. For a cluster that is gone there is 'ichor restore --recover-cluster'.`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.completeBackups(&f.desk),
+		ValidArgsFunction: a.completeBackups(&f.workspace),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.request.Kind = schema.OperationEtcdRestore
 			if len(args) == 1 {
@@ -85,78 +83,33 @@ func (f *restoreOpFlags) check() error {
 	return nil
 }
 
-// prepareRestore finds the snapshot, looks into it and at the machines, and asks for what must be said before the file is written.
-func (r *runOpRun) prepareRestore(ctx context.Context) error {
+func (f *restoreOpFlags) request() runop.RestoreRequest {
+	return runop.RestoreRequest{
+		Snapshot: schema.SnapshotRef{Name: f.snapshot, SHA256: f.digest},
+		Without:  f.without, LocalDataLoss: f.localDataLoss, PlainRevision: !f.bump, AcceptUnlisted: f.acceptUnlisted,
+	}
+}
+
+func (r *runOpRun) restoreSources() submit.RestoreSources {
 	f := r.f.restore
-	r.known = &reconcile.RestoreKnown{Now: r.clock.Now(), RecoverFlags: r.recoverFlags()}
-	bundle, opened, err := r.openSecrets()
-	if err != nil && f.digest == "" {
-		return cannot(fmt.Errorf("the snapshots can't be read without the cluster's secrets: %w", r.scrubber.Error(err)),
-			"give --age-identity FILE; or --snapshot NAME with --sha256 HEX, as 'ichor backup list -o json' says elsewhere")
+	sources := submit.RestoreSources{
+		CredentialsFile: f.keyFile, SpoolDir: f.spool, SkipFetch: f.noFetch, SkipObserve: f.noLook,
+		RecoverFlags: r.recoverFlags(), Progress: r.progress,
 	}
-	r.known.NotAsked, r.known.NotOpened = "the cluster's secrets can't be opened here", "the cluster's secrets can't be opened here"
-	restore := &r.f.request.Restore
-	restore.Without, restore.LocalDataLoss, restore.PlainRevision, restore.AcceptUnlisted = f.without, f.localDataLoss, !f.bump, f.acceptUnlisted
-	restore.Snapshot = schema.SnapshotRef{Name: f.snapshot, SHA256: f.digest}
-	r.f.request.Confirm = r.target.Cluster.Name()
-	if bundle != nil {
-		if err := r.readSnapshot(ctx, bundle, opened); err != nil {
-			return r.scrubber.Error(err)
-		}
-		r.lookAtMachines(ctx, bundle)
-	} else {
-		r.known.Unlisted = "the index was not read"
-		restore.AcceptUnlisted = f.acceptUnlisted
+	if cache, err := cacheFolder(""); f.spool == "" && err == nil {
+		sources.SpoolDir = filepath.Join(cache, "spool")
 	}
-	if r.known.Mark == "" && r.store != nil {
-		r.known.Mark = r.mark()
+	if r.interactive && r.f.confirm == "" && !r.f.dryRun {
+		sources.Choose = r.chooseSnapshot
 	}
-	r.storesInside()
-	r.supposeLocalDataLoss()
-	return nil
-}
-
-// openSecrets opens the bundle of the cluster, as it stands in Git.
-func (r *runOpRun) openSecrets() (*talos.Bundle, *sealed.Identities, error) {
-	opened, err := r.f.state.load()
-	if err != nil {
-		return nil, nil, err
-	}
-	bundle, err := reconcile.OpenBundle(r.desk.fleet, r.target.Cluster.Object, opened)
-	learnPatchSecrets(r.scrubber, r.desk.fleet, r.target.Cluster.Object, opened)
-	if err != nil {
-		return nil, nil, err
-	}
-	r.scrubber.Add(bundle.Scalars()...)
-	return bundle, opened, nil
-}
-
-// storesInside says which stores lie inside of the cluster that is restored: while it is away, nobody reaches them.
-func (r *runOpRun) storesInside() {
-	cluster := r.target.Cluster
-	alone := &schema.Fleet{Clusters: []*schema.TalosCluster{cluster.Object}, Machines: cluster.Machines}
-	if s3 := r.target.Backup.Spec.Destination.S3; s3 != nil {
-		if is := validate.Inside(alone, s3.Endpoint); is != "" {
-			r.known.Inside = append(r.known.Inside, fmt.Sprintf("the snapshots are kept at %s, which is %s: it goes away in the restore, and the restore can't read them then; "+
-				"copy the snapshot elsewhere first ('ichor backup get') and use ichor restore --recover-cluster --file", s3.Endpoint, is))
-		}
-	}
-	if r.store == nil {
-		return
-	}
-	if host := storeHost(r.store); host != "" {
-		if is := validate.Inside(alone, host); is != "" {
-			r.known.Inside = append(r.known.Inside, fmt.Sprintf("the state is kept at %s, which is %s: it goes away in the restore, and the agent stops until it is back; keep it outside",
-				host, is))
-		}
-	}
+	return sources
 }
 
 // recoverFlags are those with which 'ichor restore --recover-cluster' reaches what this command reaches.
 func (r *runOpRun) recoverFlags() string {
 	fleet := "CHECKOUT"
-	if r.desk.checkout != nil {
-		fleet = quoted(r.desk.checkout.Dir)
+	if dir := r.workspace.Dir(); dir != "" {
+		fleet = quoted(dir)
 	}
 	text := "--fleet " + fleet + r.f.state.typed()
 	if scale := r.f.restore.timeScale; scale != 1 {
@@ -165,20 +118,10 @@ func (r *runOpRun) recoverFlags() string {
 	return text
 }
 
-// supposeLocalDataLoss writes into the file that what pods keep on control planes may be lost, where a person is there to be asked for it. It is
-// asked for when they have read which machines that is about.
-func (r *runOpRun) supposeLocalDataLoss() {
-	restore := &r.f.request.Restore
-	if !r.target.Cluster.Object.Spec.ControlPlanesSchedulable() || restore.LocalDataLoss != "" || !r.interactive || r.f.dryRun || r.f.output == "json" {
-		return
-	}
-	restore.LocalDataLoss, r.supposed = "accepted", true
-}
-
 // askLocalDataLoss has it typed that what pods keep on control planes may be lost.
 func (r *runOpRun) askLocalDataLoss(ctx context.Context) error {
 	fmt.Fprintf(r.err, "pods may run on the control planes of %s, and what they keep on the disks of those that are wiped is lost, as said above under what is lost.\n"+
-		"type accepted to go on: ", r.clean(r.target.Cluster.Name()))
+		"type accepted to go on: ", r.clean(r.Draft.Target.Cluster.Name()))
 	answer, err := r.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return cannot(fmt.Errorf("nothing was signed: %w", err), "")
@@ -220,6 +163,3 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 	}
 	return shown[n-1], nil
 }
-
-// restoreWait is how long this command waits for the machines: each look is bounded, and those that don't answer are said.
-const restoreWait = 20 * time.Second

@@ -21,7 +21,7 @@ from the state (--state), or from what 'ichor op show' says.`,
 // operationArgument makes a command that takes the name of one operation.
 func (a *app) operationArgument(cmd *cobra.Command, f *runOpFlags, kind schema.OperationKind) *cobra.Command {
 	cmd.Args = cobra.ExactArgs(1)
-	cmd.ValidArgsFunction = a.completeOperations(&f.desk)
+	cmd.ValidArgsFunction = a.completeOperations(&f.workspace)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		f.request.Kind, f.request.Target = kind, args[0]
 		return a.runOp(cmd.Context(), f)

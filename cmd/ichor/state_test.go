@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/statefile"
 )
@@ -61,7 +62,7 @@ func newStateBench(t *testing.T) *stateBench {
 	require.NoError(t, err)
 	bundle, err := bundleFromCheckout(b.fleet, "prod", identities)
 	require.NoError(t, err)
-	b.sealer, err = sealerOf(bundle)
+	b.sealer, err = access.Sealer(bundle)
 	require.NoError(t, err)
 	b.store, err = statefile.OpenFolder(b.state, statefile.FolderOptions{Agent: true})
 	require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/statefile"
@@ -36,14 +37,8 @@ func (f *stateFlags) addPlace(cmd *cobra.Command) {
 	flags.StringVar(&f.addressing, "state-addressing", "auto", "how buckets are addressed: auto, path or host")
 }
 
-// load reads the age identities; without any, sealed files can't be opened, and that is no error here.
-func (f *stateFlags) load() (*sealed.Identities, error) {
-	identities, err := sealed.LoadIdentities(f.identities...)
-	if err != nil {
-		return nil, fmt.Errorf("--age-identity: %w", err)
-	}
-	return identities, nil
-}
+// load reads the age identities, if any.
+func (f *stateFlags) load() (*sealed.Identities, error) { return access.LoadIdentities(f.identities) }
 
 // typed are these flags as they were given, to be typed for another command.
 func (f *stateFlags) typed() string {
@@ -113,7 +108,7 @@ func (f *stateFlags) keys(scrubber *scrub.Scrubber) (*statefile.S3Credentials, e
 		if err != nil {
 			return nil, err
 		}
-		keys, err := readS3Keys(f.credentials, identities)
+		keys, err := access.ReadS3Keys(f.credentials, identities)
 		if err != nil {
 			return nil, err
 		}

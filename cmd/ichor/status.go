@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -156,7 +157,7 @@ func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sealerOf(bundle)
+	return access.Sealer(bundle)
 }
 
 // bundleFromCheckout opens the secrets bundle of a cluster from a checkout of the fleet repository.

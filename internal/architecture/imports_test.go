@@ -39,6 +39,9 @@ var mayUseSimulation = []string{"internal/talossim", "internal/s3gateway", "inte
 // aboveTalos are the internal packages that interpret what package talos reads.
 var aboveTalos = []string{"internal/health", "internal/effect"}
 
+// workflows are the internal packages above reconcile. Only user interfaces may import them.
+var workflows = []string{"internal/submit", "internal/access"}
+
 type listed struct {
 	ImportPath string
 	Imports    []string
@@ -84,6 +87,12 @@ func TestImportsRunDownwardsOnly(t *testing.T) {
 func forbidden(from, to string) string {
 	if within(to, simulation) && !within(from, mayUseSimulation) {
 		return "the simulation is for tests and its own command"
+	}
+	if within(to, workflows) && !within(from, workflows) && !within(from, []string{"cmd/ichor", "web"}) {
+		return "only user interfaces may import a workflow"
+	}
+	if within(from, workflows) && !within(to, []string{"cmd", "web"}) {
+		return ""
 	}
 	if strings.HasPrefix(to, "internal/") {
 		return ""
@@ -132,6 +141,9 @@ func TestTheRuleKnowsUpFromDown(t *testing.T) {
 		{"talos does not know the simulator", "talos", "internal/talossim", false},
 		{"anyone may use a small internal package", "talos", "internal/scrub", true},
 		{"a small internal package knows schema at most", "internal/scrub", "talos", false},
+		{"a workflow may use reconcile", "internal/submit", "reconcile/runop", true},
+		{"a workflow has no user interface", "internal/submit", "web", false},
+		{"the agent does not submit operations", "reconcile", "internal/submit", false},
 		{"validate renders with talos", "validate", "talos", true},
 		{"the command knows no S3 server", "cmd/ichor", "internal/s3gateway", false},
 		{"a new top package must be placed first", "plugins", "schema", false},

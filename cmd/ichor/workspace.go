@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/submit"
+)
+
+// workspaceFlags locate the fleet repository.
+type workspaceFlags struct{ submit.WorkspaceOptions }
+
+func (f *workspaceFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVarP(&f.Repo, "repo", "C", ".", "a checkout of the fleet repository, or the repository's URL")
+	flags.StringVar(&f.Remote, "remote", "", "the checkout's remote (default: that of its branch, else origin)")
+	flags.StringVar(&f.Watched, "watched", "", "the branch that the agent watches (default: the server's default branch)")
+	flags.BoolVar(&f.Offline, "offline", false, "don't ask the Git server: read the fleet as the checkout has it")
+	flags.StringSliceVar(&f.Paths, "path", nil, "folder of the repository that holds documents (may be repeated; default: all of it)")
+	addGitCredentials(flags, &f.Git)
+}
+
+// openWorkspace reads the fleet and prints any warnings.
+func (a *app) openWorkspace(ctx context.Context, f *workspaceFlags, push bool) (*submit.Workspace, error) {
+	options := f.WorkspaceOptions
+	options.Push, options.GitPrompts, options.Clock = push, a.interactive, a.clock
+	options.Author = gitsource.Author{Name: a.getenv("GIT_AUTHOR_NAME"), Email: a.getenv("GIT_AUTHOR_EMAIL")}
+	workspace, err := submit.OpenWorkspace(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range workspace.Warnings {
+		fmt.Fprintln(a.err, a.clean(warning))
+	}
+	return workspace, nil
+}

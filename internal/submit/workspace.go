@@ -1,0 +1,239 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/schema"
+)
+
+// WorkspaceOptions locate a fleet repository.
+type WorkspaceOptions struct {
+	// Repo is the path of a checkout or the URL of a repository.
+	Repo string
+	// Remote names the checkout's remote. The default is that of its branch, or origin.
+	Remote string
+	// Watched is the branch that the agent watches. The default is the server's default branch.
+	Watched string
+	// Paths are the directories that hold documents. The default is the whole repository.
+	Paths []string
+	// Offline reads the checkout without contacting the server.
+	Offline bool
+	// Push requires a reachable server. Submitting to [Git] needs it.
+	Push bool
+	// Git holds credentials to use instead of the user's Git configuration.
+	Git gitsource.Config
+	// GitPrompts lets the git program ask for credentials.
+	GitPrompts bool
+	// Author overrides the configured name or email for commits made without the git program.
+	Author gitsource.Author
+	Clock  clock.WithTicker
+}
+
+// Workspace is a fleet at one commit and the repository that it was read from.
+type Workspace struct {
+	Fleet *schema.Fleet
+	// Watched is the branch that the agent watches. It may be empty if the server was not reached.
+	Watched string
+	// ReadAt describes the branch and commit for display.
+	ReadAt string
+	// Warnings report that the fleet may be stale or incomplete.
+	Warnings []string
+
+	remote    *gitsource.Remote // nil if remoteErr is set
+	remoteErr error
+	checkout  *gitsource.Checkout // nil if opened by URL
+	revision  *gitsource.Revision
+	roots     []string
+}
+
+var (
+	errNoSuchBranch = errors.New("there is no such branch")
+	scpLike         = regexp.MustCompile(`^[^/\\]+@[^/\\]+:.`)
+)
+
+// OpenWorkspace reads the fleet at the tip of the watched branch. If the server is unreachable and
+// Push is not set, it falls back to the checkout.
+func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) {
+	w := &Workspace{roots: []string{"."}}
+	if len(o.Paths) > 0 {
+		w.roots = nil
+		for _, given := range o.Paths {
+			w.roots = append(w.roots, path.Clean(strings.Trim(strings.ReplaceAll(given, `\`, "/"), "/")))
+		}
+	}
+	if o.Offline && o.Push {
+		return nil, failure.New(errors.New("nothing can be pushed with --offline"), "give --via-state, --no-push, --print or --dry-run too")
+	}
+	if err := w.findRemote(ctx, &o); err != nil {
+		return nil, err
+	}
+	if w.remoteErr == nil {
+		w.remoteErr = w.readTip(ctx, &o)
+	}
+	if errors.Is(w.remoteErr, errNoSuchBranch) {
+		w.Close()
+		return nil, failure.New(w.remoteErr, "name the one that the agent watches with --watched")
+	}
+	if w.remoteErr != nil {
+		if w.remote != nil {
+			_ = w.remote.Close()
+			w.remote = nil
+		}
+		if o.Push || w.checkout == nil {
+			return nil, failure.New(w.remoteErr, "mend that; where Git is down, --via-state puts the operation into the state's inbox instead")
+		}
+		if err := w.readCheckout(&o); err != nil {
+			return nil, err
+		}
+		w.Warnings = append(w.Warnings, fmt.Sprintf("the server was not asked (%s), so the fleet is read at %s, which may be old", w.remoteErr, w.ReadAt))
+	}
+	var problems []schema.Problem
+	w.Fleet, problems = schema.Load(w.revision.Tree, w.roots)
+	if len(problems) > 0 {
+		w.Warnings = append(w.Warnings, fmt.Sprintf("%s of the fleet can't be read; the first is %s: %s", plural.Of(len(problems), "place", "places"), problems[0].File, problems[0].Message))
+	}
+	return w, nil
+}
+
+// Close releases the connection to the server.
+func (w *Workspace) Close() {
+	if w.remote != nil {
+		_ = w.remote.Close()
+	}
+}
+
+// Dir returns the directory of the checkout, or "" if the workspace was opened by URL.
+func (w *Workspace) Dir() string {
+	if w.checkout == nil {
+		return ""
+	}
+	return w.checkout.Dir
+}
+
+// Server returns the repository's URL for display, or "" if the server was not reached.
+func (w *Workspace) Server() string {
+	if w.remote == nil {
+		return ""
+	}
+	return w.remote.Shown()
+}
+
+func (w *Workspace) operationsDir() string { return path.Join(w.roots[0], "operations") }
+
+// findRemote opens the checkout and its remote. Errors that allow a fallback go into remoteErr.
+func (w *Workspace) findRemote(ctx context.Context, o *WorkspaceOptions) error {
+	if strings.Contains(o.Repo, "://") || scpLike.MatchString(o.Repo) {
+		if o.Offline {
+			return failure.New(errors.New("--offline reads a checkout, and the repository was given by its URL"), "name a checkout with --repo")
+		}
+		o.Git.URL = o.Repo
+		err := w.openURL(ctx, o)
+		if err != nil {
+			return failure.New(err, "")
+		}
+		return nil
+	}
+	checkout, err := gitsource.OpenCheckout(o.Repo)
+	if errors.Is(err, gitsource.ErrNoCheckout) {
+		return failure.New(err, "start it in a checkout of the fleet repository, or name one, or the repository's URL, with --repo")
+	}
+	if err != nil {
+		return failure.New(err, "")
+	}
+	w.checkout = checkout
+	if o.Offline {
+		w.remoteErr = errors.New("--offline")
+		return nil
+	}
+	if !o.hasCredentials() {
+		w.remote, w.remoteErr = checkout.Remote(ctx, gitsource.RemoteOptions{Name: o.Remote, Prompts: o.GitPrompts, ReadOnly: !o.Push})
+		if !errors.Is(w.remoteErr, gitsource.ErrNoGit) {
+			return nil
+		}
+	}
+	url, err := checkout.RemoteURL(o.Remote)
+	if err != nil {
+		w.remoteErr = err
+		return nil
+	}
+	o.Git.URL = url
+	w.remoteErr = w.openURL(ctx, o)
+	return nil
+}
+
+// openURL connects without the git program.
+func (w *Workspace) openURL(ctx context.Context, o *WorkspaceOptions) (err error) {
+	author := w.author(ctx, o.Author)
+	if o.Push && (author.Name == "" || author.Email == "") {
+		return gitsource.ErrNoAuthor
+	}
+	w.remote, err = gitsource.OpenRemote(o.Git, author, o.Clock)
+	return err
+}
+
+// hasCredentials reports whether there are credentials that the git program would not use.
+func (o *WorkspaceOptions) hasCredentials() bool {
+	return slices.ContainsFunc([]string{o.Git.TokenFile, o.Git.Username, o.Git.PasswordFile, o.Git.CAFile, o.Git.SSHKeyFile, o.Git.SSHPassphraseFile, o.Git.KnownHostsFile},
+		func(given string) bool { return given != "" })
+}
+
+func (w *Workspace) author(ctx context.Context, override gitsource.Author) gitsource.Author {
+	author := gitsource.UserAuthor(ctx)
+	if w.checkout != nil {
+		author = w.checkout.Author(ctx)
+	}
+	author.Name, author.Email = cmp.Or(override.Name, author.Name), cmp.Or(override.Email, author.Email)
+	return author
+}
+
+func (w *Workspace) readTip(ctx context.Context, o *WorkspaceOptions) (err error) {
+	how := ""
+	if w.Watched = o.Watched; w.Watched == "" {
+		how = ", its default branch"
+		if w.Watched, err = w.remote.DefaultBranch(ctx); err != nil {
+			return err
+		}
+	}
+	if w.revision, err = w.remote.Tip(ctx, w.Watched); err != nil {
+		return err
+	}
+	if w.revision == nil {
+		return fmt.Errorf("%w: %s of %s", errNoSuchBranch, w.Watched, w.remote.Shown())
+	}
+	w.ReadAt = fmt.Sprintf("%s of %s%s (commit %.12s)", w.Watched, w.remote.Shown(), how, w.revision.Commit)
+	return nil
+}
+
+// readCheckout reads the remote-tracking branch, or failing that the local one.
+func (w *Workspace) readCheckout(o *WorkspaceOptions) error {
+	remote := o.Remote
+	if remote == "" {
+		remote = "origin"
+	}
+	names := []string{remote + "/HEAD", "HEAD"}
+	if o.Watched != "" {
+		names = []string{remote + "/" + o.Watched, o.Watched, "HEAD"}
+	}
+	var failed error
+	for _, name := range names {
+		revision, err := w.checkout.Revision(name)
+		if err == nil {
+			w.revision, w.ReadAt = revision, fmt.Sprintf("%s of the checkout %s (commit %.12s)", name, w.checkout.Dir, revision.Commit)
+			return nil
+		}
+		failed = err
+	}
+	return failure.New(failed, "commit the fleet first")
+}
