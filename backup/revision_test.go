@@ -12,7 +12,7 @@ import (
 )
 
 // EtcdDatabase makes a database as etcd keeps it, with revisions up to n, and gives its bytes.
-func EtcdDatabase(t *testing.T, pageSize, n int, valueSize func() int, more ...string) []byte {
+func EtcdDatabase(t testing.TB, pageSize, n int, valueSize func() int, more ...string) []byte {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(t.TempDir(), "db"), 0o600, &bbolt.Options{PageSize: pageSize, NoSync: true})
 	require.NoError(t, err)
@@ -121,7 +121,26 @@ func TestALastKeyOverTheEdgeOfAPageIsRead(t *testing.T) {
 func FuzzRevision(f *testing.F) {
 	f.Add([]byte("not a database"), 100)
 	f.Add(make([]byte, 8192), 4096)
+	known := map[string]int64{}
+	for _, revision := range []int{1, 3, 60} {
+		data := EtcdDatabase(f, 1024, revision, func() int { return 10 })
+		known[string(data)] = int64(revision)
+		f.Add(data, 7)
+		f.Add(data[:len(data)/2], 1000)
+	}
 	f.Fuzz(func(t *testing.T, data []byte, piece int) {
-		_, _ = readRevision(data, func() int { return max(1, min(piece, 4096)) })
+		got, err := readRevision(data, func() int { return max(1, min(piece, 4096)) })
+		whole, wholeErr := readRevision(data, func() int { return len(data) })
+		require.Equal(t, wholeErr, err)
+		require.Equal(t, whole, got, "the result must not depend on the write size")
+		if want, ok := known[string(data)]; ok {
+			require.Equal(t, want, got)
+		}
+		if err != nil {
+			require.ErrorIs(t, err, errNoRevision)
+			require.Zero(t, got)
+		} else {
+			require.Positive(t, got)
+		}
 	})
 }

@@ -1,8 +1,10 @@
 package schema
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -82,15 +84,34 @@ func leftOut(patterns []ignorePattern, file string) bool {
 }
 
 func FuzzIgnore(f *testing.F) {
-	for _, seed := range []string{"a", "/a/", "!b", "**/a", "a/**", "[a-z]", "[]", "[!]]", `\`, `a\ `, "#", "[[:alpha:]]", "[z-a]"} {
+	for _, seed := range []string{"a", "/a/", "!b", "**/a", "a/**", "[a-z]", "[]", "[!]]", `\`, `a\ `, "#", "[[:alpha:]]", "[z-a]", "*.yaml", "a*", "b.yam", "b..aml"} {
 		f.Add(seed, "a/b.yaml")
 	}
 	f.Fuzz(func(t *testing.T, line, name string) {
 		if strings.Contains(line, "\n") {
 			return
 		}
-		if p, ok, err := parseIgnore(".", line); err == nil && ok {
-			ignores([]ignorePattern{p}, name, false)
+		p, ok, err := parseIgnore(".", line)
+		if err != nil || !ok || !fs.ValidPath(name) {
+			return
+		}
+		patterns := []ignorePattern{p}
+		ignored := ignores(patterns, name, false)
+		if ignored {
+			require.True(t, ignores(patterns, name, true), "a pattern for a file also matches a directory")
+		}
+		nested, _, err := parseIgnore("sub", line)
+		require.NoError(t, err)
+		require.Equal(t, ignored, ignores([]ignorePattern{nested}, "sub/"+name, false), "patterns are relative to their file")
+		if line[0] == '!' {
+			require.False(t, ignored)
+			return
+		}
+		require.Equal(t, !ignored, ignores(parseAll(t, "*\n!"+line), name, false), "negation includes exactly what the pattern excludes")
+		if !strings.ContainsAny(line, `/[?\ `) {
+			want, err := path.Match(line, path.Base(name))
+			require.NoError(t, err)
+			require.Equal(t, want, ignored, "a simple glob matches the base name")
 		}
 	})
 }
