@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/change"
 	"ichor.maesh.dev/internal/gittest"
 )
 
@@ -136,6 +137,7 @@ func TestEachCISystemNamesTheBase(t *testing.T) {
 			require.Contains(t, got.errors, c.want)
 		})
 	}
+	onMain := h.checkout(t, "refs/heads/main", "")
 	for name, environment := range map[string]map[string]string{
 		"no CI":                          {},
 		"a tag on GitHub":                github("push", event(t, fields{"ref": "refs/tags/v1", "before": zeros, "repository": fields{"default_branch": "main"}})),
@@ -148,7 +150,10 @@ func TestEachCISystemNamesTheBase(t *testing.T) {
 		"variables of a system not used": {"CI_COMMIT_BEFORE_SHA": h.first, "DRONE_COMMIT_BEFORE": h.first, "CI_COMMIT_TARGET_BRANCH": "main"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Empty(t, guessBase(ciVariables{func(name string) string { return environment[name] }}))
+			c, err := change.Load(onMain, "", func(name string) string { return environment[name] })
+			require.NoError(t, err)
+			defer c.Close()
+			require.Nil(t, c.Base)
 		})
 	}
 }

@@ -1,5 +1,6 @@
 // Command ichor manages Talos Linux clusters from a Git repository.
 //
-// One file holds one command: it reads flags, calls a package, and prints. The rules of what is printed where stand in
-// terminal.go; how a command ends is in exit.go; the ICHOR_* twins of the flags are in environment.go.
+// Commands parse flags, prompt and print. Their workflows are in internal/submit, internal/change
+// and internal/rekey; disaster recovery is prepared here, in restore*.go. See terminal.go for
+// output, exit.go for exit codes and environment.go for the ICHOR_* variables.
 package main

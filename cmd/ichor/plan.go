@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/internal/change"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -95,11 +96,11 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 	if err != nil {
 		return err
 	}
-	change, err := a.findChange(path, f.base)
+	c, err := change.Load(path, f.base, a.getenv)
 	if err != nil {
 		return err
 	}
-	defer change.close()
+	defer c.Close()
 	if f.live {
 		closeState, look, err := f.look(ctx, a, scrubber)
 		if err != nil {
@@ -108,26 +109,26 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 		defer closeState()
 		options.Look = look
 	}
-	asked := plan.Change{Base: change.old, Proposed: change.proposal.Fleet}
-	if change.base != nil {
-		asked.BaseCommit = change.base.tip.Commit
+	asked := plan.Change{Base: c.Old, Proposed: c.Proposal.Fleet}
+	if c.Base != nil {
+		asked.BaseCommit = c.Base.Tip.Commit
 	}
-	if asked.Findings, err = judge(engine, change, identities, runningVersions(ctx, options, asked.Proposed)); err != nil {
+	if asked.Findings, err = judge(engine, c, identities, runningVersions(ctx, options, asked.Proposed)); err != nil {
 		return cannot(err, "this is a fault of ichor itself; please report it")
 	}
 	report, err := plan.Of(ctx, asked, options)
 	if err != nil {
 		return cannot(err, "")
 	}
-	if err := change.checkBase(); err != nil {
+	if err := c.CheckBase(); err != nil {
 		return err
 	}
 	if err := write(report, a.out); err != nil {
 		return cannot(err, "")
 	}
-	a.sayAround(change.place)
-	if change.base != nil {
-		a.sayBase(change.base)
+	a.printAround(c.Repo)
+	if c.Base != nil {
+		a.printBase(c.Base)
 	}
 	return f.end(report)
 }
@@ -144,12 +145,12 @@ func (f *planFlags) end(report *plan.Report) error {
 }
 
 // judge gives every finding about a change, as validate does.
-func judge(engine *validate.Engine, c *change, identities *sealed.Identities, options []validate.Option) ([]validate.Finding, error) {
-	old, proposal := c.old, c.proposal
-	options = append(options, validate.WithProblems(proposal.Problems), validate.WithHistory(c.history))
+func judge(engine *validate.Engine, c *change.Change, identities *sealed.Identities, options []validate.Option) ([]validate.Finding, error) {
+	old, proposal := c.Old, c.Proposal
+	options = append(options, validate.WithProblems(proposal.Problems), validate.WithHistory(c.History))
 	findings := append(validate.FromProblems(proposal.Problems), proposal.Findings...)
 	findings = append(findings, engine.Check(old, proposal.Fleet, options...)...)
-	configs, err := validate.RenderChange(old, proposal.Fleet, identities, c.history)
+	configs, err := validate.RenderChange(old, proposal.Fleet, identities, c.History)
 	if err != nil {
 		return nil, err
 	}

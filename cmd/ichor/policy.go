@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/change"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -72,16 +73,16 @@ type policyReport struct {
 
 // runPolicyTests runs the tests at a path.
 func (a *app) runPolicyTests(r *policyReport, engine *validate.Engine, at string) error {
-	place, err := findRepository(at)
+	repo, err := change.OpenRepository(at)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = place.close() }()
-	wanted, folder := place.roots[0], place.roots[0]
+	defer func() { _ = repo.Close() }()
+	wanted, folder := repo.Roots[0], repo.Roots[0]
 	if ext := filepath.Ext(wanted); ext == ".yaml" || ext == ".yml" {
 		folder = path.Dir(wanted)
 	}
-	fleet, problems := schema.Load(place.tree, []string{folder})
+	fleet, problems := schema.Load(repo.Tree, []string{folder})
 	within := func(file string) bool { return folder == wanted || file == wanted }
 	for _, p := range problems {
 		if within(p.File) && (p.Kind == "" || p.Kind == schema.KindPolicy || p.Kind == schema.KindPolicyTest) {
@@ -200,12 +201,12 @@ func (a *app) explainRule(engine *validate.Engine, rule, at string) error {
 		return nil
 	}
 	known := engine.Rules()
-	place, err := findRepository(at)
+	repo, err := change.OpenRepository(at)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = place.close() }()
-	fleet, _ := schema.Load(place.tree, place.roots)
+	defer func() { _ = repo.Close() }()
+	fleet, _ := schema.Load(repo.Tree, repo.Roots)
 	if text, ok := validate.ExplainPolicy(fleet, rule); ok {
 		fmt.Fprintln(a.out, strings.TrimRight(printable.Lines(text), "\n"))
 		return nil

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 
+	"ichor.maesh.dev/internal/change"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -16,13 +17,13 @@ func reportFormats() []string { return []string{"text", "json", "github", "sarif
 
 // printReport prints the findings to standard output or into a file, and to standard error how many they are and what they
 // rest on.
-func (a *app) printReport(engine *validate.Engine, fleet *schema.Fleet, f *validateFlags, report validate.Report, change *change) error {
+func (a *app) printReport(engine *validate.Engine, fleet *schema.Fleet, f *validateFlags, report validate.Report, c *change.Change) error {
 	if f.strict {
 		for i := range report.Findings {
 			report.Findings[i].Severity = validate.Error
 		}
 	}
-	if err := a.writeReport(engine, fleet, f, report, change); err != nil {
+	if err := a.writeReport(engine, fleet, f, report, c); err != nil {
 		return err
 	}
 	errorCount, warnings := report.Count()
@@ -32,15 +33,15 @@ func (a *app) printReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 	if f.noRender {
 		fmt.Fprintln(a.err, "no config was rendered (--no-render), so a patch that Talos would refuse was not looked for")
 	}
-	a.sayAround(change.place)
-	a.sayBase(change.base)
+	a.printAround(c.Repo)
+	a.printBase(c.Base)
 	if errorCount > 0 {
 		return errNo
 	}
 	return nil
 }
 
-func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *validateFlags, report validate.Report, change *change) error {
+func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *validateFlags, report validate.Report, c *change.Change) error {
 	write := func(w io.Writer) error {
 		switch f.output {
 		case "json":
@@ -52,7 +53,8 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 		case "junit":
 			return report.WriteJUnit(w)
 		default:
-			return report.WriteText(w, validate.TextOptions{Source: change.source, Colour: f.outputFile == "" && a.colours()})
+			source := func(file string) []byte { return changeSource(c, file) }
+			return report.WriteText(w, validate.TextOptions{Source: source, Colour: f.outputFile == "" && a.colours()})
 		}
 	}
 	if f.outputFile == "" {
@@ -72,14 +74,14 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 	return nil
 }
 
-// source gives a file as it was judged; nil when that is no one text. Where the branch and its base both changed a file,
+// changeSource gives a file as it was judged; nil when that is no one text. Where the branch and its base both changed a file,
 // nobody knows in which of the two an object's line counts.
-func (c *change) source(file string) []byte {
-	judged := readSource(c.proposal.Fleet.Tree, file)
-	if judged == nil || c.base == nil {
+func changeSource(c *change.Change, file string) []byte {
+	judged := readSource(c.Proposal.Fleet.Tree, file)
+	if judged == nil || c.Base == nil {
 		return judged
 	}
-	tip, fork := readSource(c.base.tip.Tree, file), readSource(c.base.fork.Tree, file)
+	tip, fork := readSource(c.Base.Tip.Tree, file), readSource(c.Base.Fork.Tree, file)
 	if tip == nil || bytes.Equal(tip, fork) || bytes.Equal(tip, judged) {
 		return judged
 	}

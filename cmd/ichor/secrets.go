@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/rekey"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
@@ -18,7 +19,7 @@ import (
 )
 
 // maxSecretFile bounds what is sealed or imported.
-const maxSecretFile = 4 << 20
+const maxSecretFile = rekey.MaxFileSize
 
 // secretsFlags are what the commands that seal a file have in common.
 type secretsFlags struct {

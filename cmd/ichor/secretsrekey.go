@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/change"
+	"ichor.maesh.dev/internal/rekey"
 	"ichor.maesh.dev/internal/sealed"
 )
 
@@ -72,51 +74,48 @@ func (a *app) secretsRekey(ctx context.Context, f *rekeyFlags, path string) erro
 	if err != nil {
 		return cannot(fmt.Errorf("--age-identity: %w", err), "")
 	}
-	place, err := findRepository(path)
+	repo, err := change.OpenRepository(path)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = place.close() }()
-	r := &rekeying{given: path, place: place, identities: identities}
-	if err := r.prepare(); err != nil {
+	defer func() { _ = repo.Close() }()
+	r, err := rekey.Prepare(ctx, repo, path, identities)
+	if err != nil {
 		return err
 	}
-	for _, file := range r.files {
-		r.compareWithGit(ctx, file)
-	}
-	a.sayRekey(r)
-	if err := a.agree(ctx, f.yes, fmt.Sprintf("seal %s anew?", counted(len(r.files), "file"))); err != nil {
+	a.printRekey(r)
+	if err := a.agree(ctx, f.yes, fmt.Sprintf("seal %s anew?", counted(len(r.Files), "file"))); err != nil {
 		return err
 	}
-	if err := r.write(ctx); err != nil {
+	if err := r.Apply(ctx); err != nil {
 		return err
 	}
-	return a.sayRekeyed(f, r)
+	return a.printRekeyed(f, r, repo.Checkout != nil)
 }
 
-// sayRekey shows what would change, before it does.
-func (a *app) sayRekey(r *rekeying) {
+// printRekey shows what would change, before it does.
+func (a *app) printRekey(r *rekey.Plan) {
 	removed := false
-	for _, file := range r.files {
-		fmt.Fprintf(a.err, "%s is sealed to %s, and %s names %d\n", a.clean(file.name), counted(file.before, "recipient"), a.clean(file.list), len(file.recipients))
+	for _, file := range r.Files {
+		fmt.Fprintf(a.err, "%s is sealed to %s, and %s names %d\n", a.clean(file.Name), counted(file.RecipientsBefore, "recipient"), a.clean(file.RecipientsFile), len(file.Recipients))
 		switch {
-		case file.unknown != "":
-			fmt.Fprintf(a.err, "  to whom isn't known: %s\n", a.clean(file.unknown))
-		case len(file.added)+len(file.removed) == 0:
-			fmt.Fprintf(a.err, "  the same as when it was sealed (%.12s)\n", file.since)
+		case file.HistoryProblem != "":
+			fmt.Fprintf(a.err, "  to whom isn't known: %s\n", a.clean(file.HistoryProblem))
+		case len(file.Added)+len(file.Removed) == 0:
+			fmt.Fprintf(a.err, "  the same as when it was sealed (%.12s)\n", file.Since)
 		}
-		for _, one := range file.added {
+		for _, one := range file.Added {
 			fmt.Fprintf(a.err, "  added:   %s\n", a.clean(one))
 		}
-		for _, one := range file.removed {
+		for _, one := range file.Removed {
 			fmt.Fprintf(a.err, "  removed: %s\n", a.clean(one))
 		}
-		if !file.opens {
+		if !file.Verified {
 			fmt.Fprintf(a.err, "  none of the identities given is among those recipients: you could not open it afterwards\n")
 		}
-		removed = removed || len(file.removed) > 0
+		removed = removed || len(file.Removed) > 0
 	}
-	for _, one := range r.notes {
+	for _, one := range r.Notes {
 		fmt.Fprintln(a.err, a.clean(one))
 	}
 	if removed {
@@ -143,29 +142,29 @@ func (a *app) agree(ctx context.Context, yes bool, question string) error {
 	return nil
 }
 
-func (a *app) sayRekeyed(f *rekeyFlags, r *rekeying) error {
+func (a *app) printRekeyed(f *rekeyFlags, r *rekey.Plan, inGit bool) error {
 	answers := []rekeyAnswer{}
-	for _, file := range r.files {
-		answer := rekeyAnswer{File: file.name, RecipientsFile: file.list, Recipients: len(file.recipients), Before: file.before, Opened: file.opens}
-		if file.unknown == "" {
-			answer.Since, answer.Added, answer.Removed = &file.since, append([]string{}, file.added...), append([]string{}, file.removed...)
+	for _, file := range r.Files {
+		answer := rekeyAnswer{File: file.Name, RecipientsFile: file.RecipientsFile, Recipients: len(file.Recipients), Before: file.RecipientsBefore, Opened: file.Verified}
+		if file.HistoryProblem == "" {
+			answer.Since, answer.Added, answer.Removed = &file.Since, append([]string{}, file.Added...), append([]string{}, file.Removed...)
 		}
 		answers = append(answers, answer)
 		if f.output == "json" {
 			continue
 		}
 		checked := "it opens to the same bytes as before"
-		if !file.opens {
+		if !file.Verified {
 			checked = "whether it opens can't be tried with these identities"
 		}
-		fmt.Fprintf(a.out, "%s is sealed to %s; %s\n", a.clean(file.name), counted(len(file.recipients), "recipient"), checked)
+		fmt.Fprintf(a.out, "%s is sealed to %s; %s\n", a.clean(file.Name), counted(len(file.Recipients), "recipient"), checked)
 	}
 	if f.output == "json" {
 		encoder := json.NewEncoder(a.out)
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(answers)
 	}
-	if r.place.checkout != nil {
+	if inGit {
 		fmt.Fprintln(a.err, "commit the sealed files together with recipients.txt")
 	}
 	return nil

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -70,56 +69,4 @@ func TestNothingIsSealedAnewWithoutAYes(t *testing.T) {
 	info, err := os.Stat(filepath.Join(folder, "a.age"))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o640), info.Mode().Perm())
-}
-
-// prepared is everything opened and sealed in memory, right before it is written.
-func prepared(t *testing.T, folder, identity string) *rekeying {
-	t.Helper()
-	identities, err := sealed.LoadIdentities(identity)
-	require.NoError(t, err)
-	place, err := findRepository(folder)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = place.close() })
-	r := &rekeying{given: folder, place: place, identities: identities}
-	require.NoError(t, r.prepare())
-	require.Len(t, r.files, 2)
-	return r
-}
-
-func TestWhatFailsAfterTheFirstFileWasWrittenLeavesAllAsTheyWere(t *testing.T) {
-	folder, identity := sealedFolder(t)
-	before := contents(t, folder)
-	r := prepared(t, folder, identity)
-	r.files[1].plain = []byte("something else")
-	err := r.write(t.Context())
-	require.ErrorContains(t, err, "writing b.age: it opens to something else than before")
-	require.Equal(t, before, contents(t, folder))
-}
-
-func TestAFileThatChangedWhileAPersonWasAskedIsNotOverwritten(t *testing.T) {
-	folder, identity := sealedFolder(t)
-	r := prepared(t, folder, identity)
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "b.age"), []byte("newer"), 0o644))
-	before := contents(t, folder)
-	require.ErrorContains(t, r.write(t.Context()), "b.age changed meanwhile")
-	require.Equal(t, before, contents(t, folder))
-}
-
-func TestAFileThatCannotBePutBackKeepsNoOtherFromIt(t *testing.T) {
-	dir := t.TempDir()
-	r := &rekeying{place: &repository{dir: dir}}
-	var files []*rekeyFile
-	for _, name := range []string{"a.age", "gone/b.age", "c.age"} {
-		files = append(files, &rekeyFile{name: name, mode: 0o600, old: []byte("old"), sealed: []byte("new")})
-	}
-	for _, name := range []string{"a.age", "c.age"} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("new"), 0o600))
-	}
-	err := r.undo(files, errors.New("the disk is full"))
-	require.ErrorContains(t, err, "the disk is full; and gone/b.age can't be put back")
-	for _, name := range []string{"a.age", "c.age"} {
-		content, err := os.ReadFile(filepath.Join(dir, name))
-		require.NoError(t, err)
-		require.Equal(t, "old", string(content), name)
-	}
 }

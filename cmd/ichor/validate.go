@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/change"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -73,27 +74,27 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 	// The command lives for a moment and keeps most of what it reads: collecting half as often saves more than it costs.
 	defer debug.SetGCPercent(debug.SetGCPercent(200))
 	search := validate.NewSecretSearch()
-	change, err := a.findChange(path, f.base, schema.Watched(search.File))
+	c, err := change.Load(path, f.base, a.getenv, schema.Watched(search.File))
 	if err != nil {
 		return err
 	}
-	defer change.close()
+	defer c.Close()
 	engine, err := rules()
 	if err != nil {
 		return err
 	}
-	base, old, proposal := change.base, change.old, change.proposal
+	base, old, proposal := c.Base, c.Old, c.Proposal
 	report := validate.Report{}
 	if base != nil {
-		report.Checked.Base = base.tip.Commit
+		report.Checked.Base = base.Tip.Commit
 	}
 	report.Findings = append(validate.FromProblems(proposal.Problems), proposal.Findings...)
 	searched := make(chan validate.Secrets, 1)
 	go func() { // while the rules are asked, since both only read
-		searched <- search.Finish(change.place.tree, change.place.roots, proposal.Fleet)
+		searched <- search.Finish(c.Repo.Tree, c.Repo.Roots, proposal.Fleet)
 	}()
-	report.Findings = append(report.Findings, engine.Check(old, proposal.Fleet, validate.WithProblems(proposal.Problems), validate.WithHistory(change.history))...)
-	secrets, err := a.judgeSecrets(change, <-searched)
+	report.Findings = append(report.Findings, engine.Check(old, proposal.Fleet, validate.WithProblems(proposal.Problems), validate.WithHistory(c.History))...)
+	secrets, err := a.judgeSecrets(c, <-searched)
 	if err != nil {
 		return err
 	}
@@ -103,11 +104,11 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 		return err
 	}
 	report.Findings = append(report.Findings, operations...)
-	configs, err := a.renderConfigs(f, change)
+	configs, err := a.renderConfigs(f, c)
 	if err != nil {
 		return err
 	}
-	if err := change.checkBase(); err != nil {
+	if err := c.CheckBase(); err != nil {
 		return err
 	}
 	report.Findings = append(report.Findings, configs.Findings...)
@@ -115,11 +116,11 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 	report.Checked.Rendered, report.Checked.Renderings = configs.Rendered, configs.Distinct
 	report.Checked.Files, report.Checked.Objects = proposal.Fleet.Files, validate.Objects(proposal.Fleet)
 	report.Checked.Rules = engine.RulesEvaluated(proposal.Fleet, old != nil)
-	return a.printReport(engine, proposal.Fleet, f, report, change)
+	return a.printReport(engine, proposal.Fleet, f, report, c)
 }
 
 // renderConfigs renders the configs, unless that isn't wanted, and says what could not be opened for it.
-func (a *app) renderConfigs(f *validateFlags, c *change) (validate.Rendering, error) {
+func (a *app) renderConfigs(f *validateFlags, c *change.Change) (validate.Rendering, error) {
 	if f.noRender {
 		return validate.Rendering{}, nil
 	}
@@ -127,8 +128,8 @@ func (a *app) renderConfigs(f *validateFlags, c *change) (validate.Rendering, er
 	if err != nil {
 		return validate.Rendering{}, cannot(fmt.Errorf("--age-identity: %w", err), "give files with an age identity each, as age-keygen writes them, or SSH keys")
 	}
-	fleet := c.proposal.Fleet
-	configs, err := validate.RenderChange(c.old, fleet, identities, c.history)
+	fleet := c.Proposal.Fleet
+	configs, err := validate.RenderChange(c.Old, fleet, identities, c.History)
 	if err != nil {
 		return configs, cannot(err, "this is a fault of ichor itself; please report it")
 	}
@@ -142,21 +143,21 @@ func (a *app) renderConfigs(f *validateFlags, c *change) (validate.Rendering, er
 }
 
 // judgeSecrets gives the findings of the search for secrets in the clear. What Git leaves out can't be pushed, and is said alone.
-func (a *app) judgeSecrets(c *change, found validate.Secrets) ([]validate.Finding, error) {
+func (a *app) judgeSecrets(c *change.Change, found validate.Secrets) ([]validate.Finding, error) {
 	for _, name := range found.Partly {
 		fmt.Fprintf(a.err, "searched for secrets at its beginning only, because it is so large: %s\n", a.clean(name))
 	}
 	for _, name := range found.Unread {
 		fmt.Fprintf(a.err, "not searched for secrets, because it can't be read: %s\n", a.clean(name))
 	}
-	if c.place.checkout == nil || len(found.Findings) == 0 {
+	if c.Repo.Checkout == nil || len(found.Findings) == 0 {
 		return found.Findings, nil
 	}
 	var names []string
 	for _, finding := range found.Findings {
 		names = append(names, finding.File)
 	}
-	leftOut, err := c.place.checkout.LeftOut(names)
+	leftOut, err := c.Repo.Checkout.LeftOut(names)
 	if err != nil {
 		return nil, cannot(err, "check the repository with git status")
 	}

@@ -39,8 +39,8 @@ var mayUseSimulation = []string{"internal/talossim", "internal/s3gateway", "inte
 // aboveTalos are the internal packages that interpret what package talos reads.
 var aboveTalos = []string{"internal/health", "internal/effect"}
 
-// workflows are the internal packages above reconcile. Only user interfaces may import them.
-var workflows = []string{"internal/submit", "internal/access"}
+// workflows are the internal packages behind commands. Only user interfaces may import them.
+var workflows = []string{"internal/submit", "internal/access", "internal/change", "internal/rekey"}
 
 type listed struct {
 	ImportPath string

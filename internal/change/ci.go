@@ -1,4 +1,4 @@
-package main
+package change
 
 import (
 	"encoding/json"
@@ -8,55 +8,50 @@ import (
 	"strings"
 )
 
-// candidate is a revision that may be the base, and what of CI says so.
+// candidate is a revision that may be the base.
 type candidate struct {
 	revision string
-	// source is the variable, or the field of the event, that names it; empty when the person gave it.
-	source string
-	// branch is the branch at the remote that it is, if it is one.
-	branch string
-	// pushed says that the revision is what stood there before a push: it is compared with what stands there now, wherever
-	// the two parted, so that a push that takes back what was there is seen.
-	pushed bool
+	source   string
+	branch   string
+	pushed   bool
 }
 
-func (c candidate) how() string {
+func (c candidate) origin() string {
 	if c.source == "" {
 		return ""
 	}
 	return ", guessed from " + c.source
 }
 
-// fetched gives the command that brings what is missing of the base.
-func (c candidate) fetched(shallow bool) string {
+// fetchHint returns the command that fetches the missing base.
+func (c candidate) fetchHint(shallow bool) string {
 	deepen := ""
 	if shallow {
 		deepen = "--unshallow "
 	}
 	switch {
 	case c.branch != "":
-		return fmt.Sprintf("run `git fetch %sorigin +refs/heads/%s:refs/remotes/origin/%s`%s", deepen, c.branch, c.branch, history(shallow))
+		return fmt.Sprintf("run `git fetch %sorigin +refs/heads/%s:refs/remotes/origin/%s`%s", deepen, c.branch, c.branch, fetchDepthHint(shallow))
 	case c.pushed:
 		return "run `git fetch --depth=1 origin " + c.revision + "`; if the server doesn't have it any more (after a forced push), say with --base what is to be compared"
 	case shallow && c.source != "":
-		return "run `git fetch --unshallow origin " + c.revision + "`" + history(shallow)
+		return "run `git fetch --unshallow origin " + c.revision + "`" + fetchDepthHint(shallow)
 	case shallow:
-		return "run `git fetch --unshallow origin`" + history(shallow)
+		return "run `git fetch --unshallow origin`" + fetchDepthHint(shallow)
 	}
 	return "run `git fetch origin`, and check the name"
 }
 
-func history(shallow bool) string {
+func fetchDepthHint(shallow bool) string {
 	if !shallow {
 		return ""
 	}
 	return ", or have CI check out the whole history (fetch-depth: 0 on GitHub and Gitea, GIT_DEPTH: 0 on GitLab)"
 }
 
-// ciVariables are the environment of a CI system.
+// ciVariables reads the environment of a CI system.
 type ciVariables struct{ getenv func(string) string }
 
-// branch gives the candidates for a branch that a variable names.
 func (v ciVariables) branch(variable string) []candidate {
 	return branchCandidates(v.getenv(variable), variable)
 }
@@ -72,9 +67,8 @@ func branchCandidates(name, source string) []candidate {
 	}
 }
 
-// before gives the candidate for the commit that stood on a branch before a push, else, for a new branch, those for the
-// default branch.
-func before(commit, source, branch, defaultBranch, defaultSource string) []candidate {
+// pushCandidates returns the tip before a push or, for a new branch, the default branch.
+func pushCandidates(commit, source, branch, defaultBranch, defaultSource string) []candidate {
 	switch {
 	case strings.Trim(commit, "0") != "":
 		return []candidate{{revision: commit, source: source, pushed: true}}
@@ -84,7 +78,7 @@ func before(commit, source, branch, defaultBranch, defaultSource string) []candi
 	return nil
 }
 
-// guessBase names what CI says the change is meant for, best first. Only variables that the systems document are asked.
+// guessBase returns candidates, best first. It uses only documented CI variables.
 func guessBase(v ciVariables) []candidate {
 	for _, system := range []func() []candidate{v.gitHub, v.gitLab, v.woodpecker, v.drone} {
 		if candidates := system(); len(candidates) > 0 {
@@ -103,8 +97,7 @@ func guessBase(v ciVariables) []candidate {
 	return nil
 }
 
-// gitHub is GitHub Actions, and those of Gitea and Forgejo. A pull request names its base in a variable; a merge queue and a
-// push in the event only.
+// gitHub also covers Gitea and Forgejo. Merge queues and pushes name the base only in the event.
 func (v ciVariables) gitHub() []candidate {
 	if candidates := v.branch("GITHUB_BASE_REF"); len(candidates) > 0 {
 		return candidates
@@ -128,7 +121,7 @@ func (v ciVariables) gitHub() []candidate {
 		if !isBranch {
 			return nil
 		}
-		return before(event.Before, "before of the push event", branch, event.Repository.DefaultBranch,
+		return pushCandidates(event.Before, "before of the push event", branch, event.Repository.DefaultBranch,
 			"repository.default_branch of the push event, since the branch is new")
 	}
 	return nil
@@ -156,8 +149,7 @@ func readGitHubEvent(name string) (event gitHubEvent, err error) {
 	return event, json.NewDecoder(io.LimitReader(file, limit)).Decode(&event)
 }
 
-// gitLab names the target's commit for merged results only, and else its branch. Outside of merge requests it names what a
-// push found.
+// gitLab prefers the target commit, which is set only in merged results pipelines.
 func (v ciVariables) gitLab() []candidate {
 	const commit = "CI_MERGE_REQUEST_TARGET_BRANCH_SHA"
 	var candidates []candidate
@@ -168,7 +160,7 @@ func (v ciVariables) gitLab() []candidate {
 	if len(candidates) > 0 || v.getenv("GITLAB_CI") != "true" || v.getenv("CI_COMMIT_BRANCH") == "" {
 		return candidates
 	}
-	return before(v.getenv("CI_COMMIT_BEFORE_SHA"), "CI_COMMIT_BEFORE_SHA", v.getenv("CI_COMMIT_BRANCH"),
+	return pushCandidates(v.getenv("CI_COMMIT_BEFORE_SHA"), "CI_COMMIT_BEFORE_SHA", v.getenv("CI_COMMIT_BRANCH"),
 		v.getenv("CI_DEFAULT_BRANCH"), "CI_DEFAULT_BRANCH, since CI_COMMIT_BEFORE_SHA is of a new branch")
 }
 
@@ -187,7 +179,7 @@ func (v ciVariables) drone() []candidate {
 	case "pull_request":
 		return v.branch("DRONE_TARGET_BRANCH")
 	case "push":
-		return before(v.getenv("DRONE_COMMIT_BEFORE"), "DRONE_COMMIT_BEFORE", v.getenv("DRONE_BRANCH"), v.getenv("DRONE_REPO_BRANCH"),
+		return pushCandidates(v.getenv("DRONE_COMMIT_BEFORE"), "DRONE_COMMIT_BEFORE", v.getenv("DRONE_BRANCH"), v.getenv("DRONE_REPO_BRANCH"),
 			"DRONE_REPO_BRANCH, since the branch is new")
 	}
 	return nil

@@ -1,0 +1,96 @@
+package change
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
+)
+
+// Base is the revision that a change will be merged into.
+type Base struct {
+	Name, Origin    string
+	Tip, Fork, Head *gitsource.Revision
+}
+
+// findBase returns nil if no base is named or detected.
+func findBase(name string, repo *Repository, getenv func(string) string) (*Base, error) {
+	candidates := []candidate{{revision: name}}
+	if name == "" {
+		candidates = guessBase(ciVariables{getenv})
+	}
+	if len(candidates) == 0 {
+		return nil, nil
+	}
+	if repo.Checkout == nil {
+		if name == "" {
+			return nil, failure.New(fmt.Errorf("the base can't be read%s: there is no Git checkout", candidates[0].origin()), "check the repository out with git")
+		}
+		return nil, failure.New(errors.New("--base needs a Git checkout, and there is none"), "check the repository out with git")
+	}
+	head, err := repo.Checkout.Revision("HEAD")
+	if err != nil {
+		return nil, failure.New(err, "commit something first, or leave --base out")
+	}
+	for _, c := range candidates {
+		var tip *gitsource.Revision
+		if tip, err = repo.Checkout.Revision(c.revision); err != nil {
+			continue
+		}
+		base := &Base{Name: c.revision, Origin: c.origin(), Tip: tip, Fork: tip, Head: head}
+		if c.pushed {
+			return base, nil
+		}
+		if base.Fork, err = repo.Checkout.Parted(head, tip); err != nil {
+			return nil, failure.New(err, c.fetchHint(repo.Checkout.Shallow()))
+		}
+		return base, nil
+	}
+	last := candidates[len(candidates)-1]
+	return nil, failure.New(fmt.Errorf("the base can't be read%s: %w", last.origin(), err), last.fetchHint(repo.Checkout.Shallow()))
+}
+
+// load returns the fleets at the tip and the merge base, and the problems at the tip.
+func (b *Base) load(repo *Repository) (tip, fork *schema.Fleet, problems []schema.Problem) {
+	tip, problems = repo.load(b.Tip.Tree)
+	if b.Fork.Commit == b.Tip.Commit {
+		return tip, tip, problems
+	}
+	fork, _ = repo.load(b.Fork.Tree)
+	return tip, fork, problems
+}
+
+// maxHistory is how many commits before the base are searched for an earlier value.
+const maxHistory = 1000
+
+// history returns the fleets of the commits before the base.
+func (b *Base) history(repo *Repository) validate.History {
+	return func(files ...string) iter.Seq[*schema.Fleet] {
+		if len(files) == 0 {
+			files = repo.Roots
+		}
+		return func(yield func(*schema.Fleet) bool) {
+			left := maxHistory
+			for revision := range repo.Checkout.Ancestors(b.Tip) {
+				fleet, _ := schema.Load(revision.Tree, files)
+				if left--; !yield(fleet) || left == 0 {
+					return
+				}
+			}
+		}
+	}
+}
+
+// CheckBase fails if any part of the base could not be read. Patches are read on demand, so call it
+// after all checks and before printing their result.
+func (c *Change) CheckBase() error {
+	if c.Base == nil || !c.Repo.Checkout.Incomplete() {
+		return nil
+	}
+	return failure.New(errors.New("the base can't be read: Git objects are missing or corrupt"),
+		"in a partial clone, run `git fetch --refetch --no-filter origin` or clone without --filter; otherwise run `git fsck`")
+}

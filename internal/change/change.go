@@ -1,0 +1,49 @@
+// Package change loads a working tree and the base revision that it is validated against.
+package change
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
+)
+
+// Change is a proposed fleet and, if known, the revision that it will be merged into.
+type Change struct {
+	Repo     *Repository
+	Base     *Base
+	Old      *schema.Fleet
+	History  validate.History
+	Proposal validate.Proposal
+}
+
+// Close closes the repository.
+func (c *Change) Close() { _ = c.Repo.Close() }
+
+// Load reads the documents under path and applies the branch's changes to the tip of its base.
+// If baseName is empty, the base is detected from CI environment variables.
+func Load(path, baseName string, getenv func(string) string, options ...schema.LoadOption) (*Change, error) {
+	repo, err := OpenRepository(path)
+	if err != nil {
+		return nil, err
+	}
+	c := &Change{Repo: repo}
+	if c.Base, err = findBase(baseName, repo, getenv); err != nil {
+		c.Close()
+		return nil, err
+	}
+	fleet, problems := repo.load(repo.Tree, options...)
+	c.Proposal = validate.Proposal{Fleet: fleet, Problems: problems}
+	if c.Base != nil {
+		tip, fork, broken := c.Base.load(repo)
+		c.History = c.Base.history(repo)
+		c.Old = c.History.Repair(tip, broken)
+		c.Proposal = validate.Propose(fork, tip, fleet, problems)
+	}
+	if fleet.Files == 0 && (c.Old == nil || c.Old.Files == 0) && len(problems) == 0 {
+		c.Close()
+		return nil, failure.New(fmt.Errorf("%s holds no .yaml or .yml file, so there is nothing to check", path), "give the path of a fleet repository")
+	}
+	return c, nil
+}

@@ -1,0 +1,101 @@
+package rekey
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/sealed"
+)
+
+// recipientsFor parses the nearest recipients.txt in or above a file's directory.
+func (p *Plan) recipientsFor(name string) (string, []sealed.Recipient, error) {
+	list, text, err := nearestRecipients(p.repo.Tree, name)
+	if err != nil {
+		return "", nil, failure.New(fmt.Errorf("to whom %s is to be sealed isn't known: %w", name, err), "put one age public key a line into recipients.txt beside it")
+	}
+	recipients, err := sealed.ParseRecipients(list, text)
+	if err != nil {
+		return "", nil, failure.New(err, "nothing was changed")
+	}
+	return list, recipients, nil
+}
+
+func nearestRecipients(tree fs.FS, name string) (string, []byte, error) {
+	for folder := path.Dir(name); ; folder = path.Dir(folder) {
+		list := path.Join(folder, "recipients.txt")
+		text, err := fs.ReadFile(tree, list)
+		if err == nil || !errors.Is(err, fs.ErrNotExist) {
+			return list, text, err
+		}
+		if folder == "." {
+			return "", nil, errors.New("there is no recipients.txt beside it or above")
+		}
+	}
+}
+
+// compareWithGit records the recipients added and removed since the file was committed.
+func (p *Plan) compareWithGit(ctx context.Context, file *File) {
+	then, since, err := p.committedRecipients(ctx, file)
+	if err != nil {
+		file.HistoryProblem = err.Error()
+		return
+	}
+	file.Since = since
+	file.Added, file.Removed = without(file.Recipients, then), without(then, file.Recipients)
+}
+
+// committedRecipients returns the recipients in the commit that last changed a file, and its hash.
+func (p *Plan) committedRecipients(ctx context.Context, file *File) ([]sealed.Recipient, string, error) {
+	if p.repo.Checkout == nil {
+		return nil, "", gitsource.ErrNoCheckout
+	}
+	head, err := p.repo.Checkout.Revision("HEAD")
+	if err != nil {
+		return nil, "", errors.New("nothing is committed yet")
+	}
+	committed, err := fs.ReadFile(head.Tree, file.Name)
+	if err != nil || !bytes.Equal(committed, file.old) {
+		return nil, "", errors.New("it isn't committed as it stands here")
+	}
+	commit, err := p.repo.Checkout.UnchangedSince(ctx, head, file.Name)
+	if err != nil {
+		return nil, "", err
+	}
+	list, text, err := nearestRecipients(commit.Tree, file.Name)
+	if err != nil {
+		return nil, "", fmt.Errorf("the commit that brought it (%.12s) has no recipients.txt for it", commit.Commit)
+	}
+	then, err := sealed.ParseRecipients(list, text)
+	if err != nil {
+		return nil, "", fmt.Errorf("%s can't be read in the commit that brought it (%.12s)", list, commit.Commit)
+	}
+	if len(then) != file.RecipientsBefore {
+		return nil, "", fmt.Errorf("the commit that brought it (%.12s) names %d in %s, so it was sealed to others", commit.Commit, len(then), list)
+	}
+	return then, commit.Commit, nil
+}
+
+// without returns the recipients in some whose keys are not in others.
+func without(some, others []sealed.Recipient) []string {
+	var left []string
+	for _, one := range some {
+		if !slices.ContainsFunc(others, func(other sealed.Recipient) bool { return keyOf(one) == keyOf(other) }) {
+			left = append(left, one.Text)
+		}
+	}
+	return left
+}
+
+// keyOf strips the comment that may follow an SSH key.
+func keyOf(recipient sealed.Recipient) string {
+	fields := strings.Fields(recipient.Text)
+	return strings.Join(fields[:min(2, len(fields))], " ")
+}
