@@ -83,7 +83,7 @@ func (l *Lease) RenewedAt() time.Time {
 }
 
 func (l *Lease) publish(ctx context.Context) error {
-	p := &l.progress
+	p := l.progress
 	if _, held := l.Age(); !held || p.report == nil {
 		return nil
 	}

@@ -49,7 +49,7 @@ type Lease struct {
 	key   string
 
 	ticking  sync.Mutex // one Tick, or Release, at a time
-	progress publisher
+	progress *publisher // a pointer keeps Lease comparable
 
 	mu sync.Mutex
 	// What was last read or written.
@@ -97,7 +97,7 @@ func NewLease(store Store, opts LeaseOptions) (*Lease, error) {
 	if opts.Clock == nil {
 		opts.Clock = clock.RealClock{}
 	}
-	return &Lease{store: store, opts: opts, key: leaseKey(opts.Shard)}, nil
+	return &Lease{store: store, opts: opts, key: leaseKey(opts.Shard), progress: &publisher{}}, nil
 }
 
 func leaseKey(shard int) string { return fmt.Sprintf("%s/%d.json", leasesFolder, shard) }
@@ -224,7 +224,7 @@ func (l *Lease) renew(ctx context.Context, start Instant) error {
 }
 
 func (l *Lease) take(ctx context.Context, start Instant, token uint64, cond If) error {
-	l.progress = publisher{report: l.progress.report, previous: l.record}
+	*l.progress = publisher{report: l.progress.report, previous: l.record}
 	err := l.write(ctx, start, l.opts.Holder, token, cond)
 	if errors.Is(err, errLostRace) {
 		return nil // another was first, which is as good
