@@ -36,10 +36,10 @@ func Equal(a, b config.Provider, ignoreAnnotation bool) (bool, error) {
 
 // StateAnnotationOf gives the mark that says from where a machine is managed; empty when there is none.
 func StateAnnotationOf(provider config.Provider) string {
-	if provider == nil || provider.RawV1Alpha1() == nil || provider.RawV1Alpha1().MachineConfig == nil {
+	if provider == nil || provider.Machine() == nil {
 		return ""
 	}
-	return provider.RawV1Alpha1().MachineConfig.MachineNodeAnnotations[AnnotationState]
+	return provider.Machine().NodeAnnotations()[AnnotationState]
 }
 
 func withoutAnnotation(provider config.Provider) config.Provider {

@@ -17,10 +17,14 @@ type Versions struct {
 // VersionsOf gives the versions that a config names. Of a nil config there are none.
 func VersionsOf(provider config.Provider) Versions {
 	var found Versions
-	if provider == nil || provider.RawV1Alpha1() == nil {
+	if provider == nil {
 		return found
 	}
-	for _, component := range components(provider.RawV1Alpha1(), &found) {
+	raw := provider.RawV1Alpha1() // Each call makes a deep copy.
+	if raw == nil {
+		return found
+	}
+	for _, component := range components(raw, &found) {
 		_, *component.running = splitImage(*component.image)
 	}
 	return found

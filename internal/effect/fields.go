@@ -126,7 +126,8 @@ func installOptions(c config.Provider) values {
 }
 
 func installDisk(c config.Provider) values {
-	return values{"disk": install(c).InstallDisk, "selector": install(c).InstallDiskSelector}
+	options := install(c)
+	return values{"disk": options.InstallDisk, "selector": options.InstallDiskSelector}
 }
 
 func provisioning(c config.Provider) values {
