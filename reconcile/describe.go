@@ -44,7 +44,7 @@ func describe(cluster Cluster, state *statefile.State, op *schema.TalosOperation
 	d.plan.Blockers = append(d.plan.Blockers, objections...)
 	d.confirmed()
 	d.others()
-	switch proc, found := procedureFor(op.Spec); {
+	switch proc, found := procedureFor(withKindOfBody(op.Spec)); {
 	case found:
 		proc.describe(d)
 	case op.Spec.Resume != nil:
@@ -56,6 +56,23 @@ func describe(cluster Cluster, state *statefile.State, op *schema.TalosOperation
 		d.warn("the state was not read, so what runs or is paused at the moment isn't known")
 	}
 	return d.plan
+}
+
+// withKindOfBody lets callers describe an operation without setting its kind.
+func withKindOfBody(spec schema.OperationSpec) schema.OperationSpec {
+	switch spec.Kind = ""; {
+	case spec.Node != nil:
+		spec.Kind = schema.OperationNode
+	case spec.EtcdBackup != nil:
+		spec.Kind = schema.OperationEtcdBackup
+	case spec.EtcdRestore != nil:
+		spec.Kind = schema.OperationEtcdRestore
+	case spec.Adopt != nil:
+		spec.Kind = schema.OperationAdopt
+	case spec.Bootstrap != nil:
+		spec.Kind = schema.OperationBootstrap
+	}
+	return spec
 }
 
 // confirmOf is the name that an operation must bear as its confirmation.
