@@ -123,7 +123,7 @@ func (n *fakeNode) serve(listener net.Listener) {
 		n.states = cosiserver.NewState(n.state)
 	}
 	cosiv1alpha1.RegisterStateServer(n.server, n.states)
-	go func() { _ = n.server.Serve(&countingListener{listener, &n.accepted}) }()
+	go func(server *grpc.Server) { _ = server.Serve(&countingListener{listener, &n.accepted}) }(n.server)
 }
 
 // restart cuts every connection and comes back at the same address.
