@@ -46,7 +46,7 @@ func (l *look) controlPlane(ctx context.Context) {
 			return nil, err
 		}
 		pods := expectedPods(active)
-		err = admin.readStaticPods(ctx, pods)
+		err = l.session.readStaticPods(ctx, admin, pods)
 		return func(o *Observation) { o.StaticPods = pods }, err
 	})
 	l.observation.APIServer = Readyz{Ready: No, Detail: "not checked, because etcd is not healthy"}
@@ -72,7 +72,7 @@ func expectedPods(active config.Provider) []StaticPod {
 }
 
 // readStaticPods fills in pods from their definitions and the status that the kubelet reports.
-func (s *Session) readStaticPods(ctx context.Context, pods []StaticPod) error {
+func (s *Session) readStaticPods(ctx context.Context, admin *Session, pods []StaticPod) error {
 	definitions, err := list[*k8s.StaticPod](ctx, s.state, k8s.NamespaceName, k8s.StaticPodType)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (s *Session) readStaticPods(ctx context.Context, pods []StaticPod) error {
 			if pods[n], err = staticPodOf(definition, statuses); err != nil {
 				return err
 			}
-			if pods[n].Outdated, err = s.podOutdated(ctx, definition); err != nil {
+			if pods[n].Outdated, err = admin.podOutdated(ctx, definition); err != nil {
 				return err
 			}
 			pods[n].Waiting = s.fact(pods[n].Waiting)
