@@ -51,7 +51,7 @@ restore-matrix: kube-servers ## every scenario of a restore on simulated machine
 	ICHOR_CRASH_MATRIX=$(CURDIR)/bin/restore-crash.jsonl go test -count=1 -parallel 1 -timeout 6h -ldflags=-w -v \
 	  -run 'TestRestoresOnSimulatedMachines|TestAnAgentKilledAtEveryPointOfARestore' ./reconcile -restore-matrix -restore-crash all || failed=1; \
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers go test -count=1 -parallel 1 -timeout 2h -ldflags=-w -run TestARestoreBringsBack ./test/kube -every-restore || failed=1; \
-	go run ./internal/crashmatrix/table bin/restore-crash.jsonl || failed=1; test -z "$$failed"
+	go run ./internal/testing/crashmatrix/table bin/restore-crash.jsonl || failed=1; test -z "$$failed"
 
 lint: ## formatting, vet, staticcheck
 	@test -z "$$(gofmt -l .)" || { echo "not formatted:"; gofmt -l .; exit 1; }
@@ -59,32 +59,32 @@ lint: ## formatting, vet, staticcheck
 	go run $(STATICCHECK) ./...
 
 cross: ## the command compiles for the desktops people sit at (type-checked, not built)
-	go run ./internal/crosscheck ./cmd/ichor darwin/arm64 windows/amd64
+	go run ./internal/dev/crosscheck ./cmd/ichor darwin/arm64 windows/amd64
 
 demo: build ## a cluster comes up from a Git repository (STATE=s3 keeps the state in a bucket, DEMO_KEEP=1 stays up)
-	go build -ldflags=-w -o bin/demo ./internal/demo
+	go build -ldflags=-w -o bin/demo ./internal/dev/demo
 	bin/demo -bin bin $(if $(filter s3,$(STATE)),-state s3) $(if $(filter 1,$(DEMO_KEEP)),-keep)
 
 crash: ## every procedure but restores on simulated machines (make restore-matrix), with processes killed at each of its points
 	@mkdir -p bin; rm -f bin/crash.jsonl
 	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/crash.jsonl go test -count=1 -p 1 -parallel 3 -timeout 180m -ldflags=-w \
 	  -run 'Killed' -skip OfARestore ./recovery ./reconcile || failed=1; \
-	go run ./internal/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
+	go run ./internal/testing/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
 
 bench: ## the table of docs/benchmarks.md and its plot (hours); it ends with the command that puts them into docs/
 	@mkdir -p bin
-	go run ./internal/bench -keep bin/bench.jsonl -plot bin/fleet.svg
+	go run ./internal/dev/bench -keep bin/bench.jsonl -plot bin/fleet.svg
 
 # Random histories: SEEDS of them from FIRST on. One that fails is printed, with the command that replays it.
 SEEDS ?= 100
 FIRST ?= 1
 
 soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [ONLY=events])
-	GOGC=400 go test ./internal/soak -run '^TestRandomHistories$$' -count=1 -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
+	GOGC=400 go test ./internal/testing/soak -run '^TestRandomHistories$$' -count=1 -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
 	  $(if $(RESTORES),-soak.restores) $(if $(FROZEN),-soak.frozen) $(if $(HOSTED),-soak.hosted) $(if $(ONLY),-soak.only $(ONLY))
 
 soak-farm: ## the same with simulated machines and a real etcd in each, minutes a seed (SEEDS=n [FIRST=s])
-	go test ./internal/soak -run '^TestRandomHistoriesOfSimulatedMachines$$' -count=1 -v -timeout 48h -soak.farms $(SEEDS) -soak.first-farm $(FIRST)
+	go test ./internal/testing/soak -run '^TestRandomHistoriesOfSimulatedMachines$$' -count=1 -v -timeout 48h -soak.farms $(SEEDS) -soak.first-farm $(FIRST)
 
 # Each package with fuzzers is built once. What they find worth keeping stands where `go test -fuzz` keeps it.
 fuzz: ## every fuzzer for FUZZTIME

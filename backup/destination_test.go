@@ -16,7 +16,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 )
 

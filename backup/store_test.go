@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 )
 

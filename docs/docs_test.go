@@ -26,11 +26,11 @@ func TestTheIndexNamesEveryPage(t *testing.T) {
 	}
 }
 
-// Who takes over finds each folder of code in the picture of the whole.
+// The architecture page names every top-level package and command. Internal packages have package comments.
 func TestTheArchitectureNamesEveryPackage(t *testing.T) {
 	page, err := os.ReadFile("architecture.md")
 	require.NoError(t, err)
-	for _, pattern := range []string{"../*/*.go", "../cmd/*/*.go", "../internal/*/*.go"} {
+	for _, pattern := range []string{"../*/*.go", "../cmd/*/*.go", "../internal/*/*.go", "../internal/*/*/*.go"} {
 		files, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		require.NotEmpty(t, files, pattern)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/gittest"
+	"ichor.maesh.dev/internal/testing/gittest"
 )
 
 func TestWhatGitLeavesOutIsWhatIsIgnoredAndWasNotAdded(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/gittest"
+	"ichor.maesh.dev/internal/testing/gittest"
 )
 
 // addition is what run-op adds.

@@ -16,7 +16,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/gittest"
+	"ichor.maesh.dev/internal/testing/gittest"
 )
 
 func TestHostileAuthorsAndSubjectsAreOnlyText(t *testing.T) {

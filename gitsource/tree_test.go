@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/gittest"
+	"ichor.maesh.dev/internal/testing/gittest"
 )
 
 func TestTreeIsAFileSystem(t *testing.T) {

@@ -33,7 +33,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
-	"ichor.maesh.dev/internal/keptport"
+	"ichor.maesh.dev/internal/testing/keptport"
 )
 
 // authority is a certificate authority for tests, and what it issued.

@@ -19,7 +19,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/talossim/member"
+	"ichor.maesh.dev/internal/testing/talossim/member"
 	"ichor.maesh.dev/talos"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/internal/crashmatrix"
+	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

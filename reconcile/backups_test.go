@@ -12,8 +12,8 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/internal/s3gateway"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -22,10 +22,10 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/cputime"
-	"ichor.maesh.dev/internal/gittest"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/cputime"
+	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

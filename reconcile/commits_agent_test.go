@@ -10,7 +10,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/gittest"
+	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

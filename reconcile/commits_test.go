@@ -18,7 +18,7 @@ import (
 	clocktest "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/gittest"
+	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/validate"
 )
 

@@ -38,7 +38,7 @@ func (d *drive) input() Input {
 	}
 	in := Input{Cluster: d.cluster, State: d.state, Seen: seen, Now: d.model.now, Timing: DefaultTiming(),
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}, Mark: "mark", Operations: d.known()}
-	in.Timing.Quiet = 0 // Nothing restarts in this model. The scenarios in internal/soak cover the quiet period.
+	in.Timing.Quiet = 0 // Nothing restarts in this model. The scenarios in internal/testing/soak cover the quiet period.
 	if d.operations != nil {
 		in.NodeName = d.operations.own
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"ichor.maesh.dev/internal/cputime"
+	"ichor.maesh.dev/internal/testing/cputime"
 )
 
 // BenchmarkForecast is what ichor plan does for one cluster after both sides were rendered: the cluster is brought up in thought, and a change to

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/kube"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 )
 
 // TestMain lets a test start this program again as an S3 server, and the agents in it as a drill.

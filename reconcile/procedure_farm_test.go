@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/crashmatrix"
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/talossim/safety"
+	"ichor.maesh.dev/internal/testing/talossim/safety"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )

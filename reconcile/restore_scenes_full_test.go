@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/recovery"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/crashmatrix"
+	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/statefile"
 )
 

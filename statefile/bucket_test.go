@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 )

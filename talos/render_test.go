@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/cputime"
+	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/schema"
 )
 

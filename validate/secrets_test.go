@@ -13,7 +13,7 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/cputime"
+	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"

@@ -28,8 +28,8 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/keptport"
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/keptport"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -17,8 +17,8 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/etcdfile"
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/etcdfile"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -13,7 +13,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/change"
-	"ichor.maesh.dev/internal/gittest"
+	"ichor.maesh.dev/internal/testing/gittest"
 )
 
 const ciCluster = `apiVersion: ichor.maesh.dev/v1alpha1

@@ -17,7 +17,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

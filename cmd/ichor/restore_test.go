@@ -17,10 +17,10 @@ import (
 	"go.uber.org/zap"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/etcdfile"
-	"ichor.maesh.dev/internal/s3gateway"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/etcdfile"
+	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -159,7 +159,7 @@ func (b *restoreBench) lock() *statefile.Lock {
 	return state.Lock
 }
 
-// pageCommands gives the commands of docs/recovery.md that need no agent, in their order; internal/e2e runs the others.
+// pageCommands gives the commands of docs/recovery.md that need no agent, in their order; test/e2e runs the others.
 func pageCommands(t *testing.T) []string {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/recovery.md")

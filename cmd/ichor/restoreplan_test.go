@@ -15,8 +15,8 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/gittest"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"

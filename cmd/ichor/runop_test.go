@@ -23,8 +23,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/access"
-	"ichor.maesh.dev/internal/gittest"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 )
 
 func TestMain(m *testing.M) {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/talossim/apid"
+	"ichor.maesh.dev/internal/testing/talossim/apid"
 )
 
 // actions are what can be done to a machine, with what it does.

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 )
 
 // etcdLimit bounds one question to the etcd of one control plane.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 )
 
 // serveEtcd runs an etcd where a control plane's would be.

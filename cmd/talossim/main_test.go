@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/keptport"
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/keptport"
+	"ichor.maesh.dev/internal/testing/talossim"
 )
 
 // program is talossim with its output; it runs until stop.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/s3gateway"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 )
 
 // credentialsFile holds the keys of the S3 server's only account, beside its data.

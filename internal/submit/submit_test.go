@@ -16,8 +16,8 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/gittest"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"

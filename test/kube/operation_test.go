@@ -26,7 +26,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

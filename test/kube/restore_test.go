@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/talossim"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
-	"ichor.maesh.dev/internal/talossim/member"
+	"ichor.maesh.dev/internal/testing/talossim/member"
 )
 
 // StartEtcd starts an etcd of one member in this process, at a loopback address of the test's own. Its clients show a

@@ -13,9 +13,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"ichor.maesh.dev/internal/talossim"
-	"ichor.maesh.dev/internal/talossim/member"
-	"ichor.maesh.dev/internal/talossim/world"
+	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/talossim/member"
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // Simulated is a real Kubernetes on simulated machines: on each control plane an API server over that machine's own etcd, and a

@@ -1,0 +1,95 @@
+package architecture
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const module = "ichor.maesh.dev/"
+
+// allowed lists the top-level packages that each one may depend on, directly or through internal packages.
+var allowed = map[string][]string{
+	"schema":    {},
+	"gitsource": {"schema"},
+	"operation": {"schema"},
+	"talos":     {"schema"},
+	"kube":      {"schema"},
+	"statefile": {"schema"},
+	"validate":  {"schema", "talos", "operation"},
+	"backup":    {"schema", "statefile"},
+	"recovery":  {"schema", "talos", "kube", "backup", "statefile"},
+	"reconcile": {"schema", "validate", "gitsource", "operation", "talos", "kube", "backup", "statefile", "recovery"},
+	"web":       {"schema", "validate", "gitsource", "operation", "talos", "kube", "backup", "statefile", "recovery", "reconcile"},
+	"examples":  {"schema", "validate"},
+}
+
+// development lists the directories that must stay out of the ichor binary.
+var development = []string{"internal/testing", "internal/dev", "cmd/talossim", "test"}
+
+func TestImports(t *testing.T) {
+	out, err := exec.Command("go", "list", "-e", "-f", `{{.ImportPath}} {{join .Deps " "}}`, module+"...").Output()
+	require.NoError(t, err)
+	checked := 0
+	for line := range strings.Lines(string(out)) {
+		paths := strings.Fields(line)
+		from := strings.TrimPrefix(paths[0], module)
+		for _, dependency := range paths[1:] {
+			if to, own := strings.CutPrefix(dependency, module); own {
+				checked++
+				if reason := forbidden(from, to); reason != "" {
+					t.Errorf("%s depends on %s: %s", from, to, reason)
+				}
+			}
+		}
+	}
+	require.Greater(t, checked, 100)
+}
+
+// forbidden returns the reason why from may not depend on to, or "".
+func forbidden(from, to string) string {
+	top, _, _ := strings.Cut(from, "/")
+	below, known := allowed[top]
+	switch {
+	case within(from, development...):
+		return ""
+	case within(to, development...):
+		return "product code may not use test or development packages"
+	case top == "internal" && within(to, "web"):
+		return "internal packages may not use a user interface"
+	case top == "internal", top == "cmd":
+		return ""
+	case !known:
+		return "add the new top-level package to this test"
+	case within(to, top, "internal"), within(to, below...):
+		return ""
+	}
+	return "it is not in a lower layer"
+}
+
+func within(path string, roots ...string) bool {
+	return slices.ContainsFunc(roots, func(root string) bool { return path == root || strings.HasPrefix(path, root+"/") })
+}
+
+func TestForbidden(t *testing.T) {
+	for _, c := range []struct {
+		from, to string
+		ok       bool
+	}{
+		{"reconcile", "statefile", true},
+		{"schema", "talos", false},
+		{"statefile", "reconcile", false},
+		{"talos", "internal/scrub", true},
+		{"internal/submit", "reconcile/runop", true},
+		{"internal/submit", "web", false},
+		{"internal/scrub", "internal/testing/talossim", false},
+		{"cmd/ichor", "internal/testing/s3gateway", false},
+		{"internal/dev/demo", "internal/testing/s3gateway", true},
+		{"plugins", "schema", false},
+	} {
+		require.Equal(t, c.ok, forbidden(c.from, c.to) == "", "%s depends on %s", c.from, c.to)
+	}
+}

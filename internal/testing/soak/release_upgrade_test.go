@@ -1,0 +1,193 @@
+package soak
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// TestUpgradeFromRelease starts the current agent at each checkpoint of each release.
+func TestUpgradeFromRelease(t *testing.T) {
+	releases, err := filepath.Glob("../../../test/compat/testdata/*")
+	require.NoError(t, err)
+	require.NotEmpty(t, releases)
+	for _, dir := range releases {
+		f, keys := readReleaseFixture(t, filepath.Join(dir, "fixture.json.zst"))
+		require.NotEmpty(t, f.Checkpoints)
+		for _, p := range f.Checkpoints {
+			t.Run(filepath.Base(dir)+"/"+p.Name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { testUpgrade(t, keys, p) })
+			})
+		}
+	}
+}
+
+func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
+	r, c := newFixtureRun(t, keys, "current")
+	p.loadStorage(r.w)
+	p.loadCluster(t, r.w, c)
+	audit := verifiedAudit(t, r.w, c)
+	snapshots := verifiedSnapshots(t, r, c)
+
+	want := p.Remaining
+	if p.Name == "restore/after-upload" {
+		// An upload with no recorded outcome may be incomplete, and repeating it is harmless.
+		marker := r.w.monitor.marker(c)
+		require.NotNil(t, marker, r.w.monitor.broken)
+		want = append(want, "upload "+marker.Target)
+	}
+	var calls []string
+	r.w.hand = func(ctx context.Context, s *session, call taken, send func(context.Context) error) error {
+		r.locked(func() { calls = append(calls, call.action+" "+s.name) })
+		return send(ctx)
+	}
+	defer startFixtureRun(t, r)()
+	awaitCompleted(t, r, p.Operation)
+	time.Sleep(15 * time.Minute) // Long enough for a retry, an unwanted rollout and the next backup.
+
+	r.locked(func() {
+		require.ElementsMatch(t, want, calls, "Talos calls of the release (A) and of this agent (B)")
+		require.Empty(t, r.w.monitor.broken)
+		for _, m := range c.machines {
+			require.Empty(t, m.notReady(time.Now()), m.name)
+			require.False(t, m.node.Unschedulable, "%s is still cordoned", m.name)
+		}
+		if marker := r.w.monitor.marker(c); marker != nil {
+			require.Equal(t, recovery.PhaseDone, marker.Phase)
+		}
+	})
+	state := r.stateOf(c)
+	require.True(t, state.Ready.Status, state.Ready.Message)
+	require.Nil(t, state.Lock)
+	require.Nil(t, state.Intent)
+	extended := verifiedAudit(t, r.w, c)
+	require.Greater(t, len(extended), len(audit))
+	require.Equal(t, audit, extended[:len(audit)])
+	require.Greater(t, verifiedSnapshots(t, r, c)[0].Name, snapshots[0].Name, "backups did not continue")
+}
+
+func verifiedAudit(t *testing.T, w *World, c *cluster) []statefile.Event {
+	report, err := statefile.VerifyAudit(t.Context(), w.store, c.keys.Sealer, c.name)
+	require.NoError(t, err)
+	require.Empty(t, report.Problems)
+	require.NotEmpty(t, report.Events)
+	return report.Events
+}
+
+// verifiedSnapshots decrypts the snapshots in the index and returns them, newest first.
+func verifiedSnapshots(t *testing.T, r *run, c *cluster) []backup.Snapshot {
+	destination, snapshots := r.listed(c)
+	require.NotEmpty(t, snapshots)
+	for _, s := range snapshots {
+		require.NotEmpty(t, s.SHA256, "%s is not in the index", s.Name)
+		plain, err := destination.Open(t.Context(), s.Name, s.SHA256)
+		require.NoError(t, err)
+		_, err = io.Copy(io.Discard, plain)
+		require.NoError(t, firstOf(err, plain.Close()))
+	}
+	return snapshots
+}
+
+func readReleaseFixture(t *testing.T, path string) (*releaseFixture, *Keys) {
+	file, err := os.Open(path)
+	require.NoError(t, err)
+	defer file.Close()
+	decoder, err := zstd.NewReader(file)
+	require.NoError(t, err)
+	defer decoder.Close()
+	var f releaseFixture
+	require.NoError(t, json.NewDecoder(decoder).Decode(&f))
+
+	bundle, err := talos.LoadBundle([]byte(f.Bundle))
+	require.NoError(t, err)
+	material := bundle.SealingMaterial()
+	sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
+	require.NoError(t, err)
+	owner, err := backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
+	require.NoError(t, err)
+	keys := *sharedKeys(t)
+	f.useKeys(t, &keys, &ClusterKeys{Bundle: bundle, ID: schema.ClusterID(bundle.ClusterID()), Sealer: sealer, Owner: owner})
+	return &f, &keys
+}
+
+// loadStorage fills the buckets and Git, and advances the fake clock to the checkpoint.
+func (p *checkpoint) loadStorage(w *World) {
+	// Write each object at its original time to preserve its modification time.
+	for _, o := range p.State {
+		time.AfterFunc(time.Until(o.Modified), func() { w.store.Tamper(o.Key, o.Data) })
+	}
+	for _, o := range p.Backups {
+		time.AfterFunc(time.Until(o.Modified), func() { w.bucket.Tamper(o.Key, o.Data) })
+	}
+	for _, commit := range p.Commits {
+		time.Sleep(time.Until(commit.At))
+		w.git.at(w.git.push(w, commit.Subject, nil)).Tree = commit.Files
+	}
+	time.Sleep(time.Until(p.At))
+	synctest.Wait()
+	w.labels, w.hosts[0].good = p.Labels, p.LastGood
+}
+
+// loadCluster recreates the machines and tells the monitor what has already happened.
+func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
+	state := w.stateOf(c.name)
+	require.NotNil(t, state, w.monitor.broken)
+	n := slices.IndexFunc(state.Operations, func(op *statefile.OperationState) bool {
+		return op.Name == p.Operation && !op.Phase.Over()
+	})
+	require.NotEqual(t, -1, n, "%s is not in progress", p.Operation)
+	w.monitor.signed, w.monitor.restores = p.Signed, p.SnapshotKeys
+	if i := state.Intent; i != nil {
+		w.monitor.intents[i.Nonce] = &meant{Intent: *i, cluster: c.name, accepted: 1}
+		w.monitor.byOperation[i.Operation+" "+i.Action] = 1
+	}
+
+	c.nextID = p.NextMemberID
+	for _, s := range p.Etcds {
+		e := &etcd{members: s.Members, leader: s.Leader, began: s.Started, data: s.Data, raised: s.Revision}
+		c.etcds = append(c.etcds, e)
+		if e.data != nil {
+			w.monitor.restored(c, e)
+		}
+	}
+	for _, s := range p.Machines {
+		config, err := parseConfig(s.Config)
+		require.NoError(t, err)
+		m := w.addMachine(c, s.Name, schema.Role(s.Role))
+		m.stage, m.since, m.boot, m.byUs = s.Stage, s.Since, s.Boot, s.DownFor
+		m.active, m.persistent, m.upload = config, config, s.Upload
+		m.service, m.serviceMessage, m.serviceChanged = s.Service, s.ServiceMessage, s.ServiceChanged
+		m.servesUntil, m.kubeletStarted = s.ServesUntil, s.KubeletStarted
+		m.node = &kubeNode{Node: s.Node, pods: s.Pods}
+		if s.Etcd >= 0 {
+			m.etcd, m.member = c.etcds[s.Etcd], s.Member
+		}
+		m.apiServerStep(s.Since)
+		if s.DownFor != "" {
+			m.goDown(p.At, s.Stage, func(now time.Time) {
+				if strings.HasPrefix(s.DownFor, "reset") {
+					m.forget()
+				}
+				m.bootUp(now)
+			})
+			// Outlast the takeover, so that the agent sees the old boot and could repeat the call.
+			m.until = p.At.Add(time.Minute)
+		}
+	}
+}
