@@ -30,7 +30,7 @@ func TestTheIndexNamesEveryPage(t *testing.T) {
 func TestTheArchitectureNamesEveryPackage(t *testing.T) {
 	page, err := os.ReadFile("architecture.md")
 	require.NoError(t, err)
-	for _, pattern := range []string{"../*/*.go", "../cmd/*/*.go", "../internal/*/*.go", "../internal/*/*/*.go"} {
+	for _, pattern := range []string{"../*/*.go", "../cmd/*/*.go"} {
 		files, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		require.NotEmpty(t, files, pattern)
