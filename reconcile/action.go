@@ -51,6 +51,11 @@ const (
 	ActUpdateNode ActionKind = "update-node"
 )
 
+// idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
+func (k ActionKind) idempotent() bool {
+	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode
+}
+
 // Action is one thing to do, as decided from one look at the machines. It says what it saw, and the gate does it only where
 // the machine still shows that.
 type Action struct {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -33,7 +34,7 @@ func adopt(in *Input, next *statefile.State, m *schema.TalosMachine, seen Seen) 
 	sent := memory.ConfigSentFor != "" && memory.ConfigDigest != ""
 	switch {
 	case view.Active == "":
-		return verdict{"ConfigUnread", fmt.Sprintf("the config that %s runs could not be read: %s", name, nameOr(seen.Problem, "no reason given"))}
+		return verdict{"ConfigUnread", fmt.Sprintf("the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given"))}
 	case sent && view.Active == memory.ConfigDigest,
 		sent && view.Owner == in.Mark && next.Origin == statefile.OriginNew,
 		view.Problem == "" && view.BareSame:

@@ -26,7 +26,8 @@ func (c *aClock) Now() statefile.Instant {
 
 // aged gives an input the time of a clock, and what its process knows of a state.
 func (in *Input) aged(c *aClock, known *knownMoments, s *statefile.State) *Input {
-	in.Now, in.State, in.ages = c.wall, s, known.note(s, c.Now())
+	in.Now, in.State = c.wall, s
+	in.SetAges(known.note(s, c.Now()))
 	return in
 }
 

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -150,7 +151,7 @@ func backupHold(desired Cluster, state *statefile.State, in Input) keeper.Verdic
 	why, isPaused := paused(desired.Object.Metadata)
 	switch {
 	case isPaused:
-		return keeper.Verdict{Reason: "Paused", Message: "the cluster is paused, so no snapshot is taken, drilled or pruned: " + nameOr(why, "no reason given")}
+		return keeper.Verdict{Reason: "Paused", Message: "the cluster is paused, so no snapshot is taken, drilled or pruned: " + cmp.Or(why, "no reason given")}
 	case elsewhere(state) != "":
 		return keeper.Verdict{Reason: "ManagedElsewhere", Message: fmt.Sprintf("%s bears the mark of another Ichor's state, which looks after the backups of "+
 			"this cluster: nothing is taken, drilled or pruned from here; run one Ichor for it", elsewhere(state))}

@@ -130,9 +130,9 @@ func TestASnapshotIsTakenStoredAndDrilledWithoutBeingAskedFor(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []int64{stored.Size, stored.Revision}, []int64{size, revision})
 
-	status := StatusOf(report.Clusters[0].State, nil)
-	require.Len(t, status.Backups, 1)
-	require.Equal(t, []SnapshotStatus{{Name: stored.Name, Time: when(stored.Time), Size: size, Revision: revision, Drill: "passed"}}, status.Backups[0].Snapshots)
+	result := StatusOf(report.Clusters[0].State, nil)
+	require.Len(t, result.Backups, 1)
+	require.Equal(t, []SnapshotStatus{{Name: stored.Name, Time: when(stored.Time), Size: size, Revision: revision, Drill: "passed"}}, result.Backups[0].Snapshots)
 
 	asked := 0
 	for _, entry := range l.farm.Nodes()[0].Journal() {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -100,15 +101,15 @@ func cannotBootstrap(in *Input, next *statefile.State, wanted []string, says map
 			}
 			return fmt.Sprintf("%s is not configured yet", name)
 		case seen.Stage != "booting" && seen.Stage != "running":
-			return fmt.Sprintf("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))
+			return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 		case seen.Etcd.Data == talos.Unknown:
-			return fmt.Sprintf("whether %s holds etcd data is not known: %s", name, nameOr(seen.Problem, "it is still booting"))
+			return fmt.Sprintf("whether %s holds etcd data is not known: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		case seen.Etcd.Data == talos.Yes:
 			return fmt.Sprintf("%s holds etcd data", name)
 		case memory == nil || !memory.Managed || seen.Config.Owner != "" && seen.Config.Owner != in.Mark:
 			return fmt.Sprintf("%s was not configured by this Ichor", name)
 		case seen.Discovery == nil:
-			return fmt.Sprintf("what %s knows by discovery could not be read: %s", name, nameOr(seen.Problem, "it is still booting"))
+			return fmt.Sprintf("what %s knows by discovery could not be read: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		case seen.Etcd.MemberID != 0 || seen.Etcd.Members != nil:
 			return fmt.Sprintf("the etcd on %s answers", name)
 		}
@@ -138,7 +139,7 @@ func otherMembers(in *Input, next *statefile.State, wanted []string) string {
 			return fmt.Sprintf("the machine at %s (%s) holds etcd data", in.endpoint(name), name)
 		}
 		return fmt.Sprintf("whether the machine at %s (%s) holds etcd data is not known: %s", in.endpoint(name), name,
-			nameOr(seen.Problem, "it is still booting"))
+			cmp.Or(seen.Problem, "it is still booting"))
 	}
 	looked := append(slices.Clone(wanted), withoutData(in, next)...)
 	for _, name := range looked {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -41,15 +40,9 @@ type callSpec struct {
 	timeout func(Timing) time.Duration
 	send    func(context.Context, delivery) error
 
-	// idempotent calls go to Kubernetes and need no intent: each is tied to the UID of its object.
-	idempotent bool
 	// mode is set for a call that sends a config, and partitions for a reset.
 	mode       talos.ApplyMode
 	partitions []wipe
-
-	// resolveOwn finds the outcome of the agent's own intent, and resolveSigned that of an operation's.
-	resolveOwn    func(*Input, *statefile.State, statefile.Intent, etcdView) (resolution, string)
-	resolveSigned func(situation, statefile.Intent) ended
 }
 
 // delivery is a call that has passed the gate.
@@ -74,86 +67,78 @@ func kubernetesTimeout(Timing) time.Duration { return time.Minute }
 var callSpecs = map[ActionKind]callSpec{
 	ActFirstConfig: {
 		lock: lockShared, quorum: leavesEtcdAlone, facts: []string{"mode"}, timeout: callTimeout,
-		mode: talos.ApplyNoReboot, send: sendConfig, resolveOwn: resolveFirstConfig,
+		mode: talos.ApplyNoReboot, send: sendConfig,
 	},
 	ActTry: {
 		lock: lockOptional, quorum: leavesEtcdAlone, facts: configFacts, timeout: callTimeout,
-		mode: talos.ApplyTry, send: sendConfig, resolveOwn: resolveConfig,
+		mode: talos.ApplyTry, send: sendConfig,
 	},
 	ActConfirm: {
 		lock: lockOptional, quorum: leavesEtcdAlone, facts: configFacts, timeout: callTimeout,
-		mode: talos.ApplyNoReboot, send: sendConfig, resolveOwn: resolveConfig,
+		mode: talos.ApplyNoReboot, send: sendConfig,
 	},
 	ActStage: {
 		lock: lockOptional, quorum: leavesEtcdAlone, facts: configFacts, timeout: callTimeout,
-		mode: talos.ApplyStaged, send: sendConfig, resolveOwn: resolveConfig,
+		mode: talos.ApplyStaged, send: sendConfig,
 	},
 	ActBootstrap: { // There is no quorum yet; refuseBootstrap guards it.
 		lock: lockRequired, quorum: leavesEtcdAlone, facts: []string{"data"}, timeout: callTimeout,
-		send:       func(ctx context.Context, d delivery) error { return d.session.Bootstrap(ctx) },
-		resolveOwn: resolveBootstrap,
+		send: func(ctx context.Context, d delivery) error { return d.session.Bootstrap(ctx) },
 	},
 	ActRemoveMember: {
 		lock: lockRequired, quorum: removesMember, facts: []string{"member"}, timeout: callTimeout,
-		send:       func(ctx context.Context, d delivery) error { return d.session.RemoveMember(ctx, d.action.Member) },
-		resolveOwn: resolveRemoval, resolveSigned: resolveLeave,
+		send: func(ctx context.Context, d delivery) error { return d.session.RemoveMember(ctx, d.action.Member) },
 	},
 	ActReset: {
 		lock: lockRequired, quorum: erasesMember, facts: []string{"data"}, timeout: callTimeout,
-		partitions: []wipe{{Label: "EPHEMERAL", Wipe: true}}, send: sendReset, resolveOwn: resolveMending,
+		partitions: []wipe{{Label: "EPHEMERAL", Wipe: true}}, send: sendReset,
 	},
 	ActResetMachine: {
 		lock: lockRequired, quorum: erasesFormerMember, facts: noFacts, timeout: callTimeout,
 		// Talos stops at the first wipe that fails. With STATE last, maintenance mode proves both.
 		partitions: []wipe{{Label: "EPHEMERAL", Wipe: true}, {Label: "STATE", Wipe: true}},
-		send:       sendReset, resolveSigned: resolveWipe,
+		send:       sendReset,
 	},
 	ActReboot: {
 		lock: lockRequired, quorum: stopsMember, facts: noFacts, timeout: callTimeout,
-		send:          func(ctx context.Context, d delivery) error { return d.session.Reboot(ctx, talos.RebootDefault) },
-		resolveOwn:    resolveOwnReboot,
-		resolveSigned: func(s situation, intent statefile.Intent) ended { return resolveReboot(s.in, intent) },
+		send: func(ctx context.Context, d delivery) error { return d.session.Reboot(ctx, talos.RebootDefault) },
 	},
 	ActShutdown: {
 		lock: lockRequired, quorum: stopsMember, facts: noFacts, timeout: callTimeout,
-		send:          func(ctx context.Context, d delivery) error { return d.session.Shutdown(ctx, d.action.Force) },
-		resolveSigned: resolveShutdown,
+		send: func(ctx context.Context, d delivery) error { return d.session.Shutdown(ctx, d.action.Force) },
 	},
 	ActRestartService: { // Talos does not restart etcd through this call.
 		lock: lockOptional, quorum: leavesEtcdAlone, facts: []string{"started"}, timeout: callTimeout,
-		send:          func(ctx context.Context, d delivery) error { return d.session.RestartService(ctx, d.action.Service) },
-		resolveSigned: resolveRestartService,
+		send: func(ctx context.Context, d delivery) error { return d.session.RestartService(ctx, d.action.Service) },
 	},
 	ActDefragment: {
 		lock: lockRequired, quorum: pausesMember, facts: []string{"leads"},
-		timeout:       func(t Timing) time.Duration { return t.Defragment },
-		send:          func(ctx context.Context, d delivery) error { return d.session.Defragment(ctx) },
-		resolveSigned: resolveDefragment,
+		timeout: func(t Timing) time.Duration { return t.Defragment },
+		send:    func(ctx context.Context, d delivery) error { return d.session.Defragment(ctx) },
 	},
 	ActForfeit: {
 		lock: lockRequired, quorum: pausesMember, facts: []string{"leads"}, timeout: callTimeout,
-		send:          func(ctx context.Context, d delivery) error { return d.session.ForfeitLeadership(ctx) },
-		resolveSigned: resolveForfeit,
+		send: func(ctx context.Context, d delivery) error { return d.session.ForfeitLeadership(ctx) },
 	},
 	ActDeleteNode: {
 		lock: lockRequired, quorum: leavesEtcdAlone, facts: []string{"node"}, timeout: callTimeout,
-		send: sendDeleteNode, resolveSigned: resolveDeleteNode,
+		send: sendDeleteNode,
 	},
 	ActCordon: {
 		lock: lockOptional, quorum: leavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
-		idempotent: true, send: sendCordon,
+		send: sendCordon,
 	},
 	ActEvict: {
 		lock: lockOptional, quorum: leavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
-		idempotent: true, send: sendEvict,
+		send: sendEvict,
 	},
 	ActUncordon: {
 		lock: lockShared, quorum: leavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
-		idempotent: true, send: sendUncordon,
+		send: sendUncordon,
 	},
 	ActUpdateNode: {
 		lock: lockOptional, quorum: leavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
-		idempotent: true, send: sendUpdateNode,
+		send: sendUpdateNode,
 	},
 }
 
@@ -170,14 +155,9 @@ func (s callSpec) missing() string {
 		return "timeout"
 	case s.send == nil:
 		return "send function"
-	case !s.idempotent && s.resolveOwn == nil && s.resolveSigned == nil:
-		return "resolver"
 	}
 	return ""
 }
-
-// idempotent reports whether the call needs no intent.
-func (k ActionKind) idempotent() bool { return callSpecs[k].idempotent }
 
 func sendConfig(ctx context.Context, d delivery) error {
 	return d.session.ApplyConfig(ctx, talos.ApplyRequest{Config: d.config, Mode: d.spec.mode, TryFor: d.gate.Timing.tryFor(!d.worker)})

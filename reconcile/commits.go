@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -83,8 +84,8 @@ func (j *commitJudge) unsigned(r *gitsource.Revision, now time.Time) string {
 	} else if why = signers.judge(object, r, now); why == "" {
 		return ""
 	}
-	return fmt.Sprintf("commit-signature: commit %.12s by %s (%s) is not acted upon, nor is what stands on it: %s", r.Commit, nameOr(r.Author, "nobody"),
-		nameOr(r.Subject, "no subject"), why)
+	return fmt.Sprintf("commit-signature: commit %.12s by %s (%s) is not acted upon, nor is what stands on it: %s", r.Commit, cmp.Or(r.Author, "nobody"),
+		cmp.Or(r.Subject, "no subject"), why)
 }
 
 // vouch is the way out of an unsigned commit: good is what the cluster is on, head the newest commit.

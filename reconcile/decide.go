@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -16,7 +17,7 @@ import (
 func Decide(in Input) Plan {
 	d := newDecision(&in)
 	d.decide()
-	d.plan.NeedKubernetes = d.plan.NeedKubernetes || d.in.wantKubernetes && d.in.Kubernetes == nil
+	d.plan.NeedKubernetes = d.plan.NeedKubernetes || d.in.KubernetesRequested() && d.in.Kubernetes == nil
 	d.conclude()
 	return d.plan
 }
@@ -89,7 +90,7 @@ func (d *decision) decide() {
 	adoptEtcd(d.in, d.next, d.etcd)
 	d.admit()
 	if reason, is := paused(d.in.Cluster.Object.Metadata); is {
-		d.cluster = verdict{"Paused", "the cluster is paused: " + nameOr(reason, "no reason given") + "; nothing is done to it"}
+		d.cluster = verdict{"Paused", "the cluster is paused: " + cmp.Or(reason, "no reason given") + "; nothing is done to it"}
 		if d.next.Rollout != nil {
 			d.next.Rollout.Epoch = 0 // what is tried now is taken back because nobody confirms it, and says nothing of the change
 		}
@@ -264,7 +265,7 @@ func (d *decision) standing(m *schema.TalosMachine) verdict {
 		return verdict{"NotApproved", fmt.Sprintf("%s is not approved: it is looked at and never touched; set spec.approved: true", name)}
 	}
 	if reason, is := paused(m.Metadata); is {
-		return verdict{"Paused", fmt.Sprintf("%s is paused: %s; nothing is done to it", name, nameOr(reason, "no reason given"))}
+		return verdict{"Paused", fmt.Sprintf("%s is paused: %s; nothing is done to it", name, cmp.Or(reason, "no reason given"))}
 	}
 	if why, is := d.held[name]; is {
 		return verdict{"ControlPlaneOverCap", why}
@@ -283,10 +284,10 @@ func (d *decision) unseen(m *schema.TalosMachine) verdict {
 		if strings.HasPrefix(seen.Problem, name+" ") { // a sentence of its own, with the address
 			return verdict{"Unreachable", seen.Problem}
 		}
-		return verdict{"Unreachable", fmt.Sprintf("%s (%s) can't be reached: %s", name, m.Spec.Endpoint, nameOr(seen.Problem, "no answer"))}
+		return verdict{"Unreachable", fmt.Sprintf("%s (%s) can't be reached: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no answer"))}
 	case seen.UUID == "":
 		return verdict{"IdentityUnknown", fmt.Sprintf("the UUID of the machine at %s could not be read (%s), so it isn't known to be %s",
-			m.Spec.Endpoint, nameOr(seen.Problem, "no reason given"), name)}
+			m.Spec.Endpoint, cmp.Or(seen.Problem, "no reason given"), name)}
 	}
 	return verdict{"WrongMachine", fmt.Sprintf("the machine at %s has the UUID %s, and %s is %s: it is not touched; correct spec.endpoint or spec.uuid",
 		m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID)}
@@ -326,7 +327,7 @@ func (d *decision) etcdActs() {
 	}
 	if action == nil || d.next.Rollout != nil {
 		roll, says := rollout(d.in, d.next, d.etcd, d.wanted, d.eligible, func(m *schema.TalosMachine) bool { return !d.standing(m).none() },
-			roller{mayReboot: d.mayReboot, returned: func(name, left string) string { return returned(d, name, left) }})
+			roller{mayReboot: func(m *schema.TalosMachine) (string, string) { return d.checkReboot(m, false) }, returned: func(name, left string) string { return returned(d, name, left) }})
 		d.tell(says)
 		if action == nil {
 			action = roll
@@ -365,7 +366,7 @@ func (d *decision) remember() {
 		}
 		followStaged(memory, seen.Config)
 		versions := talos.VersionsOf(seen.Active)
-		kubernetes, _, _ := strings.Cut(nameOr(versions.APIServer, versions.Kubelet), "@")
+		kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 		keep(&memory.Kubernetes, kubernetes)
 		keep(&memory.BootID, seen.BootID)
 		keep(&memory.Hostname, seen.Hostname)
@@ -428,5 +429,3 @@ func clonePointer[T any](p *T) *T {
 	copied := *p
 	return &copied
 }
-
-func list(names []string) string { return strings.Join(names, ", ") }

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -143,9 +144,9 @@ func (d *description) others() {
 		switch other.Phase {
 		case statefile.OperationPaused:
 			d.block("the operation %s is paused (%s); resume or cancel it first ('ichor run-op resume %[1]s', 'ichor run-op cancel %[1]s')",
-				other.Name, nameOr(other.FailureReason, "no reason given"))
+				other.Name, cmp.Or(other.FailureReason, "no reason given"))
 		case statefile.OperationRunning:
-			d.block("the operation %s is running (%s); wait for its end", other.Name, nameOr(other.Step, "it starts"))
+			d.block("the operation %s is running (%s); wait for its end", other.Name, cmp.Or(other.Step, "it starts"))
 		case statefile.OperationPending:
 			d.warn("the operation %s waits for its turn, and comes first", other.Name)
 		}

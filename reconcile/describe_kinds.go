@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -81,7 +82,7 @@ func (d *description) resume(resume schema.ResumeOperation) {
 		d.block("%s is at its pause number %d, and this resume is for number %d; look at why it paused, and write a new one", op.Name, op.Pause, resume.Pause)
 	default:
 		d.step("%s (%s) goes on from %s, after its pause number %d", op.Name, about(op), stepOf(op), op.Pause)
-		d.warn("it paused because: %s", nameOr(op.FailureReason, "no reason given"))
+		d.warn("it paused because: %s", cmp.Or(op.FailureReason, "no reason given"))
 	}
 }
 
@@ -101,7 +102,7 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	case op.Phase == statefile.OperationShutDown:
 		d.block("%s rests while %s is off, and completes by itself when that is back; there is nothing left to cancel", op.Name, op.Target)
 	case op.Phase == statefile.OperationRunning:
-		d.block("%s is running (%s), and only what is pending or paused can be cancelled", op.Name, nameOr(op.Step, "it starts"))
+		d.block("%s is running (%s), and only what is pending or paused can be cancelled", op.Name, cmp.Or(op.Step, "it starts"))
 	case op.Phase == statefile.OperationPending:
 		d.step("%s (%s) ends without having begun", op.Name, about(op))
 	default:

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -118,7 +119,7 @@ func (d *description) warnOfSilence(seen map[string]Seen) {
 		one := seen[name]
 		switch {
 		case one.Mode == talos.ModeUnknown:
-			d.warn("what is said here was decided without an answer of %s (%s); the agent looks again before it begins", name, nameOr(one.Problem, "no answer"))
+			d.warn("what is said here was decided without an answer of %s (%s); the agent looks again before it begins", name, cmp.Or(one.Problem, "no answer"))
 		case one.Problem != "":
 			d.warn("what is said here was decided on a part of %s's answer (%s); the agent looks again before it begins", name, one.Problem)
 		}
@@ -144,7 +145,7 @@ func (d *description) restores(restore schema.RestoreOperation) {
 			d.block("a snapshot that the index doesn't list is restored only with --accept-unlisted")
 		}
 	} else {
-		say("%s; %s; etcd's revision %d; taken from %s", line, bytesize.Text(s.Size), s.Revision, nameOr(s.Member, "a control plane"))
+		say("%s; %s; etcd's revision %d; taken from %s", line, bytesize.Text(s.Size), s.Revision, cmp.Or(s.Member, "a control plane"))
 		if s.PreRestore {
 			d.warn("%s", s.PreRestoreWarning())
 		}
@@ -167,7 +168,7 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		say("the newest that a drill has proved is %s, taken %s ago", p.Name, inDays(known.Now.Sub(p.Time)))
 	}
 	if known.Opened == nil {
-		say("it was not opened here (%s)", nameOr(known.NotOpened, "it was not fetched"))
+		say("it was not opened here (%s)", cmp.Or(known.NotOpened, "it was not fetched"))
 		return
 	}
 	say("it was fetched and opened here: %s", holds(*known.Opened))

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -98,9 +99,9 @@ func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, st
 	}
 	what := "install.diskSelector matches none of its disks"
 	if selector == nil {
-		what = fmt.Sprintf("its install disk %s is not there", nameOr(install.Disk(), "(none named)"))
+		what = fmt.Sprintf("its install disk %s is not there", cmp.Or(install.Disk(), "(none named)"))
 	}
-	return nil, fmt.Sprintf("%s; it has %s", what, nameOr(strings.Join(all, ", "), "no disk that could be read"))
+	return nil, fmt.Sprintf("%s; it has %s", what, cmp.Or(strings.Join(all, ", "), "no disk that could be read"))
 }
 
 func diskSpec(d talos.Disk) *blockpb.DiskSpec {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/schema"
@@ -93,7 +94,7 @@ func followStaged(memory *statefile.MachineState, view ConfigView) {
 	if view.Active == "" || !memory.Managed {
 		return
 	}
-	if memory.StagedDigest == nameOr(view.Persistent, view.Active) {
+	if memory.StagedDigest == cmp.Or(view.Persistent, view.Active) {
 		memory.PersistentDigest = memory.StagedDigest
 	}
 	if view.Active == memory.PersistentDigest {
@@ -231,7 +232,7 @@ func rolling(in *Input, next *statefile.State, etcd etcdView, wanted []string, m
 		return nil, true
 	case late:
 		stop(next, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, in.Timing.ComeBack,
-			nameOr(unhealthy(in, next, name), phaseWords(r.Phase)), waysOn), says)
+			cmp.Or(unhealthy(in, next, name), phaseWords(r.Phase)), waysOn), says)
 	case r.Phase == phaseTried && !ok:
 		r.Cause = noResponse
 	}
@@ -281,7 +282,7 @@ func revertedTry(in *Input, next *statefile.State, seen Seen, says map[string]ve
 	case r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID:
 		again(in, next, "the machine was booted while it tried the change")
 	default:
-		stop(next, rolledBack(r.Machine, nameOr(r.Cause, noResponse)), says)
+		stop(next, rolledBack(r.Machine, cmp.Or(r.Cause, noResponse)), says)
 		return
 	}
 	if r.Stopped != "" {
@@ -301,7 +302,7 @@ func begin(in *Input, next *statefile.State, etcd etcdView, wanted []string, cha
 	for _, m := range changed {
 		name := m.Metadata.Name
 		seen, _ := in.see(name)
-		if why := nameOr(mayNotRoll(in, next, etcd, wanted, m), outOfTurn(in, next, wanted, changed[0], m)); why != "" {
+		if why := cmp.Or(mayNotRoll(in, next, etcd, wanted, m), outOfTurn(in, next, wanted, changed[0], m)); why != "" {
 			says[name] = verdict{"ChangePending", fmt.Sprintf("the config of %s differs from Git; it waits: %s", name, why)}
 			continue
 		}
@@ -367,7 +368,7 @@ func short(digest string) string {
 	if len(digest) > 12 {
 		return digest[:12]
 	}
-	return nameOr(digest, "unknown")
+	return cmp.Or(digest, "unknown")
 }
 
 func yesNo(b bool) string {

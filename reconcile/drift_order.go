@@ -69,10 +69,10 @@ func mayNotRoll(in *Input, next *statefile.State, etcd etcdView, wanted []string
 		return fmt.Sprintf("the change failed on %s; %s", next.Rollback.Machine, fixTheCommit)
 	case next.Lock != nil && next.Lock.Holder != lockRollout:
 		return fmt.Sprintf("the cluster lock is held by %s (%s)", next.Lock.Holder, next.Lock.Reason)
-	case in.turn != "":
-		return fmt.Sprintf("the operation %s comes first", in.turn)
+	case in.QueuedOperation() != "":
+		return fmt.Sprintf("the operation %s comes first", in.QueuedOperation())
 	case seen.Stage != "running" && seen.Stage != "booting":
-		return fmt.Sprintf("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))
+		return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	case !isControlPlane(m):
 		return tooManyWorkersDown(in, next, name, false)
 	case next.Bootstrap == nil:
@@ -98,9 +98,9 @@ func tooManyWorkersDown(in *Input, next *statefile.State, name string, drain boo
 	if repair && (!drain || !acceptsPods(in, name)) {
 		return ""
 	}
-	total, down := in.aside.approved, in.aside.down
+	total, down := in.Aside().approved, in.Aside().down
 	if drain {
-		down = in.aside.downOrCordoned
+		down = in.Aside().downOrCordoned
 	}
 	first := ""
 	for _, m := range in.Cluster.Machines {

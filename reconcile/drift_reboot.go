@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -47,7 +48,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *Action {
 	for _, m := range staged {
 		name := m.Metadata.Name
 		seen, _ := f.in.see(name)
-		stored := fmt.Sprintf("a change is stored on %s and takes effect at its next boot (%s can't change while it runs)", name, nameOr(seen.Config.Why, "it"))
+		stored := fmt.Sprintf("a change is stored on %s and takes effect at its next boot (%s can't change while it runs)", name, cmp.Or(seen.Config.Why, "it"))
 		if why := f.mayNotRebootYet(m); why != "" {
 			f.says[name] = verdict{"RebootRequired", stored + "; " + why}
 			continue
@@ -87,7 +88,7 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 		return "it waits: " + why
 	}
 	if why, wait := f.mayReboot(m); why != "" || wait != "" {
-		return "it waits: " + nameOr(why, wait)
+		return "it waits: " + cmp.Or(why, wait)
 	}
 	if !isControlPlane(m) {
 		if why := tooManyWorkersDown(f.in, f.next, name, true); why != "" {
@@ -168,7 +169,7 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 	case phaseLater:
 		if f.in.passed(rolloutMoment(r), r.Since) < f.in.Timing.ComeBack && (!compared || state == configStaged) {
 			f.says[name] = verdict{"RebootRequired", fmt.Sprintf("%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
-				name, nameOr(r.Cause, "it could not be drained"), r.Since.Add(f.in.Timing.ComeBack).Format("15:04:05Z"), skipDrainHint(schema.ActionReboot, name))}
+				name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.in.Timing.ComeBack).Format("15:04:05Z"), skipDrainHint(schema.ActionReboot, name))}
 			return nil, false
 		}
 		if why := f.mayNotRebootYet(m); why != "" {
@@ -212,9 +213,9 @@ func (f *roller) drain(m *schema.TalosMachine, seen Seen, there bool) *Action {
 	}
 	if !there || why != "" || wait != "" {
 		if f.in.passed(rolloutMoment(r), r.Since) >= f.in.Cluster.Object.Spec.Rollout.Drain.Limit() {
-			return f.giveUp(name, nameOr(why, nameOr(wait, name+" gives no answer")))
+			return f.giveUp(name, cmp.Or(why, wait, name+" gives no answer"))
 		}
-		f.says[name] = verdict{"RollingOut", fmt.Sprintf("%s is to be rebooted for a changed config, and waits: %s", name, nameOr(why, nameOr(wait, "it gives no answer")))}
+		f.says[name] = verdict{"RollingOut", fmt.Sprintf("%s is to be rebooted for a changed config, and waits: %s", name, cmp.Or(why, wait, "it gives no answer"))}
 		return nil
 	}
 	if why := cannotDrain(f.in, m, seen); why != "" && !r.WasReady {
@@ -229,7 +230,7 @@ func (f *roller) drain(m *schema.TalosMachine, seen Seen, there bool) *Action {
 	}
 	switch {
 	case out.need:
-		f.in.wantKubernetes = true
+		f.in.RequestKubernetes()
 		return nil
 	case out.stuck != "":
 		return f.giveUp(name, out.stuck)
@@ -242,7 +243,7 @@ func (f *roller) drain(m *schema.TalosMachine, seen Seen, there bool) *Action {
 		return nil
 	}
 	// The digest tells it from the reboot that mends a join.
-	action := rebootAction(name, seen, fmt.Sprintf("a changed config waits for its boot (%s)", nameOr(seen.Config.Why, "it can't change while it runs")))
+	action := rebootAction(name, seen, fmt.Sprintf("a changed config waits for its boot (%s)", cmp.Or(seen.Config.Why, "it can't change while it runs")))
 	action.Lock, action.Digest = lockRollout, r.Digest
 	return action
 }
@@ -274,7 +275,7 @@ func (f *roller) back(m *schema.TalosMachine, state configState, compared bool) 
 	missing := f.returned(name, r.BootID)
 	if missing == "" && (r.Evacuation == nil || r.Evacuation.Undrained == "") {
 		if f.in.Kubernetes == nil {
-			f.in.wantKubernetes = true
+			f.in.RequestKubernetes()
 			return nil, false
 		}
 		missing = nodeReturned(f.in, name)
@@ -302,7 +303,7 @@ func (f *roller) back(m *schema.TalosMachine, state configState, compared bool) 
 func (f *roller) lifted(name string) (*Action, bool) {
 	out := lift(f.in, name, f.next.Rollout.Evacuation)
 	if out.need {
-		f.in.wantKubernetes = true
+		f.in.RequestKubernetes()
 	}
 	if out.act != nil {
 		out.act.Lock = lockRollout

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,15 +17,15 @@ import (
 // repairedByReboot reports whether a failing machine has the desired config staged.
 func (d *decision) repairedByReboot(name string) bool {
 	seen, _ := d.in.see(name)
-	stored := nameOr(seen.Config.Persistent, seen.PersistentDigest)
-	staged := stored != "" && stored != nameOr(seen.Config.Active, seen.ActiveDigest)
+	stored := cmp.Or(seen.Config.Persistent, seen.PersistentDigest)
+	staged := stored != "" && stored != cmp.Or(seen.Config.Active, seen.ActiveDigest)
 	return staged && stored == d.next.Machines[name].PersistentDigest && needsRepair(d.in, d.next, name)
 }
 
 // mayRebootToRepair is mayReboot for such a machine. A running etcd member keeps its protection.
 func (d *decision) mayRebootToRepair(m *schema.TalosMachine) (refuse, wait string) {
 	if name := m.Metadata.Name; isControlPlane(m) && !d.etcd.stopped[name] {
-		return situation{decision: d}.controlPlane(name)
+		return d.controlPlane(name)
 	}
 	return "", ""
 }

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -113,7 +114,7 @@ func (v etcdView) healthy(wanted []string) (bool, string) {
 		name, explained := v.machine[m.ID]
 		switch {
 		case !explained:
-			return false, fmt.Sprintf("member %s (%s) belongs to no machine in Git", hexID(m.ID), nameOr(m.Name, "nameless"))
+			return false, fmt.Sprintf("member %s (%s) belongs to no machine in Git", hexID(m.ID), cmp.Or(m.Name, "nameless"))
 		case !slices.Contains(wanted, name):
 			return false, fmt.Sprintf("%s is a member and not a wanted control plane", name)
 		case v.member[name].ID != m.ID:
@@ -167,7 +168,7 @@ func (v etcdView) holds(name string) bool {
 func (v etcdView) mayHold(name string) (member string, may bool) {
 	for _, m := range v.members {
 		if on := v.machine[m.ID]; on == "" || on == name {
-			return fmt.Sprintf("member %s, %s", hexID(m.ID), nameOr(m.Name, "nameless")), true
+			return fmt.Sprintf("member %s, %s", hexID(m.ID), cmp.Or(m.Name, "nameless")), true
 		}
 	}
 	return "", false
@@ -289,9 +290,24 @@ func (in *Input) see(name string) (Seen, bool) {
 	return seen, true
 }
 
-func nameOr(name, other string) string {
-	if name == "" {
-		return other
+// quorumWithoutMember returns why etcd would lose quorum if the member were removed, or "".
+func quorumWithoutMember(v etcdView, id uint64) string {
+voters, healthy, _ := v.quorum()
+	member, listed := v.find(id)
+	if !listed {
+		return fmt.Sprintf("member %s is not in etcd's list", hexID(id))
 	}
-	return name
+	if member.Learner {
+		return ""
+	}
+	left, name := healthy, v.machine[member.ID]
+	if v.joined[name] && v.member[name].ID == member.ID {
+		left--
+	}
+	if need := (voters-1)/2 + 1; voters == 1 || left < need {
+		return fmt.Sprintf("%d of %d etcd members are healthy; without member %s there would be %d of %d, quorum is %d; mend the others first",
+			healthy, voters, hexID(member.ID), left, voters-1, need)
+	}
+	return ""
 }
+

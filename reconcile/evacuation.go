@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -61,7 +62,7 @@ func drainNote(e *statefile.Evacuation) string {
 	if e == nil || e.Undrained == "" && e.Skipped == "" {
 		return ""
 	}
-	return "; " + nameOr(e.Undrained, e.Skipped)
+	return "; " + cmp.Or(e.Undrained, e.Skipped)
 }
 
 // drainNode moves the pods off a machine: it is cordoned in the name of owner, and what may go is evicted round by round until nothing
@@ -215,7 +216,7 @@ func (d *decision) leftover(machine string, e *statefile.Evacuation) bool {
 	}
 	out := lift(d.in, machine, e)
 	if out.need {
-		d.in.wantKubernetes = true
+		d.in.RequestKubernetes()
 	}
 	if out.act == nil {
 		return false

@@ -11,7 +11,7 @@ import (
 // podsCanMove reports whether another node can take a machine's pods. It needs in.Kubernetes, and
 // falls back to what Git declares if the machine's Node could not be read.
 func podsCanMove(in *Input, machine string) bool {
-	if in.aside.takesPods {
+	if in.Aside().takesPods {
 		return true
 	}
 	from, known := in.Kubernetes.Nodes[machine]

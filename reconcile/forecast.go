@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -254,7 +255,7 @@ func LeftAlone(fleet *schema.Fleet) []validate.Finding { return leftAlone(fleet,
 func Members(in Input) (machines []string, voters, healthy, need int) {
 	view := viewEtcd(&in)
 	for _, m := range view.members {
-		machines = append(machines, nameOr(view.machine[m.ID], nameOr(m.Name, hexID(m.ID))))
+		machines = append(machines, cmp.Or(view.machine[m.ID], m.Name, hexID(m.ID)))
 	}
 	voters, healthy, need = view.quorum()
 	return machines, voters, healthy, need

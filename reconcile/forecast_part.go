@@ -58,7 +58,7 @@ func (f *foretelling) narrow() {
 	state.Machines = maps.Clone(state.Machines)
 	for _, m := range aside {
 		name := m.Metadata.Name
-		f.in.aside.add(&f.in, m)
+		f.in.Aside().add(&f.in, m)
 		p.memories[name] = state.Machines[name]
 		delete(state.Machines, name)
 		if seen, looked := f.world.seen[name]; looked {
@@ -78,7 +78,7 @@ func (f *foretelling) widen() {
 	state.Machines = maps.Clone(state.Machines)
 	maps.Copy(state.Machines, f.part.memories)
 	maps.Copy(f.world.seen, f.part.seen)
-	f.in.Cluster.Machines, f.in.State, f.in.Seen, f.in.aside, f.part = f.part.machines, &state, f.world.look(), asideWorkers{}, nil
+	f.in.Cluster.Machines, f.in.State, f.in.Seen, *f.in.Aside(), f.part = f.part.machines, &state, f.world.look(), asideWorkers{}, nil
 }
 
 // rollingOnly says whether a rollout under way is all that a cluster has before it.

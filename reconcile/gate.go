@@ -78,7 +78,7 @@ func (g *Gate) Do(ctx context.Context, c call) error {
 	if part := spec.missing(); part != "" {
 		return fmt.Errorf("%s on %s is %w: the call declares no %s", c.action.Kind, c.action.Machine, errRefused, part)
 	}
-	if spec.idempotent {
+	if c.action.Kind.idempotent() {
 		return g.doIdempotent(ctx, c, spec)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*g.Timing.Call)

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,7 +89,7 @@ func (g *Gate) lookAtNode(ctx context.Context, c call, a attempt) (Session, atte
 	}
 	seen := g.Nodes.Observe(ctx, c.target)
 	if seen.Mode != talos.ModeUnknown && seen.UUID == "" {
-		return failed(fmt.Errorf("what answers at the address of %s doesn't say which machine it is: %s", c.action.Machine, nameOr(seen.Problem, "no reason given")))
+		return failed(fmt.Errorf("what answers at the address of %s doesn't say which machine it is: %s", c.action.Machine, cmp.Or(seen.Problem, "no reason given")))
 	}
 	if seen.Mode == talos.ModeConfigured && talos.SameUUID(seen.UUID, c.declared) {
 		return failed(fmt.Errorf("%s runs and is configured, and its kubelet would make the Node anew", c.action.Machine))

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -81,7 +82,7 @@ func (w *imagination) kubernetes() *KubernetesView {
 		if s.Mode != talos.ModeConfigured {
 			continue
 		}
-		node := kube.Node{Name: nameOr(s.Hostname, name), UID: "forecast-" + name, SystemUUID: s.UUID, BootID: s.BootID, CordonedBy: w.cordons[name]}
+		node := kube.Node{Name: cmp.Or(s.Hostname, name), UID: "forecast-" + name, SystemUUID: s.UUID, BootID: s.BootID, CordonedBy: w.cordons[name]}
 		node.Unschedulable, node.Metadata = node.CordonedBy != "", w.metadata[name]
 		if runsReady(s) {
 			node.Ready = kube.Yes
@@ -152,11 +153,11 @@ func (w *imagination) schedulable(name string) {
 func (w *imagination) configure(s *Seen, a Action) {
 	m := w.in.Cluster.Machine(a.Machine)
 	s.Mode, s.Fingerprint, s.Discovery, s.MachineType = talos.ModeConfigured, "", []talos.DiscoveredMember{}, string(m.Spec.Role)
-	s.Hostname = nameOr(m.Spec.Hostname, nameOr(s.Hostname, a.Machine))
+	s.Hostname = cmp.Or(m.Spec.Hostname, s.Hostname, a.Machine)
 	if !slices.Contains(s.Addresses, m.Spec.Host()) {
 		s.Addresses = append(slices.Clone(s.Addresses), m.Spec.Host())
 	}
-	s.TalosVersion = nameOr(s.TalosVersion, w.in.Cluster.Object.Spec.TalosVersion)
+	s.TalosVersion = cmp.Or(s.TalosVersion, w.in.Cluster.Object.Spec.TalosVersion)
 	s.EphemeralMounted = talos.Yes
 	s.Config.Persistent, s.Config.Owner = a.Digest, w.in.Mark
 	if isControlPlane(m) {
@@ -257,7 +258,7 @@ func (w *imagination) member(name string, s Seen, learner bool) talos.EtcdMember
 		}
 	}
 	peer := "https://" + net.JoinHostPort(w.in.Cluster.Machine(name).Spec.Host(), "2380")
-	return talos.EtcdMember{ID: w.left, Name: nameOr(s.Hostname, name), PeerURLs: []string{peer}, Learner: learner}
+	return talos.EtcdMember{ID: w.left, Name: cmp.Or(s.Hostname, name), PeerURLs: []string{peer}, Learner: learner}
 }
 
 // running is the etcd side of a machine that just became a member.

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -219,7 +220,7 @@ func mendDeadService(in *Input, next *statefile.State, etcd etcdView, says map[s
 			continue
 		}
 		says[name] = verdict{"JoinStuck", fmt.Sprintf("the etcd service of %s is %s without having data (%s): it is rebooted, since Talos starts "+
-			"it again only at a boot", name, seen.Etcd.Service, nameOr(seen.Etcd.ServiceMessage, "no message"))}
+			"it again only at a boot", name, seen.Etcd.Service, cmp.Or(seen.Etcd.ServiceMessage, "no message"))}
 		if first == nil && mendable(name) {
 			first = &Action{
 				Kind: ActReboot, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Lock: lockJoins,

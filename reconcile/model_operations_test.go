@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 	"time"
@@ -120,7 +121,7 @@ func (m *model) askKubernetes(a Action) {
 // operation is a signed operation that was accepted and verified.
 func (d *drive) operation(t testing.TB, name, action, machine string, options map[string]string) {
 	t.Helper()
-	uuid := nameOr(options["uuid"], d.model.nodes[machine].uuid)
+	uuid := cmp.Or(options["uuid"], d.model.nodes[machine].uuid)
 	kind, data := "node", ""
 	switch action {
 	case "adopt", "bootstrap":

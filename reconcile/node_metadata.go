@@ -1,9 +1,11 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/internal/noderestriction"
 	"ichor.maesh.dev/kube"
@@ -35,7 +37,7 @@ func (d *decision) updateNodes() {
 			continue
 		}
 		view := d.in.Kubernetes
-		if d.in.wantKubernetes = true; view == nil || view.Problem != "" || len(d.plan.Actions) == mostNodeUpdates {
+		if d.in.RequestKubernetes(); view == nil || view.Problem != "" || len(d.plan.Actions) == mostNodeUpdates {
 			return
 		}
 		node, registered := view.Nodes[name]
@@ -70,10 +72,10 @@ func updateNode(name string, memory *statefile.MachineState, node kube.Node, wan
 	}
 	why := fmt.Sprintf("update the labels and taints of %s through the Kubernetes API", name)
 	if len(want) > 0 {
-		why += "; set " + list(want)
+		why += "; set " + strings.Join(want, ", ")
 	}
 	if len(remove) > 0 {
-		why += "; remove " + list(remove)
+		why += "; remove " + strings.Join(remove, ", ")
 	}
 	return &Action{Kind: ActUpdateNode, Machine: name, Node: node.Name, NodeUID: node.UID, Set: want, Remove: remove, Why: why}
 }
@@ -92,7 +94,7 @@ func (d *decision) nodeUpdatePending(m *schema.TalosMachine) verdict {
 	case view != nil && view.Problem != "":
 		why = "the agent cannot reach the Kubernetes API: " + view.Problem
 	case view != nil && view.Nodes[name].UID == "":
-		why = nameOr(view.Doubts[name], "its kubelet has not registered the Node")
+		why = cmp.Or(view.Doubts[name], "its kubelet has not registered the Node")
 	}
 	return verdict{"NodeUpdatePending", fmt.Sprintf("the labels and taints of %s differ from Git: %s", name, why)}
 }

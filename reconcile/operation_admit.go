@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -24,10 +25,12 @@ const (
 	// mostJudged is how many files one pass judges: each is read and its signature verified, some milliseconds. Who floods the repository
 	// with files must not hold the cluster's work up.
 	mostJudged = 300
-	// mostSkew is how far this machine's clock may be from the store's, mostBehind how far behind the latest time in the state.
+	// mostSkew is how far this machine's clock may be from the store's.
 	mostSkew   = 5 * time.Minute
-	mostBehind = time.Hour
 )
+
+// mostBehind is how far the clock may be behind the latest time in the state.
+const mostBehind = time.Hour
 
 // The reasons of the engine itself for refusing an operation, beside those of package operation.
 const (
@@ -345,7 +348,7 @@ func (d *decision) endPending() {
 			d.end(op, statefile.OperationCancelled, fmt.Sprintf("its file %s was removed before it started", op.File))
 		case !now.Before(op.ExpiresAt):
 			d.refuseAccepted(op, operation.Expired, fmt.Sprintf("expiresAt was %s, and it had not started (%s); write a new operation",
-				op.ExpiresAt.Format(time.RFC3339), nameOr(op.Message, "it waited for its turn")))
+				op.ExpiresAt.Format(time.RFC3339), cmp.Or(op.Message, "it waited for its turn")))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -61,7 +62,7 @@ func (d *decision) checkControl(spec schema.OperationSpec) *operation.Refusal {
 	case statefile.OperationShutDown:
 		return no(refusedIsRunning, "%s rests while %s is off, and completes by itself when that is back; there is nothing left to cancel", op.Name, op.Target)
 	}
-	return no(refusedIsRunning, "%s is Running (%s), and only what is pending or paused can be cancelled", op.Name, nameOr(op.Step, "it starts"))
+	return no(refusedIsRunning, "%s is Running (%s), and only what is pending or paused can be cancelled", op.Name, cmp.Or(op.Step, "it starts"))
 }
 
 // mayNotTurn says why a restore past its marker can't be cancelled; empty where it can.
@@ -113,7 +114,7 @@ func (d *decision) control(op *statefile.OperationState, spec schema.OperationSp
 		d.end(op, statefile.OperationCompleted, fmt.Sprintf("%s is cancelled", other.Name))
 		return
 	}
-	if why := nameOr(d.mayNotJudge(), d.controlWaits(spec)); why != "" {
+	if why := cmp.Or(d.mayNotJudge(), d.controlWaits(spec)); why != "" {
 		op.Message = why
 		return
 	}

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -166,7 +167,7 @@ func plannedCalls(plan OperationPlan, target string) (calls []string) {
 	for _, step := range plan.Steps {
 		for phrase, call := range phrases {
 			if match := regexp.MustCompile(phrase).FindStringSubmatch(step); match != nil {
-				calls = append(calls, call+" "+nameOr(match[1], target))
+				calls = append(calls, call+" "+cmp.Or(match[1], target))
 			}
 		}
 	}

@@ -1,6 +1,9 @@
 package reconcile
 
-import "ichor.maesh.dev/schema"
+import (
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
 
 // operationKey identifies a procedure. Only node operations have an action.
 type operationKey struct {
@@ -35,6 +38,18 @@ func procedures() map[operationKey]procedure {
 		node(schema.ActionRestartService):   {refuse: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService), lock: true},
 		node(schema.ActionShutdown):         {refuse: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown), lock: true},
 	}
+}
+
+// signedResolvers find the outcome of the calls that operations make.
+var signedResolvers = map[ActionKind]func(situation, statefile.Intent) ended{
+	ActRemoveMember:   resolveLeave,
+	ActResetMachine:   resolveWipe,
+	ActReboot:         func(s situation, intent statefile.Intent) ended { return resolveReboot(s.in, intent) },
+	ActShutdown:       resolveShutdown,
+	ActRestartService: resolveRestartService,
+	ActDefragment:     resolveDefragment,
+	ActForfeit:        resolveForfeit,
+	ActDeleteNode:     resolveDeleteNode,
 }
 
 // isControl says whether an operation is about another one.

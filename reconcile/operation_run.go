@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -118,9 +119,7 @@ func (d *decision) mayNotStart(op *statefile.OperationState, spec schema.Operati
 		}
 	}
 	if why := d.lockTaken(); why != "" {
-		if d.in.turn == "" {
-			d.in.turn = op.Name
-		}
+		d.in.QueueOperation(op.Name)
 		return why
 	}
 	_, wait := proc.refuse(d.situation(op, spec))
@@ -296,7 +295,7 @@ func (d *decision) takeLock(op *statefile.OperationState) bool {
 		op.Message = why
 		return false
 	}
-	d.next.Lock = &statefile.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, nameOr(op.Action, op.Kind), op.Target), Since: d.in.now()}
+	d.next.Lock = &statefile.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), op.Target), Since: d.in.now()}
 	return true
 }
 
@@ -403,7 +402,7 @@ func (d *decision) targetPaused(spec schema.OperationSpec) string {
 	}
 	if m := d.in.Cluster.Machine(ref.Name); m != nil {
 		if reason, is := paused(m.Metadata); is {
-			return fmt.Sprintf("%s is paused (%s), so nothing is done to it; take the annotation away", ref.Name, nameOr(reason, "no reason given"))
+			return fmt.Sprintf("%s is paused (%s), so nothing is done to it; take the annotation away", ref.Name, cmp.Or(reason, "no reason given"))
 		}
 	}
 	return ""
@@ -439,7 +438,7 @@ func (d *decision) checkTarget(op *statefile.OperationState, spec schema.Operati
 			"a new operation", ref.Name)}
 	case spec.Node != nil && op.Phase == statefile.OperationPending && (memory == nil || !memory.Managed):
 		return &operation.Refusal{Reason: refusedTargetNotManaged, Message: fmt.Sprintf("%s is not managed by this Ichor (%s); adopt it first, and write a new operation",
-			ref.Name, nameOr(d.in.remembered(ref.Name).Ready.Reason, "it was not configured by it"))}
+			ref.Name, cmp.Or(d.in.remembered(ref.Name).Ready.Reason, "it was not configured by it"))}
 	}
 	return nil
 }
@@ -455,7 +454,7 @@ func (d *decision) checkBackup(op *statefile.OperationState, spec schema.Operati
 
 func differs(ref *schema.MachineRef, uuid, who string) *operation.Refusal {
 	return &operation.Refusal{Reason: refusedTargetDiffers, Message: fmt.Sprintf("it is about the machine %s with the UUID %s, and %s the UUID %s for %s: it was signed for "+
-		"another machine; write a new operation", ref.Name, ref.UUID, who, nameOr(uuid, "(none)"), ref.Name)}
+		"another machine; write a new operation", ref.Name, ref.UUID, who, cmp.Or(uuid, "(none)"), ref.Name)}
 }
 
 // pausedOperations says of each operation that waits for a person why it does.

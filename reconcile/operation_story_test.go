@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"fmt"
@@ -198,7 +199,7 @@ func (s *story) file(arguments []string, options map[string]string) {
 		}
 		body = fmt.Sprintf("  kind: %s\n  %s:\n    operation: %s\n    digest: %s\n", kind, kind, named, digest)
 		if kind == "resume" {
-			body += fmt.Sprintf("    pause: %s\n", nameOr(options["pause"], "1"))
+			body += fmt.Sprintf("    pause: %s\n", cmp.Or(options["pause"], "1"))
 		}
 	case "etcd-backup":
 		body = fmt.Sprintf("  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: %s\n", arguments[2])
@@ -216,11 +217,11 @@ func (s *story) file(arguments []string, options map[string]string) {
 	if options["life"] != "" {
 		life = length(s.t, options["life"])
 	}
-	text := operationText(name, nameOr(options["id"], "1f3a9c0d2b4e6f78"), created, life, body)
+	text := operationText(name, cmp.Or(options["id"], "1f3a9c0d2b4e6f78"), created, life, body)
 	if cluster := options["cluster"]; cluster != "" {
 		text = strings.Replace(text, "    name: prod\n", "    name: "+cluster+"\n", 1)
 	}
-	f := Submitted{Source: nameOr(options["source"], sourceGit), File: s.fileNamed(nameOr(options["as"], name)), Data: []byte(text),
+	f := Submitted{Source: cmp.Or(options["source"], sourceGit), File: s.fileNamed(cmp.Or(options["as"], name)), Data: []byte(text),
 		Digest: operation.Digest([]byte(text)), ExpiresAt: created.Add(life)}
 	if arguments[1] == "resume" || arguments[1] == "cancel" {
 		f.Kind = schema.OperationKind(arguments[1])
@@ -235,7 +236,7 @@ func (s *story) signature(text string, options map[string]string) []byte {
 	if by == "" {
 		return nil
 	}
-	signature, err := operation.Sign([]byte(text), nameOr(options["namespace"], "ichor-operation@prod"), keyOf(by))
+	signature, err := operation.Sign([]byte(text), cmp.Or(options["namespace"], "ichor-operation@prod"), keyOf(by))
 	require.NoError(s.t, err)
 	return signature
 }

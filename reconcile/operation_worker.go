@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,9 +77,9 @@ func (w *worker) operations(ctx context.Context, desired Cluster, state *statefi
 	w.readInbox(ctx, state, gitProblem)
 	ops.Files = slices.Concat(w.opFiles.files, w.inbox.files)
 	if w.inbox.problem != "" {
-		ops.Stale = nameOr(ops.Stale, w.inbox.problem)
+		ops.Stale = cmp.Or(ops.Stale, w.inbox.problem)
 	} else if w.inbox.more {
-		ops.Stale = nameOr(ops.Stale, inboxFull)
+		ops.Stale = cmp.Or(ops.Stale, inboxFull)
 	}
 	for _, op := range state.Operations {
 		if op.Phase != statefile.OperationPending {
@@ -261,7 +262,7 @@ func (w *worker) sayOperations(next *statefile.State) {
 				args = append(args, "step", op.Step)
 			}
 			if op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused {
-				w.log.Warn("operation", append(args, "reason", nameOr(op.Refusal, op.FailureReason))...)
+				w.log.Warn("operation", append(args, "reason", cmp.Or(op.Refusal, op.FailureReason))...)
 				return
 			}
 			w.log.Info("operation", args...)

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,7 +62,7 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	w.idle = false
 	head, gitProblem := w.agent.head()
 	if head == nil {
-		return w.agent.timing.Busy, trouble("GitUnavailable", "no revision of the repository is known yet: %s", nameOr(gitProblem, "it is being fetched"))
+		return w.agent.timing.Busy, trouble("GitUnavailable", "no revision of the repository is known yet: %s", cmp.Or(gitProblem, "it is being fetched"))
 	}
 	if err := w.open(ctx, head); err != nil {
 		return w.agent.timing.Busy, err

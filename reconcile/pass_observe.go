@@ -18,9 +18,10 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 	w.renewComparer(desired, identities)
 	w.settleUnsent(next)
 	age := w.writerAge()
-	in := Input{Cluster: desired, State: next, WriterAge: &age, ages: w.known.note(state, w.agent.clocks.Now()), Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
+	in := Input{Cluster: desired, State: next, WriterAge: &age, Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
 		Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags}
+	in.SetAges(w.known.note(state, w.agent.clocks.Now()))
 	targets := Targets(desired, state)
 	if err := w.look(ctx, desired, targets, &in); err != nil {
 		return Plan{}, Input{}, err

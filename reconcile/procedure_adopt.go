@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/talos"
@@ -23,7 +24,7 @@ func refuseAdopt(s situation) (refuse, wait string) {
 	case seen.Mode != talos.ModeConfigured:
 		return fmt.Sprintf("%s is in maintenance mode: there is nothing to adopt, it gets its config like any new machine", name), ""
 	case seen.Config.Active == "":
-		return fmt.Sprintf("the config that %s runs could not be read: %s", name, nameOr(seen.Problem, "no reason given")), ""
+		return fmt.Sprintf("the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
 	case seen.Config.Problem != "":
 		return fmt.Sprintf("the config that Git wants of %s can't be made: %s", name, seen.Config.Problem), ""
 	case memory.Managed && marked(s.in, memory, seen.Config.Owner):

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/schema"
@@ -32,7 +33,7 @@ func (s situation) member(ref schema.MachineRef, joined map[string]bool) (m *sch
 	}
 	for _, member := range s.etcd.members {
 		if on := s.etcd.machine[member.ID]; on == "" || !joined[on] {
-			return nil, seen, fmt.Sprintf("%s: %s is missing; wait until all have joined, or mend it", countMembers(s.etcd), nameOr(on, nameOr(member.Name, hexID(member.ID)))), ""
+			return nil, seen, fmt.Sprintf("%s: %s is missing; wait until all have joined, or mend it", countMembers(s.etcd), cmp.Or(on, member.Name, hexID(member.ID))), ""
 		}
 	}
 	if !s.etcd.holds(name) {
@@ -95,10 +96,10 @@ func resolveDefragment(s situation, intent statefile.Intent) ended {
 	case answers && intent.Outcome == statefile.OutcomeUnknown, answers && intent.Outcome == "" && age >= s.in.Timing.Patience:
 		return ended{result: resolveGiven, say: "its etcd answers again, and what became of the defragmentation is not known", failure: fmt.Sprintf("what became of the defragmentation on "+
 			"%s is not known (%s); its etcd answers again, and its database takes %s, of which %s are in use: it is done again only when this operation is resumed", name,
-			nameOr(intent.Message, "no answer came"), size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}
+			cmp.Or(intent.Message, "no answer came"), size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}
 	case age >= s.in.Timing.Defragment+s.in.Timing.ComeBack:
 		return ended{result: resolveGiven, say: "its etcd doesn't answer", failure: fmt.Sprintf("etcd on %s has not answered since it was defragmented (its service is %s): %s",
-			name, nameOr(seen.Etcd.Service, "not listed"), nameOr(seen.Etcd.ServiceMessage, "no message"))}
+			name, cmp.Or(seen.Etcd.Service, "not listed"), cmp.Or(seen.Etcd.ServiceMessage, "no message"))}
 	}
 	return waiting(fmt.Sprintf("etcd on %s is defragmented, and answers nobody meanwhile", name))
 }

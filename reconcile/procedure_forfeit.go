@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/schema"
@@ -22,7 +23,7 @@ func refuseForfeit(s situation) (refuse, wait string) {
 	case len(s.etcd.members) < 2:
 		return fmt.Sprintf("%s is the only member of etcd, so there is nobody to hand the leadership to", m.Metadata.Name), ""
 	case !leads(seen):
-		return fmt.Sprintf("%s does not lead etcd; %s does: there is nothing to hand on, so cancel this operation", m.Metadata.Name, nameOr(s.etcd.machine[seen.Etcd.Leader], "nobody at the moment")), ""
+		return fmt.Sprintf("%s does not lead etcd; %s does: there is nothing to hand on, so cancel this operation", m.Metadata.Name, cmp.Or(s.etcd.machine[seen.Etcd.Leader], "nobody at the moment")), ""
 	}
 	return "", ""
 }
@@ -35,7 +36,7 @@ func nextForfeit(s situation) move {
 	case s.op.FailureReason != "":
 		return s.failing(name)
 	case s.sent(ActForfeit) > 0 && ok && seen.Etcd.Leader != 0 && !leads(seen):
-		return move{step: stepForfeit, done: fmt.Sprintf("%s leads etcd now, and %s no longer does", nameOr(s.etcd.machine[seen.Etcd.Leader], hexID(seen.Etcd.Leader)), name)}
+		return move{step: stepForfeit, done: fmt.Sprintf("%s leads etcd now, and %s no longer does", cmp.Or(s.etcd.machine[seen.Etcd.Leader], hexID(seen.Etcd.Leader)), name)}
 	}
 	refuse, wait := refuseForfeit(s)
 	if held, is := s.held(name, refuse, wait); is {
@@ -62,7 +63,7 @@ func resolveForfeit(s situation, intent statefile.Intent) ended {
 				"once it answers", name)
 		case intent.Attempt >= mostForfeits:
 			e.failure = fmt.Sprintf("%s still leads etcd after it was asked %d times to hand the leadership on (its answer: %s)", name, intent.Attempt,
-				nameOr(intent.Message, "yes"))
+				cmp.Or(intent.Message, "yes"))
 		}
 		return e
 	}

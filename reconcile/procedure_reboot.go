@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/kube"
@@ -21,32 +22,27 @@ func refuseReboot(s situation) (refuse, wait string) {
 	if refuse != "" {
 		return refuse, ""
 	}
-	return s.checkReboot(m)
-}
-
-// mayReboot says what speaks against a reboot of a machine for a rollout.
-func (d *decision) mayReboot(m *schema.TalosMachine) (refuse, wait string) {
-	return situation{decision: d}.checkReboot(m)
+	return s.checkReboot(m, s.spec.Node.SkipDrain)
 }
 
 // checkReboot holds the guards of a reboot, signed or rolled.
-func (s situation) checkReboot(m *schema.TalosMachine) (refuse, wait string) {
+func (d *decision) checkReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
 	name := m.Metadata.Name
-	seen, refuse := s.within(m)
+	seen, refuse := d.within(m)
 	switch {
 	case refuse != "":
 		return refuse, ""
 	case seen.BootID == "":
-		return fmt.Sprintf("the boot ID of %s could not be read, so whether it rebooted could not be told: %s", name, nameOr(seen.Problem, "no reason given")), ""
-	case s.repairedByReboot(name):
-		return s.mayRebootToRepair(m)
+		return fmt.Sprintf("the boot ID of %s could not be read, so whether it rebooted could not be told: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+	case d.repairedByReboot(name):
+		return d.mayRebootToRepair(m)
 	case !runsReady(seen):
-		return fmt.Sprintf("%s is not Ready: %s", name, unhealthy(s.in, s.next, name)), ""
+		return fmt.Sprintf("%s is not Ready: %s", name, unhealthy(d.in, d.next, name)), ""
 	}
 	if isControlPlane(m) {
-		return s.controlPlane(name)
+		return d.controlPlane(name)
 	}
-	return s.onlyNode(name, schema.ActionReboot), ""
+	return d.onlyNode(name, schema.ActionReboot, skipDrain), ""
 }
 
 // nextReboot empties the machine, reboots it once, waits until it is back, and lets it take pods again.
@@ -61,7 +57,7 @@ func nextReboot(s situation) move {
 	m, why := s.target(s.spec.Node.MachineRef)
 	wait := ""
 	if why == "" {
-		why, wait = s.checkReboot(m)
+		why, wait = s.checkReboot(m, s.spec.Node.SkipDrain)
 	}
 	if held, is := s.held(name, why, wait); is {
 		return held
@@ -87,9 +83,9 @@ func (s situation) held(machine, why, wait string) (move, bool) {
 	case why == "" && s.untouched():
 		return move{later: wait}, true
 	case late:
-		return s.fail(machine, nameOr(why, wait)), true
+		return s.fail(machine, cmp.Or(why, wait)), true
 	}
-	return move{step: stepHeld, wait: nameOr(why, wait)}, true
+	return move{step: stepHeld, wait: cmp.Or(why, wait)}, true
 }
 
 // untouched says whether nothing was done for the operation yet, to no machine and in no Node.
@@ -149,7 +145,7 @@ func (s situation) comeBack(name string) move {
 		return s.fail(name, fmt.Sprintf("%s did not come back within %s of its reboot: %s; it is not rebooted again by this operation: look at its console, and resume "+
 			"%s once it is back, or cancel it", name, s.in.Timing.Return, missing, s.op.Name))
 	}
-	s.say(name, "Rebooting", fmt.Sprintf("%s reboots, as %s asks: %s", name, s.op.Name, nameOr(missing, "it is back")))
+	s.say(name, "Rebooting", fmt.Sprintf("%s reboots, as %s asks: %s", name, s.op.Name, cmp.Or(missing, "it is back")))
 	if missing != "" {
 		return move{step: stepRebooted, wait: missing}
 	}
@@ -177,7 +173,7 @@ func returned(d *decision, name, left string) string {
 	seen, ok := d.in.see(name)
 	switch {
 	case !ok:
-		return fmt.Sprintf("%s gives no answer (%s)", name, nameOr(d.in.Seen[name].Problem, "another machine answers there"))
+		return fmt.Sprintf("%s gives no answer (%s)", name, cmp.Or(d.in.Seen[name].Problem, "another machine answers there"))
 	case seen.Mode == talos.ModeMaintenance:
 		return fmt.Sprintf("%s is in maintenance mode: it has lost its config", name)
 	case seen.BootID == "":
@@ -207,7 +203,7 @@ func nodeReturned(in *Input, name string) string {
 	case node.BootID != seen.BootID:
 		return fmt.Sprintf("the kubelet of %s has not reported since its boot", name)
 	case node.Ready != kube.Yes:
-		return fmt.Sprintf("the Node of %s is not Ready: %s", name, nameOr(node.ReadyReason, "no reason given"))
+		return fmt.Sprintf("the Node of %s is not Ready: %s", name, cmp.Or(node.ReadyReason, "no reason given"))
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -50,24 +51,24 @@ func refuseRemove(s situation) (refuse, wait string) {
 	memory := s.next.Machines[r.name]
 	switch {
 	case node.Confirm != r.name:
-		return fmt.Sprintf("a removal of %s must say confirm: %s, and says %s", r.name, r.name, nameOr(node.Confirm, "nothing")), ""
+		return fmt.Sprintf("a removal of %s must say confirm: %s, and says %s", r.name, r.name, cmp.Or(node.Confirm, "nothing")), ""
 	case memory == nil:
 		return fmt.Sprintf("neither Git nor the state knows %s", r.name), ""
 	case memory.Removed:
 		return fmt.Sprintf("%s was removed already; delete its YAML", r.name), ""
 	case node.Gone && s.in.nobodyKnown(r.name):
 		return fmt.Sprintf("what answers at the address of %s doesn't say which machine it is (%s), so %s may be there; look at it, or switch it off", r.name,
-			nameOr(s.in.Seen[r.name].Problem, "no reason given"), r.name), ""
+			cmp.Or(s.in.Seen[r.name].Problem, "no reason given"), r.name), ""
 	case node.Gone && r.answers:
 		return fmt.Sprintf("%s answers, so it is not gone for good; sign a removal without gone", r.name), ""
 	case !node.Gone && !r.answers:
 		return fmt.Sprintf("%s gives no answer, so it can't be wiped; bring it up, or sign a removal with gone: true if it is off for good (%s)", r.name,
 			removeGoneCommand(r.name)), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.BootID == "":
-		return fmt.Sprintf("the boot ID of %s could not be read: %s", r.name, nameOr(r.seen.Problem, "no reason given")), ""
+		return fmt.Sprintf("the boot ID of %s could not be read: %s", r.name, cmp.Or(r.seen.Problem, "no reason given")), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.Config.Active == "" && r.seen.Active == nil:
 		return fmt.Sprintf("the config that %s runs could not be read (%s), so whether it bears the mark of another Ichor's state is not known", r.name,
-			nameOr(r.seen.Problem, "no reason given")), ""
+			cmp.Or(r.seen.Problem, "no reason given")), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && !marked(s.in, memory, r.seen.Config.Owner):
 		return fmt.Sprintf("%s bears the mark of another Ichor's state, and is never touched", r.name), ""
 	}
@@ -124,7 +125,7 @@ func (s situation) awaitReplacement(name string, count int) string {
 	joining := slices.DeleteFunc(slices.Clone(s.wanted), func(other string) bool { return s.etcd.joined[other] })
 	return fmt.Sprintf("waiting for the replacement (%s) to vote in etcd: without %s there would be %s, and count is %d; "+
 		"'ichor status' shows why it has not joined, and 'ichor run-op cancel %s' withdraws the removal",
-		list(joining), name, numbered(healthy-1, "voting member"), count, operationArgs(s.in.Cluster, s.op))
+		strings.Join(joining, ", "), name, numbered(healthy-1, "voting member"), count, operationArgs(s.in.Cluster, s.op))
 }
 
 func removeGoneCommand(machine string) string {
@@ -148,7 +149,7 @@ func (s situation) mayLoseMember(r removed) string {
 				remove = removeGoneCommand(on)
 			}
 			return fmt.Sprintf("%s: %s is missing; mend it first, or run %s if it is permanently off", countMembers(s.etcd),
-				nameOr(on, nameOr(member.Name, hexID(member.ID))), remove)
+				cmp.Or(on, member.Name, hexID(member.ID)), remove)
 		}
 	}
 	if !r.listed {
@@ -158,8 +159,7 @@ func (s situation) mayLoseMember(r removed) string {
 		return fmt.Sprintf("%s: %s itself is missing; mend it, or shut it down for good and sign a removal with gone: true (%s)", countMembers(s.etcd), r.name,
 			removeGoneCommand(r.name))
 	}
-	voters, healthy, _ := s.etcd.quorum()
-	return quorumWithoutMember(attempt{action: Action{Member: r.member.ID}, etcd: s.etcd}, voters, healthy)
+	return quorumWithoutMember(s.etcd, r.member.ID)
 }
 
 // lastWorker guards the last machine on which pods may run.
@@ -278,10 +278,10 @@ func (s situation) leave(r removed) (move, bool) {
 	switch due, over := repeated(asked, s.since(), s.in.Timing.Return); {
 	case over:
 		return s.fail(r.name, fmt.Sprintf("etcd did not take member %s (%s) out within %s and %d requests: %s; look at etcd, and resume this operation", hexID(r.member.ID), r.name,
-			s.in.Timing.Return, asked, nameOr(s.op.Answer, "it gave no answer"))), false
+			s.in.Timing.Return, asked, cmp.Or(s.op.Answer, "it gave no answer"))), false
 	case s.since() < due:
 		return move{step: stepLeave, wait: fmt.Sprintf("etcd did not take member %s (%s) out after %d requests: %s; it is asked again at %s", hexID(r.member.ID), r.name, asked,
-			nameOr(s.op.Answer, "it gave no answer"), s.op.StepSince.Add(due).Format("15:04:05Z"))}, false
+			cmp.Or(s.op.Answer, "it gave no answer"), s.op.StepSince.Add(due).Format("15:04:05Z"))}, false
 	}
 	carrier := s.carrier(r.name)
 	if carrier == "" {
@@ -311,7 +311,7 @@ func (s situation) identity(r removed) string {
 		return ""
 	}
 	return fmt.Sprintf("whether member %s (%s) is that of %s is not certain (the state remembers %s); remove it by hand: talosctl etcd remove-member %s", id,
-		nameOr(r.member.Name, "nameless"), r.name, nameOr(memory.MemberID, "none"), id)
+		cmp.Or(r.member.Name, "nameless"), r.name, cmp.Or(memory.MemberID, "none"), id)
 }
 
 // carrier is a control plane over which a member can be taken out of etcd: joined, and Ichor's own.
@@ -338,7 +338,7 @@ func (s situation) wipe(r removed) (move, bool) {
 	case sent > 0 && !r.answers:
 		return s.silent(r)
 	case r.seen.BootID == "" && r.answers:
-		return s.unwiped(r, fmt.Sprintf("the boot ID of %s could not be read (%s)", r.name, nameOr(r.seen.Problem, "no reason given")))
+		return s.unwiped(r, fmt.Sprintf("the boot ID of %s could not be read (%s)", r.name, cmp.Or(r.seen.Problem, "no reason given")))
 	case sent > 0 && r.seen.BootID != s.op.BootID:
 		return s.fail(r.name, stillConfigured(r.name)), false
 	case sent >= 2:
@@ -417,12 +417,12 @@ func (s situation) deleteNode(r removed) move {
 		switch due, over := repeated(asked, s.since(), s.in.Timing.ComeBack); {
 		case over:
 			return s.fail(r.name, fmt.Sprintf("the Node of %s could not be deleted within %s and %d requests: %s; look at it, and resume this operation", r.name, s.in.Timing.ComeBack,
-				asked, nameOr(s.op.Answer, "no answer")))
+				asked, cmp.Or(s.op.Answer, "no answer")))
 		case s.since() < due:
 			return move{step: stepDelete, wait: fmt.Sprintf("the Node of %s is still there after %d requests: %s; it is asked for again at %s", r.name, asked,
-				nameOr(s.op.Answer, "no answer"), s.op.StepSince.Add(due).Format("15:04:05Z"))}
+				cmp.Or(s.op.Answer, "no answer"), s.op.StepSince.Add(due).Format("15:04:05Z"))}
 		}
-		return move{step: stepDelete, act: &Action{Kind: ActDeleteNode, Machine: r.name, UUID: s.in.uuid(r.name), Boot: nameOr(s.op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
+		return move{step: stepDelete, act: &Action{Kind: ActDeleteNode, Machine: r.name, UUID: s.in.uuid(r.name), Boot: cmp.Or(s.op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
 			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: fmt.Sprintf("%s is out of the cluster, and its Node is deleted", r.name)}}
 	}
 	memory := s.next.Machines[r.name]
@@ -529,7 +529,7 @@ func (d *description) removalQuorum(name string, gone bool) {
 	left, count := len(members)-1, d.cluster.Object.Spec.ControlPlane.Count
 	joining := slices.DeleteFunc(d.approvedControlPlanes(), func(other string) bool { return slices.Contains(members, other) })
 	if !gone && left < count && left+len(joining) >= count {
-		d.step("it waits until the replacement (%s) votes in etcd", list(joining))
+		d.step("it waits until the replacement (%s) votes in etcd", strings.Join(joining, ", "))
 		left = count
 	} else if !gone && left >= count && d.state == nil {
 		d.step("it waits until etcd has %s besides %s", numbered(count, "voting member"), name)

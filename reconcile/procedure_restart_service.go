@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ var restartable = []string{"kubelet", "containerd", "cri"}
 func refuseRestartService(s situation) (refuse, wait string) {
 	id := s.spec.Node.Service
 	if !slices.Contains(restartable, id) {
-		return fmt.Sprintf("the service %s is not restarted by Ichor, only %s", nameOr(id, "(none)"), strings.Join(restartable, ", ")), ""
+		return fmt.Sprintf("the service %s is not restarted by Ichor, only %s", cmp.Or(id, "(none)"), strings.Join(restartable, ", ")), ""
 	}
 	m, refuse := s.target(s.spec.Node.MachineRef)
 	if refuse != "" {
@@ -67,7 +68,7 @@ func (s situation) readyAgain(name, id string) move {
 	case !ok:
 		missing = name + " gives no answer"
 	case service.State != "Running" || service.Healthy == talos.No:
-		missing = fmt.Sprintf("%s is %s and not healthy", id, nameOr(service.State, "not listed"))
+		missing = fmt.Sprintf("%s is %s and not healthy", id, cmp.Or(service.State, "not listed"))
 	case why != "":
 		missing = fmt.Sprintf("%s is not Ready again: %s", name, why)
 	default:
@@ -93,11 +94,11 @@ func resolveRestartService(s situation, intent statefile.Intent) ended {
 		return ended{result: resolveGiven, say: "it did not start again", failure: fmt.Sprintf("%s did not restart %s: %s", name, id, intent.Message)}
 	case age >= s.in.Timing.Patience && !again:
 		return ended{result: resolveGiven, say: "it was not seen to start again", failure: fmt.Sprintf("%s was not seen to start again on %s within %s (it is %s; the answer was: %s)",
-			id, name, s.in.Timing.Patience, nameOr(service.State, "not listed"), nameOr(intent.Message, nameOr(string(intent.Outcome), "none")))}
+			id, name, s.in.Timing.Patience, cmp.Or(service.State, "not listed"), cmp.Or(intent.Message, string(intent.Outcome), "none"))}
 	case age >= s.in.Timing.ComeBack:
 		return ended{result: resolveGiven, say: "it is not healthy", failure: fmt.Sprintf("%s started again on %s and is not healthy: %s", id, name, service.Message)}
 	}
-	return waiting(fmt.Sprintf("%s is restarted on %s: it is %s", id, name, nameOr(service.State, "not listed")))
+	return waiting(fmt.Sprintf("%s is restarted on %s: it is %s", id, name, cmp.Or(service.State, "not listed")))
 }
 
 func describeRestartService(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -91,7 +92,7 @@ func (d *decision) restoreOnly(op *statefile.OperationState) {
 	if restoring(d.next) == nil {
 		return
 	}
-	d.cluster = verdict{"Restoring", fmt.Sprintf("%s restores etcd (%s): %s; machines are only looked at otherwise", op.Name, nameOr(op.Step, "it begins"), op.Message)}
+	d.cluster = verdict{"Restoring", fmt.Sprintf("%s restores etcd (%s): %s; machines are only looked at otherwise", op.Name, cmp.Or(op.Step, "it begins"), op.Message)}
 	if op.Phase == statefile.OperationPaused {
 		d.cluster = verdict{"OperationPaused", fmt.Sprintf("the restore %s is paused, and keeps the cluster lock: %s; resume it with %s", op.Name, op.FailureReason,
 			resumeCommand(d.in.Cluster, op))}
@@ -183,7 +184,7 @@ func (s situation) way() (w way, why string) {
 	}
 	for _, member := range s.etcd.members {
 		if on := s.etcd.machine[member.ID]; !slices.Contains(s.wanted, on) {
-			return w, fmt.Sprintf("etcd's member %s is on %s, which is no wanted control plane: it would keep the old etcd alive; remove it first", hexID(member.ID), nameOr(on, "an unknown machine"))
+			return w, fmt.Sprintf("etcd's member %s is on %s, which is no wanted control plane: it would keep the old etcd alive; remove it first", hexID(member.ID), cmp.Or(on, "an unknown machine"))
 		}
 	}
 	if why = s.leftBehind(); why != "" {
@@ -227,7 +228,7 @@ func (s situation) unsettled() string {
 		case seen.Mode == talos.ModeUnknown:
 			return s.unseen(s.in.Cluster.Machine(name)).message
 		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data == talos.Unknown:
-			return fmt.Sprintf("whether %s holds etcd data is not known (%s)", name, nameOr(seen.Problem, "it is "+nameOr(seen.Stage, "booting")))
+			return fmt.Sprintf("whether %s holds etcd data is not known (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 		}
 	}
 	if why := s.aboutToJoin(); why != "" {
@@ -253,7 +254,7 @@ func (s situation) choose(w *way) {
 			w.target = w.machines[other].Name
 		}
 	}()
-	w.target = nameOr(w.own, w.machines[0].Name)
+	w.target = cmp.Or(w.own, w.machines[0].Name)
 	healthy, _ := s.etcd.healthy(s.wanted)
 	if !healthy || len(w.machines) < 2 || len(w.machines) != len(s.wanted) || len(s.etcd.members) != len(w.machines) {
 		return
@@ -325,7 +326,7 @@ func (s situation) canBeRestored(m *schema.TalosMachine, uuid string) string {
 	case why != "":
 		return why
 	case seen.Etcd.Data == talos.Unknown:
-		return fmt.Sprintf("whether %s holds etcd data is not known (%s); wait until it is running", name, nameOr(seen.Problem, "it is "+nameOr(seen.Stage, "booting")))
+		return fmt.Sprintf("whether %s holds etcd data is not known (%s); wait until it is running", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 	}
 	return ""
 }
@@ -358,14 +359,14 @@ func nextRestore(s situation) move {
 	}
 	if view == nil {
 		s.plan.Restore = order
-		return move{step: nameOr(s.op.Step, stepPreparing), wait: fmt.Sprintf("the snapshot %s is fetched, opened and made ready", s.spec.EtcdRestore.Snapshot.Name)}
+		return move{step: cmp.Or(s.op.Step, stepPreparing), wait: fmt.Sprintf("the snapshot %s is fetched, opened and made ready", s.spec.EtcdRestore.Snapshot.Name)}
 	}
 	s.op.Marked = s.op.Marked || view.Marked
 	s.op.Undo = string(view.Undo)
 	if s.op.Marked {
 		s.op.WayOut = s.wayOut(false)
 	}
-	m := move{step: nameOr(view.Step, stepPreparing)}
+	m := move{step: cmp.Or(view.Step, stepPreparing)}
 	switch {
 	case view.Done:
 		note, pending := s.snapshotAfter(view)
@@ -382,7 +383,7 @@ func nextRestore(s situation) move {
 		m.pause = view.Problem
 	default:
 		order.Marked = s.op.Marked
-		s.plan.Restore, m.wait = order, nameOr(view.Say, restorePhaseWords(view.Step))
+		s.plan.Restore, m.wait = order, cmp.Or(view.Say, restorePhaseWords(view.Step))
 	}
 	return m
 }

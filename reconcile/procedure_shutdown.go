@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -25,9 +26,9 @@ func refuseShutdown(s situation) (refuse, wait string) {
 	case isControlPlane(m):
 		return s.controlPlane(name)
 	case seen.BootID == "":
-		return fmt.Sprintf("the boot ID of %s could not be read: %s", name, nameOr(seen.Problem, "no reason given")), ""
+		return fmt.Sprintf("the boot ID of %s could not be read: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
 	}
-	return s.onlyNode(name, schema.ActionShutdown), ""
+	return s.onlyNode(name, schema.ActionShutdown, s.spec.Node.SkipDrain), ""
 }
 
 // ours looks at a machine that must answer and be Ichor's own, in whatever state it is.
@@ -41,7 +42,7 @@ func (s situation) ours(m *schema.TalosMachine) (Seen, string) {
 	case seen.Mode != talos.ModeConfigured:
 		return seen, fmt.Sprintf("%s is in maintenance mode, where Talos takes no such call", name)
 	case seen.BootID == "":
-		return seen, fmt.Sprintf("the boot ID of %s could not be read: %s", name, nameOr(seen.Problem, "no reason given"))
+		return seen, fmt.Sprintf("the boot ID of %s could not be read: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case memory == nil || !memory.Managed || !marked(s.in, memory, seen.Config.Owner):
 		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, s.why(name, seen), name)
 	}
@@ -121,7 +122,7 @@ func resolveShutdown(s situation, intent statefile.Intent) ended {
 	switch {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK && s.op.SilentSince.IsZero():
 		return ended{result: resolveGiven, say: "it runs another boot, and nobody saw it off", failure: fmt.Sprintf("%s runs another boot, and whether it was asked to shut down is not "+
-			"known (%s); nobody saw it off: cancel this operation, and sign another if it is to be off", name, nameOr(intent.Message, "who was to ask ended over it"))}
+			"known (%s); nobody saw it off: cancel this operation, and sign another if it is to be off", name, cmp.Or(intent.Message, "who was to ask ended over it"))}
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
 		return ended{result: resolveDone, say: "it runs another boot"}
 	case ok && late:
@@ -149,7 +150,7 @@ func goneSilent(in *Input, op *statefile.OperationState, name string, long time.
 		op.SilentSince = in.now()
 	}
 	if in.Kubernetes == nil {
-		in.wantKubernetes = true
+		in.RequestKubernetes()
 		return false, "it gives no answer"
 	}
 	node, known := nodeOf(in, name)

@@ -67,24 +67,24 @@ func (s situation) named(ref schema.MachineRef) (m *schema.TalosMachine, refuse 
 }
 
 // within looks at a machine that must answer, configured, and be Ichor's own; the sentence says what is in the way.
-func (s situation) within(m *schema.TalosMachine) (Seen, string) {
+func (d *decision) within(m *schema.TalosMachine) (Seen, string) {
 	name := m.Metadata.Name
-	seen, ok := s.in.see(name)
+	seen, ok := d.in.see(name)
 	switch {
 	case !ok:
-		return seen, s.unseen(m).message
+		return seen, d.unseen(m).message
 	case seen.Mode != talos.ModeConfigured:
 		return seen, fmt.Sprintf("%s is in maintenance mode", name)
-	case !s.eligible(name):
-		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, s.why(name, seen), name)
+	case !d.eligible(name):
+		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, d.why(name, seen), name)
 	}
 	return seen, ""
 }
 
 // why says why a machine that answers isn't Ichor's to change.
-func (s situation) why(name string, seen Seen) string {
+func (d *decision) why(name string, seen Seen) string {
 	switch {
-	case !marked(s.in, s.next.Machines[name], seen.Config.Owner):
+	case !marked(d.in, d.next.Machines[name], seen.Config.Owner):
 		return "it bears the mark of another Ichor's state"
 	case seen.Config.Active == "":
 		return "the config that it runs could not be read"
@@ -93,21 +93,21 @@ func (s situation) why(name string, seen Seen) string {
 }
 
 // controlPlane says what speaks against taking a control plane away for a while, by etcd's own answers; wait is what passes.
-func (s situation) controlPlane(name string) (refuse, wait string) {
-	if s.next.Bootstrap == nil || s.next.Bootstrap.Done.IsZero() {
+func (d *decision) controlPlane(name string) (refuse, wait string) {
+	if d.next.Bootstrap == nil || d.next.Bootstrap.Done.IsZero() {
 		return "etcd is not bootstrapped yet, and a control plane is not disturbed before that", ""
 	}
-	if count := s.in.Cluster.Object.Spec.ControlPlane.Count; len(s.etcd.members) > count {
+	if count := d.in.Cluster.Object.Spec.ControlPlane.Count; len(d.etcd.members) > count {
 		return "", fmt.Sprintf("etcd has %d members and count is %d: control planes are not disturbed before one was removed, or count was raised; "+
-			"to remove one, run 'ichor run-op node remove MACHINE'", len(s.etcd.members), count)
+			"to remove one, run 'ichor run-op node remove MACHINE'", len(d.etcd.members), count)
 	}
-	if why := quorumWithout(s.etcd, name); why != "" {
+	if why := quorumWithout(d.etcd, name); why != "" {
 		return why, ""
 	}
-	if ok, why := s.etcd.healthy(s.wanted); !ok {
-		return fmt.Sprintf("%s: %s; wait until etcd is healthy, or mend it", countMembers(s.etcd), why), ""
+	if ok, why := d.etcd.healthy(d.wanted); !ok {
+		return fmt.Sprintf("%s: %s; wait until etcd is healthy, or mend it", countMembers(d.etcd), why), ""
 	}
-	return "", otherAPIServerDown(s.in, s.next, s.wanted, name)
+	return "", otherAPIServerDown(d.in, d.next, d.wanted, name)
 }
 
 // countMembers is "2 of 3 etcd members are healthy".
@@ -139,12 +139,9 @@ func quorumWithout(v etcdView, name string) string {
 }
 
 // onlyNode says why a machine must not go because its pods would have nowhere to go: no other Ready machine takes any.
-func (s situation) onlyNode(name, action string) string {
-	if s.spec.Node != nil && s.spec.Node.SkipDrain {
-		return ""
-	}
-	if s.in.aside.takesPods || slices.ContainsFunc(s.in.Cluster.Machines, func(m *schema.TalosMachine) bool {
-		return m.Metadata.Name != name && takesPods(s.in, m)
+func (d *decision) onlyNode(name, action string, skipDrain bool) string {
+	if skipDrain || d.in.Aside().takesPods || slices.ContainsFunc(d.in.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		return m.Metadata.Name != name && takesPods(d.in, m)
 	}) {
 		return ""
 	}

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -111,10 +112,10 @@ func refuseMachine(a attempt) string {
 	switch {
 	case a.declared == "" || !strings.EqualFold(a.uuid, a.declared):
 		return fmt.Sprintf("the machine there has the UUID %s, and %s is declared as %s; correct spec.endpoint or spec.uuid",
-			nameOr(a.uuid, "(unreadable)"), a.action.carrier(), nameOr(a.declared, "(none)"))
+			cmp.Or(a.uuid, "(unreadable)"), a.action.carrier(), cmp.Or(a.declared, "(none)"))
 	case a.boot == "" || a.boot != a.action.Boot:
 		return fmt.Sprintf("%s shows boot %s and this was decided for boot %s; it is decided anew", a.action.carrier(),
-			nameOr(a.boot, "(unreadable)"), nameOr(a.action.Boot, "(none)"))
+			cmp.Or(a.boot, "(unreadable)"), cmp.Or(a.action.Boot, "(none)"))
 	}
 	return ""
 }
@@ -128,8 +129,8 @@ func refuseFacts(a attempt) string {
 	}
 	for _, key := range checkedFacts(a.action) {
 		if want, got := a.action.Facts[key], a.facts[key]; got != want {
-			return fmt.Sprintf("%s is %s now and was %s when this was decided; it is decided anew", key, nameOr(got, "unknown"),
-				nameOr(want, "unknown"))
+			return fmt.Sprintf("%s is %s now and was %s when this was decided; it is decided anew", key, cmp.Or(got, "unknown"),
+				cmp.Or(want, "unknown"))
 		}
 	}
 	return ""
@@ -226,8 +227,7 @@ func refuseQuorum(a attempt) string {
 	case pausesMember:
 		return ""
 	case removesMember:
-		voters, healthy, _ := a.etcd.quorum()
-		return quorumWithoutMember(a, voters, healthy)
+		return quorumWithoutMember(a.etcd, a.action.Member)
 	case erasesMember:
 		if a.etcd.isVoter(name) && a.etcd.voters() == 1 {
 			return fmt.Sprintf("%s is the only etcd member, and its data would be lost for good; take a backup and restore it instead", name)
@@ -258,27 +258,8 @@ func refuseMissing(a attempt) string {
 			continue
 		}
 		if name := a.etcd.machine[m.ID]; name == "" || !joined[name] || a.etcd.member[name].ID != m.ID {
-			return fmt.Sprintf("%s: %s is missing; wait until all have joined, or mend it", countMembers(a.etcd), nameOr(name, nameOr(m.Name, hexID(m.ID))))
+			return fmt.Sprintf("%s: %s is missing; wait until all have joined, or mend it", countMembers(a.etcd), cmp.Or(name, m.Name, hexID(m.ID)))
 		}
-	}
-	return ""
-}
-
-func quorumWithoutMember(a attempt, voters, healthy int) string {
-	member, listed := a.etcd.find(a.action.Member)
-	if !listed {
-		return fmt.Sprintf("member %s is not in etcd's list", hexID(a.action.Member))
-	}
-	if member.Learner {
-		return ""
-	}
-	left, name := healthy, a.etcd.machine[member.ID]
-	if a.etcd.joined[name] && a.etcd.member[name].ID == member.ID {
-		left--
-	}
-	if need := (voters-1)/2 + 1; voters == 1 || left < need {
-		return fmt.Sprintf("%d of %d etcd members are healthy; without member %s there would be %d of %d, quorum is %d; mend the others first",
-			healthy, voters, hexID(member.ID), left, voters-1, need)
 	}
 	return ""
 }

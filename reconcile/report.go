@@ -79,11 +79,11 @@ func (a *Agent) Report() Report {
 
 // Status returns the status of State, which must not be nil, expired if it is too old at now.
 func (c ClusterReport) Status(now time.Time) ClusterStatus {
-	status := StatusOf(c.State, &c.Lease)
+	result := StatusOf(c.State, &c.Lease)
 	if c.Heartbeat != nil {
-		status.Freshness = FreshnessOf(c.State, *c.Heartbeat, now)
+		result.Freshness = FreshnessOf(c.State, *c.Heartbeat, now)
 	}
-	return status.Expire(0)
+	return result.Expire(0)
 }
 
 // machines are sentences on the machines that aren't Ready, where the cluster's own doesn't say it already.

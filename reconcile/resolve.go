@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -67,7 +68,7 @@ func begun(s *statefile.State, a Action, intent statefile.Intent) {
 // newRollout is a rollout that comes to a machine. What came to nothing there before is remembered.
 func newRollout(s *statefile.State, a Action, phase string, intent statefile.Intent) *statefile.RolloutState {
 	r := &statefile.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
-		From: nameOr(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"], Epoch: s.Writer.Epoch}
+		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"], Epoch: s.Writer.Epoch}
 	if had := s.Rollout; had != nil && had.Machine == a.Machine && had.Digest == a.Digest {
 		r.Failures, r.WasReady, r.Failing = had.Failures, had.WasReady, had.Failing
 	}
@@ -104,7 +105,7 @@ func mending(s *statefile.State, a Action, intent statefile.Intent) {
 func resolve(in *Input, next *statefile.State, etcd etcdView) (resolution, string) {
 	intent := *next.Intent
 	what := fmt.Sprintf("%s on %s (begun %s, %s)", intent.Action, intent.Machine, intent.At.Format(time.RFC3339),
-		nameOr(string(intent.Outcome), "without an outcome"))
+		cmp.Or(string(intent.Outcome), "without an outcome"))
 	if intent.Writer.Epoch != next.Writer.Epoch && in.writerAge(next) < in.Timing.WriterQuiet {
 		return resolveWait, fmt.Sprintf("another writer began %s; nothing else is done for %s", what, in.Timing.WriterQuiet)
 	}
@@ -113,10 +114,10 @@ func resolve(in *Input, next *statefile.State, etcd etcdView) (resolution, strin
 	switch kind := ActionKind(intent.Action); {
 	case intent.Operation != "" && kind != ActBootstrap:
 		result, say = resolveOperation(in, next, intent, etcd)
-	case callSpecs[kind].resolveOwn == nil:
+	case ownResolvers[kind] == nil:
 		return resolveWait, fmt.Sprintf("%s was begun by another version of Ichor, which must finish it", what)
 	default:
-		result, say = callSpecs[kind].resolveOwn(in, next, intent, etcd)
+		result, say = ownResolvers[kind](in, next, intent, etcd)
 	}
 	if result != resolveWait {
 		next.Intent = nil
@@ -129,6 +130,18 @@ func resolve(in *Input, next *statefile.State, etcd etcdView) (resolution, strin
 		}
 	}
 	return result, fmt.Sprintf("%s: %s", what, say)
+}
+
+// ownResolvers find the outcome of the calls that the agent makes without an operation.
+var ownResolvers = map[ActionKind]func(*Input, *statefile.State, statefile.Intent, etcdView) (resolution, string){
+	ActFirstConfig:  resolveFirstConfig,
+	ActTry:          resolveConfig,
+	ActConfirm:      resolveConfig,
+	ActStage:        resolveConfig,
+	ActBootstrap:    resolveBootstrap,
+	ActRemoveMember: resolveRemoval,
+	ActReset:        resolveMending,
+	ActReboot:       resolveOwnReboot,
 }
 
 // resolveOwnReboot tells a rolling reboot from one that repairs a join.
@@ -293,7 +306,7 @@ func resolveRemoval(in *Input, next *statefile.State, intent statefile.Intent, e
 		if join != nil {
 			join.Step = ""
 		}
-		return resolveNone, fmt.Sprintf("member %s is still in etcd: %s", intent.Member, nameOr(intent.Message, "no answer"))
+		return resolveNone, fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no answer"))
 	}
 	return resolveWait, "etcd has not given a member list since" + lostEtcd(in, intent)
 }

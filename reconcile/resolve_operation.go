@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -23,7 +24,7 @@ func waiting(say string) ended { return ended{result: resolveWait, say: say} }
 func resolveOperation(in *Input, next *statefile.State, intent statefile.Intent, etcd etcdView) (resolution, string) {
 	op := operationOf(next, intent.Operation)
 	var e ended
-	switch resolver := callSpecs[ActionKind(intent.Action)].resolveSigned; {
+	switch resolver := signedResolvers[ActionKind(intent.Action)]; {
 	case intent.Outcome == statefile.OutcomeRefused:
 		e = refusedByMachine(intent)
 	case op == nil:
@@ -54,7 +55,7 @@ func refusedByMachine(intent statefile.Intent) ended {
 		return ended{result: resolveNone, say: intent.Message}
 	}
 	return ended{result: resolveNone, say: "the machine refused it: " + intent.Message,
-		failure: fmt.Sprintf("%s refused the %s: %s", intent.Machine, intent.Action, nameOr(intent.Message, "without a reason"))}
+		failure: fmt.Sprintf("%s refused the %s: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, "without a reason"))}
 }
 
 // resolveReboot waits for another boot. Talos answers before it acts and drops what comes at a bad moment (LOCKED), without a word: so
@@ -84,7 +85,7 @@ func stillThere(in *Input, intent statefile.Intent) string {
 	case goingDown(seen.Stage):
 		return "it is " + seen.Stage
 	}
-	return fmt.Sprintf("it still shows the same boot, and is %s", nameOr(seen.Stage, "in an unknown stage"))
+	return fmt.Sprintf("it still shows the same boot, and is %s", cmp.Or(seen.Stage, "in an unknown stage"))
 }
 
 // answered is what a machine said to a call, for a sentence.

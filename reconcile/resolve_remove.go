@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -17,7 +18,7 @@ func resolveLeave(s situation, intent statefile.Intent) ended {
 		return ended{result: resolveDone, say: fmt.Sprintf("member %s is no longer in etcd", intent.Member)}
 	case s.etcd.known && noEffect(s.in, s.next, intent, s.in.Timing.WriterQuiet):
 		s.op.Answer = intent.Message
-		return ended{result: resolveGiven, say: fmt.Sprintf("member %s is still in etcd: %s", intent.Member, nameOr(intent.Message, "no answer"))}
+		return ended{result: resolveGiven, say: fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no answer"))}
 	}
 	if !s.etcd.known {
 		return waiting(fmt.Sprintf("%s is taken out of etcd (member %s); etcd has not given a member list since%s", intent.Machine, intent.Member, lostEtcd(s.in, intent)))
@@ -56,7 +57,7 @@ func resolveWipe(s situation, intent statefile.Intent) ended {
 // resolveDeleteNode waits until the Node is gone, or is another one.
 func resolveDeleteNode(s situation, intent statefile.Intent) ended {
 	if s.in.Kubernetes == nil {
-		s.in.wantKubernetes = true
+		s.in.RequestKubernetes()
 		return waiting("the Node of " + intent.Machine + " is deleted")
 	}
 	node, known := nodeOf(s.in, intent.Machine)
@@ -69,7 +70,7 @@ func resolveDeleteNode(s situation, intent statefile.Intent) ended {
 		return ended{result: resolveDone, say: "the Node is gone"}
 	case noEffect(s.in, s.next, intent, s.in.Timing.WriterQuiet):
 		s.op.Answer = intent.Message
-		return ended{result: resolveGiven, say: "the Node is still there: " + nameOr(intent.Message, "no answer")}
+		return ended{result: resolveGiven, say: "the Node is still there: " + cmp.Or(intent.Message, "no answer")}
 	}
 	return waiting("the Node of " + intent.Machine + " is deleted")
 }

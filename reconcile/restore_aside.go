@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,7 +36,7 @@ func (s situation) leftBehind() string {
 				"for good and sign it into without", has, s.takeIn(m))
 		}
 	}
-	return nameOr(s.forgotten(), s.discovered())
+	return cmp.Or(s.forgotten(), s.discovered())
 }
 
 // forgotten says which machine that Git has no more may hold the old etcd's data. It can't be removed, since etcd gives no list.
@@ -91,7 +92,7 @@ func (s situation) aboutToJoin() string {
 		case !answers:
 			return fmt.Sprintf("%s has its config, gives no answer, and may be about to join the old etcd", name)
 		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data != talos.Yes:
-			return fmt.Sprintf("%s has its config and may be about to join the old etcd (%s)", name, nameOr(seen.Problem, "it is "+nameOr(seen.Stage, "booting")))
+			return fmt.Sprintf("%s has its config and may be about to join the old etcd (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 		}
 	}
 	return ""
@@ -108,7 +109,7 @@ func (s situation) mayHoldOldData(name string) string {
 	case answers && seen.Etcd.Data == talos.Yes:
 		return name + " holds etcd data"
 	case answers:
-		return fmt.Sprintf("whether %s holds etcd data is not known (%s)", name, nameOr(seen.Problem, "it is "+nameOr(seen.Stage, "booting")))
+		return fmt.Sprintf("whether %s holds etcd data is not known (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 	case member != "":
 		return fmt.Sprintf("%s was etcd's member %s when it was last seen and gives no answer", name, member)
 	}

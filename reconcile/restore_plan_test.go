@@ -58,7 +58,7 @@ func (l *restoreLab) requirePlanned(state *statefile.State) func() {
 		for method, phrase := range map[string]string{"EtcdLeaveCluster": " go out of etcd", "Reset": " is reset", "Bootstrap": " gets the snapshot", "Reboot": " is rebooted"} {
 			machines := slices.Sorted(maps.Keys(since()[method]))
 			require.NotEmpty(l.t, machines, method)
-			require.Contains(l.t, steps, list(machines)+phrase)
+			require.Contains(l.t, steps, strings.Join(machines, ", ")+phrase)
 		}
 	}
 }

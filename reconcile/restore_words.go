@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/recovery"
@@ -22,5 +23,5 @@ func restorePhaseWords(phase string) string {
 	case recovery.PhaseCancelling:
 		return "it is cancelled: the control planes that left etcd join it again"
 	}
-	return fmt.Sprintf("it goes on (%s)", nameOr(phase, "it begins"))
+	return fmt.Sprintf("it goes on (%s)", cmp.Or(phase, "it begins"))
 }

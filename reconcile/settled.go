@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -16,7 +17,7 @@ const unseenFingerprint = "(not looked at)"
 func Waiting(m *schema.TalosMachine, config ConfigView) Seen {
 	config.Active, config.Persistent, config.Owner, config.Disk, config.DiskProblem = "", "", "", "", ""
 	return Seen{Config: config, Observation: talos.Observation{
-		Mode: talos.ModeMaintenance, UUID: m.Spec.UUID, Fingerprint: nameOr(m.Spec.Fingerprint, unseenFingerprint), Stage: "maintenance",
+		Mode: talos.ModeMaintenance, UUID: m.Spec.UUID, Fingerprint: cmp.Or(m.Spec.Fingerprint, unseenFingerprint), Stage: "maintenance",
 		Ready: true, Addresses: []string{m.Spec.Host()},
 	}}
 }
@@ -38,7 +39,7 @@ func Settled(in Input, configs map[string]ConfigView) Input {
 	for _, m := range in.Cluster.Machines {
 		plain := *m
 		plain.Metadata.Annotations = unpaused(m.Metadata.Annotations)
-		plain.Spec.Fingerprint = nameOr(m.Spec.Fingerprint, unseenFingerprint)
+		plain.Spec.Fingerprint = cmp.Or(m.Spec.Fingerprint, unseenFingerprint)
 		config := configs[m.Metadata.Name]
 		config.Problem = ""
 		up.Seen[m.Metadata.Name] = Waiting(&plain, config)

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -66,11 +67,11 @@ func (d *decision) overall(ready, total int, notReady []string) verdict {
 	case d.etcd.split != "":
 		return verdict{"EtcdSplit", d.etcd.split + "; nothing is done: look at both, and restore one from a backup"}
 	case transition != "" && ready < total:
-		return verdict{"Transitioning", fmt.Sprintf("%s; not Ready: %s%s", transition, list(notReady), d.also())}
+		return verdict{"Transitioning", fmt.Sprintf("%s; not Ready: %s%s", transition, strings.Join(notReady, ", "), d.also())}
 	case transition != "":
 		return verdict{"Transitioning", transition + d.also()}
 	case ready < total:
-		return verdict{"MachinesNotReady", fmt.Sprintf("%d of %d machines are Ready; not: %s%s", ready, total, list(notReady), d.also())}
+		return verdict{"MachinesNotReady", fmt.Sprintf("%d of %d machines are Ready; not: %s%s", ready, total, strings.Join(notReady, ", "), d.also())}
 	case bootstrapped && !etcdOK:
 		return verdict{"EtcdUnhealthy", "etcd is not healthy: " + etcdWhy + d.also()}
 	case !bootstrapped:
@@ -100,7 +101,7 @@ func (d *decision) readySummary(total int) string {
 		etcd = "etcd is healthy with 1 member"
 	}
 	if slices.Sort(kinds); len(kinds) > 0 {
-		return fmt.Sprintf("%s healthy, and %s; some changes in Git are not in effect (%s)", machines, etcd, list(slices.Compact(kinds)))
+		return fmt.Sprintf("%s healthy, and %s; some changes in Git are not in effect (%s)", machines, etcd, strings.Join(slices.Compact(kinds), ", "))
 	}
 	return fmt.Sprintf("%s as Git wants %s, and %s", machines, them, etcd)
 }
@@ -131,7 +132,7 @@ func (d *decision) shown(m *schema.TalosMachine) verdict {
 		return verdict{"Waiting", fmt.Sprintf("%s is in maintenance mode", name)}
 	}
 	if seen.Stage != "running" && seen.Stage != "booting" {
-		return verdict{"NotRunning", fmt.Sprintf("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))}
+		return verdict{"NotRunning", fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))}
 	}
 	bootstrapped := d.next.Bootstrap != nil && !d.next.Bootstrap.Done.IsZero()
 	if isControlPlane(m) && !bootstrapped {
@@ -144,7 +145,7 @@ func (d *decision) shown(m *schema.TalosMachine) verdict {
 	switch {
 	case seen.Config.Problem == "" && seen.Config.Active == "":
 		return verdict{"ConfigUnread", fmt.Sprintf("the config that %s runs could not be read, so it isn't known to be what Git wants: %s", name,
-			nameOr(seen.Problem, "no reason given"))}
+			cmp.Or(seen.Problem, "no reason given"))}
 	case seen.Ready && seen.Stage != "running":
 		return verdict{"Booting", fmt.Sprintf("%s is booting", name)}
 	case seen.Ready && seen.NodeReady == talos.No:
@@ -161,7 +162,7 @@ func (d *decision) shown(m *schema.TalosMachine) verdict {
 		return verdict{"Stabilizing", fmt.Sprintf("%s is stabilizing: %s", name, why)}
 	}
 	if kinds := outstanding(d.next.Machines[name]); len(kinds) > 0 {
-		return verdict{"Ready", fmt.Sprintf("%s is healthy; some changes in Git are not in effect (%s)", name, list(kinds))}
+		return verdict{"Ready", fmt.Sprintf("%s is healthy; some changes in Git are not in effect (%s)", name, strings.Join(kinds, ", "))}
 	}
 	return verdict{"Ready", fmt.Sprintf("%s runs what Git wants", name)}
 }

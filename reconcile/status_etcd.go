@@ -1,8 +1,10 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 const finishReplacement = "remove the old control plane with 'ichor run-op node remove NAME', or raise spec.controlPlane.count"
@@ -33,12 +35,12 @@ func (d *decision) transition() string {
 
 // notJoined is the status of a control plane that is not a healthy etcd voter.
 func (d *decision) notJoined(name string, seen Seen) verdict {
-	service := nameOr(seen.Etcd.Service, "not listed")
+	service := cmp.Or(seen.Etcd.Service, "not listed")
 	if !d.etcd.isVoter(name) {
 		return verdict{"Joining", fmt.Sprintf("%s has not joined etcd yet (its etcd service is %s)%s", name, service, deadMemberHint(d.in, d.etcd))}
 	}
 	return verdict{"EtcdUnhealthy", fmt.Sprintf("%s is an etcd voter but is not healthy (%s); if this persists, run 'talosctl -n %s logs etcd'",
-		name, nameOr(list(seen.Etcd.Errors), "its etcd service is "+service), d.in.Cluster.Machine(name).Spec.Host())}
+		name, cmp.Or(strings.Join(seen.Etcd.Errors, ", "), "its etcd service is "+service), d.in.Cluster.Machine(name).Spec.Host())}
 }
 
 // deadMemberHint returns advice to append to a message if an etcd voter is unreachable.

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sort"
@@ -189,7 +190,7 @@ func backupStatus(name string, b *statefile.BackupState) BackupStatus {
 
 func operationStatus(op *statefile.OperationState) OperationStatus {
 	status := OperationStatus{Name: op.Name, Digest: op.Digest, Kind: op.Kind, Action: op.Action, Target: op.Target, Phase: string(op.Phase),
-		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: op.Message, FailureReason: nameOr(op.FailureReason, op.Refusal),
+		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: op.Message, FailureReason: cmp.Or(op.FailureReason, op.Refusal),
 		StartedAt: when(op.StartedAt), FinishedAt: when(op.FinishedAt), FirstSeen: when(op.FirstSeen), ExpiresAt: when(op.ExpiresAt),
 		Source: op.Source, File: op.File, Steps: []OperationStepStatus{}}
 	if !op.Phase.Over() {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -424,7 +425,7 @@ func (s *story) show(names []string) {
 			continue
 		}
 		if op := operationNamed(state, name); op != nil {
-			fmt.Fprintf(&s.out, "%s %s (%s): %s\n", name, op.Phase, nameOr(op.Step, "no step"), op.Message)
+			fmt.Fprintf(&s.out, "%s %s (%s): %s\n", name, op.Phase, cmp.Or(op.Step, "no step"), op.Message)
 			continue
 		}
 		if k := s.node(name); k != "" {
@@ -447,7 +448,7 @@ func (s *story) node(name string) string {
 	case k == nil:
 		return machine + " has no Node"
 	case k.Unschedulable:
-		return fmt.Sprintf("the Node of %s is cordoned by %s", machine, nameOr(k.CordonedBy, "somebody"))
+		return fmt.Sprintf("the Node of %s is cordoned by %s", machine, cmp.Or(k.CordonedBy, "somebody"))
 	}
 	return fmt.Sprintf("the Node of %s takes pods", machine)
 }

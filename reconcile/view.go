@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -114,6 +115,24 @@ type Input struct {
 	// aside are workers that a forecast looks at later.
 	aside asideWorkers
 }
+
+// RequestKubernetes asks for the decision to be repeated with Input.Kubernetes set.
+func (in *Input) RequestKubernetes() { in.wantKubernetes = true }
+
+// KubernetesRequested reports whether RequestKubernetes was called.
+func (in *Input) KubernetesRequested() bool { return in.wantKubernetes }
+
+// QueueOperation records that an operation waits for the cluster lock. It precedes any rollout.
+func (in *Input) QueueOperation(name string) { in.turn = cmp.Or(in.turn, name) }
+
+// QueuedOperation returns the first operation that waits for the cluster lock, or "".
+func (in *Input) QueuedOperation() string { return in.turn }
+
+// SetAges makes timeouts use the monotonic clock instead of Input.Now.
+func (in *Input) SetAges(ages map[timeMark]momentAge) { in.ages = ages }
+
+// Aside returns the totals of the workers that a forecast has left out.
+func (in *Input) Aside() *asideWorkers { return &in.aside }
 
 func (in *Input) now() time.Time { return stamp(in.Now) }
 

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -187,7 +188,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 }
 
 func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
-	v.Unsafe = nameOr(v.Unsafe, talos.FilesProblem(wanted.Config))
+	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config))
 	var err error
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {
 		v.Problem = err.Error()
@@ -198,7 +199,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 		v.Problem = err.Error()
 		return
 	}
-	v.NeedsReboot, v.Why = len(change.Reboot) > 0, list(change.Reboot)
+	v.NeedsReboot, v.Why = len(change.Reboot) > 0, strings.Join(change.Reboot, ", ")
 	v.Deferred = strings.Join(slices.DeleteFunc(change.Deferred, func(field string) bool {
 		return field == effect.InstallImage && wanted.Installer.SameSchematic(o.Installation) == talos.Yes
 	}), " ")
@@ -218,7 +219,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 func pendingUpgrade(wanted *talos.Rendered, on talos.Installation) string {
 	pending := slices.Clip(wanted.Pending)
 	if wanted.Installer.SameSchematic(on) == talos.No {
-		pending = append(pending, fmt.Sprintf("schematic %.12s, wanted %.12s", nameOr(on.Schematic, "none"), wanted.Installer.Schematic))
+		pending = append(pending, fmt.Sprintf("schematic %.12s, wanted %.12s", cmp.Or(on.Schematic, "none"), wanted.Installer.Schematic))
 	}
 	return strings.Join(pending, "; ")
 }
@@ -234,7 +235,7 @@ func (c *Comparer) digest(provider config.Provider) string {
 	}
 	key := sha256.Sum256(text)
 	c.mu.Lock()
-	digest := nameOr(c.digests[key], c.earlierDigests[key])
+	digest := cmp.Or(c.digests[key], c.earlierDigests[key])
 	c.mu.Unlock()
 	if digest == "" {
 		if digest, err = talos.Digest(provider); err != nil {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"maps"
 	"testing"
 	"testing/fstest"
@@ -60,7 +61,7 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 		{name: "the mark", mark: "other", again: all},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			before, after, fresh := comparer(nil, bundle, "mark"), comparer(c.changed, bundle, nameOr(c.mark, "mark")), comparer(c.changed, bundle, nameOr(c.mark, "mark"))
+			before, after, fresh := comparer(nil, bundle, "mark"), comparer(c.changed, bundle, cmp.Or(c.mark, "mark")), comparer(c.changed, bundle, cmp.Or(c.mark, "mark"))
 			was := configs(before)
 			after.follow(before)
 			is, right := configs(after), configs(fresh)
