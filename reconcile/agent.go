@@ -16,6 +16,8 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -144,7 +146,7 @@ type Agent struct {
 // New makes an Agent. It does nothing yet.
 func New(config Config) *Agent {
 	if config.Timing == (Timing{}) {
-		config.Timing = DefaultTiming()
+		config.Timing = core.DefaultTiming()
 	}
 	if config.RecoveryTiming == (recovery.Timing{}) {
 		config.RecoveryTiming = recovery.DefaultTiming()
@@ -260,7 +262,7 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 		a.waitFor(ctx, left)
 		a.passAll(ctx)
 	}
-	for ends := a.clock.Now().Add(a.timing.tryFor(true) + a.timing.Observe); a.trying() && ctx.Err() == nil && a.clock.Now().Before(ends); {
+	for ends := a.clock.Now().Add(core.TryTimeout(a.timing, true) + a.timing.Observe); a.trying() && ctx.Err() == nil && a.clock.Now().Before(ends); {
 		a.waitFor(ctx, a.timing.Busy)
 		a.passAll(ctx)
 	}
@@ -298,7 +300,7 @@ func (a *Agent) quietLeft() time.Duration {
 // trying says whether a config is being tried somewhere, which somebody must confirm.
 func (a *Agent) trying() bool {
 	for _, c := range a.Report().Clusters {
-		if s := c.State; s != nil && !c.Blocked && s.Rollout != nil && s.Rollout.Stopped == "" && (s.Rollout.Phase == phaseTry || s.Rollout.Phase == phaseTried) {
+		if s := c.State; s != nil && !c.Blocked && s.Rollout != nil && s.Rollout.Stopped == "" && (s.Rollout.Phase == converge.PhaseTry || s.Rollout.Phase == converge.PhaseTried) {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -37,7 +38,7 @@ func (w *worker) noteObserved(at time.Time) {
 // noteFailure records why a pass ended before it stored an observation. The caller holds w.mu.
 func (w *worker) noteFailure(why statefile.Condition) {
 	if !w.observed && why.Reason != "Standby" {
-		w.failure = fmt.Sprintf("%s: %.300s", why.Reason, stable(why.Message))
+		w.failure = fmt.Sprintf("%s: %.300s", why.Reason, decide.Stable(why.Message))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -38,7 +39,7 @@ func (a *Agent) pollOnce(ctx context.Context) {
 	var rewound *gitsource.RewoundError
 	errors.As(err, &rewound)
 	if err != nil {
-		said = stable(a.scrubber.Text(err.Error()))
+		said = decide.Stable(a.scrubber.Text(err.Error()))
 		if revision, err = a.source.Seen(); err != nil {
 			revision = nil
 		}

@@ -6,6 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -25,40 +30,40 @@ func (c *aClock) Now() statefile.Instant {
 }
 
 // aged gives an input the time of a clock, and what its process knows of a state.
-func (in *Input) aged(c *aClock, known *knownMoments, s *statefile.State) *Input {
+func aged(in *core.Input, c *aClock, known *core.KnownMoments, s *statefile.State) *core.Input {
 	in.Now, in.State = c.wall, s
-	in.SetAges(known.note(s, c.Now()))
+	in.SetAges(known.Update(s, c.Now()))
 	return in
 }
 
 // TestAClockThatIsSetForwardHasNothingDoneTooEarly: each wait protects a machine, and lasts as long as it says by the clock that nobody sets,
 // in a process that saw its beginning and in one that found it in the state.
 func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
-	timing := DefaultTiming()
-	kubernetes := func(in *Input) { in.Kubernetes = &KubernetesView{} }
+	timing := core.DefaultTiming()
+	kubernetes := func(in *core.Input) { in.Kubernetes = &KubernetesView{} }
 	for name, test := range map[string]struct {
 		wait time.Duration
 		// over says whether what is waited for is believed to be over.
-		over func(in *Input, s *statefile.State, etcd etcdView) bool
+		over func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool
 		// begin puts the beginning into the state.
 		begin func(s *statefile.State, at time.Time)
-		spoil func(s *situation)
+		spoil func(s *ops.Situation)
 	}{
 		"a machine that was shut down isn't believed off": {
 			wait:  timing.Silent,
 			begin: func(s *statefile.State, at time.Time) { s.Operations[0].SilentSince = at },
-			spoil: func(s *situation) { s.silence("cp-3"); kubernetes(s.in) },
-			over: func(in *Input, s *statefile.State, _ etcdView) bool {
-				off, _ := goneSilent(in, s.Operations[0], "cp-3", timing.Silent)
+			spoil: func(s *ops.Situation) { silenceMachine(*s, "cp-3"); kubernetes(s.In) },
+			over: func(in *core.Input, s *statefile.State, _ core.EtcdView) bool {
+				off, _ := ops.GoneSilent(in, s.Operations[0], "cp-3", timing.Silent)
 				return off
 			},
 		},
 		"a machine that wipes itself isn't believed off": {
 			wait:  timing.Wiped,
 			begin: func(s *statefile.State, at time.Time) { s.Operations[0].SilentSince = at },
-			spoil: func(s *situation) { s.silence("cp-3"); kubernetes(s.in) },
-			over: func(in *Input, s *statefile.State, _ etcdView) bool {
-				off, _ := goneSilent(in, s.Operations[0], "cp-3", timing.Wiped)
+			spoil: func(s *ops.Situation) { silenceMachine(*s, "cp-3"); kubernetes(s.In) },
+			over: func(in *core.Input, s *statefile.State, _ core.EtcdView) bool {
+				off, _ := ops.GoneSilent(in, s.Operations[0], "cp-3", timing.Wiped)
 				return off
 			},
 		},
@@ -67,16 +72,16 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 			begin: func(s *statefile.State, at time.Time) {
 				s.Joins = map[string]*statefile.JoinState{"3": {Machine: "cp-3", FirstSeen: at}}
 			},
-			spoil: func(s *situation) {
+			spoil: func(s *ops.Situation) {
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-					s.change(name, func(seen *Seen) {
+					change(*s, name, func(seen *Seen) {
 						seen.Etcd.Members = []talos.EtcdMember{seen.Etcd.Members[0], seen.Etcd.Members[1], seen.Etcd.Members[2]}
 						seen.Etcd.Members[2].Learner = true
 					})
 				}
 			},
-			over: func(in *Input, s *statefile.State, etcd etcdView) bool {
-				return mendMembers(in, s, etcd, map[string]verdict{}, func(string) bool { return true }) != nil
+			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
+				return converge.RepairMembers(in, s, etcd, map[string]core.Verdict{}, func(string) bool { return true }) != nil
 			},
 		},
 		"a bootstrap without a trace isn't asked for again": {
@@ -85,14 +90,14 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 				s.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-3"}
 				s.Intent = &statefile.Intent{Action: string(ActBootstrap), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: statefile.OutcomeOK}
 			},
-			spoil: func(s *situation) {
+			spoil: func(s *ops.Situation) {
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-					s.change(name, func(seen *Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.No, Service: "Preparing"} })
+					change(*s, name, func(seen *Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.No, Service: "Preparing"} })
 				}
 			},
-			over: func(in *Input, s *statefile.State, etcd etcdView) bool {
-				result, _ := resolve(in, s, etcd)
-				return result != resolveWait
+			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
+				result, _ := decide.Resolve(in, s, etcd)
+				return result != steps.ResolveWait
 			},
 		},
 		"a machine that was asked to wipe itself isn't asked again": {
@@ -101,21 +106,21 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 				s.Intent = &statefile.Intent{Action: string(ActResetMachine), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: statefile.OutcomeOK,
 					Operation: "d1"}
 			},
-			over: func(in *Input, s *statefile.State, etcd etcdView) bool {
-				result, _ := resolve(in, s, etcd)
-				return result != resolveWait
+			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
+				result, _ := decide.Resolve(in, s, etcd)
+				return result != steps.ResolveWait
 			},
 		},
 		"etcd data that may be new after a mending isn't wiped again": {
 			wait: timing.MendCap,
 			begin: func(s *statefile.State, at time.Time) {
-				s.Joins = map[string]*statefile.JoinState{"9": {Machine: "cp-3", FirstSeen: at, Step: stepReset, BootID: "before", ActAt: at, Acts: 2}}
+				s.Joins = map[string]*statefile.JoinState{"9": {Machine: "cp-3", FirstSeen: at, Step: converge.StepReset, BootID: "before", ActAt: at, Acts: 2}}
 				s.Intent = &statefile.Intent{Action: string(ActReset), Machine: "cp-3", Member: "9", BootID: "before", At: at, Nonce: "n", Writer: s.Writer, Outcome: statefile.OutcomeOK}
 			},
-			spoil: func(s *situation) { s.change("cp-3", func(seen *Seen) { seen.Etcd.MemberID = 0 }) },
-			over: func(in *Input, s *statefile.State, etcd etcdView) bool {
-				result, _ := resolve(in, s, etcd)
-				return result != resolveWait
+			spoil: func(s *ops.Situation) { change(*s, "cp-3", func(seen *Seen) { seen.Etcd.MemberID = 0 }) },
+			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
+				result, _ := decide.Resolve(in, s, etcd)
+				return result != steps.ResolveWait
 			},
 		},
 	} {
@@ -125,8 +130,8 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 				if test.spoil != nil {
 					test.spoil(&s)
 				}
-				clock, known := &aClock{wall: s.in.Now}, &knownMoments{}
-				state := &statefile.State{Writer: statefile.Writer{ID: "me", Epoch: 2}, Machines: s.next.Machines,
+				clock, known := &aClock{wall: s.In.Now}, &core.KnownMoments{}
+				state := &statefile.State{Writer: statefile.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines,
 					Operations: []*statefile.OperationState{{Digest: "d1", Name: "op", Phase: statefile.OperationRunning}}}
 				if before {
 					test.begin(state, clock.wall)
@@ -135,14 +140,14 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 					}
 					clock.set(5 * time.Hour)
 				} else {
-					s.in.aged(clock, known, state)
+					aged(s.In, clock, known, state)
 					test.begin(state, clock.wall)
 				}
-				s.in.WriterAge = new(time.Duration)
+				s.In.WriterAge = new(time.Duration)
 				at := func() bool {
-					*s.in.WriterAge = clock.passed
-					in := s.in.aged(clock, known, state)
-					return test.over(in, cloneState(state), viewEtcd(in))
+					*s.In.WriterAge = clock.passed
+					in := aged(s.In, clock, known, state)
+					return test.over(in, core.CloneState(state), core.ViewEtcd(in))
 				}
 				require.False(t, at())
 				clock.set(5 * time.Hour)
@@ -159,53 +164,53 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 // TestWhatPeopleAreToldOfLateIsLateByTheClockOfTheProcessThatSawItBegin: set forward, it doesn't pause what is under way; what another process saw begin
 // is as old as the state says, so that nobody's limit begins anew with each agent.
 func TestWhatPeopleAreToldOfLateIsLateByTheClockOfTheProcessThatSawItBegin(t *testing.T) {
-	clock, known := &aClock{wall: time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC)}, &knownMoments{}
-	in := &Input{Timing: DefaultTiming()}
+	clock, known := &aClock{wall: time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC)}, &core.KnownMoments{}
+	in := &core.Input{Timing: core.DefaultTiming()}
 	state := &statefile.State{Writer: statefile.Writer{Epoch: 1}}
-	in.aged(clock, known, state)
+	aged(in, clock, known, state)
 	op := &statefile.OperationState{Digest: "d1", Phase: statefile.OperationRunning, Step: "reboot", StepSince: clock.wall}
 	state.Operations = []*statefile.OperationState{op}
-	s := func() situation { return situation{decision: &decision{in: in, next: state}, op: op} }
-	in.aged(clock, known, state)
+	s := func() ops.Situation { return ops.Situation{Decision: &steps.Decision{In: in, Next: state}, Op: op} }
+	aged(in, clock, known, state)
 	clock.set(time.Hour)
 	clock.turn(time.Minute)
-	in.aged(clock, known, state)
-	require.Equal(t, time.Minute, s().since())
+	aged(in, clock, known, state)
+	require.Equal(t, time.Minute, s().Since())
 	state.Writer.Epoch = 3 // another was the writer in between, and this process remembers all the same
-	require.Equal(t, time.Minute, func() time.Duration { in.aged(clock, known, state); return s().since() }())
-	in.aged(clock, &knownMoments{}, state)
-	require.Equal(t, time.Hour+time.Minute, s().since())
+	require.Equal(t, time.Minute, func() time.Duration { aged(in, clock, known, state); return s().Since() }())
+	aged(in, clock, &core.KnownMoments{}, state)
+	require.Equal(t, time.Hour+time.Minute, s().Since())
 }
 
 // TestWhoTakesOverLateLooksForAsLongAsASilenceTakes: the limit of the call is over when it comes, and it has seen nothing of the silence itself.
 func TestWhoTakesOverLateLooksForAsLongAsASilenceTakes(t *testing.T) {
-	timing := DefaultTiming()
+	timing := core.DefaultTiming()
 	for kind, silence := range map[ActionKind]time.Duration{ActShutdown: timing.Silent, ActResetMachine: timing.Wiped} {
 		t.Run(string(kind), func(t *testing.T) {
 			s := restorable()
-			s.silence("cp-3")
-			s.in.Kubernetes, s.in.WriterAge = &KubernetesView{}, new(time.Duration)
-			clock, known := &aClock{wall: s.in.Now}, &knownMoments{}
-			state := &statefile.State{Writer: statefile.Writer{ID: "me", Epoch: 2}, Machines: s.next.Machines,
+			silenceMachine(s, "cp-3")
+			s.In.Kubernetes, s.In.WriterAge = &KubernetesView{}, new(time.Duration)
+			clock, known := &aClock{wall: s.In.Now}, &core.KnownMoments{}
+			state := &statefile.State{Writer: statefile.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines,
 				Operations: []*statefile.OperationState{{Digest: "d1", Name: "op", Phase: statefile.OperationRunning, SilentSince: clock.wall}},
 				Intent: &statefile.Intent{Action: string(kind), Machine: "cp-3", BootID: "boot", At: clock.wall, Nonce: "n", Writer: statefile.Writer{Epoch: 1}, Operation: "d1",
 					Outcome: statefile.OutcomeOK, Facts: map[string]string{"then": "powers off"}}}
 			clock.set(time.Hour)
-			at := func() resolution {
-				*s.in.WriterAge = clock.passed
-				in := s.in.aged(clock, known, state)
-				result, _ := resolve(in, cloneState(state), viewEtcd(in))
+			at := func() steps.Resolution {
+				*s.In.WriterAge = clock.passed
+				in := aged(s.In, clock, known, state)
+				result, _ := decide.Resolve(in, core.CloneState(state), core.ViewEtcd(in))
 				return result
 			}
-			require.Equal(t, resolveWait, at())
+			require.Equal(t, steps.ResolveWait, at())
 			clock.turn(silence - time.Second)
-			require.Equal(t, resolveWait, at())
+			require.Equal(t, steps.ResolveWait, at())
 			clock.turn(time.Second)
-			require.Equal(t, resolveDone, at())
-			s.in.Kubernetes = &KubernetesView{Problem: "nobody can say whether it is off"}
-			require.Equal(t, resolveWait, at())
+			require.Equal(t, steps.ResolveDone, at())
+			s.In.Kubernetes = &KubernetesView{Problem: "nobody can say whether it is off"}
+			require.Equal(t, steps.ResolveWait, at())
 			clock.turn(timing.Patience)
-			require.Equal(t, resolveGiven, at())
+			require.Equal(t, steps.ResolveTimedOut, at())
 		})
 	}
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -17,9 +19,9 @@ func TestBackupsStandStillWhereTheyAreNotOurs(t *testing.T) {
 		return &statefile.State{Bootstrap: &statefile.BootstrapRecord{Done: done}, Machines: map[string]*statefile.MachineState{
 			"cp-1": {Ready: statefile.Condition{Status: true, Reason: "Ready"}}, "cp-2": {Ready: statefile.Condition{Reason: reason}}}}
 	}
-	in := Input{Cluster: cluster, Now: done.Add(firstBackupPatience), State: &statefile.State{}}
-	held := backupHold(cluster, state("ManagedElsewhere"), in)
+	in := core.Input{Cluster: cluster, Now: done.Add(steps.FirstBackupPatience), State: &statefile.State{}}
+	held := steps.BackupHold(cluster, state("ManagedElsewhere"), in)
 	require.Equal(t, "ManagedElsewhere", held.Reason)
 	require.Contains(t, held.Message, "cp-2 bears the mark of another Ichor's state")
-	require.Empty(t, backupHold(cluster, state("Unreachable"), in).Reason)
+	require.Empty(t, steps.BackupHold(cluster, state("Unreachable"), in).Reason)
 }

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -155,7 +156,7 @@ func (s countedAttempts) Swap(ctx context.Context, change func(*statefile.State)
 }
 
 func sameBackups(a, b *statefile.State) bool {
-	left, right := StatusOf(a, nil), StatusOf(b, nil)
+	left, right := status.StatusOf(a, nil), status.StatusOf(b, nil)
 	return fmt.Sprintf("%+v", left.Backups) == fmt.Sprintf("%+v", right.Backups) && fmt.Sprintf("%+v", memoryOf(a)) == fmt.Sprintf("%+v", memoryOf(b))
 }
 

@@ -1,16 +1,16 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -39,7 +39,7 @@ func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*sche
 				err = contents.IndexProblem
 			}
 			if err != nil {
-				listing.Problem[name] = stable(err.Error())
+				listing.Problem[name] = decide.Stable(err.Error())
 			}
 			for _, s := range contents.Snapshots {
 				listing.Snapshots[name] = append(listing.Snapshots[name], s.Name)
@@ -76,7 +76,7 @@ func (w *worker) owner() (backup.Owner, error) {
 }
 
 // tend tells the keeper of the cluster's backups what this pass knows.
-func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in Input) {
+func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.Input) {
 	if w.agent.backups == nil {
 		return
 	}
@@ -90,8 +90,8 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in Input)
 		w.keeper = keeper.New(keeper.Options{State: w.state, Opener: w.agent.backups.Opener, Spool: w.agent.backups.Spool, Limits: w.agent.backups.Limits,
 			Clock: w.agent.clock, Log: w.log, Scrubber: w.agent.scrubber})
 	}
-	want := keeper.Want{Fleet: w.good.fleet, Backups: desired.Backups, Owner: owner, Hold: backupHold(desired, plan.Next, in), Named: toRestore(plan.Next)}
-	for _, name := range wantedControlPlanes(&in, hold(&in, viewEtcd(&in))) {
+	want := keeper.Want{Fleet: w.good.fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(desired, plan.Next, in), Named: toRestore(plan.Next)}
+	for _, name := range steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in))) {
 		m := desired.Machine(name)
 		want.Nodes = append(want.Nodes, w.nodes.Member(talos.Target{Name: name, Endpoint: m.Spec.Endpoint, ControlPlane: true}))
 	}
@@ -110,7 +110,7 @@ func toRestore(state *statefile.State) map[string]map[string]string {
 		if op.Phase.Over() || op.AcceptedAt.IsZero() || op.Kind != string(schema.OperationEtcdRestore) {
 			continue
 		}
-		spec, refusal := specOf(op)
+		spec, refusal := ops.SpecOf(op)
 		if refusal != nil || spec.EtcdRestore == nil {
 			continue
 		}
@@ -121,53 +121,6 @@ func toRestore(state *statefile.State) map[string]map[string]string {
 		named[backup][spec.EtcdRestore.Snapshot.Name] = op.Name
 	}
 	return named
-}
-
-// firstBackupPatience is how long the first snapshot waits for an etcd of which all members have joined.
-const firstBackupPatience = 15 * time.Minute
-
-// attempted says whether an attempt of any backup was ever begun.
-func attempted(state *statefile.State) bool {
-	for _, b := range state.Backups {
-		if !b.LastAttempt.IsZero() {
-			return true
-		}
-	}
-	return false
-}
-
-// elsewhere names a machine that another Ichor manages; empty when none is known.
-func elsewhere(state *statefile.State) string {
-	for _, name := range slices.Sorted(maps.Keys(state.Machines)) {
-		if state.Machines[name].Ready.Reason == "ManagedElsewhere" {
-			return name
-		}
-	}
-	return ""
-}
-
-// backupHold is why a cluster's backups stand still; its reason is empty when they don't.
-func backupHold(desired Cluster, state *statefile.State, in Input) keeper.Verdict {
-	why, isPaused := paused(desired.Object.Metadata)
-	switch {
-	case isPaused:
-		return keeper.Verdict{Reason: "Paused", Message: "the cluster is paused, so no snapshot is taken, drilled or pruned: " + cmp.Or(why, "no reason given")}
-	case elsewhere(state) != "":
-		return keeper.Verdict{Reason: "ManagedElsewhere", Message: fmt.Sprintf("%s bears the mark of another Ichor's state, which looks after the backups of "+
-			"this cluster: nothing is taken, drilled or pruned from here; run one Ichor for it", elsewhere(state))}
-	case state.Bootstrap == nil || state.Bootstrap.Done.IsZero():
-		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
-	case state.Ready.Reason == "EtcdSplit":
-		return keeper.Verdict{Reason: "EtcdSplit", Message: "the control planes are in different etcds, and which one to keep only a person can say: no snapshot " +
-			"is taken, so that none of the wrong one takes the place of an earlier one"}
-	case !attempted(state) && in.now().Sub(state.Bootstrap.Done) < firstBackupPatience:
-		etcd := viewEtcd(&in)
-		if ok, why := etcd.healthy(wantedControlPlanes(&in, hold(&in, etcd))); !ok {
-			return keeper.Verdict{Reason: "WaitingForEtcd", Message: fmt.Sprintf("the first snapshot is taken once etcd is healthy, and in any case %s after its "+
-				"bootstrap: %s", firstBackupPatience, why)}
-		}
-	}
-	return keeper.Verdict{}
 }
 
 // refresh takes the state that was written since the pass into the report.

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -130,9 +131,9 @@ func TestASnapshotIsTakenStoredAndDrilledWithoutBeingAskedFor(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []int64{stored.Size, stored.Revision}, []int64{size, revision})
 
-	result := StatusOf(report.Clusters[0].State, nil)
+	result := status.StatusOf(report.Clusters[0].State, nil)
 	require.Len(t, result.Backups, 1)
-	require.Equal(t, []SnapshotStatus{{Name: stored.Name, Time: when(stored.Time), Size: size, Revision: revision, Drill: "passed"}}, result.Backups[0].Snapshots)
+	require.Equal(t, []SnapshotStatus{{Name: stored.Name, Time: status.OptionalTime(stored.Time), Size: size, Revision: revision, Drill: "passed"}}, result.Backups[0].Snapshots)
 
 	asked := 0
 	for _, entry := range l.farm.Nodes()[0].Journal() {

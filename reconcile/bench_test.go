@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -229,7 +230,7 @@ func (w *settledWorld) settle(tb testing.TB, fleet *schema.Fleet, cluster *schem
 	nodes := &settledNodes{seen: map[string]talos.Observation{}, calls: &w.calls}
 	var members []talos.EtcdMember
 	for _, m := range fleet.MachinesOf(name) {
-		if isControlPlane(m) {
+		if core.IsControlPlane(m) {
 			members = append(members, talos.EtcdMember{ID: uint64(len(members) + 1), Name: m.Spec.Hostname, PeerURLs: []string{"https://" + m.Spec.Endpoint + ":2380"}})
 		}
 	}
@@ -239,7 +240,7 @@ func (w *settledWorld) settle(tb testing.TB, fleet *schema.Fleet, cluster *schem
 		o := talos.Observation{Mode: talos.ModeConfigured, UUID: m.Spec.UUID, BootID: "boot-" + m.Metadata.Name, Stage: "running", Ready: true,
 			Hostname: m.Spec.Hostname, Addresses: []string{m.Spec.Endpoint}, TalosVersion: "v1.13.6", MachineType: string(m.Spec.Role),
 			Active: rendered.Config, Persistent: rendered.Config, NodeReady: talos.Yes, Unschedulable: talos.No}
-		if isControlPlane(m) {
+		if core.IsControlPlane(m) {
 			o.Etcd = talos.EtcdObservation{Data: talos.Yes, Service: "Running", ServiceHealthy: talos.Yes, Leader: 1, Members: members, RaftIndex: 100, RaftApplied: 100}
 			for _, member := range members {
 				if member.Name == m.Spec.Hostname {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -64,7 +65,7 @@ func TestAPatchThatCouldNotBeOpenedIsReadOnceTheIdentityIsThere(t *testing.T) {
 	write("cp-1.yaml", benchMachine("prod", "cp-1", "controlplane", "10.0.0.1", 1)+"  patches: [{file: patch.age}]\n")
 	fleet, problems := schema.Load(files, []string{"."})
 	require.Empty(t, problems)
-	desired := ClusterOf(fleet, "prod", "c1")
+	desired := forecast.ClusterOf(fleet, "prod", "c1")
 	w := &worker{agent: &Agent{mark: "mark"}, bundle: bundle, good: &fleetAt{fleet: fleet}}
 	look := talos.Observation{Mode: talos.ModeMaintenance}
 

@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -63,7 +65,7 @@ func TestNoSecretIsWrittenAnywhere(t *testing.T) {
 
 	began := time.Now()
 	stop()
-	require.Less(t, time.Since(began), DefaultTiming().Call, "no call was open, so it waits for nothing that has a limit")
+	require.Less(t, time.Since(began), core.DefaultTiming().Call, "no call was open, so it waits for nothing that has a limit")
 
 	written := map[string]string{"the log": l.log.String()}
 	text, err := json.Marshal(report)
@@ -71,7 +73,7 @@ func TestNoSecretIsWrittenAnywhere(t *testing.T) {
 	written["the report"] = string(text)
 	last, err := l.openState(t, "reader").Load(context.Background())
 	require.NoError(t, err)
-	status, err := json.Marshal(StatusOf(last, nil))
+	status, err := json.Marshal(status.StatusOf(last, nil))
 	require.NoError(t, err)
 	written["the status"] = string(status)
 	require.NoError(t, filepath.WalkDir(folder, func(name string, entry fs.DirEntry, err error) error {

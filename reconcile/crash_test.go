@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/talos"
 )
 
@@ -153,7 +154,7 @@ func (l *lab) oneEtcdOfThree() {
 		if first == nil {
 			first = o.Etcd.Members
 		}
-		require.True(l.t, sameMembers(first, o.Etcd.Members), "%s is in another etcd", node.Name())
+		require.True(l.t, core.SameMembers(first, o.Etcd.Members), "%s is in another etcd", node.Name())
 	}
 	l.promisesKept()
 }

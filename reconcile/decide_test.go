@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -32,7 +33,7 @@ func TestThreeControlPlanesAndAWorkerComeUpFromNothing(t *testing.T) {
 	before := d.state
 	_, err := d.pass()
 	require.NoError(t, err)
-	require.True(t, sameState(before, d.state), "a pass that finds nothing new leaves the state as it is")
+	require.True(t, core.SameState(before, d.state), "a pass that finds nothing new leaves the state as it is")
 }
 
 func TestARemovedMachineThatRunsAgainIsSaidAndNotTouched(t *testing.T) {
@@ -48,7 +49,7 @@ func TestARemovedMachineThatRunsAgainIsSaidAndNotTouched(t *testing.T) {
 	}
 	require.True(t, d.state.Ready.Status, "%+v\n%v", d.state.Ready, d.log)
 	done := len(d.log)
-	d.state = cloneState(d.state)
+	d.state = core.CloneState(d.state)
 	d.state.Machines["w-1"].Removed = true
 	for range 20 {
 		_, err := d.pass()

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -196,7 +198,7 @@ func TestPlans(t *testing.T) {
 	for _, p := range plans() {
 		p.spec.ClusterRef = schema.ClusterRef{Name: "prod", ID: "1f3a9c0d2b4e6f78"}
 		op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: p.spec}
-		plan := DescribeOperation(plannedCluster(p), p.state, op, p.objections...)
+		plan := ops.DescribeOperation(plannedCluster(p), p.state, op, p.objections...)
 		fmt.Fprintf(&out, "# %s\n", p.story)
 		for n, step := range plan.Steps {
 			fmt.Fprintf(&out, "%d. %s\n", n+1, step)
@@ -228,8 +230,8 @@ func TestPlans(t *testing.T) {
 func TestADrainSaysThatItTakesTheAgentItself(t *testing.T) {
 	s := &statefile.State{AgentOn: "w-1"}
 	for _, kind := range []ActionKind{ActCordon, ActEvict} {
-		require.Contains(t, ownNode(s, Action{Kind: kind, Machine: "w-1", Node: "node-1"}), "kubectl uncordon node-1")
-		require.Empty(t, ownNode(s, Action{Kind: kind, Machine: "w-2", Node: "node-2"}))
+		require.Contains(t, steps.AgentNodeNote(s, Action{Kind: kind, Machine: "w-1", Node: "node-1"}), "kubectl uncordon node-1")
+		require.Empty(t, steps.AgentNodeNote(s, Action{Kind: kind, Machine: "w-2", Node: "node-2"}))
 	}
-	require.Empty(t, ownNode(s, Action{Kind: ActUncordon, Machine: "w-1", Node: "node-1"}))
+	require.Empty(t, steps.AgentNodeNote(s, Action{Kind: ActUncordon, Machine: "w-1", Node: "node-1"}))
 }

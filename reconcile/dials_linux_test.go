@@ -29,6 +29,7 @@ import (
 	"k8s.io/utils/clock"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
@@ -78,7 +79,7 @@ func benchDials(b *testing.B, machines int) {
 		return time.Since(began)
 	}
 	round := func() spent {
-		clock.Step(DefaultTiming().Steady)
+		clock.Step(core.DefaultTiming().Steady)
 		return measure(b, func() { passOnce(others) })
 	}
 	var alone, beside rounds

@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -46,7 +47,7 @@ func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.D
 func earlierTalos(disks []talos.Disk) (on, left string) {
 	for _, disk := range disks {
 		for _, content := range disk.Contents {
-			switch label, holds := partitionOf(content); {
+			switch label, holds := core.PartitionOf(content); {
 			case label == "META":
 				on = disk.Path
 			case holds && (label == "EPHEMERAL" || label == "ETCD"):
@@ -58,14 +59,6 @@ func earlierTalos(disks []talos.Disk) (on, left string) {
 		return "", ""
 	}
 	return on, left
-}
-
-// partitionOf reads what was found on a disk: the label of a partition, empty for anything else, and whether something is on it.
-func partitionOf(content string) (label string, holds bool) {
-	if words := strings.Fields(content); len(words) > 1 && words[0] == "partition" {
-		return words[1], len(words) > 2
-	}
-	return "", false
 }
 
 // matchingDisks gives the disk named by the config, or all that its selector matches: Talos takes the first of these, in an

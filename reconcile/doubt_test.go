@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -13,26 +15,26 @@ import (
 func TestAMachineWhoseNodeIsInDoubtIsNeitherTakenForEmptyNorForGone(t *testing.T) {
 	s := restorable()
 	look := func(nodes ...kube.Node) {
-		s.in.Kubernetes = &KubernetesView{}
-		s.in.Kubernetes.match(s.in, nodes)
+		s.In.Kubernetes = &KubernetesView{}
+		core.MatchNodes(s.In.Kubernetes, s.In, nodes)
 	}
 	var kept *statefile.Evacuation
 	stranger := kube.Node{Name: "cp-1", UID: "u", SystemUUID: "uuid of no machine here", Addresses: []string{"10.9.9.9"}, Ready: kube.Yes}
 	look(stranger)
-	require.Contains(t, evacuate(s.in, "cp-1", "op-1", &kept).stuck, "the pods on cp-1 can't be moved away: the Node cp-1 is called like cp-1")
+	require.Contains(t, steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck, "the pods on cp-1 can't be moved away: the Node cp-1 is called like cp-1")
 	require.Empty(t, kept.Undrained)
-	require.Contains(t, s.runs("cp-1"), "whether it still runs isn't known")
+	require.Contains(t, s.Runs("cp-1"), "whether it still runs isn't known")
 
 	its := stranger
 	its.Addresses = []string{"10.0.0.11"}
 	look(its, kube.Node{Name: "other", UID: "o", Ready: kube.Yes}) // Without another node there is no drain.
 	kept = nil
-	require.Equal(t, ActCordon, evacuate(s.in, "cp-1", "op-1", &kept).act.Kind)
-	require.Contains(t, s.runs("cp-1"), "its Node is Ready")
+	require.Equal(t, ActCordon, steps.Drain(s.In, "cp-1", "op-1", &kept).Act.Kind)
+	require.Contains(t, s.Runs("cp-1"), "its Node is Ready")
 
 	look()
 	kept = nil
-	require.Empty(t, evacuate(s.in, "cp-1", "op-1", &kept))
+	require.Empty(t, steps.Drain(s.In, "cp-1", "op-1", &kept))
 	require.Contains(t, kept.Undrained, "has no Node in Kubernetes")
-	require.Empty(t, s.runs("cp-1"))
+	require.Empty(t, s.Runs("cp-1"))
 }

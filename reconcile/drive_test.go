@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"net/netip"
 
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -29,14 +33,14 @@ func newDrive(m *model, count int) *drive {
 		Writer: statefile.Writer{ID: "agent-1", Epoch: 1, Since: m.now}}}
 }
 
-func (d *drive) input() Input {
+func (d *drive) input() core.Input {
 	seen := d.model.see(d.wanted)
 	for name, change := range d.overlay {
 		one := seen[name]
 		change(&one)
 		seen[name] = one
 	}
-	in := Input{Cluster: d.cluster, State: d.state, Seen: seen, Now: d.model.now, Timing: DefaultTiming(),
+	in := core.Input{Cluster: d.cluster, State: d.state, Seen: seen, Now: d.model.now, Timing: core.DefaultTiming(),
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}, Mark: "mark", Operations: d.known()}
 	in.Timing.Quiet = 0 // Nothing restarts in this model. The scenarios in internal/testing/soak cover the quiet period.
 	if d.operations != nil {
@@ -60,18 +64,18 @@ func (d *drive) known() *Operations {
 // pass is one pass. It returns the action that was done, if one was.
 func (d *drive) pass() (*Action, error) {
 	in := d.input()
-	plan := Decide(in)
+	plan := decide.Decide(in)
 	if plan.NeedKubernetes {
 		in.Kubernetes = d.model.lookAtKubernetes(&in)
-		plan = Decide(in)
+		plan = decide.Decide(in)
 	}
 	if plan.NeedBackups {
 		in.Backups = d.listing
-		plan = Decide(in)
+		plan = decide.Decide(in)
 	}
 	d.state = plan.Next
 	if d.model.now.After(d.state.Latest) {
-		d.state.Latest = stamp(d.model.now)
+		d.state.Latest = core.Stamp(d.model.now)
 	}
 	if d.begun != nil {
 		for _, b := range plan.Begin {
@@ -85,14 +89,14 @@ func (d *drive) pass() (*Action, error) {
 	if err := d.check(a, in); err != nil {
 		return &a, err
 	}
-	if a.Kind.idempotent() {
+	if core.Idempotent(a.Kind) {
 		d.log = append(d.log, a.String())
 		d.model.askKubernetes(a)
 		return &a, nil
 	}
-	next := cloneState(d.state)
-	begun(next, a, statefile.Intent{Nonce: fmt.Sprint(len(d.log)), Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot,
-		Carrier: a.Via, Member: memberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Operation: a.Operation, Attempt: a.Attempt, Writer: next.Writer, At: stamp(d.model.now)})
+	next := core.CloneState(d.state)
+	converge.RecordIntent(next, a, statefile.Intent{Nonce: fmt.Sprint(len(d.log)), Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot,
+		Carrier: a.Via, Member: memberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Operation: a.Operation, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(d.model.now)})
 	d.state = next
 	d.log = append(d.log, a.String())
 	outcome, err := d.model.apply(a)
@@ -104,24 +108,24 @@ func (d *drive) pass() (*Action, error) {
 }
 
 // check asks the gate's refusals about an action, as the gate does with what a connection shows.
-func (d *drive) check(a Action, in Input) error {
-	if a.Kind.idempotent() {
+func (d *drive) check(a Action, in core.Input) error {
+	if core.Idempotent(a.Kind) {
 		return nil
 	}
-	carrier := d.model.nodes[a.carrier()]
+	carrier := d.model.nodes[core.Recipient(a)]
 	declared := carrier.uuid
-	if m := d.cluster.Machine(a.carrier()); m != nil {
+	if m := d.cluster.Machine(core.Recipient(a)); m != nil {
 		declared = m.Spec.UUID
 	}
-	at := attempt{action: a, cluster: d.cluster.Object, bundleID: d.cluster.Object.Spec.ID, declared: declared, uuid: carrier.uuid,
-		boot: a.Boot, facts: a.Facts, state: d.state, etcd: viewEtcd(&in), leaseHeld: true, mode: talos.ApplyNoReboot, hasDeadline: true,
-		partitions: []wipe{{"EPHEMERAL", true}}, worker: d.model.nodes[a.Machine].role != schema.RoleControlPlane}
-	return refuse(at)
+	at := gate.Attempt{Action: a, Cluster: d.cluster.Object, BundleID: d.cluster.Object.Spec.ID, Declared: declared, UUID: carrier.uuid,
+		Boot: a.Boot, Facts: a.Facts, State: d.state, Etcd: core.ViewEtcd(&in), LeaseHeld: true, Mode: talos.ApplyNoReboot, HasDeadline: true,
+		Partitions: []gate.Wipe{{Label: "EPHEMERAL", Wipe: true}}, Worker: d.model.nodes[a.Machine].role != schema.RoleControlPlane}
+	return gate.Refuse(at)
 }
 
 func memberHex(id uint64) string {
 	if id == 0 {
 		return ""
 	}
-	return hexID(id)
+	return core.HexID(id)
 }

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -305,7 +306,7 @@ func newLabOn(t testing.TB, options talossim.Options) *lab {
 
 // config is an agent's over the lab.
 func (l *lab) config(writer string) Config {
-	timing := DefaultTiming().Scaled(l.scale)
+	timing := core.DefaultTiming().Scaled(l.scale)
 	timing.WriterQuiet = 300 * time.Millisecond
 	return Config{
 		Source: l.source, Validator: l.engine, PollInterval: time.Second, Leases: []ShardLease{&heldLease{token: 1}}, Mark: statefile.LocationHash(l.store),

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -43,7 +44,7 @@ type fleetAt struct {
 }
 
 func newFleetAt(revision *gitsource.Revision, fleet *schema.Fleet, problems []schema.Problem) *fleetAt {
-	return &fleetAt{revision: revision, fleet: fleet, problems: problems, byName: clustersOf(fleet, revision.Commit)}
+	return &fleetAt{revision: revision, fleet: fleet, problems: problems, byName: forecast.ClustersOf(fleet, revision.Commit)}
 }
 
 // cluster takes one cluster out of the fleet; its object is nil when it isn't there. Documents that nothing acts on yet are left out, but
@@ -111,8 +112,8 @@ func (h *history) judged(base, revision *gitsource.Revision, options ...validate
 	f := h.load(revision)
 	findings := h.validator.Check(h.fleetOf(base), f.fleet, append(options, validate.WithProblems(f.problems))...)
 	findings = append(findings, validate.FromProblems(f.problems)...)
-	findings = append(findings, leftAlone(f.fleet, h.backups)...)
-	stopped := validate.Stops(findings, kindsLeftAlone(h.backups)...)
+	findings = append(findings, forecast.SkippedDocuments(f.fleet, h.backups)...)
+	stopped := validate.Stops(findings, forecast.SkippedKinds(h.backups)...)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.keep(len(findings))

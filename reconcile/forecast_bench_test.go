@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ichor.maesh.dev/internal/testing/cputime"
+	"ichor.maesh.dev/reconcile/internal/forecast"
 )
 
 // BenchmarkForecast is what ichor plan does for one cluster after both sides were rendered: the cluster is brought up in thought, and a change to
@@ -17,15 +18,16 @@ func BenchmarkForecast(b *testing.B) {
 		for _, machines := range []int{100, 300, 1000} {
 			b.Run(fmt.Sprintf("%s change of %d machines", change.name, machines), func(b *testing.B) {
 				var f Forecast
+				var cost int
 				defer cputime.Of(b)()
 				for b.Loop() {
-					f = Foretell(changedCluster(machines, change.reboots))
+					f, cost = forecast.Run(changedCluster(machines, change.reboots), true)
 				}
 				if f.Unfinished {
 					b.Fatal("the forecast did not come to its end")
 				}
 				b.ReportMetric(float64(len(f.Steps)), "steps")
-				b.ReportMetric(float64(f.looks)/float64(len(f.Steps)), "looks/step")
+				b.ReportMetric(float64(cost)/float64(len(f.Steps)), "looks/step")
 			})
 		}
 	}

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/forecast"
 )
 
 // TestAForecastInPartsIsTheOneThatLooksAtAllMachines foretells what comes of random clusters and changes twice: with a part of the machines at a time,
@@ -19,12 +22,12 @@ func TestAForecastInPartsIsTheOneThatLooksAtAllMachines(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			in := changedAtRandom(t, rand.New(rand.NewPCG(seed, 11)))
-			parts, whole := foretell(in, true), foretell(in, false)
-			if parts.looks*3 < whole.looks*2 {
+			parts, partsCost := forecast.Run(in, true)
+			whole, wholeCost := forecast.Run(in, false)
+			if partsCost*3 < wholeCost*2 {
 				fewer++
 			}
 			for _, f := range []*Forecast{&parts, &whole} {
-				f.looks = 0
 				for _, memory := range f.End.Next.Machines {
 					memory.Ready.Since = time.Time{}
 				}
@@ -38,7 +41,7 @@ func TestAForecastInPartsIsTheOneThatLooksAtAllMachines(t *testing.T) {
 }
 
 // changedAtRandom is a cluster in which some machines are in trouble, and all have a change before them.
-func changedAtRandom(t *testing.T, random *rand.Rand) Input {
+func changedAtRandom(t *testing.T, random *rand.Rand) core.Input {
 	s := &story{t: t}
 	s.do(fmt.Sprintf("machines %d %d", 1+2*random.IntN(2), 20+random.IntN(40)))
 	s.do("kubernetes pods=0")
@@ -67,18 +70,19 @@ func changedAtRandom(t *testing.T, random *rand.Rand) Input {
 // TestLooksOfAForecastGrowLessThanWithTheSquareOfTheMachines counts how many machines the decisions look at, for a change to each of them.
 func TestLooksOfAForecastGrowLessThanWithTheSquareOfTheMachines(t *testing.T) {
 	for _, reboots := range []bool{false, true} {
-		few, many := Foretell(changedCluster(100, reboots)), Foretell(changedCluster(400, reboots))
+		few, fewCost := forecast.Run(changedCluster(100, reboots), true)
+		many, manyCost := forecast.Run(changedCluster(400, reboots), true)
 		require.False(t, few.Unfinished || many.Unfinished)
 		require.GreaterOrEqual(t, len(many.Steps), 2*400)
 		// A square would make it 16 times as many; in proportion it would be 4 times.
-		require.Less(t, float64(many.looks)/float64(few.looks), 9.0)
+		require.Less(t, float64(manyCost)/float64(fewCost), 9.0)
 	}
 }
 
 // TestAMachineThatWasBroughtUpInThoughtRebootsIntoAnotherBoot foretells reboots of machines whose boots were imagined by another forecast.
 func TestAMachineThatWasBroughtUpInThoughtRebootsIntoAnotherBoot(t *testing.T) {
 	in := changedCluster(5, true)
-	f := Foretell(in)
+	f := forecast.Foretell(in)
 	require.Len(t, foretold(f), 5*5, "each is staged, cordoned, emptied, rebooted and uncordoned")
 	for name, seen := range f.Seen {
 		require.NotEqual(t, in.Seen[name].BootID, seen.BootID)
@@ -88,7 +92,7 @@ func TestAMachineThatWasBroughtUpInThoughtRebootsIntoAnotherBoot(t *testing.T) {
 }
 
 // changedCluster has three control planes and workers that stand as they should, and a change to each.
-func changedCluster(machines int, reboots bool) Input {
+func changedCluster(machines int, reboots bool) core.Input {
 	m := newModel(3, machines-3)
 	in := newDrive(m, 3).input()
 	in.TrustedNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/16")}
@@ -96,7 +100,7 @@ func changedCluster(machines int, reboots bool) Input {
 	for _, machine := range in.Cluster.Machines {
 		wanted[machine.Metadata.Name] = ConfigView{Wanted: "config-1"}
 	}
-	settled := Settled(in, wanted)
+	settled := forecast.Settled(in, wanted)
 	for name, seen := range settled.Seen {
 		seen.Config.Wanted, seen.Config.NeedsReboot = "config-2", reboots
 		settled.Seen[name] = seen

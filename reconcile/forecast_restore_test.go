@@ -9,6 +9,9 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -16,47 +19,49 @@ import (
 
 // TestARestoreIsForecastAsItIsBegun holds what is said beforehand to what the agent decides it by.
 func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
-	deaf := func(s situation) {
+	deaf := func(s ops.Situation) {
 		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-			s.change(name, func(seen *Seen) { seen.Etcd.Members = nil })
+			change(s, name, func(seen *Seen) { seen.Etcd.Members = nil })
 		}
 	}
 	for name, test := range map[string]struct {
-		change               func(s situation, spec *schema.RestoreOperation)
+		change               func(s ops.Situation, spec *schema.RestoreOperation)
 		on                   string
 		target, holder, full string
 		wiped                []string
 		refuse               string
 	}{
-		"etcd is healthy":          {func(situation, *schema.RestoreOperation) {}, "", "cp-1", "cp-2", "", []string{"cp-2"}, ""},
-		"the agent runs on cp-3":   {func(situation, *schema.RestoreOperation) {}, "cp-3", "cp-3", "cp-2", "", []string{"cp-2"}, ""},
-		"etcd gives no answer":     {func(s situation, _ *schema.RestoreOperation) { deaf(s) }, "", "cp-1", "", "no control plane gave a member list", []string{"cp-1", "cp-2", "cp-3"}, ""},
-		"the agent would be wiped": {func(s situation, _ *schema.RestoreOperation) { deaf(s) }, "cp-1", "cp-2", "", "no control plane gave", []string{"cp-1", "cp-2", "cp-3"}, "ichor restore --recover-cluster"},
-		"one gives no answer":      {func(s situation, _ *schema.RestoreOperation) { s.silence("cp-3") }, "", "", "", "", nil, "sign it into without if it is off for good"},
-		"one is another machine":   {func(_ situation, spec *schema.RestoreOperation) { spec.ControlPlanes["cp-3"] = "other" }, "", "", "", "", nil, "cp-3 with the UUID other"},
-		"local data is asked elsewhere": {func(s situation, _ *schema.RestoreOperation) { s.in.Cluster.Object.Spec.ControlPlane.Schedulable = nil }, "", "cp-1", "cp-2", "",
+		"etcd is healthy":          {func(ops.Situation, *schema.RestoreOperation) {}, "", "cp-1", "cp-2", "", []string{"cp-2"}, ""},
+		"the agent runs on cp-3":   {func(ops.Situation, *schema.RestoreOperation) {}, "cp-3", "cp-3", "cp-2", "", []string{"cp-2"}, ""},
+		"etcd gives no answer":     {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "", "cp-1", "", "no control plane gave a member list", []string{"cp-1", "cp-2", "cp-3"}, ""},
+		"the agent would be wiped": {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "cp-1", "cp-2", "", "no control plane gave", []string{"cp-1", "cp-2", "cp-3"}, "ichor restore --recover-cluster"},
+		"one gives no answer":      {func(s ops.Situation, _ *schema.RestoreOperation) { silenceMachine(s, "cp-3") }, "", "", "", "", nil, "sign it into without if it is off for good"},
+		"one is another machine":   {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.ControlPlanes["cp-3"] = "other" }, "", "", "", "", nil, "cp-3 with the UUID other"},
+		"local data is asked elsewhere": {func(s ops.Situation, _ *schema.RestoreOperation) {
+			s.In.Cluster.Object.Spec.ControlPlane.Schedulable = nil
+		}, "", "cp-1", "cp-2", "",
 			[]string{"cp-2"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
-			test.change(s, s.spec.EtcdRestore)
-			in := *s.in
-			in.State, in.NodeName = s.next, test.on
-			forecast := forecastRestore(in, *s.spec.EtcdRestore, nil)
+			test.change(s, s.Spec.EtcdRestore)
+			in := *s.In
+			in.State, in.NodeName = s.Next, test.on
+			forecast := ops.ForecastRestore(in, *s.Spec.EtcdRestore, nil)
 			require.Equal(t, []string{test.target, test.holder}, []string{forecast.Target, forecast.Holder})
 			require.Equal(t, test.wiped, forecast.Wiped)
 			require.Contains(t, forecast.Full, test.full)
 			require.Equal(t, test.full == "", forecast.Full == "")
 			require.Equal(t, test.refuse == "", forecast.Refuse == "", forecast.Refuse)
 			require.Contains(t, forecast.Refuse, test.refuse)
-			require.NotContains(t, forecast.Refuse, nothingChanged)
+			require.NotContains(t, forecast.Refuse, ops.NothingChanged)
 		})
 	}
 }
 
 func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 	s := restorable()
-	cluster := s.in.Cluster
+	cluster := s.In.Cluster
 	takes := true
 	cluster.Object.Spec.ControlPlane.Schedulable = &takes
 	worker := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: "w-2"}}
@@ -65,12 +70,12 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 	taken := time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 	listed := &backup.Snapshot{Name: "etcd-20261129T100000Z.snapshot.age", Time: taken, Size: 5 << 20, Revision: 4711, Member: "cp-3",
 		Drill: &backup.DrillResult{At: taken.Add(time.Hour), Passed: true, Keys: 12}}
-	known := RestoreKnown{Now: taken.Add(26 * time.Hour), Snapshot: listed, Newer: 2, Seen: s.in.Seen, RecoverFlags: "--fleet . --state s3://ichor/prod",
+	known := RestoreKnown{Now: taken.Add(26 * time.Hour), Snapshot: listed, Newer: 2, Seen: s.In.Seen, RecoverFlags: "--fleet . --state s3://ichor/prod",
 		Opened: &keyspace.Counts{Revision: 4711, Keys: 12, Resources: map[string]int64{"nodes": 4, "pods": 3}, Nodes: []string{"cp-1", "cp-2", "cp-3", "w-1"}},
 		Inside: []string{"the state is kept inside"}}
-	op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: s.spec}
+	op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: s.Spec}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
-	plan := DescribeRestore(cluster, s.next, op, known)
+	plan := ops.DescribeRestore(cluster, s.Next, op, known)
 	text := strings.Join(append(append(append(append([]string{}, plan.Restores...), plan.Steps...), plan.Lost...), plan.Warnings...), "\n")
 	for _, want := range []string{"taken 2026-11-29T10:00:00Z, 26h00m ago; 5.0 MiB; etcd's revision 4711; taken from cp-3", "a drill restored it at 2026-11-29T11:00:00Z: 12 keys",
 		"it is not the newest: 2 listed snapshots are newer", "12 keys, among them 4 nodes, 3 pods", "it goes gently, because etcd is healthy with 3 members: cp-1, cp-3 go out of etcd",
@@ -84,22 +89,22 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 
 	// The only control plane carries the agent: it is refused with the command, since nobody would be left to go on.
 	op.Spec.EtcdRestore.LocalDataLoss = "accepted"
-	require.Empty(t, DescribeRestore(cluster, s.next, op, known).Blockers)
-	s.next.AgentOn = "cp-1"
+	require.Empty(t, ops.DescribeRestore(cluster, s.Next, op, known).Blockers)
+	s.Next.AgentOn = "cp-1"
 	deaf := map[string]Seen{}
-	for name, seen := range s.in.Seen {
+	for name, seen := range s.In.Seen {
 		seen.Etcd.Members = nil
 		deaf[name] = seen
 	}
 	known.Seen = deaf
-	plan = DescribeRestore(cluster, s.next, op, known)
+	plan = ops.DescribeRestore(cluster, s.Next, op, known)
 	require.Len(t, plan.Blockers, 1)
 	require.Contains(t, plan.Blockers[0], "this agent runs on cp-1")
 	require.Contains(t, plan.Blockers[0], "ichor restore --recover-cluster --cluster prod")
 
 	// What can't be known is said, and doesn't block; what the index doesn't vouch for does.
 	known.Seen, known.NotAsked, known.Opened, known.NotOpened, known.Snapshot, known.Unlisted = nil, "no control plane answers this machine", nil, "--no-fetch", nil, "there is no index"
-	plan = DescribeRestore(cluster, nil, op, known)
+	plan = ops.DescribeRestore(cluster, nil, op, known)
 	require.Len(t, plan.Blockers, 1)
 	require.Contains(t, plan.Blockers[0], "--accept-unlisted")
 	text = strings.Join(append(plan.Restores, plan.Warnings...), "\n")
@@ -120,10 +125,10 @@ func TestThePlanOfARestoreNamesTheControlPlanesThatDidNotTellAll(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
-			s.change("cp-3", test.change)
-			op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: s.spec}
+			change(s, "cp-3", test.change)
+			op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: s.Spec}
 			op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
-			warnings := strings.Join(DescribeRestore(s.in.Cluster, s.next, op, RestoreKnown{Now: s.in.Now, Seen: s.in.Seen}).Warnings, "\n")
+			warnings := strings.Join(ops.DescribeRestore(s.In.Cluster, s.Next, op, RestoreKnown{Now: s.In.Now, Seen: s.In.Seen}).Warnings, "\n")
 			require.Contains(t, warnings, test.want)
 			require.NotContains(t, strings.ReplaceAll(warnings, "which of the two ways it takes is decided when", ""), test.not)
 		})
@@ -132,14 +137,14 @@ func TestThePlanOfARestoreNamesTheControlPlanesThatDidNotTellAll(t *testing.T) {
 
 // A worker that was broken into says that it is called like the agent's node, or has its address.
 func TestAMachinesOwnWordDoesNotHideTheOneThatTheAgentRunsOn(t *testing.T) {
-	liar := func(s situation, say func(*talos.Observation)) {
-		m := s.in.Cluster.Machines[0]
+	liar := func(s ops.Situation, say func(*talos.Observation)) {
+		m := s.In.Cluster.Machines[0]
 		worker := *m
 		worker.Metadata.Name, worker.Spec.Role, worker.Spec.Endpoint, worker.Spec.UUID, worker.Spec.Hostname = "a-worker", schema.RoleWorker, "10.0.0.99", "uuid-of-the-worker", ""
-		s.in.Cluster.Machines = append([]*schema.TalosMachine{&worker}, s.in.Cluster.Machines...)
+		s.In.Cluster.Machines = append([]*schema.TalosMachine{&worker}, s.In.Cluster.Machines...)
 		seen := Seen{Observation: talos.Observation{UUID: worker.Spec.UUID, Mode: talos.ModeConfigured}}
 		say(&seen.Observation)
-		s.in.Seen["a-worker"] = seen
+		s.In.Seen["a-worker"] = seen
 	}
 	for name, c := range map[string]struct {
 		node      string
@@ -155,23 +160,23 @@ func TestAMachinesOwnWordDoesNotHideTheOneThatTheAgentRunsOn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
-			cp3 := s.in.Seen["cp-3"]
+			cp3 := s.In.Seen["cp-3"]
 			cp3.Hostname = "talos-x"
-			s.in.Seen["cp-3"] = cp3
+			s.In.Seen["cp-3"] = cp3
 			liar(s, c.say)
-			s.in.NodeName, s.in.LocalAddresses = c.node, c.addresses
-			require.Equal(t, c.want, ownMachine(s.in))
+			s.In.NodeName, s.In.LocalAddresses = c.node, c.addresses
+			require.Equal(t, c.want, core.OwnMachine(s.In))
 		})
 	}
 }
 
 func TestTheMachineThatTheAgentRunsOnIsRememberedWhileItIsAway(t *testing.T) {
 	s := restorable()
-	s.in.NodeName = "cp-2"
-	require.Equal(t, "cp-2", Decide(*s.in).Next.AgentOn)
-	in := *s.in
+	s.In.NodeName = "cp-2"
+	require.Equal(t, "cp-2", decide.Decide(*s.In).Next.AgentOn)
+	in := *s.In
 	in.NodeName, in.State = "", &statefile.State{AgentOn: "cp-2"}
-	require.Empty(t, Decide(in).Next.AgentOn, "it answers, and the agent that looks now runs elsewhere")
+	require.Empty(t, decide.Decide(in).Next.AgentOn, "it answers, and the agent that looks now runs elsewhere")
 	in.Seen = map[string]Seen{"cp-2": {Observation: talos.Observation{Problem: "connection refused"}}}
-	require.Equal(t, "cp-2", Decide(in).Next.AgentOn)
+	require.Equal(t, "cp-2", decide.Decide(in).Next.AgentOn)
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -129,7 +131,7 @@ func TestAForecastIsWhatTheAgentThenDoes(t *testing.T) {
 				c.change(s)
 			}
 			s.drive.overlay = s.overlay
-			f := Foretell(s.drive.input())
+			f := forecast.Foretell(s.drive.input())
 			require.False(t, f.Unfinished)
 			before := len(s.drive.log)
 			s.do("run")
@@ -178,7 +180,7 @@ func TestAForecastFromGitAloneIsWhatTheAgentThenDoes(t *testing.T) {
 			for _, m := range base.Cluster.Machines {
 				wanted[m.Metadata.Name] = ConfigView{Wanted: "config-1"}
 			}
-			settled := Settled(base, wanted)
+			settled := forecast.Settled(base, wanted)
 			require.Equal(t, reasons(base.State), reasons(settled.State), "it stands as the machines really do")
 			c.change(s)
 			in := s.drive.input()
@@ -190,7 +192,7 @@ func TestAForecastFromGitAloneIsWhatTheAgentThenDoes(t *testing.T) {
 			}
 			for _, m := range in.Cluster.Machines {
 				if _, known := in.Seen[m.Metadata.Name]; !known {
-					in.Seen[m.Metadata.Name] = Waiting(m, ConfigView{Wanted: s.drive.wanted})
+					in.Seen[m.Metadata.Name] = forecast.Waiting(m, ConfigView{Wanted: s.drive.wanted})
 				}
 			}
 			for name := range in.Seen {
@@ -198,7 +200,7 @@ func TestAForecastFromGitAloneIsWhatTheAgentThenDoes(t *testing.T) {
 					delete(in.Seen, name)
 				}
 			}
-			f := Foretell(in)
+			f := forecast.Foretell(in)
 			log := len(s.drive.log)
 			s.do("run")
 			require.Equal(t, s.drive.log[log:], foretoldOr(f))
@@ -213,7 +215,7 @@ func TestAForecastChangesNothingOfWhatItWasGiven(t *testing.T) {
 	s.do("run")
 	s.do("git config config-2")
 	in, again := s.drive.input(), s.drive.input()
-	first, second := Foretell(in), Foretell(in)
+	first, second := forecast.Foretell(in), forecast.Foretell(in)
 	require.Equal(t, again, in)
 	require.Equal(t, foretold(first), foretold(second))
 	require.NotEmpty(t, foretold(first))
@@ -223,7 +225,7 @@ func TestAForecastChangesNothingOfWhatItWasGiven(t *testing.T) {
 func TestAForecastShowsWhoJoinsEtcd(t *testing.T) {
 	s := &story{t: t}
 	s.do("machines 3 1")
-	f := Foretell(s.drive.input())
+	f := forecast.Foretell(s.drive.input())
 	var steps []string
 	for _, step := range f.Steps {
 		steps = append(steps, step.String())
@@ -231,7 +233,7 @@ func TestAForecastShowsWhoJoinsEtcd(t *testing.T) {
 	require.Equal(t, []string{
 		"first-config cp-1 where mode=maintenance", "first-config cp-2 where mode=maintenance", "first-config cp-3 where mode=maintenance",
 		"first-config w-1 where mode=maintenance", "bootstrap cp-1 where data=absent", "join cp-2", "join cp-3"}, steps)
-	members, voters, healthy, need := Members(Input{Cluster: s.drive.cluster, State: f.End.Next, Seen: f.Seen})
+	members, voters, healthy, need := forecast.Members(core.Input{Cluster: s.drive.cluster, State: f.End.Next, Seen: f.Seen})
 	slices.Sort(members)
 	require.Equal(t, []string{"cp-1", "cp-2", "cp-3"}, members)
 	require.Equal(t, []int{3, 3, 2}, []int{voters, healthy, need})

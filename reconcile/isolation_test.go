@@ -19,6 +19,8 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -167,7 +169,7 @@ func (b *bench) config() Config {
 	engine, err := validate.New()
 	require.NoError(b.t, err)
 	scrubber := scrub.New()
-	timing := DefaultTiming()
+	timing := core.DefaultTiming()
 	timing.Busy, timing.Steady, timing.Held = 20*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
 	return Config{Source: b.source, Validator: engine, PollInterval: 50 * time.Millisecond, Leases: []ShardLease{&heldLease{token: 1}}, Mark: "mark",
 		Timing: timing, Clock: clock.RealClock{}, Clocks: statefile.SystemClocks(),
@@ -281,8 +283,8 @@ func TestAClusterTakenOutOfGitIsLeftAloneAndSaysSo(t *testing.T) {
 }
 
 func TestTextsThatDifferEachTimeAreMadeStable(t *testing.T) {
-	require.Equal(t, "read tcp 127.0.41.1:50000: connection reset", stable("read tcp 127.0.0.1:45482->127.0.41.1:50000: connection reset"))
-	require.Equal(t, "read tcp [::2]:50000: connection reset", stable("read tcp [::1]:45482->[::2]:50000: connection reset"))
+	require.Equal(t, "read tcp 127.0.41.1:50000: connection reset", decide.Stable("read tcp 127.0.0.1:45482->127.0.41.1:50000: connection reset"))
+	require.Equal(t, "read tcp [::2]:50000: connection reset", decide.Stable("read tcp [::1]:45482->[::2]:50000: connection reset"))
 }
 
 func TestAFileThatBelongsToNoClusterStopsAll(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -36,7 +38,7 @@ const kubernetesLook = 20 * time.Second
 func kubernetesServers(c Cluster) []string {
 	var servers []string
 	for _, m := range c.Machines {
-		if isControlPlane(m) && m.Spec.Approved {
+		if core.IsControlPlane(m) && m.Spec.Approved {
 			servers = append(servers, net.JoinHostPort(m.Spec.Host(), "6443"))
 		}
 	}
@@ -49,7 +51,7 @@ func kubernetesServers(c Cluster) []string {
 // kubernetes gives the way to the cluster's Kubernetes API, made anew when its addresses changed; nil and why where there is none.
 func (w *worker) kubernetes(desired Cluster) (Kubernetes, string) {
 	if w.agent.config.OpenKubernetes == nil {
-		return nil, errNoKubernetes.Error()
+		return nil, gate.ErrNoKubernetes.Error()
 	}
 	servers := kubernetesServers(desired)
 	if w.kube.api == nil || !slices.Equal(w.kube.servers, servers) || w.kube.bundle != w.bundle {
@@ -63,7 +65,7 @@ func (w *worker) kubernetes(desired Cluster) (Kubernetes, string) {
 }
 
 // lookAtKubernetes asks the Kubernetes API what it says of the cluster's machines.
-func (w *worker) lookAtKubernetes(ctx context.Context, desired Cluster, in *Input) *KubernetesView {
+func (w *worker) lookAtKubernetes(ctx context.Context, desired Cluster, in *core.Input) *KubernetesView {
 	view := &KubernetesView{Nodes: map[string]kube.Node{}, Drain: w.kube.drain, DrainOf: w.kube.drainOf}
 	api, problem := w.kubernetes(desired)
 	if problem != "" {
@@ -77,46 +79,6 @@ func (w *worker) lookAtKubernetes(ctx context.Context, desired Cluster, in *Inpu
 		view.Problem = w.agent.scrubber.Text(err.Error())
 		return view
 	}
-	view.match(in, nodes)
+	core.MatchNodes(view, in, nodes)
 	return view
-}
-
-// match finds the machine behind each Node. What a machine says that it is called counts only where Git says it too, or where the Node lies
-// at the address in Git.
-func (v *KubernetesView) match(in *Input, nodes []kube.Node) {
-	var machines []kube.Identity
-	for _, name := range in.names() {
-		uuid := in.uuid(name)
-		one := kube.Identity{Name: name, SameUUID: func(other string) bool { return talos.SameUUID(uuid, other) }, Names: []string{in.hostname(name)}}
-		if m := in.Cluster.Machine(name); m != nil {
-			one.Declared = []string{m.Spec.Hostname, m.Spec.Host()}
-		} else {
-			one.Declared = []string{host(in.remembered(name).Address)}
-		}
-		machines = append(machines, one)
-	}
-	v.Nodes, v.Strangers, v.Doubts = kube.Match(machines, nodes)
-}
-
-// names are the machines in Git and those that only the state knows, sorted.
-func (in *Input) names() []string {
-	var names []string
-	for _, m := range in.Cluster.Machines {
-		names = append(names, m.Metadata.Name)
-	}
-	for name := range in.State.Machines {
-		if in.Cluster.Machine(name) == nil {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// uuid is the UUID of a machine by Git, else by the state.
-func (in *Input) uuid(name string) string {
-	if m := in.Cluster.Machine(name); m != nil {
-		return m.Spec.UUID
-	}
-	return in.remembered(name).UUID
 }

@@ -19,6 +19,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 )
@@ -132,7 +133,7 @@ func benchHanging(b *testing.B, machines int) {
 	store := storetest.NewMemory()
 	sizes := append([]int{machines}, slices.Repeat([]int{10}, 20)...)
 	world := newSettledWorldOf(b, sizes, statefile.LocationHash(store), farAway)
-	timing := DefaultTiming()
+	timing := core.DefaultTiming()
 	timing.Observe = time.Hour // they hang until the benchmark lets them go
 	clock := clocktesting.NewFakeClock(time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC))
 	f := world.newAgent(b, store, Config{Leases: []ShardLease{&heldLease{token: 1}}, Clock: clock, Clocks: statefile.SystemClocks(), Timing: timing})
@@ -273,7 +274,7 @@ func (f *loadedFleet) minute(ctx context.Context) {
 		agent.agent.pollOnce(ctx)
 	}
 	for second := 0; second < 60; second += int(statefile.LeaseRenew / time.Second) {
-		if second%int(DefaultTiming().Steady/time.Second) == 0 {
+		if second%int(core.DefaultTiming().Steady/time.Second) == 0 {
 			f.passes(ctx)
 		}
 		f.clock.Step(statefile.LeaseRenew)

@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -95,7 +96,7 @@ func (l *lab) cutLearner(ctx context.Context, name string) {
 	for ctx.Err() == nil {
 		o := client.Observe(ctx, talos.Target{Name: first.Name(), Endpoint: first.Address(), ControlPlane: true})
 		for _, m := range o.Etcd.Members {
-			if memberHosts(m)[0] == node.Address() && m.Name != "" && m.Learner {
+			if core.MemberHosts(m)[0] == node.Address() && m.Name != "" && m.Learner {
 				node.PowerCycle()
 				return
 			}

@@ -10,6 +10,8 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -73,7 +75,7 @@ func (m *model) beat() {
 	}
 }
 
-func (m *model) lookAtKubernetes(in *Input) *KubernetesView {
+func (m *model) lookAtKubernetes(in *core.Input) *KubernetesView {
 	m.beat()
 	view := &KubernetesView{Problem: m.kubernetes, Nodes: map[string]kube.Node{}, Drain: m.drain, DrainOf: m.drainOf}
 	if m.kubernetes != "" {
@@ -85,7 +87,7 @@ func (m *model) lookAtKubernetes(in *Input) *KubernetesView {
 			nodes = append(nodes, *node.kubernetes)
 		}
 	}
-	view.match(in, nodes)
+	core.MatchNodes(view, in, nodes)
 	return view
 }
 
@@ -142,9 +144,9 @@ func (d *drive) operation(t testing.TB, name, action, machine string, options ma
 	if kind != "node" {
 		action = ""
 	}
-	at := stamp(d.model.now)
+	at := core.Stamp(d.model.now)
 	text := operationText(name, d.cluster.Object.Spec.ID, at, time.Hour, data)
-	d.state = cloneState(d.state)
+	d.state = core.CloneState(d.state)
 	if d.begun == nil {
 		d.begun = map[string]string{}
 	}
@@ -157,8 +159,8 @@ func (d *drive) operation(t testing.TB, name, action, machine string, options ma
 // resume does what a signed resume does to the operation that it names.
 func (d *drive) resume(t testing.TB, name string) {
 	t.Helper()
-	d.state = cloneState(d.state)
+	d.state = core.CloneState(d.state)
 	op := operationNamed(d.state, name)
 	require.Equal(t, statefile.OperationPaused, op.Phase)
-	goesOn(op, stamp(d.model.now))
+	ops.GoesOn(op, core.Stamp(d.model.now))
 }

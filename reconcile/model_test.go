@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -370,17 +371,17 @@ func (m *model) apply(a Action) (statefile.Outcome, error) {
 		m.said = m.kept
 		return statefile.OutcomeUnknown, nil
 	}
-	if a.Kind.idempotent() || a.Kind == ActDeleteNode {
+	if core.Idempotent(a.Kind) || a.Kind == ActDeleteNode {
 		m.askKubernetes(a)
 		return statefile.OutcomeOK, nil
 	}
-	carrier := m.nodes[a.carrier()]
+	carrier := m.nodes[core.Recipient(a)]
 	boot := carrier.bootID()
 	if a.Kind == ActFirstConfig {
 		boot = carrier.fingerprint()
 	}
 	if !carrier.up || boot != a.Boot {
-		return "", fmt.Errorf("%s is gone", a.carrier())
+		return "", fmt.Errorf("%s is gone", core.Recipient(a))
 	}
 	node := m.nodes[a.Machine]
 	m.accepted[string(a.Kind)+" "+a.Machine]++

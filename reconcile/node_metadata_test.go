@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/gate"
 )
 
 func TestWorkerLabelsAndTaints_ReachNode(t *testing.T) {
@@ -31,7 +32,7 @@ func TestWorkerLabelsAndTaints_ReachNode(t *testing.T) {
 	node := apply("agent-1", spec)
 	require.Subset(t, node.Metadata, []string{"node-role.kubernetes.io/worker=", "rack=a", "dedicated=db:NoSchedule"})
 
-	require.NoError(t, api.(nodeUpdater).UpdateNode(t.Context(), node, []string{"foreign:NoSchedule"}, []string{"dedicated=db:NoSchedule"}))
+	require.NoError(t, api.(gate.NodeUpdater).UpdateNode(t.Context(), node, []string{"foreign:NoSchedule"}, []string{"dedicated=db:NoSchedule"}))
 	require.ElementsMatch(t, []string{"foreign:NoSchedule", "dedicated=db:NoSchedule"}, apply("agent-2", spec).Taints)
 
 	node = apply("agent-3", "  taints: ['gpu:NoSchedule']\n")

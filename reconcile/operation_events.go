@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -42,7 +43,7 @@ func operationEvents(before, next *statefile.State) []statefile.Event {
 	}
 	if len(skipped) > 0 {
 		named := skipped[:min(len(skipped), mostNamed)]
-		message := fmt.Sprintf("skipped %s that existed when the state was created: %s", numbered(len(skipped), "operation"), strings.Join(named, ", "))
+		message := fmt.Sprintf("skipped %s that existed when the state was created: %s", ops.Numbered(len(skipped), "operation"), strings.Join(named, ", "))
 		if len(named) < len(skipped) {
 			message += fmt.Sprintf(" and %d more", len(skipped)-len(named))
 		}
@@ -50,7 +51,7 @@ func operationEvents(before, next *statefile.State) []statefile.Event {
 	}
 	if before.RefusedMore == 0 && next.RefusedMore > 0 {
 		events = append(events, statefile.Event{Action: "OperationsRefused", Message: fmt.Sprintf("%s refused than the %d that are named; "+
-			"they are counted", isOrAre(next.RefusedMore, "more operation"), mostRefused)})
+			"they are counted", ops.IsOrAre(next.RefusedMore, "more operation"), ops.MaxRefused)})
 	}
 	return events
 }
@@ -88,7 +89,7 @@ func operationEvent(op *statefile.OperationState, action, message string) statef
 		details["pause"] = fmt.Sprint(op.Pause)
 	}
 	machine := ""
-	if op.Kind != string(schema.OperationEtcdBackup) && !isControl(schema.OperationKind(op.Kind)) {
+	if op.Kind != string(schema.OperationEtcdBackup) && !ops.IsControl(schema.OperationKind(op.Kind)) {
 		machine = op.Target
 	}
 	return statefile.Event{Action: action, Machine: machine, Operation: op.Digest, Message: message, Details: details}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -251,7 +252,7 @@ func (k killed) completed(t *testing.T, w *world) {
 	for call, count := range w.model.accepted {
 		kind := ActionKind(strings.Fields(call)[0])
 		switch {
-		case kind.idempotent(): // is made again as often as need be
+		case core.Idempotent(kind): // is made again as often as need be
 		case slices.Contains(k.unsure, kind):
 			require.LessOrEqual(t, count, 1+resumed, call)
 		default:

@@ -17,6 +17,8 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -70,7 +72,7 @@ func (m *mortals) newWorld(t *testing.T, script string) *world {
 	s.drive.overlay, s.drive.operations, s.drive.begun = s.overlay, nil, nil
 	s.drive.cluster.Object.Spec.ID = schema.ClusterID(m.bundle.ClusterID())
 	clear(w.model.accepted)
-	state := cloneState(s.drive.state)
+	state := core.CloneState(s.drive.state)
 	require.Nil(t, state.Intent)
 	state.OperationsFrom = "c0"
 	require.NoError(t, w.handle("nobody").Create(t.Context(), state))
@@ -96,7 +98,7 @@ func (w *world) sign(name, body string) {
 	text := operationText(name, schema.ClusterID(w.bundle.ClusterID()), w.model.now, 4*time.Hour, body)
 	read, refusal := operation.Read(name+".yaml", []byte(text))
 	require.Nil(w.t, refusal, "%s: %+v", text, refusal)
-	w.files = append(w.files, Submitted{Source: sourceGit, File: "operations/" + name + ".yaml", Data: []byte(text), Digest: operation.Digest([]byte(text)),
+	w.files = append(w.files, Submitted{Source: core.SourceGit, File: "operations/" + name + ".yaml", Data: []byte(text), Digest: operation.Digest([]byte(text)),
 		Kind: read.Spec.Kind, ExpiresAt: read.Spec.ExpiresAt, Signature: w.alice.sign(text, operation.Namespaces(read.Spec, false)[0])})
 }
 
@@ -112,7 +114,7 @@ type mortal struct {
 func (w *world) mortal(dies func(string) bool) *mortal {
 	w.agents++
 	p := newTap(dies)
-	agent := New(Config{Leases: []ShardLease{&heldLease{token: uint64(w.agents)}}, Mark: "mark", Timing: DefaultTiming(), Clock: modelClock{model: w.model},
+	agent := New(Config{Leases: []ShardLease{&heldLease{token: uint64(w.agents)}}, Mark: "mark", Timing: core.DefaultTiming(), Clock: modelClock{model: w.model},
 		Clocks: modelClocks{w.model}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 		OpenKubernetes: func(*talos.Bundle, []string) (Kubernetes, error) {
 			return tappedKubernetes{tap: p, inner: modelKubernetes{w.model}}, nil
@@ -132,18 +134,18 @@ func (m *mortal) once(ctx context.Context) error {
 	}
 	age := m.writerAge()
 	in := m.world.story.drive.input()
-	in.State, in.WriterAge = cloneState(state), &age
+	in.State, in.WriterAge = core.CloneState(state), &age
 	m.settleUnsent(in.State)
 	in.Operations = &Operations{Commit: "c1", Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{}, Signers: m.world.signers,
 		Refused: map[string]*operation.Refusal{}, Files: m.world.files, Begun: m.begun, Taken: m.taken, Judged: m.judged}
-	plan := Decide(in)
+	plan := decide.Decide(in)
 	if plan.NeedKubernetes {
 		in.Kubernetes = m.lookAtKubernetes(ctx, in.Cluster, &in)
-		plan = Decide(in)
+		plan = decide.Decide(in)
 	}
 	if plan.NeedBackups {
 		in.Backups = m.world.story.drive.listing
-		plan = Decide(in)
+		plan = decide.Decide(in)
 	}
 	if err := m.store(ctx, state, plan); err != nil {
 		return err
@@ -185,7 +187,7 @@ func (m *mortal) keep(ctx context.Context) error {
 		change := func(what string, f func(*statefile.BackupRequest)) error {
 			return m.state.Swap(ctx, func(s *statefile.State) error { f(s.Backups[name].Request); return nil }, statefile.Event{Action: what})
 		}
-		at := stamp(m.world.model.now)
+		at := core.Stamp(m.world.model.now)
 		switch {
 		case r.Started.IsZero():
 			m.snapshot = true

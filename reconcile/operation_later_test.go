@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -90,7 +93,7 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 	}}
 	d.wanted = "config-2"
 	for range 50 {
-		if plan := Decide(d.input()); plan.Next.Rollout != nil && plan.Next.Rollout.Phase == phaseDrain {
+		if plan := decide.Decide(d.input()); plan.Next.Rollout != nil && plan.Next.Rollout.Phase == converge.PhaseDrain {
 			d.state = plan.Next
 			break
 		}
@@ -100,7 +103,7 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 	require.NotNil(t, d.state.Lock)
 	require.Nil(t, d.state.Rollout.Evacuation, "Kubernetes wasn't looked at yet")
 	d.cluster.Object.Spec.ControlPlane.Count = 1
-	plan := Decide(d.input())
+	plan := decide.Decide(d.input())
 	require.Nil(t, plan.Next.Lock)
 	require.Nil(t, plan.Next.Rollout)
 	require.Empty(t, plan.Actions)
@@ -112,10 +115,10 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	d := newDrive(newModel(1, 1), 1)
 	d.overlay = map[string]func(*Seen){"w-1": func(seen *Seen) { *seen = Seen{Observation: talos.Observation{Problem: "no route"}} }}
 	in := d.input()
-	next := cloneState(d.state)
-	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: phaseReboot}
+	next := core.CloneState(d.state)
+	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: converge.PhaseReboot}
 	intent := statefile.Intent{Action: string(ActReboot), Machine: "w-1", BootID: "boot-2", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
-	resolveRolledReboot(&in, next, intent)
+	converge.ResolveRolledReboot(&in, next, intent)
 	require.Contains(t, next.Rollout.Stopped, "look at its console")
 	require.NotContains(t, next.Rollout.Stopped, "run-op node reboot", "no call reaches it")
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -18,7 +21,7 @@ import (
 type pile struct {
 	t     *testing.T
 	alice *signer
-	in    Input
+	in    core.Input
 	// judged is how many verdicts were come to.
 	judged int
 }
@@ -29,14 +32,14 @@ func newPile(t *testing.T) *pile {
 	cluster := &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}}
 	cluster.Spec.ID = "1f3a9c0d2b4e6f78"
 	now := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	return &pile{t: t, alice: alice, in: Input{Cluster: Cluster{Object: cluster, Commit: "c1"}, Now: now, Timing: DefaultTiming(),
+	return &pile{t: t, alice: alice, in: core.Input{Cluster: Cluster{Object: cluster, Commit: "c1"}, Now: now, Timing: core.DefaultTiming(),
 		State:      &statefile.State{SchemaVersion: 1, Origin: statefile.OriginNew, OperationsFrom: "c0", Writer: statefile.Writer{ID: "a", Epoch: 1}},
 		Operations: &Operations{Commit: "c1", Nonce: "n", Refused: map[string]*operation.Refusal{}, Signers: signersOf(t, alice.line("alice", `namespaces="ichor-operation@prod"`))}}}
 }
 
 func (p *pile) add(name, file string, signature []byte) *Submitted {
 	text := operationText(name, "1f3a9c0d2b4e6f78", p.in.Now, time.Hour, nodeBody("w-1", "4c4c4544-0039-3510-8052-b4c04f4e3731", "reboot"))
-	p.in.Operations.Files = append(p.in.Operations.Files, Submitted{Source: sourceGit, File: file, Data: []byte(text), Signature: signature,
+	p.in.Operations.Files = append(p.in.Operations.Files, Submitted{Source: core.SourceGit, File: file, Data: []byte(text), Signature: signature,
 		Digest: operation.Digest([]byte(text)), ExpiresAt: p.in.Now.Add(time.Hour)})
 	return &p.in.Operations.Files[len(p.in.Operations.Files)-1]
 }
@@ -44,8 +47,8 @@ func (p *pile) add(name, file string, signature []byte) *Submitted {
 // pass decides, and gives what became of the operations.
 func (p *pile) pass() []statefile.Event {
 	p.t.Helper()
-	plan := Decide(p.in)
-	require.LessOrEqual(p.t, len(plan.Refused), mostJudged)
+	plan := decide.Decide(p.in)
+	require.LessOrEqual(p.t, len(plan.Refused), ops.MaxVerified)
 	p.judged += len(plan.Refused)
 	maps.Copy(p.in.Operations.Refused, plan.Refused)
 	events := operationEvents(p.in.State, plan.Next)
@@ -59,7 +62,7 @@ func (p *pile) settle() (events int) {
 	for pass := range 100 {
 		before := p.judged
 		got := p.pass()
-		require.LessOrEqual(p.t, len(got), 2*mostNew+1, "pass %d", pass) // accepted, and refused at its start
+		require.LessOrEqual(p.t, len(got), 2*ops.MaxNew+1, "pass %d", pass) // accepted, and refused at its start
 		if events += len(got); len(got) == 0 && p.judged == before {
 			return events
 		}
@@ -89,14 +92,14 @@ func TestAFileWhoseNameActsOnATerminalIsRefusedOnce(t *testing.T) {
 
 func TestVerdictsThatChangeAllAtOnceAreTakenInAFewAtATime(t *testing.T) {
 	p := newPile(t)
-	for n := range mostRefused + 50 {
+	for n := range ops.MaxRefused + 50 {
 		name := fmt.Sprintf("reboot-%03d", n)
 		p.add(name, "operations/"+name+".yaml", nil)
 	}
-	require.Equal(t, mostRefused+1, p.settle(), "each that is named, and that more are counted")
+	require.Equal(t, ops.MaxRefused+1, p.settle(), "each that is named, and that more are counted")
 	require.Equal(t, 50, p.in.State.RefusedMore)
 	p.change(func(Submitted) []byte { return []byte("forged") })
-	require.Equal(t, mostRefused, p.settle())
+	require.Equal(t, ops.MaxRefused, p.settle())
 	p.change(func(f Submitted) []byte { return p.alice.sign(string(f.Data), "ichor-operation@prod") })
 	p.settle()
 	for _, op := range p.in.State.Operations {
@@ -107,7 +110,7 @@ func TestVerdictsThatChangeAllAtOnceAreTakenInAFewAtATime(t *testing.T) {
 
 func TestAFloodOfFilesIsJudgedOnceAndAFewAtATimeAndHidesNoGoodOne(t *testing.T) {
 	p := newPile(t)
-	mallory, many := newSigner(t), 3*mostJudged
+	mallory, many := newSigner(t), 3*ops.MaxVerified
 	for n := range many {
 		name := fmt.Sprintf("flood-%03d", n)
 		f := p.add(name, "operations/"+name+".yaml", nil)
@@ -117,7 +120,7 @@ func TestAFloodOfFilesIsJudgedOnceAndAFewAtATimeAndHidesNoGoodOne(t *testing.T) 
 	good.Signature = p.alice.sign(string(good.Data), "ichor-operation@prod")
 	p.settle()
 	require.Equal(t, many, p.judged)
-	require.Equal(t, many-mostRefused, p.in.State.RefusedMore)
+	require.Equal(t, many-ops.MaxRefused, p.in.State.RefusedMore)
 	require.False(t, operationNamed(p.in.State, "zealous").AcceptedAt.IsZero())
 	require.Empty(t, p.pass())
 	require.Equal(t, many, p.judged, "what was judged once is not judged again")

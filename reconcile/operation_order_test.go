@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -19,7 +20,7 @@ func (w *world) planOf() OperationPlan {
 	file := w.files[len(w.files)-1]
 	op, refusal := operation.Read(file.File, file.Data)
 	require.Nil(w.t, refusal)
-	return DescribeOperation(w.story.drive.cluster, w.state(), op)
+	return ops.DescribeOperation(w.story.drive.cluster, w.state(), op)
 }
 
 // reach runs an agent until an operation is in a phase.
@@ -204,8 +205,8 @@ func TestPlan_MatchesCalls(t *testing.T) {
 
 func TestRestorePlan_AvoidsLastTarget(t *testing.T) {
 	s := restorable()
-	s.next.LastRestore = &statefile.RestoreRecord{Target: "cp-1"}
-	plan := DescribeRestore(s.in.Cluster, s.next, &schema.TalosOperation{Spec: s.spec}, RestoreKnown{Seen: s.in.Seen})
+	s.Next.LastRestore = &statefile.RestoreRecord{Target: "cp-1"}
+	plan := ops.DescribeRestore(s.In.Cluster, s.Next, &schema.TalosOperation{Spec: s.Spec}, RestoreKnown{Seen: s.In.Seen})
 	steps := strings.Join(plan.Steps, "\n")
 	require.Contains(t, steps, "cp-3 gets the snapshot")
 	require.Contains(t, steps, "cp-1 is rebooted")

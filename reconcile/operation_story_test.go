@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -74,7 +75,7 @@ func (o *storyOperations) input(d *drive) *Operations {
 	}
 	for _, op := range d.state.Operations {
 		if _, is := o.files[op.File]; !is {
-			in.Gone[placed(op.Source, op.File)] = true
+			in.Gone[core.FileLocation(op.Source, op.File)] = true
 		}
 	}
 	return in
@@ -89,7 +90,7 @@ func (o *storyOperations) begin(plan Plan) bool {
 		o.judged[digest] = true
 	}
 	for _, order := range plan.Backups {
-		require.NoError(o.s.t, order.place(o.s.drive.state))
+		require.NoError(o.s.t, core.RecordBackupOrder(order, o.s.drive.state))
 	}
 	for _, b := range plan.Begin {
 		if had, is := o.once[b.Digest]; is && had != b.Nonce {
@@ -160,16 +161,16 @@ func (s *story) doOperation(command string, arguments []string, options map[stri
 	case "run-existing":
 		s.ops().existing[arguments[0]] = true
 	case "remember-state":
-		s.kept = cloneState(s.drive.state)
+		s.kept = core.CloneState(s.drive.state)
 	case "put-back-state": // and accepted, since it is refused otherwise; by the process that ran meanwhile: put-back-state alive
-		s.drive.state = cloneState(s.kept)
+		s.drive.state = core.CloneState(s.kept)
 		if len(arguments) == 0 {
 			s.drive.state.Writer.Epoch += 10
 			s.drive.operations.forget()
 		}
 	case "accept": // a person accepts the state, and with it the time of this machine
-		s.drive.state = cloneState(s.drive.state)
-		s.drive.state.Latest = stamp(s.drive.model.now)
+		s.drive.state = core.CloneState(s.drive.state)
+		s.drive.state.Latest = core.Stamp(s.drive.model.now)
 	case "own-node": // the agent runs on it
 		s.ops().own = arguments[0]
 	case "clock": // the agent's clock is set
@@ -221,7 +222,7 @@ func (s *story) file(arguments []string, options map[string]string) {
 	if cluster := options["cluster"]; cluster != "" {
 		text = strings.Replace(text, "    name: prod\n", "    name: "+cluster+"\n", 1)
 	}
-	f := Submitted{Source: cmp.Or(options["source"], sourceGit), File: s.fileNamed(cmp.Or(options["as"], name)), Data: []byte(text),
+	f := Submitted{Source: cmp.Or(options["source"], core.SourceGit), File: s.fileNamed(cmp.Or(options["as"], name)), Data: []byte(text),
 		Digest: operation.Digest([]byte(text)), ExpiresAt: created.Add(life)}
 	if arguments[1] == "resume" || arguments[1] == "cancel" {
 		f.Kind = schema.OperationKind(arguments[1])
@@ -243,7 +244,7 @@ func (s *story) signature(text string, options map[string]string) []byte {
 
 // forge changes an operation in the state as somebody could who holds the cluster's secrets.
 func (s *story) forge(name string, options map[string]string) {
-	s.drive.state = cloneState(s.drive.state)
+	s.drive.state = core.CloneState(s.drive.state)
 	op := operationNamed(s.drive.state, name)
 	if op != nil && op.AcceptedAt.IsZero() {
 		s.drive.state.Operations = slices.DeleteFunc(s.drive.state.Operations, func(o *statefile.OperationState) bool { return o == op })
@@ -251,7 +252,7 @@ func (s *story) forge(name string, options map[string]string) {
 	}
 	if op == nil { // it was never accepted: its file is put there as if it had been
 		f := s.ops().files[s.fileNamed(name)]
-		op = &statefile.OperationState{Name: name, Digest: f.Digest, Source: sourceGit, File: f.File, Data: string(f.Data), Signature: string(f.Signature),
+		op = &statefile.OperationState{Name: name, Digest: f.Digest, Source: core.SourceGit, File: f.File, Data: string(f.Data), Signature: string(f.Signature),
 			AcceptedAt: s.drive.model.now, JudgedAt: s.drive.model.now, FirstSeen: s.drive.model.now, ExpiresAt: f.ExpiresAt}
 		s.drive.state.Operations = append(s.drive.state.Operations, op)
 	}
@@ -265,7 +266,7 @@ func (s *story) forge(name string, options map[string]string) {
 	if options["digest"] == "new" {
 		op.Digest = operation.Digest([]byte(op.Data))
 	}
-	s.drive.state.Lock = &statefile.Lock{Holder: operationLock(op.Digest), Reason: "forged", Since: stamp(s.drive.model.now)}
+	s.drive.state.Lock = &statefile.Lock{Holder: core.OperationLock(op.Digest), Reason: "forged", Since: core.Stamp(s.drive.model.now)}
 }
 
 // showOperations prints the operations of which there is news, and who has the lock.
@@ -298,7 +299,7 @@ func (s *story) showOperations() {
 
 func (s *story) holderOf(l *statefile.Lock) string {
 	for _, op := range s.drive.state.Operations {
-		if operationLock(op.Digest) == l.Holder {
+		if core.OperationLock(op.Digest) == l.Holder {
 			return op.Name
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -54,7 +55,7 @@ func TestAnOperationThatWaitsWritesNothing(t *testing.T) {
 				_, err := d.pass()
 				require.NoError(t, err)
 				d.model.tick(2 * time.Second)
-				require.True(t, sameState(before, d.state), "a pass that changes nothing writes nothing")
+				require.True(t, core.SameState(before, d.state), "a pass that changes nothing writes nothing")
 			}
 		})
 	}

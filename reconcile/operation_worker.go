@@ -13,6 +13,8 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -85,11 +87,11 @@ func (w *worker) operations(ctx context.Context, desired Cluster, state *statefi
 		if op.Phase != statefile.OperationPending {
 			continue
 		}
-		if op.Source == sourceInbox {
-			ops.Gone[placed(op.Source, op.File)] = w.inbox.problem == "" && !w.inbox.more && !slices.ContainsFunc(w.inbox.files, func(s Submitted) bool { return s.shown() == op.File })
+		if op.Source == core.SourceInbox {
+			ops.Gone[core.FileLocation(op.Source, op.File)] = w.inbox.problem == "" && !w.inbox.more && !slices.ContainsFunc(w.inbox.files, func(s Submitted) bool { return core.FileName(s) == op.File })
 		} else if _, err := fs.Stat(head.Tree, op.File); errors.Is(err, fs.ErrNotExist) {
 			// A name that acts on terminals stands cleaned in the state.
-			ops.Gone[placed(op.Source, op.File)] = !slices.ContainsFunc(w.opFiles.files, func(s Submitted) bool { return s.shown() == op.File })
+			ops.Gone[core.FileLocation(op.Source, op.File)] = !slices.ContainsFunc(w.opFiles.files, func(s Submitted) bool { return core.FileName(s) == op.File })
 		}
 	}
 	return ops
@@ -118,7 +120,7 @@ func gitOperations(f *fleetAt, cluster, id string) []Submitted {
 			return
 		}
 		seen[file] = true
-		s := Submitted{Source: sourceGit, File: file, Data: data, Digest: digest, Kind: kind, ExpiresAt: expires}
+		s := Submitted{Source: core.SourceGit, File: file, Data: data, Digest: digest, Kind: kind, ExpiresAt: expires}
 		if _, signature, err := f.fleet.ReadRef(file, schema.FileRef{File: path.Base(file) + operation.SignatureSuffix}); err == nil {
 			s.Signature = signature
 		}
@@ -139,7 +141,7 @@ func gitOperations(f *fleetAt, cluster, id string) []Submitted {
 		if ref.Name != cluster && ref.ID != id && !(f.fleet.Cluster(ref.Name) == nil && mine(f.fleet.ClusterFor(op.Source.File, ref.Name))) {
 			continue
 		}
-		if carriedOut(op.Spec) { // what isn't yet is left alone, and said
+		if ops.Supported(op.Spec) { // what isn't yet is left alone, and said
 			add(op.Source.File, op.Raw, operation.Digest(op.Raw), op.Spec.Kind, op.Spec.ExpiresAt)
 		}
 	}
@@ -159,7 +161,7 @@ func (w *worker) inboxDue(ctx context.Context, state *statefile.State, gitProble
 		}
 	}
 	waiting := slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
-		return op.Phase == statefile.OperationPending && op.Source == sourceInbox
+		return op.Phase == statefile.OperationPending && op.Source == core.SourceInbox
 	})
 	age := w.agent.clock.Since(w.inbox.at)
 	return rang || waiting || w.inbox.at.IsZero() || age < 0 || age >= interval
@@ -221,7 +223,7 @@ func (w *worker) readInbox(ctx context.Context, state *statefile.State, gitProbl
 			w.tell("inbox "+file.Key, file.Problem, func() { w.log.Warn("a file of the inbox is passed over", "file", file.Key, "problem", file.Problem) })
 			continue
 		}
-		s := Submitted{Source: sourceInbox, File: file.Key, Data: file.Data, Signature: file.Signature, Digest: operation.Digest(file.Data)}
+		s := Submitted{Source: core.SourceInbox, File: file.Key, Data: file.Data, Signature: file.Signature, Digest: operation.Digest(file.Data)}
 		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil {
 			s.Kind, s.ExpiresAt = op.Spec.Kind, op.Spec.ExpiresAt
 		}
@@ -237,13 +239,13 @@ func (w *worker) beginOperations(ctx context.Context, plan Plan) (settled bool, 
 		switch {
 		case err == nil:
 			w.begun[b.Digest] = b.Nonce
-			w.log.Info("the operation begins", "operation", b.Name, "digest", short(b.Digest))
+			w.log.Info("the operation begins", "operation", b.Name, "digest", core.Short(b.Digest))
 		case errors.As(err, &before):
 			w.taken[b.Digest] = before.Error()
 		case errors.Is(err, statefile.ErrOtherWriter), errors.Is(err, statefile.ErrNotWriter):
 			return false, w.fenced(err)
 		case errors.Is(err, statefile.ErrPermission), errors.Is(err, statefile.ErrNewerSchema):
-			w.unbegun[unbegun(b.Digest, b.Pause)] = w.agent.scrubber.Text(fmt.Sprintf("the operation %s can't begin: %v", b.Name, err))
+			w.unbegun[core.StartKey(b.Digest, b.Pause)] = w.agent.scrubber.Text(fmt.Sprintf("the operation %s can't begin: %v", b.Name, err))
 		default:
 			return false, trouble("StateUnavailable", "the operation %s can't begin: %w", b.Name, err)
 		}
@@ -256,7 +258,7 @@ func (w *worker) beginOperations(ctx context.Context, plan Plan) (settled bool, 
 func (w *worker) sayOperations(next *statefile.State) {
 	for _, op := range next.Operations {
 		w.tell("operation "+op.Digest+op.File, fmt.Sprint(op.Phase, op.Step, op.Pause, op.Refusal), func() {
-			args := []any{"operation", op.Name, "digest", short(op.Digest), "phase", op.Phase, "what", strings.TrimSpace(op.Kind + " " + op.Action),
+			args := []any{"operation", op.Name, "digest", core.Short(op.Digest), "phase", op.Phase, "what", strings.TrimSpace(op.Kind + " " + op.Action),
 				"target", op.Target, "message", op.Message}
 			if op.Step != "" {
 				args = append(args, "step", op.Step)

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -52,11 +53,6 @@ func (w *worker) rested() bool {
 	return w.idle && age >= 0 && age < w.agent.timing.Reread
 }
 
-// idle says whether a plan leaves everything as it is.
-func (p Plan) idle(state *statefile.State) bool {
-	return len(p.Actions) == 0 && len(p.Begin) == 0 && len(p.Backups) == 0 && p.Restore == nil && p.Resolved == nil && !p.Busy && sameState(state, p.Next)
-}
-
 // passWith makes a pass with the state as it is in the store, or as it is remembered; errFromMemory then says that this isn't enough.
 func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, error) {
 	w.idle = false
@@ -82,7 +78,7 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	desired := in.Cluster
 	w.reportForcePush(state, plan.Next)
 	redactMessages(plan.Next, w.agent.scrubber) // before comparing: the stored messages are redacted
-	idle := plan.idle(state)
+	idle := core.Idle(plan, state)
 	if remembered && !idle {
 		return 0, errFromMemory
 	}
@@ -117,13 +113,13 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 }
 
 // plan selects the revision, validating commits against the evidence in latest, and decides.
-func (w *worker) plan(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision, gitProblem string) (Plan, Input, error) {
+func (w *worker) plan(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision, gitProblem string) (Plan, core.Input, error) {
 	if err := w.selectRevision(ctx, state, latest, head); err != nil {
-		return Plan{}, Input{}, err
+		return Plan{}, core.Input{}, err
 	}
 	desired, next, err := w.desired(ctx, state, head, gitProblem)
 	if err != nil {
-		return Plan{}, Input{}, err
+		return Plan{}, core.Input{}, err
 	}
 	return w.decide(ctx, desired, state, next, w.operations(ctx, desired, state, head, gitProblem))
 }
@@ -265,7 +261,7 @@ func (w *worker) listBackups(ctx context.Context, desired Cluster) Listing {
 
 // store writes the decided state where it differs from the one that was read. A pass that changes nothing writes nothing.
 func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan) error {
-	if sameState(state, plan.Next) {
+	if core.SameState(state, plan.Next) {
 		return nil
 	}
 	var events []statefile.Event
@@ -281,18 +277,18 @@ func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan) e
 			Message: "an etcd was found that this state did not bootstrap; none is bootstrapped beside it"})
 	}
 	events = append(events, operationEvents(state, plan.Next)...)
-	next := cloneState(plan.Next)
-	reconciled(state, next, stamp(w.agent.clock.Now()))
+	next := core.CloneState(plan.Next)
+	reconciled(state, next, core.Stamp(w.agent.clock.Now()))
 	err := w.state.Swap(ctx, func(s *statefile.State) error {
-		if !sameState(s, state) {
-			return errStale
+		if !core.SameState(s, state) {
+			return core.ErrStale
 		}
 		audit, latest, writer, backups := s.Audit, s.Latest, s.Writer, s.Backups
-		keep := cloneState(next)
+		keep := core.CloneState(next)
 		*s = *keep
 		s.Audit, s.Latest, s.Writer, s.Backups = audit, latest, writer, backups
 		for _, order := range plan.Backups {
-			if err := order.place(s); err != nil {
+			if err := core.RecordBackupOrder(order, s); err != nil {
 				return err
 			}
 		}
@@ -311,18 +307,4 @@ func reconciled(before, next *statefile.State, now time.Time) {
 			m.LastReconciled = now
 		}
 	}
-}
-
-// sameState says whether two states agree in everything a decision rests on. What each write moves by itself is left out, and so is
-// what is remembered of backups, which are kept beside the passes.
-func sameState(a, b *statefile.State) bool {
-	left, right := *a, *b
-	for _, s := range []*statefile.State{&left, &right} {
-		s.Audit, s.Latest, s.Writer.Since = statefile.AuditHead{}, time.Time{}, time.Time{}
-		s.Backups = nil
-		if len(s.Machines) == 0 {
-			s.Machines = nil
-		}
-	}
-	return reflect.DeepEqual(left, right)
 }

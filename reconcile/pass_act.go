@@ -7,13 +7,17 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
 // act does what the plan asks for, one call at a time; after a call that isn't a first config everything is looked at anew.
-func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in Input) (acted bool, err error) {
+func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.Input) (acted bool, err error) {
 	for _, action := range plan.Actions {
 		base, _ := w.state.Known()
 		if base == nil {
@@ -33,7 +37,7 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in Input) 
 			if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {
 				return false, w.fenced(err)
 			}
-			if action.Kind == ActFirstConfig && errors.Is(err, errUntouched) || action.Kind == ActUpdateNode && !errors.Is(err, errRefused) {
+			if action.Kind == ActFirstConfig && errors.Is(err, gate.ErrUntouched) || action.Kind == ActUpdateNode && !errors.Is(err, gate.ErrRefused) {
 				w.deferred[action.Machine] = deferral{w.agent.scrubber.Text(err.Error()), w.agent.clock.Now().Add(12 * w.agent.timing.Retry)}
 				w.log.Warn("not configured", "machine", action.Machine, "why", err)
 				continue
@@ -43,7 +47,7 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in Input) 
 		if action.Kind == ActUpdateNode {
 			continue
 		}
-		if action.Kind.idempotent() {
+		if core.Idempotent(action.Kind) {
 			return false, nil // pods need a moment to go: the next look comes when the pass is over
 		}
 		acted = true
@@ -63,7 +67,7 @@ func (w *worker) settled(ctx context.Context, base *statefile.State) (*statefile
 	}
 	err := w.state.Swap(ctx, func(s *statefile.State) error {
 		if s.Intent == nil || s.Intent.Nonce != intent.Nonce {
-			return errStale
+			return core.ErrStale
 		}
 		s.Intent = nil
 		return nil
@@ -77,37 +81,37 @@ func (w *worker) settled(ctx context.Context, base *statefile.State) (*statefile
 }
 
 // call puts together what an action is sent with.
-func (w *worker) call(desired Cluster, action Action, in Input, base *statefile.State) (call, error) {
-	carrier, found := reached(desired, base, action.carrier())
-	if !found && !action.Kind.idempotent() { // what is asked of Kubernetes is carried by no machine
-		return call{}, trouble("NotDone", "%s on %s: the machine is neither in Git nor in the state any more", action.Kind, action.Machine)
+func (w *worker) call(desired Cluster, action Action, in core.Input, base *statefile.State) (gate.Call, error) {
+	carrier, found := reached(desired, base, core.Recipient(action))
+	if !found && !core.Idempotent(action.Kind) { // what is asked of Kubernetes is carried by no machine
+		return gate.Call{}, trouble("NotDone", "%s on %s: the machine is neither in Git nor in the state any more", action.Kind, action.Machine)
 	}
-	c := call{action: action, cluster: desired.Object, declared: carrier.uuid, base: base, target: carrier.Target}
-	c.etcd = viewEtcd(&in)
-	c.drained = func(key string, drain kube.Drain) { w.kube.drainOf, w.kube.drain = key, &drain }
+	c := gate.Call{Action: action, Cluster: desired.Object, Declared: carrier.uuid, Base: base, Target: carrier.Target}
+	c.Etcd = core.ViewEtcd(&in)
+	c.Drained = func(key string, drain kube.Drain) { w.kube.drainOf, w.kube.drain = key, &drain }
 	if m, found := reached(desired, base, action.Machine); found {
-		c.worker = !m.ControlPlane
+		c.Worker = !m.ControlPlane
 	}
-	spec := callSpecs[action.Kind]
-	if spec.quorum != leavesEtcdAlone && base.Bootstrap != nil && !c.worker {
-		c.lookAtEtcd = func(ctx context.Context) etcdView { return w.etcdNow(ctx, desired, in) }
+	spec := gate.CallSpecs[action.Kind]
+	if spec.Quorum != gate.LeavesEtcdAlone && base.Bootstrap != nil && !c.Worker {
+		c.ReadEtcd = func(ctx context.Context) core.EtcdView { return w.etcdNow(ctx, desired, in) }
 	}
 	switch {
 	case action.Kind == ActBootstrap:
-		c.against = againstBootstrap(in, base, action.Operation != "")
-	case spec.mode != "":
+		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "")
+	case spec.Mode != "":
 		target := desired.Machine(action.Machine)
 		if target == nil {
-			return call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git", action.Kind, action.Machine)
+			return gate.Call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git", action.Kind, action.Machine)
 		}
 		rendered, err := w.configFor(target, action, in.Seen[action.Machine])
 		if err != nil {
-			return call{}, trouble("RenderFailed", "%w", err)
+			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}
 		if rendered.Digest != action.Digest {
-			return call{}, trouble("NotDone", "the config of %s changed while it was decided on", action.Machine)
+			return gate.Call{}, trouble("NotDone", "the config of %s changed while it was decided on", action.Machine)
 		}
-		c.config = rendered.Bytes
+		c.Config = rendered.Bytes
 	}
 	return c, nil
 }
@@ -121,7 +125,7 @@ type reachable struct {
 // reached says where a machine is reached: by Git, else by what the state remembers of it.
 func reached(desired Cluster, s *statefile.State, name string) (reachable, bool) {
 	if m := desired.Machine(name); m != nil {
-		return reachable{talos.Target{Name: name, Endpoint: m.Spec.Endpoint, ControlPlane: isControlPlane(m)}, m.Spec.UUID}, true
+		return reachable{talos.Target{Name: name, Endpoint: m.Spec.Endpoint, ControlPlane: core.IsControlPlane(m)}, m.Spec.UUID}, true
 	}
 	m := s.Machines[name]
 	if m == nil || m.UUID == "" || m.Address == "" {
@@ -131,11 +135,11 @@ func reached(desired Cluster, s *statefile.State, name string) (reachable, bool)
 }
 
 // etcdNow asks every control plane for its etcd.
-func (w *worker) etcdNow(ctx context.Context, desired Cluster, in Input) etcdView {
+func (w *worker) etcdNow(ctx context.Context, desired Cluster, in core.Input) core.EtcdView {
 	now := in
 	now.Seen = maps.Clone(in.Seen)
 	var targets []talos.Target
-	for _, target := range Targets(desired, in.State) {
+	for _, target := range core.Targets(desired, in.State) {
 		if target.ControlPlane {
 			targets = append(targets, target)
 		}
@@ -143,7 +147,7 @@ func (w *worker) etcdNow(ctx context.Context, desired Cluster, in Input) etcdVie
 	for name, o := range Observe(ctx, w.nodes, targets, w.agent.timing) {
 		now.Seen[name] = Seen{Observation: o, Config: in.Seen[name].Config}
 	}
-	return viewEtcd(&now)
+	return core.ViewEtcd(&now)
 }
 
 func (w *worker) gate() *Gate {
@@ -164,6 +168,6 @@ func (w *worker) notSent(nonce string) {
 // acknowledged and arrived all the same. Nobody could say so later, and a machine that loses its power meanwhile would seem to have done it.
 func (w *worker) settleUnsent(s *statefile.State) {
 	if i := s.Intent; i != nil && i.Outcome == "" && slices.Contains(w.unsent, i.Nonce) {
-		i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, notSent+"writing its intent was not acknowledged in time", stamp(w.agent.clock.Now())
+		i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, steps.NotSent+"writing its intent was not acknowledged in time", core.Stamp(w.agent.clock.Now())
 	}
 }

@@ -2,43 +2,46 @@ package reconcile
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
 // decide looks at the machines and decides; a second time with the listing of the backups where the first asks for it.
-func (w *worker) decide(ctx context.Context, desired Cluster, state, next *statefile.State, operations *Operations) (Plan, Input, error) {
+func (w *worker) decide(ctx context.Context, desired Cluster, state, next *statefile.State, operations *Operations) (Plan, core.Input, error) {
 	identities, err := w.agent.identities()
 	if err != nil {
-		return Plan{}, Input{}, trouble("IdentityUnusable", "the age identity can't be used: %w", err)
+		return Plan{}, core.Input{}, trouble("IdentityUnusable", "the age identity can't be used: %w", err)
 	}
 	w.renewComparer(desired, identities)
 	w.settleUnsent(next)
 	age := w.writerAge()
-	in := Input{Cluster: desired, State: next, WriterAge: &age, Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
+	in := core.Input{Cluster: desired, State: next, WriterAge: &age, Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
 		Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags}
-	in.SetAges(w.known.note(state, w.agent.clocks.Now()))
-	targets := Targets(desired, state)
+	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
+	targets := core.Targets(desired, state)
 	if err := w.look(ctx, desired, targets, &in); err != nil {
-		return Plan{}, Input{}, err
+		return Plan{}, core.Input{}, err
 	}
-	plan := Decide(in)
+	plan := decide.Decide(in)
 	if plan.NeedKubernetes {
 		in.Kubernetes = w.lookAtKubernetes(ctx, desired, &in)
-		plan = Decide(in)
+		plan = decide.Decide(in)
 	}
 	if plan.NeedBackups {
 		listing := w.listBackups(ctx, desired)
 		in.Backups = &listing
 		// Listing may take long, and what hangs on it must rest on what the machines show now.
 		if err := w.look(ctx, desired, targets, &in); err != nil {
-			return Plan{}, Input{}, err
+			return Plan{}, core.Input{}, err
 		}
-		plan = Decide(in)
+		plan = decide.Decide(in)
 	}
 	return plan, in, nil
 }
@@ -56,7 +59,7 @@ func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
 }
 
 // look observes the machines, and compares each with what it should run.
-func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Target, in *Input) error {
+func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
 	seen := Observe(ctx, w.nodes, targets, w.agent.timing)
 	if err := ctx.Err(); err != nil {
 		return err
@@ -77,7 +80,7 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 }
 
 // noteCompared keeps when each machine was last compared with what it should run.
-func (w *worker) noteCompared(desired Cluster, in *Input) {
+func (w *worker) noteCompared(desired Cluster, in *core.Input) {
 	compared := make(map[string]time.Time, len(desired.Machines))
 	for _, m := range desired.Machines {
 		name := m.Metadata.Name
@@ -88,4 +91,16 @@ func (w *worker) noteCompared(desired Cluster, in *Input) {
 		}
 	}
 	w.compared = compared
+}
+
+// nodeNameIn is the Node that the agent runs on as far as it may be one of this cluster's.
+func nodeNameIn(name, cluster string) string {
+	of, node, told := strings.Cut(name, "/")
+	switch {
+	case !told:
+		return name
+	case of == cluster:
+		return node
+	}
+	return ""
 }

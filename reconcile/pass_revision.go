@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -50,7 +52,7 @@ const forcePushed = "the branch was force-pushed"
 
 // refuseRevision records in the state that the cluster has no usable revision, and returns why.
 func (w *worker) refuseRevision(ctx context.Context, state *statefile.State, head *gitsource.Revision, findings []string, why *problem) error {
-	next := cloneState(state)
+	next := core.CloneState(state)
 	next.Revision.Observed, next.Revision.Refused = head.Commit, &statefile.RefusedRevision{Commit: head.Commit, Findings: findings}
 	if next.Ready.Reason != "EtcdSplit" { // which suspends backups
 		next.Ready = w.notReady(state, why.Reason, why.Error())
@@ -81,7 +83,7 @@ func (w *worker) reportForcePush(state, next *statefile.State) {
 func (w *worker) notReady(state *statefile.State, reason, message string) statefile.Condition {
 	since := state.Ready.Since
 	if state.Ready.Reason != reason {
-		since = stamp(w.agent.clock.Now())
+		since = core.Stamp(w.agent.clock.Now())
 	}
 	return statefile.Condition{Type: "Ready", Reason: reason, Message: message, Since: since}
 }
@@ -93,8 +95,8 @@ func (w *worker) desired(ctx context.Context, state *statefile.State, head *gits
 	if desired.Object == nil {
 		return Cluster{}, nil, w.gone(ctx, state)
 	}
-	next := cloneState(state)
-	setAside(next, desired) // before it is asked since when a machine is approved
+	next := core.CloneState(state)
+	steps.SetAside(next, desired) // before it is asked since when a machine is approved
 	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.notYet
 	next.Revision.Refused, next.Revision.Verified = nil, result.verified
 	if len(result.refused) > 0 {
@@ -125,10 +127,10 @@ func (w *worker) gone(ctx context.Context, state *statefile.State) error {
 	commit := w.good.revision.Commit
 	why := trouble("NoCluster", "the TalosCluster %s is no longer in Git (commit %.12s): nothing is done to its machines, which run on as they are",
 		w.name, commit)
-	next := cloneState(state)
+	next := core.CloneState(state)
 	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: w.folded.verified}
 	if next.Ready.Reason != "NoCluster" {
-		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: stamp(w.agent.clock.Now())}
+		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(w.agent.clock.Now())}
 	}
 	if err := w.store(ctx, state, Plan{Next: next}); err != nil {
 		return err
@@ -163,7 +165,7 @@ func (w *worker) approvals(ctx context.Context, desired Cluster, next *statefile
 			memory = &statefile.MachineState{}
 			next.Machines[name] = memory
 		}
-		memory.FirstApproved = stamp(found.Committed)
+		memory.FirstApproved = core.Stamp(found.Committed)
 	}
 	return nil
 }

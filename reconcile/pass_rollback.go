@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -17,12 +18,12 @@ type previousConfig struct {
 //
 // Talos forgets that config at a reboot, and the state holds no secrets, so it is rendered again
 // from Git history. The digest proves that it is exactly what the machine ran.
-func (w *worker) observePrevious(in *Input) {
+func (w *worker) observePrevious(in *core.Input) {
 	b := in.State.Rollback
 	if b == nil {
 		return
 	}
-	seen, _ := in.see(b.Machine)
+	seen, _ := in.Observed(b.Machine)
 	if seen.Active == nil {
 		return
 	}
@@ -31,7 +32,7 @@ func (w *worker) observePrevious(in *Input) {
 	}
 	if p := w.compare.previous; p != nil {
 		if view := p.compare.View(p.machine, seen.Observation); view.Wanted == b.To {
-			seen.previous = &view
+			seen.Previous = &view
 			in.Seen[b.Machine] = seen
 		}
 	}
@@ -68,7 +69,7 @@ func (w *worker) findPrevious(machine, digest string, o talos.Observation) (foun
 
 // configFor renders the config that an action sends.
 func (w *worker) configFor(m *schema.TalosMachine, action Action, seen Seen) (*talos.Rendered, error) {
-	if p := w.compare.previous; seen.previous != nil && p.digest == action.Digest {
+	if p := w.compare.previous; seen.Previous != nil && p.digest == action.Digest {
 		return p.compare.Desired(p.machine, seen.Observation)
 	}
 	return w.compare.Desired(m, seen.Observation)

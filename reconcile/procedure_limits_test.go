@@ -9,6 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/forecast"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -34,10 +40,10 @@ func (d *drive) without(t *testing.T, minutes int, name string, kinds ...ActionK
 	t.Helper()
 	for range minutes {
 		in := d.input()
-		plan := Decide(in)
+		plan := decide.Decide(in)
 		if plan.NeedKubernetes {
 			in.Kubernetes = d.model.lookAtKubernetes(&in)
-			plan = Decide(in)
+			plan = decide.Decide(in)
 		}
 		if len(plan.Actions) > 0 && slices.Contains(kinds, plan.Actions[0].Kind) {
 			d.state = plan.Next
@@ -55,7 +61,7 @@ func TestAnOperationWhoseCallIsNeverBegunPausesAndItsMachineTakesPodsAgain(t *te
 	d.operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 	op := d.without(t, 15, "reboot-w-1", ActReboot)
 	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
-	require.Equal(t, stepRebooted, op.Step)
+	require.Equal(t, ops.StepRebooted, op.Step)
 	op = d.without(t, 20, "reboot-w-1", ActReboot)
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "the reboot of w-1 was decided again and again for 20m")
@@ -134,13 +140,13 @@ func TestANodeIsNotDeletedWhileItsMachineRunsOrMayRun(t *testing.T) {
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			g := &Gate{Nodes: oneAnswer{Observation: c.seen}, Kubernetes: oneNode{node: kube.Node{Name: "w-1", UID: "uid"}}}
-			_, a, err := g.lookAtNode(t.Context(), call{action: Action{Kind: ActDeleteNode, Machine: "w-1", Node: "w-1"}, declared: uuid}, attempt{})
+			_, a, err := gate.ProbeNode(g, t.Context(), gate.Call{Action: Action{Kind: ActDeleteNode, Machine: "w-1", Node: "w-1"}, Declared: uuid}, gate.Attempt{})
 			if c.fails != "" {
 				require.ErrorContains(t, err, c.fails)
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, "uid", a.facts["node"])
+			require.Equal(t, "uid", a.Facts["node"])
 		})
 	}
 }
@@ -148,9 +154,9 @@ func TestANodeIsNotDeletedWhileItsMachineRunsOrMayRun(t *testing.T) {
 func TestAForecastLiftsNoCordonOfOthersAndThoseOfItsOwn(t *testing.T) {
 	d := upWithKubernetes(t)
 	d.overlay = map[string]func(*Seen){"w-1": func(seen *Seen) { seen.Unschedulable = talos.Yes }, "w-2": func(seen *Seen) { seen.Unschedulable = talos.Yes }}
-	d.state = cloneState(d.state)
-	d.state.Cordons = []statefile.LeftCordon{{Machine: "w-2", Evacuation: statefile.Evacuation{Node: "w-2", NodeUID: "uid-w-2", Owner: cordonForRollout, Cordoned: true}}}
-	steps := Foretell(d.input()).Steps
+	d.state = core.CloneState(d.state)
+	d.state.Cordons = []statefile.LeftCordon{{Machine: "w-2", Evacuation: statefile.Evacuation{Node: "w-2", NodeUID: "uid-w-2", Owner: converge.CordonForRollout, Cordoned: true}}}
+	steps := forecast.Foretell(d.input()).Steps
 	require.Len(t, steps, 1)
 	require.Equal(t, "uncordon w-2", steps[0].String())
 }

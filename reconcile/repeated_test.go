@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -31,7 +33,7 @@ func TestACallThatMayBeRepeatedIsGivenUpForItsTimeAndNeverForItsNumberAlone(t *t
 		"a 12th would come too late":                   {11, limit - time.Second, 22*time.Minute + 30*time.Second, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			due, over := repeated(test.asked, test.since, limit)
+			due, over := ops.Repeated(test.asked, test.since, limit)
 			require.Equal(t, test.due, due)
 			require.Equal(t, test.over, over)
 		})
@@ -58,10 +60,10 @@ func leaving(t *testing.T) *drive {
 func (d *drive) passes(t *testing.T, long time.Duration) (op *statefile.OperationState, writes int) {
 	t.Helper()
 	for until := d.model.now.Add(long); d.model.now.Before(until); {
-		before := cloneState(d.state)
+		before := core.CloneState(d.state)
 		_, err := d.pass()
 		require.NoError(t, err)
-		after := cloneState(d.state)
+		after := core.CloneState(d.state)
 		before.Latest, after.Latest = time.Time{}, time.Time{}
 		if !reflect.DeepEqual(before, after) {
 			writes++
@@ -104,7 +106,7 @@ func TestANodeThatCannotBeDeletedIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	d.model.kept = "the server is currently unable to handle the request"
 	op, _ := d.passes(t, 8*time.Minute)
 	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
-	require.Equal(t, stepDelete, op.Step)
+	require.Equal(t, ops.StepDelete, op.Step)
 	op, _ = d.passes(t, 12*time.Minute)
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "the Node of cp-4 could not be deleted within 10m0s")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -79,9 +80,9 @@ func (a *Agent) Report() Report {
 
 // Status returns the status of State, which must not be nil, expired if it is too old at now.
 func (c ClusterReport) Status(now time.Time) ClusterStatus {
-	result := StatusOf(c.State, &c.Lease)
+	result := status.StatusOf(c.State, &c.Lease)
 	if c.Heartbeat != nil {
-		result.Freshness = FreshnessOf(c.State, *c.Heartbeat, now)
+		result.Freshness = status.FreshnessOf(c.State, *c.Heartbeat, now)
 	}
 	return result.Expire(0)
 }

@@ -11,6 +11,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
@@ -122,14 +123,14 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 	full := true
 	w.agent.config.Inbox = func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, full, nil }
 	head, _ := w.agent.head()
-	op := &statefile.OperationState{Name: "reboot", Phase: statefile.OperationPending, Source: sourceInbox, File: statefile.InboxKey("c-0", "reboot")}
+	op := &statefile.OperationState{Name: "reboot", Phase: statefile.OperationPending, Source: core.SourceInbox, File: statefile.InboxKey("c-0", "reboot")}
 	state := &statefile.State{Operations: []*statefile.OperationState{op}}
 	known := w.operations(t.Context(), w.good.cluster("c-0"), state, head, "")
-	require.False(t, known.Gone[placed(op.Source, op.File)])
+	require.False(t, known.Gone[core.FileLocation(op.Source, op.File)])
 	require.Contains(t, known.Stale, "more files than are read", "what a lost state is to skip is not known either")
 	full = false
 	known = w.operations(t.Context(), w.good.cluster("c-0"), state, head, "")
-	require.True(t, known.Gone[placed(op.Source, op.File)])
+	require.True(t, known.Gone[core.FileLocation(op.Source, op.File)])
 	require.Empty(t, known.Stale)
 }
 

@@ -13,13 +13,13 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
-
-// sentRestore counts in the state the effects of a restore: each is written there before its marker and its call.
-const sentRestore = "restore"
 
 // restoration is a restore that this process drives.
 type restoration struct {
@@ -61,9 +61,9 @@ func (w *worker) dropRestore() {
 }
 
 // restore makes the next step of a restore. What came of it is decided on in the next pass.
-func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrder, in Input) {
+func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrder, in core.Input) {
 	r := w.restoration
-	if order == nil || r == nil || r.order.Digest != order.Digest || r.order.Pause != order.Pause || r.order.watch != order.watch {
+	if order == nil || r == nil || r.order.Digest != order.Digest || r.order.Pause != order.Pause || r.order.Watch != order.Watch {
 		w.dropRestore()
 		if order == nil {
 			return
@@ -72,7 +72,7 @@ func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrd
 		w.restoration = r
 	}
 	r.state = in.State
-	if order.watch {
+	if order.Watch {
 		w.watchRestore(ctx, desired, r, in)
 		return
 	}
@@ -97,7 +97,7 @@ func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrd
 }
 
 // advanceRestore makes one step of a restore whose marker is written.
-func (w *worker) advanceRestore(ctx context.Context, r *restoration, in Input) {
+func (w *worker) advanceRestore(ctx context.Context, r *restoration, in core.Input) {
 	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause, Marked: true}
 	r.run.Cancel = r.order.Cancel
 	marker, said, err := r.run.Advance(ctx)
@@ -122,10 +122,10 @@ func (w *worker) advanceRestore(ctx context.Context, r *restoration, in Input) {
 }
 
 // keepRestore keeps a view. One that can't go on gets the way out, and what it held is given up: a resume begins with the marker.
-func (w *worker) keepRestore(r *restoration, view RestoreView, in Input) {
+func (w *worker) keepRestore(r *restoration, view RestoreView, in core.Input) {
 	view.Say, view.Problem = w.agent.scrubber.Text(view.Say), w.agent.scrubber.Text(view.Problem)
 	if view.Problem != "" && view.Marked {
-		view.Problem += "; resume it, or stop this agent and end it by hand: " + recoverCommand(&in, &r.order.Spec, false)
+		view.Problem += "; resume it, or stop this agent and end it by hand: " + ops.RecoverCommand(&in, &r.order.Spec, false)
 	}
 	if view.Problem != "" || view.Done {
 		r.close()
@@ -174,10 +174,10 @@ func restored(m *recovery.Marker) string {
 func survived(s *recovery.Survivors) string {
 	var lived []string
 	if n := len(s.Kubelets); n > 0 {
-		lived = append(lived, numbered(n, "kubelet"))
+		lived = append(lived, ops.Numbered(n, "kubelet"))
 	}
 	if n := len(s.Pods); n > 0 {
-		lived = append(lived, numbered(n, "pod")+" of its machines' networking")
+		lived = append(lived, ops.Numbered(n, "pod")+" of its machines' networking")
 	}
 	if len(lived) == 0 {
 		return "Kubernetes answers"
@@ -251,7 +251,7 @@ func (w *worker) openBackup(ctx context.Context, desired Cluster, name string) (
 }
 
 // watchRestore reads the marker of a paused restore, and leaves a view only if the restore is over.
-func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restoration, in Input) {
+func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restoration, in core.Input) {
 	now := w.agent.clocks.Now()
 	if r.watched != nil && now.Since(*r.watched) < w.agent.timing.Steady {
 		return
@@ -264,9 +264,9 @@ func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restorati
 		found, err = readMarker(ctx, r.place.Marker())
 	}
 	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause}
-	switch op := accepted(in.State, r.order.Digest); {
+	switch op := core.AcceptedOperation(in.State, r.order.Digest); {
 	case err != nil:
-		w.tell("marker", stable(err.Error()), func() { w.log.Warn("cannot read the marker of a paused restore", "error", w.agent.scrubber.Error(err)) })
+		w.tell("marker", decide.Stable(err.Error()), func() { w.log.Warn("cannot read the marker of a paused restore", "error", w.agent.scrubber.Error(err)) })
 	case found == nil || found.Phase != recovery.PhaseDone:
 	case found.Operation == r.order.Digest:
 		w.endRestore(ctx, r, &view, found)
@@ -346,7 +346,7 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	if before != nil {
 		known.LastRestore, m.Driver.Epoch = max(known.LastRestore, before.Snapshot.Highest()), before.Driver.Epoch
 	}
-	avoidTarget(m, recovery.LastTarget(before, r.state.LastRestore))
+	ops.AvoidTarget(m, recovery.LastTarget(before, r.state.LastRestore))
 	if err := r.place.Pin(ctx, w.agent.backups.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
 		return err
 	}
@@ -374,21 +374,6 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	}
 	view.Marked, view.Undo, view.Say = true, m.Undo(), "its marker is written: from here on the cluster is being restored"
 	return nil
-}
-
-// avoidTarget takes another target than the last restore's: a restore gives the same machine the same member and cluster again, so that a straggler
-// of the last one, a machine that was removed since and is switched on again for instance, would be taken in. Where one is wiped only, the agent's own
-// machine recovers all the same, since the agent would end with its reboot.
-func avoidTarget(m *recovery.Marker, last string) {
-	if m.Target != last || m.Holder != "" && m.Own == last {
-		return
-	}
-	for _, other := range m.Machines {
-		if other.Name != last && other.Name != m.Own && other.Name != m.Holder {
-			m.Target = other.Name
-			return
-		}
-	}
 }
 
 // readyFor opens a snapshot in the bucket and makes it ready to be uploaded. Size is its plaintext's, zero where that isn't known.

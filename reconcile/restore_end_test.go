@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -20,15 +22,15 @@ func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.
 		"the recovery on cp-1 came to nothing 3 times", "it can't be cancelled any more", errRestoreLost.Error(), errRestoreOld.Error(),
 		"another process drives this restore, and this one has stopped",
 	} {
-		w, r := &worker{agent: &Agent{scrubber: scrub.New()}}, &restoration{order: RestoreOrder{Spec: *s.spec.EtcdRestore}}
-		w.keepRestore(r, RestoreView{Problem: why, Marked: true}, *s.in)
+		w, r := &worker{agent: &Agent{scrubber: scrub.New()}}, &restoration{order: RestoreOrder{Spec: *s.Spec.EtcdRestore}}
+		w.keepRestore(r, RestoreView{Problem: why, Marked: true}, *s.In)
 		require.True(t, strings.HasPrefix(r.view.Problem, why), r.view.Problem)
 		require.True(t, strings.HasSuffix(r.view.Problem, "; resume it, or stop this agent and end it by hand: "+command), r.view.Problem)
 
-		w.keepRestore(r, RestoreView{Problem: why}, *s.in)
-		s.op.Marked, r.view.Digest = false, s.op.Digest
-		s.in.Restore = r.view
-		require.Equal(t, nothingChanged+why, nextRestore(s).pause, "before the marker")
+		w.keepRestore(r, RestoreView{Problem: why}, *s.In)
+		s.Op.Marked, r.view.Digest = false, s.Op.Digest
+		s.In.Restore = r.view
+		require.Equal(t, ops.NothingChanged+why, ops.NextRestore(s).Pause, "before the marker")
 	}
 }
 
@@ -49,14 +51,14 @@ func TestWhenARestoreCanBeCancelled(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
-			s.in.Operations = &Operations{}
+			s.In.Operations = &Operations{}
 			op := test.op
 			op.Name, op.Digest, op.Kind, op.AcceptedAt = "restore", "d1", string(schema.OperationEtcdRestore), time.Unix(1, 0)
 			control := &statefile.OperationState{Name: "stop-it", Digest: "d2", Phase: statefile.OperationRunning}
-			s.next.Operations = []*statefile.OperationState{&op, control}
-			s.next.Lock = &statefile.Lock{Holder: operationLock("d1")}
-			s.control(control, schema.OperationSpec{Kind: schema.OperationCancel, Cancel: &schema.CancelOperation{Operation: "restore", Digest: "d1"}})
-			require.Equal(t, operationLock("d1"), s.next.Lock.Holder, "the lock stays with the restore")
+			s.Next.Operations = []*statefile.OperationState{&op, control}
+			s.Next.Lock = &statefile.Lock{Holder: core.OperationLock("d1")}
+			ops.Control(s.Decision, control, schema.OperationSpec{Kind: schema.OperationCancel, Cancel: &schema.CancelOperation{Operation: "restore", Digest: "d1"}})
+			require.Equal(t, core.OperationLock("d1"), s.Next.Lock.Holder, "the lock stays with the restore")
 			if !test.turns {
 				require.Equal(t, statefile.OperationRefused, control.Phase)
 				require.Contains(t, control.Message, test.says)
@@ -68,15 +70,15 @@ func TestWhenARestoreCanBeCancelled(t *testing.T) {
 			require.Equal(t, statefile.OperationRunning, op.Phase)
 
 			// What the restore's next steps find.
-			s.op, op.Step = &op, "leaving"
-			s.in.Restore = &RestoreView{Digest: "d1", Pause: op.Pause, Marked: true, Done: true, Cancelled: true, Say: "every control plane is a member of the old etcd",
+			s.Op, op.Step = &op, "leaving"
+			s.In.Restore = &RestoreView{Digest: "d1", Pause: op.Pause, Marked: true, Done: true, Cancelled: true, Say: "every control plane is a member of the old etcd",
 				Cordons: map[string]statefile.Evacuation{"cp-1": {NodeUID: "uid", Owner: "recover:1", Cordoned: true}}}
-			m := nextRestore(s)
-			s.make(&op, procedure{}, m)
+			m := ops.NextRestore(s)
+			ops.ApplyMove(s.Decision, &op, ops.Procedure{}, m)
 			require.Equal(t, statefile.OperationCancelled, op.Phase)
-			require.Nil(t, s.next.Lock)
-			require.Equal(t, "cp-1", s.next.Cordons[0].Machine)
-			require.Nil(t, s.next.LastRestore)
+			require.Nil(t, s.Next.Lock)
+			require.Equal(t, "cp-1", s.Next.Cordons[0].Machine)
+			require.Nil(t, s.Next.LastRestore)
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -195,7 +196,7 @@ func singleWithTheAgentIsRefused(l *restoreLab) {
 	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover")
 	l.restores("hosted", m, accepting)
 	op := l.paused("hosted")
-	require.Contains(l.t, op.FailureReason, nothingChanged)
+	require.Contains(l.t, op.FailureReason, ops.NothingChanged)
 	require.Contains(l.t, op.FailureReason, fmt.Sprintf("ichor restore --recover-cluster --cluster prod --backup hourly --snapshot %s --wipe cp-1 --state %s", m.snapshot.Name, l.store.Location()))
 	l.tookNothing(since)
 	l.cancelled(op)
@@ -220,7 +221,7 @@ func refusedForAnUnmanaged(l *restoreLab) {
 	l.source.push(l.fleet.files)
 	l.restores("unmanaged", m, accepting)
 	op := l.paused("unmanaged")
-	require.Contains(l.t, op.FailureReason, nothingChanged)
+	require.Contains(l.t, op.FailureReason, ops.NothingChanged)
 	require.Contains(l.t, op.FailureReason, "cp-3")
 	l.tookNothing(since)
 	l.cancelled(op)
@@ -235,7 +236,7 @@ func refusedForOneThatAnswers(l *restoreLab) {
 	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover")
 	l.restores("without", m, accepting, "cp-3")
 	op := l.paused("without")
-	require.Contains(l.t, op.FailureReason, nothingChanged+"what was signed says that cp-3 is off for good, and it answers")
+	require.Contains(l.t, op.FailureReason, ops.NothingChanged+"what was signed says that cp-3 is off for good, and it answers")
 	l.tookNothing(since)
 	l.cancelled(op)
 }

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strconv"
 
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -41,7 +44,7 @@ func (f restoreFence) Begin(ctx context.Context, i recovery.Intent) error {
 		return nil
 	}, statefile.Event{Action: "Intent", Machine: i.Machine, Operation: f.digest, Message: fmt.Sprintf("a restore: %s on %s", i.Action, i.Machine),
 		Details: map[string]string{"call": fmt.Sprintf("%s %s", i.Action, i.Machine), "nonce": i.Nonce, "action": string(i.Action), "carrier": i.Machine,
-			"boot": i.BootID, "attempt": strconv.Itoa(i.Attempt), "lock": operationLock(f.digest)}})
+			"boot": i.BootID, "attempt": strconv.Itoa(i.Attempt), "lock": core.OperationLock(f.digest)}})
 }
 
 func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *statefile.OperationState) error, event statefile.Event) error {
@@ -49,17 +52,17 @@ func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *
 		return err
 	}
 	err := f.w.state.Swap(ctx, func(s *statefile.State) error {
-		op := accepted(s, f.digest)
+		op := core.AcceptedOperation(s, f.digest)
 		switch {
 		case op == nil || op.Phase != statefile.OperationRunning || op.JudgedEpoch != s.Writer.Epoch:
 			return &recovery.FenceError{Why: "the operation of this restore does not run any more, or was not verified by this agent"}
-		case s.Lock == nil || s.Lock.Holder != operationLock(f.digest):
+		case s.Lock == nil || s.Lock.Holder != core.OperationLock(f.digest):
 			return &recovery.FenceError{Why: "the cluster lock is not this restore's any more"}
 		}
 		if op.Sent == nil {
 			op.Sent = map[string]int{}
 		}
-		op.Sent[sentRestore]++
+		op.Sent[ops.SentRestore]++
 		return change(s, op)
 	}, event)
 	if err != nil {
@@ -72,7 +75,7 @@ func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *
 func (f restoreFence) Check(context.Context) error { return f.lease() }
 
 func (f restoreFence) lease() error {
-	if age, held := f.w.agent.leaseOf(f.w.name).Age(); !held || age >= freshLease {
+	if age, held := f.w.agent.leaseOf(f.w.name).Age(); !held || age >= gate.FreshLease {
 		return &recovery.FenceError{Why: fmt.Sprintf("the lease is not held, or is too old (%s)", age)}
 	}
 	return nil

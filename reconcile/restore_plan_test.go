@@ -9,6 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/forecast"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -32,7 +35,7 @@ func (l *restoreLab) editState(change func(*statefile.State)) *statefile.State {
 // plan for that observation with the calls that the machines have accepted since.
 func (l *restoreLab) requirePlanned(state *statefile.State) func() {
 	fleet, _ := schema.Load(l.fleet.files, []string{"."})
-	cluster := ClusterOf(fleet, "prod", "")
+	cluster := forecast.ClusterOf(fleet, "prod", "")
 	spec := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: "hourly"}, ControlPlanes: map[string]string{}}
 	client := talos.NewClient(l.fleet.bundle, talos.ClientOptions{})
 	defer client.Close()
@@ -52,8 +55,8 @@ func (l *restoreLab) requirePlanned(state *statefile.State) func() {
 			o.Etcd.Leader = observed[l.marker().Holder].Etcd.MemberID
 			observed[name] = o
 		}
-		plan := DescribeRestore(cluster, state, &schema.TalosOperation{Spec: schema.OperationSpec{EtcdRestore: spec}},
-			RestoreKnown{Seen: SeenForRestore(observed), Mark: statefile.LocationHash(l.store)})
+		plan := ops.DescribeRestore(cluster, state, &schema.TalosOperation{Spec: schema.OperationSpec{EtcdRestore: spec}},
+			RestoreKnown{Seen: ops.SeenForRestore(observed), Mark: statefile.LocationHash(l.store)})
 		steps := strings.Join(plan.Steps, "\n")
 		for method, phrase := range map[string]string{"EtcdLeaveCluster": " go out of etcd", "Reset": " is reset", "Bootstrap": " gets the snapshot", "Reboot": " is rebooted"} {
 			machines := slices.Sorted(maps.Keys(since()[method]))
@@ -71,7 +74,7 @@ func finishedByHand(l *restoreLab) {
 		l.restores(name, kept{snapshot: l.contents().Snapshots[0]}, "")
 		op := l.paused(name)
 		l.editState(func(s *statefile.State) {
-			operationNamed(s, name).Marked, s.Lock = true, &statefile.Lock{Holder: operationLock(op.Digest)}
+			operationNamed(s, name).Marked, s.Lock = true, &statefile.Lock{Holder: core.OperationLock(op.Digest)}
 		})
 		marker, file := l.marker(), l.bucket.Marker()
 		marker.Operation, marker.Began = op.Digest, op.StartedAt.Add(time.Second)

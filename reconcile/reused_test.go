@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -120,7 +122,7 @@ func TestTheFirstMachineOfANameIsKnownAgainUnderItsOwn(t *testing.T) {
 	r.follow(t, 5, false)
 	require.NotContains(t, r.state.Machines, "cp-3~"+r.first.uuid)
 	require.True(t, r.state.Machines["cp-4"].Managed)
-	require.Equal(t, hexID(r.first.member), r.state.Machines["cp-4"].MemberID)
+	require.Equal(t, core.HexID(r.first.member), r.state.Machines["cp-4"].MemberID)
 	require.Equal(t, "Ready", r.state.Machines["cp-4"].Ready.Reason)
 }
 
@@ -130,7 +132,7 @@ func TestWhenTheNextMachineOfANameWasApprovedIsAskedAnew(t *testing.T) {
 	state := &statefile.State{Machines: map[string]*statefile.MachineState{"cp-3": {UUID: "another", Managed: true, FirstApproved: m.now.Add(-time.Hour)}}}
 	c := m.cluster(3)
 	c.Machine("cp-3").Spec.ApprovalDecision = nil
-	Approve(state, c, m.now)
+	forecast.Approve(state, c, m.now)
 	require.Equal(t, m.now, state.Machines["cp-3"].FirstApproved)
 	require.Equal(t, m.now.Add(-time.Hour), state.Machines["cp-3~another"].FirstApproved)
 }

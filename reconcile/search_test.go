@@ -10,6 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -115,9 +118,9 @@ func (s *search) loseBootstrap(node *modelNode) {
 
 // takeOver lets a new writer find the state, its predecessor's last outcome perhaps not written.
 func (s *search) takeOver() {
-	s.drive.state = cloneState(s.drive.state)
+	s.drive.state = core.CloneState(s.drive.state)
 	s.drive.state.Writer.Epoch++
-	s.drive.state.Writer.Since = stamp(s.model.now)
+	s.drive.state.Writer.Since = core.Stamp(s.model.now)
 	if s.drive.state.Intent != nil && s.random.IntN(2) == 0 {
 		s.drive.state.Intent.Outcome = ""
 	}
@@ -128,10 +131,10 @@ func (s *search) takeOver() {
 func (s *search) pass() {
 	d, m := s.drive, s.model
 	in := d.input()
-	before := cloneState(in.State)
-	plan := Decide(in)
-	require.Equal(s.t, before, cloneState(in.State), "a decision changes nothing of its input")
-	require.True(s.t, sameState(plan.Next, Decide(in).Next), "equal inputs give equal plans")
+	before := core.CloneState(in.State)
+	plan := decide.Decide(in)
+	require.Equal(s.t, before, core.CloneState(in.State), "a decision changes nothing of its input")
+	require.True(s.t, core.SameState(plan.Next, decide.Decide(in).Next), "equal inputs give equal plans")
 	d.state = plan.Next
 	if len(plan.Actions) == 0 {
 		return
@@ -142,9 +145,9 @@ func (s *search) pass() {
 		s.note("refused: %v", err)
 		return
 	}
-	next := cloneState(d.state)
-	begun(next, a, statefile.Intent{Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Carrier: a.Via,
-		Member: memberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Attempt: a.Attempt, Writer: next.Writer, At: stamp(m.now)})
+	next := core.CloneState(d.state)
+	converge.RecordIntent(next, a, statefile.Intent{Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Carrier: a.Via,
+		Member: memberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(m.now)})
 	d.state = next
 	s.note("%s", a)
 	if s.random.IntN(6) == 0 {
@@ -166,13 +169,13 @@ func (s *search) pass() {
 }
 
 // allowed holds an action against what was to be seen.
-func (s *search) allowed(a Action, in Input) {
+func (s *search) allowed(a Action, in core.Input) {
 	machine := s.drive.cluster.Machine(a.Machine)
 	require.NotNil(s.t, machine, "%s: %v", a, s.events)
 	require.True(s.t, machine.Spec.Approved, "%s goes to a machine that isn't approved: %v", a, s.events)
-	carrier := in.Seen[a.carrier()]
+	carrier := in.Seen[core.Recipient(a)]
 	require.NotEqual(s.t, talos.ModeUnknown, carrier.Mode, "%s goes to a machine that doesn't answer: %v", a, s.events)
-	require.Equal(s.t, s.model.nodes[a.carrier()].uuid, a.UUID, "%s: %v", a, s.events)
+	require.Equal(s.t, s.model.nodes[core.Recipient(a)].uuid, a.UUID, "%s: %v", a, s.events)
 	target := in.Seen[a.Machine]
 	switch a.Kind {
 	case ActBootstrap:

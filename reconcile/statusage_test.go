@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
@@ -55,7 +57,7 @@ func (b *agingBench) newAgent() Config {
 	config := b.config()
 	lease, err := statefile.NewLease(b.store, statefile.LeaseOptions{Holder: statefile.NewNonce(), Clocks: b})
 	require.NoError(b.t, err)
-	config.Leases, config.Clocks, config.Timing, config.PollInterval = []ShardLease{lease}, b, DefaultTiming(), time.Minute
+	config.Leases, config.Clocks, config.Timing, config.PollInterval = []ShardLease{lease}, b, core.DefaultTiming(), time.Minute
 	return config
 }
 
@@ -156,7 +158,7 @@ func TestStatus_AfterAgentOnce(t *testing.T) {
 	withAgingBench(t, func(t *testing.T, b *agingBench) {
 		_, err := New(b.newAgent()).Once(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, &Freshness{ConfirmedAt: when(b.began), AgeSeconds: 3600, Once: true}, b.statusAfter(time.Hour, 0).Freshness)
+		require.Equal(t, &Freshness{ConfirmedAt: status.OptionalTime(b.began), AgeSeconds: 3600, Once: true}, b.statusAfter(time.Hour, 0).Freshness)
 		require.Equal(t, "Unknown", b.statusAfter(0, time.Minute).Reason)
 
 		config := b.newAgent()
@@ -176,10 +178,10 @@ func TestFreshness_OlderAgentAndSkewedClocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := skewedStore{storetest.NewMemory()}
 		lease := `{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":"AT"}`
-		_, err := store.Put(t.Context(), "leases/0.json", []byte(strings.Replace(lease, "AT", when(time.Now().Add(-time.Hour)), 1)), statefile.If{})
+		_, err := store.Put(t.Context(), "leases/0.json", []byte(strings.Replace(lease, "AT", status.OptionalTime(time.Now().Add(-time.Hour)), 1)), statefile.If{})
 		require.NoError(t, err)
 		heartbeat, err := statefile.ReadHeartbeat(t.Context(), store, 0, "prod")
 		require.NoError(t, err)
-		require.EqualValues(t, 7, FreshnessOf(&statefile.State{}, heartbeat, time.Now().Add(time.Hour+7*time.Second)).AgeSeconds)
+		require.EqualValues(t, 7, status.FreshnessOf(&statefile.State{}, heartbeat, time.Now().Add(time.Hour+7*time.Second)).AgeSeconds)
 	})
 }

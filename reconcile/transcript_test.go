@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -119,9 +120,9 @@ func (s *story) do(line string) {
 		s.run(ActionKind(options["until"]))
 	case "new-writer":
 		s.drive.operations.forget()
-		s.drive.state = cloneState(s.drive.state)
+		s.drive.state = core.CloneState(s.drive.state)
 		s.drive.state.Writer.Epoch++
-		s.drive.state.Writer.Since = stamp(s.drive.model.now)
+		s.drive.state.Writer.Since = core.Stamp(s.drive.model.now)
 		for _, op := range s.drive.state.Operations {
 			if s.drive.begun != nil { // a story without files has nothing to verify
 				op.JudgedEpoch = s.drive.state.Writer.Epoch
@@ -131,11 +132,11 @@ func (s *story) do(line string) {
 		s.drive.operations.forget()
 		s.drive.state = &statefile.State{SchemaVersion: 1, Writer: statefile.Writer{ID: "agent-2", Epoch: 1, Since: s.drive.model.now}}
 	case "outcome": // outcome refused <message>: what the call is answered with
-		s.drive.state = cloneState(s.drive.state)
+		s.drive.state = core.CloneState(s.drive.state)
 		s.drive.state.Intent.Outcome = statefile.Outcome(arguments[0])
 		s.drive.state.Intent.Message = strings.Join(arguments[1:], " ")
 	case "forget-outcome": // the writer died before it wrote the outcome
-		s.drive.state = cloneState(s.drive.state)
+		s.drive.state = core.CloneState(s.drive.state)
 		s.drive.state.Intent.Outcome = ""
 	case "show":
 		s.show(arguments)
@@ -300,7 +301,7 @@ func (s *story) git(arguments []string, options map[string]string) {
 		node := d.model.nodes[arguments[1]]
 		delete(d.model.nodes, arguments[1])
 		node.name, d.model.nodes[arguments[2]] = arguments[2], node
-		sortMachines(d.cluster.Machines)
+		core.SortMachines(d.cluster.Machines)
 	case "add": // git add cp-4 role=controlplane ip=10.0.0.14 at=2026-11-29T11:00:00Z
 		role := schema.Role(options["role"])
 		node := d.model.add(arguments[1], options["ip"], role)
@@ -308,7 +309,7 @@ func (s *story) git(arguments []string, options map[string]string) {
 		m.Spec = schema.MachineSpec{ClusterRef: schema.ClusterRef{Name: "prod"}, Role: role, Endpoint: node.ip, UUID: node.uuid, Approved: true,
 			ApprovalDecision: &schema.ApprovalDecision{At: moment(s.t, options["at"])}}
 		d.cluster.Machines = append(d.cluster.Machines, m)
-		sortMachines(d.cluster.Machines)
+		core.SortMachines(d.cluster.Machines)
 	case "machine":
 		s.gitMachine(d.cluster.Machine(arguments[1]), options)
 	case "backup":

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -104,22 +105,22 @@ func TestTheMarkOfAnotherIchorIsReadOnEveryMachine(t *testing.T) {
 	for name, in := range map[string]*schema.TalosMachine{"not in Git": nil, "not approved": &unapproved} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
-			s.in.Mark = "mine"
-			o := s.in.Seen["cp-3"].Observation
+			s.In.Mark = "mine"
+			o := s.In.Seen["cp-3"].Observation
 			o.Active = rendered.Config
-			s.in.Seen["cp-3"] = comparer.seen(in, o)
-			s.spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3"}}
-			why, _ := refuseRemove(s)
+			s.In.Seen["cp-3"] = comparer.seen(in, o)
+			s.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3"}}
+			why, _ := ops.RefuseRemove(s)
 			require.Contains(t, why, "cp-3 bears the mark of another Ichor's state")
 			o.Active = nil
-			s.in.Seen["cp-3"] = comparer.seen(in, o)
-			why, _ = refuseRemove(s)
+			s.In.Seen["cp-3"] = comparer.seen(in, o)
+			why, _ = ops.RefuseRemove(s)
 			require.Contains(t, why, "so whether it bears the mark of another Ichor's state is not known")
 			o.Active = rendered.Config
-			s.in.Seen["cp-3"] = comparer.seen(in, o)
-			refusal := s.checkTarget(&statefile.OperationState{Phase: statefile.OperationPending}, s.spec)
+			s.In.Seen["cp-3"] = comparer.seen(in, o)
+			refusal := ops.CheckTarget(s.Decision, &statefile.OperationState{Phase: statefile.OperationPending}, s.Spec)
 			require.NotNil(t, refusal)
-			require.Equal(t, refusedTargetNotManaged, refusal.Reason)
+			require.Equal(t, ops.RefusedTargetNotManaged, refusal.Reason)
 		})
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -14,7 +16,7 @@ import (
 // TestMaintenanceModeShowsThatAllWasWiped: Talos wipes one partition after the other and ends at the first that it can't, and a machine without
 // STATE is in maintenance mode whatever else it holds.
 func TestMaintenanceModeShowsThatAllWasWiped(t *testing.T) {
-	require.Equal(t, []string{"EPHEMERAL", "STATE"}, partitionLabels(callSpecs[ActResetMachine].partitions))
+	require.Equal(t, []string{"EPHEMERAL", "STATE"}, gate.PartitionLabels(gate.CallSpecs[ActResetMachine].Partitions))
 }
 
 // TestOnlyAWipeOfItsOwnIsCalledOne: a machine that was in maintenance mode before its removal may hold everything but its config.
@@ -29,17 +31,17 @@ func TestOnlyAWipeOfItsOwnIsCalledOne(t *testing.T) {
 		{0, "partition ETCD xfs", "it was in maintenance mode already, where nothing can be wiped"},
 	} {
 		s := restorable()
-		s.op.Left, s.op.Sent = true, map[string]int{string(ActResetMachine): test.wiped}
-		s.spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3", Then: "reboot"}}
-		s.in.Kubernetes, s.next.Machines["cp-3"] = &KubernetesView{Nodes: map[string]kube.Node{}}, &statefile.MachineState{Managed: true}
-		s.change("cp-1", func(seen *Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
-		s.change("cp-2", func(seen *Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
-		s.change("cp-3", func(seen *Seen) {
+		s.Op.Left, s.Op.Sent = true, map[string]int{string(ActResetMachine): test.wiped}
+		s.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3", Then: "reboot"}}
+		s.In.Kubernetes, s.Next.Machines["cp-3"] = &KubernetesView{Nodes: map[string]kube.Node{}}, &statefile.MachineState{Managed: true}
+		change(s, "cp-1", func(seen *Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
+		change(s, "cp-2", func(seen *Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
+		change(s, "cp-3", func(seen *Seen) {
 			seen.Mode, seen.BootID, seen.Etcd = talos.ModeMaintenance, "", talos.EtcdObservation{}
 			seen.Disks = []talos.Disk{{Path: "/dev/vda", Contents: []string{test.holds}}}
 		})
-		m := nextRemove(s)
-		require.Contains(t, m.done, test.says)
-		require.True(t, s.next.Machines["cp-3"].Removed)
+		m := ops.NextRemove(s)
+		require.Contains(t, m.Done, test.says)
+		require.True(t, s.Next.Machines["cp-3"].Removed)
 	}
 }

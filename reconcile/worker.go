@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -45,7 +46,7 @@ type worker struct {
 	// ownedAt is when this process became the writer, readAt when it began to read the state last.
 	ownedAt statefile.Instant
 	readAt  time.Time
-	known   knownMoments
+	known   core.KnownMoments
 	// unsent are the nonces of the last intents whose calls this process did not make.
 	unsent []string
 	// idle says that the last pass found nothing to do.
@@ -173,7 +174,7 @@ func (w *worker) keep(err error) {
 	case errors.As(err, &why):
 		report.Blocked = true
 		report.Ready = statefile.Condition{Reason: why.Reason, Message: w.agent.scrubber.Text(why.Error())}
-	case errors.Is(err, errStale):
+	case errors.Is(err, core.ErrStale):
 		return
 	case err != nil:
 		report.Blocked = true
@@ -219,7 +220,7 @@ func (w *worker) tell(key, text string, log func()) {
 }
 
 // say logs what a decision found, where it differs from what was said before.
-func (w *worker) say(plan Plan, in Input) {
+func (w *worker) say(plan Plan, in core.Input) {
 	next := plan.Next
 	w.tell("cluster", next.Ready.Reason+next.Ready.Message, func() {
 		w.log.Log(context.Background(), levelOf(next.Ready), "cluster", "ready", next.Ready.Status, "reason", next.Ready.Reason, "message", next.Ready.Message)

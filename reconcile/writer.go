@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -96,7 +97,7 @@ func (w *worker) ousted(ctx context.Context) error {
 		w.quietAt, w.quietSince = generation, now
 	}
 	switch {
-	case state.Lock != nil && !ownLock(state.Lock):
+	case state.Lock != nil && !core.OwnLock(state.Lock):
 		w.quietSince = now
 		return trouble("OtherWriter", "another process made itself the writer of %s and holds the cluster lock (%s: %s): this one waits until that is given back",
 			w.name, state.Lock.Holder, state.Lock.Reason)

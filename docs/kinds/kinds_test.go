@@ -125,17 +125,17 @@ func TestTheFieldsOfAllKindsAreNamed(t *testing.T) {
 	}
 }
 
-var reason = regexp.MustCompile(`(?:[vV]erdict\{|problem\{|return |Reason: *|reason :?= |trouble\(|conditionRefused = )"([A-Z][A-Za-z]+)"`)
+var reason = regexp.MustCompile(`(?:[vV]erdict\{|Verdictf\(|problem\{|return |Reason: *|reason :?= |trouble\(|conditionRefused = )"([A-Z][A-Za-z]+)"`)
 
 // Every reason that the agent gives stands in a table of the pages.
 func TestEveryReasonIsExplained(t *testing.T) {
-	sources, err := filepath.Glob("../../reconcile/*.go")
-	require.NoError(t, err)
-	require.NotEmpty(t, sources, "the test looks at the wrong place")
-	keeping, err := filepath.Glob("../../backup/keeper/*.go")
-	require.NoError(t, err)
-	require.NotEmpty(t, keeping, "the test looks at the wrong place")
-	sources = append(sources, keeping...)
+	var sources []string
+	for _, directory := range []string{"reconcile", "reconcile/internal/*", "backup/keeper"} {
+		files, err := filepath.Glob("../../" + directory + "/*.go")
+		require.NoError(t, err)
+		require.NotEmpty(t, files, directory)
+		sources = append(sources, files...)
+	}
 	explained := page(t, schema.KindCluster) + page(t, schema.KindMachine) + page(t, schema.KindBackup)
 	for _, name := range sources {
 		if strings.HasSuffix(name, "_test.go") {

@@ -1,0 +1,94 @@
+package converge
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Adopt decides whether a configured machine is Ichor's to change, and marks it in the state when it is: it runs what Ichor
+// sent it, or it differs from what it should run by nothing but Ichor's mark. Others are compared, shown and left alone.
+func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) core.Verdict {
+	name := m.Metadata.Name
+	memory := next.Machines[name]
+	view := seen.Config
+	if !steps.Marked(in, memory, view.Owner) {
+		return core.Verdictf("ManagedElsewhere", "%s bears the mark of another Ichor's state (%s; ours is %s): it is read and "+
+			"never touched; run one Ichor for it, or take it over with ichor run-op adopt %s", name, view.Owner, in.Mark, name)
+	}
+	if memory.Managed {
+		if view.Owner == in.Mark && CompareConfigs(next, name, view) == ConfigSame {
+			memory.TakenFrom = "" // the other Ichor may take it back, by an adopt of its own, and then it is no longer ours
+		}
+		return core.Verdict{}
+	}
+	sent := memory.ConfigSentFor != "" && memory.ConfigDigest != ""
+	switch {
+	case view.Active == "":
+		return core.Verdictf("ConfigUnread", "the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given"))
+	case sent && view.Active == memory.ConfigDigest,
+		sent && view.Owner == in.Mark && next.Origin == statefile.OriginNew,
+		view.Problem == "" && view.BareSame:
+		memory.Managed = true
+		memory.ConfigDigest = view.Active
+		memory.PersistentDigest = view.Persistent
+		return core.Verdict{}
+	}
+	return core.Verdictf("Adopting", "%s was configured before Ichor first saw it, and differs from Git%s: it is compared and never "+
+		"changed until nothing differs; put what it runs into Git, or let Ichor change it with ichor run-op adopt %s", name, SummarizeDiff(view.Diff), name)
+}
+
+// SummarizeDiff says in how many lines a redacted diff differs, and shows the first few.
+func SummarizeDiff(diff string) string {
+	const shown, width = 4, 80
+	var changed []string
+	for line := range strings.Lines(diff) {
+		line = strings.TrimRight(line, "\n")
+		if strings.HasPrefix(line, "+++") || strings.HasPrefix(line, "---") || line == "" || line[0] != '+' && line[0] != '-' {
+			continue
+		}
+		changed = append(changed, fmt.Sprintf("%c %.*s", line[0], width, strings.TrimSpace(line[1:])))
+	}
+	switch {
+	case len(changed) == 0:
+		return ""
+	case len(changed) > shown:
+		return fmt.Sprintf(" in %d lines (%s; …)", len(changed), strings.Join(changed[:shown], "; "))
+	}
+	return fmt.Sprintf(" in %d lines (%s)", len(changed), strings.Join(changed, "; "))
+}
+
+// AdoptEtcd records an etcd that is there without a bootstrap of ours, so that none is ever made beside it, and ends a
+// bootstrap of ours whose etcd answers although nobody saw it begin.
+func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
+	if next.Bootstrap != nil {
+		if next.Bootstrap.Done.IsZero() && next.Intent == nil && etcd.Known {
+			next.Bootstrap.Done = in.Timestamp()
+			core.ReleaseLock(next, core.LockBootstrap)
+		}
+		return
+	}
+	for _, name := range core.ControlPlaneNames(in) {
+		seen, ok := in.Observed(name)
+		if ok && seen.Etcd.Data == talos.Yes {
+			next.Bootstrap = &statefile.BootstrapRecord{Machine: name, UUID: seen.UUID, At: in.Timestamp(), Done: in.Timestamp(), Adopted: true}
+			return
+		}
+	}
+}
+
+// Unmanaged is the verdict on a machine that the state knows and Git doesn't.
+func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
+	if first, uuid, aside := strings.Cut(name, steps.AsideMark); aside {
+		return core.Verdictf("Unmanaged", "the machine %s, which was %s (%s) before another one got that name, was not removed: it runs on as it is; to remove it, put "+
+			"its YAML back under a name of its own and run ichor run-op node remove with that, or remove it by hand", uuid, first, memory.Address)
+	}
+	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git and was not removed: it runs on as it is; to remove it, run "+
+		"'ichor run-op node remove %s', with --gone if it is permanently down", name, memory.Address, name)
+}

@@ -1,0 +1,86 @@
+package converge
+
+import (
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// EnrollMachines decides for each machine by itself: adoption and first configs. It returns the first configs that are due.
+func EnrollMachines(d *steps.Decision) []core.Action {
+	var first []core.Action
+	for _, m := range d.InOrder() {
+		name := m.Metadata.Name
+		if v := d.Excluded(m); !v.None() {
+			d.Verdicts[name] = v
+			continue
+		}
+		seen, ok := d.In.Observed(name)
+		if !ok {
+			d.Verdicts[name] = d.Unobserved(m)
+			continue
+		}
+		if memory := d.Next.Machines[name]; seen.Mode == talos.ModeConfigured && memory.ConfigSentFor == "" {
+			// Whoever turns up in its place in maintenance mode needs an approval of its own.
+			memory.ConfigSentFor = approvalKey(d.In, m)
+		}
+		if why := d.In.Deferred[name]; seen.Mode == talos.ModeMaintenance && why != "" {
+			d.Verdicts[name] = core.Verdictf("NotConfigured", "%s could not be given its config and is asked again soon: %s", name, why)
+			continue
+		}
+		if seen.Mode == talos.ModeMaintenance {
+			action, v := firstConfig(d.In, d.Next, m, seen)
+			d.Verdicts[name] = v
+			if action != nil {
+				first = append(first, *action)
+			}
+			continue
+		}
+		if v := Adopt(d.In, d.Next, m, seen); !v.None() {
+			d.Verdicts[name] = v
+		}
+	}
+	return first
+}
+
+// NextAction decides on bootstrap, joins and the rollout: at most one of them acts, in that order, and only when no first
+// config is due, and no call of an operation.
+func NextAction(d *steps.Decision) {
+	action, v, need := bootstrap(d.In, d.Next, d.Wanted, d.Eligible, d.Verdicts)
+	d.Plan.NeedBackups = d.Plan.NeedBackups || need
+	d.Cluster = v
+	if d.Next.Lock != nil && d.Next.Lock.Holder == core.LockRollout {
+		action = nil // A config is being tried, and must be confirmed first.
+	}
+	if bootstrapAwaitsRepair(d) {
+		action = nil
+		core.ReleaseLock(d.Next, core.LockBootstrap)
+	}
+	if action == nil {
+		var says map[string]core.Verdict
+		action, says = joins(d.In, d.Next, d.Etcd, d.Wanted, d.Eligible)
+		d.Report(says)
+		lockedOut := action != nil && d.Next.Lock != nil && d.Next.Lock.Holder != action.Lock
+		if lockedOut {
+			action = nil
+		}
+	}
+	if action == nil || d.Next.Rollout != nil {
+		roll, says := rollout(d.In, d.Next, d.Etcd, d.Wanted, d.Eligible, func(m *schema.TalosMachine) bool { return !d.Excluded(m).None() },
+			roller{mayReboot: func(m *schema.TalosMachine) (string, string) { return d.CheckReboot(m, false) }, returned: func(name, left string) string { return steps.AwaitReturn(d, name, left) }})
+		d.Report(says)
+		if action == nil {
+			action = roll
+		}
+	}
+	if action != nil && (d.OperationAct != nil || core.IsOperationLock(d.Next.Lock)) {
+		action = nil
+	}
+	if action != nil {
+		d.Plan.Actions = []core.Action{*action}
+	}
+	if action != nil || d.Next.Rollout != nil && d.Next.Rollout.Stopped == "" || len(d.Next.Joins) > 0 {
+		d.Plan.Busy = true
+	}
+}

@@ -1,0 +1,100 @@
+package converge
+
+import (
+	"cmp"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// countOperationCall counts, in the write of an intent, the calls that an operation began.
+func countOperationCall(s *statefile.State, a core.Action) {
+	op := core.AcceptedOperation(s, a.Operation)
+	if op == nil {
+		return
+	}
+	if op.Sent == nil {
+		op.Sent = map[string]int{}
+	}
+	op.Sent[string(a.Kind)]++
+}
+
+// RecordIntent writes into the state what goes with an intent, in the same write: that a first config was sent for an approval,
+// that this machine is the one to bootstrap, which step of a mending or a rollout this is, and the cluster lock.
+func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
+	s.Intent = &intent
+	if a.Lock != "" && s.Lock == nil {
+		s.Lock = &statefile.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
+	}
+	if a.Operation != "" {
+		countOperationCall(s, a)
+		if a.Kind != core.ActBootstrap {
+			return
+		}
+	}
+	switch a.Kind {
+	case core.ActFirstConfig:
+		m := s.Machines[a.Machine]
+		m.ConfigSentFor, m.ConfigSentTo, m.ConfigDigest, m.PersistentDigest = a.Approval, a.Boot, a.Digest, a.Digest
+		core.DropCondition(m, conditionRefused)
+	case core.ActBootstrap:
+		if s.Bootstrap == nil {
+			s.Bootstrap = &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At}
+		}
+	case core.ActTry, core.ActStage:
+		phase := PhaseTry
+		if a.Kind == core.ActStage {
+			phase = phaseStage
+			// The machine may not respond again until this rollout is forgotten.
+			m := s.Machines[a.Machine]
+			m.ConfigDigest, m.PersistentDigest, m.StagedDigest = a.Facts["active"], a.Facts["persistent"], a.Digest
+		}
+		s.Rollout = newRollout(s, a, phase, intent)
+	case core.ActConfirm:
+		if s.Rollout == nil {
+			s.Rollout = newRollout(s, a, PhaseConfirm, intent)
+		}
+		s.Rollout.Phase, s.Rollout.Since = PhaseConfirm, intent.At
+	case core.ActRemoveMember, core.ActReset, core.ActReboot:
+		if a.Kind == core.ActReboot && a.Lock == core.LockRollout {
+			s.Rollout.Phase, s.Rollout.Since, s.Rollout.BootID = PhaseReboot, intent.At, a.Boot
+			return
+		}
+		recordRepair(s, a, intent)
+	}
+}
+
+// newRollout is a rollout that comes to a machine. What came to nothing there before is remembered.
+func newRollout(s *statefile.State, a core.Action, phase string, intent statefile.Intent) *statefile.RolloutState {
+	r := &statefile.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
+		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"], Epoch: s.Writer.Epoch}
+	if had := s.Rollout; had != nil && had.Machine == a.Machine && had.Digest == a.Digest {
+		r.Failures, r.WasReady, r.Failing = had.Failures, had.WasReady, had.Failing
+	}
+	return r
+}
+
+func recordRepair(s *statefile.State, a core.Action, intent statefile.Intent) {
+	key := core.HexID(a.Member)
+	if a.Kind == core.ActReboot {
+		key = core.MachineKey(a.Machine)
+	}
+	if s.Joins == nil {
+		s.Joins = map[string]*statefile.JoinState{}
+	}
+	join := s.Joins[key]
+	if join == nil {
+		join = &statefile.JoinState{Machine: a.Machine, FirstSeen: intent.At}
+		s.Joins[key] = join
+	}
+	join.Acts++
+	join.ActAt = intent.At
+	switch a.Kind {
+	case core.ActRemoveMember:
+		join.Step = stepRemove
+	case core.ActReset:
+		join.Step, join.BootID = StepReset, a.Boot
+	case core.ActReboot:
+		join.Step, join.BootID = stepReboot, a.Boot
+	}
+}

@@ -1,0 +1,124 @@
+package converge
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// originVerdict is what can be said about the past of a cluster whose state is young.
+type originVerdict struct {
+	origin statefile.Origin // empty: not known yet
+	why    string
+	// needBackups asks for a listing before the verdict.
+	needBackups bool
+}
+
+// decideOrigin tells a cluster that is new from one whose state was lost. New needs proof: every wanted control plane was seen
+// in maintenance mode, and no backup speaks of a past. Anything configured means that there was one. Until then nothing is
+// done, because a lost state is not an empty past.
+func decideOrigin(in *core.Input, wanted []string) originVerdict {
+	if in.State.Origin != "" {
+		return originVerdict{origin: in.State.Origin}
+	}
+	if len(wanted) == 0 {
+		return originVerdict{why: "no control plane is approved; set spec.approved: true on one TalosMachine of role controlplane"}
+	}
+	var waiting []string
+	for _, name := range wanted {
+		seen, ok := in.Observed(name)
+		switch {
+		case ok && seen.Mode == talos.ModeConfigured:
+			return originVerdict{origin: statefile.OriginLost,
+				why: fmt.Sprintf("%s is configured already, so this cluster has a past that this state doesn't know", name)}
+		case !ok || seen.Mode != talos.ModeMaintenance:
+			waiting = append(waiting, fmt.Sprintf("%s (%s)", name, in.Endpoint(name)))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.Seen)) {
+		if in.Seen[name].Mode == talos.ModeConfigured && mayHoldEtcd(in, name) {
+			return originVerdict{origin: statefile.OriginLost,
+				why: fmt.Sprintf("the machine at %s (%s) is configured already, so this cluster has a past that this state doesn't know",
+					in.Endpoint(name), name)}
+		}
+	}
+	if len(waiting) > 0 {
+		return originVerdict{why: fmt.Sprintf("whether this cluster is new shows only once all %d wanted control planes have answered; "+
+			"waiting for %s", len(wanted), strings.Join(waiting, ", "))}
+	}
+	past, why, need := speaksOfPast(in)
+	switch {
+	case need:
+		return originVerdict{needBackups: true, why: "the backup destinations are not listed yet"}
+	case past:
+		return originVerdict{origin: statefile.OriginLost, why: why}
+	case why != "":
+		return originVerdict{why: why}
+	}
+	return originVerdict{origin: statefile.OriginNew,
+		why: fmt.Sprintf("all %d wanted control planes are in maintenance mode and nothing speaks of a past", len(wanted))}
+}
+
+// speaksOfPast says whether a backup destination holds a snapshot or a marker. When one could not be listed, past is false
+// and why says so: that destination may hold anything. need asks for a listing.
+func speaksOfPast(in *core.Input) (past bool, why string, need bool) {
+	if len(in.Cluster.Backups) == 0 {
+		return false, "", false
+	}
+	if in.Backups == nil {
+		return false, "", true
+	}
+	names := make([]string, 0, len(in.Cluster.Backups))
+	for _, b := range in.Cluster.Backups {
+		names = append(names, b.Metadata.Name)
+	}
+	sort.Strings(names)
+	for _, name := range names {
+		if found := slices.Concat(in.Backups.Snapshots[name], in.Backups.Markers[name]); len(found) > 0 {
+			return true, fmt.Sprintf("the destination of backup %s holds %d objects of this cluster, among them %s, which prove a past",
+				name, len(found), found[0]), false
+		}
+	}
+	for _, name := range names {
+		if problem := in.Backups.Problem[name]; problem != "" {
+			return false, fmt.Sprintf("the destination of backup %s could not be listed, so it may hold a snapshot: %s", name, problem), false
+		}
+	}
+	return false, "", false
+}
+
+// SettleOrigin settles whether the cluster is new or lost; false means that it isn't known and nothing is done.
+func SettleOrigin(d *steps.Decision) bool {
+	if d.Next.Origin != "" {
+		return true
+	}
+	v := decideOrigin(d.In, d.Wanted)
+	d.Plan.NeedBackups = v.needBackups
+	if v.origin == "" {
+		d.Cluster = core.Verdict{Reason: "OriginUnknown", Message: v.why}
+		d.Plan.Busy = true
+		return false
+	}
+	d.Next.Origin = v.origin
+	if v.origin == statefile.OriginLost {
+		spendApprovals(d.In, d.Next)
+	}
+	return true
+}
+
+// spendApprovals treats every approval that stands now as used: in a lost state nobody knows whether its config was sent.
+func spendApprovals(in *core.Input, next *statefile.State) {
+	for _, m := range in.Cluster.Machines {
+		memory := next.Machines[m.Metadata.Name]
+		if m.Spec.Approved && memory.ConfigSentFor == "" {
+			memory.ConfigSentFor = approvalKey(in, m)
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package converge
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// OwnResolvers find the outcome of the calls that the agent makes without an operation.
+var OwnResolvers = map[core.ActionKind]func(*core.Input, *statefile.State, statefile.Intent, core.EtcdView) (steps.Resolution, string){
+	core.ActFirstConfig:  resolveFirstConfig,
+	core.ActTry:          resolveConfig,
+	core.ActConfirm:      resolveConfig,
+	core.ActStage:        resolveConfig,
+	core.ActBootstrap:    resolveBootstrap,
+	core.ActRemoveMember: resolveRemoval,
+	core.ActReset:        resolveRepair,
+	core.ActReboot:       resolveOwnReboot,
+}
+
+// resolveOwnReboot tells a rolling reboot from one that repairs a join.
+func resolveOwnReboot(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
+	if r := next.Rollout; r != nil && r.Phase == PhaseReboot && r.Machine == intent.Machine && intent.Digest != "" {
+		return ResolveRolledReboot(in, next, intent)
+	}
+	return resolveRepair(in, next, intent, etcd)
+}
+
+func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (steps.Resolution, string) {
+	memory := next.Machines[intent.Machine]
+	seen, ok := in.Observed(intent.Machine)
+	switch {
+	case memory == nil:
+		return steps.ResolveTimedOut, "the machine is no longer known"
+	case intent.Outcome == statefile.OutcomeOK:
+		return steps.ResolveDone, "the machine took its config"
+	case ok && seen.Mode == talos.ModeConfigured:
+		return steps.ResolveDone, "the machine is configured"
+	case ok && seen.Mode == talos.ModeMaintenance && seen.Fingerprint != intent.BootID:
+		return steps.ResolveTimedOut, "the machine is in maintenance mode in another boot, so the config may have been taken and lost"
+	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(in, next, intent, in.Timing.WriterQuiet):
+		memory.ConfigSentFor, memory.ConfigSentTo = "", ""
+		if intent.Outcome == statefile.OutcomeRefused && !strings.HasPrefix(intent.Message, steps.NotSent) {
+			core.SetCondition(memory, statefile.Condition{Type: conditionRefused, Status: true, Reason: conditionRefused, Since: in.Timestamp(),
+				Message: fmt.Sprintf("%s refused its config: %s; correct it in Git", intent.Machine, intent.Message)})
+			return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
+		}
+		memory.ConfigDigest = ""
+		return steps.ResolveNoEffect, "the machine is in maintenance mode in the same boot, so the config did not arrive"
+	case in.IntentAge(intent) > in.Timing.ComeBack:
+		return steps.ResolveTimedOut, fmt.Sprintf("the machine has not answered for %s; its config counts as sent", in.Timing.ComeBack)
+	}
+	return steps.ResolveWait, "the machine has not said yet whether it took its config"
+}
+
+func resolveBootstrap(in *core.Input, next *statefile.State, intent statefile.Intent, view core.EtcdView) (steps.Resolution, string) {
+	if view.Known {
+		// Whichever machine gives the list: the cluster has its etcd, and never gets another.
+		next.Bootstrap.Done = in.Timestamp()
+		return steps.ResolveDone, fmt.Sprintf("the etcd of %s answers with %d members", view.Source, len(view.Members))
+	}
+	seen, ok := in.Observed(intent.Machine)
+	if !ok || seen.Mode != talos.ModeConfigured {
+		return steps.ResolveWait, "the machine doesn't answer; no other machine is bootstrapped, since it may come back with an etcd: bring it back, or see docs/operations/bootstrap.md if it is gone for good"
+	}
+	etcd := seen.Etcd
+	switch {
+	case etcd.Data == talos.Yes:
+		return steps.ResolveWait, "it has etcd data; its etcd has not answered yet"
+	case etcd.Data == talos.Unknown:
+		return steps.ResolveWait, "whether it has etcd data is not known"
+	case intent.BootID != seen.BootID:
+		return steps.ResolveNoEffect, "it was booted again without having etcd data, so the bootstrap is gone"
+	case etcd.Service == "Starting" || etcd.Service == "Running":
+		return steps.ResolveWait, "it has no etcd data yet and its etcd service is " + etcd.Service
+	case intent.Outcome == statefile.OutcomeRefused && in.IntentAge(intent) >= in.Timing.Retry:
+		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
+	case intent.Outcome != statefile.OutcomeRefused && steps.NoEffect(in, next, intent, in.Timing.BootstrapQuiet):
+		return steps.ResolveNoEffect, fmt.Sprintf("it has had no etcd data for %s in the same boot", in.Timing.BootstrapQuiet)
+	}
+	return steps.ResolveWait, "it has no etcd data yet"
+}
+
+func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (steps.Resolution, string) {
+	memory := next.Machines[intent.Machine]
+	if memory == nil || next.Rollout == nil {
+		return steps.ResolveTimedOut, "the machine is no longer known"
+	}
+	seen, ok := in.Observed(intent.Machine)
+	view := seen.Config
+	answered := ok && seen.Mode == talos.ModeConfigured && view.Active != ""
+	kind := core.ActionKind(intent.Action)
+	switch {
+	case answered && kind == core.ActTry && view.Active == intent.Digest:
+		next.Rollout.Phase, next.Rollout.Since = PhaseTried, in.Timestamp()
+		core.RestartQuietPeriod(in, intent.Machine, memory)
+		return steps.ResolveDone, "it runs the tried config"
+	case answered && kind == core.ActConfirm && view.Active == intent.Digest && view.Persistent == intent.Digest:
+		memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest = intent.Digest, intent.Digest, ""
+		next.Rollout.Phase, next.Rollout.Since = PhaseSettle, in.Timestamp()
+		return steps.ResolveDone, "the config stays"
+	case answered && kind == core.ActStage && view.Persistent == intent.Digest:
+		memory.ConfigDigest, memory.PersistentDigest = view.Active, intent.Digest
+		return steps.ResolveDone, "the config waits for the next boot"
+	case answered && intent.Outcome == statefile.OutcomeRefused:
+		return refusedConfig(in, next, intent)
+	case answered && steps.NoEffect(in, next, intent, min(in.Timing.TryTimeout, time.Minute)):
+		if r := next.Rollout; kind == core.ActConfirm && intent.Outcome != statefile.OutcomeOK && tries(r, view) && view.Active != memory.ConfigDigest {
+			r.Phase = PhaseTried // The try is still running, and its timeout bounds the retries.
+			return steps.ResolveNoEffect, "the machine shows no trace of it"
+		}
+		if kind == core.ActTry && intent.Outcome == statefile.OutcomeOK {
+			// It took the config, and took it back before anybody saw it: the rollout judges why.
+			return steps.ResolveNoEffect, "it no longer runs the tried config"
+		}
+		again(in, next, "the machine shows no trace of it")
+		if r := next.Rollout; kind != core.ActTry && intent.Writer.Epoch != next.Writer.Epoch && r.Stopped == "" {
+			r.Failures-- // its agent died, and not of this call, which changes nothing that runs
+		}
+		return steps.ResolveNoEffect, "the machine shows no trace of it"
+	case in.IntentAge(intent) > in.Timing.ComeBack:
+		next.Rollout.Stopped = fmt.Sprintf("%s has not answered for %s since its config changed (%s): %s", intent.Machine, in.Timing.ComeBack,
+			intent.Action, stoppedRemedy)
+		return steps.ResolveTimedOut, "no answer"
+	}
+	return steps.ResolveWait, "the machine has not shown it yet"
+}
+
+// refusedConfig goes on after a config that was refused: by the machine, or by this program, which then sent nothing.
+func refusedConfig(in *core.Input, next *statefile.State, intent statefile.Intent) (steps.Resolution, string) {
+	r := next.Rollout
+	switch {
+	case !strings.HasPrefix(intent.Message, steps.NotSent):
+		again(in, next, "the machine refused it: "+intent.Message)
+		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
+	case intent.Action == string(core.ActConfirm):
+		r.Phase = PhaseTried // what is tried is taken back unless it is confirmed soon
+	case r.Failures > 0:
+		r.Phase, r.Since = PhaseAgain, in.Timestamp()
+	default:
+		next.Rollout = nil
+	}
+	return steps.ResolveNoEffect, intent.Message
+}
+
+func resolveRemoval(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
+	id, _ := core.MemberKey(intent.Member)
+	join := next.Joins[intent.Member]
+	switch {
+	case etcd.Known && !etcd.Has(id):
+		if join != nil {
+			join.Step = stepRemoved
+		}
+		return steps.ResolveDone, fmt.Sprintf("member %s is no longer in etcd", intent.Member)
+	case etcd.Known && steps.NoEffect(in, next, intent, in.Timing.WriterQuiet):
+		if join != nil {
+			join.Step = ""
+		}
+		return steps.ResolveNoEffect, fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no answer"))
+	}
+	return steps.ResolveWait, "etcd has not given a member list since" + steps.LostEtcdRemedy(in, intent)
+}
+
+func resolveRepair(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
+	key := intent.Member
+	if core.ActionKind(intent.Action) == core.ActReboot {
+		key = core.MachineKey(intent.Machine)
+	}
+	join := next.Joins[key]
+	seen, ok := in.Observed(intent.Machine)
+	rebooted := ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID
+	wiped := seen.Etcd.Data == talos.No || seen.Etcd.MemberID != 0 && core.HexID(seen.Etcd.MemberID) != intent.Member && etcd.Has(seen.Etcd.MemberID)
+	switch {
+	case rebooted && core.ActionKind(intent.Action) == core.ActReboot:
+		return steps.ResolveDone, "it runs another boot"
+	case rebooted && wiped:
+		return steps.ResolveDone, "it runs another boot and its former data is gone"
+	case rebooted && seen.Etcd.Data == talos.Yes && seen.Etcd.MemberID == 0 && !steps.Elapsed(in, next, intent, in.Timing.MendCap):
+		return steps.ResolveWait, "it runs another boot and holds etcd data that may be new"
+	case rebooted && seen.Etcd.Data == talos.Yes:
+		return steps.ResolveNoEffect, "it runs another boot and still holds its former data"
+	case ok && intent.Outcome == statefile.OutcomeRefused:
+		if join != nil {
+			join.BootID = ""
+		}
+		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
+	case ok && intent.Outcome == "" && intent.Writer.Epoch != next.Writer.Epoch && seen.BootID == intent.BootID &&
+		!steps.GoingDown(seen.Stage) && steps.NoEffect(in, next, intent, in.Timing.MendCap):
+		return steps.ResolveNoEffect, "it shows no trace of it"
+	case in.IntentAge(intent) > in.Timing.MendCap:
+		return steps.ResolveTimedOut, fmt.Sprintf("nothing was seen of it for %s; it is not asked again in that boot", in.Timing.MendCap)
+	}
+	return steps.ResolveWait, "the machine has not shown another boot yet"
+}

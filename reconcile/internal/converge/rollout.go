@@ -1,0 +1,373 @@
+package converge
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The phases of a rollout on one machine.
+const (
+	PhaseTry     = "try"     // the config is being tried: the node takes it back by itself
+	PhaseTried   = "tried"   // it was seen to run; it is confirmed once the machine is healthy
+	PhaseConfirm = "confirm" // it is being made to stay
+	PhaseSettle  = "settle"  // it stays; the next machine comes when this one runs and is Ready
+	phaseStage   = "stage"   // it is being stored for the next boot
+	PhaseAgain   = "again"   // it came to nothing, and is sent once more after a pause
+)
+
+// DescribePhase says for people in what phase a changed config is.
+func DescribePhase(phase string) string {
+	switch phase {
+	case PhaseDrain:
+		return "draining"
+	case PhaseReboot:
+		return "rebooting"
+	case phaseUncordon:
+		return "uncordoning"
+	case PhaseLater:
+		return "to be tried again"
+	case PhaseTry:
+		return "being tried"
+	case PhaseConfirm:
+		return "being confirmed"
+	case PhaseSettle:
+		return "settling"
+	case phaseStage:
+		return "being staged"
+	case PhaseAgain:
+		return "to be sent again"
+	}
+	return phase
+}
+
+// maxFailures is how often a change may come to nothing on a machine before its rollout stops.
+const maxFailures = 3
+
+// configState is how the configs of a machine stand to the one it should run.
+type configState int
+
+const (
+	ConfigSame     configState = iota
+	configChange               // running something else
+	configUnstored             // runs the wanted one, which doesn't stay over a reboot
+	configStaged               // the wanted one waits for a reboot
+	configForeign              // something is staged or tried that Ichor didn't put there
+)
+
+// CompareConfigs says how a machine's configs stand. A config that is active and persistent is plain drift, whoever put it
+// there; where the two differ, something is staged or tried, and it is Ichor's only if Ichor remembers it.
+func CompareConfigs(s *statefile.State, name string, view core.ConfigView) configState {
+	memory := s.Machines[name]
+	ours := map[string]bool{view.Wanted: true, memory.ConfigDigest: true, memory.PersistentDigest: true}
+	stored := view.Persistent
+	if stored == "" {
+		// A machine that booted from its disk shows no stored config until one is applied: it runs what it stores.
+		stored = view.Active
+	}
+	if r := s.Rollout; r != nil && r.Machine == name {
+		ours[r.Digest], ours[r.From] = true, true
+		if tries(r, view) {
+			stored = r.From
+		}
+	}
+	switch {
+	case view.Active != stored && (!ours[view.Active] || !ours[stored]):
+		return configForeign
+	case view.Active == view.Wanted && view.Active == stored:
+		return ConfigSame
+	case view.Active == view.Wanted:
+		return configUnstored
+	case stored == view.Wanted && view.NeedsReboot:
+		return configStaged
+	}
+	return configChange
+}
+
+// FollowStaged records that a machine has stored, or booted with, a config that Ichor staged.
+func FollowStaged(memory *statefile.MachineState, view core.ConfigView) {
+	if view.Active == "" || !memory.Managed {
+		return
+	}
+	if memory.StagedDigest == cmp.Or(view.Persistent, view.Active) {
+		memory.PersistentDigest = memory.StagedDigest
+	}
+	if view.Active == memory.PersistentDigest {
+		memory.ConfigDigest = view.Active
+	}
+	if view.Active == memory.StagedDigest {
+		memory.StagedDigest = ""
+	}
+}
+
+// tries says whether the machine runs the rollout's config without having stored it.
+func tries(r *statefile.RolloutState, view core.ConfigView) bool {
+	switch r.Phase {
+	case PhaseTry, PhaseTried, PhaseConfirm:
+		return view.Active == r.Digest && view.Persistent != r.Digest
+	}
+	return false
+}
+
+// rollout decides how a changed config travels: one machine at a time, tried first and made to stay once the machine has
+// been healthy with it. What needs a reboot is stored for the next boot.
+func rollout(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, eligible func(string) bool,
+	aside func(*schema.TalosMachine) bool, reboots roller) (*core.Action, map[string]core.Verdict) {
+	says := map[string]core.Verdict{}
+	reboots.in, reboots.next, reboots.etcd, reboots.wanted, reboots.says = in, next, etcd, wanted, says
+	states := map[string]configState{}
+	var changed, staged []*schema.TalosMachine
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		seen, ok := in.Observed(name)
+		if !eligible(name) || !ok || seen.Mode != talos.ModeConfigured || seen.Config.Problem != "" || seen.Config.Active == "" {
+			continue
+		}
+		states[name] = CompareConfigs(next, name, seen.Config)
+		if seen.Config.Unsafe != "" {
+			says[name] = UnsafeChange(name, seen)
+			continue
+		}
+		switch states[name] {
+		case configForeign:
+			says[name] = core.Verdictf("ForeignConfig", "a config that Ichor did not send is staged or tried on %s (active %s, at the next boot %s): "+
+				"it is left alone; apply or revert it, and Ichor goes on", name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent))
+		case configStaged:
+			staged = append(staged, m)
+		case configChange, configUnstored:
+			says[name] = Queued(next, name, seen)
+			changed = append(changed, m)
+		}
+	}
+	if r := next.Rollout; r != nil {
+		m := in.Cluster.Machine(r.Machine)
+		_, compared := states[r.Machine]
+		if m == nil || aside(m) {
+			// It is nobody's to wait for any more. What was tried on it, it takes back by itself.
+			endRollout(next)
+		} else if rebooting(r) {
+			if action, done := reboots.reboot(m, states[r.Machine], compared); !done {
+				return action, says
+			}
+		} else if action, done := rolling(in, next, etcd, wanted, m, states, says); !done {
+			return action, says
+		}
+	}
+	sortRollout(in, next, changed)
+	sortRollout(in, next, staged)
+	reboot := reboots.beginReboot(staged)
+	if next.Rollout != nil {
+		return reboot, says
+	}
+	if len(staged) > 0 && in.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
+		changed = withoutStaging(in, next, staged[0], changed, states, says)
+	}
+	return begin(in, next, etcd, wanted, changed, states, says), says
+}
+
+// withoutStaging leaves out the machines on which a change would be stored while another one waits for its reboot with it: what a boot
+// makes of it is seen on one machine first.
+func withoutStaging(in *core.Input, next *statefile.State, first *schema.TalosMachine, changed []*schema.TalosMachine, states map[string]configState, says map[string]core.Verdict) []*schema.TalosMachine {
+	var left []*schema.TalosMachine
+	for _, m := range changed {
+		seen, _ := in.Observed(m.Metadata.Name)
+		if kindOf(states[m.Metadata.Name], seen) != core.ActStage || core.NeedsRepair(in, next, m.Metadata.Name) || next.Rollback != nil {
+			left = append(left, m)
+			continue
+		}
+		says[m.Metadata.Name] = core.Verdictf("ChangePending", "the config of %s differs from Git; it waits until %s was rebooted with the change", m.Metadata.Name, first.Metadata.Name)
+	}
+	return left
+}
+
+// rolling goes on with the machine that the rollout is at; done says that the next may come.
+func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, m *schema.TalosMachine, states map[string]configState,
+	says map[string]core.Verdict) (*core.Action, bool) {
+	r, name := next.Rollout, m.Metadata.Name
+	seen, ok := in.Observed(name)
+	state, compared := states[name]
+	late := in.Elapsed(core.RolloutMoment(r), r.Since) > in.Timing.ComeBack
+	if compared && seen.Config.Wanted != r.Digest {
+		if tries(r, seen.Config) && !late {
+			if seen.Config.Wanted == r.From && !seen.Config.NeedsReboot && (next.Lock == nil || next.Lock.Holder == core.LockRollout) {
+				action := configAction(in, next, core.ActConfirm, name, seen)
+				action.Why = fmt.Sprintf("rolling %s back to its previous config", name)
+				return action, false
+			}
+			// A second try would be taken back to the first one, not to what was there before it.
+			says[name] = core.Verdictf("RollingOut", "Git changed while %s tried the former change, which it takes back first", name)
+			return nil, false
+		}
+		endRollout(next)
+		return nil, true
+	}
+	if r.Stopped == "" && r.Phase == PhaseAgain && compared && state == configForeign {
+		endRollout(next)
+		return nil, true
+	}
+	says[name] = core.Verdictf("RollingOut", "a changed config is being rolled to %s (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
+	back := ok && seen.Mode == talos.ModeConfigured && recovered(in, next, seen)
+	arrived := compared && (state == ConfigSame || state == configStaged)
+	switch {
+	case r.Stopped != "" && back && arrived:
+		endRollout(next)
+		return nil, true
+	case r.Stopped != "":
+		says[name] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
+		return nil, false
+	case r.Phase == PhaseAgain && compared && !arrived:
+		return rollAgain(in, next, etcd, wanted, m, state, says), false
+	case r.Phase == PhaseTried && compared && state == configUnstored && !late:
+		return verifyTry(in, next, m, seen, says), false
+	case (r.Phase == PhaseTried || r.Phase == PhaseTry) && compared && state == configChange:
+		revertedTry(in, next, seen, says)
+		return nil, false
+	case r.Phase == PhaseSettle && back, r.Phase == phaseStage && compared && state == configStaged, compared && state == ConfigSame && back:
+		endRollout(next)
+		return nil, true
+	case late:
+		stop(next, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, in.Timing.ComeBack,
+			cmp.Or(core.Unhealthy(in, next, name), DescribePhase(r.Phase)), stoppedRemedy), says)
+	case r.Phase == PhaseTried && !ok:
+		r.Cause = noResponse
+	}
+	return nil, false
+}
+
+const noResponse = "the Talos API did not respond"
+
+// stoppedRemedy ends the sentence of a rollout that stopped at a machine that isn't there.
+const stoppedRemedy = "the rollout is stopped until you repair the machine, correct the commit, or pause the machine"
+
+// rollAgain sends once more what came to nothing, when a pause is over and nothing speaks against it.
+func rollAgain(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, m *schema.TalosMachine, state configState,
+	says map[string]core.Verdict) *core.Action {
+	name := m.Metadata.Name
+	if in.Elapsed(core.RolloutMoment(next.Rollout), next.Rollout.Since) < 12*in.Timing.Retry {
+		return nil
+	}
+	if why := mayNotRoll(in, next, etcd, wanted, m); why != "" {
+		says[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; it waits: %s", name, why)
+		return nil
+	}
+	seen, _ := in.Observed(name)
+	return configAction(in, next, kindOf(state, seen), name, seen)
+}
+
+// again notes that a call of the rollout came to nothing: it is made once more later, and not for ever.
+func again(in *core.Input, next *statefile.State, why string) {
+	r := next.Rollout
+	r.Failures++
+	if r.Failures >= maxFailures {
+		r.Stopped = fmt.Sprintf("the change came to nothing on %s %d times, last: %s; the rollout goes no further until Git changes", r.Machine,
+			r.Failures, why)
+	}
+	r.Phase, r.Since = PhaseAgain, in.Timestamp()
+	core.ReleaseLock(next, core.LockRollout)
+}
+
+// revertedTry judges a try that is no longer there: the machine took it back because nobody confirmed it. When that was
+// because the agent died, or because the machine was booted, it is tried once more; else the change is what locked it out or
+// made it less Ready.
+func revertedTry(in *core.Input, next *statefile.State, seen core.Seen, says map[string]core.Verdict) {
+	r := next.Rollout
+	switch {
+	case r.Epoch != next.Writer.Epoch, r.Phase == PhaseTried && r.Cause == "" && seen.BootID == r.BootID:
+		again(in, next, "nobody was there to confirm it")
+	case r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID:
+		again(in, next, "the machine was booted while it tried the change")
+	default:
+		stop(next, rolledBack(r.Machine, cmp.Or(r.Cause, noResponse)), says)
+		return
+	}
+	if r.Stopped != "" {
+		says[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
+	}
+}
+
+func stop(next *statefile.State, why string, says map[string]core.Verdict) {
+	next.Rollout.Stopped = why
+	core.ReleaseLock(next, core.LockRollout)
+	says[next.Rollout.Machine] = core.Verdict{Reason: "RolloutStopped", Message: why}
+}
+
+// begin takes the next machine.
+func begin(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, changed []*schema.TalosMachine,
+	states map[string]configState, says map[string]core.Verdict) *core.Action {
+	for _, m := range changed {
+		name := m.Metadata.Name
+		seen, _ := in.Observed(name)
+		if why := cmp.Or(mayNotRoll(in, next, etcd, wanted, m), outOfTurn(in, next, wanted, changed[0], m)); why != "" {
+			says[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; it waits: %s", name, why)
+			continue
+		}
+		if why := core.Unhealthy(in, next, name); why != "" && abandonedTry(next.Machines[name], states[name], seen) {
+			says[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s", name, why)
+			return nil
+		}
+		return configAction(in, next, kindOf(states[name], seen), name, seen)
+	}
+	return nil
+}
+
+// abandonedTry reports a try that outlived its rollout, as when the machine was paused briefly.
+func abandonedTry(memory *statefile.MachineState, state configState, seen core.Seen) bool {
+	return state == configUnstored && seen.Config.Active != memory.ConfigDigest
+}
+
+// kindOf is the call that a machine's change needs next.
+func kindOf(state configState, seen core.Seen) core.ActionKind {
+	switch {
+	case state == configUnstored:
+		return core.ActConfirm
+	case seen.Config.NeedsReboot:
+		return core.ActStage
+	}
+	return core.ActTry
+}
+
+func configAction(in *core.Input, next *statefile.State, kind core.ActionKind, name string, seen core.Seen) *core.Action {
+	why := map[core.ActionKind]string{
+		core.ActTry:     "the config of %s differs from Git: applying it in try mode",
+		core.ActConfirm: "confirming the config that %s runs",
+		core.ActStage:   "the config of %s differs from Git in what needs a reboot: it is stored for the next boot",
+	}[kind]
+	action := &core.Action{
+		Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Wanted, Lock: core.LockRollout, Attempt: 1,
+		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "ready": core.YesNo(core.RunsReady(seen))},
+		Why:   fmt.Sprintf(why, name),
+	}
+	if failing := problemKeys(seen); failing != "" {
+		action.Facts["failing"] = failing
+	}
+	return action
+}
+
+// endRollout ends the rollout at a machine. A cordon that it could not lift is remembered: the next that can be done about it is done.
+func endRollout(next *statefile.State) {
+	if e := next.Rollout.Evacuation; e != nil && e.Cordoned && !e.Lifted {
+		next.Cordons = append(next.Cordons, statefile.LeftCordon{Machine: next.Rollout.Machine, Evacuation: *e})
+	}
+	next.Rollout = nil
+	core.ReleaseLock(next, core.LockRollout)
+}
+
+// Queued is the status of a machine that the rollout has not reached.
+func Queued(s *statefile.State, name string, seen core.Seen) core.Verdict {
+	message := fmt.Sprintf("the config of %s differs from Git", name)
+	if seen.Config.NeedsReboot {
+		message += " (takes effect at a reboot)"
+	}
+	if r := s.Rollout; r != nil && r.Stopped != "" {
+		return core.Verdictf("ChangePending", "%s; the rollout is stopped at %s", message, r.Machine)
+	}
+	return core.Verdict{Reason: "ChangePending", Message: message + " and waits for its turn"}
+}
+
+func UnsafeChange(name string, seen core.Seen) core.Verdict {
+	return core.Verdictf("ChangeRefused", "the config in Git is unsafe for %s: %s; revert or correct the commit", name, seen.Config.Unsafe)
+}

@@ -1,0 +1,131 @@
+package converge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The order of a rollout. Changes without a reboot use only controlPlaneTurn and workerTurn.
+const (
+	controlPlaneTurn = iota
+	leaderTurn       // last among the control planes, so that etcd holds one election
+	cordonedTurn     // already unavailable, so every other worker may be waiting for it
+	WorkerTurn
+	agentTurn // rebooting this machine interrupts the rollout
+)
+
+// sortRollout orders machines by turn. They must already be sorted by name.
+func sortRollout(in *core.Input, next *statefile.State, machines []*schema.TalosMachine) {
+	turns := make(map[*schema.TalosMachine]int, len(machines))
+	for _, m := range machines {
+		turns[m] = TurnOf(in, next, m)
+	}
+	slices.SortStableFunc(machines, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
+}
+
+func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
+	seen, _ := in.Observed(m.Metadata.Name)
+	switch reboots := seen.Config.NeedsReboot; {
+	case reboots && m.Metadata.Name == s.AgentOn:
+		return agentTurn
+	case reboots && seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader:
+		return leaderTurn
+	case core.IsControlPlane(m):
+		return controlPlaneTurn
+	case reboots && seen.Unschedulable == talos.Yes:
+		return cordonedTurn
+	}
+	return WorkerTurn
+}
+
+// outOfTurn returns why m must not overtake first, which has to wait. Overtaking is normally
+// allowed: a dead control plane does not hold up the workers.
+func outOfTurn(in *core.Input, s *statefile.State, controlPlanes []string, first, m *schema.TalosMachine) string {
+	if m == first || s.Rollback != nil || core.Unavailable(in, m, true) && TurnOf(in, s, m) != cordonedTurn {
+		return ""
+	}
+	briefWait := slices.ContainsFunc(controlPlanes, func(name string) bool {
+		seen, _ := in.Observed(name)
+		record := s.Machines[name].Unhealthy
+		return record != nil && core.RunsReady(seen) && in.Elapsed(core.UnhealthyMoment(name), record.Since) < in.Timing.ComeBack
+	})
+	if briefWait || TurnOf(in, s, m) == agentTurn {
+		return first.Metadata.Name + " comes first"
+	}
+	return ""
+}
+
+// mayNotRoll returns why a machine must not be changed now, or "".
+func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, m *schema.TalosMachine) string {
+	name := m.Metadata.Name
+	seen, _ := in.Observed(name)
+	switch {
+	case next.Rollback != nil && next.Rollback.Machine != name:
+		return fmt.Sprintf("the change failed on %s; %s", next.Rollback.Machine, fixTheCommit)
+	case next.Lock != nil && next.Lock.Holder != core.LockRollout:
+		return fmt.Sprintf("the cluster lock is held by %s (%s)", next.Lock.Holder, next.Lock.Reason)
+	case in.QueuedOperation() != "":
+		return fmt.Sprintf("the operation %s comes first", in.QueuedOperation())
+	case seen.Stage != "running" && seen.Stage != "booting":
+		return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
+	case !core.IsControlPlane(m):
+		return tooManyWorkersDown(in, next, name, false)
+	case next.Bootstrap == nil:
+		return ""
+	case core.NeedsRepair(in, next, name) && seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil:
+		return "" // It is not part of a quorum, and its config may be the reason.
+	case next.Bootstrap.Done.IsZero():
+		return "etcd is being bootstrapped"
+	}
+	if ok, why := etcd.Healthy(wanted); !ok {
+		return "control planes change only while etcd is healthy, and " + why + core.DeadMemberHint(in, etcd)
+	}
+	if count := in.Cluster.Object.Spec.ControlPlane.Count; len(etcd.Members) > count && !core.NeedsRepair(in, next, name) {
+		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(etcd.Members), count, core.FinishReplacement)
+	}
+	return core.OtherAPIServerDown(in, next, wanted, name)
+}
+
+// tooManyWorkersDown checks the other workers against maxUnavailableWorkers. Before a drain,
+// cordoned workers count as unavailable.
+func tooManyWorkersDown(in *core.Input, next *statefile.State, name string, drain bool) string {
+	repair := core.NeedsRepair(in, next, name)
+	if repair && (!drain || !acceptsPods(in, name)) {
+		return ""
+	}
+	total, down := in.Aside().Approved, in.Aside().Down
+	if drain {
+		down = in.Aside().DownOrCordoned
+	}
+	first := ""
+	for _, m := range in.Cluster.Machines {
+		if core.IsControlPlane(m) || !m.Spec.Approved || in.Record(m.Metadata.Name).Removed {
+			continue
+		}
+		total++
+		// Workers that share a minor failure must not wait for each other forever.
+		if m.Metadata.Name != name && core.Unavailable(in, m, drain) && !(repair && acceptsPods(in, m.Metadata.Name)) {
+			down++
+			first = cmp.Or(first, m.Metadata.Name)
+		}
+	}
+	limit, err := in.Cluster.Object.Spec.Rollout.MaxUnavailableWorkers.Of(total)
+	if err != nil {
+		return "spec.rollout.maxUnavailableWorkers: " + err.Error()
+	}
+	if down < limit {
+		return ""
+	}
+	state, remedy := "not Ready", fmt.Sprintf("repair it, remove it with 'ichor run-op node remove %s'", first)
+	if seen, _ := in.Observed(first); core.RunsReady(seen) {
+		state, remedy = "cordoned", fmt.Sprintf("run 'kubectl uncordon %s'", in.Hostname(first))
+	}
+	return fmt.Sprintf("%s is %s (%d of %d workers unavailable, maxUnavailableWorkers is %d); %s, or raise spec.rollout.maxUnavailableWorkers",
+		first, state, down, total, limit, remedy)
+}

@@ -1,0 +1,56 @@
+package converge
+
+import (
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// noWorseAfterReboot reports whether the rollout may leave a machine that failed before its reboot
+// and still does. It may depend on other machines that need the same change.
+func noWorseAfterReboot(r *statefile.RolloutState, seen core.Seen) bool {
+	var before []string
+	for key := range strings.SplitSeq(r.Failing, ",") {
+		component, _, _ := strings.Cut(key, "@") // Revisions start again at a boot.
+		before = append(before, component)
+	}
+	isNew := func(p health.Problem) bool { return !slices.Contains(before, p.Component) }
+	return slices.Contains(before, health.Boot) || !r.WasReady && !slices.ContainsFunc(health.Check(seen.Observation), isNew)
+}
+
+// acceptsPods reports whether a machine runs and accepts pods, whatever else fails on it.
+func acceptsPods(in *core.Input, name string) bool {
+	seen, ok := in.Observed(name)
+	problems := health.Check(seen.Observation)
+	return ok && seen.Unschedulable != talos.Yes && !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)
+}
+
+// cannotDrain returns why the failure that a reboot is to repair also prevents the drain, or "".
+func cannotDrain(in *core.Input, m *schema.TalosMachine, seen core.Seen) string {
+	problems := health.Check(seen.Observation)
+	_, listed := talos.ServiceNamed(seen.Services, health.Kubelet)
+	switch {
+	case problems.Has(health.Kubelet) || !listed && problems.Has(health.Boot):
+		return "it was not drained, because its kubelet does not run"
+	case core.IsControlPlane(m) && len(problems) > 0 && in.Kubernetes != nil && in.Kubernetes.Problem != "":
+		return "it was not drained, because the Kubernetes API is down"
+	}
+	return ""
+}
+
+// bootstrapAwaitsRepair reports whether etcd fails to start on the bootstrap target, and Git has a
+// different config for it. The bootstrap record still rules out every other target.
+func bootstrapAwaitsRepair(d *steps.Decision) bool {
+	b := d.Next.Bootstrap
+	if b == nil || !b.Done.IsZero() {
+		return false
+	}
+	seen, _ := d.In.Observed(b.Machine)
+	return seen.Etcd.Data == talos.No && seen.Etcd.Service != "Preparing" && seen.Config.NeedsReboot && core.NeedsRepair(d.In, d.Next, b.Machine)
+}

@@ -1,0 +1,68 @@
+package converge
+
+import (
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// verifyTry confirms a tried config once the machine is healthy with it. Talos rolls back a config
+// that is not confirmed in time.
+func verifyTry(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen, says map[string]core.Verdict) *core.Action {
+	r, name := next.Rollout, m.Metadata.Name
+	why, caused := core.Unhealthy(in, next, name), newProblems(r, seen)
+	limit := core.TryTimeout(in.Timing, core.IsControlPlane(m))
+	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
+	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && in.Elapsed(core.RolloutMoment(r), r.Since) >= limit/2
+	if why == "" || noWorse {
+		return configAction(in, next, core.ActConfirm, name, seen)
+	}
+	if len(caused) > 0 {
+		r.Cause = caused.String()
+	}
+	// If From was only staged, or was edited by hand, leave the rollback to Talos.
+	if apiServerCrashes(r, seen) && r.From == next.Machines[name].ConfigDigest && startRollback(next, r.Cause) {
+		return nil
+	}
+	says[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)
+	return nil
+}
+
+// problemKeys lists a machine's problems in the form of RolloutState.Failing.
+func problemKeys(seen core.Seen) string {
+	var keys []string
+	for _, problem := range health.Check(seen.Observation) {
+		keys = append(keys, problem.Key())
+	}
+	return strings.Join(keys, ",")
+}
+
+// newProblems returns the problems that the machine did not have before the change. A component
+// that the change reconfigured always counts.
+func newProblems(r *statefile.RolloutState, seen core.Seen) health.Problems {
+	before := strings.Split(r.Failing, ",")
+	return slices.DeleteFunc(health.Check(seen.Observation), func(p health.Problem) bool {
+		return slices.Contains(before, p.Key())
+	})
+}
+
+// apiServerCrashes reports a failure that is not worth waiting out. Other components do not
+// qualify: they exit whenever their API server restarts.
+func apiServerCrashes(r *statefile.RolloutState, seen core.Seen) bool {
+	return r.WasReady && slices.ContainsFunc(health.Check(seen.Observation), func(p health.Problem) bool {
+		return p.Component == health.APIServer && p.CrashLoop
+	})
+}
+
+// recovered reports whether the rollout may leave a machine that has its new config.
+func recovered(in *core.Input, next *statefile.State, seen core.Seen) bool {
+	r := next.Rollout
+	if r.WasReady {
+		return core.Unhealthy(in, next, r.Machine) == ""
+	}
+	return seen.Stage == "running" || seen.Stage == "booting"
+}

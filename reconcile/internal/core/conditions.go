@@ -1,0 +1,49 @@
+package core
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// Verdict is what is to be said about a machine: a reason, and a sentence with the way out. The zero value says nothing.
+type Verdict struct{ Reason, Message string }
+
+func (v Verdict) None() bool { return v.Reason == "" }
+
+func FindCondition(m *statefile.MachineState, kind string) *statefile.Condition {
+	for i := range m.Conditions {
+		if m.Conditions[i].Type == kind {
+			return &m.Conditions[i]
+		}
+	}
+	return nil
+}
+
+func SetCondition(m *statefile.MachineState, c statefile.Condition) {
+	if had := FindCondition(m, c.Type); had != nil {
+		if had.Status == c.Status && had.Reason == c.Reason {
+			c.Since = had.Since
+		}
+		*had = c
+		return
+	}
+	m.Conditions = append(m.Conditions, c)
+}
+
+func DropCondition(m *statefile.MachineState, kind string) {
+	for i := range m.Conditions {
+		if m.Conditions[i].Type == kind {
+			m.Conditions = append(m.Conditions[:i:i], m.Conditions[i+1:]...)
+			if len(m.Conditions) == 0 {
+				m.Conditions = nil // as it is read back
+			}
+			return
+		}
+	}
+}
+
+// Verdictf returns a Verdict with a formatted message.
+func Verdictf(reason, format string, args ...any) Verdict {
+	return Verdict{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}

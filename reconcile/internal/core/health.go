@@ -1,0 +1,131 @@
+package core
+
+import (
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// RunsReady reports whether every component is ready in this observation. Use it to decide what
+// is available now. To report success, use unhealthy, which also requires the quiet period.
+func RunsReady(seen Seen) bool { return len(health.Check(seen.Observation)) == 0 }
+
+// Unhealthy returns why a machine is not healthy, or "" if it is.
+func Unhealthy(in *Input, s *statefile.State, name string) string {
+	seen, _ := in.Observed(name)
+	if problems := health.Check(seen.Observation); len(problems) > 0 {
+		return problems.String()
+	}
+	if memory := s.Machines[name]; memory != nil && memory.Unhealthy != nil {
+		return fmt.Sprintf("its components are ready and must stay ready for %s", in.Timing.Quiet)
+	}
+	return ""
+}
+
+// TrackHealth advances a machine's quiet period. It must run before the boot ID is recorded.
+func TrackHealth(in *Input, name string, memory *statefile.MachineState) {
+	if m := in.Cluster.Machine(name); m == nil || !m.Spec.Approved || memory.Removed {
+		memory.Unhealthy = nil
+		return
+	}
+	seen, _ := in.Observed(name)
+	if seen.Mode != talos.ModeConfigured {
+		memory.Unhealthy = &statefile.Unhealthy{}
+		return
+	}
+	ready := RunsReady(seen)
+	rebooted := memory.BootID != "" && seen.BootID != "" && memory.BootID != seen.BootID
+	var record statefile.Unhealthy
+	switch {
+	case rebooted:
+	case memory.Unhealthy != nil:
+		record = *memory.Unhealthy
+	case ready && !justRestarted(in, seen):
+		return
+	}
+	if record.Since.IsZero() {
+		record.Since = in.Timestamp()
+	}
+	if instance := health.Instance(seen.Observation); !ready {
+		record.QuietSince, record.Instance = time.Time{}, ""
+	} else if record.Instance != instance {
+		record.QuietSince, record.Instance = in.Timestamp(), instance
+	}
+	memory.Unhealthy = &record
+	if ready && in.Elapsed(quietMoment(name), record.QuietSince) >= in.Timing.Quiet {
+		memory.Unhealthy = nil
+	}
+}
+
+// RestartQuietPeriod makes a machine prove its health again, even if no component restarts.
+func RestartQuietPeriod(in *Input, name string, memory *statefile.MachineState) {
+	if memory.Unhealthy == nil {
+		memory.Unhealthy = &statefile.Unhealthy{}
+	}
+	TrackHealth(in, name, memory)
+}
+
+// justRestarted detects a restart between two observations of a healthy machine. It compares two
+// machines' clocks, so it may only start a quiet period, never end one.
+func justRestarted(in *Input, seen Seen) bool {
+	age := in.Now.Sub(health.LastStart(seen.Observation))
+	return age >= 0 && age < in.Timing.Quiet
+}
+
+// FailingFor reports whether a machine responds, fails now, and has not been healthy in this boot
+// for at least limit.
+func FailingFor(in *Input, s *statefile.State, name string, limit time.Duration) bool {
+	memory := s.Machines[name]
+	if memory == nil || memory.Unhealthy == nil || memory.Unhealthy.Since.IsZero() {
+		return false
+	}
+	seen, _ := in.Observed(name)
+	return (seen.Stage == "running" || seen.Stage == "booting") && !RunsReady(seen) &&
+		in.Elapsed(UnhealthyMoment(name), memory.Unhealthy.Since) >= limit
+}
+
+// NeedsRepair reports whether a machine has failed for too long to be merely starting. A change
+// may be what fixes it, so the change must not wait for it to be healthy.
+func NeedsRepair(in *Input, s *statefile.State, name string) bool {
+	return FailingFor(in, s, name, in.Timing.Patience)
+}
+
+// OtherAPIServerDown returns why the API server on name must not be interrupted, or "".
+func OtherAPIServerDown(in *Input, s *statefile.State, controlPlanes []string, name string) string {
+	if seen, _ := in.Observed(name); health.Check(seen.Observation).Has(health.APIServer) {
+		return ""
+	}
+	for _, other := range controlPlanes {
+		seen, _ := in.Observed(other)
+		problems := health.Check(seen.Observation)
+		switch why := Unhealthy(in, s, other); {
+		case other == name || why == "":
+		case problems.Has(health.APIServer):
+			return fmt.Sprintf("the API server on %s must be ready first (%s); %s", other, why, InspectHint(in, other))
+		case len(problems) == 0:
+			return fmt.Sprintf("%s must be healthy first (%s)", other, why)
+		}
+	}
+	return ""
+}
+
+// InspectHint names the command that shows why a machine is not healthy.
+func InspectHint(in *Input, name string) string {
+	seen, _ := in.Observed(name)
+	talosctl := "talosctl -n " + in.Cluster.Machine(name).Spec.Host()
+	command := talosctl + " dmesg"
+	if problems := health.Check(seen.Observation); len(problems) > 0 {
+		switch first := problems[0]; {
+		case first.Component == health.Etcd || first.Component == health.Kubelet:
+			command = talosctl + " logs " + first.Component
+		case first.Revision != "":
+			command = talosctl + " containers -k"
+		case first.Component == health.Node:
+			command = "kubectl describe node " + in.Hostname(name)
+		}
+	}
+	return fmt.Sprintf("if this persists, run '%s'", command)
+}

@@ -1,0 +1,74 @@
+package core
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// CloneState copies a state deeply enough for a decision to change it.
+func CloneState(s *statefile.State) *statefile.State {
+	c := *s
+	c.Machines = make(map[string]*statefile.MachineState, len(s.Machines))
+	for name, m := range s.Machines {
+		copied := *m
+		copied.Conditions = slices.Clone(m.Conditions)
+		c.Machines[name] = &copied
+	}
+	if s.Joins != nil {
+		c.Joins = make(map[string]*statefile.JoinState, len(s.Joins))
+		for key, j := range s.Joins {
+			copied := *j
+			c.Joins[key] = &copied
+		}
+	}
+	c.Bootstrap = clonePointer(s.Bootstrap)
+	c.LastRestore = clonePointer(s.LastRestore)
+	c.Intent = clonePointer(s.Intent)
+	c.Lock = clonePointer(s.Lock)
+	c.Rollback = clonePointer(s.Rollback)
+	c.Rollout = clonePointer(s.Rollout)
+	if c.Rollout != nil {
+		c.Rollout.Evacuation = clonePointer(s.Rollout.Evacuation)
+	}
+	c.Cordons = slices.Clone(s.Cordons)
+	c.Operations = cloneOperations(s.Operations)
+	c.Revision.Refused = clonePointer(s.Revision.Refused)
+	return &c
+}
+
+func clonePointer[T any](p *T) *T {
+	if p == nil {
+		return nil
+	}
+	copied := *p
+	return &copied
+}
+
+// ErrStale says that the state is no longer the one that was decided on.
+var ErrStale = errors.New("the state changed since this was decided; it is decided anew")
+
+// MachineKey is the key under which mending of a machine that is no member is kept.
+func MachineKey(name string) string { return "machine/" + name }
+
+// Idle says whether a plan leaves everything as it is.
+func Idle(p Plan, state *statefile.State) bool {
+	return len(p.Actions) == 0 && len(p.Begin) == 0 && len(p.Backups) == 0 && p.Restore == nil && p.Resolved == nil && !p.Busy && SameState(state, p.Next)
+}
+
+// SameState says whether two states agree in everything a decision rests on. What each write moves by itself is left out, and so is
+// what is remembered of backups, which are kept beside the passes.
+func SameState(a, b *statefile.State) bool {
+	left, right := *a, *b
+	for _, s := range []*statefile.State{&left, &right} {
+		s.Audit, s.Latest, s.Writer.Since = statefile.AuditHead{}, time.Time{}, time.Time{}
+		s.Backups = nil
+		if len(s.Machines) == 0 {
+			s.Machines = nil
+		}
+	}
+	return reflect.DeepEqual(left, right)
+}

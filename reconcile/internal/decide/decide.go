@@ -1,0 +1,135 @@
+package decide
+
+import (
+	"cmp"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/talos"
+)
+
+// Decide says what comes next for one cluster. It is a pure function: equal inputs give equal plans. The input's state is
+// not changed; Plan.Next is what it becomes, and is stored before any action of the plan is begun.
+func Decide(in core.Input) core.Plan {
+	d := steps.NewDecision(&in)
+	decide(d)
+	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
+	writeStatus(d)
+	return d.Plan
+}
+
+// decide fills the plan. Each step that stops says so and returns; what comes after it in the order is not looked at.
+func decide(d *steps.Decision) {
+	recordObservations(d)
+	converge.FollowRollback(d)
+	converge.AdoptEtcd(d.In, d.Next, d.Etcd)
+	ops.Admit(d)
+	if reason, is := core.Paused(d.In.Cluster.Object.Metadata); is {
+		d.Cluster = core.Verdict{Reason: "Paused", Message: "the cluster is paused: " + cmp.Or(reason, "no reason given") + "; nothing is done to it"}
+		if d.Next.Rollout != nil {
+			d.Next.Rollout.Epoch = 0 // what is tried now is taken back because nobody confirms it, and says nothing of the change
+		}
+		return
+	}
+	if foreignLock(d) {
+		return
+	}
+	if d.Next.Intent != nil && !settleIntent(d) {
+		return
+	}
+	if !converge.SettleOrigin(d) {
+		return
+	}
+	if op := core.Restoring(d.Next); op != nil {
+		ops.RunRestore(d, op)
+		return
+	}
+	first := converge.EnrollMachines(d)
+	if r := d.Next.Rollout; r != nil && r.Stopped == "" && (r.Phase == converge.PhaseTry || r.Phase == converge.PhaseTried) {
+		first = nil // a machine takes back what it tries unless it is confirmed soon
+	}
+	act := ops.Run(d)
+	switch {
+	case len(first) > 0:
+		d.Plan.Actions = first
+		d.Plan.Busy = true
+		return
+	case act != nil:
+		d.Plan.Actions = []core.Action{*act}
+		d.Plan.Busy = true
+	}
+	converge.NextAction(d)
+	if len(d.Plan.Actions) == 0 {
+		converge.UncordonLeftovers(d)
+	}
+	if len(d.Plan.Actions) == 0 {
+		converge.UpdateNodes(d)
+	}
+}
+
+// foreignLock stops all acting while somebody else holds the cluster lock: a restore by hand, or a later version's operation.
+func foreignLock(d *steps.Decision) bool {
+	l := d.Next.Lock
+	if l == nil || core.OwnLock(l) && (!core.IsOperationLock(l) || ops.LockOwner(d, l) != nil) {
+		return false
+	}
+	d.Cluster = core.Verdictf("Locked", "the cluster lock is held by %s since %s (%s): machines are only looked at", l.Holder,
+		l.Since.Format("2006-01-02T15:04:05Z"), l.Reason)
+	d.Plan.Busy = true
+	return true
+}
+
+// recordObservations keeps of each machine what a later pass rests on when the machine doesn't answer.
+func recordObservations(d *steps.Decision) {
+	d.Next.AgentOn = agentOn(d)
+	for name, memory := range d.Next.Machines {
+		core.TrackHealth(d.In, name, memory)
+		if m := d.In.Cluster.Machine(name); m != nil {
+			updateConditions(d, m, memory)
+		}
+		seen, ok := d.In.Observed(name)
+		if !ok || seen.Mode != talos.ModeConfigured {
+			continue
+		}
+		converge.FollowStaged(memory, seen.Config)
+		versions := talos.VersionsOf(seen.Active)
+		kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
+		keep(&memory.Kubernetes, kubernetes)
+		keep(&memory.BootID, seen.BootID)
+		keep(&memory.Hostname, seen.Hostname)
+		keep(&memory.TalosVersion, seen.TalosVersion)
+		if seen.Etcd.MemberID != 0 && (!d.Etcd.Known || d.Etcd.Has(seen.Etcd.MemberID)) {
+			memory.MemberID = core.HexID(seen.Etcd.MemberID)
+		}
+	}
+	if !d.Etcd.Known {
+		return
+	}
+	for _, memory := range d.Next.Machines {
+		if id, ok := core.MemberKey(memory.MemberID); ok && !d.Etcd.Has(id) {
+			memory.MemberID = ""
+		}
+	}
+}
+
+func keep(to *string, value string) {
+	if value != "" {
+		*to = value
+	}
+}
+
+// agentOn is the machine of the cluster that this agent runs on; empty where it runs elsewhere. While that machine gives no answer it stays
+// the one that it was.
+func agentOn(d *steps.Decision) string {
+	if own := core.OwnMachine(d.In); own != "" {
+		return own
+	}
+	was := d.In.State.AgentOn
+	if was != "" && d.In.Cluster.Machine(was) != nil && d.In.Seen[was].Mode == talos.ModeUnknown {
+		return was
+	}
+	return ""
+}

@@ -1,0 +1,2 @@
+// Package decide makes one decision for one cluster and writes the resulting conditions. It does no I/O.
+package decide

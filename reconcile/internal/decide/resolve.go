@@ -1,0 +1,62 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// settleIntent resolves the standing intent; false means that it stands on and nothing else is done.
+func settleIntent(d *steps.Decision) bool {
+	intent := *d.Next.Intent
+	result, say := Resolve(d.In, d.Next, d.Etcd)
+	if result == steps.ResolveWait {
+		d.Cluster = core.Verdict{Reason: "InProgress", Message: say}
+		d.Plan.Busy = true
+		if op := core.OperationOf(d.Next, intent.Operation); op != nil {
+			d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is being worked on, as %s asks: %s", intent.Machine, op.Name, op.Message)
+		}
+		return false
+	}
+	d.Plan.Resolved = &core.ResolvedIntent{Intent: intent, Outcome: say}
+	d.Plan.Busy = true
+	return true
+}
+
+// Resolve looks for the end of a standing intent and, once it is seen, puts into next what follows from it. The sentence says
+// what was seen, or what is waited for.
+func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.Resolution, string) {
+	intent := *next.Intent
+	what := fmt.Sprintf("%s on %s (begun %s, %s)", intent.Action, intent.Machine, intent.At.Format(time.RFC3339),
+		cmp.Or(string(intent.Outcome), "without an outcome"))
+	if intent.Writer.Epoch != next.Writer.Epoch && in.TimeAsWriter(next) < in.Timing.WriterQuiet {
+		return steps.ResolveWait, fmt.Sprintf("another writer began %s; nothing else is done for %s", what, in.Timing.WriterQuiet)
+	}
+	var result steps.Resolution
+	var say string
+	switch kind := core.ActionKind(intent.Action); {
+	case intent.Operation != "" && kind != core.ActBootstrap:
+		result, say = ops.ResolveOperation(in, next, intent, etcd)
+	case converge.OwnResolvers[kind] == nil:
+		return steps.ResolveWait, fmt.Sprintf("%s was begun by another version of Ichor, which must finish it", what)
+	default:
+		result, say = converge.OwnResolvers[kind](in, next, intent, etcd)
+	}
+	if result != steps.ResolveWait {
+		next.Intent = nil
+		if r := next.Rollout; r == nil || r.Stopped != "" || r.Phase == converge.PhaseAgain {
+			core.ReleaseLock(next, core.LockRollout)
+		}
+		core.ReleaseLock(next, core.LockJoins)
+		if result != steps.ResolveNoEffect || intent.Action != string(core.ActBootstrap) {
+			core.ReleaseLock(next, core.LockBootstrap)
+		}
+	}
+	return result, fmt.Sprintf("%s: %s", what, say)
+}

@@ -1,0 +1,213 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"sort"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// writeStatus writes the verdicts into the state's conditions: one sentence a machine, and one for the cluster.
+func writeStatus(d *steps.Decision) {
+	ready, total := 0, 0
+	var notReady []string
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		v, said := d.Verdicts[name]
+		if !said || v.None() {
+			v = machineStatus(d, m)
+		}
+		if b := d.Next.Rollback; b != nil && b.Machine == name {
+			v = converge.RollingBack(b, v)
+		}
+		memory := d.Next.Machines[name]
+		setReady(d, &memory.Ready, v.Reason == "Ready", v)
+		if v.Reason == "NotApproved" || v.Reason == "Removed" {
+			continue
+		}
+		total++
+		if v.Reason == "Ready" {
+			ready++
+		} else {
+			notReady = append(notReady, fmt.Sprintf("%s (%s)", name, v.Reason))
+		}
+	}
+	for name, memory := range d.Next.Machines {
+		if d.In.Cluster.Machine(name) == nil {
+			setReady(d, &memory.Ready, false, converge.Unmanaged(name, memory))
+		}
+	}
+	d.Plan.Held = len(d.Held) > 0
+	setReady(d, &d.Next.Ready, false, clusterStatus(d, ready, total, notReady))
+	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
+	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
+	if !d.Next.Ready.Status && !awaitsRemoval && d.Next.Ready.Reason != "Paused" && d.Next.Ready.Reason != "OperationPaused" && d.Next.Ready.Reason != "ClockSkew" {
+		d.Plan.Busy = true
+	}
+	d.Plan.Next = d.Next
+}
+
+// clusterStatus is the verdict on the cluster.
+func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.Verdict {
+	etcdOK, etcdWhy := d.Etcd.Healthy(d.Wanted)
+	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
+	sort.Strings(notReady)
+	transition := describeTransition(d)
+	switch {
+	case !d.Cluster.None():
+		return d.Cluster
+	case total == 0:
+		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; set spec.approved: true on one TalosMachine of role controlplane"}
+	case d.Etcd.Split != "":
+		return core.Verdict{Reason: "EtcdSplit", Message: d.Etcd.Split + "; nothing is done: look at both, and restore one from a backup"}
+	case transition != "" && ready < total:
+		return core.Verdictf("Transitioning", "%s; not Ready: %s%s", transition, strings.Join(notReady, ", "), statusSuffix(d))
+	case transition != "":
+		return core.Verdict{Reason: "Transitioning", Message: transition + statusSuffix(d)}
+	case ready < total:
+		return core.Verdictf("MachinesNotReady", "%d of %d machines are Ready; not: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
+	case bootstrapped && !etcdOK:
+		return core.Verdict{Reason: "EtcdUnhealthy", Message: "etcd is not healthy: " + etcdWhy + statusSuffix(d)}
+	case !bootstrapped:
+		return core.Verdict{Reason: "NotBootstrapped", Message: "etcd is not bootstrapped yet"}
+	}
+	if list := ops.PausedOperations(d.Next); len(list) > 0 {
+		return core.Verdict{Reason: "OperationPaused", Message: strings.Join(list, "; ") + "; go on with 'ichor run-op resume NAME', or end it with 'ichor run-op cancel NAME'"}
+	}
+	if why := ops.ClockSkew(d); why != "" {
+		return core.Verdict{Reason: "ClockSkew", Message: why}
+	}
+	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + statusSuffix(d)}
+}
+
+// readySummary claims that the machines match Git only if every change is in effect.
+func readySummary(d *steps.Decision, total int) string {
+	var kinds []string
+	for _, m := range d.In.Cluster.Machines {
+		kinds = append(kinds, outstanding(d.Next.Machines[m.Metadata.Name])...)
+	}
+	machines, them := fmt.Sprintf("%d machines are", total), "them"
+	if total == 1 {
+		machines, them = "1 machine is", "it"
+	}
+	etcd := fmt.Sprintf("etcd is healthy with %d members", len(d.Etcd.Members))
+	if len(d.Etcd.Members) == 1 {
+		etcd = "etcd is healthy with 1 member"
+	}
+	if slices.Sort(kinds); len(kinds) > 0 {
+		return fmt.Sprintf("%s healthy, and %s; some changes in Git are not in effect (%s)", machines, etcd, strings.Join(slices.Compact(kinds), ", "))
+	}
+	return fmt.Sprintf("%s as Git wants %s, and %s", machines, them, etcd)
+}
+
+// statusSuffix names members that no machine in Git explains, and operations that wait for a person.
+func statusSuffix(d *steps.Decision) string {
+	also := ""
+	if len(d.UnknownMembers) > 0 {
+		also = fmt.Sprintf("; unmanaged in etcd: %s", strings.Join(d.UnknownMembers, ", "))
+	}
+	for _, paused := range ops.PausedOperations(d.Next) {
+		also += "; " + paused
+	}
+	return also
+}
+
+// machineStatus is the verdict on a machine that nothing else was said about: it is as it shows itself.
+func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
+	name := m.Metadata.Name
+	if v := d.Excluded(m); !v.None() {
+		return v
+	}
+	seen, ok := d.In.Observed(name)
+	if !ok {
+		return d.Unobserved(m)
+	}
+	if seen.Mode == talos.ModeMaintenance {
+		return core.Verdictf("Waiting", "%s is in maintenance mode", name)
+	}
+	if seen.Stage != "running" && seen.Stage != "booting" {
+		return core.Verdictf("NotRunning", "%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
+	}
+	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
+	if core.IsControlPlane(m) && !bootstrapped {
+		return core.Verdictf("WaitingForBootstrap", "%s is configured and waits for etcd's bootstrap", name)
+	}
+	if core.IsControlPlane(m) && d.Etcd.Known && !d.Etcd.Joined[name] {
+		return notJoined(d, name, seen)
+	}
+	why := core.Unhealthy(d.In, d.Next, name)
+	switch {
+	case seen.Config.Problem == "" && seen.Config.Active == "":
+		return core.Verdictf("ConfigUnread", "the config that %s runs could not be read, so it isn't known to be what Git wants: %s", name,
+			cmp.Or(seen.Problem, "no reason given"))
+	case seen.Ready && seen.Stage != "running":
+		return core.Verdictf("Booting", "%s is booting", name)
+	case seen.Ready && seen.NodeReady == talos.No:
+		return core.Verdictf("NodeNotReady", "%s is not ready: %s; %s", name, why, core.InspectHint(d.In, name))
+	case !core.RunsReady(seen):
+		return core.Verdictf("NotReady", "%s is not ready: %s; %s", name, why, core.InspectHint(d.In, name))
+	case seen.Config.Problem != "":
+		return core.Verdictf("RenderFailed", "the config of %s can't be rendered: %s", name, seen.Config.Problem)
+	}
+	if v := configStatus(d, m, seen); !v.None() {
+		return v
+	}
+	if why != "" {
+		return core.Verdictf("Stabilizing", "%s is stabilizing: %s", name, why)
+	}
+	if kinds := outstanding(d.Next.Machines[name]); len(kinds) > 0 {
+		return core.Verdictf("Ready", "%s is healthy; some changes in Git are not in effect (%s)", name, strings.Join(kinds, ", "))
+	}
+	return core.Verdictf("Ready", "%s runs what Git wants", name)
+}
+
+// configStatus says of a configured machine that it isn't Ichor's, or that its config isn't what Git wants. A pass that ends before it comes to
+// that must not call the machine Ready. Nothing is adopted by it.
+func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.Verdict {
+	name := m.Metadata.Name
+	memory := d.Next.Machines[name]
+	kept := *memory
+	defer func() { *memory = kept }()
+	if v := converge.Adopt(d.In, d.Next, m, seen); !v.None() {
+		return v
+	}
+	if seen.Config.Unsafe != "" {
+		return converge.UnsafeChange(name, seen)
+	}
+	if converge.CompareConfigs(d.Next, name, seen.Config) == converge.ConfigSame {
+		return converge.NodeUpdatePending(d, m)
+	}
+	if r := d.Next.Rollout; r != nil && r.Machine == name {
+		return core.Verdictf("RollingOut", "a changed config is being rolled to %s (%s since %s)", name, converge.DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
+	}
+	return converge.Queued(d.Next, name, seen)
+}
+
+// setReady writes a condition; its time moves only with its status or reason, so that an unchanged verdict changes nothing.
+func setReady(d *steps.Decision, c *statefile.Condition, status bool, v core.Verdict) {
+	if c.Status != status && v.Reason != c.Reason || c.Reason != v.Reason || c.Since.IsZero() {
+		c.Since = d.In.Timestamp()
+	}
+	c.Type, c.Status, c.Reason, c.Message = "Ready", status, v.Reason, Stable(v.Message)
+}
+
+// localEnd is this machine's end of a connection in an error's text: its port is another one each time.
+var localEnd = regexp.MustCompile(`(\d+\.\d+\.\d+\.\d+|\[[0-9a-fA-F:.%]+\]):\d+->`)
+
+// Stable takes out of a text what differs each time although nothing changed: the state is written when a message changes.
+func Stable(text string) string {
+	if !strings.Contains(text, "->") {
+		return text
+	}
+	return localEnd.ReplaceAllString(text, "")
+}

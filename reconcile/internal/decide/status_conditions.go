@@ -1,0 +1,111 @@
+package decide
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/effect"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Conditions that a machine can have while it is Ready. Their messages do not name the machine, so
+// that status can group them.
+const (
+	conditionUpgradePending    = "UpgradePending"
+	conditionNotInEffect       = "NotInEffect"
+	conditionReadyzUnreachable = "ReadyzUnreachable"
+)
+
+// updateConditions refreshes them. Without the facts, the last known conditions remain.
+func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) {
+	set := func(kind string, messages ...string) {
+		if messages = slices.DeleteFunc(messages, func(s string) bool { return s == "" }); len(messages) == 0 {
+			core.DropCondition(memory, kind)
+			return
+		}
+		core.SetCondition(memory, statefile.Condition{Type: kind, Status: true, Reason: kind, Message: strings.Join(messages, "; "), Since: d.In.Timestamp()})
+	}
+	seen, _ := d.In.Observed(m.Metadata.Name)
+	if seen.Mode == talos.ModeMaintenance || memory.Removed {
+		seen, memory.Deferred = core.Seen{}, nil
+	} else if seen.Config.Active == "" || seen.Config.Wanted == "" {
+		return
+	}
+	applied := trackDeferred(d, memory, seen)
+	upgrade, blocked := "", ""
+	if seen.Config.Upgrade != "" {
+		upgrade = fmt.Sprintf("an upgrade is needed (%s); run 'talosctl upgrade' or 'talosctl upgrade-k8s', or revert the commit", seen.Config.Upgrade)
+		applied = slices.DeleteFunc(applied, func(field string) bool { return field == effect.InstallImage })
+	}
+	if seen.APIServer.Blocked {
+		blocked = "the agent cannot connect to the API server's port, so it checks only that the pod stays up; allow the agent through the firewall to check /readyz"
+	}
+	set(conditionUpgradePending, upgrade, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
+	set(conditionNotInEffect, acknowledgeable(effect.Explain(effect.Never, applied)))
+	set(conditionReadyzUnreachable, blocked)
+}
+
+func acknowledgeable(message string) string {
+	if message == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s; to clear this condition, set the cluster annotation %s to a new value", message, schema.AnnotationAcknowledged)
+}
+
+// trackDeferred records the changes that Talos accepts but does not act on, and returns the fields
+// of those that the machine has accepted. Once it has, no difference from Git reveals them.
+func trackDeferred(d *steps.Decision, memory *statefile.MachineState, seen core.Seen) (applied []string) {
+	pending := strings.Fields(seen.Config.Deferred)
+	if len(pending)+len(memory.Deferred) == 0 || seen.Active == nil || !memory.Managed {
+		return nil
+	}
+	records := slices.DeleteFunc(slices.Clone(memory.Deferred), func(r statefile.DeferredChange) bool {
+		now := circumstances(d, r.Field, seen)
+		return r.While != "" && now != "" && now != r.While
+	})
+	for _, field := range pending {
+		if !slices.ContainsFunc(records, func(r statefile.DeferredChange) bool { return r.Field == field }) {
+			records = append(records, statefile.DeferredChange{Field: field, InEffect: effect.Hash(seen.Active, field)})
+		}
+	}
+	memory.Deferred = nil
+	for _, record := range records {
+		keep(&record.While, circumstances(d, record.Field, seen))
+		differs := effect.Hash(seen.Active, record.Field) != record.InEffect
+		if differs {
+			applied = append(applied, record.Field)
+		}
+		if differs || slices.Contains(pending, record.Field) {
+			memory.Deferred = append(memory.Deferred, record)
+		}
+	}
+	return applied
+}
+
+// circumstances hashes what ends a deferred change. It returns "" if that is not known.
+func circumstances(d *steps.Decision, field string, seen core.Seen) string {
+	text := d.In.Cluster.Object.Metadata.Annotations[schema.AnnotationAcknowledged]
+	if effect.Of(field) == effect.AtUpgrade {
+		if seen.TalosVersion == "" || !seen.Installation.Known {
+			return ""
+		}
+		text += "\n" + seen.TalosVersion + "\n" + seen.Installation.Schematic
+	}
+	return fmt.Sprintf("%.6x", sha256.Sum256([]byte(text)))
+}
+
+// outstanding lists the conditions under which a Ready machine does not run all that Git declares.
+func outstanding(memory *statefile.MachineState) (kinds []string) {
+	for _, kind := range []string{conditionUpgradePending, conditionNotInEffect} {
+		if core.FindCondition(memory, kind) != nil {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}

@@ -1,0 +1,45 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+)
+
+// describeTransition describes a control plane replacement that is in progress, or returns "".
+func describeTransition(d *steps.Decision) string {
+	if !d.Etcd.Known {
+		return "" // Lost quorum matters more.
+	}
+	for _, name := range core.ControlPlaneNames(d.In) {
+		if op := core.Removing(d.Next, name); op != nil {
+			return fmt.Sprintf("the control plane %s is being removed (%s)", name, op.Name)
+		}
+	}
+	count := d.In.Cluster.Object.Spec.ControlPlane.Count
+	if len(d.Wanted) <= count {
+		return ""
+	}
+	message := fmt.Sprintf("%d control planes are approved and count is %d", len(d.Wanted), count)
+	if hint := core.DeadMemberHint(d.In, d.Etcd); hint != "" {
+		return message + hint
+	}
+	if n := slices.IndexFunc(d.Wanted, func(name string) bool { return !d.Etcd.IsVoter(name) }); n >= 0 {
+		return fmt.Sprintf("%s; once %s has joined etcd, %s", message, d.Wanted[n], core.FinishReplacement)
+	}
+	return message + "; " + core.FinishReplacement
+}
+
+// notJoined is the status of a control plane that is not a healthy etcd voter.
+func notJoined(d *steps.Decision, name string, seen core.Seen) core.Verdict {
+	service := cmp.Or(seen.Etcd.Service, "not listed")
+	if !d.Etcd.IsVoter(name) {
+		return core.Verdictf("Joining", "%s has not joined etcd yet (its etcd service is %s)%s", name, service, core.DeadMemberHint(d.In, d.Etcd))
+	}
+	return core.Verdictf("EtcdUnhealthy", "%s is an etcd voter but is not healthy (%s); if this persists, run 'talosctl -n %s logs etcd'",
+		name, cmp.Or(strings.Join(seen.Etcd.Errors, ", "), "its etcd service is "+service), d.In.Cluster.Machine(name).Spec.Host())
+}

@@ -1,0 +1,169 @@
+package gate
+
+import (
+	"context"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/talos"
+)
+
+// lockPolicy is how a call relates to the cluster lock.
+type lockPolicy int
+
+const (
+	// lockRequired: the caller must hold the lock.
+	lockRequired lockPolicy = iota + 1
+	// lockOptional: the lock must be free or the caller's.
+	lockOptional
+	// lockShared: the call disturbs nothing, so any of this agent's procedures may hold the lock.
+	lockShared
+)
+
+// quorumPolicy is what a call does to etcd. refuseQuorum has the check for each.
+type quorumPolicy int
+
+const (
+	LeavesEtcdAlone quorumPolicy = iota + 1
+	pausesMember
+	stopsMember
+	erasesMember
+	erasesFormerMember
+	removesMember
+)
+
+// callSpec declares a mutating call. The gate refuses a call whose declaration is incomplete.
+type callSpec struct {
+	lock   lockPolicy
+	Quorum quorumPolicy
+	// facts must be part of the decision, and are read again on the call's connection.
+	facts   []string
+	timeout func(core.Timing) time.Duration
+	send    func(context.Context, delivery) error
+
+	// Mode is set for a call that sends a config, and partitions for a reset.
+	Mode       talos.ApplyMode
+	Partitions []Wipe
+}
+
+// delivery is a call that has passed the gate.
+type delivery struct {
+	Call
+	spec    callSpec
+	gate    *Gate
+	session Session
+}
+
+// noFacts declares that the machine's UUID and boot are all that a call depends on.
+var noFacts = []string{}
+
+var configFacts = []string{"active", "persistent"}
+
+func callTimeout(t core.Timing) time.Duration { return t.Call }
+
+// kubernetesTimeout allows for a round of a drain, which evicts each pod separately.
+func kubernetesTimeout(core.Timing) time.Duration { return time.Minute }
+
+// CallSpecs lists every call that the agent makes outside of a restore.
+var CallSpecs = map[core.ActionKind]callSpec{
+	core.ActFirstConfig: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: []string{"mode"}, timeout: callTimeout,
+		Mode: talos.ApplyNoReboot, send: sendConfig,
+	},
+	core.ActTry: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		Mode: talos.ApplyTry, send: sendConfig,
+	},
+	core.ActConfirm: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		Mode: talos.ApplyNoReboot, send: sendConfig,
+	},
+	core.ActStage: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		Mode: talos.ApplyStaged, send: sendConfig,
+	},
+	core.ActBootstrap: { // There is no quorum yet; refuseBootstrap guards it.
+		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"data"}, timeout: callTimeout,
+		send: func(ctx context.Context, d delivery) error { return d.session.Bootstrap(ctx) },
+	},
+	core.ActRemoveMember: {
+		lock: lockRequired, Quorum: removesMember, facts: []string{"member"}, timeout: callTimeout,
+		send: func(ctx context.Context, d delivery) error { return d.session.RemoveMember(ctx, d.Action.Member) },
+	},
+	core.ActReset: {
+		lock: lockRequired, Quorum: erasesMember, facts: []string{"data"}, timeout: callTimeout,
+		Partitions: []Wipe{{Label: "EPHEMERAL", Wipe: true}}, send: sendReset,
+	},
+	core.ActResetMachine: {
+		lock: lockRequired, Quorum: erasesFormerMember, facts: noFacts, timeout: callTimeout,
+		// Talos stops at the first wipe that fails. With STATE last, maintenance mode proves both.
+		Partitions: []Wipe{{Label: "EPHEMERAL", Wipe: true}, {Label: "STATE", Wipe: true}},
+		send:       sendReset,
+	},
+	core.ActReboot: {
+		lock: lockRequired, Quorum: stopsMember, facts: noFacts, timeout: callTimeout,
+		send: func(ctx context.Context, d delivery) error { return d.session.Reboot(ctx, talos.RebootDefault) },
+	},
+	core.ActShutdown: {
+		lock: lockRequired, Quorum: stopsMember, facts: noFacts, timeout: callTimeout,
+		send: func(ctx context.Context, d delivery) error { return d.session.Shutdown(ctx, d.Action.Force) },
+	},
+	core.ActRestartService: { // Talos does not restart etcd through this call.
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: []string{"started"}, timeout: callTimeout,
+		send: func(ctx context.Context, d delivery) error { return d.session.RestartService(ctx, d.Action.Service) },
+	},
+	core.ActDefragment: {
+		lock: lockRequired, Quorum: pausesMember, facts: []string{"leads"},
+		timeout: func(t core.Timing) time.Duration { return t.Defragment },
+		send:    func(ctx context.Context, d delivery) error { return d.session.Defragment(ctx) },
+	},
+	core.ActForfeit: {
+		lock: lockRequired, Quorum: pausesMember, facts: []string{"leads"}, timeout: callTimeout,
+		send: func(ctx context.Context, d delivery) error { return d.session.ForfeitLeadership(ctx) },
+	},
+	core.ActDeleteNode: {
+		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"node"}, timeout: callTimeout,
+		send: sendDeleteNode,
+	},
+	core.ActCordon: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendCordon,
+	},
+	core.ActEvict: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendEvict,
+	},
+	core.ActUncordon: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendUncordon,
+	},
+	core.ActUpdateNode: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendUpdateNode,
+	},
+}
+
+// missing names the part that the declaration lacks, or returns "".
+func (s callSpec) missing() string {
+	switch {
+	case s.lock == 0:
+		return "lock policy"
+	case s.Quorum == 0:
+		return "quorum policy"
+	case s.facts == nil:
+		return "facts"
+	case s.timeout == nil:
+		return "timeout"
+	case s.send == nil:
+		return "send function"
+	}
+	return ""
+}
+
+func sendConfig(ctx context.Context, d delivery) error {
+	return d.session.ApplyConfig(ctx, talos.ApplyRequest{Config: d.Config, Mode: d.spec.Mode, TryFor: core.TryTimeout(d.gate.Timing, !d.Worker)})
+}
+
+func sendReset(ctx context.Context, d delivery) error {
+	return d.session.Reset(ctx, talos.ResetRequest{Partitions: PartitionLabels(d.spec.Partitions), Reboot: !d.Action.PowerOff})
+}

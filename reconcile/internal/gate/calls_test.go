@@ -1,0 +1,44 @@
+package gate
+
+import (
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
+)
+
+func TestCallSpecs_DeclareEveryKind(t *testing.T) {
+	source, err := os.ReadFile("../core/action.go")
+	require.NoError(t, err)
+	kinds := regexp.MustCompile(`ActionKind = "(.*)"`).FindAllSubmatch(source, -1)
+	require.Len(t, CallSpecs, len(kinds))
+	for _, kind := range kinds {
+		spec := CallSpecs[core.ActionKind(kind[1])]
+		require.Empty(t, spec.missing(), "%s", kind[1])
+		k := core.ActionKind(kind[1])
+		require.True(t, core.Idempotent(k) || converge.OwnResolvers[k] != nil || ops.SignedResolvers[k] != nil, "%s has no resolver", k)
+		require.Subset(t, readableFacts, spec.facts, "%s", kind[1])
+	}
+}
+
+func TestGate_RefusesUndeclaredCall(t *testing.T) {
+	// The empty gate would panic if it went on to dial or to write an intent.
+	err := (&Gate{}).Do(t.Context(), Call{Action: core.Action{Kind: "undeclared", Machine: "cp-1", Lock: core.LockRollout}})
+	require.ErrorIs(t, err, ErrRefused)
+
+	for want, omit := range map[string]func(*callSpec){
+		"lock policy":   func(s *callSpec) { s.lock = 0 },
+		"quorum policy": func(s *callSpec) { s.Quorum = 0 },
+		"facts":         func(s *callSpec) { s.facts = nil },
+		"timeout":       func(s *callSpec) { s.timeout = nil },
+	} {
+		spec := CallSpecs[core.ActShutdown]
+		omit(&spec)
+		require.Equal(t, want, spec.missing())
+	}
+}

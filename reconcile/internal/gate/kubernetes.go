@@ -1,0 +1,112 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/talos"
+)
+
+// ErrNoKubernetes is in the error of a call to the Kubernetes API where the agent has no way to it.
+var ErrNoKubernetes = errors.New("this agent has no way to the Kubernetes API")
+
+// doIdempotent makes a call that needs a fresh lease but no intent.
+func (g *Gate) doIdempotent(ctx context.Context, c Call, spec callSpec) error {
+	if why := refuseLease(Attempt{Action: c.Action, State: c.Base, LeaseAge: leaseAge(g.Lease), LeaseHeld: held(g.Lease)}); why != "" {
+		return fmt.Errorf("%s on %s is %w: %s", c.Action.Kind, c.Action.Machine, ErrRefused, why)
+	}
+	if g.Kubernetes == nil {
+		return fmt.Errorf("%s on %s was not begun: %w", c.Action.Kind, c.Action.Machine, ErrNoKubernetes)
+	}
+	ctx, cancel := context.WithTimeout(ctx, spec.timeout(g.Timing))
+	defer cancel()
+	g.Log.Debug("asked of Kubernetes", "action", c.Action.Kind, "node", c.Action.Node, "why", c.Action.Why)
+	return spec.send(ctx, delivery{Call: c, spec: spec, gate: g})
+}
+
+func (d delivery) node() kube.Node { return kube.Node{Name: d.Action.Node, UID: d.Action.NodeUID} }
+
+func sendCordon(ctx context.Context, d delivery) error {
+	err := d.gate.Kubernetes.Cordon(ctx, d.node(), d.Action.Owner)
+	var others *kube.CordonedError
+	if errors.As(err, &others) {
+		return nil // Any cordon will do. The next observation shows its owner.
+	}
+	return err
+}
+
+func sendUncordon(ctx context.Context, d delivery) error {
+	_, err := d.gate.Kubernetes.Uncordon(ctx, d.node(), d.Action.Owner)
+	return err
+}
+
+func sendEvict(ctx context.Context, d delivery) error {
+	drain, err := d.gate.Kubernetes.Evict(ctx, d.node(), kube.EvictOptions{Force: d.Action.Force})
+	if err == nil && d.Drained != nil {
+		d.Drained(d.Action.Drain, drain)
+	}
+	return err
+}
+
+func sendUpdateNode(ctx context.Context, d delivery) error {
+	updater, ok := d.gate.Kubernetes.(NodeUpdater)
+	if !ok {
+		return errors.New("this Kubernetes client cannot set labels and taints")
+	}
+	return updater.UpdateNode(ctx, d.node(), d.Action.Set, d.Action.Remove)
+}
+
+func sendDeleteNode(ctx context.Context, d delivery) error {
+	return d.gate.Kubernetes.DeleteNode(ctx, d.Action.Node, d.Action.NodeUID)
+}
+
+func leaseAge(l Lease) time.Duration { age, _ := l.Age(); return age }
+
+func held(l Lease) bool { _, held := l.Age(); return held }
+
+// ProbeNode reads, for the deletion of a machine's Node, that the Node is still the one that was decided on, and that nobody
+// configured answers where the machine was.
+func ProbeNode(g *Gate, ctx context.Context, c Call, a Attempt) (Session, Attempt, error) {
+	failed := func(err error) (Session, Attempt, error) {
+		return nil, a, fmt.Errorf("%s of %s was not begun: %w", c.Action.Kind, c.Action.Machine, err)
+	}
+	if g.Kubernetes == nil {
+		return failed(ErrNoKubernetes)
+	}
+	nodes, err := g.Kubernetes.Nodes(ctx)
+	if err != nil {
+		return failed(err)
+	}
+	a.Facts = map[string]string{"node": "gone"}
+	for _, node := range nodes {
+		if node.Name == c.Action.Node {
+			a.Facts["node"] = node.UID
+		}
+	}
+	seen := g.Nodes.Observe(ctx, c.Target)
+	if seen.Mode != talos.ModeUnknown && seen.UUID == "" {
+		return failed(fmt.Errorf("what answers at the address of %s doesn't say which machine it is: %s", c.Action.Machine, cmp.Or(seen.Problem, "no reason given")))
+	}
+	if seen.Mode == talos.ModeConfigured && talos.SameUUID(seen.UUID, c.Declared) {
+		return failed(fmt.Errorf("%s runs and is configured, and its kubelet would make the Node anew", c.Action.Machine))
+	}
+	a.UUID, a.Boot = c.Declared, c.Action.Boot // the machine is gone, and with it whoever could say so
+	return nobody{}, a, nil
+}
+
+// nobody is the session of a call that goes to no machine.
+type nobody struct{ Session }
+
+func (nobody) Close() error { return nil }
+
+// A worker may not set its own taints or certain labels, so Ichor sets them. Ownership is recorded
+// in the state and not on the Node, where the worker could forge it to have a taint removed.
+
+// NodeUpdater is the optional part of Kubernetes that does so; *kube.Client implements it.
+type NodeUpdater interface {
+	UpdateNode(ctx context.Context, node kube.Node, set, remove []string) error
+}

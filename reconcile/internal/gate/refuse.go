@@ -1,0 +1,296 @@
+package gate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// ErrRefused is in every refusal of the gate: nothing was sent, and no intent was written.
+var ErrRefused = errors.New("refused")
+
+// FreshLease is how young a lease must be for a call: it ends 15 s after the start of its last renewal.
+const FreshLease = 10 * time.Second
+
+// freshIntent is how soon after the start of its intent's write a call must be sent.
+const freshIntent = 5 * time.Second
+
+// Wipe is one partition of a reset.
+type Wipe struct {
+	Label string
+	Wipe  bool
+}
+
+// Attempt is a call as it is about to be made, with everything a refusal can rest on.
+type Attempt struct {
+	Action core.Action
+	// Cluster is what Git wants, bundleID the short ID of the bundle whose secrets are used.
+	Cluster  *schema.TalosCluster
+	BundleID string
+	// Declared is the UUID that Git (or the state, for a machine no longer there) gives to the machine that carries the call,
+	// UUID and boot what the connection showed, facts what was read on it.
+	Declared, UUID, Boot string
+	Facts                map[string]string
+	// State is the state that the intent is about to be written into.
+	State *statefile.State
+	Etcd  core.EtcdView
+	// Objection is the guard that doesn't hold, of a bootstrap.
+	Objection string
+	// LeaseAge is that of one's own lease; leaseHeld is false without one.
+	LeaseAge  time.Duration
+	LeaseHeld bool
+	// Mode is of an ApplyConfiguration, partitions of a Reset.
+	Mode       talos.ApplyMode
+	Partitions []Wipe
+	// routed is the metadata key that would send the call on to other nodes; hasDeadline whether the call ends by itself.
+	routed      string
+	HasDeadline bool
+	// Worker says that the machine is none that etcd runs on.
+	Worker bool
+}
+
+// Refuse says why a call is never made; nil when nothing speaks against it. Every refusal names the thing, the number and
+// the way out.
+func Refuse(a Attempt) error {
+	for _, check := range []func(Attempt) string{
+		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseQuorum,
+	} {
+		if why := check(a); why != "" {
+			return fmt.Errorf("%s on %s is %w: %s", a.Action.Kind, a.Action.Machine, ErrRefused, why)
+		}
+	}
+	return nil
+}
+
+// refuseForm looks at the call itself: Talos's zero values wipe and reboot.
+func refuseForm(a Attempt) string {
+	switch {
+	case a.routed != "":
+		return fmt.Sprintf("it bears %q metadata and would be sent on by another node, and nodes are only called directly", a.routed)
+	case !a.HasDeadline:
+		return "it has no deadline, and a node may never answer"
+	}
+	switch spec := CallSpecs[a.Action.Kind]; {
+	case spec.Mode != "":
+		if a.Mode != talos.ApplyNoReboot && a.Mode != talos.ApplyStaged && a.Mode != talos.ApplyTry {
+			return fmt.Sprintf("mode %q may reboot the machine (a config without a mode does); want NO_REBOOT, STAGED or TRY", a.Mode)
+		}
+	case spec.Partitions != nil:
+		if len(a.Partitions) == 0 {
+			return "a reset without partitions wipes the whole disk; name EPHEMERAL, STATE or both"
+		}
+		for _, p := range a.Partitions {
+			if !p.Wipe {
+				return fmt.Sprintf("partition %s bears wipe: false, and a reset that wipes nothing still reboots the machine", p.Label)
+			}
+		}
+	}
+	return ""
+}
+
+func refuseBundle(a Attempt) string {
+	if a.BundleID != a.Cluster.Spec.ID {
+		return fmt.Sprintf("the secrets bundle is of cluster ID %s and spec.id of %s is %s; put the right bundle back", a.BundleID,
+			a.Cluster.Metadata.Name, a.Cluster.Spec.ID)
+	}
+	if a.State.Cluster.ID != "" && a.State.Cluster.ID != a.BundleID {
+		return fmt.Sprintf("the state is of cluster ID %s and the secrets bundle of %s; every backup would be orphaned: put the right "+
+			"bundle back", a.State.Cluster.ID, a.BundleID)
+	}
+	return ""
+}
+
+// refuseMachine looks at who answers: the declared machine, in the boot that was decided for.
+func refuseMachine(a Attempt) string {
+	switch {
+	case a.Declared == "" || !strings.EqualFold(a.UUID, a.Declared):
+		return fmt.Sprintf("the machine there has the UUID %s, and %s is declared as %s; correct spec.endpoint or spec.uuid",
+			cmp.Or(a.UUID, "(unreadable)"), core.Recipient(a.Action), cmp.Or(a.Declared, "(none)"))
+	case a.Boot == "" || a.Boot != a.Action.Boot:
+		return fmt.Sprintf("%s shows boot %s and this was decided for boot %s; it is decided anew", core.Recipient(a.Action),
+			cmp.Or(a.Boot, "(unreadable)"), cmp.Or(a.Action.Boot, "(none)"))
+	}
+	return ""
+}
+
+// refuseFacts compares what the connection shows with what the decision saw.
+func refuseFacts(a Attempt) string {
+	for _, need := range neededFacts(a.Action) {
+		if _, is := a.Action.Facts[need]; !is {
+			return fmt.Sprintf("it was decided without a look at its %s; it is decided anew", need)
+		}
+	}
+	for _, key := range checkedFacts(a.Action) {
+		if want, got := a.Action.Facts[key], a.Facts[key]; got != want {
+			return fmt.Sprintf("%s is %s now and was %s when this was decided; it is decided anew", key, cmp.Or(got, "unknown"),
+				cmp.Or(want, "unknown"))
+		}
+	}
+	return ""
+}
+
+// neededFacts are those without which a call of a kind is never made.
+func neededFacts(a core.Action) []string {
+	if a.Kind == core.ActReboot && a.Lock == core.LockJoins {
+		return []string{"data"} // Only a machine without etcd data is rebooted to repair its join.
+	}
+	return CallSpecs[a.Kind].facts
+}
+
+// readableFacts are those that readFacts and lookAtNode can read.
+var readableFacts = []string{"mode", "data", "member", "active", "persistent", "started", "leads", "node"}
+
+// checkedFacts are the facts that the gate reads again. The others only explain.
+func checkedFacts(a core.Action) []string {
+	var keys []string
+	for _, key := range readableFacts {
+		if _, is := a.Facts[key]; is {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// refuseLease wants the right to act: a young lease, a free or own lock, and no other call whose end isn't known.
+func refuseLease(a Attempt) string {
+	switch lock := CallSpecs[a.Action.Kind].lock; {
+	case !a.LeaseHeld:
+		return "the lease of this cluster's shard is not held; another agent may be acting"
+	case a.LeaseAge >= FreshLease:
+		return fmt.Sprintf("the lease was last renewed %s ago, and only one younger than %s serves", a.LeaseAge.Round(time.Millisecond), FreshLease)
+	case a.State.Intent != nil:
+		return fmt.Sprintf("what became of %s on %s is not known yet", a.State.Intent.Action, a.State.Intent.Machine)
+	case a.State.Lock != nil && a.State.Lock.Holder != a.Action.Lock && (lock != lockShared || !core.OwnLock(a.State.Lock)):
+		return fmt.Sprintf("the cluster lock is held by %s (%s)", a.State.Lock.Holder, a.State.Lock.Reason)
+	case lock == lockRequired && a.Action.Lock == "":
+		return "it needs the cluster lock and asks for none"
+	}
+	return ""
+}
+
+// refuseBootstrap keeps a second bootstrap from ever being sent.
+func refuseBootstrap(a Attempt) string {
+	if a.Action.Kind != core.ActBootstrap {
+		return ""
+	}
+	record := a.State.Bootstrap
+	switch {
+	case a.Action.Facts["data"] != "absent":
+		return "it was decided while the machine held etcd data, or may have held some"
+	case a.State.Origin != statefile.OriginNew && a.Action.Operation == "": // else somebody answers for the past by signature
+		return "this state doesn't know the cluster's past; " + converge.LostStateRemedy
+	case record != nil && !record.Done.IsZero():
+		return fmt.Sprintf("the cluster was bootstrapped on %s at %s, and a second bootstrap would make a second cluster", record.Machine,
+			record.Done.Format(time.RFC3339))
+	case record != nil && (record.Machine != a.Action.Machine || !strings.EqualFold(record.UUID, a.UUID)):
+		return fmt.Sprintf("a bootstrap of %s (%s) was begun at %s; no other machine is ever bootstrapped", record.Machine, record.UUID,
+			record.At.Format(time.RFC3339))
+	case a.Objection != "":
+		return a.Objection
+	case a.Etcd.Known:
+		return fmt.Sprintf("the etcd of %s answers with %d members", a.Etcd.Source, len(a.Etcd.Members))
+	}
+	return ""
+}
+
+// refuseQuorum keeps etcd able to decide: for good, and meanwhile where it has two or more members. A signed operation doesn't even
+// begin while a member is missing.
+func refuseQuorum(a Attempt) string {
+	policy := CallSpecs[a.Action.Kind].Quorum
+	if policy == LeavesEtcdAlone || a.Worker && policy != removesMember && policy != pausesMember {
+		return ""
+	}
+	if a.Etcd.Split != "" {
+		return a.Etcd.Split + "; look at both, and restore one from a backup"
+	}
+	if a.Action.Kind == core.ActReboot && a.Action.Lock != core.LockJoins && a.Etcd.Stopped[a.Action.Machine] {
+		return "" // No quorum depends on it.
+	}
+	if !a.Etcd.Known {
+		if a.State.Bootstrap == nil {
+			return ""
+		}
+		return "no control plane gives a member list, so whether etcd would keep its quorum is not known; wait for etcd, or restore it"
+	}
+	if why := refuseMissing(a); why != "" {
+		return why
+	}
+	name := a.Action.Machine
+	switch policy {
+	case pausesMember:
+		return ""
+	case removesMember:
+		return core.QuorumWithoutMember(a.Etcd, a.Action.Member)
+	case erasesMember:
+		if a.Etcd.IsVoter(name) && a.Etcd.Voters() == 1 {
+			return fmt.Sprintf("%s is the only etcd member, and its data would be lost for good; take a backup and restore it instead", name)
+		}
+	case erasesFormerMember:
+		if member, may := a.Etcd.MayHold(name); may {
+			return fmt.Sprintf("%s is still a member of etcd, or may be one (%s), and etcd would miss it; it is taken out of etcd first", name, member)
+		}
+	}
+	if why := core.QuorumWithout(a.Etcd, name); why != "" {
+		return why + "; wait until all have joined"
+	}
+	return ""
+}
+
+// refuseMissing says which member is missing where a signed operation, or a rolled reboot, is to begin at one. The member that is removed may be missing
+// itself.
+func refuseMissing(a Attempt) string {
+	if a.Action.Operation == "" && a.Action.Lock != core.LockRollout || !a.Etcd.Holds(a.Action.Machine) {
+		return ""
+	}
+	joined := a.Etcd.Joined
+	if a.Action.Kind == core.ActDefragment {
+		joined = a.Etcd.Working
+	}
+	for _, m := range a.Etcd.Members {
+		if m.ID == a.Action.Member {
+			continue
+		}
+		if name := a.Etcd.Machine[m.ID]; name == "" || !joined[name] || a.Etcd.Member[name].ID != m.ID {
+			return fmt.Sprintf("%s: %s is missing; wait until all have joined, or mend it", core.CountMembers(a.Etcd), cmp.Or(name, m.Name, core.HexID(m.ID)))
+		}
+	}
+	return ""
+}
+
+func PartitionLabels(partitions []Wipe) []string {
+	labels := make([]string, 0, len(partitions))
+	for _, p := range partitions {
+		if !slices.Contains(labels, p.Label) {
+			labels = append(labels, p.Label)
+		}
+	}
+	return labels
+}
+
+// refuseOperation wants a call of an operation to be that of one which stands in the state as begun, once, and verified by this writer.
+func refuseOperation(a Attempt) string {
+	if a.Action.Operation == "" {
+		return ""
+	}
+	op := core.AcceptedOperation(a.State, a.Action.Operation)
+	switch {
+	case op == nil:
+		return fmt.Sprintf("the operation %.12s that asks for it was never accepted", a.Action.Operation)
+	case op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationShutDown:
+		return fmt.Sprintf("the operation %s that asks for it is %s; resume it first", op.Name, op.Phase)
+	case !op.Once:
+		return fmt.Sprintf("the operation %s that asks for it is not known to be begun here and nowhere else", op.Name)
+	case op.JudgedEpoch != a.State.Writer.Epoch:
+		return fmt.Sprintf("the operation %s that asks for it was not verified by this agent", op.Name)
+	}
+	return ""
+}

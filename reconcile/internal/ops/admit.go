@@ -1,0 +1,405 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"sort"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+const (
+	// keptFor is how long an operation stays in the state after it expired.
+	keptFor = 30 * 24 * time.Hour
+	// MaxRefused is how many refusals stand in the state; those beyond are counted.
+	MaxRefused = 100
+	// MaxNew is how many verdicts one pass comes to: each is an event of the audit, of which few may wait at a time.
+	MaxNew = 20
+	// MaxVerified is how many files one pass judges: each is read and its signature verified, some milliseconds. Who floods the repository
+	// with files must not hold the cluster's work up.
+	MaxVerified = 300
+	// maxSkew is how far this machine's clock may be from the store's.
+	maxSkew = 5 * time.Minute
+)
+
+// The reasons of the engine itself for refusing an operation, beside those of package operation.
+const (
+	refusedNoSigners         operation.Reason = "NoSigners"
+	refusedSignersUnread     operation.Reason = "SignersUnreadable"
+	refusedNotYet            operation.Reason = "NotYet"
+	refusedAlreadyRan        operation.Reason = "AlreadyRan"
+	refusedCannotBegin       operation.Reason = "CannotBegin"
+	refusedTargetUnknown     operation.Reason = "TargetUnknown"
+	refusedTargetDiffers     operation.Reason = "TargetDiffers"
+	refusedTargetNotApproved operation.Reason = "TargetNotApproved"
+	RefusedTargetNotManaged  operation.Reason = "TargetNotManaged"
+	refusedOperationUnknown  operation.Reason = "OperationUnknown"
+	refusedNotPaused         operation.Reason = "NotPaused"
+	refusedOtherPause        operation.Reason = "OtherPause"
+	refusedIsRunning         operation.Reason = "IsRunning"
+	refusedIsOver            operation.Reason = "IsOver"
+)
+
+// judgedAgain are the reasons that say nothing of an operation's bytes, only of what stands beside them: a signature that is still to
+// come, a signer who isn't allowed yet. Nothing valid was ever seen, so nothing is used up, and they are judged again in each pass.
+var judgedAgain = []operation.Reason{
+	refusedNoSigners, refusedSignersUnread, operation.SignatureMissing, operation.SignatureMalformed, operation.SignatureWrong,
+	operation.NamespaceWrong, operation.KeyUnknown, operation.KeyWeak, operation.KeyUntouched, operation.KeyRevoked, operation.KeyExpired,
+	operation.CertificateRefused, operation.CertificateExpired, operation.NamespacesMissing, operation.NamespaceNotAllowed,
+	operation.ClusterUnknown, operation.ClusterDiffers, operation.FileNameDiffers,
+}
+
+// Admit takes in the operation files that this pass found: each is accepted or refused, once.
+func Admit(d *steps.Decision) {
+	dropOperations(d)
+	ops := d.In.Operations
+	if ops == nil || d.Next.Origin == "" {
+		return
+	}
+	if d.Next.OperationsFrom == "" {
+		if d.Next.Origin == statefile.OriginLost && !skipExisting(d) {
+			return
+		}
+		d.Next.OperationsFrom = ops.Commit
+	}
+	if ClockSkew(d) != "" {
+		return // a wrong clock would refuse what is right, for good
+	}
+	admitFiles(d)
+	endPending(d)
+}
+
+// operationTime is now, never behind the latest time in the state.
+func operationTime(d *steps.Decision) time.Time { return core.Stamp(d.In.State.Time(d.In.Now)) }
+
+// ClockSkew says that this machine's clock can't be trusted, in a sentence; empty when it can.
+func ClockSkew(d *steps.Decision) string {
+	if d.In.Operations == nil {
+		return ""
+	}
+	if behind := d.In.State.Latest.Sub(d.In.Now); behind > core.MaxClockLag {
+		// In whole hours: the sentence stands in the state, which would be written anew with each second.
+		return fmt.Sprintf("the state was written at %s by some clock, and this machine's is more than %dh behind that: correct the clock; if that other one was ahead, "+
+			"ichor state accept %s goes on from this one's time", d.In.State.Latest.UTC().Format(time.RFC3339), int(behind/time.Hour), d.In.Cluster.Name())
+	}
+	if d.In.Operations.Skew.Abs() <= maxSkew {
+		return ""
+	}
+	way := "ahead of"
+	if d.In.Operations.Skew < 0 {
+		way = "behind"
+	}
+	return fmt.Sprintf("this machine's clock is about %s %s that of the state's store, and operations start only within %s: correct the clock",
+		d.In.Operations.Skew.Abs().Round(time.Minute), way, maxSkew)
+}
+
+// dropOperations forgets what is long over.
+func dropOperations(d *steps.Decision) {
+	now := operationTime(d)
+	present := map[string]bool{}
+	if ops := d.In.Operations; ops != nil {
+		for _, f := range ops.Files {
+			present[f.Digest+path.Base(core.FileName(f))] = true
+		}
+	}
+	d.Next.Operations = slices.DeleteFunc(d.Next.Operations, func(op *statefile.OperationState) bool {
+		switch {
+		case !op.Phase.Over() || op.Evacuation != nil && !op.Evacuation.Lifted:
+			return false
+		case op.ExpiresAt.IsZero() && d.In.Operations == nil:
+			return false
+		case op.ExpiresAt.IsZero() && present[op.Digest+core.BaseOf(op.File)]:
+			return false // it would be judged anew, and be an event again
+		}
+		return now.After(keptUntil(op))
+	})
+	makeRoom(d, present)
+	if len(d.Next.Operations) == 0 {
+		d.Next.Operations = nil
+	}
+}
+
+// makeRoom forgets refusals of files that are gone, where there is no room for another: what was refused once must not hide, for a month,
+// why the next one is.
+func makeRoom(d *steps.Decision, present map[string]bool) {
+	if d.In.Operations == nil || d.In.Operations.Stale != "" || refusedOperations(d) < MaxRefused {
+		return
+	}
+	d.Next.Operations = slices.DeleteFunc(d.Next.Operations, func(op *statefile.OperationState) bool {
+		return neverAccepted(op) && !present[op.Digest+path.Base(op.File)]
+	})
+}
+
+// neverAccepted says whether a file was refused from the beginning.
+func neverAccepted(op *statefile.OperationState) bool {
+	return op.Phase == statefile.OperationRefused && op.AcceptedAt.IsZero()
+}
+
+// refusedOperations counts the files that were refused from the beginning.
+func refusedOperations(d *steps.Decision) (count int) {
+	for _, op := range d.Next.Operations {
+		if neverAccepted(op) {
+			count++
+		}
+	}
+	return count
+}
+
+// keptUntil is when an operation that is over is forgotten.
+func keptUntil(op *statefile.OperationState) time.Time {
+	if op.AcceptedAt.IsZero() {
+		most, _ := operation.MaxLife(schema.OperationSpec{}, false) // expiresAt of one that was refused may say anything
+		if latest := op.FirstSeen.Add(most); op.ExpiresAt.After(latest) {
+			return latest.Add(keptFor)
+		}
+	}
+	if op.ExpiresAt.IsZero() {
+		return op.FirstSeen.Add(keptFor)
+	}
+	return op.ExpiresAt.Add(keptFor)
+}
+
+// longOver says whether a file is of an operation that would be forgotten again at once.
+func longOver(f core.Submitted, now time.Time) bool {
+	return !f.ExpiresAt.IsZero() && now.After(f.ExpiresAt.Add(keptFor))
+}
+
+// skipExisting marks what was there when a lost state was made anew, since it may have run; false while that can't be seen.
+func skipExisting(d *steps.Decision) bool {
+	ops := d.In.Operations
+	if ops.Stale != "" {
+		return false
+	}
+	now := operationTime(d)
+	for _, f := range ops.Files {
+		name := strings.TrimSuffix(core.FileBase(f), ".yaml")
+		if longOver(f, now) || ops.RunExisting[name] || core.RecordOfFile(d.Next, f) != nil {
+			continue
+		}
+		op := recordFile(d, f)
+		op.Phase, op.FinishedAt = statefile.OperationSkipped, now
+		op.Message = fmt.Sprintf("it was there already when the state of this cluster was made anew, so it may have run; write a new operation, or start "+
+			"the agent with --run-existing-operations %s before the state is made", name)
+	}
+	return true
+}
+
+// recordFile makes the entry of a file that was not seen before.
+func recordFile(d *steps.Decision, f core.Submitted) *statefile.OperationState {
+	name := printable.Text(strings.TrimSuffix(core.FileBase(f), ".yaml"))
+	op := &statefile.OperationState{Name: name[:min(len(name), 63)], Digest: f.Digest, Source: f.Source, File: core.FileName(f),
+		FirstSeen: operationTime(d), ExpiresAt: stampOf(f.ExpiresAt)}
+	if read, refusal := operation.Read(f.File, f.Data); refusal == nil {
+		op.Kind, op.Target = string(read.Spec.Kind), operation.TargetOf(read.Spec)
+		if read.Spec.Node != nil {
+			op.Action = read.Spec.Node.Action
+		}
+	}
+	d.Next.Operations = append(d.Next.Operations, op)
+	return op
+}
+
+func stampOf(t time.Time) time.Time {
+	if t.IsZero() {
+		return t
+	}
+	return core.Stamp(t)
+}
+
+// admitFiles judges new files, and those again that were refused for what stands beside them. resume and cancel come after what they
+// may name.
+func admitFiles(d *steps.Decision) {
+	now := operationTime(d)
+	files := slices.Clone(d.In.Operations.Files)
+	sort.SliceStable(files, func(i, j int) bool {
+		if a, b := IsControl(files[i].Kind), IsControl(files[j].Kind); a != b {
+			return b
+		}
+		return core.FileBase(files[i]) < core.FileBase(files[j])
+	})
+	refused, taken, more := refusedOperations(d), 0, 0
+	for _, f := range files {
+		op := core.RecordOfFile(d.Next, f)
+		switch {
+		case op == nil && (longOver(f, now) || taken == MaxNew):
+			d.Plan.Busy = d.Plan.Busy || taken == MaxNew
+		case op == nil:
+			admitted, override, refusal, judged := cachedVerdict(d, f)
+			if !judged {
+				continue
+			}
+			if refusal != nil && refused >= MaxRefused {
+				more++
+				continue
+			}
+			taken++
+			op = recordFile(d, f)
+			if refusal != nil {
+				refused++
+			}
+			settleFile(d, op, f, admitted, override, refusal)
+		case taken == MaxNew:
+			d.Plan.Busy = true
+		case neverAccepted(op) && slices.Contains(judgedAgain, operation.Reason(op.Refusal)):
+			admitted, override, refusal, judged := cachedVerdict(d, f)
+			if !judged || refusal != nil && (string(refusal.Reason) == op.Refusal || refusal.Reason == operation.Expired) {
+				continue
+			}
+			taken++
+			settleFile(d, op, f, admitted, override, refusal)
+		}
+	}
+	if taken == MaxNew || d.Verifications == MaxVerified { // not all were judged
+		more = max(more, d.Next.RefusedMore)
+	}
+	d.Next.RefusedMore = more
+}
+
+// cachedVerdict is judge, and what this process knows from before it doesn't judge again. Not judged: there was too much to judge in this pass.
+func cachedVerdict(d *steps.Decision, f core.Submitted) (admitted operation.Admitted, override bool, refusal *operation.Refusal, judged bool) {
+	key := core.FileKey(f)
+	if refusal := d.In.Operations.Refused[key]; refusal != nil {
+		return operation.Admitted{}, false, refusal, true
+	}
+	if d.Verifications == MaxVerified {
+		d.Plan.Busy = true
+		return operation.Admitted{}, false, nil, false
+	}
+	d.Verifications++
+	admitted, override, refusal = checkFile(d, f)
+	if refusal != nil && d.In.Operations.Signers != nil && (refusal.Reason == operation.Malformed || slices.Contains(judgedAgain, refusal.Reason)) {
+		if d.Plan.Refused == nil {
+			d.Plan.Refused = map[string]*operation.Refusal{}
+		}
+		d.Plan.Refused[key] = refusal
+	}
+	return admitted, override, refusal, true
+}
+
+// checkFile says whether a file is accepted.
+func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *operation.Refusal) {
+	ops := d.In.Operations
+	override := false
+	read, refusal := operation.Read(f.File, f.Data)
+	if refusal != nil {
+		return operation.Admitted{}, false, refusal
+	}
+	if named := namedOperation(d, read.Spec); named != nil {
+		override = named.Override
+	}
+	if ops.Signers == nil {
+		reason := refusedNoSigners
+		if ops.Unread {
+			reason = refusedSignersUnread
+		}
+		return operation.Admitted{}, false, &operation.Refusal{Reason: reason, Message: ops.Problem}
+	}
+	known := operation.Known{Signers: ops.Signers, Clusters: map[string]string{d.In.Cluster.Name(): d.In.Cluster.Object.Spec.ID}, Now: operationTime(d)}
+	for _, op := range d.Next.Operations {
+		if !op.AcceptedAt.IsZero() {
+			known.Accepted = append(known.Accepted, operation.Accepted{Over: op.Phase.Over(),
+				Identity: operation.Identity{ClusterID: d.In.Cluster.Object.Spec.ID, Name: op.Name, Digest: op.Digest}})
+		}
+	}
+	admitted, refusal := operation.Admit(operation.Submission{File: f.File, Data: f.Data, Signature: f.Signature, Override: override}, known)
+	if refusal == nil && !Supported(read.Spec) {
+		refusal = &operation.Refusal{Reason: refusedNotYet, Message: fmt.Sprintf("this version of Ichor does not carry out operations of kind %s (not-yet)", KindName(read.Spec))}
+	}
+	if refusal == nil && IsControl(read.Spec.Kind) {
+		refusal = checkControl(d, read.Spec)
+	}
+	return admitted, override, refusal
+}
+
+// settleFile puts a verdict into a file's entry.
+func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitted, admitted operation.Admitted, override bool, refusal *operation.Refusal) {
+	now := operationTime(d)
+	if refusal != nil {
+		op.Phase, op.Refusal, op.Message, op.FinishedAt = statefile.OperationRefused, string(refusal.Reason), refusal.Message, now
+		return
+	}
+	spec := admitted.Operation.Spec
+	op.Phase, op.Refusal, op.Message, op.FinishedAt = statefile.OperationPending, "", "it is accepted, and waits for its turn", time.Time{}
+	op.Source, op.File = f.Source, core.FileName(f)
+	op.Data, op.Signature = string(f.Data), string(f.Signature)
+	op.Override = override || spec.NeedsOverride()
+	op.Signer, op.ExpiresAt, op.AcceptedAt = admitted.Signer.String(), core.Stamp(spec.ExpiresAt), now
+	markAuthorized(d, op)
+	d.Plan.Busy = true
+}
+
+// endPending ends what has not started and never will: its file was taken away, or its time is over.
+func endPending(d *steps.Decision) {
+	now := operationTime(d)
+	for _, op := range d.Next.Operations {
+		switch {
+		case op.Phase != statefile.OperationPending:
+		case d.In.Operations.Gone[core.FileLocation(op.Source, op.File)]:
+			finish(d, op, statefile.OperationCancelled, fmt.Sprintf("its file %s was removed before it started", op.File))
+		case !now.Before(op.ExpiresAt):
+			refuseAccepted(d, op, operation.Expired, fmt.Sprintf("expiresAt was %s, and it had not started (%s); write a new operation",
+				op.ExpiresAt.Format(time.RFC3339), cmp.Or(op.Message, "it waited for its turn")))
+		}
+	}
+}
+
+// spec reads what an accepted operation asks for from the bytes in the state.
+func SpecOf(op *statefile.OperationState) (schema.OperationSpec, *operation.Refusal) {
+	read, refusal := operation.Read(op.Name+".yaml", []byte(op.Data))
+	if refusal != nil {
+		return schema.OperationSpec{}, refusal
+	}
+	return read.Spec, nil
+}
+
+// verify judges the bytes and the signature in the state, which may not be what was accepted: before the start, before each resume, and
+// by each new writer. at is the time at which the signer must have had the right.
+func verify(d *steps.Decision, op *statefile.OperationState, at time.Time) (schema.OperationSpec, *operation.Refusal) {
+	ops := d.In.Operations
+	read, refusal := operation.Read(op.Name+".yaml", []byte(op.Data))
+	if refusal != nil {
+		return schema.OperationSpec{}, refusal
+	}
+	spec := read.Spec
+	if digest := operation.Digest([]byte(op.Data)); digest != op.Digest {
+		return spec, &operation.Refusal{Reason: operation.BytesChanged, Message: fmt.Sprintf("the state holds other bytes (digest %.12s) than were accepted (%.12s): "+
+			"somebody wrote them there; write a new operation", digest, op.Digest)}
+	}
+	if refusal := operation.CheckCluster(spec.ClusterRef, map[string]string{d.In.Cluster.Name(): d.In.Cluster.Object.Spec.ID}); refusal != nil {
+		return spec, refusal
+	}
+	override := spec.NeedsOverride()
+	if named := namedOperation(d, spec); named != nil {
+		override = override || named.Override
+	}
+	signer, refusal := ops.Signers.Verify([]byte(op.Data), []byte(op.Signature), at, operation.Namespaces(spec, override)...)
+	if refusal == nil {
+		op.Signer, op.Override = signer.String(), override
+		op.Kind, op.Target, op.Action = string(spec.Kind), operation.TargetOf(spec), ""
+		if spec.Node != nil {
+			op.Action = spec.Node.Action
+		}
+	}
+	return spec, refusal
+}
+
+// markAuthorized notes that an operation was judged by this writer, now.
+func markAuthorized(d *steps.Decision, op *statefile.OperationState) {
+	op.JudgedAt = operationTime(d)
+	markVerified(d, op)
+}
+
+// markVerified notes that this writer verified an operation's signature.
+func markVerified(d *steps.Decision, op *statefile.OperationState) {
+	op.JudgedEpoch = d.Next.Writer.Epoch
+	d.Plan.Judged = append(d.Plan.Judged, op.Digest)
+}

@@ -1,0 +1,81 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/talos"
+)
+
+const stepAdopt = "adopt"
+
+// refuseAdopt wants a machine that answers and whose config can be read, so that what would change can be said.
+func refuseAdopt(s Situation) (refuse, wait string) {
+	m, refuse := s.target(s.Spec.Adopt.MachineRef)
+	if refuse != "" {
+		return refuse, ""
+	}
+	name := m.Metadata.Name
+	seen, ok := s.In.Observed(name)
+	memory := s.Next.Machines[name]
+	switch {
+	case !ok:
+		return s.Unobserved(m).Message, ""
+	case seen.Mode != talos.ModeConfigured:
+		return fmt.Sprintf("%s is in maintenance mode: there is nothing to adopt, it gets its config like any new machine", name), ""
+	case seen.Config.Active == "":
+		return fmt.Sprintf("the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+	case seen.Config.Problem != "":
+		return fmt.Sprintf("the config that Git wants of %s can't be made: %s", name, seen.Config.Problem), ""
+	case memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner):
+		return fmt.Sprintf("%s is Ichor's to change already; there is nothing to adopt, so cancel this operation", name), ""
+	}
+	return "", ""
+}
+
+// nextAdopt makes the machine Ichor's to change. Nothing is sent to it: what differs from Git is rolled out like any change, one machine at
+// a time, tried first.
+func nextAdopt(s Situation) move {
+	name := s.Spec.Adopt.MachineRef.Name
+	seen, _ := s.In.Observed(name)
+	memory := s.Next.Machines[name]
+	if memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner) {
+		return move{Step: stepAdopt, Done: s.adopted(name, seen)}
+	}
+	if refuse, wait := refuseAdopt(s); refuse != "" {
+		return move{Step: stepAdopt, Pause: refuse}
+	} else if wait != "" {
+		return move{Step: stepAdopt, Wait: wait}
+	}
+	memory.Managed, memory.ConfigDigest, memory.PersistentDigest = true, seen.Config.Active, seen.Config.Persistent
+	if seen.Config.Owner != s.In.Mark {
+		memory.TakenFrom = seen.Config.Owner
+	}
+	return move{Step: stepAdopt, Done: s.adopted(name, seen)}
+}
+
+func (s Situation) adopted(name string, seen core.Seen) string {
+	said := fmt.Sprintf("%s is Ichor's to change from now on", name)
+	if taken := s.Next.Machines[name].TakenFrom; taken != "" {
+		said += fmt.Sprintf(", taken over from the state with the mark %s, whose Ichor leaves it alone once the config bears this one's", taken)
+	}
+	if seen.Config.Diff == "" {
+		return said
+	}
+	return said + "; what differs from Git" + converge.SummarizeDiff(seen.Config.Diff) + " is rolled out next"
+}
+
+func describeAdopt(d *description) {
+	ref := d.spec.Adopt.MachineRef
+	name := ref.Name
+	d.target(ref)
+	d.step("from then on Ichor changes %s: its config becomes what Git says, live where Talos can, staged for a reboot where it can't", name)
+	d.warn("'ichor plan --live' shows the changes; what stands in the machine's config and not in Git goes")
+	d.warn("if %s is managed by another Ichor, this one takes it over; stop the other one first", name)
+	if d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Managed && d.lastSeen(name) != "ManagedElsewhere" {
+		d.block("%s is managed by this Ichor already, so nothing would change", name)
+	}
+}

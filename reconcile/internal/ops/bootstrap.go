@@ -1,0 +1,78 @@
+package ops
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+)
+
+const stepBootstrap = "bootstrap"
+
+// refuseSignedBootstrap wants every guard of a bootstrap but those that speak of a past: that there is none that counts is what was
+// signed. A cluster that has an etcd, or of which a machine holds etcd data, never gets another.
+func refuseSignedBootstrap(s Situation) (refuse, wait string) {
+	m, refuse := s.target(s.Spec.Bootstrap.MachineRef)
+	if refuse != "" {
+		return refuse, ""
+	}
+	name := m.Metadata.Name
+	switch record := s.Next.Bootstrap; {
+	case s.Spec.Bootstrap.Confirm != s.In.Cluster.Name():
+		return fmt.Sprintf("a bootstrap must say confirm: %s, the cluster's name", s.In.Cluster.Name()), ""
+	case record != nil && !record.Done.IsZero():
+		return fmt.Sprintf("the etcd of this cluster runs since %s (%s), and a second bootstrap would make a second cluster", record.Done.Format(time.RFC3339), record.Machine), ""
+	case record != nil && record.Machine != name:
+		return fmt.Sprintf("a bootstrap of %s was begun at %s, and no other machine is ever bootstrapped", record.Machine, record.At.Format(time.RFC3339)), ""
+	case s.Etcd.Known:
+		return fmt.Sprintf("the etcd of %s answers with %s", s.Etcd.Source, Numbered(len(s.Etcd.Members), "member")), ""
+	case !slices.Contains(s.Wanted, name):
+		return fmt.Sprintf("%s is not a wanted control plane", name), ""
+	}
+	if why := converge.CannotBootstrap(s.In, s.Next, s.Wanted, s.Verdicts); why != "" {
+		return why, ""
+	}
+	return "", ""
+}
+
+// nextSignedBootstrap bootstraps etcd on the machine that was signed.
+func nextSignedBootstrap(s Situation) move {
+	name := s.Spec.Bootstrap.MachineRef.Name
+	if record := s.Next.Bootstrap; record != nil && record.Machine == name && !record.Done.IsZero() && s.sent(core.ActBootstrap) > 0 {
+		return move{Step: stepBootstrap, Done: fmt.Sprintf("etcd was bootstrapped on %s", name)}
+	}
+	if refuse, wait := refuseSignedBootstrap(s); refuse != "" {
+		if s.Op.Step == stepBootstrap && s.Since() >= s.In.Timing.Patience {
+			return move{Step: stepBootstrap, Pause: refuse}
+		}
+		return move{Step: stepBootstrap, Wait: refuse}
+	} else if wait != "" {
+		return move{Step: stepBootstrap, Wait: wait}
+	}
+	seen, _ := s.In.Observed(name)
+	return move{Step: stepBootstrap, act: &core.Action{Kind: core.ActBootstrap, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: s.sent(core.ActBootstrap) + 1,
+		Facts: map[string]string{"data": seen.Etcd.Data.Presence()},
+		Why:   fmt.Sprintf("%s permits it, whatever speaks of a past", s.Op.Name)}}
+}
+
+func describeBootstrap(d *description) {
+	ref := d.spec.Bootstrap.MachineRef
+	name := ref.Name
+	d.target(ref)
+	d.step("it starts when every wanted control plane is configured, booted, and holds no etcd data")
+	d.step("etcd begins anew on %s, empty, although there may have been one: that is asked for once in a cluster's life", name)
+	d.step("the other control planes join it")
+	d.warn("what an etcd of %s held before is not in it; to keep that, restore a snapshot ('ichor restore --recover-cluster') instead", d.cluster.Name())
+	d.warn("if another etcd of %s is alive somewhere, there are two clusters afterwards", d.cluster.Name())
+	if d.state != nil && d.state.Bootstrap != nil {
+		record := d.state.Bootstrap
+		when := "was begun"
+		if !record.Done.IsZero() {
+			when = "was done"
+		}
+		d.block("the bootstrap of %s %s on %s at %s, and a second one would make a second cluster", d.cluster.Name(), when, record.Machine,
+			record.At.UTC().Format(time.RFC3339))
+	}
+}

@@ -1,0 +1,143 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// namedOperation is the accepted operation that a resume or cancel names; nil where there is none, and for other operations.
+func namedOperation(d *steps.Decision, spec schema.OperationSpec) *statefile.OperationState {
+	name, digest := "", ""
+	switch {
+	case spec.Resume != nil:
+		name, digest = spec.Resume.Operation, spec.Resume.Digest
+	case spec.Cancel != nil:
+		name, digest = spec.Cancel.Operation, spec.Cancel.Digest
+	default:
+		return nil
+	}
+	if op := core.AcceptedOperation(d.Next, digest); op != nil && op.Name == name {
+		return op
+	}
+	return nil
+}
+
+// checkControl says why a resume or cancel can't be done: it is about what is there now, and never waits for what may come.
+func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refusal {
+	no := func(reason operation.Reason, format string, args ...any) *operation.Refusal {
+		return &operation.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
+	}
+	op := namedOperation(d, spec)
+	switch {
+	case op == nil:
+		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest; look at ichor op list", d.In.Cluster.Name(), operation.TargetOf(spec))
+	case IsControl(schema.OperationKind(op.Kind)):
+		return no(refusedOperationUnknown, "%s is a %s itself, which is over at once", op.Name, op.Kind)
+	case op.Phase.Over():
+		return no(refusedIsOver, "%s is %s already", op.Name, op.Phase)
+	}
+	if r := spec.Resume; r != nil {
+		switch {
+		case op.Phase != statefile.OperationPaused:
+			return no(refusedNotPaused, "%s is %s and not Paused; a resume is signed for the pause that it ends, and never in advance", op.Name, op.Phase)
+		case op.Pause != r.Pause:
+			return no(refusedOtherPause, "%s is at its pause number %d, and this resume is for number %d; look at why it paused, and write a new one", op.Name, op.Pause, r.Pause)
+		}
+		return nil
+	}
+	if op.Marked {
+		if why := mayNotTurn(op); why != "" {
+			return no(refusedIsRunning, "%s", why)
+		}
+		return nil
+	}
+	switch op.Phase {
+	case statefile.OperationPending, statefile.OperationPaused:
+		return nil
+	case statefile.OperationShutDown:
+		return no(refusedIsRunning, "%s rests while %s is off, and completes by itself when that is back; there is nothing left to cancel", op.Name, op.Target)
+	}
+	return no(refusedIsRunning, "%s is Running (%s), and only what is pending or paused can be cancelled", op.Name, cmp.Or(op.Step, "it starts"))
+}
+
+// mayNotTurn says why a restore past its marker can't be cancelled; empty where it can.
+func mayNotTurn(op *statefile.OperationState) string {
+	switch {
+	case op.Cancelling && op.Phase == statefile.OperationPaused:
+		return fmt.Sprintf("%s is being cancelled already, and paused over it; resume it, and the cancel goes on", op.Name)
+	case op.Cancelling:
+		return op.Name + " is being cancelled already"
+	case op.Undo == "":
+		return fmt.Sprintf("%s can't be cancelled now: the wipe of its control planes was begun and etcd has not recovered "+
+			"yet, so that there is no etcd to go back to; let it go on (resume it where it is paused), or end it by hand as its reason says", op.Name)
+	}
+	return ""
+}
+
+// controlWaits is what a resume waits for: the lock that the resumed operation needs.
+func controlWaits(d *steps.Decision, spec schema.OperationSpec) string {
+	if spec.Resume == nil {
+		return ""
+	}
+	if op := namedOperation(d, spec); op != nil && needsLock(d, op) {
+		if l := d.Next.Lock; l != nil && l.Holder == core.OperationLock(op.Digest) {
+			return "" // a restore past its marker kept it
+		}
+		return lockTaken(d)
+	}
+	return ""
+}
+
+// Control does what a resume or cancel asks for.
+func Control(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
+	if refusal := checkControl(d, spec); refusal != nil {
+		refuseAccepted(d, op, refusal.Reason, refusal.Message)
+		return
+	}
+	other := namedOperation(d, spec)
+	if spec.Cancel != nil && other.Marked {
+		other.Cancelling = true
+		if other.Phase == statefile.OperationPaused {
+			GoesOn(other, operationTime(d))
+		}
+		other.Message = fmt.Sprintf("it is cancelled by %s", op.Name)
+		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s is being cancelled; its own status says when the cancel is done", other.Name))
+		return
+	}
+	if spec.Cancel != nil {
+		finish(d, other, statefile.OperationCancelled, fmt.Sprintf("it was cancelled by %s", op.Name))
+		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s is cancelled", other.Name))
+		return
+	}
+	if why := cmp.Or(cannotVerify(d), controlWaits(d, spec)); why != "" {
+		op.Message = why
+		return
+	}
+	if _, refusal := verify(d, other, operationTime(d)); refusal != nil {
+		refuseAccepted(d, op, refusal.Reason, fmt.Sprintf("%s can't go on: %s", other.Name, refusal.Message))
+		return
+	}
+	markAuthorized(d, other)
+	if needsLock(d, other) && !takeLock(d, other) {
+		return
+	}
+	GoesOn(other, operationTime(d))
+	other.Message = fmt.Sprintf("it goes on: %s ended its pause number %d", op.Name, other.Pause)
+	finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s goes on after its pause number %d", other.Name, other.Pause))
+}
+
+// GoesOn lets a paused operation run again. A drain begins anew, its time too: what was moved away may be back by now, the machine having
+// taken pods meanwhile.
+func GoesOn(op *statefile.OperationState, now time.Time) {
+	op.Phase, op.FailureReason, op.StepSince, op.Unchanged = statefile.OperationRunning, "", now, false
+	if e := op.Evacuation; e != nil && op.Sent[string(core.ActReboot)]+op.Sent[string(core.ActShutdown)]+op.Sent[string(core.ActResetMachine)] == 0 {
+		e.Since, e.Drained, e.Undrained, e.Skipped = now, false, "", ""
+	}
+}

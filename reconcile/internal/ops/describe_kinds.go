@@ -1,0 +1,138 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// onNode adds the checks that all node actions share to a description. The machine is nil if Git
+// no longer declares it.
+func onNode(describe func(*description, *schema.TalosMachine, schema.NodeOperation)) func(*description) {
+	return func(d *description) {
+		node := *d.spec.Node
+		m := d.target(node.MachineRef)
+		describe(d, m, node)
+		d.endpoint(node)
+		d.unwell(node, m != nil && core.IsControlPlane(m))
+	}
+}
+
+// unwell warns of what the agent last saw to be not Ready: the machine itself, where it has to answer, and for a control plane the other
+// ones. It doesn't block, since it may be mended until the operation's turn comes.
+func (d *description) unwell(node schema.NodeOperation, controlPlane bool) {
+	name := node.MachineRef.Name
+	if why := d.lastSeen(name); why != "" && !node.Gone && node.Action != schema.ActionShutdown {
+		d.warn("when the agent last looked %s was not Ready (%s); the operation pauses if it can't be done when its turn comes", name, why)
+	}
+	if !controlPlane || node.Action == schema.ActionRestartService {
+		return
+	}
+	for _, other := range d.controlPlanes() {
+		if why := d.lastSeen(other); why != "" && other != name {
+			d.warn("when the agent last looked %s was not Ready (%s); the operation pauses if a member of etcd is missing when its turn comes", other, why)
+		}
+	}
+}
+
+// lastSeen is why a machine was not Ready by the state; empty where it was, and where that isn't known.
+func (d *description) lastSeen(name string) string {
+	if d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].Ready.Status {
+		return ""
+	}
+	return d.state.Machines[name].Ready.Reason
+}
+
+func Numbered(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// operationNamed is what the state has of the operation that a resume or cancel names.
+func (d *description) operationNamed() *statefile.OperationState {
+	digest := ""
+	switch {
+	case d.spec.Resume != nil:
+		digest = d.spec.Resume.Digest
+	case d.spec.Cancel != nil:
+		digest = d.spec.Cancel.Digest
+	}
+	if d.state == nil || digest == "" {
+		return nil
+	}
+	return core.AcceptedOperation(d.state, digest)
+}
+
+func (d *description) resume(resume schema.ResumeOperation) {
+	op := d.named
+	switch {
+	case d.state == nil:
+		d.step("%s goes on from where it paused", resume.Operation)
+	case op == nil || op.Name != resume.Operation:
+		d.block("the state has no accepted operation %s with that digest; look at ichor op list", resume.Operation)
+	case op.Phase != statefile.OperationPaused:
+		d.block("%s is %s and not Paused; a resume is signed for the pause that it ends, and never in advance", op.Name, op.Phase)
+	case op.Pause != resume.Pause:
+		d.block("%s is at its pause number %d, and this resume is for number %d; look at why it paused, and write a new one", op.Name, op.Pause, resume.Pause)
+	default:
+		d.step("%s (%s) goes on from %s, after its pause number %d", op.Name, about(op), stepOf(op), op.Pause)
+		d.warn("it paused because: %s", cmp.Or(op.FailureReason, "no reason given"))
+	}
+}
+
+func (d *description) cancel(cancel schema.CancelOperation) {
+	op := d.named
+	switch {
+	case d.state == nil:
+		d.step("%s ends", cancel.Operation)
+		return
+	case op == nil || op.Name != cancel.Operation:
+		d.block("the state has no accepted operation %s with that digest; look at ichor op list", cancel.Operation)
+		return
+	case op.Phase.Over():
+		d.block("%s is %s already", op.Name, op.Phase)
+	case op.Marked:
+		d.turn(op)
+	case op.Phase == statefile.OperationShutDown:
+		d.block("%s rests while %s is off, and completes by itself when that is back; there is nothing left to cancel", op.Name, op.Target)
+	case op.Phase == statefile.OperationRunning:
+		d.block("%s is running (%s), and only what is pending or paused can be cancelled", op.Name, cmp.Or(op.Step, "it starts"))
+	case op.Phase == statefile.OperationPending:
+		d.step("%s (%s) ends without having begun", op.Name, about(op))
+	default:
+		d.step("%s (%s) ends where it paused, at %s; what was done stays done", op.Name, about(op), stepOf(op))
+	}
+}
+
+// turn says what the cancel of a restore does that is past its marker.
+func (d *description) turn(op *statefile.OperationState) {
+	why := mayNotTurn(op)
+	switch {
+	case why != "":
+		d.block("%s", why)
+	case op.Undo == string(recovery.UndoRejoin):
+		d.step("%s (%s) is turned round: the control planes that left etcd join it again, one at a time; nothing was lost", op.Name, about(op))
+	default:
+		d.step("%s (%s) ends: the etcd that is there stays, and what has not joined it yet is left to the agent's ordinary work", op.Name, about(op))
+	}
+}
+
+// about says in short what an operation is: "node reboot w-1".
+func about(op *statefile.OperationState) string {
+	return strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " ")
+}
+
+// stepOf names the step at which an operation is.
+func stepOf(op *statefile.OperationState) string {
+	if op.Step == "" {
+		return "its start"
+	}
+	return "its step " + op.Step
+}

@@ -1,0 +1,83 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+const stepForfeit = "forfeit"
+
+// mostForfeits is how often the leadership is asked to be handed on: Talos hands it to the first other member of the list, and an
+// election may come in between.
+const mostForfeits = 2
+
+// refuseForfeit wants the member that leads, and others that could.
+func refuseForfeit(s Situation) (refuse, wait string) {
+	m, seen, refuse, wait := s.member(s.Spec.Node.MachineRef, s.Etcd.Joined)
+	switch {
+	case refuse != "" || wait != "":
+		return refuse, wait
+	case len(s.Etcd.Members) < 2:
+		return fmt.Sprintf("%s is the only member of etcd, so there is nobody to hand the leadership to", m.Metadata.Name), ""
+	case !leads(seen):
+		return fmt.Sprintf("%s does not lead etcd; %s does: there is nothing to hand on, so cancel this operation", m.Metadata.Name, cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], "nobody at the moment")), ""
+	}
+	return "", ""
+}
+
+// nextForfeit lets the leader hand the leadership on.
+func nextForfeit(s Situation) move {
+	name := s.Spec.Node.MachineRef.Name
+	seen, ok := s.In.Observed(name)
+	switch {
+	case s.Op.FailureReason != "":
+		return s.failing(name)
+	case s.sent(core.ActForfeit) > 0 && ok && seen.Etcd.Leader != 0 && !leads(seen):
+		return move{Step: stepForfeit, Done: fmt.Sprintf("%s leads etcd now, and %s no longer does", cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], core.HexID(seen.Etcd.Leader)), name)}
+	}
+	refuse, wait := refuseForfeit(s)
+	if held, is := s.held(name, refuse, wait); is {
+		return held
+	}
+	return move{Step: stepForfeit, act: &core.Action{Kind: core.ActForfeit, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
+		Facts: map[string]string{"leads": "yes"}, Why: fmt.Sprintf("%s hands the leadership of etcd on, as %s asks", name, s.Op.Name)}}
+}
+
+// resolveForfeit waits for another leader.
+func resolveForfeit(s Situation, intent statefile.Intent) steps.Outcome {
+	name := intent.Machine
+	seen, ok := s.In.Observed(name)
+	age := s.In.IntentAge(intent)
+	switch {
+	case ok && seen.Etcd.Leader != 0 && seen.Etcd.MemberID != 0 && !leads(seen):
+		return steps.Outcome{Result: steps.ResolveDone, Message: "another member leads"}
+	case ok && leads(seen) && age >= s.In.Timing.ServiceQuiet && intent.Outcome != "" || age >= s.In.Timing.Patience:
+		e := steps.Outcome{Result: steps.ResolveTimedOut, Message: "it still leads"}
+		switch {
+		case !ok:
+			e.Message = "it gives no answer"
+			e.Failure = fmt.Sprintf("%s gives no answer since it was asked to hand the leadership of etcd on, so whether it leads is not known; look at it, and resume this operation "+
+				"once it answers", name)
+		case intent.Attempt >= mostForfeits:
+			e.Failure = fmt.Sprintf("%s still leads etcd after it was asked %d times to hand the leadership on (its answer: %s)", name, intent.Attempt,
+				cmp.Or(intent.Message, "yes"))
+		}
+		return e
+	}
+	return steps.Waiting(fmt.Sprintf("%s hands the leadership on", name))
+}
+
+func describeForfeit(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
+	name := node.MachineRef.Name
+	d.step("it starts when %s leads etcd and all members are there and healthy", name)
+	d.step("%s hands its leadership over; it is done when it reports another leader", name)
+	d.warn("writes pause for the moment of the election")
+	if members := d.controlPlanes(); len(members) == 1 {
+		d.block("%s is the only control plane, so no other member can lead", members[0])
+	}
+}

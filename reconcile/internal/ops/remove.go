@@ -1,0 +1,532 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The steps of a removal.
+const (
+	stepLeave  = "leave etcd"
+	stepWipe   = "wipe"
+	StepDelete = "delete Node"
+)
+
+// removed is the machine of a removal: in Git, or gone from there and known to the state.
+type removed struct {
+	name         string
+	controlPlane bool
+	seen         core.Seen
+	answers      bool
+	// member is its etcd member, where etcd lists one.
+	member talos.EtcdMember
+	listed bool
+}
+
+func (s Situation) removed() removed {
+	name := s.Spec.Node.MachineRef.Name
+	r := removed{name: name}
+	if m := s.In.Cluster.Machine(name); m != nil {
+		r.controlPlane = core.IsControlPlane(m)
+	} else if memory := s.Next.Machines[name]; memory != nil {
+		r.controlPlane = memory.Role == string(schema.RoleControlPlane)
+	}
+	r.seen, r.answers = s.In.Observed(name)
+	r.member, r.listed = s.Etcd.Member[name]
+	return r
+}
+
+// RefuseRemove wants a cluster that stands without the machine for good, and a machine that is seen, or is stated to be gone for good.
+func RefuseRemove(s Situation) (refuse, wait string) {
+	node, r := s.Spec.Node, s.removed()
+	memory := s.Next.Machines[r.name]
+	switch {
+	case node.Confirm != r.name:
+		return fmt.Sprintf("a removal of %s must say confirm: %s, and says %s", r.name, r.name, cmp.Or(node.Confirm, "nothing")), ""
+	case memory == nil:
+		return fmt.Sprintf("neither Git nor the state knows %s", r.name), ""
+	case memory.Removed:
+		return fmt.Sprintf("%s was removed already; delete its YAML", r.name), ""
+	case node.Gone && s.In.Unidentified(r.name):
+		return fmt.Sprintf("what answers at the address of %s doesn't say which machine it is (%s), so %s may be there; look at it, or switch it off", r.name,
+			cmp.Or(s.In.Seen[r.name].Problem, "no reason given"), r.name), ""
+	case node.Gone && r.answers:
+		return fmt.Sprintf("%s answers, so it is not gone for good; sign a removal without gone", r.name), ""
+	case !node.Gone && !r.answers:
+		return fmt.Sprintf("%s gives no answer, so it can't be wiped; bring it up, or sign a removal with gone: true if it is off for good (%s)", r.name,
+			removeGoneCommand(r.name)), ""
+	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.BootID == "":
+		return fmt.Sprintf("the boot ID of %s could not be read: %s", r.name, cmp.Or(r.seen.Problem, "no reason given")), ""
+	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.Config.Active == "" && r.seen.Active == nil:
+		return fmt.Sprintf("the config that %s runs could not be read (%s), so whether it bears the mark of another Ichor's state is not known", r.name,
+			cmp.Or(r.seen.Problem, "no reason given")), ""
+	case !node.Gone && r.seen.Mode == talos.ModeConfigured && !steps.Marked(s.In, memory, r.seen.Config.Owner):
+		return fmt.Sprintf("%s bears the mark of another Ichor's state, and is never touched", r.name), ""
+	}
+	if r.controlPlane {
+		return s.mayLoseControlPlane(r)
+	}
+	return s.lastWorker(r.name), ""
+}
+
+// mayLoseControlPlane says what speaks against a cluster without that control plane, or what its removal waits for.
+func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
+	if s.Etcd.Split != "" {
+		return s.Etcd.Split + "; look at both, and restore one from a backup", ""
+	}
+	record := s.Next.Bootstrap
+	bootstraps := s.Next.Origin == statefile.OriginNew && (record == nil || record.Done.IsZero())
+	if !s.Etcd.Known && !bootstraps {
+		return "no control plane gives a member list, so whether etcd would keep its quorum is not known; wait for etcd, or restore it", ""
+	}
+	left := 0
+	for _, name := range s.Wanted {
+		if name != r.name {
+			left++
+		}
+	}
+	count := s.In.Cluster.Object.Spec.ControlPlane.Count
+	switch {
+	case left == 0:
+		return fmt.Sprintf("%s is the last control plane, and without one there is no cluster", r.name), ""
+	case !s.Spec.Node.Gone && left < count:
+		return fmt.Sprintf("count is %d, and without %s there would be %d approved control planes; approve another one first, or lower spec.controlPlane.count", count, r.name, left), ""
+	case !s.Etcd.Known && s.beforeEtcd() && s.Spec.Node.Gone:
+		return "", "" // what the bootstrap would wait for: nothing is lost with it, and nothing is sent to it
+	case !s.Etcd.Known:
+		return "", fmt.Sprintf("etcd isn't bootstrapped yet, and without its member list %s can't be taken out; the removal begins once etcd answers", r.name)
+	}
+	if refuse = s.mayLoseMember(r); refuse != "" {
+		return refuse, ""
+	}
+	return "", s.awaitReplacement(r.name, count)
+}
+
+// awaitReplacement returns why a healthy member must stay for now: without it, fewer than count would vote,
+// or one of those does not serve the Kubernetes API yet.
+func (s Situation) awaitReplacement(name string, count int) string {
+	_, healthy, _ := s.Etcd.Quorum()
+	if !s.Etcd.Joined[name] {
+		return ""
+	}
+	if healthy > count {
+		voters := slices.DeleteFunc(slices.Clone(s.Wanted), func(other string) bool { return !s.Etcd.Joined[other] })
+		return core.OtherAPIServerDown(s.In, s.Next, voters, name)
+	}
+	joining := slices.DeleteFunc(slices.Clone(s.Wanted), func(other string) bool { return s.Etcd.Joined[other] })
+	return fmt.Sprintf("waiting for the replacement (%s) to vote in etcd: without %s there would be %s, and count is %d; "+
+		"'ichor status' shows why it has not joined, and 'ichor run-op cancel %s' withdraws the removal",
+		strings.Join(joining, ", "), name, Numbered(healthy-1, "voting member"), count, operationArgs(s.In.Cluster, s.Op))
+}
+
+func removeGoneCommand(machine string) string {
+	return fmt.Sprintf("'ichor run-op node remove %s --gone'", machine)
+}
+
+// beforeEtcd says whether the cluster is new and nobody was ever asked to bootstrap it.
+func (s Situation) beforeEtcd() bool { return beforeBootstrap(s.Next) }
+
+func beforeBootstrap(s *statefile.State) bool {
+	return s.Origin == statefile.OriginNew && s.Bootstrap == nil && s.Intent == nil
+}
+
+// mayLoseMember says what speaks against an etcd without the machine's member.
+func (s Situation) mayLoseMember(r removed) string {
+	for _, member := range s.Etcd.Members {
+		on := s.Etcd.Machine[member.ID]
+		if !member.Learner && on != r.name && (on == "" || !s.Etcd.Joined[on]) {
+			remove := "'talosctl etcd remove-member " + core.HexID(member.ID) + "'"
+			if on != "" {
+				remove = removeGoneCommand(on)
+			}
+			return fmt.Sprintf("%s: %s is missing; mend it first, or run %s if it is permanently off", core.CountMembers(s.Etcd),
+				cmp.Or(on, member.Name, core.HexID(member.ID)), remove)
+		}
+	}
+	if !r.listed {
+		return ""
+	}
+	if !s.Spec.Node.Gone && !s.Etcd.Joined[r.name] && r.seen.Mode == talos.ModeConfigured && !r.member.Learner {
+		return fmt.Sprintf("%s: %s itself is missing; mend it, or shut it down for good and sign a removal with gone: true (%s)", core.CountMembers(s.Etcd), r.name,
+			removeGoneCommand(r.name))
+	}
+	return core.QuorumWithoutMember(s.Etcd, r.member.ID)
+}
+
+// lastWorker guards the last machine on which pods may run.
+func (s Situation) lastWorker(name string) string {
+	if s.In.Cluster.Object.Spec.ControlPlanesSchedulable() {
+		return ""
+	}
+	for _, m := range s.In.Cluster.Machines {
+		if other := m.Metadata.Name; other != name && !core.IsControlPlane(m) && m.Spec.Approved && !s.In.Record(other).Removed {
+			return ""
+		}
+	}
+	return fmt.Sprintf("%s is the last worker, and control planes take no pods (spec.controlPlane.schedulable: false); approve another worker first", name)
+}
+
+// NextRemove empties the machine, takes it out of etcd, wipes it, and deletes its Node, in that order: it must not come back into etcd by a
+// power cycle, and its Node must not be deleted while its kubelet could make it anew.
+func NextRemove(s Situation) move {
+	r := s.removed()
+	if s.Op.FailureReason != "" {
+		return s.failing(r.name)
+	}
+	s.report(r.name, "Removing", fmt.Sprintf("%s is being removed, as %s asks", r.name, s.Op.Name))
+	wiped := r.answers && r.seen.Mode == talos.ModeMaintenance || s.Spec.Node.Gone
+	if r.answers {
+		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
+	}
+	if s.sent(core.ActResetMachine) == 0 {
+		if m, out := s.takenOut(r, wiped); !out {
+			return m
+		}
+	}
+	if !wiped && s.sent(core.ActDeleteNode) == 0 && !s.off() {
+		if m, done := s.wipe(r); !done {
+			return m
+		}
+	}
+	return s.deleteNode(r)
+}
+
+// takenOut empties the machine and takes it out of etcd; true once both are done. A member that joined again under another ID, before the
+// machine was wiped, is taken out again.
+func (s Situation) takenOut(r removed, wiped bool) (move, bool) {
+	if s.Op.Left && r.listed {
+		s.Op.Left = false
+	}
+	if !s.Op.Left && s.sent(core.ActRemoveMember) == 0 {
+		refuse, wait := RefuseRemove(s)
+		if refuse == "" && wait == "" && s.Spec.Node.Gone {
+			if s.In.Kubernetes == nil {
+				return move{Step: stepDrain, needKubernetes: true}, false
+			}
+			refuse = s.Runs(r.name)
+		}
+		if held, is := s.held(r.name, refuse, wait); is {
+			return held, false
+		}
+	}
+	if !wiped {
+		if empty, is := s.drained(stepDrain, r.name); !is {
+			return empty, false
+		}
+	}
+	if s.Op.Left {
+		return move{}, true
+	}
+	if m, out := s.leave(r); !out {
+		if m.Wait != "" && s.Op.Step == stepLeave && s.Since() >= s.In.Timing.Return {
+			return s.fail(r.name, fmt.Sprintf("%s could not be taken out of etcd within %s: %s; mend that, and resume this operation", r.name, s.In.Timing.Return, m.Wait)), false
+		}
+		return m, false
+	}
+	s.Op.Left = true
+	return move{}, true
+}
+
+// Runs says that a machine which was stated to be gone for good runs, by what Kubernetes hears of it.
+func (s Situation) Runs(name string) string {
+	if node, known := core.NodeOf(s.In, name); s.In.Kubernetes.Problem == "" && known && node.Ready == kube.Yes {
+		return fmt.Sprintf("Kubernetes has heartbeats of %s (its Node is Ready), so it is not gone for good; switch it off, or sign a removal without gone", name)
+	}
+	if doubt := s.In.Kubernetes.Doubts[name]; doubt != "" {
+		return "whether it still runs isn't known: " + doubt
+	}
+	return ""
+}
+
+// leave takes the machine's member out of etcd, over another one. Which member it is, the machine says itself, or, of one that is gone, the
+// state or its name and address together: a wrong one would be somebody's vote.
+func (s Situation) leave(r removed) (move, bool) {
+	if !r.controlPlane {
+		return move{}, true
+	}
+	if !s.Etcd.Known && s.beforeEtcd() && s.Spec.Node.Gone {
+		return move{}, true
+	}
+	if !s.Etcd.Known {
+		return move{Step: stepLeave, Wait: "no control plane gives a member list; the removal goes on once etcd answers"}, false
+	}
+	if !r.listed {
+		if member, may := s.Etcd.MayHold(r.name); may {
+			return s.fail(r.name, fmt.Sprintf("no machine explains %s of etcd, so it may be that of %s; remove it by hand, or mend it, and resume this operation", member, r.name)), false
+		}
+		return move{}, true
+	}
+	if why := s.identity(r); why != "" {
+		return s.fail(r.name, why), false
+	}
+	asked := s.sent(core.ActRemoveMember)
+	switch due, over := Repeated(asked, s.Since(), s.In.Timing.Return); {
+	case over:
+		return s.fail(r.name, fmt.Sprintf("etcd did not take member %s (%s) out within %s and %d requests: %s; look at etcd, and resume this operation", core.HexID(r.member.ID), r.name,
+			s.In.Timing.Return, asked, cmp.Or(s.Op.Answer, "it gave no answer"))), false
+	case s.Since() < due:
+		return move{Step: stepLeave, Wait: fmt.Sprintf("etcd did not take member %s (%s) out after %d requests: %s; it is asked again at %s", core.HexID(r.member.ID), r.name, asked,
+			cmp.Or(s.Op.Answer, "it gave no answer"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}, false
+	}
+	carrier := s.carrier(r.name)
+	if carrier == "" {
+		return move{Step: stepLeave, Wait: fmt.Sprintf("no other control plane could take %s out of etcd at the moment", r.name)}, false
+	}
+	seen, _ := s.In.Observed(carrier)
+	s.Op.Member = core.HexID(r.member.ID)
+	return move{Step: stepLeave, act: &core.Action{Kind: core.ActRemoveMember, Machine: r.name, Via: carrier, UUID: seen.UUID, Boot: seen.BootID, Member: r.member.ID,
+		Facts: map[string]string{"member": core.DescribeMember(r.member)}, Attempt: asked + 1,
+		Why: fmt.Sprintf("%s is taken out of etcd (member %s), as %s asks", r.name, core.HexID(r.member.ID), s.Op.Name)}}, false
+}
+
+// identity says why a listed member isn't certainly the machine's; empty when it is.
+func (s Situation) identity(r removed) string {
+	id := core.HexID(r.member.ID)
+	if r.answers && r.seen.Mode == talos.ModeConfigured && r.seen.Etcd.MemberID != 0 {
+		if r.seen.Etcd.MemberID != r.member.ID {
+			return fmt.Sprintf("etcd lists member %s for %s, which says that it is member %s; look at etcd before anything is removed", id, r.name, core.HexID(r.seen.Etcd.MemberID))
+		}
+		return ""
+	}
+	memory := s.Next.Machines[r.name]
+	if memory.MemberID == id {
+		return ""
+	}
+	if memory.MemberID == "" && strings.EqualFold(r.member.Name, s.In.Hostname(r.name)) && core.ContainsAny(core.MemberHosts(r.member), s.In.Addresses(r.name)) {
+		return ""
+	}
+	return fmt.Sprintf("whether member %s (%s) is that of %s is not certain (the state remembers %s); remove it by hand: talosctl etcd remove-member %s", id,
+		cmp.Or(r.member.Name, "nameless"), r.name, cmp.Or(memory.MemberID, "none"), id)
+}
+
+// carrier is a control plane over which a member can be taken out of etcd: joined, and Ichor's own.
+func (s Situation) carrier(name string) string {
+	var carriers []string
+	for other, joined := range s.Etcd.Joined {
+		if joined && other != name && s.Eligible(other) {
+			carriers = append(carriers, other)
+		}
+	}
+	sort.Strings(carriers)
+	if len(carriers) == 0 {
+		return ""
+	}
+	return carriers[0]
+}
+
+// off says whether the wipe was followed by the silence of a machine that is off.
+func (s Situation) off() bool { return s.sent(core.ActResetMachine) > 0 && s.Op.Step == StepDelete }
+
+// wipe wipes STATE and EPHEMERAL, so that the machine knows nothing of the cluster any more.
+func (s Situation) wipe(r removed) (move, bool) {
+	switch sent := s.sent(core.ActResetMachine); {
+	case sent > 0 && !r.answers:
+		return s.silent(r)
+	case r.seen.BootID == "" && r.answers:
+		return s.unwiped(r, fmt.Sprintf("the boot ID of %s could not be read (%s)", r.name, cmp.Or(r.seen.Problem, "no reason given")))
+	case sent > 0 && r.seen.BootID != s.Op.BootID:
+		return s.fail(r.name, stillConfigured(r.name)), false
+	case sent >= 2:
+		return s.fail(r.name, fmt.Sprintf("%s was asked twice to wipe itself and still runs, configured, in the same boot; reset it by hand (talosctl reset), and resume this operation", r.name)), false
+	case !r.answers:
+		return s.unwiped(r, fmt.Sprintf("%s gives no answer", r.name))
+	}
+	s.Op.BootID = r.seen.BootID
+	off := s.Spec.Node.Then != "reboot"
+	after := "powers off"
+	if !off {
+		after = "reboots into maintenance mode"
+	}
+	return move{Step: stepWipe, act: &core.Action{Kind: core.ActResetMachine, Machine: r.name, UUID: r.seen.UUID, Boot: r.seen.BootID, PowerOff: off,
+		Attempt: s.sent(core.ActResetMachine) + 1, Facts: map[string]string{"boot": r.seen.BootID, "then": after},
+		Why: fmt.Sprintf("%s wipes STATE and EPHEMERAL and %s, as %s asks", r.name, after, s.Op.Name)}}, false
+}
+
+// silent wants, of a machine that was asked to wipe itself and gives no answer, the proof that it is off: its intent may have ended
+// without one, and a machine that only can't be reached for a moment keeps its Node.
+func (s Situation) silent(r removed) (move, bool) {
+	if s.In.Kubernetes == nil {
+		return move{Step: stepWipe, needKubernetes: true}, false
+	}
+	off, say := GoneSilent(s.In, s.Op, r.name, s.In.Timing.Wiped)
+	switch {
+	case off:
+		return move{}, true
+	case s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Wiped+2*s.In.Timing.Return && s.In.WatchedFor(s.In.Timing.Wiped):
+		return s.fail(r.name, fmt.Sprintf("%s was asked to wipe itself, and that it is off is not certain: %s; look at it, and resume this operation once it is off or in "+
+			"maintenance mode", r.name, say)), false
+	}
+	return move{Step: stepWipe, Wait: fmt.Sprintf("%s was asked to wipe itself: %s", r.name, say)}, false
+}
+
+// unwiped waits for a while for a machine that can't be wiped at the moment.
+func (s Situation) unwiped(r removed, why string) (move, bool) {
+	if s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Return {
+		return s.fail(r.name, fmt.Sprintf("%s is out of etcd and could not be wiped within %s: %s; bring it up and resume this operation, or cancel it and sign a removal "+
+			"with gone: true if it is off for good", r.name, s.In.Timing.Return, why)), false
+	}
+	return move{Step: stepWipe, Wait: why + "; it is wiped once that is over"}, false
+}
+
+func stillConfigured(name string) string {
+	return fmt.Sprintf("%s runs another boot and is still configured, so its wipe came to nothing; reset it by hand (talosctl reset), and resume this operation", name)
+}
+
+// deleteNode deletes the machine's Node in Kubernetes, which nothing else does, and ends the removal.
+func (s Situation) deleteNode(r removed) move {
+	if r.answers && r.seen.Mode == talos.ModeConfigured {
+		if s.Spec.Node.Gone {
+			return s.fail(r.name, fmt.Sprintf("%s answers, so it is not gone for good; cancel this operation, and sign a removal without gone", r.name))
+		}
+		return s.fail(r.name, stillConfigured(r.name))
+	}
+	if s.In.Kubernetes == nil {
+		return move{Step: StepDelete, needKubernetes: true}
+	}
+	if problem := s.In.Kubernetes.Problem; problem != "" && !s.beforeEtcd() {
+		if s.Op.Step == StepDelete && s.Since() >= s.In.Timing.ComeBack {
+			return s.fail(r.name, fmt.Sprintf("%s is out of the cluster, and its Node could not be deleted: the Kubernetes API can't be asked: %s; resume this operation once it "+
+				"answers", r.name, problem))
+		}
+		return move{Step: StepDelete, Wait: fmt.Sprintf("the Node of %s is to be deleted, and the Kubernetes API can't be asked: %s", r.name, problem)}
+	}
+	node, known := s.In.Kubernetes.Nodes[r.name]
+	if why := s.Runs(r.name); why != "" && s.Spec.Node.Gone && s.sent(core.ActDeleteNode) == 0 {
+		return s.fail(r.name, why)
+	}
+	if doubt := s.In.Kubernetes.Doubts[r.name]; !known && doubt != "" {
+		return s.fail(r.name, fmt.Sprintf("the Node of %s is to be deleted, and %s; then resume this operation", r.name, doubt))
+	}
+	if known {
+		asked := s.sent(core.ActDeleteNode)
+		switch due, over := Repeated(asked, s.Since(), s.In.Timing.ComeBack); {
+		case over:
+			return s.fail(r.name, fmt.Sprintf("the Node of %s could not be deleted within %s and %d requests: %s; look at it, and resume this operation", r.name, s.In.Timing.ComeBack,
+				asked, cmp.Or(s.Op.Answer, "no answer")))
+		case s.Since() < due:
+			return move{Step: StepDelete, Wait: fmt.Sprintf("the Node of %s is still there after %d requests: %s; it is asked for again at %s", r.name, asked,
+				cmp.Or(s.Op.Answer, "no answer"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}
+		}
+		return move{Step: StepDelete, act: &core.Action{Kind: core.ActDeleteNode, Machine: r.name, UUID: s.In.UUID(r.name), Boot: cmp.Or(s.Op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
+			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: fmt.Sprintf("%s is out of the cluster, and its Node is deleted", r.name)}}
+	}
+	memory := s.Next.Machines[r.name]
+	memory.Removed, memory.MemberID = true, ""
+	if s.Op.Evacuation != nil {
+		s.Op.Evacuation.Lifted = true // the cordon went with the Node
+	}
+	return move{Step: StepDelete, Done: s.goodbye(r)}
+}
+
+func (s Situation) goodbye(r removed) string {
+	out := "its Node is gone"
+	if r.controlPlane {
+		out = "its etcd member and its Node are gone"
+	}
+	switch {
+	case r.controlPlane && s.beforeEtcd():
+		return fmt.Sprintf("%s is removed: it was never in etcd, which isn't bootstrapped yet; the machine itself was stated to be off for good, and was not wiped", r.name)
+	case s.Spec.Node.Gone:
+		return fmt.Sprintf("%s is removed: %s; the machine itself was stated to be off for good, and was not wiped", r.name, out)
+	case r.answers && r.seen.Mode == talos.ModeMaintenance && s.sent(core.ActResetMachine) == 0:
+		return fmt.Sprintf("%s is removed: it was in maintenance mode already, where nothing can be wiped, so that its disk holds whatever it held (etcd's data and what pods kept may be "+
+			"among it), and %s; delete its YAML", r.name, out)
+	case r.answers && r.seen.Mode == talos.ModeMaintenance && r.controlPlane && etcdLeftOn(r.seen) != "":
+		return fmt.Sprintf("%s is removed: STATE and EPHEMERAL are wiped and it waits in maintenance mode, and %s; etcd's data may be there still: %s holds a partition ETCD, which wasn't; "+
+			"wipe that disk before the machine goes anywhere else, and delete its YAML", r.name, out, etcdLeftOn(r.seen))
+	case r.answers && r.seen.Mode == talos.ModeMaintenance:
+		return fmt.Sprintf("%s is removed: it is wiped and waits in maintenance mode, and %s; delete its YAML", r.name, out)
+	}
+	return fmt.Sprintf("%s is removed: it is off, and %s; it powered off as it wiped itself, so that the wipe itself was not seen; delete its YAML", r.name, out)
+}
+
+// etcdLeftOn names a disk of a machine in maintenance mode on which etcd has a partition of its own; empty where none is seen.
+func etcdLeftOn(seen core.Seen) string {
+	for _, disk := range seen.Disks {
+		if slices.ContainsFunc(disk.Contents, func(content string) bool { label, _ := core.PartitionOf(content); return label == "ETCD" }) {
+			return disk.Path
+		}
+	}
+	return ""
+}
+
+func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
+	name := node.MachineRef.Name
+	controlPlane := m != nil && core.IsControlPlane(m) || d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Role == string(schema.RoleControlPlane)
+	if node.Gone {
+		d.step("it starts only while %s gives no answer", name)
+	} else {
+		d.step("it starts when %s answers, since it is to be wiped; one that is off for good is removed with --gone", name)
+	}
+	neverJoined := node.Gone && d.state != nil && beforeBootstrap(d.state)
+	if controlPlane && !neverJoined {
+		d.removalQuorum(name, node.Gone)
+	}
+	if !node.Gone {
+		d.warn("everything on the system disk of %s is lost: its config, pods, images, local and hostPath volumes", name)
+		d.drains(name)
+	}
+	if controlPlane && !neverJoined {
+		d.step("its etcd member is removed through another control plane, by an ID that was compared with the machine")
+	}
+	switch {
+	case node.Gone:
+		d.step("%s itself is not touched, because it is off for good", name)
+		d.warn("%s must never be switched on again as it is: it holds this cluster's secrets and data; wipe it before it serves for anything else", name)
+	case node.Then == "reboot":
+		d.step("Talos wipes STATE and EPHEMERAL of %s and reboots it; it is done when %s is seen in maintenance mode", name, name)
+	default:
+		d.step("Talos wipes STATE and EPHEMERAL of %s and powers it off; 15 minutes without an answer count as off", name)
+		d.warn("a machine that is off can't say whether its wipe succeeded; --then reboot lets it be seen")
+	}
+	if !neverJoined {
+		d.step("the Kubernetes Node of %s is deleted", name)
+	}
+	if controlPlane && node.Gone {
+		d.warn("a replacement comes afterwards: it can't join while a dead member is listed")
+	}
+	if m != nil {
+		d.warn("%s stays Removed, and gets no config again, until a revision without its YAML (%s) was seen; take the file out of Git", name, m.Source.File)
+	} else {
+		d.warn("%s is no longer in Git; what the state remembers of it is removed", name)
+	}
+	if d.state != nil && d.state.Machines[name] == nil && m == nil {
+		d.block("neither Git nor the state knows a machine %s; look at ichor status", name)
+	}
+}
+
+// removalQuorum says what etcd is without a member.
+func (d *description) removalQuorum(name string, gone bool) {
+	members := d.controlPlanes()
+	if !slices.Contains(members, name) {
+		return
+	}
+	left, count := len(members)-1, d.cluster.Object.Spec.ControlPlane.Count
+	joining := slices.DeleteFunc(d.approvedControlPlanes(), func(other string) bool { return slices.Contains(members, other) })
+	if !gone && left < count && left+len(joining) >= count {
+		d.step("it waits until the replacement (%s) votes in etcd", strings.Join(joining, ", "))
+		left = count
+	} else if !gone && left >= count && d.state == nil {
+		d.step("it waits until etcd has %s besides %s", Numbered(count, "voting member"), name)
+	}
+	switch {
+	case left == 0:
+		d.block("%s is the last control plane: nothing would be left; add another one first, or restore the cluster elsewhere", name)
+	case gone:
+		d.step("the other %s must be healthy and a quorum of %d; this is the one action that starts with a member missing",
+			Numbered(left, "member"), len(members)/2+1)
+	default:
+		d.step("all members of etcd must be healthy; afterwards it has %s, and quorum is %d", Numbered(left, "member"), left/2+1)
+	}
+}

@@ -1,0 +1,78 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// resolveLeave waits until the member is gone from a linearizable list. It may be asked for again: an ID is never used twice.
+func resolveLeave(s Situation, intent statefile.Intent) steps.Outcome {
+	id, _ := core.MemberKey(intent.Member)
+	switch {
+	case s.Etcd.Known && !s.Etcd.Has(id):
+		s.Op.Left = true
+		return steps.Outcome{Result: steps.ResolveDone, Message: fmt.Sprintf("member %s is no longer in etcd", intent.Member)}
+	case s.Etcd.Known && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
+		s.Op.Answer = intent.Message
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no answer"))}
+	}
+	if !s.Etcd.Known {
+		return steps.Waiting(fmt.Sprintf("%s is taken out of etcd (member %s); etcd has not given a member list since%s", intent.Machine, intent.Member, steps.LostEtcdRemedy(s.In, intent)))
+	}
+	return steps.Waiting(fmt.Sprintf("%s is taken out of etcd (member %s)", intent.Machine, intent.Member))
+}
+
+// resolveWipe waits until the machine is in maintenance mode, or is off.
+func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
+	name := intent.Machine
+	seen, ok := s.In.Observed(name)
+	age := s.In.IntentAge(intent)
+	switch {
+	case ok && seen.Mode == talos.ModeMaintenance:
+		return steps.Outcome{Result: steps.ResolveDone, Message: "it is in maintenance mode, and wiped"}
+	case ok && seen.BootID != "" && seen.BootID != intent.BootID:
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it runs another boot and is still configured", Failure: stillConfigured(name)}
+	case ok:
+		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
+		if !steps.GoingDown(seen.Stage) && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.Return/2) {
+			return steps.Outcome{Result: steps.ResolveNoEffect, Message: "it still shows the same boot"}
+		}
+		return steps.Waiting(fmt.Sprintf("%s was asked to wipe itself at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
+	}
+	off, say := GoneSilent(s.In, s.Op, name, s.In.Timing.Wiped)
+	if off && intent.Facts["then"] == "powers off" {
+		return steps.Outcome{Result: steps.ResolveDone, Message: say}
+	}
+	if age >= s.In.Timing.Wiped+s.In.Timing.Return && s.In.WatchedFor(s.In.Timing.Wiped) {
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say, Failure: fmt.Sprintf("%s was asked to wipe itself and has not come back: %s; look at its console, and resume this operation "+
+			"once it is in maintenance mode or off", name, say)}
+	}
+	return steps.Waiting(fmt.Sprintf("%s wipes itself: %s", name, say))
+}
+
+// resolveDeleteNode waits until the Node is gone, or is another one.
+func resolveDeleteNode(s Situation, intent statefile.Intent) steps.Outcome {
+	if s.In.Kubernetes == nil {
+		s.In.RequestKubernetes()
+		return steps.Waiting("the Node of " + intent.Machine + " is deleted")
+	}
+	node, known := core.NodeOf(s.In, intent.Machine)
+	switch {
+	case s.In.Kubernetes.Problem != "" && s.In.IntentAge(intent) < s.In.Timing.ComeBack:
+		return steps.Waiting(fmt.Sprintf("the Node of %s is deleted, and the Kubernetes API can't be asked: %s", intent.Machine, s.In.Kubernetes.Problem))
+	case s.In.Kubernetes.Problem != "":
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "the Kubernetes API can't be asked"}
+	case !known || node.UID != intent.Facts["node"]:
+		return steps.Outcome{Result: steps.ResolveDone, Message: "the Node is gone"}
+	case steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
+		s.Op.Answer = intent.Message
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "the Node is still there: " + cmp.Or(intent.Message, "no answer")}
+	}
+	return steps.Waiting("the Node of " + intent.Machine + " is deleted")
+}

@@ -1,0 +1,36 @@
+package ops
+
+import (
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// ResolveOperation looks for the end of a call that a signed operation asked for.
+func ResolveOperation(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
+	op := core.OperationOf(next, intent.Operation)
+	var e steps.Outcome
+	switch resolver := SignedResolvers[core.ActionKind(intent.Action)]; {
+	case intent.Outcome == statefile.OutcomeRefused:
+		e = steps.RefusedByMachine(intent)
+	case op == nil:
+		return steps.ResolveWait, "the operation that asked for it is not known"
+	case resolver == nil:
+		e = steps.Waiting("it was begun by another version of Ichor, which must finish it")
+	default:
+		e = resolver(Situation{Decision: &steps.Decision{In: in, Next: next, Etcd: etcd}, Op: op}, intent)
+	}
+	if op == nil {
+		return e.Result, e.Message
+	}
+	switch {
+	case e.Result == steps.ResolveWait:
+		op.Message = e.Message
+	case e.Result == steps.ResolveNoEffect && intent.Outcome == statefile.OutcomeRefused && op.Sent[intent.Action] > 0:
+		op.Sent[intent.Action]-- // nothing was begun
+	}
+	if e.Failure != "" {
+		op.FailureReason = e.Failure
+	}
+	return e.Result, e.Message
+}

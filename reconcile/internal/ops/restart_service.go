@@ -1,0 +1,116 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+const stepRestart = "restart"
+
+// restartable are the services that an operation may restart. Talos 1.13 itself takes the kubelet alone, and says so of the others.
+var restartable = []string{"kubelet", "containerd", "cri"}
+
+// refuseRestartService wants a service that may be restarted and runs.
+func refuseRestartService(s Situation) (refuse, wait string) {
+	id := s.Spec.Node.Service
+	if !slices.Contains(restartable, id) {
+		return fmt.Sprintf("the service %s is not restarted by Ichor, only %s", cmp.Or(id, "(none)"), strings.Join(restartable, ", ")), ""
+	}
+	m, refuse := s.target(s.Spec.Node.MachineRef)
+	if refuse != "" {
+		return refuse, ""
+	}
+	seen, refuse := s.ours(m)
+	if refuse != "" {
+		return refuse, ""
+	}
+	if _, is := serviceOf(seen, id); !is {
+		return fmt.Sprintf("Talos lists no service %s on %s", id, m.Metadata.Name), ""
+	}
+	return "", ""
+}
+
+func serviceOf(seen core.Seen, id string) (talos.Service, bool) {
+	return talos.ServiceNamed(seen.Services, id)
+}
+
+// nextRestartService restarts the service once, and waits until the machine is Ready again.
+func nextRestartService(s Situation) move {
+	name, id := s.Spec.Node.MachineRef.Name, s.Spec.Node.Service
+	switch {
+	case s.Op.FailureReason != "":
+		return s.failing(name)
+	case s.sent(core.ActRestartService) > 0:
+		return s.readyAgain(name, id)
+	}
+	refuse, wait := refuseRestartService(s)
+	if held, is := s.held(name, refuse, wait); is {
+		return held
+	}
+	seen, _ := s.In.Observed(name)
+	return move{Step: stepRestart, act: &core.Action{Kind: core.ActRestartService, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Service: id,
+		Facts: map[string]string{"started": core.StartedFact(seen.Services, id), "service": id}, Why: fmt.Sprintf("%s is restarted on %s, as %s asks", id, name, s.Op.Name)}}
+}
+
+func (s Situation) readyAgain(name, id string) move {
+	seen, ok := s.In.Observed(name)
+	service, _ := serviceOf(seen, id)
+	missing := ""
+	switch why := core.Unhealthy(s.In, s.Next, name); {
+	case s.In.ElapsedAtLeast(core.StepMoment(s.Op), s.Op.StepSince) < s.In.Timing.ServiceQuiet:
+		missing = fmt.Sprintf("%s started again; its Node is believed to be Ready again %s after that", id, s.In.Timing.ServiceQuiet)
+	case !ok:
+		missing = name + " gives no answer"
+	case service.State != "Running" || service.Healthy == talos.No:
+		missing = fmt.Sprintf("%s is %s and not healthy", id, cmp.Or(service.State, "not listed"))
+	case why != "":
+		missing = fmt.Sprintf("%s is not Ready again: %s", name, why)
+	default:
+		return move{Step: stepRestart, Done: fmt.Sprintf("%s was restarted on %s, runs and is healthy, and %s is Ready", id, name, name)}
+	}
+	if s.Since() >= s.In.Timing.ComeBack {
+		return s.fail(name, fmt.Sprintf("%s was restarted on %s, and within %s: %s", id, name, s.In.Timing.ComeBack, missing))
+	}
+	return move{Step: stepRestart, Wait: missing}
+}
+
+// resolveRestartService waits for a later start of the service, healthy.
+func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
+	id, name := intent.Facts["service"], intent.Machine
+	seen, ok := s.In.Observed(name)
+	service, _ := serviceOf(seen, id)
+	again := ok && service.State == "Running" && !service.Started.IsZero() && core.StartedFact(seen.Services, id) != intent.Facts["started"]
+	age := s.In.IntentAge(intent)
+	switch {
+	case again && service.Healthy != talos.No:
+		return steps.Outcome{Result: steps.ResolveDone, Message: id + " started again"}
+	case !again && intent.Outcome == statefile.OutcomeUnknown && intent.Message != "" && age >= s.In.Timing.ServiceQuiet:
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it did not start again", Failure: fmt.Sprintf("%s did not restart %s: %s", name, id, intent.Message)}
+	case age >= s.In.Timing.Patience && !again:
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it was not seen to start again", Failure: fmt.Sprintf("%s was not seen to start again on %s within %s (it is %s; the answer was: %s)",
+			id, name, s.In.Timing.Patience, cmp.Or(service.State, "not listed"), cmp.Or(intent.Message, string(intent.Outcome), "none"))}
+	case age >= s.In.Timing.ComeBack:
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is not healthy", Failure: fmt.Sprintf("%s started again on %s and is not healthy: %s", id, name, service.Message)}
+	}
+	return steps.Waiting(fmt.Sprintf("%s is restarted on %s: it is %s", id, name, cmp.Or(service.State, "not listed")))
+}
+
+func describeRestartService(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
+	name, service := node.MachineRef.Name, node.Service
+	if service == "kubelet" {
+		service = "the kubelet"
+	}
+	d.step("Talos restarts %s on %s", service, name)
+	d.step("it is done when Talos reports %s running and healthy, and the Node is Ready again (not before 15 s)", service)
+	if service != "the kubelet" {
+		d.warn("Talos 1.13 accepts only the kubelet: for %s the operation pauses with Talos's own sentence", service)
+	}
+}

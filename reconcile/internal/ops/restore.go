@@ -1,0 +1,400 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The steps of a restore that change nothing. stepLooking is for what one look at the machines can't settle.
+const (
+	StepPreparing = "preparing"
+	StepLooking   = "looking"
+)
+
+// NothingChanged begins every failure of a restore before its marker is written.
+const NothingChanged = "nothing was changed: "
+
+// way is how a restore takes the old etcd's data away.
+type way struct {
+	Machines       []recovery.Machine
+	Target, Holder string
+	// own is the control plane that the agent runs on; empty where it is none of them.
+	own string
+}
+
+// RunRestore carries on a restore and nothing else: machines are only looked at.
+func RunRestore(d *steps.Decision, op *statefile.OperationState) {
+	Run(d)
+	if op.Phase == statefile.OperationPaused && op.Marked {
+		endIfFinishedByHand(d, op)
+	}
+	d.Plan.Busy = true
+	if core.Restoring(d.Next) == nil {
+		return
+	}
+	d.Cluster = core.Verdictf("Restoring", "%s restores etcd (%s): %s; machines are only looked at otherwise", op.Name, cmp.Or(op.Step, "it begins"), op.Message)
+	if op.Phase == statefile.OperationPaused {
+		d.Cluster = core.Verdictf("OperationPaused", "the restore %s is paused, and keeps the cluster lock: %s; resume it with %s", op.Name, op.FailureReason,
+			resumeCommand(d.In.Cluster, op))
+	}
+}
+
+// RefuseRestore holds every guard that the state and the machines decide. Nothing was changed yet. What the next look may show otherwise
+// keeps no restore from beginning: [nextRestore] waits for it.
+func RefuseRestore(s Situation) (refuse, wait string) {
+	if refuse = s.missigned(); refuse == "" && s.unsettled() == "" {
+		refuse = s.RefuseRestore()
+	}
+	return refuse, ""
+}
+
+// missigned says what no look at the machines changes.
+func (s Situation) missigned() string {
+	if cluster := s.In.Cluster.Name(); s.Spec.EtcdRestore.Confirm != cluster {
+		return NothingChanged + fmt.Sprintf("a restore must say confirm: %s, the cluster's name", cluster)
+	}
+	if why := s.restoresFrom(s.Spec.EtcdRestore); why != "" {
+		return NothingChanged + why
+	}
+	return ""
+}
+
+func (s Situation) RefuseRestore() string {
+	if why := s.missigned(); why != "" {
+		return why
+	}
+	spec := s.Spec.EtcdRestore
+	cluster := s.In.Cluster.Name()
+	way, why := s.Way()
+	if why != "" {
+		return NothingChanged + why
+	}
+	switch {
+	case s.In.Cluster.Object.Spec.ControlPlanesSchedulable() && spec.LocalDataLoss != localDataLossAccepted:
+		return NothingChanged + fmt.Sprintf("pods may run on the control planes of %s, and their local and hostPath volumes are lost where EPHEMERAL is wiped (%s); "+
+			"sign it with localDataLoss: %s", cluster, way.wiped(), localDataLossAccepted)
+	case way.own == "" || way.Holder != "":
+		return ""
+	case len(way.Machines) == 1:
+		return NothingChanged + fmt.Sprintf("this agent runs on %s, and there is no other control plane that could recover before that one is wiped under it; stop it, and from "+
+			"another machine: %s", way.own, s.wayOut(true))
+	case s.livesAlone(way.own):
+		return NothingChanged + fmt.Sprintf("this agent runs on %s, which would keep its old etcd until the others have recovered, and as far as is known that etcd lives without "+
+			"them: there would be two; stop the agent, and from another machine: %s", way.own, s.wayOut(true))
+	}
+	return ""
+}
+
+// livesAlone says whether the etcd of a machine may have a quorum without all the others.
+func (s Situation) livesAlone(name string) bool {
+	others := 0
+	if s.Etcd.Known {
+		for _, member := range s.Etcd.Members {
+			if !member.Learner && s.Etcd.Machine[member.ID] != name {
+				others++
+			}
+		}
+		return others == 0
+	}
+	for other, memory := range s.Next.Machines {
+		if other != name && memory.MemberID != "" {
+			others++
+		}
+	}
+	return others == 0
+}
+
+// restoresFrom looks at what is restored.
+func (s Situation) restoresFrom(spec *schema.RestoreOperation) string {
+	at := slices.IndexFunc(s.In.Cluster.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == spec.BackupRef.Name })
+	switch {
+	case at < 0:
+		return fmt.Sprintf("there is no TalosEtcdBackup %s in the revision that is acted on (%.12s), or this agent takes no backups", spec.BackupRef.Name, s.In.Cluster.Commit)
+	case s.Etcd.Known && s.In.Cluster.Backups[at].Spec.Suspend:
+		return fmt.Sprintf("the backup %s is suspended, and a snapshot of now is stored before anything is lost; set spec.suspend: false", spec.BackupRef.Name)
+	}
+	return ""
+}
+
+// Way decides which control planes lose their data how, or says why that can't be done.
+func (s Situation) Way() (w way, why string) {
+	spec := s.Spec.EtcdRestore
+	if s.Etcd.Known && len(s.UnknownMembers) > 0 {
+		return w, fmt.Sprintf("etcd has members that no wanted control plane explains (%s): they would keep the old etcd alive; remove them first", strings.Join(s.UnknownMembers, ", "))
+	}
+	for _, member := range s.Etcd.Members {
+		if on := s.Etcd.Machine[member.ID]; !slices.Contains(s.Wanted, on) {
+			return w, fmt.Sprintf("etcd's member %s is on %s, which is no wanted control plane: it would keep the old etcd alive; remove it first", core.HexID(member.ID), cmp.Or(on, "an unknown machine"))
+		}
+	}
+	if why = s.leftBehind(); why != "" {
+		return w, why
+	}
+	if why = s.signedAside(); why != "" {
+		return w, why
+	}
+	for _, name := range s.Wanted {
+		m := s.In.Cluster.Machine(name)
+		if uuid, gone := spec.Without[name]; gone {
+			if why := s.isGone(m, uuid); why != "" {
+				return w, why
+			}
+			continue
+		}
+		if why := s.canBeRestored(m, spec.ControlPlanes[name]); why != "" {
+			return w, why
+		}
+		w.Machines = append(w.Machines, recovery.Machine{Name: name, Endpoint: m.Spec.Endpoint, UUID: strings.ToLower(m.Spec.UUID)})
+	}
+	if len(w.Machines) == 0 {
+		return w, "no control plane is left to restore on"
+	}
+	if own := core.OwnMachine(s.In); slices.ContainsFunc(w.Machines, func(m recovery.Machine) bool { return m.Name == own }) {
+		w.own = own
+	}
+	s.choose(&w)
+	return w, ""
+}
+
+// unsettled says what a restore can't be decided on yet: a machine that gave no answer to this one look, or an etcd that one look did not find
+// healthy. A single slow answer must neither refuse a restore nor have all control planes wiped where one would do.
+func (s Situation) unsettled() string {
+	spec := s.Spec.EtcdRestore
+	for _, name := range s.Wanted {
+		if _, gone := spec.Without[name]; gone {
+			continue
+		}
+		switch seen := s.In.Seen[name]; {
+		case seen.Mode == talos.ModeUnknown:
+			return s.Unobserved(s.In.Cluster.Machine(name)).Message
+		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data == talos.Unknown:
+			return fmt.Sprintf("whether %s holds etcd data is not known (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
+		}
+	}
+	if why := s.aboutToJoin(); why != "" {
+		return why
+	}
+	if why := s.leftBehind(); why != "" {
+		return why // etcd's list, where the next look has it, says better who is a member
+	}
+	if _, why := s.Way(); why != "" {
+		return "" // whatever etcd says
+	}
+	if healthy, why := s.Etcd.Healthy(s.Wanted); !healthy && len(s.Wanted) > 1 && len(spec.Without) == 0 {
+		return fmt.Sprintf("etcd is not healthy (%s)", why)
+	}
+	return ""
+}
+
+// choose settles who recovers. Where etcd is healthy with two or more members one control plane is wiped, and the one that the agent runs on
+// recovers, so that the agent lives through it. Where all are wiped another one recovers, and the agent's own comes last.
+func (s Situation) choose(w *way) {
+	defer func() {
+		if other := slices.IndexFunc(w.Machines, func(m recovery.Machine) bool { return m.Name != w.own }); w.Holder == "" && other >= 0 {
+			w.Target = w.Machines[other].Name
+		}
+	}()
+	w.Target = cmp.Or(w.own, w.Machines[0].Name)
+	healthy, _ := s.Etcd.Healthy(s.Wanted)
+	if !healthy || len(w.Machines) < 2 || len(w.Machines) != len(s.Wanted) || len(s.Etcd.Members) != len(w.Machines) {
+		return
+	}
+	for _, m := range w.Machines {
+		if m.Name == w.Target {
+			continue
+		}
+		if seen, _ := s.In.Observed(m.Name); w.Holder == "" || leads(seen) {
+			w.Holder = m.Name
+		}
+	}
+}
+
+// wiped names the machines that lose their EPHEMERAL.
+func (w way) wiped() string {
+	if w.Holder != "" {
+		return w.Holder
+	}
+	var names []string
+	for _, m := range w.Machines {
+		names = append(names, m.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// workers are those whose kubelet may be restarted in the end: Git wants them, and they are Ichor's own as far as they answer.
+func (s Situation) workers() []recovery.Machine {
+	var list []recovery.Machine
+	for _, m := range s.In.Cluster.Machines {
+		if core.IsControlPlane(m) || !s.Excluded(m).None() {
+			continue
+		}
+		if _, why := s.CheckManaged(m); why != "" && s.In.Seen[m.Metadata.Name].Mode != talos.ModeUnknown {
+			continue
+		}
+		list = append(list, recovery.Machine{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, UUID: strings.ToLower(m.Spec.UUID)})
+	}
+	return list
+}
+
+func (s Situation) isGone(m *schema.TalosMachine, uuid string) string {
+	name := m.Metadata.Name
+	if !strings.EqualFold(uuid, m.Spec.UUID) {
+		return fmt.Sprintf("what was signed leaves out %s with the UUID %s, and Git declares %s; sign anew", name, uuid, m.Spec.UUID)
+	}
+	if s.In.Seen[name].Mode != talos.ModeUnknown {
+		return fmt.Sprintf("what was signed says that %s is off for good, and it answers; power it off, or sign anew with it among controlPlanes", name)
+	}
+	return ""
+}
+
+// canBeRestored wants a control plane that answers, is the one that was signed, is Ichor's own, and says whether it holds etcd data.
+func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) string {
+	name := m.Metadata.Name
+	switch {
+	case uuid == "":
+		return fmt.Sprintf("%s is a wanted control plane, and what was signed names it neither in controlPlanes nor in without; sign anew", name)
+	case !strings.EqualFold(uuid, m.Spec.UUID):
+		return fmt.Sprintf("what was signed is about %s with the UUID %s, and Git declares %s; sign anew for the machine that is meant", name, uuid, m.Spec.UUID)
+	}
+	if v := s.Excluded(m); !v.None() {
+		return v.Message
+	}
+	seen, why := s.CheckManaged(m)
+	switch {
+	case why != "" && s.In.Seen[name].Mode == talos.ModeUnknown:
+		return why + "; bring it back, or sign it into without if it is off for good"
+	case why != "":
+		return why
+	case seen.Etcd.Data == talos.Unknown:
+		return fmt.Sprintf("whether %s holds etcd data is not known (%s); wait until it is running", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
+	}
+	return ""
+}
+
+// NextRestore stores a snapshot of now where etcd answers, and then has the restore go on step by step; the last one says how it stands.
+func NextRestore(s Situation) move {
+	view := s.In.Restore
+	if view != nil && (view.Digest != s.Op.Digest || view.Pause != s.Op.Pause) {
+		view = nil
+	}
+	order := &core.RestoreOrder{Digest: s.Op.Digest, Pause: s.Op.Pause, Spec: *s.Spec.EtcdRestore, Marked: s.Op.Marked, Cancel: s.Op.Cancelling}
+	if view == nil && !s.Op.Marked {
+		if why := s.unsettled(); why != "" && s.missigned() == "" && (s.Op.Step != StepLooking || s.Since() < s.In.Timing.Patience) {
+			return move{Step: StepLooking, Wait: fmt.Sprintf("%s; where that lasts for %s it counts, and nothing is changed before", why, s.In.Timing.Patience)}
+		}
+		refuse := s.RefuseRestore()
+		switch {
+		case refuse != "" && s.Op.Sent[SentRestore] == 0:
+			return move{Step: StepPreparing, Pause: refuse}
+		case refuse != "":
+			// An agent that died may have written the marker last: whether it did is seen before anything is refused.
+			order.Refuse = strings.TrimPrefix(refuse, NothingChanged)
+		default:
+			if m := s.snapshotOfNow(); m.Done == "" {
+				return m
+			}
+			way, _ := s.Way()
+			order.Machines, order.Target, order.Holder, order.Own, order.Workers = way.Machines, way.Target, way.Holder, way.own, s.workers()
+		}
+	}
+	if view == nil {
+		s.Plan.Restore = order
+		return move{Step: cmp.Or(s.Op.Step, StepPreparing), Wait: fmt.Sprintf("the snapshot %s is fetched, opened and made ready", s.Spec.EtcdRestore.Snapshot.Name)}
+	}
+	s.Op.Marked = s.Op.Marked || view.Marked
+	s.Op.Undo = string(view.Undo)
+	if s.Op.Marked {
+		s.Op.WayOut = s.wayOut(false)
+	}
+	m := move{Step: cmp.Or(view.Step, StepPreparing)}
+	switch {
+	case view.Done:
+		note, pending := s.snapshotAfter(view)
+		if pending {
+			order.Marked = true
+			s.Plan.Restore, s.Op.Undo = order, string(recovery.UndoEnd)
+			return move{Step: stepRequested, Wait: "etcd is restored; taking a snapshot of it"}
+		}
+		m = s.finishRestore(view)
+		m.Done += note
+	case view.Problem != "" && !s.Op.Marked:
+		m.Pause = NothingChanged + view.Problem
+	case view.Problem != "":
+		m.Pause = view.Problem
+	default:
+		order.Marked = s.Op.Marked
+		s.Plan.Restore, m.Wait = order, cmp.Or(view.Say, restorePhaseWords(view.Step))
+	}
+	return m
+}
+
+// snapshotOfNow stores a snapshot before anything is lost, so that the restore can itself be undone; done where etcd doesn't answer.
+func (s Situation) snapshotOfNow() move {
+	if !s.Etcd.Known {
+		return move{Done: "etcd gives no snapshot any more"}
+	}
+	sub := s
+	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: s.Spec.EtcdRestore.BackupRef}
+	m := nextBackup(sub)
+	m.Step = StepPreparing
+	if m.Pause != "" {
+		m.Pause = NothingChanged + "a snapshot of now is stored first, and " + m.Pause
+	}
+	backup := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
+	if held := backup != nil && backup.Ready.Reason == "RestoreInProgress"; held && m.Done == "" && s.Op.Step == StepPreparing && s.Since() >= s.In.Timing.Patience {
+		m.Pause = NothingChanged + fmt.Sprintf("the marker of another restore stands beside the snapshots of %s, and nothing is stored there until that has ended; where no "+
+			"operation in ichor status made it, find out who can write the bucket; ichor restore --recover-cluster ends one that is this cluster's", s.Spec.EtcdRestore.BackupRef.Name)
+	}
+	return m
+}
+
+// wayOut is the command with which a person ends a restore by hand; begun anew it wipes what holds data.
+func (s Situation) wayOut(anew bool) string { return RecoverCommand(s.In, s.Spec.EtcdRestore, anew) }
+
+func RecoverCommand(in *core.Input, spec *schema.RestoreOperation, anew bool) string {
+	text := fmt.Sprintf("ichor restore --recover-cluster --cluster %s --backup %s --snapshot %s", in.Cluster.Name(), spec.BackupRef.Name, spec.Snapshot.Name)
+	for _, name := range slices.Sorted(maps.Keys(spec.Without)) {
+		text += " --without " + name
+	}
+	if anew {
+		for _, name := range slices.Sorted(maps.Keys(spec.ControlPlanes)) {
+			text += " --wipe " + name
+		}
+	}
+	if in.RecoverFlags != "" {
+		text += " " + in.RecoverFlags
+	}
+	return text
+}
+
+// SentRestore counts in the state the effects of a restore: each is written there before its marker and its call.
+const SentRestore = "restore"
+
+// restorePhaseWords says what is done in a phase of a restore, until there is more to say of it.
+func restorePhaseWords(phase string) string {
+	switch recovery.Phase(phase) {
+	case recovery.PhaseLeaving:
+		return "the control planes leave etcd one at a time, all but the one that is wiped when they have left"
+	case recovery.PhaseConfiguring:
+		return "the old etcd's data is wiped, and the machines that it was on are waited for"
+	case recovery.PhaseRecovering:
+		return "one control plane gets the snapshot and recovers from it"
+	case recovery.PhaseJoining:
+		return "the other control planes join what was recovered, one at a time"
+	case recovery.PhaseReconciling:
+		return "what lived through it is brought to read everything anew"
+	case recovery.PhaseCancelling:
+		return "it is cancelled: the control planes that left etcd join it again"
+	}
+	return fmt.Sprintf("it goes on (%s)", cmp.Or(phase, "it begins"))
+}

@@ -1,0 +1,395 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// maxSteps is how many steps of an operation the state names.
+const maxSteps = 32
+
+// Run carries operations on: those that are begun first, then the next ones in the order in which they were first seen. It gives the
+// one call that is due, if one is.
+func Run(d *steps.Decision) *core.Action {
+	if d.In.Operations == nil || d.Next.Origin == "" {
+		return nil
+	}
+	for _, op := range d.Next.Operations {
+		switch op.Phase {
+		case statefile.OperationRunning, statefile.OperationShutDown:
+			advance(d, op)
+		}
+	}
+	for _, op := range d.Next.Operations {
+		if op.Phase == statefile.OperationPending {
+			start(d, op)
+		}
+	}
+	for _, op := range d.Next.Operations {
+		if op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning {
+			d.Plan.Busy = true
+		}
+	}
+	return d.OperationAct
+}
+
+// start begins an operation if its turn has come.
+func start(d *steps.Decision, op *statefile.OperationState) {
+	if why := cannotVerify(d); why != "" {
+		op.Message = why
+		return
+	}
+	spec, refusal := verify(d, op, operationTime(d))
+	if refusal == nil {
+		refusal = operation.CheckTimes(spec, op.Override, operationTime(d))
+	}
+	if refusal == nil {
+		refusal = CheckTarget(d, op, spec)
+	}
+	if refusal == nil && IsControl(spec.Kind) {
+		refusal = checkControl(d, spec)
+	}
+	if refusal == nil && !Supported(spec) {
+		refusal = &operation.Refusal{Reason: refusedNotYet, Message: fmt.Sprintf("this version of Ichor does not carry out operations of kind %s (not-yet)", KindName(spec))}
+	}
+	if refusal != nil {
+		refuseAccepted(d, op, refusal.Reason, refusal.Message)
+		return
+	}
+	if why := mayNotStart(d, op, spec); why != "" {
+		// When it was judged is noted when it starts: an operation may wait for days, and each pass would write the state.
+		markVerified(d, op)
+		op.Message = why
+		return
+	}
+	markAuthorized(d, op)
+	begin(d, op)
+	advance(d, op)
+}
+
+// cannotVerify is why nothing can be said of signatures and times at the moment; empty when it can.
+func cannotVerify(d *steps.Decision) string {
+	if why := ClockSkew(d); why != "" {
+		return "ClockSkew: " + why
+	}
+	if d.In.Operations.Signers == nil {
+		return d.In.Operations.Problem
+	}
+	return ""
+}
+
+// begin makes an operation a running one, with the cluster lock where it needs that.
+func begin(d *steps.Decision, op *statefile.OperationState) {
+	op.Phase, op.StartedAt, op.Message = statefile.OperationRunning, operationTime(d), "it starts"
+	if op.OnceNonce == "" {
+		op.OnceNonce = d.In.Operations.Nonce + "-" + core.Short(op.Digest)
+	}
+}
+
+// mayNotStart is what a pending operation waits for; empty when its turn has come.
+func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) string {
+	if IsControl(spec.Kind) {
+		return controlWaits(d, spec)
+	}
+	if why := targetPaused(d, spec); why != "" {
+		return why
+	}
+	if other := core.Restoring(d.Next); other != nil && other != op {
+		if other.Phase == statefile.OperationPaused {
+			return fmt.Sprintf("it waits for the restore %s, which is paused; run '%s'", other.Name, resumeCommand(d.In.Cluster, other))
+		}
+		return fmt.Sprintf("it waits for the restore %s", other.Name)
+	}
+	proc, _ := procedureFor(spec)
+	if !proc.lock {
+		_, wait := proc.check(newSituation(d, op, spec))
+		return wait
+	}
+	for _, other := range d.Next.Operations {
+		if other.Phase == statefile.OperationPaused && blocksOthers(other) && needsLock(d, other) {
+			return fmt.Sprintf("it waits for %s, which is paused (%s): 'ichor run-op cancel %s' ends that one, '%s' goes on with it", other.Name,
+				other.FailureReason, operationArgs(d.In.Cluster, other), resumeCommand(d.In.Cluster, other))
+		}
+	}
+	if why := lockTaken(d); why != "" {
+		d.In.QueueOperation(op.Name)
+		return why
+	}
+	_, wait := proc.check(newSituation(d, op, spec))
+	return wait
+}
+
+// lockTaken says who has the cluster lock, or is about to; empty when it is free.
+func lockTaken(d *steps.Decision) string {
+	switch l, r := d.Next.Lock, d.Next.Rollout; {
+	case l != nil:
+		return fmt.Sprintf("it waits for the cluster lock, which is held by %s (%s)", lockHolder(d, l), l.Reason)
+	case r != nil && r.Stopped == "" && r.Phase != converge.PhaseAgain && r.Phase != converge.PhaseLater:
+		return fmt.Sprintf("it waits until the changed config on %s has settled", r.Machine)
+	}
+	return ""
+}
+
+// lockHolder names who holds the lock for people.
+func lockHolder(d *steps.Decision, l *statefile.Lock) string {
+	if op := LockOwner(d, l); op != nil {
+		return "operation " + op.Name
+	}
+	return l.Holder
+}
+
+// LockOwner is the operation that holds the lock, or nil.
+func LockOwner(d *steps.Decision, l *statefile.Lock) *statefile.OperationState {
+	for _, op := range d.Next.Operations {
+		if !op.AcceptedAt.IsZero() && core.OperationLock(op.Digest) == l.Holder {
+			return op
+		}
+	}
+	return nil
+}
+
+// needsLock says whether an operation needs the cluster lock.
+func needsLock(d *steps.Decision, op *statefile.OperationState) bool {
+	spec, refusal := SpecOf(op)
+	if refusal != nil {
+		return false
+	}
+	proc, _ := procedureFor(spec)
+	return proc.lock
+}
+
+func newSituation(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) Situation {
+	return Situation{Decision: d, Op: op, Spec: spec}
+}
+
+// advance carries on an operation that is begun.
+func advance(d *steps.Decision, op *statefile.OperationState) {
+	spec, goes := verifyAgain(d, op)
+	if !goes {
+		return
+	}
+	if !op.Once && !beginOnce(d, op, spec) {
+		return
+	}
+	if IsControl(spec.Kind) {
+		Control(d, op, spec)
+		return
+	}
+	if why := targetPaused(d, spec); why != "" {
+		op.Message = why
+		return
+	}
+	if refusal := CheckTarget(d, op, spec); refusal != nil {
+		if op.Phase == statefile.OperationShutDown && refusal.Reason == refusedTargetUnknown {
+			finish(d, op, statefile.OperationCompleted, op.Target+" was shut down, and is no longer in Git: nobody waits for it")
+			return
+		}
+		Pause(d, op, refusal.Message)
+		return
+	}
+	proc, _ := procedureFor(spec)
+	if proc.lock && op.Phase == statefile.OperationRunning && !takeLock(d, op) {
+		return
+	}
+	ApplyMove(d, op, proc, proc.next(newSituation(d, op, spec)))
+}
+
+// verifyAgain verifies what another writer began; false: it doesn't go on now. Who can seal a state can say in it that this writer
+// verified something: what this process remembers counts.
+func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.OperationSpec, bool) {
+	judged := d.In.Operations.Judged[op.Digest] || slices.Contains(d.Plan.Judged, op.Digest)
+	if judged && op.JudgedEpoch == d.Next.Writer.Epoch && operation.Digest([]byte(op.Data)) == op.Digest {
+		spec, refusal := SpecOf(op)
+		if refusal != nil {
+			refuseAccepted(d, op, refusal.Reason, refusal.Message)
+			return spec, false
+		}
+		return spec, true
+	}
+	if d.In.Operations.Signers == nil {
+		op.Message = "another agent began it, and this one can't verify it: " + d.In.Operations.Problem
+		return schema.OperationSpec{}, false
+	}
+	// The right was judged when it started, or was resumed: that it ended since stops nothing halfway.
+	spec, refusal := verify(d, op, op.JudgedAt)
+	switch {
+	case refusal == nil && !Supported(spec):
+		op.Message = fmt.Sprintf("another version of Ichor began it, and this one does not carry out operations of kind %s", KindName(spec))
+		return spec, false
+	case refusal == nil:
+		markVerified(d, op)
+		return spec, true
+	case slices.Contains(rightsGone, refusal.Reason) && op.Cancelling:
+		// Somebody who has the right had it cancelled, and half a cancel is worse than a whole one.
+		markVerified(d, op)
+		spec, refusal := SpecOf(op)
+		return spec, refusal == nil
+	case slices.Contains(rightsGone, refusal.Reason):
+		Pause(d, op, "another agent began it, and its signer may no longer sign it: "+refusal.Message)
+	default:
+		refuseAccepted(d, op, refusal.Reason, "the operation that stands in the state as begun does not verify: "+refusal.Message)
+	}
+	return spec, false
+}
+
+// rightsGone are the reasons that say of a good signature that its signer lost the right to it.
+var rightsGone = []operation.Reason{operation.KeyUnknown, operation.KeyRevoked, operation.KeyExpired, operation.KeyNotYetValid,
+	operation.CertificateRefused, operation.CertificateExpired, operation.CertificateNotYetValid, operation.NamespacesMissing, operation.NamespaceNotAllowed}
+
+// beginOnce settles whether this state is the one that begins the operation, before its first effect; true once it is.
+func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) bool {
+	ops := d.In.Operations
+	switch {
+	case op.OnceNonce != "" && ops.Begun[op.Digest] == op.OnceNonce:
+		op.Once = true
+		return true
+	case ops.Taken[op.Digest] != "":
+		refuseAccepted(d, op, refusedAlreadyRan, ops.Taken[op.Digest])
+		return false
+	}
+	if why := ops.Unbegun[core.StartKey(op.Digest, op.Pause)]; why != "" {
+		// It would stand there as begun, and nothing else would be done to the cluster, for as long as the store says so.
+		if IsControl(spec.Kind) {
+			refuseAccepted(d, op, refusedCannotBegin, why+"; mend that, and write a new one")
+		} else {
+			Pause(d, op, "nothing was done: "+why+"; mend that, and resume this operation")
+		}
+		return false
+	}
+	if proc, is := procedureFor(spec); is {
+		why, wait := proc.check(newSituation(d, op, spec))
+		switch {
+		case why != "":
+			Pause(d, op, why)
+			return false
+		case wait != "":
+			requeue(d, op, wait)
+			return false
+		case proc.lock && !takeLock(d, op):
+			return false
+		}
+	}
+	d.Plan.Begin = append(d.Plan.Begin, core.Beginning{Name: op.Name, Digest: op.Digest, Nonce: op.OnceNonce, Pause: op.Pause})
+	d.Plan.Busy = true
+	return false
+}
+
+// takeLock takes the cluster lock for an operation, or finds that it has it.
+func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
+	holder := core.OperationLock(op.Digest)
+	if l := d.Next.Lock; l != nil {
+		if l.Holder == holder {
+			return true
+		}
+		op.Message = lockTaken(d)
+		return false
+	}
+	if why := lockTaken(d); why != "" {
+		op.Message = why
+		return false
+	}
+	d.Next.Lock = &statefile.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), op.Target), Since: d.In.Timestamp()}
+	return true
+}
+
+// ApplyMove does what a procedure decided.
+func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, m move) {
+	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || m.needKubernetes && d.In.Kubernetes == nil
+	if since := d.In.Elapsed(core.StepMoment(op), op.StepSince); m.act != nil && !core.Idempotent(m.act.Kind) && op.Step == m.Step && since >= d.In.Timing.Return && m.act.Attempt <= 1 {
+		spec, _ := SpecOf(op)
+		m = newSituation(d, op, spec).fail(op.Target, fmt.Sprintf("the %s of %s was decided again and again for %s and never begun; the log of the agent says why: mend that, and "+
+			"resume this operation", m.act.Kind, m.act.Machine, since.Round(time.Second)))
+	}
+	enterStep(d, op, m.Step)
+	switch {
+	case m.act != nil:
+		act := *m.act
+		act.Operation, act.Lock = op.Digest, ""
+		if proc.lock && op.Phase == statefile.OperationRunning {
+			act.Lock = core.OperationLock(op.Digest)
+		}
+		act.Attempt = max(act.Attempt, op.Sent[string(act.Kind)]+1)
+		op.Message = act.Why + steps.AgentNodeNote(d.Next, act)
+		if d.OperationAct == nil {
+			d.OperationAct = &act
+		}
+	case m.Done != "":
+		phase := statefile.OperationCompleted
+		if m.cancelled {
+			phase = statefile.OperationCancelled
+		}
+		finish(d, op, phase, m.Done)
+	case m.Pause != "":
+		Pause(d, op, m.Pause)
+	case m.rest != "":
+		op.Phase, op.Message = statefile.OperationShutDown, m.rest
+		core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
+	case m.later != "":
+		requeue(d, op, m.later)
+	case m.Wait != "":
+		op.Message = m.Wait
+	}
+}
+
+// requeue lets an operation that has done nothing yet wait for its turn anew, without the lock: others may go first, and it can be cancelled.
+func requeue(d *steps.Decision, op *statefile.OperationState, why string) {
+	op.Phase, op.Message = statefile.OperationPending, why
+	op.Step, op.StepSince, op.Steps = "", time.Time{}, nil
+	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
+}
+
+// enterStep notes the step that an operation is at.
+func enterStep(d *steps.Decision, op *statefile.OperationState, name string) {
+	if name == "" || op.Step == name {
+		return
+	}
+	op.Step, op.StepSince = name, operationTime(d)
+	op.Steps = append(op.Steps, statefile.OperationStep{Name: name, At: op.StepSince})
+	if len(op.Steps) > maxSteps {
+		op.Steps = op.Steps[len(op.Steps)-maxSteps:]
+	}
+}
+
+// Pause stops an operation until a signed resume or cancel. The lock is given back, but by a restore past its marker.
+func Pause(d *steps.Decision, op *statefile.OperationState, why string) {
+	op.Phase, op.FailureReason = statefile.OperationPaused, why
+	op.Pause++
+	op.Unchanged = changedNothing(op)
+	op.Message = why
+	if !op.Marked {
+		core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
+	}
+}
+
+// finish ends an operation. What was signed isn't needed any more.
+func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.OperationPhase, say string) {
+	op.Phase, op.Message, op.FinishedAt = phase, say, operationTime(d)
+	op.Data, op.Signature, op.FailureReason, op.Answer, op.Unchanged = "", "", "", "", false
+	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
+}
+
+// refuseAccepted refuses what was accepted before: it does not start, and its name stays used up.
+func refuseAccepted(d *steps.Decision, op *statefile.OperationState, reason operation.Reason, why string) {
+	finish(d, op, statefile.OperationRefused, why)
+	op.Refusal = string(reason)
+}
+
+// PausedOperations says of each operation that waits for a person why it does.
+func PausedOperations(s *statefile.State) []string {
+	var list []string
+	for _, op := range s.Operations {
+		if op.Phase == statefile.OperationPaused {
+			list = append(list, fmt.Sprintf("operation %s is paused (%s)", op.Name, op.FailureReason))
+		}
+	}
+	return list
+}

@@ -1,0 +1,204 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+const stepShutdown = "shutdown"
+
+// refuseShutdown wants a cluster that can do without the machine. It need not be Ready: a sick one may be stopped.
+func refuseShutdown(s Situation) (refuse, wait string) {
+	m, refuse := s.target(s.Spec.Node.MachineRef)
+	if refuse != "" {
+		return refuse, ""
+	}
+	name := m.Metadata.Name
+	seen, refuse := s.ours(m)
+	switch {
+	case refuse != "":
+		return refuse, ""
+	case core.IsControlPlane(m):
+		return s.CheckControlPlane(name)
+	case seen.BootID == "":
+		return fmt.Sprintf("the boot ID of %s could not be read: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+	}
+	return s.CheckCapacity(name, schema.ActionShutdown, s.Spec.Node.SkipDrain), ""
+}
+
+// ours looks at a machine that must answer and be Ichor's own, in whatever state it is.
+func (s Situation) ours(m *schema.TalosMachine) (core.Seen, string) {
+	name := m.Metadata.Name
+	seen, ok := s.In.Observed(name)
+	memory := s.Next.Machines[name]
+	switch {
+	case !ok:
+		return seen, s.Unobserved(m).Message
+	case seen.Mode != talos.ModeConfigured:
+		return seen, fmt.Sprintf("%s is in maintenance mode, where Talos takes no such call", name)
+	case seen.BootID == "":
+		return seen, fmt.Sprintf("the boot ID of %s could not be read: %s", name, cmp.Or(seen.Problem, "no reason given"))
+	case memory == nil || !memory.Managed || !steps.Marked(s.In, memory, seen.Config.Owner):
+		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, s.WhyUnmanaged(name, seen), name)
+	}
+	return seen, ""
+}
+
+// nextShutdown drains the machine, shuts it down once, rests while it is off, and is complete when it is back.
+func nextShutdown(s Situation) move {
+	name := s.Spec.Node.MachineRef.Name
+	switch {
+	case s.Op.FailureReason != "":
+		return s.failing(name)
+	case s.sent(core.ActShutdown) > 0:
+		return s.resting(name)
+	}
+	refuse, wait := refuseShutdown(s)
+	if held, is := s.held(name, refuse, wait); is {
+		return held
+	}
+	if empty, is := s.drained(stepDrain, name); !is {
+		s.report(name, "Operating", fmt.Sprintf("%s is being drained for the shutdown %s", name, s.Op.Name))
+		return empty
+	}
+	seen, _ := s.In.Observed(name)
+	s.Op.BootID = seen.BootID
+	// Force only skips Talos's own drain, which powers the machine off even if it fails.
+	return move{Step: stepShutdown, act: &core.Action{Kind: core.ActShutdown, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Force: true,
+		Facts: map[string]string{"boot": seen.BootID, "force": "yes"}, Why: fmt.Sprintf("%s shuts down, as %s asks", name, s.Op.Name)}}
+}
+
+// resting waits, without any lock, until a machine that was shut down is back.
+func (s Situation) resting(name string) move {
+	memory, seen := s.Next.Machines[name], core.Seen{}
+	if memory == nil || memory.Removed {
+		return move{Step: stepShutdown, Done: name + " was shut down, and removed from the cluster while it was off"}
+	}
+	missing := steps.AwaitReturn(s.Decision, name, s.Op.BootID)
+	if missing == "" && s.Op.Pause > 0 && s.Op.SilentSince.IsZero() {
+		// It paused because nothing showed that the call had arrived, and whatever booted it since, nobody saw it off.
+		return s.fail(name, fmt.Sprintf("%s runs another boot, and was never seen off: nothing shows that it shut down; cancel this operation, and sign another if it is to be off", name))
+	}
+	if missing == "" {
+		// Whoever holds the lock may rely on the cordon. Then, or without an API, leftovers uncordons later.
+		if l := s.Next.Lock; l == nil || l.Holder == core.OperationLock(s.Op.Digest) {
+			if back := steps.Uncordon(s.In, name, s.Op.Evacuation); back.NeedKubernetes || back.Act != nil {
+				return move{Step: stepShutdown, needKubernetes: back.NeedKubernetes, act: back.Act}
+			}
+		}
+		said := "it is back"
+		if s.Op.SilentSince.IsZero() {
+			said = "it is back without having been seen off"
+		}
+		seen, _ = s.In.Observed(name)
+		return move{Step: stepShutdown, Done: fmt.Sprintf("%s was shut down, and %s (boot %s)", name, said, core.Short(seen.BootID)) + steps.DrainNote(s.Op.Evacuation)}
+	}
+	seen, ok := s.In.Observed(name)
+	if ok && seen.BootID == s.Op.BootID && s.Op.Phase != statefile.OperationShutDown {
+		if s.Since() >= s.In.Timing.Return {
+			return s.fail(name, fmt.Sprintf("%s is still up in the boot that it was asked to end; cancel this operation and sign another", name))
+		}
+		return move{Step: stepShutdown, Wait: missing}
+	}
+	rest := fmt.Sprintf("%s is off: the operation completes when it is back", name) + steps.DrainNote(s.Op.Evacuation)
+	if ok {
+		rest = fmt.Sprintf("%s was off and comes back: %s", name, missing)
+	}
+	s.report(name, "ShutDown", rest)
+	return move{Step: stepShutdown, rest: rest}
+}
+
+// resolveShutdown waits until a machine is off: it has given no answer for a while, and somebody else says the same. A machine that can't be
+// reached isn't off, and one that is forgotten while it runs would be missed by nobody.
+func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
+	name := intent.Machine
+	seen, ok := s.In.Observed(name)
+	late := s.In.IntentAge(intent) >= s.In.Timing.Return
+	switch {
+	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK && s.Op.SilentSince.IsZero():
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it runs another boot, and nobody saw it off", Failure: fmt.Sprintf("%s runs another boot, and whether it was asked to shut down is not "+
+			"known (%s); nobody saw it off: cancel this operation, and sign another if it is to be off", name, cmp.Or(intent.Message, "who was to ask ended over it"))}
+	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
+		return steps.Outcome{Result: steps.ResolveDone, Message: "it runs another boot"}
+	case ok && late:
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still up", Failure: fmt.Sprintf("%s did not shut down within %s (%s%s); it is not asked twice by one operation: "+
+			"look at its console, cancel this operation and sign another", name, s.In.Timing.Return, steps.DescribeBoot(s.In, intent), steps.ResponseNote(intent))}
+	case ok:
+		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
+		return steps.Waiting(fmt.Sprintf("%s was asked to shut down at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
+	}
+	off, say := GoneSilent(s.In, s.Op, name, s.In.Timing.Silent)
+	switch {
+	case off:
+		return steps.Outcome{Result: steps.ResolveDone, Message: say}
+	case late && s.In.WatchedFor(s.In.Timing.Silent):
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say, Failure: fmt.Sprintf("%s was asked to shut down, and that it is off is not certain: %s; look at it: once it is off, or "+
+			"is back, resume this operation", name, say)}
+	}
+	return steps.Waiting(fmt.Sprintf("%s was asked to shut down: %s", name, say))
+}
+
+// GoneSilent says whether a machine that gives no answer is off: it has given none for long, and a second witness agrees. That is
+// Kubernetes, which has had no new heartbeat of it all that time; for the only control plane, that Kubernetes is gone with it.
+func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long time.Duration) (off bool, say string) {
+	if op.SilentSince.IsZero() {
+		op.SilentSince = in.Timestamp()
+	}
+	if in.Kubernetes == nil {
+		in.RequestKubernetes()
+		return false, "it gives no answer"
+	}
+	node, known := core.NodeOf(in, name)
+	if known && !node.Heartbeat.Equal(op.Heartbeat) {
+		lives := !op.Heartbeat.IsZero() // else this is the first heartbeat that is looked at
+		op.SilentSince, op.Heartbeat = in.Timestamp(), node.Heartbeat
+		if lives {
+			return false, "it gives no answer, and Kubernetes has heartbeats of it: it runs, and can't be reached from here"
+		}
+	}
+	since := fmt.Sprintf("it has given no answer since %s", op.SilentSince.Format("15:04:05Z"))
+	alone := onlyControlPlane(in, name)
+	switch problem := in.Kubernetes.Problem; {
+	case in.ElapsedAtLeast(core.SilentMoment(op), op.SilentSince) < long:
+		return false, since
+	case problem != "" && alone:
+		return true, since + ", and neither has Kubernetes, which ran on it"
+	case problem != "":
+		return false, since + ", and Kubernetes can't be asked for its heartbeat: " + problem
+	case !known:
+		return true, since + ", and it has no Node in Kubernetes"
+	}
+	return true, since + ", and Kubernetes has had no heartbeat of it since"
+}
+
+// onlyControlPlane says whether a machine is the one control plane that its cluster has.
+func onlyControlPlane(in *core.Input, name string) bool {
+	m := in.Cluster.Machine(name)
+	return m != nil && core.IsControlPlane(m) && len(steps.WantedControlPlanes(in, nil)) == 1
+}
+
+func describeShutdown(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
+	name, controlPlane := node.MachineRef.Name, m != nil && core.IsControlPlane(m)
+	switch {
+	case controlPlane && len(d.controlPlanes()) > 1:
+		d.step("it starts when etcd is healthy and keeps its quorum without %s; that %s is well otherwise is not asked for", name, name)
+	case !controlPlane && !d.spec.Node.SkipDrain:
+		d.step("it starts when another node can take the pods of %s; that %s is well is not asked for", name, name)
+	}
+	d.evacuates(name)
+	d.step("%s is shut down, once", name)
+	d.step("once it stops answering the operation rests as ShutDown and holds nothing up; it completes when somebody switched %s on again", name)
+	if controlPlane {
+		d.away(name, "off", "until somebody switches it on again")
+		if len(d.controlPlanes()) > 2 {
+			d.warn("while %s is off it counts as missing: nothing that takes away another control plane starts", name)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package ops
+
+import (
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// operationKey identifies a procedure. Only node operations have an action.
+type operationKey struct {
+	kind   schema.OperationKind
+	action string
+}
+
+// procedureFor returns the procedure of an operation. Resume and cancel have none, because they
+// only change another operation.
+func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
+	key := operationKey{kind: spec.Kind}
+	if spec.Node != nil {
+		key.action = spec.Node.Action
+	}
+	proc, known := procedures()[key]
+	return proc, known
+}
+
+// procedures registers every operation. It is a function because describing a restore runs a
+// decision, which would make the initialization of a variable cyclic.
+func procedures() map[operationKey]Procedure {
+	node := func(action string) operationKey { return operationKey{schema.OperationNode, action} }
+	return map[operationKey]Procedure{
+		{kind: schema.OperationAdopt}:       {check: refuseAdopt, next: nextAdopt, describe: describeAdopt},
+		{kind: schema.OperationBootstrap}:   {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap, lock: true},
+		{kind: schema.OperationEtcdBackup}:  {check: refuseBackup, next: nextBackup, describe: describeBackup},
+		{kind: schema.OperationEtcdRestore}: {check: RefuseRestore, next: NextRestore, describe: describeRestore, lock: true},
+		node(schema.ActionEtcdDefrag):       {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment), lock: true},
+		node(schema.ActionEtcdForfeit):      {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit), lock: true},
+		node(schema.ActionReboot):           {check: refuseReboot, next: nextReboot, describe: onNode(describeReboot), lock: true},
+		node(schema.ActionRemove):           {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove), lock: true},
+		node(schema.ActionRestartService):   {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService), lock: true},
+		node(schema.ActionShutdown):         {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown), lock: true},
+	}
+}
+
+// SignedResolvers find the outcome of the calls that operations make.
+var SignedResolvers = map[core.ActionKind]func(Situation, statefile.Intent) steps.Outcome{
+	core.ActRemoveMember:   resolveLeave,
+	core.ActResetMachine:   resolveWipe,
+	core.ActReboot:         func(s Situation, intent statefile.Intent) steps.Outcome { return steps.ResolveReboot(s.In, intent) },
+	core.ActShutdown:       resolveShutdown,
+	core.ActRestartService: resolveRestartService,
+	core.ActDefragment:     resolveDefragment,
+	core.ActForfeit:        resolveForfeit,
+	core.ActDeleteNode:     resolveDeleteNode,
+}
+
+// IsControl says whether an operation is about another one.
+func IsControl(kind schema.OperationKind) bool {
+	return kind == schema.OperationResume || kind == schema.OperationCancel
+}
+
+// Supported says whether this version carries out what an operation asks for.
+func Supported(spec schema.OperationSpec) bool {
+	_, is := procedureFor(spec)
+	return is || IsControl(spec.Kind)
+}
+
+// KindName is what an operation asks for, in its own words: "node reboot".
+func KindName(spec schema.OperationSpec) string {
+	if spec.Node != nil {
+		return string(spec.Kind) + " " + spec.Node.Action
+	}
+	return string(spec.Kind)
+}

@@ -1,0 +1,76 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// targetPaused is the reason why the machine of an operation is left alone; empty when it isn't.
+func targetPaused(d *steps.Decision, spec schema.OperationSpec) string {
+	ref := spec.Machine()
+	if ref == nil {
+		return ""
+	}
+	if m := d.In.Cluster.Machine(ref.Name); m != nil {
+		if reason, is := core.Paused(m.Metadata); is {
+			return fmt.Sprintf("%s is paused (%s), so nothing is done to it; take the annotation away", ref.Name, cmp.Or(reason, "no reason given"))
+		}
+	}
+	return ""
+}
+
+// CheckTarget finds the machine that an operation names, in the revision that is acted on. It must be the one that its signer saw.
+func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) *operation.Refusal {
+	ref := spec.Machine()
+	if ref == nil {
+		return checkBackup(d, op, spec)
+	}
+	m, memory := d.In.Cluster.Machine(ref.Name), d.Next.Machines[ref.Name]
+	removal := spec.Node != nil && spec.Node.Action == schema.ActionRemove
+	if seen, ok := d.In.Observed(ref.Name); ok && spec.Node != nil && seen.Config.Owner != "" && seen.Config.Owner != d.In.Mark {
+		return &operation.Refusal{Reason: RefusedTargetNotManaged, Message: fmt.Sprintf("%s bears the mark of another Ichor's state (%s), and is never touched; adopt it "+
+			"first, and write a new operation", ref.Name, seen.Config.Owner)}
+	}
+	switch {
+	case m == nil && removal && memory != nil:
+		if !strings.EqualFold(memory.UUID, ref.UUID) {
+			return differs(ref, memory.UUID, "the state remembers")
+		}
+		return nil
+	case m == nil:
+		return &operation.Refusal{Reason: refusedTargetUnknown, Message: fmt.Sprintf("it is about %s, and the revision that is acted on (%.12s) has no such machine; "+
+			"write a new operation once it has", ref.Name, d.In.Cluster.Commit)}
+	case !strings.EqualFold(m.Spec.UUID, ref.UUID):
+		return differs(ref, m.Spec.UUID, "Git declares")
+	case removal:
+		return nil
+	case !m.Spec.Approved:
+		return &operation.Refusal{Reason: refusedTargetNotApproved, Message: fmt.Sprintf("%s is not approved, and is never touched; set spec.approved: true, and write "+
+			"a new operation", ref.Name)}
+	case spec.Node != nil && op.Phase == statefile.OperationPending && (memory == nil || !memory.Managed):
+		return &operation.Refusal{Reason: RefusedTargetNotManaged, Message: fmt.Sprintf("%s is not managed by this Ichor (%s); adopt it first, and write a new operation",
+			ref.Name, cmp.Or(d.In.Record(ref.Name).Ready.Reason, "it was not configured by it"))}
+	}
+	return nil
+}
+
+// checkBackup finds the backup of which an operation wants a snapshot.
+func checkBackup(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) *operation.Refusal {
+	if spec.EtcdBackup == nil || op.Phase != statefile.OperationPending || newSituation(d, op, spec).backup() != nil {
+		return nil
+	}
+	return &operation.Refusal{Reason: refusedTargetUnknown, Message: fmt.Sprintf("it is about the backup %s, and the revision that is acted on (%.12s) has no such "+
+		"TalosEtcdBackup, or this agent takes no backups; write a new operation once it has", spec.EtcdBackup.BackupRef.Name, d.In.Cluster.Commit)}
+}
+
+func differs(ref *schema.MachineRef, uuid, who string) *operation.Refusal {
+	return &operation.Refusal{Reason: refusedTargetDiffers, Message: fmt.Sprintf("it is about the machine %s with the UUID %s, and %s the UUID %s for %s: it was signed for "+
+		"another machine; write a new operation", ref.Name, ref.UUID, who, cmp.Or(uuid, "(none)"), ref.Name)}
+}

@@ -1,0 +1,89 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// DefaultMaxAge is how long a status stays valid without confirmation by an agent.
+const DefaultMaxAge = time.Minute
+
+// reasonUnknown replaces the reasons of a status that has expired.
+const reasonUnknown = "Unknown"
+
+// Freshness is how old a ClusterStatus is.
+type Freshness struct {
+	// ConfirmedAt is the last heartbeat of an agent whose passes succeeded, or else the last
+	// successful pass. It is empty if neither is known, and AgeSeconds is then 0.
+	ConfirmedAt string `json:"confirmedAt"`
+	AgeSeconds  int64  `json:"ageSeconds"`
+	// Once means that the status comes from `agent --once`. It does not expire by default.
+	Once bool `json:"once"`
+	// Stale means that the status has expired and is Unknown.
+	Stale bool `json:"stale"`
+	// Problem is why no agent confirms the status, if that is known.
+	Problem string `json:"problem"`
+}
+
+// FreshnessOf returns the age of a state at the reader's time now.
+func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Freshness {
+	now = now.Add(-h.Skew)
+	confirmed := h.ObservedAt
+	if h.Current {
+		confirmed = h.RenewedAt
+	} else if since := s.Ready.Since; since.After(confirmed) && since.Before(h.RenewedAt.Add(statefile.LeaseTTL)) {
+		confirmed = since // a pass changed the verdict after the progress was published
+	}
+	dead := h.Lease.Held && now.Sub(h.RenewedAt) > statefile.LeaseTTL
+	f := &Freshness{ConfirmedAt: OptionalTime(confirmed), Once: h.Once && !dead}
+	if !confirmed.IsZero() {
+		f.AgeSeconds = int64(max(0, now.Sub(confirmed)) / time.Second)
+	}
+	switch {
+	case h.Lease.Problem != "":
+		f.Problem = h.Lease.Problem
+	case dead:
+		f.Problem = fmt.Sprintf("the agent's last heartbeat was at %s; check that 'ichor agent' is running and can reach the state", OptionalTime(h.RenewedAt))
+	case h.Problem != "":
+		f.Problem = "the agent's last pass failed: " + h.Problem
+	case f.Once:
+	case !h.Lease.Held:
+		f.Problem = "no agent is running; start 'ichor agent'"
+	case !h.Current:
+		f.Problem = "the agent has not completed a pass since; see its log if this lasts"
+	}
+	return f
+}
+
+// Expire returns the status with everything Unknown if it is older than maxAge. A maxAge of zero
+// means DefaultMaxAge, and no limit for the result of `agent --once`.
+func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
+	if c.Freshness == nil || c.Freshness.Stale || c.Reason == "NoCluster" {
+		return c
+	}
+	f, limit := *c.Freshness, cmp.Or(maxAge, DefaultMaxAge)
+	if f.ConfirmedAt != "" && (time.Duration(f.AgeSeconds)*time.Second < limit || f.Once && maxAge == 0) {
+		return c
+	}
+	f.Stale, c.Freshness = true, &f
+	unknown := func(ready *bool, reason, message *string) {
+		*ready, *reason, *message = false, reasonUnknown, "last reported as "+cmp.Or(*reason, reasonUnknown)
+	}
+	unknown(&c.Ready, &c.Reason, &c.Message)
+	c.Message = fmt.Sprintf("no agent has confirmed the status within %s; %s", limit, c.Message)
+	c.Machines, c.Backups = slices.Clone(c.Machines), slices.Clone(c.Backups)
+	for n := range c.Machines {
+		m := &c.Machines[n]
+		unknown(&m.Ready, &m.Reason, &m.Message)
+		m.Conditions = append([]statefile.Condition{{Type: "Ready", Reason: m.Reason, Message: m.Message}}, m.otherConditions()...)
+	}
+	for n := range c.Backups {
+		b := &c.Backups[n]
+		unknown(&b.Ready, &b.Reason, &b.Message)
+	}
+	return c
+}

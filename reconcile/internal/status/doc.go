@@ -1,0 +1,2 @@
+// Package status turns a stored state into the status that commands and the web API show.
+package status

@@ -1,0 +1,89 @@
+package status
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// MessageGroup is one message that applies to one or more machines.
+type MessageGroup struct {
+	// Label is a reason or the type of a condition.
+	Label    string
+	Machines []string
+	// Message has "<machine>" in place of each machine's own name if there are several.
+	Message string
+}
+
+// String returns the group as one line.
+func (g MessageGroup) String() string {
+	const most = 10
+	names := strings.Join(g.Machines[:min(len(g.Machines), most)], ", ")
+	if len(g.Machines) > most {
+		names += fmt.Sprintf(" and %d more", len(g.Machines)-most)
+	}
+	return fmt.Sprintf("%s (%s): %s", g.Label, names, g.Message)
+}
+
+// NotReadyGroups returns why machines are not Ready, except what the cluster's message already has.
+func (c ClusterStatus) NotReadyGroups() []MessageGroup {
+	var g grouper
+	for _, m := range c.Machines {
+		if !m.Ready && !strings.Contains(c.Message, m.Message) {
+			g.add(m.Reason, m.Name, m.Message)
+		}
+	}
+	return g.groups
+}
+
+// ConditionGroups returns the conditions other than Ready that apply to machines.
+func (c ClusterStatus) ConditionGroups() []MessageGroup {
+	var g grouper
+	for _, m := range c.Machines {
+		for _, condition := range m.otherConditions() {
+			if condition.Status {
+				g.add(condition.Type, m.Name, condition.Message)
+			}
+		}
+	}
+	return g.groups
+}
+
+// otherConditions returns the conditions after Ready, which is the first.
+func (m MachineStatus) otherConditions() []statefile.Condition {
+	return m.Conditions[min(1, len(m.Conditions)):]
+}
+
+// grouper merges messages that differ only in the machine's name.
+type grouper struct {
+	groups []MessageGroup
+	index  map[[2]string]int
+}
+
+var nameToken = regexp.MustCompile(`[\w-]+`)
+
+func (g *grouper) add(label, machine, message string) {
+	generic := nameToken.ReplaceAllStringFunc(message, func(token string) string {
+		if token == machine {
+			return "<machine>"
+		}
+		return token
+	})
+	// The same text can name one of the machines, such as the one that the others wait for.
+	texts := []string{message, generic}
+	for _, text := range texts {
+		if n, found := g.index[[2]string{label, text}]; found && (len(g.groups[n].Machines) == 1 || g.groups[n].Message == text) {
+			g.groups[n].Machines, g.groups[n].Message = append(g.groups[n].Machines, machine), text
+			return
+		}
+	}
+	if g.index == nil {
+		g.index = map[[2]string]int{}
+	}
+	for _, text := range texts {
+		g.index[[2]string{label, text}] = len(g.groups)
+	}
+	g.groups = append(g.groups, MessageGroup{label, []string{machine}, message})
+}

@@ -1,0 +1,60 @@
+package steps
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// FirstBackupPatience is how long the first snapshot waits for an etcd of which all members have joined.
+const FirstBackupPatience = 15 * time.Minute
+
+// attempted says whether an attempt of any backup was ever begun.
+func attempted(state *statefile.State) bool {
+	for _, b := range state.Backups {
+		if !b.LastAttempt.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// elsewhere names a machine that another Ichor manages; empty when none is known.
+func elsewhere(state *statefile.State) string {
+	for _, name := range slices.Sorted(maps.Keys(state.Machines)) {
+		if state.Machines[name].Ready.Reason == "ManagedElsewhere" {
+			return name
+		}
+	}
+	return ""
+}
+
+// BackupHold is why a cluster's backups stand still; its reason is empty when they don't.
+func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) keeper.Verdict {
+	why, isPaused := core.Paused(desired.Object.Metadata)
+	switch {
+	case isPaused:
+		return keeper.Verdict{Reason: "Paused", Message: "the cluster is paused, so no snapshot is taken, drilled or pruned: " + cmp.Or(why, "no reason given")}
+	case elsewhere(state) != "":
+		return keeper.Verdict{Reason: "ManagedElsewhere", Message: fmt.Sprintf("%s bears the mark of another Ichor's state, which looks after the backups of "+
+			"this cluster: nothing is taken, drilled or pruned from here; run one Ichor for it", elsewhere(state))}
+	case state.Bootstrap == nil || state.Bootstrap.Done.IsZero():
+		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
+	case state.Ready.Reason == "EtcdSplit":
+		return keeper.Verdict{Reason: "EtcdSplit", Message: "the control planes are in different etcds, and which one to keep only a person can say: no snapshot " +
+			"is taken, so that none of the wrong one takes the place of an earlier one"}
+	case !attempted(state) && in.Timestamp().Sub(state.Bootstrap.Done) < FirstBackupPatience:
+		etcd := core.ViewEtcd(&in)
+		if ok, why := etcd.Healthy(WantedControlPlanes(&in, Hold(&in, etcd))); !ok {
+			return keeper.Verdict{Reason: "WaitingForEtcd", Message: fmt.Sprintf("the first snapshot is taken once etcd is healthy, and in any case %s after its "+
+				"bootstrap: %s", FirstBackupPatience, why)}
+		}
+	}
+	return keeper.Verdict{}
+}

@@ -1,0 +1,46 @@
+package steps
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// podsCanMove reports whether another node can take a machine's pods. It needs in.Kubernetes, and
+// falls back to what Git declares if the machine's Node could not be read.
+func podsCanMove(in *core.Input, machine string) bool {
+	if in.Aside().TakesPods {
+		return true
+	}
+	from, known := in.Kubernetes.Nodes[machine]
+	if !known {
+		return PodsCanMoveAsDeclared(in.Cluster, in.State, machine)
+	}
+	for name, node := range in.Kubernetes.Nodes {
+		if name != machine && node.TakesPodsOf(from) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(in.Kubernetes.Strangers, func(node kube.Node) bool { return node.TakesPodsOf(from) })
+}
+
+// PodsCanMoveAsDeclared is podsCanMove for a cluster whose machines are all Ready. State may be nil.
+func PodsCanMoveAsDeclared(c core.Cluster, state *statefile.State, machine string) bool {
+	from := c.Machine(machine)
+	return from == nil || slices.ContainsFunc(c.Machines, func(m *schema.TalosMachine) bool {
+		name := m.Metadata.Name
+		removed := state != nil && state.Machines[name] != nil && state.Machines[name].Removed
+		return m != from && m.Spec.Approved && !removed && declaredNode(c, m).TakesPodsOf(declaredNode(c, from))
+	})
+}
+
+func declaredNode(c core.Cluster, m *schema.TalosMachine) kube.Node {
+	node := kube.Node{Ready: kube.Yes, Taints: m.Spec.Taints}
+	if core.IsControlPlane(m) && !c.Object.Spec.ControlPlanesSchedulable() {
+		node.Taints = append(slices.Clone(node.Taints), "node-role.kubernetes.io/control-plane:NoSchedule")
+	}
+	return node
+}

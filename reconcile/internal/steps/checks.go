@@ -1,0 +1,172 @@
+package steps
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Marked says whether a machine that bears this mark is Ichor's as far as marks go: it bears none, or this state's, or the one that a
+// signed adopt took it over from, until its config is changed.
+func Marked(in *core.Input, memory *statefile.MachineState, owner string) bool {
+	return owner == "" || owner == in.Mark || memory != nil && owner == memory.TakenFrom
+}
+
+// Excluded is what keeps a machine from being touched whatever it shows.
+func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
+	name := m.Metadata.Name
+	if d.Next.Machines[name].Removed {
+		if seen, ok := d.In.Observed(name); ok && seen.Mode == talos.ModeConfigured {
+			return core.Verdictf("RemovedAndBack", "%s was removed, and runs again with the config and the keys that it had: it is kept out of etcd, and its kubelet "+
+				"makes its Node anew; nothing is done to it: wipe it (talosctl reset -n %s --graceful=false) or switch it off, and then delete its YAML from Git", name, m.Spec.Endpoint)
+		}
+		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git", name)
+	}
+	if op := core.Removing(d.Next, name); op != nil {
+		return core.Verdictf("Removing", "%s is being removed (%s): %s", name, op.Name, op.Message)
+	}
+	if !m.Spec.Approved {
+		return core.Verdictf("NotApproved", "%s is not approved: it is looked at and never touched; set spec.approved: true", name)
+	}
+	if reason, is := core.Paused(m.Metadata); is {
+		return core.Verdictf("Paused", "%s is paused: %s; nothing is done to it", name, cmp.Or(reason, "no reason given"))
+	}
+	if why, is := d.Held[name]; is {
+		return core.Verdict{Reason: "ControlPlaneOverCap", Message: why}
+	}
+	return core.Verdict{}
+}
+
+// Unobserved is the verdict on a machine that doesn't answer, or where another one answers.
+func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
+	name := m.Metadata.Name
+	seen, looked := d.In.Seen[name]
+	switch {
+	case !looked:
+		return core.Verdictf("NotLookedAt", "%s was not looked at in this pass", name)
+	case seen.Mode == talos.ModeUnknown:
+		if strings.HasPrefix(seen.Problem, name+" ") { // a sentence of its own, with the address
+			return core.Verdict{Reason: "Unreachable", Message: seen.Problem}
+		}
+		return core.Verdictf("Unreachable", "%s (%s) can't be reached: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no answer"))
+	case seen.UUID == "":
+		return core.Verdictf("IdentityUnknown", "the UUID of the machine at %s could not be read (%s), so it isn't known to be %s",
+			m.Spec.Endpoint, cmp.Or(seen.Problem, "no reason given"), name)
+	}
+	return core.Verdictf("WrongMachine", "the machine at %s has the UUID %s, and %s is %s: it is not touched; correct spec.endpoint or spec.uuid",
+		m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID)
+}
+
+// Eligible says whether a machine may be changed: approved, not held, not paused, and seen to be Ichor's own.
+func (d *Decision) Eligible(name string) bool {
+	m := d.In.Cluster.Machine(name)
+	if m == nil || !d.Excluded(m).None() || !d.Next.Machines[name].Managed {
+		return false
+	}
+	seen, ok := d.In.Observed(name)
+	return ok && seen.Mode == talos.ModeConfigured && seen.Config.Active != "" && Marked(d.In, d.Next.Machines[name], seen.Config.Owner)
+}
+
+// A machine that booted with a bad config never becomes healthy, so the reboot that brings the
+// corrected config cannot require health.
+
+// repairedByReboot reports whether a failing machine has the desired config staged.
+func (d *Decision) repairedByReboot(name string) bool {
+	seen, _ := d.In.Observed(name)
+	stored := cmp.Or(seen.Config.Persistent, seen.PersistentDigest)
+	staged := stored != "" && stored != cmp.Or(seen.Config.Active, seen.ActiveDigest)
+	return staged && stored == d.Next.Machines[name].PersistentDigest && core.NeedsRepair(d.In, d.Next, name)
+}
+
+// mayRebootToRepair is mayReboot for such a machine. A running etcd member keeps its protection.
+func (d *Decision) mayRebootToRepair(m *schema.TalosMachine) (refuse, wait string) {
+	if name := m.Metadata.Name; core.IsControlPlane(m) && !d.Etcd.Stopped[name] {
+		return d.CheckControlPlane(name)
+	}
+	return "", ""
+}
+
+// CheckReboot holds the guards of a reboot, signed or rolled.
+func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
+	name := m.Metadata.Name
+	seen, refuse := d.CheckManaged(m)
+	switch {
+	case refuse != "":
+		return refuse, ""
+	case seen.BootID == "":
+		return fmt.Sprintf("the boot ID of %s could not be read, so whether it rebooted could not be told: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+	case d.repairedByReboot(name):
+		return d.mayRebootToRepair(m)
+	case !core.RunsReady(seen):
+		return fmt.Sprintf("%s is not Ready: %s", name, core.Unhealthy(d.In, d.Next, name)), ""
+	}
+	if core.IsControlPlane(m) {
+		return d.CheckControlPlane(name)
+	}
+	return d.CheckCapacity(name, schema.ActionReboot, skipDrain), ""
+}
+
+// CheckManaged looks at a machine that must answer, configured, and be Ichor's own; the sentence says what is in the way.
+func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, string) {
+	name := m.Metadata.Name
+	seen, ok := d.In.Observed(name)
+	switch {
+	case !ok:
+		return seen, d.Unobserved(m).Message
+	case seen.Mode != talos.ModeConfigured:
+		return seen, fmt.Sprintf("%s is in maintenance mode", name)
+	case !d.Eligible(name):
+		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, d.WhyUnmanaged(name, seen), name)
+	}
+	return seen, ""
+}
+
+// WhyUnmanaged says why a machine that answers isn't Ichor's to change.
+func (d *Decision) WhyUnmanaged(name string, seen core.Seen) string {
+	switch {
+	case !Marked(d.In, d.Next.Machines[name], seen.Config.Owner):
+		return "it bears the mark of another Ichor's state"
+	case seen.Config.Active == "":
+		return "the config that it runs could not be read"
+	}
+	return "it was configured before Ichor first saw it, and differs from Git"
+}
+
+// CheckControlPlane says what speaks against taking a control plane away for a while, by etcd's own answers; wait is what passes.
+func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
+	if d.Next.Bootstrap == nil || d.Next.Bootstrap.Done.IsZero() {
+		return "etcd is not bootstrapped yet, and a control plane is not disturbed before that", ""
+	}
+	if count := d.In.Cluster.Object.Spec.ControlPlane.Count; len(d.Etcd.Members) > count {
+		return "", fmt.Sprintf("etcd has %d members and count is %d: control planes are not disturbed before one was removed, or count was raised; "+
+			"to remove one, run 'ichor run-op node remove MACHINE'", len(d.Etcd.Members), count)
+	}
+	if why := core.QuorumWithout(d.Etcd, name); why != "" {
+		return why, ""
+	}
+	if ok, why := d.Etcd.Healthy(d.Wanted); !ok {
+		return fmt.Sprintf("%s: %s; wait until etcd is healthy, or mend it", core.CountMembers(d.Etcd), why), ""
+	}
+	return "", core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
+}
+
+// CheckCapacity says why a machine must not go because its pods would have nowhere to go: no other Ready machine takes any.
+func (d *Decision) CheckCapacity(name, action string, skipDrain bool) string {
+	if skipDrain || d.In.Aside().TakesPods || slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		return m.Metadata.Name != name && core.TakesPods(d.In, m)
+	}) {
+		return ""
+	}
+	return fmt.Sprintf("no other machine is Ready and takes pods, so those on %s would have nowhere to go; bring another one up first, or lift a cordon; %s", name,
+		SkipDrainHint(action, name))
+}
+
+func SkipDrainHint(action, machine string) string {
+	return fmt.Sprintf("to proceed without a drain, run 'ichor run-op node %s %s --skip-drain'", action, machine)
+}

@@ -1,0 +1,88 @@
+package steps
+
+import (
+	"slices"
+	"sort"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// NewDecision puts together what every decision rests on.
+func NewDecision(in *core.Input) *Decision {
+	d := &Decision{In: in, Next: core.CloneState(in.State), Verdicts: map[string]core.Verdict{}}
+	d.prepare()
+	d.Etcd = core.ViewEtcd(d.In)
+	d.Held = Hold(d.In, d.Etcd)
+	d.Wanted = WantedControlPlanes(d.In, d.Held)
+	d.UnknownMembers = UnknownMembers(d.In, d.Etcd)
+	return d
+}
+
+// Decision is the work in progress of one Decide.
+type Decision struct {
+	In             *core.Input
+	Next           *statefile.State
+	Etcd           core.EtcdView
+	Held           map[string]string
+	Wanted         []string
+	UnknownMembers []string
+	Verdicts       map[string]core.Verdict
+	Cluster        core.Verdict
+	Plan           core.Plan
+	// OperationAct is the call that an operation needs next, judgements how many operation files were judged.
+	OperationAct  *core.Action
+	Verifications int
+}
+
+// prepare makes room for the machines in Git and forgets what is over.
+func (d *Decision) prepare() {
+	if d.Next.Machines == nil {
+		d.Next.Machines = map[string]*statefile.MachineState{}
+	}
+	d.nameMachines()
+	for _, m := range d.In.Cluster.Machines {
+		if d.Next.Machines[m.Metadata.Name] == nil {
+			d.Next.Machines[m.Metadata.Name] = &statefile.MachineState{}
+		}
+		memory := d.Next.Machines[m.Metadata.Name]
+		memory.UUID, memory.Role, memory.Address = m.Spec.UUID, string(m.Spec.Role), m.Spec.Endpoint
+		if m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() && memory.FirstApproved.IsZero() && m.Spec.Approved {
+			memory.FirstApproved = core.Stamp(m.Spec.ApprovalDecision.At)
+		}
+	}
+	for name, memory := range d.Next.Machines {
+		if d.In.Cluster.Machine(name) != nil || core.OperatedOn(d.Next, name) {
+			continue
+		}
+		if forgettable(memory) {
+			delete(d.Next.Machines, name)
+		}
+	}
+	d.Next.Revision.Applied = d.In.Cluster.Commit
+}
+
+// InOrder gives control planes before workers, each the oldest approved first.
+func (d *Decision) InOrder() []*schema.TalosMachine {
+	list := slices.Clone(d.In.Cluster.Machines)
+	sort.SliceStable(list, func(i, j int) bool {
+		a, b := list[i], list[j]
+		if core.IsControlPlane(a) != core.IsControlPlane(b) {
+			return core.IsControlPlane(a)
+		}
+		if c := ApprovedAt(d.In, a).Compare(ApprovedAt(d.In, b)); c != 0 {
+			return c < 0
+		}
+		return a.Metadata.Name < b.Metadata.Name
+	})
+	return list
+}
+
+func (d *Decision) Report(says map[string]core.Verdict) {
+	for name, v := range says {
+		if had, is := d.Verdicts[name]; !is || had.None() {
+			d.Verdicts[name] = v
+		}
+	}
+}
