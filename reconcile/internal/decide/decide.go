@@ -11,8 +11,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Decide says what comes next for one cluster. It is a pure function: equal inputs give equal plans. The input's state is
-// not changed; Plan.Next is what it becomes, and is stored before any action of the plan is begun.
+// Decide returns the next plan for a cluster. It is pure and does not modify the input's state. The
+// caller must store Plan.Next before starting any action.
 func Decide(in core.Input) core.Plan {
 	d := steps.NewDecision(&in)
 	decide(d)
@@ -21,7 +21,7 @@ func Decide(in core.Input) core.Plan {
 	return d.Plan
 }
 
-// decide fills the plan. Each step that stops says so and returns; what comes after it in the order is not looked at.
+// decide fills in the plan. A step that blocks records why, and the later steps are skipped.
 func decide(d *steps.Decision) {
 	recordObservations(d)
 	converge.FollowRollback(d)
@@ -30,7 +30,7 @@ func decide(d *steps.Decision) {
 	if reason, is := core.Paused(d.In.Cluster.Object.Metadata); is {
 		d.Cluster = core.Verdict{Reason: "Paused", Message: "the cluster is paused: " + cmp.Or(reason, "no reason given") + "; nothing is done to it"}
 		if d.Next.Rollout != nil {
-			d.Next.Rollout.Epoch = 0 // what is tried now is taken back because nobody confirms it, and says nothing of the change
+			d.Next.Rollout.Epoch = 0 // An unconfirmed try reverts, which is not the change's fault.
 		}
 		return
 	}
@@ -49,7 +49,7 @@ func decide(d *steps.Decision) {
 	}
 	first := converge.EnrollMachines(d)
 	if r := d.Next.Rollout; r != nil && r.Stopped == "" && (r.Phase == converge.PhaseTry || r.Phase == converge.PhaseTried) {
-		first = nil // a machine takes back what it tries unless it is confirmed soon
+		first = nil // A tried config reverts unless it is confirmed soon.
 	}
 	act := ops.Run(d)
 	switch {
@@ -70,7 +70,7 @@ func decide(d *steps.Decision) {
 	}
 }
 
-// foreignLock stops all acting while somebody else holds the cluster lock: a restore by hand, or a later version's operation.
+// foreignLock blocks all actions while a manual restore or a newer version holds the cluster lock.
 func foreignLock(d *steps.Decision) bool {
 	l := d.Next.Lock
 	if l == nil || core.OwnLock(l) && (!core.IsOperationLock(l) || ops.LockOwner(d, l) != nil) {
@@ -82,7 +82,7 @@ func foreignLock(d *steps.Decision) bool {
 	return true
 }
 
-// recordObservations keeps of each machine what a later pass rests on when the machine doesn't answer.
+// recordObservations stores the facts that later passes need if a machine is unreachable.
 func recordObservations(d *steps.Decision) {
 	d.Next.AgentOn = agentOn(d)
 	for name, memory := range d.Next.Machines {
@@ -121,8 +121,8 @@ func keep(to *string, value string) {
 	}
 }
 
-// agentOn is the machine of the cluster that this agent runs on; empty where it runs elsewhere. While that machine gives no answer it stays
-// the one that it was.
+// agentOn returns the machine that this agent runs on, or "". It keeps the recorded machine while
+// that is unreachable.
 func agentOn(d *steps.Decision) string {
 	if own := core.OwnMachine(d.In); own != "" {
 		return own

@@ -1,2 +1,2 @@
-// Package decide makes one decision for one cluster and writes the resulting conditions. It does no I/O.
+// Package decide makes one decision for a cluster and sets its conditions. It does no I/O.
 package decide

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// settleIntent resolves the standing intent; false means that it stands on and nothing else is done.
+// settleIntent reports whether it resolved the pending intent. If not, nothing else may run.
 func settleIntent(d *steps.Decision) bool {
 	intent := *d.Next.Intent
 	result, say := Resolve(d.In, d.Next, d.Etcd)
@@ -29,8 +29,8 @@ func settleIntent(d *steps.Decision) bool {
 	return true
 }
 
-// Resolve looks for the end of a standing intent and, once it is seen, puts into next what follows from it. The sentence says
-// what was seen, or what is waited for.
+// Resolve determines the outcome of the pending intent and applies it to next. The message
+// describes the outcome or what is still awaited.
 func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.Resolution, string) {
 	intent := *next.Intent
 	what := fmt.Sprintf("%s on %s (begun %s, %s)", intent.Action, intent.Machine, intent.At.Format(time.RFC3339),

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// writeStatus writes the verdicts into the state's conditions: one sentence a machine, and one for the cluster.
+// writeStatus sets the Ready condition of each machine and of the cluster.
 func writeStatus(d *steps.Decision) {
 	ready, total := 0, 0
 	var notReady []string
@@ -57,7 +57,6 @@ func writeStatus(d *steps.Decision) {
 	d.Plan.Next = d.Next
 }
 
-// clusterStatus is the verdict on the cluster.
 func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.Verdict {
 	etcdOK, etcdWhy := d.Etcd.Healthy(d.Wanted)
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
@@ -110,7 +109,7 @@ func readySummary(d *steps.Decision, total int) string {
 	return fmt.Sprintf("%s as Git wants %s, and %s", machines, them, etcd)
 }
 
-// statusSuffix names members that no machine in Git explains, and operations that wait for a person.
+// statusSuffix lists unmanaged etcd members and paused operations.
 func statusSuffix(d *steps.Decision) string {
 	also := ""
 	if len(d.UnknownMembers) > 0 {
@@ -122,7 +121,7 @@ func statusSuffix(d *steps.Decision) string {
 	return also
 }
 
-// machineStatus is the verdict on a machine that nothing else was said about: it is as it shows itself.
+// machineStatus derives a verdict from the observation, for a machine that has none yet.
 func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	name := m.Metadata.Name
 	if v := d.Excluded(m); !v.None() {
@@ -171,8 +170,8 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	return core.Verdictf("Ready", "%s runs what Git wants", name)
 }
 
-// configStatus says of a configured machine that it isn't Ichor's, or that its config isn't what Git wants. A pass that ends before it comes to
-// that must not call the machine Ready. Nothing is adopted by it.
+// configStatus returns a verdict if a machine is unmanaged or differs from Git, so that a pass that
+// ends early does not report it as Ready. It adopts nothing.
 func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
 	memory := d.Next.Machines[name]
@@ -193,7 +192,7 @@ func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) cor
 	return converge.Queued(d.Next, name, seen)
 }
 
-// setReady writes a condition; its time moves only with its status or reason, so that an unchanged verdict changes nothing.
+// setReady sets a condition. Since changes only with the reason, to avoid needless state writes.
 func setReady(d *steps.Decision, c *statefile.Condition, status bool, v core.Verdict) {
 	if c.Status != status && v.Reason != c.Reason || c.Reason != v.Reason || c.Since.IsZero() {
 		c.Since = d.In.Timestamp()
@@ -201,10 +200,10 @@ func setReady(d *steps.Decision, c *statefile.Condition, status bool, v core.Ver
 	c.Type, c.Status, c.Reason, c.Message = "Ready", status, v.Reason, Stable(v.Message)
 }
 
-// localEnd is this machine's end of a connection in an error's text: its port is another one each time.
+// localEnd matches a connection's local address in an error. Its port varies.
 var localEnd = regexp.MustCompile(`(\d+\.\d+\.\d+\.\d+|\[[0-9a-fA-F:.%]+\]):\d+->`)
 
-// Stable takes out of a text what differs each time although nothing changed: the state is written when a message changes.
+// Stable strips the varying parts of a message, because every change causes a state write.
 func Stable(text string) string {
 	if !strings.Contains(text, "->") {
 		return text
