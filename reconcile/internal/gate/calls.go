@@ -41,7 +41,7 @@ type callSpec struct {
 	timeout func(core.Timing) time.Duration
 	send    func(context.Context, delivery) error
 
-	// Mode is set for a call that sends a config, and partitions for a reset.
+	// Mode is set for a call that sends a config, and Partitions for a reset.
 	Mode       talos.ApplyMode
 	Partitions []Wipe
 }

@@ -1,2 +1,2 @@
-// Package gate checks a mutating call, stores its intent and sends it once. calls.go declares every call.
+// Package gate checks a mutating call, stores its intent and sends it once. See CallSpecs.
 package gate

@@ -10,13 +10,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Session is a connection with what the gate needs besides; *talos.Session is one. Its calls that change something are the gate's alone.
+// Session is a connection to one machine. *talos.Session implements it.
 type Session interface {
 	recovery.Connection
 	ConfigDigests(ctx context.Context) (active, persistent string, err error)
 	EtcdStatus(ctx context.Context) (talos.EtcdObservation, error)
 
-	// The calls that change something.
+	// Only the gate may make mutating calls.
 	Bootstrap(ctx context.Context) error
 	Shutdown(ctx context.Context, force bool) error
 	Defragment(ctx context.Context) error
@@ -26,38 +26,38 @@ type Session interface {
 // Nodes reaches the machines of one cluster.
 type Nodes interface {
 	talos.Machines[Session]
-	// Member is the etcd of a configured control plane, to take a snapshot from. It sends nothing yet.
+	// Member returns a configured control plane as a snapshot source. It sends no request.
 	Member(target talos.Target) backup.Node
-	// Recovery is the same machines for a restore.
+	// Recovery returns the same machines for use by a restore.
 	Recovery() recovery.Nodes
 	Close() error
 }
 
-// Kubernetes is the API of one cluster's Kubernetes; *kube.Client is one.
+// Kubernetes is a cluster's Kubernetes API. *kube.Client implements it.
 type Kubernetes interface {
-	// Its calls that change something are the gate's, and a restore's.
+	// Only the gate and restores may make mutating calls.
 	recovery.Kubernetes
-	// Revision is the one that etcd has reached, as the API server sees it.
+	// Revision returns the current etcd revision as seen by the API server.
 	Revision(ctx context.Context) (int64, error)
 
-	// DeleteNode is the gate's alone.
+	// Only the gate may call DeleteNode.
 	DeleteNode(ctx context.Context, name, uid string) error
 }
 
-// StateStore is the handle on one cluster's state; *statefile.Cluster is one.
+// StateStore stores one cluster's state. *statefile.Cluster implements it.
 type StateStore interface {
 	Load(ctx context.Context) (*statefile.State, error)
-	// Known is a copy of the state as this handle last read or wrote it, nil when it never did, and its generation.
+	// Known returns a copy of the state last read or written, or nil, and its generation.
 	Known() (*statefile.State, uint64)
 	Create(ctx context.Context, state *statefile.State, events ...statefile.Event) error
 	TakeOver(ctx context.Context) (*statefile.State, error)
 	Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error
 	Traces(ctx context.Context) ([]string, error)
-	// Begin makes the object that says that an operation was begun, with this nonce, unless it is there with another one.
+	// Begin creates an operation's audit/once object. It fails if one exists with another nonce.
 	Begin(ctx context.Context, name, digest, nonce string) error
 }
 
-// Lease says how old one's own lease is, by the clock that says most; ok is false when it isn't held. *statefile.Lease is one.
+// Lease reports this agent's lease age, the greatest by any clock, and whether the lease is held.
 type Lease interface {
 	Age() (age time.Duration, ok bool)
 }

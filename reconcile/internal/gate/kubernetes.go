@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// ErrNoKubernetes is in the error of a call to the Kubernetes API where the agent has no way to it.
+// ErrNoKubernetes means that the agent has no Kubernetes client.
 var ErrNoKubernetes = errors.New("this agent has no way to the Kubernetes API")
 
 // doIdempotent makes a call that needs a fresh lease but no intent.
@@ -68,8 +68,8 @@ func leaseAge(l Lease) time.Duration { age, _ := l.Age(); return age }
 
 func held(l Lease) bool { _, held := l.Age(); return held }
 
-// ProbeNode reads, for the deletion of a machine's Node, that the Node is still the one that was decided on, and that nobody
-// configured answers where the machine was.
+// ProbeNode reads the facts for deleting a Node: that it is the Node decided on, and that its
+// machine is no longer running with a config.
 func ProbeNode(g *Gate, ctx context.Context, c Call, a Attempt) (Session, Attempt, error) {
 	failed := func(err error) (Session, Attempt, error) {
 		return nil, a, fmt.Errorf("%s of %s was not begun: %w", c.Action.Kind, c.Action.Machine, err)
@@ -94,11 +94,11 @@ func ProbeNode(g *Gate, ctx context.Context, c Call, a Attempt) (Session, Attemp
 	if seen.Mode == talos.ModeConfigured && talos.SameUUID(seen.UUID, c.Declared) {
 		return failed(fmt.Errorf("%s runs and is configured, and its kubelet would make the Node anew", c.Action.Machine))
 	}
-	a.UUID, a.Boot = c.Declared, c.Action.Boot // the machine is gone, and with it whoever could say so
+	a.UUID, a.Boot = c.Declared, c.Action.Boot // The machine is gone and cannot report them.
 	return nobody{}, a, nil
 }
 
-// nobody is the session of a call that goes to no machine.
+// nobody is the session for a call that is not sent to a machine.
 type nobody struct{ Session }
 
 func (nobody) Close() error { return nil }

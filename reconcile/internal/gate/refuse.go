@@ -15,13 +15,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// ErrRefused is in every refusal of the gate: nothing was sent, and no intent was written.
+// ErrRefused is wrapped by every refusal. Nothing was sent, and no intent was written.
 var ErrRefused = errors.New("refused")
 
-// FreshLease is how young a lease must be for a call: it ends 15 s after the start of its last renewal.
+// FreshLease is the maximum lease age for a call. A lease expires 15 s after its renewal starts.
 const FreshLease = 10 * time.Second
 
-// freshIntent is how soon after the start of its intent's write a call must be sent.
+// freshIntent is the maximum time from starting to write an intent to sending its call.
 const freshIntent = 5 * time.Second
 
 // Wipe is one partition of a reset.
@@ -30,36 +30,36 @@ type Wipe struct {
 	Wipe  bool
 }
 
-// Attempt is a call as it is about to be made, with everything a refusal can rest on.
+// Attempt is a call about to be sent, with everything needed to check it.
 type Attempt struct {
 	Action core.Action
-	// Cluster is what Git wants, bundleID the short ID of the bundle whose secrets are used.
+	// Cluster is the desired cluster, and BundleID the short ID of the secrets bundle in use.
 	Cluster  *schema.TalosCluster
 	BundleID string
-	// Declared is the UUID that Git (or the state, for a machine no longer there) gives to the machine that carries the call,
-	// UUID and boot what the connection showed, facts what was read on it.
+	// Declared is the recipient's UUID in Git, or else in the state. UUID, Boot and Facts were read
+	// on the connection.
 	Declared, UUID, Boot string
 	Facts                map[string]string
 	// State is the state that the intent is about to be written into.
 	State *statefile.State
 	Etcd  core.EtcdView
-	// Objection is the guard that doesn't hold, of a bootstrap.
+	// Objection describes the bootstrap guard that failed, if any.
 	Objection string
-	// LeaseAge is that of one's own lease; leaseHeld is false without one.
+	// LeaseAge is the age of this agent's lease, if LeaseHeld.
 	LeaseAge  time.Duration
 	LeaseHeld bool
-	// Mode is of an ApplyConfiguration, partitions of a Reset.
+	// Mode is set for ApplyConfiguration, and Partitions for Reset.
 	Mode       talos.ApplyMode
 	Partitions []Wipe
-	// routed is the metadata key that would send the call on to other nodes; hasDeadline whether the call ends by itself.
+	// routed is the metadata key, if any, that would proxy the call to other nodes.
 	routed      string
 	HasDeadline bool
-	// Worker says that the machine is none that etcd runs on.
+	// Worker is set if the machine does not run etcd.
 	Worker bool
 }
 
-// Refuse says why a call is never made; nil when nothing speaks against it. Every refusal names the thing, the number and
-// the way out.
+// Refuse returns why a call must not be sent, or nil. A refusal names the object, the relevant
+// values and the remedy.
 func Refuse(a Attempt) error {
 	for _, check := range []func(Attempt) string{
 		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseQuorum,
@@ -71,7 +71,7 @@ func Refuse(a Attempt) error {
 	return nil
 }
 
-// refuseForm looks at the call itself: Talos's zero values wipe and reboot.
+// refuseForm validates the request, because Talos's zero values wipe and reboot.
 func refuseForm(a Attempt) string {
 	switch {
 	case a.routed != "":
@@ -109,7 +109,7 @@ func refuseBundle(a Attempt) string {
 	return ""
 }
 
-// refuseMachine looks at who answers: the declared machine, in the boot that was decided for.
+// refuseMachine requires the declared machine, in the same boot as at the decision.
 func refuseMachine(a Attempt) string {
 	switch {
 	case a.Declared == "" || !strings.EqualFold(a.UUID, a.Declared):
@@ -122,7 +122,7 @@ func refuseMachine(a Attempt) string {
 	return ""
 }
 
-// refuseFacts compares what the connection shows with what the decision saw.
+// refuseFacts requires the facts read on the connection to match those of the decision.
 func refuseFacts(a Attempt) string {
 	for _, need := range neededFacts(a.Action) {
 		if _, is := a.Action.Facts[need]; !is {
@@ -138,7 +138,7 @@ func refuseFacts(a Attempt) string {
 	return ""
 }
 
-// neededFacts are those without which a call of a kind is never made.
+// neededFacts returns the facts that a call requires.
 func neededFacts(a core.Action) []string {
 	if a.Kind == core.ActReboot && a.Lock == core.LockJoins {
 		return []string{"data"} // Only a machine without etcd data is rebooted to repair its join.
@@ -146,10 +146,10 @@ func neededFacts(a core.Action) []string {
 	return CallSpecs[a.Kind].facts
 }
 
-// readableFacts are those that readFacts and lookAtNode can read.
+// readableFacts are those that readFacts and ProbeNode can read.
 var readableFacts = []string{"mode", "data", "member", "active", "persistent", "started", "leads", "node"}
 
-// checkedFacts are the facts that the gate reads again. The others only explain.
+// checkedFacts returns the facts that the gate reads again. The others are informational.
 func checkedFacts(a core.Action) []string {
 	var keys []string
 	for _, key := range readableFacts {
@@ -160,7 +160,7 @@ func checkedFacts(a core.Action) []string {
 	return keys
 }
 
-// refuseLease wants the right to act: a young lease, a free or own lock, and no other call whose end isn't known.
+// refuseLease requires a fresh lease, a compatible cluster lock and no pending intent.
 func refuseLease(a Attempt) string {
 	switch lock := CallSpecs[a.Action.Kind].lock; {
 	case !a.LeaseHeld:
@@ -186,7 +186,7 @@ func refuseBootstrap(a Attempt) string {
 	switch {
 	case a.Action.Facts["data"] != "absent":
 		return "it was decided while the machine held etcd data, or may have held some"
-	case a.State.Origin != statefile.OriginNew && a.Action.Operation == "": // else somebody answers for the past by signature
+	case a.State.Origin != statefile.OriginNew && a.Action.Operation == "": // A signed operation overrides this.
 		return "this state doesn't know the cluster's past; " + converge.LostStateRemedy
 	case record != nil && !record.Done.IsZero():
 		return fmt.Sprintf("the cluster was bootstrapped on %s at %s, and a second bootstrap would make a second cluster", record.Machine,
@@ -202,8 +202,8 @@ func refuseBootstrap(a Attempt) string {
 	return ""
 }
 
-// refuseQuorum keeps etcd able to decide: for good, and meanwhile where it has two or more members. A signed operation doesn't even
-// begin while a member is missing.
+// refuseQuorum prevents permanent loss of quorum, and temporary loss if etcd has two or more
+// members. Signed operations also require every member to be healthy.
 func refuseQuorum(a Attempt) string {
 	policy := CallSpecs[a.Action.Kind].Quorum
 	if policy == LeavesEtcdAlone || a.Worker && policy != removesMember && policy != pausesMember {
@@ -245,8 +245,8 @@ func refuseQuorum(a Attempt) string {
 	return ""
 }
 
-// refuseMissing says which member is missing where a signed operation, or a rolled reboot, is to begin at one. The member that is removed may be missing
-// itself.
+// refuseMissing requires all members to be healthy before a signed operation or a rollout reboot
+// acts on one. A member that is being removed is exempt.
 func refuseMissing(a Attempt) string {
 	if a.Action.Operation == "" && a.Action.Lock != core.LockRollout || !a.Etcd.Holds(a.Action.Machine) {
 		return ""
@@ -276,7 +276,7 @@ func PartitionLabels(partitions []Wipe) []string {
 	return labels
 }
 
-// refuseOperation wants a call of an operation to be that of one which stands in the state as begun, once, and verified by this writer.
+// refuseOperation requires a call's operation to be active, claimed and verified by this writer.
 func refuseOperation(a Attempt) string {
 	if a.Action.Operation == "" {
 		return ""
