@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// ActionKind is a kind of call that changes something. It is what an intent's Action holds.
+// ActionKind identifies a mutating call. It is stored in an intent's Action field.
 type ActionKind string
 
 // The kinds of action.
@@ -18,11 +18,11 @@ const (
 	ActFirstConfig ActionKind = "first-config"
 	// ActTry applies a config live; the node reverts it by itself unless it is confirmed.
 	ActTry ActionKind = "config-try"
-	// ActConfirm makes a tried config stay.
+	// ActConfirm makes a tried config permanent.
 	ActConfirm ActionKind = "config-confirm"
 	// ActStage stores a config for the next boot.
 	ActStage ActionKind = "config-stage"
-	// ActBootstrap starts the cluster's etcd. Once in a cluster's life.
+	// ActBootstrap starts the cluster's etcd. It happens once per cluster.
 	ActBootstrap ActionKind = "bootstrap"
 	// ActRemoveMember takes a member out of etcd by its ID.
 	ActRemoveMember ActionKind = "remove-member"
@@ -32,18 +32,18 @@ const (
 	ActReboot ActionKind = "reboot"
 	// ActShutdown powers a machine off.
 	ActShutdown ActionKind = "shutdown"
-	// ActResetMachine wipes a machine's STATE and EPHEMERAL: it knows nothing of the cluster any more.
+	// ActResetMachine wipes STATE and EPHEMERAL, leaving the machine unconfigured.
 	ActResetMachine ActionKind = "reset-machine"
 	// ActRestartService restarts one of Talos's own services.
 	ActRestartService ActionKind = "restart-service"
 	// ActDefragment rewrites the database of one etcd member.
 	ActDefragment ActionKind = "defragment"
-	// ActForfeit lets the etcd member that leads hand the leadership on.
+	// ActForfeit makes the etcd leader transfer its leadership.
 	ActForfeit ActionKind = "forfeit-leadership"
-	// ActDeleteNode deletes the Kubernetes Node of a machine that doesn't run any more.
+	// ActDeleteNode deletes the Kubernetes Node of a machine that no longer runs.
 	ActDeleteNode ActionKind = "delete-node"
-	// ActCordon keeps new pods away from a machine, ActEvict is one round of moving those off it that are there, ActUncordon lifts
-	// the cordon. The Kubernetes API itself keeps them from doing harm when they are late or are made twice.
+	// ActCordon, ActEvict (one round of a drain) and ActUncordon go to the Kubernetes API, which
+	// makes late or repeated calls harmless.
 	ActCordon   ActionKind = "cordon"
 	ActEvict    ActionKind = "evict"
 	ActUncordon ActionKind = "uncordon"
@@ -56,45 +56,45 @@ func Idempotent(k ActionKind) bool {
 	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode
 }
 
-// Action is one thing to do, as decided from one look at the machines. It says what it saw, and the gate does it only where
-// the machine still shows that.
+// Action is a call decided from one observation of the machines. It records the facts it depends
+// on, and the gate sends it only if they still hold.
 type Action struct {
 	Kind    ActionKind
 	Machine string
-	// Via is the machine that carries the call when that isn't Machine (a member is removed over another one).
+	// Via is the recipient if that is not Machine, as when a member is removed through a peer.
 	Via string
-	// UUID and Boot are those of the machine that carries the call. In maintenance mode the certificate's fingerprint is
-	// the boot.
+	// UUID and Boot identify the recipient. In maintenance mode, Boot is the fingerprint of its
+	// certificate.
 	UUID, Boot string
-	// Digest is of the config to send.
+	// Digest identifies the config to send.
 	Digest string
 	// Member is the etcd member that the action is about.
 	Member uint64
-	// Lock is who holds the cluster lock meanwhile; empty for none.
+	// Lock is the holder of the cluster lock during the call, or "".
 	Lock string
-	// Facts are what the action rests on; the gate reads them again on the connection that carries the call.
+	// Facts are preconditions, which the gate reads again on the call's connection.
 	Facts map[string]string
-	// Why is a sentence for the log, the status and the audit.
+	// Why is the message for the log, status and audit log.
 	Why string
 	// Attempt counts the intents for the same purpose from 1.
 	Attempt int
 	// Approval is the approval that a first config is sent for.
 	Approval string
-	// Operation is the digest of the operation that asks for it; empty for the agent's own acts.
+	// Operation is the digest of the requesting operation, or "" for automatic actions.
 	Operation string
 
-	// Service is the service to restart. Force: a shutdown doesn't wait for a drain, an eviction takes pods that no controller would
-	// make anew. PowerOff: a reset leaves the machine off.
+	// Service is the service to restart. Force makes a shutdown skip the drain, and an eviction
+	// include pods without a controller. PowerOff leaves the machine off after a reset.
 	Service         string
 	Force, PowerOff bool
-	// Node and NodeUID are the Kubernetes Node that a call to that API is about, Owner whose its cordon is, and Drain which drain
-	// a round belongs to.
+	// Node and NodeUID identify the Node of a Kubernetes call. Owner owns its cordon, and Drain
+	// identifies the drain that an eviction round belongs to.
 	Node, NodeUID, Owner, Drain string
 	// Set and Remove are labels and taints, as in kube.Node.Metadata.
 	Set, Remove []string
 }
 
-// Recipient is the machine that the call is sent to.
+// Recipient returns the machine that receives the call.
 func Recipient(a Action) string {
 	if a.Via != "" {
 		return a.Via
@@ -102,7 +102,7 @@ func Recipient(a Action) string {
 	return a.Machine
 }
 
-// String is the action in one line, for plans, logs and tests.
+// String formats the action on one line.
 func (a Action) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s", a.Kind, a.Machine)
@@ -129,23 +129,23 @@ func (a Action) String() string {
 	return b.String()
 }
 
-// Plan is what one decision gives: the state as it is to be stored first, and what is to be done then, in that order. The
-// first action of a plan is always safe to do; those after it only as long as each before it is a first config or a Node update.
+// Plan is the result of a decision: the state to store, then the actions to run in order. The first
+// action is always safe; a later one only if all before it are first configs or Node updates.
 type Plan struct {
 	Next    *statefile.State
 	Actions []Action
-	// NeedBackups asks for a listing of the backup destinations and another decision, NeedKubernetes for a look at the Kubernetes API.
+	// NeedBackups and NeedKubernetes request another decision with that part of Input set.
 	NeedBackups, NeedKubernetes bool
-	// Busy says that something is under way, so that the next look comes soon; Held that a machine is over the cap.
+	// Busy requests an early next pass. Held is set if a machine exceeds the control plane limit.
 	Busy, Held bool
-	// Resolved is the intent that this decision found the end of, with the sentence that says which.
+	// Resolved is the intent whose outcome this decision determined.
 	Resolved *ResolvedIntent
-	// Begin are operations to begin once Next is stored, before anything is done for them: whether this state may is settled by the
-	// store, and decided on in the next pass.
+	// Begin lists operations to claim once Next is stored, before any work on them. The state
+	// backend grants or denies each claim, and the next pass acts on the result.
 	Begin []Beginning
 	// Judged are the digests of operations whose signatures were verified for this plan.
 	Judged []string
-	// Refused are the verdicts of this plan that stay as they are while files and signers do, by Submitted.key.
+	// Refused holds refusals, by FileKey, that last until the file or signers change.
 	Refused map[string]*operation.Refusal
 	// Backups are snapshots that operations ask for; they are stored with Next.
 	Backups []BackupOrder
@@ -153,14 +153,14 @@ type Plan struct {
 	Restore *RestoreOrder
 }
 
-// Beginning is an operation whose audit/once object is to be made.
+// Beginning is an operation whose audit/once object must be created.
 type Beginning struct {
 	Name, Digest, Nonce string
-	// Pause is how often the operation has paused.
+	// Pause is the number of times the operation has paused.
 	Pause int
 }
 
-// ResolvedIntent is an intent whose end was seen.
+// ResolvedIntent is an intent whose outcome has been observed.
 type ResolvedIntent struct {
 	Intent  statefile.Intent
 	Outcome string

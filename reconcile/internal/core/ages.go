@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// timeMark is a time that a state remembers, of what has been so since.
+// timeMark identifies a moment: a timestamp in the state from which a wait is measured.
 type timeMark struct {
 	what string
 	at   int64
@@ -14,15 +14,16 @@ type timeMark struct {
 
 func momentOf(what string, at time.Time) timeMark { return timeMark{what, at.UnixMilli()} }
 
-// momentAge is for how long this process has known of a moment. Nobody sets that clock, as somebody may set the one by which the state's times are
-// stamped. Before says that the moment stood in the state already when this process became the writer.
+// momentAge is the monotonic time since this process first saw a moment. before is set if the
+// moment was already in the state when this process became the writer.
 type momentAge struct {
 	passed time.Duration
 	before bool
 }
 
-// ElapsedAtLeast is how long something has been so for certain: as long as this process has known of it. What an earlier one saw begins anew, since
-// nobody can say how far that one's clock was set. So waits what must not be done too early.
+// ElapsedAtLeast returns the monotonic time since this process first saw a moment. An earlier
+// process's clock cannot be trusted, so its time does not count. Use it where acting early is
+// unsafe.
 func (in *Input) ElapsedAtLeast(what string, at time.Time) time.Duration {
 	if in.ages == nil {
 		return in.Now.Sub(at)
@@ -30,7 +31,8 @@ func (in *Input) ElapsedAtLeast(what string, at time.Time) time.Duration {
 	return in.ages[momentOf(what, at)].passed
 }
 
-// Elapsed is certainly for what people are told of, or waits without harm: what an earlier process saw counts by the clock that it went by.
+// Elapsed is like ElapsedAtLeast but also counts wall time from before a takeover. Use it for
+// messages and for waits that may safely end early.
 func (in *Input) Elapsed(what string, at time.Time) time.Duration {
 	if in.ages == nil {
 		return in.Now.Sub(at)
@@ -55,7 +57,7 @@ func DrainMoment(machine string, e *statefile.Evacuation) string {
 	return "evacuation " + DrainKey(machine, e)
 }
 
-// moments are those that a state remembers and that something waits by.
+// moments returns the timestamps in the state from which waits are measured.
 func moments(s *statefile.State) map[timeMark]bool {
 	all := map[timeMark]bool{}
 	add := func(what string, at time.Time) {
@@ -95,10 +97,10 @@ func moments(s *statefile.State) map[timeMark]bool {
 	return all
 }
 
-// KnownMoments keeps since when this process has known of each moment of a cluster's state.
+// KnownMoments tracks when this process first saw each moment in a cluster's state.
 type KnownMoments struct {
 	since map[timeMark]knownSince
-	// epoch is the writer under which it looked last.
+	// epoch is the writer epoch at the last Update.
 	epoch uint64
 }
 
@@ -107,7 +109,7 @@ type knownSince struct {
 	before bool
 }
 
-// Update looks at a state, and says how old its moments are.
+// Update records the moments in s and returns their ages.
 func (k *KnownMoments) Update(s *statefile.State, now statefile.Instant) map[timeMark]momentAge {
 	tookOver := k.since == nil || k.epoch != s.Writer.Epoch
 	k.epoch = s.Writer.Epoch
@@ -123,14 +125,14 @@ func (k *KnownMoments) Update(s *statefile.State, now statefile.Instant) map[tim
 	return ages
 }
 
-// WatchedFor says whether this process has been at it long enough to have seen a silence of that length: one that takes over after the limit of a
-// call gives nothing up before.
+// WatchedFor reports whether this process has been the writer long enough to observe a silence of
+// that length. Until then, a new writer must not give up on an overdue call.
 func (in *Input) WatchedFor(silence time.Duration) bool {
 	return in.TimeAsWriter(in.State) >= silence+in.Timing.Patience
 }
 
-// IntentAge is how long ago a call was begun, at least. Another writer stamped it by a clock of its own, which may have been hours ahead; but it was
-// before this process took over.
+// IntentAge returns the age of an intent. Another writer's clock may have been hours ahead, but its
+// intent is at least as old as this process's takeover.
 func (in *Input) IntentAge(intent statefile.Intent) time.Duration {
 	age := in.Elapsed(CallMoment(intent), intent.At)
 	if intent.Writer.Epoch != in.State.Writer.Epoch {

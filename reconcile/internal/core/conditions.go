@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Verdict is what is to be said about a machine: a reason, and a sentence with the way out. The zero value says nothing.
+// Verdict is a status reason and a message with the remedy. The zero value means no verdict.
 type Verdict struct{ Reason, Message string }
 
 func (v Verdict) None() bool { return v.Reason == "" }
@@ -36,7 +36,7 @@ func DropCondition(m *statefile.MachineState, kind string) {
 		if m.Conditions[i].Type == kind {
 			m.Conditions = append(m.Conditions[:i:i], m.Conditions[i+1:]...)
 			if len(m.Conditions) == 0 {
-				m.Conditions = nil // as it is read back
+				m.Conditions = nil // Match the decoded form.
 			}
 			return
 		}

@@ -13,25 +13,25 @@ import (
 // caughtUp is how many raft entries a member may be behind and still count as caught up.
 const caughtUp = 1000
 
-// EtcdView is etcd as the machines of a cluster show it together.
+// EtcdView combines the control planes' observations of etcd.
 type EtcdView struct {
-	// Known is whether a linearizable list was read, and source the machine that gave it.
+	// Known is set if a linearizable member list was read. Source is the machine that served it.
 	Known   bool
 	Source  string
 	Members []talos.EtcdMember
-	// Split says that two machines gave lists of different clusters.
+	// Split describes two machines that report different etcd clusters, or is "".
 	Split string
-	// Machine gives the name of the machine that a member runs on, where one explains it; member is the inverse.
+	// Machine maps member IDs to machine names, where known. Member is the inverse.
 	Machine map[uint64]string
 	Member  map[string]talos.EtcdMember
-	// Joined says which machines are started voters, caught up and healthy; working those that would be but for an alarm that etcd is
-	// out of space, which is what a defragmentation is against.
+	// Joined holds the machines that are started, caught-up and healthy voters. Working also
+	// includes those whose only fault is a NOSPACE alarm, which defragmentation addresses.
 	Joined, Working map[string]bool
 	// Stopped are the machines that respond and show that their etcd is not running.
 	Stopped map[string]bool
 }
 
-// ViewEtcd puts the observations of all control planes together.
+// ViewEtcd combines the observations of all control planes.
 func ViewEtcd(in *Input) EtcdView {
 	v := EtcdView{Machine: map[uint64]string{}, Member: map[string]talos.EtcdMember{}, Joined: map[string]bool{},
 		Working: map[string]bool{}, Stopped: map[string]bool{}}
@@ -53,7 +53,7 @@ func ViewEtcd(in *Input) EtcdView {
 	for _, member := range v.Members {
 		if name := machineOf(in, names, member); name != "" {
 			v.Machine[member.ID] = name
-			// A machine may be behind two members for a while: a dead one and the one it joined as. Its own word decides.
+			// A machine may match both a dead member and its new one. Prefer the ID it reports.
 			if had, twice := v.Member[name]; !twice || in.ownMember(name) != had.ID {
 				v.Member[name] = member
 			}
@@ -76,8 +76,8 @@ func etcdStopped(seen Seen) bool {
 	return len(seen.Services) > 0 && seen.Etcd.Service != "Running" && seen.Etcd.MemberID == 0
 }
 
-// note keeps the longer list when two differ by a change under way, and says so when they have no member in common: then
-// two clusters live side by side.
+// note merges a differing member list. During a membership change it keeps the longer one. If the
+// lists are disjoint, it records a split.
 func (v *EtcdView) note(name string, other []talos.EtcdMember) {
 	common := slices.ContainsFunc(other, func(m talos.EtcdMember) bool { return v.Has(m.ID) })
 	if !common && len(other) > 0 && len(v.Members) > 0 {
@@ -102,7 +102,7 @@ func (v EtcdView) Find(id uint64) (talos.EtcdMember, bool) {
 	return talos.EtcdMember{}, false
 }
 
-// Healthy says whether etcd names exactly the wanted control planes, all of them joined; when not, why not.
+// Healthy reports whether the members are exactly wanted and all have joined, and if not, why.
 func (v EtcdView) Healthy(wanted []string) (bool, string) {
 	switch {
 	case v.Split != "":
@@ -134,7 +134,7 @@ func (v EtcdView) Healthy(wanted []string) (bool, string) {
 	return true, ""
 }
 
-// Quorum counts the voters, how many of them are healthy, and how many must be.
+// Quorum returns the number of voters, the number of healthy voters and the quorum size.
 func (v EtcdView) Quorum() (voters, healthy, need int) {
 	for _, m := range v.Members {
 		if m.Learner {
@@ -148,7 +148,7 @@ func (v EtcdView) Quorum() (voters, healthy, need int) {
 	return voters, healthy, voters/2 + 1
 }
 
-// onlyOutOfSpace says whether alarms that etcd is out of space are all that a member's status complains of.
+// onlyOutOfSpace reports whether a member has no errors other than NOSPACE alarms.
 func onlyOutOfSpace(etcd talos.EtcdObservation) bool {
 	return len(etcd.Errors) <= len(etcd.Alarms) && !slices.ContainsFunc(etcd.Alarms, func(a talos.EtcdAlarm) bool { return a.Kind != "NOSPACE" })
 }
@@ -158,13 +158,13 @@ func (v EtcdView) Voters() int {
 	return voters
 }
 
-// Holds says whether the machine stands behind any member, a learner too.
+// Holds reports whether the machine is a voter or a learner.
 func (v EtcdView) Holds(name string) bool {
 	_, is := v.Member[name]
 	return is
 }
 
-// MayHold says whether a member is the machine's, or is one that no machine explains; it names the member.
+// MayHold describes a member that belongs to the machine or to no known machine, if there is one.
 func (v EtcdView) MayHold(name string) (member string, may bool) {
 	for _, m := range v.Members {
 		if on := v.Machine[m.ID]; on == "" || on == name {
@@ -174,7 +174,7 @@ func (v EtcdView) MayHold(name string) (member string, may bool) {
 	return "", false
 }
 
-// IsVoter says whether the machine is a voting member.
+// IsVoter reports whether the machine is a voting member.
 func (v EtcdView) IsVoter(name string) bool {
 	m, ok := v.Member[name]
 	return ok && !m.Learner
@@ -194,8 +194,8 @@ func SameMembers(a, b []talos.EtcdMember) bool {
 	return true
 }
 
-// machineOf finds the machine behind a member: the one that says so itself, else the one at its address, else the one that the state
-// remembers, else the one of its name.
+// machineOf returns the machine that runs a member. It matches by reported member ID, then address,
+// then recorded member ID, then hostname.
 func machineOf(in *Input, names []string, member talos.EtcdMember) string {
 	for _, name := range names {
 		if seen, ok := in.Observed(name); ok && seen.Etcd.MemberID == member.ID {
@@ -221,7 +221,7 @@ func machineOf(in *Input, names []string, member talos.EtcdMember) string {
 	return ""
 }
 
-// ControlPlaneNames are the control planes in Git and those that only the state knows, sorted.
+// ControlPlaneNames returns the sorted names of the control planes in Git or the state.
 func ControlPlaneNames(in *Input) []string {
 	var names []string
 	for _, m := range in.Cluster.Machines {
@@ -238,13 +238,13 @@ func ControlPlaneNames(in *Input) []string {
 	return names
 }
 
-// ownMember is the member ID that the machine itself reports; zero when it doesn't.
+// ownMember returns the member ID that the machine reports, or zero.
 func (in *Input) ownMember(name string) uint64 {
 	seen, _ := in.Observed(name)
 	return seen.Etcd.MemberID
 }
 
-// Addresses are all that is known to lead to a machine.
+// Addresses returns all known addresses of a machine.
 func (in *Input) Addresses(name string) []string {
 	var list []string
 	if m := in.Cluster.Machine(name); m != nil {
@@ -258,8 +258,8 @@ func (in *Input) Addresses(name string) []string {
 	return list
 }
 
-// Hostname is what the machine is called in etcd and Kubernetes: what it reports, else what the state remembers, else what
-// Git says.
+// Hostname returns the machine's name in etcd and Kubernetes. It prefers the reported name, then
+// the state, then Git.
 func (in *Input) Hostname(name string) string {
 	if seen, ok := in.Observed(name); ok && seen.Hostname != "" && seen.Mode == talos.ModeConfigured {
 		return seen.Hostname
@@ -273,8 +273,8 @@ func (in *Input) Hostname(name string) string {
 	return ""
 }
 
-// Observed gives what is known of a machine, and whether the machine that answered is the one that was meant. Where it isn't,
-// everything is unknown.
+// Observed returns a machine's observation. It returns the zero value and false unless the machine
+// responded with the expected UUID.
 func (in *Input) Observed(name string) (Seen, bool) {
 	seen, looked := in.Seen[name]
 	if !looked {
@@ -311,7 +311,7 @@ func QuorumWithoutMember(v EtcdView, id uint64) string {
 	return ""
 }
 
-// DescribeMember is a member as a fact: what it is must not have changed when the call goes out.
+// DescribeMember formats a member as a fact that must still hold when the call is sent.
 func DescribeMember(m talos.EtcdMember) string {
 	kind := "voter"
 	if m.Learner {
@@ -320,13 +320,13 @@ func DescribeMember(m talos.EtcdMember) string {
 	return fmt.Sprintf("%s %q", kind, m.Name)
 }
 
-// Unidentified says whether something answers where a machine should be and doesn't say which machine it is.
+// Unidentified reports whether the machine's endpoint responds without a UUID.
 func (in *Input) Unidentified(name string) bool {
 	seen, looked := in.Seen[name]
 	return looked && seen.Mode != talos.ModeUnknown && seen.UUID == ""
 }
 
-// CountMembers is "2 of 3 etcd members are healthy".
+// CountMembers returns a summary such as "2 of 3 etcd members are healthy".
 func CountMembers(v EtcdView) string {
 	if !v.Known {
 		return "how many etcd members are healthy is not known"
@@ -335,7 +335,8 @@ func CountMembers(v EtcdView) string {
 	return fmt.Sprintf("%d of %d etcd members are healthy", healthy, voters)
 }
 
-// QuorumWithout says why etcd would lose its quorum while a machine is away; empty when it wouldn't, or has that one member only.
+// QuorumWithout returns why etcd would lose quorum without a machine, or "". A sole voter is
+// exempt.
 func QuorumWithout(v EtcdView, name string) string {
 	if !v.Known || !v.IsVoter(name) {
 		return ""

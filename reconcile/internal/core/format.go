@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// FormatDuration is a duration for people: 10m instead of 10m0s.
+// FormatDuration omits trailing zero units: 10m instead of 10m0s.
 func FormatDuration(d time.Duration) string {
 	text := d.String()
 	if strings.HasSuffix(text, "m0s") {
@@ -21,7 +21,7 @@ func FormatDuration(d time.Duration) string {
 	return text
 }
 
-// PartitionOf reads what was found on a disk: the label of a partition, empty for anything else, and whether something is on it.
+// PartitionOf returns the partition label in a disk content entry, or "", and whether it has data.
 func PartitionOf(content string) (label string, holds bool) {
 	if words := strings.Fields(content); len(words) > 1 && words[0] == "partition" {
 		return words[1], len(words) > 2
@@ -43,7 +43,7 @@ func YesNo(b bool) string {
 	return "no"
 }
 
-// StartedFact is when a service last began to run, as a fact.
+// StartedFact formats a service's state and start time as a fact.
 func StartedFact(services []talos.Service, id string) string {
 	service, is := talos.ServiceNamed(services, id)
 	if !is {

@@ -9,8 +9,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// RunsReady reports whether every component is ready in this observation. Use it to decide what
-// is available now. To report success, use unhealthy, which also requires the quiet period.
+// RunsReady reports whether every component is ready in this observation. Use it to decide what is
+// available now. To report success, use Unhealthy, which also requires the quiet period.
 func RunsReady(seen Seen) bool { return len(health.Check(seen.Observation)) == 0 }
 
 // Unhealthy returns why a machine is not healthy, or "" if it is.

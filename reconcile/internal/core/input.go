@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Cluster is what one revision wants of one cluster. Machines are sorted by name.
+// Cluster is the desired state of a cluster at one revision. Machines are sorted by name.
 type Cluster struct {
 	Object   *schema.TalosCluster
 	Machines []*schema.TalosMachine
@@ -22,10 +22,9 @@ type Cluster struct {
 	Commit   string
 }
 
-// Name is the cluster's name.
 func (c Cluster) Name() string { return c.Object.Metadata.Name }
 
-// Machine gives the machine with that name, or nil.
+// Machine returns the named machine, or nil.
 func (c Cluster) Machine(name string) *schema.TalosMachine {
 	at, found := slices.BinarySearchFunc(c.Machines, name, func(m *schema.TalosMachine, name string) int {
 		return strings.Compare(m.Metadata.Name, name)
@@ -36,7 +35,7 @@ func (c Cluster) Machine(name string) *schema.TalosMachine {
 	return c.Machines[at]
 }
 
-// Seen is what one pass knows of one machine: what it showed, and how that compares with what it should run.
+// Seen is a machine's observation in one pass and its comparison with the desired config.
 type Seen struct {
 	talos.Observation
 	Config ConfigView
@@ -44,13 +43,15 @@ type Seen struct {
 	Previous *ConfigView
 }
 
-// ConfigView compares a machine's configs with the one it should run. Digests are SHA-256 (hex) of the canonical form.
+// ConfigView compares a machine's configs with the desired one. Digests are the hex SHA-256 of the
+// canonical form.
 type ConfigView struct {
-	// Problem is why the wanted config can't be rendered. Empty when it can.
+	// Problem is why the desired config cannot be rendered, or "".
 	Problem string
 	// Wanted, Active and Persistent are digests; empty when not known.
 	Wanted, Active, Persistent string
-	// Diff is the redacted difference from active to wanted; empty when there is none. BareSame is that there is none but Ichor's own mark.
+	// Diff is the redacted diff from active to desired. BareSame is set if they match apart from
+	// the ownership mark.
 	Diff     string
 	BareSame bool
 	// NeedsReboot reports whether the change takes effect only at a boot, and Why names the fields.
@@ -60,60 +61,58 @@ type ConfigView struct {
 	Deferred string
 	// Unsafe is why the desired config must not be applied to this machine.
 	Unsafe string
-	// Owner is the state's mark that the active config bears; empty when none.
+	// Owner is the ownership mark in the active config, or "".
 	Owner string
-	// Upgrade names a version that Git wants and the machine doesn't run: "Kubernetes v1.36.1 to v1.36.2".
+	// Upgrade describes a pending version change: "Kubernetes v1.36.1 to v1.36.2".
 	Upgrade string
-	// DiskProblem is why the first install would be refused: the disk isn't there, or holds something. Disk is the one chosen.
+	// Disk is the install disk. DiskProblem is set if it is missing or not empty.
 	Disk, DiskProblem string
 }
 
-// Listing is what the destinations of a cluster's backups hold.
+// Listing is the content of a cluster's backup destinations.
 type Listing struct {
 	// Snapshots and Markers are names, by backup.
 	Snapshots, Markers map[string][]string
-	// Problem is why a destination could not be listed, by backup. Such a destination may hold anything.
+	// Problem holds listing errors by backup. Such a destination may contain anything.
 	Problem map[string]string
 }
 
-// Input is everything that a decision is made of.
+// Input is everything that a decision depends on.
 type Input struct {
 	Cluster Cluster
-	// State is what is remembered. Decide never changes it.
+	// State is the stored state. Decide never modifies it.
 	State *statefile.State
-	// Seen holds one entry for each machine that was looked at, by name. A machine without one was not.
+	// Seen holds the machines probed in this pass, by name.
 	Seen map[string]Seen
 	// Backups is nil when the destinations were not listed in this pass.
 	Backups *Listing
-	// Kubernetes is nil when the Kubernetes API was not looked at in this pass.
-	Kubernetes *KubernetesView
-	// wantKubernetes is set by what would need a look at the Kubernetes API.
+	// Kubernetes is nil if the Kubernetes API was not queried in this pass.
+	Kubernetes     *KubernetesView
 	wantKubernetes bool
-	// Operations is nil where signed operations are none of the decision's business.
+	// Operations is nil if the decision should ignore signed operations.
 	Operations *Operations
 	// turn names the operation that comes before any other change.
 	turn string
 	Now  time.Time
-	// WriterAge is how long this process has been the writer, by a clock that nobody sets; nil: as State.Writer.Since says.
+	// WriterAge is the monotonic time since the takeover. If nil, State.Writer.Since is used.
 	WriterAge *time.Duration
-	// ages are how long this process has known of each moment of the state; nil: as Now says.
+	// ages holds the monotonic age of each moment in the state. If nil, Now is used.
 	ages   map[timeMark]momentAge
 	Timing Timing
-	// TrustedNetworks are those in which a machine in maintenance mode gets its first config without a fingerprint.
+	// TrustedNetworks are the networks in which a first config requires no fingerprint.
 	TrustedNetworks []netip.Prefix
-	// Mark is the hash of the state's location that managed machines bear.
+	// Mark is the ownership mark on managed machines: a hash of the state's location.
 	Mark string
-	// Deferred are machines whose first config or Node update failed a moment ago, and why: the others come first.
+	// Deferred holds recent first config and Node update errors by machine. Others go first.
 	Deferred map[string]string
-	// Restore is what the last step of a restore left; nil where this process made none.
+	// Restore is the result of the last restore step, or nil if this process ran none.
 	Restore *RestoreView
-	// NodeName and LocalAddresses tell the machine that the agent runs on, RecoverFlags is what 'ichor restore --recover-cluster' needs
-	// besides, as this agent was given it.
+	// NodeName and LocalAddresses identify the agent's own machine. RecoverFlags are the agent's
+	// flags that 'ichor restore --recover-cluster' also needs.
 	NodeName       string
 	LocalAddresses []string
 	RecoverFlags   string
-	// aside are workers that a forecast looks at later.
-	aside AsideWorkers
+	aside          AsideWorkers
 }
 
 // RequestKubernetes asks for the decision to be repeated with Input.Kubernetes set.
@@ -136,7 +135,7 @@ func (in *Input) Aside() *AsideWorkers { return &in.aside }
 
 func (in *Input) Timestamp() time.Time { return Stamp(in.Now) }
 
-// TimeAsWriter is how long the present writer has been that.
+// TimeAsWriter returns the time since the current writer took over.
 func (in *Input) TimeAsWriter(s *statefile.State) time.Duration {
 	if in.WriterAge != nil {
 		return *in.WriterAge
@@ -144,7 +143,7 @@ func (in *Input) TimeAsWriter(s *statefile.State) time.Duration {
 	return in.Now.Sub(s.Writer.Since)
 }
 
-// Stamp is a time in the form in which the state keeps it.
+// Stamp normalizes a time to the form stored in the state.
 func Stamp(t time.Time) time.Time { return t.UTC().Round(0).Truncate(time.Millisecond) }
 
 func (in *Input) Record(name string) *statefile.MachineState {
@@ -156,7 +155,7 @@ func (in *Input) Record(name string) *statefile.MachineState {
 
 func IsControlPlane(m *schema.TalosMachine) bool { return m.Spec.Role == schema.RoleControlPlane }
 
-// Host is the address part of an endpoint.
+// Host returns an endpoint without its port.
 func Host(endpoint string) string {
 	if h, _, err := net.SplitHostPort(endpoint); err == nil {
 		return h
@@ -164,7 +163,7 @@ func Host(endpoint string) string {
 	return strings.Trim(endpoint, "[]")
 }
 
-// MemberHosts are the addresses in a member's peer URLs.
+// MemberHosts returns the hosts in a member's peer URLs.
 func MemberHosts(m talos.EtcdMember) []string {
 	var hosts []string
 	for _, u := range m.PeerURLs {
@@ -179,7 +178,7 @@ func MemberHosts(m talos.EtcdMember) []string {
 
 func HexID(id uint64) string { return strconv.FormatUint(id, 16) }
 
-// Paused gives the reason why a cluster or machine is left alone, and whether it is.
+// Paused returns the pause reason of a cluster or machine, and whether it is paused.
 func Paused(meta schema.ObjectMeta) (string, bool) {
 	reason, is := meta.Annotations[schema.AnnotationPaused]
 	return reason, is
@@ -189,7 +188,7 @@ func ContainsAny(list, wanted []string) bool {
 	return slices.ContainsFunc(list, func(s string) bool { return slices.Contains(wanted, s) })
 }
 
-// MemberKey reads a key of State.Joins: a member's hex ID. Keys that name a machine give false.
+// MemberKey parses a State.Joins key as a hex member ID. It returns false for machine keys.
 func MemberKey(key string) (uint64, bool) {
 	id, err := strconv.ParseUint(key, 16, 64)
 	return id, err == nil
@@ -200,7 +199,7 @@ func SortMachines(machines []*schema.TalosMachine) {
 	slices.SortFunc(machines, func(a, b *schema.TalosMachine) int { return strings.Compare(a.Metadata.Name, b.Metadata.Name) })
 }
 
-// names are the machines in Git and those that only the state knows, sorted.
+// names returns the sorted names of the machines in Git or the state.
 func (in *Input) names() []string {
 	var names []string
 	for _, m := range in.Cluster.Machines {
@@ -215,7 +214,7 @@ func (in *Input) names() []string {
 	return names
 }
 
-// UUID is the UUID of a machine by Git, else by the state.
+// UUID returns a machine's UUID from Git, falling back to the state.
 func (in *Input) UUID(name string) string {
 	if m := in.Cluster.Machine(name); m != nil {
 		return m.Spec.UUID
@@ -230,13 +229,14 @@ func (in *Input) Endpoint(name string) string {
 	return in.Record(name).Address
 }
 
-// nodeIs says whether the Node that the agent runs on bears one of these names.
+// nodeIs reports whether the agent's Node has one of the names.
 func (in *Input) nodeIs(names ...string) bool {
 	return in.NodeName != "" && slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, in.NodeName) })
 }
 
-// OwnMachine is the machine that the agent runs on; empty where it is none of the cluster's. Git's word goes before what machines say of
-// themselves, and a control plane's before a worker's: a worker that was broken into must not hide from the agent that it would wipe itself.
+// OwnMachine returns the machine that the agent runs on, or "". Git takes precedence over what
+// machines report, and control planes over workers, so that a compromised worker cannot trick the
+// agent into wiping its own machine.
 func OwnMachine(in *Input) string {
 	for _, m := range in.Cluster.Machines {
 		if in.nodeIs(m.Metadata.Name, m.Spec.Hostname, Host(m.Spec.Endpoint)) || slices.Contains(in.LocalAddresses, Host(m.Spec.Endpoint)) {
@@ -260,7 +260,7 @@ func OwnMachine(in *Input) string {
 	return worker
 }
 
-// Targets are the machines that a look at a cluster is for: those in Git, and those that only the state knows.
+// Targets returns the machines to observe: those in Git, and unremoved ones in the state.
 func Targets(c Cluster, s *statefile.State) []talos.Target {
 	var targets []talos.Target
 	for _, m := range c.Machines {

@@ -8,12 +8,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// DrainKey tells one drain of a machine from another: what was left of an earlier one says nothing.
+// DrainKey identifies one drain of a machine, so that results of earlier drains are ignored.
 func DrainKey(machine string, e *statefile.Evacuation) string {
 	return machine + " for " + e.Owner + " since " + e.Since.Format(time.RFC3339Nano)
 }
 
-// CordonedNode finds the Node of an evacuation, and the machine's name: Git may have given it another one meanwhile, or none.
+// CordonedNode returns a drain's Node and machine name. Git may have renamed or dropped the
+// machine.
 func CordonedNode(v *KubernetesView, machine string, e *statefile.Evacuation) (node kube.Node, name string, known bool) {
 	for name, node := range v.Nodes {
 		if node.UID == e.NodeUID && node.UID != "" {
@@ -29,8 +30,8 @@ func CordonedNode(v *KubernetesView, machine string, e *statefile.Evacuation) (n
 	return node, machine, known
 }
 
-// MatchNodes finds the machine behind each Node. What a machine says that it is called counts only where Git says it too, or where the Node lies
-// at the address in Git.
+// MatchNodes matches Nodes to machines. A reported hostname counts only if Git declares it too, or
+// if the Node has the address in Git.
 func MatchNodes(v *KubernetesView, in *Input, nodes []kube.Node) {
 	var machines []kube.Identity
 	for _, name := range in.names() {
@@ -46,21 +47,21 @@ func MatchNodes(v *KubernetesView, in *Input, nodes []kube.Node) {
 	v.Nodes, v.Strangers, v.Doubts = kube.Match(machines, nodes)
 }
 
-// KubernetesView is what one look at a cluster's Kubernetes API showed.
+// KubernetesView is one observation of a cluster's Kubernetes API.
 type KubernetesView struct {
-	// Problem is why it could not be read; empty when it was.
+	// Problem is why the API could not be read, or "".
 	Problem string
-	// Nodes are the Node objects by the machine's name in Git (matched by what the machine says of itself), Strangers the rest.
+	// Nodes holds the matched Nodes by machine name, and Strangers the unmatched ones.
 	Nodes     map[string]kube.Node
 	Strangers []kube.Node
-	// Doubts say of machines without a Node why it isn't known that they have none.
+	// Doubts explains, by machine, why an unmatched machine may still have a Node.
 	Doubts map[string]string
-	// Drain is what the last round of the drain DrainOf (drainKey) left; nil before the first in this process.
+	// Drain is this process's last eviction result, or nil. DrainOf is its DrainKey.
 	Drain   *kube.Drain
 	DrainOf string
 }
 
-// NodeOf is a machine's Node as it was last looked at.
+// NodeOf returns a machine's last observed Node.
 func NodeOf(in *Input, machine string) (kube.Node, bool) {
 	if in.Kubernetes == nil {
 		return kube.Node{}, false

@@ -8,14 +8,14 @@ import (
 
 const LockBootstrap = "bootstrap"
 
-// OwnLock says whether the lock is one of those that the agent's own acts take.
+// OwnLock reports whether the lock belongs to one of the agent's procedures.
 func OwnLock(l *statefile.Lock) bool {
 	return slices.Contains([]string{LockRollout, LockJoins, LockBootstrap}, l.Holder) || IsOperationLock(l)
 }
 
 const LockRollout = "rollout"
 
-// ReleaseLock gives the cluster lock back if the holder has it.
+// ReleaseLock releases the cluster lock if holder has it.
 func ReleaseLock(next *statefile.State, holder string) {
 	if next.Lock != nil && next.Lock.Holder == holder {
 		next.Lock = nil

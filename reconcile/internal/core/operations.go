@@ -13,85 +13,87 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Where an operation's file was seen.
+// Sources of operation files.
 const (
 	SourceGit   = "git"
 	SourceInbox = "inbox"
 )
 
-// lockOperation begins the holder of the cluster lock while an operation has it; the first 12 digits of its digest follow.
+// lockOperation and the first 12 digits of an operation's digest form its lock holder name.
 const lockOperation = "operation:"
 
-// Operations is what one pass knows of operations besides the state.
+// Operations is a pass's input about operations, apart from the state.
 type Operations struct {
-	// Signers are who may sign. Nil: Problem says why nobody may.
+	// Signers are the allowed signers. If nil, Problem explains why.
 	Signers *operation.AllowedSigners
 	Problem string
-	// Unread says that there are allowed signers, and that they can't be read at the moment.
+	// Unread is set if allowed signers are configured but currently unreadable.
 	Unread bool
-	// Commit is the newest revision, in which the files of Git were found, acted on or not. Stale says that it may not be the newest,
-	// since the repository, or the inbox, could not be read.
+	// Commit is the newest revision, applied or not, and the source of the files from Git. Stale is
+	// set if the repository or inbox could not be read, so the files may be outdated.
 	Commit string
 	Stale  string
-	// Files are all operation files of this cluster. Gone are those of accepted operations that are no longer where they were seen.
+	// Files are the cluster's operation files. Gone marks accepted ones that have disappeared.
 	Files []Submitted
 	Gone  map[string]bool
-	// Nonce is random, for what this pass begins.
+	// Nonce is a random value for operations that this pass starts.
 	Nonce string
-	// Skew is how far this machine's clock is from that of the state's store; it is behind where negative.
+	// Skew is the local clock minus the state backend's clock.
 	Skew time.Duration
-	// RunExisting names operations that are run although they were there when a lost state was made anew.
+	// RunExisting names operations to run although they predate a recreated state.
 	RunExisting map[string]bool
-	// What this process found out of operations, by digest. Begun are the nonces of those whose audit/once object it made, Taken why
-	// that can't be had. Judged are those of which it verified the signature: what the state says of that may be somebody else's word.
+	// These hold this process's results by digest. Begun has the nonces of the audit/once objects
+	// it created, and Taken why a claim was denied. Judged marks the signatures it verified itself,
+	// because the state's record may come from another writer.
 	Begun, Taken map[string]string
 	Judged       map[string]bool
-	// Unbegun is why the audit/once object can't be made, where waiting doesn't help, by unbegun.
+	// Unbegun holds permanent errors from creating audit/once objects, by StartKey.
 	Unbegun map[string]string
-	// Refused are verdicts to which this process came before, by Submitted.key: about the same bytes, against the same Signers.
+	// Refused caches refusals of the same bytes against the same Signers, by FileKey.
 	Refused map[string]*operation.Refusal
 }
 
-// StartKey names an operation that could not begin, until it is resumed.
+// StartKey identifies one attempt to start an operation. A resumed operation has a new key.
 func StartKey(digest string, pause int) string { return fmt.Sprint(digest, " ", pause) }
 
-// Submitted is an operation file as it was found.
+// Submitted is an unverified operation file.
 type Submitted struct {
-	// Source is "git" or "inbox", File the path or the key there.
+	// Source is SourceGit or SourceInbox, and File the path or key there.
 	Source, File    string
 	Data, Signature []byte
-	// Digest is of Data.
+	// Digest is the digest of Data.
 	Digest string
-	// Kind is the operation's, and ExpiresAt its, where they can be read.
+	// Kind and ExpiresAt are set if they could be parsed.
 	Kind      schema.OperationKind
 	ExpiresAt time.Time
 }
 
-// FileBase is the file's name without its folder.
+// FileBase returns the file's printable base name.
 func FileBase(s Submitted) string { return BaseOf(s.File) }
 
 func BaseOf(file string) string { return printable.Text(path.Base(file)) }
 
-// FileKey tells files apart by all that a verdict on their bytes and signatures rests on.
+// FileKey identifies a file by all that verification depends on: content, signature and name.
 func FileKey(s Submitted) string {
 	return s.Digest + " " + operation.Digest(s.Signature) + " " + FileBase(s)
 }
 
-// FileName is the file as it stands in the state, where nothing that acts on terminals does.
+// FileName returns the file's name as stored in the state, without terminal control characters.
 func FileName(s Submitted) string { return printable.Text(s.File) }
 
-// FileLocation is where a file is, for Operations.Gone.
+// FileLocation returns a file's key in Operations.Gone.
 func FileLocation(source, file string) string { return source + " " + file }
 
-// OperationLock is the holder of the cluster lock while this operation has it.
+// OperationLock returns the name under which an operation holds the cluster lock.
 func OperationLock(digest string) string { return lockOperation + digest[:min(12, len(digest))] }
 
-// IsOperationLock says whether an operation holds the lock.
+// IsOperationLock reports whether an operation holds the lock.
 func IsOperationLock(l *statefile.Lock) bool {
 	return l != nil && strings.HasPrefix(l.Holder, lockOperation)
 }
 
-// AcceptedOperation gives the operation with that digest that was accepted, or nil: a copy of its file under another name never was.
+// AcceptedOperation returns the accepted operation with the digest, or nil. Copies of its file
+// under other names are never accepted.
 func AcceptedOperation(s *statefile.State, digest string) *statefile.OperationState {
 	for _, op := range s.Operations {
 		if op.Digest == digest && !op.AcceptedAt.IsZero() {
@@ -101,7 +103,7 @@ func AcceptedOperation(s *statefile.State, digest string) *statefile.OperationSt
 	return nil
 }
 
-// RecordOfFile gives what is remembered of a file, or nil.
+// RecordOfFile returns the state's record of a file, or nil.
 func RecordOfFile(s *statefile.State, f Submitted) *statefile.OperationState {
 	for _, op := range s.Operations {
 		if op.Digest == f.Digest && BaseOf(op.File) == FileBase(f) {
@@ -111,7 +113,7 @@ func RecordOfFile(s *statefile.State, f Submitted) *statefile.OperationState {
 	return nil
 }
 
-// cloneOperations copies what is remembered of operations deeply enough for a decision to change it.
+// cloneOperations copies the records deeply enough for a decision to change them.
 func cloneOperations(list []*statefile.OperationState) []*statefile.OperationState {
 	if list == nil {
 		return nil
@@ -132,14 +134,14 @@ func cloneOperations(list []*statefile.OperationState) []*statefile.OperationSta
 	return copied
 }
 
-// OperatedOn says whether an operation on a machine was begun and isn't over: what is remembered of the machine is needed to its end.
+// OperatedOn reports whether a running or paused operation still needs the machine's record.
 func OperatedOn(s *statefile.State, name string) bool {
 	return slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
 		return op.Target == name && (op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationPaused)
 	})
 }
 
-// Removing is the operation that is removing a machine and has taken it out of etcd, or has begun to wipe it; nil when none does.
+// Removing returns the active removal that took a machine out of etcd or started its wipe, or nil.
 func Removing(s *statefile.State, name string) *statefile.OperationState {
 	for _, op := range s.Operations {
 		if op.Target == name && op.Action == schema.ActionRemove && !op.Phase.Over() && (op.Left || op.Sent[string(ActResetMachine)] > 0) {
@@ -149,7 +151,7 @@ func Removing(s *statefile.State, name string) *statefile.OperationState {
 	return nil
 }
 
-// Restoring is the operation of a restore that is under way, or was broken off past its marker; nil where there is none.
+// Restoring returns the restore that is running, or paused after writing its marker, or nil.
 func Restoring(s *statefile.State) *statefile.OperationState {
 	for _, op := range s.Operations {
 		begun := op.Phase == statefile.OperationRunning && op.Once || op.Marked && op.Phase == statefile.OperationPaused

@@ -8,15 +8,15 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// BackupOrder is a snapshot that an operation asks for; the keeper of the cluster's backups takes it.
+// BackupOrder is an operation's snapshot request to the backup controller.
 type BackupOrder struct {
 	Backup string
-	// Digest is the operation's.
+	// Digest identifies the operation.
 	Digest string
 	At     time.Time
 }
 
-// RecordBackupOrder puts a snapshot that is asked for where the keeper of the backups finds it; errStale where another one is asked for.
+// RecordBackupOrder records the request in s. It returns ErrStale if another one is pending.
 func RecordBackupOrder(o BackupOrder, s *statefile.State) error {
 	memory := s.Backups[o.Backup]
 	if memory == nil {
@@ -33,43 +33,45 @@ func RecordBackupOrder(o BackupOrder, s *statefile.State) error {
 	return nil
 }
 
-// RestoreOrder asks for the next step of a restore, whose marker says how far it is. The rest says how it begins.
+// RestoreOrder requests the next step of a restore. The restore's marker tracks its progress.
 type RestoreOrder struct {
-	// Digest is the operation's, Pause the number of its pauses so far.
+	// Digest identifies the operation, and Pause counts its pauses.
 	Digest string
 	Pause  int
 	Spec   schema.RestoreOperation
-	// Marked says that the marker was written: then it is gone on from, and nothing is begun anew.
+	// Marked is set once the marker is written. The restore then resumes and never restarts.
 	Marked bool
-	// Refuse says why no restore may begin now: one whose marker stands already is gone on with all the same. Empty where one may.
+	// Refuse is why no restore may start, or "". One that already has a marker still continues.
 	Refuse string
-	// Cancel says that a person had it cancelled.
+	// Cancel is set if a user cancelled the restore.
 	Cancel bool
-	// Machines are the control planes. Target recovers. Holder keeps the old etcd until the others left it; empty where all are wiped.
+	// Machines are the control planes. Target recovers the snapshot. Holder keeps the old etcd
+	// until the others have left it, and is "" if all are wiped.
 	Machines       []recovery.Machine
 	Target, Holder string
-	// Workers are the other machines whose kubelets live through it.
+	// Workers are the other machines, whose kubelets keep running during the restore.
 	Workers []recovery.Machine
-	// Own is the control plane that the agent runs on; empty where it is none of them.
+	// Own is the control plane that the agent runs on, or "".
 	Own string
-	// Watch only asks whether a paused restore was finished by hand.
+	// Watch only checks whether a paused restore was finished manually.
 	Watch bool
 }
 
-// RestoreView is what the last step of a restore left in this process.
+// RestoreView is the result of the last restore step in this process.
 type RestoreView struct {
 	Digest string
 	Pause  int
-	// Marked says that the marker is written, Done that its restore is over.
+	// Marked is set once the marker is written, and Done once its restore has ended.
 	Marked, Done bool
-	// Undo is what a cancel would do; Cancelled says that it was one that ended it. Cordons are those that it could not lift, by machine.
+	// Undo is what cancelling would do.
 	Undo recovery.Undo
-	// Restored is set once a restore that replaced the etcd is over.
+	// Restored is set once a restore that replaced etcd has ended. Cancelled is set if a
+	// cancellation ended it. Cordons holds the machines that it could not uncordon.
 	Restored  *statefile.RestoreRecord
 	Cancelled bool
 	Cordons   map[string]statefile.Evacuation
-	// Step is the marker's phase, Say what is done or waited for.
+	// Step is the marker's phase, and Say the progress message.
 	Step, Say string
-	// Problem is why it can't go on by itself, with the way out.
+	// Problem is why the restore cannot continue, with the remedy.
 	Problem string
 }

@@ -48,19 +48,19 @@ func clonePointer[T any](p *T) *T {
 	return &copied
 }
 
-// ErrStale says that the state is no longer the one that was decided on.
+// ErrStale means that the state has changed since the decision.
 var ErrStale = errors.New("the state changed since this was decided; it is decided anew")
 
-// MachineKey is the key under which mending of a machine that is no member is kept.
+// MachineKey returns the State.Joins key for repairing a machine that is not an etcd member.
 func MachineKey(name string) string { return "machine/" + name }
 
-// Idle says whether a plan leaves everything as it is.
+// Idle reports whether a plan changes nothing.
 func Idle(p Plan, state *statefile.State) bool {
 	return len(p.Actions) == 0 && len(p.Begin) == 0 && len(p.Backups) == 0 && p.Restore == nil && p.Resolved == nil && !p.Busy && SameState(state, p.Next)
 }
 
-// SameState says whether two states agree in everything a decision rests on. What each write moves by itself is left out, and so is
-// what is remembered of backups, which are kept beside the passes.
+// SameState reports whether two states are equal for a decision. It ignores fields that every write
+// updates, and backup records, which are maintained outside of passes.
 func SameState(a, b *statefile.State) bool {
 	left, right := *a, *b
 	for _, s := range []*statefile.State{&left, &right} {

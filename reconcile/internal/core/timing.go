@@ -7,18 +7,18 @@ import (
 	"ichor.maesh.dev/internal/health"
 )
 
-// Timing holds every duration that a decision or the gate rests on. Talos's own constants are behind most of them: it
-// promotes learners for 10 minutes and loops 30 minutes to join. docs/decisions.md explains each.
+// Timing holds the durations that decisions and the gate use. Most derive from Talos, which retries
+// learner promotion for 10 minutes and joining for 30. See docs/decisions.md.
 type Timing struct {
-	// LearnerGrace is how long a learner may wait for its promotion; Talos gives up after 10 minutes.
+	// LearnerGrace is how long a learner may wait for promotion.
 	LearnerGrace time.Duration
 	// NamelessGrace is how long a member may stay without a name, which it gets when it starts.
 	NamelessGrace time.Duration
-	// MendCap is after how long a mending act that shows no effect makes its machine not Ready.
+	// MendCap is how long a repair may show no effect before it is reported as failed.
 	MendCap time.Duration
-	// WriterQuiet is how long a new writer waits before it believes that an intent it found can't be sent any more.
+	// WriterQuiet is how long a new writer waits until an inherited intent can no longer be sent.
 	WriterQuiet time.Duration
-	// BootstrapQuiet is how long a target must stay without data before its bootstrap may be asked for again.
+	// BootstrapQuiet is how long a target must have no etcd data before a bootstrap is retried.
 	BootstrapQuiet time.Duration
 	// TryTimeout is how long a tried config lives before the node reverts it.
 	TryTimeout time.Duration
@@ -29,32 +29,32 @@ type Timing struct {
 	Quiet time.Duration
 	// ComeBack is how long a machine may take to be Ready again after a change.
 	ComeBack time.Duration
-	// Return is how long a machine may take to come back from what a signed operation asked of it.
+	// Return is how long a machine may take to come back during a signed operation.
 	Return time.Duration
-	// Silent is how long the API of a machine that was shut down must give no answer before it may count as off.
+	// Silent is how long a machine must be unreachable after a shutdown to count as off.
 	Silent time.Duration
-	// Wiped is after how long without an answer a machine counts as powered off after a reset: what it wiped is not seen then.
+	// Wiped is the same for a reset that powers off, whose wipe cannot be observed.
 	Wiped time.Duration
-	// Patience is how long an operation waits for what should be so already, before it pauses.
+	// Patience is how long an operation waits for a precondition before it pauses.
 	Patience time.Duration
-	// ServiceQuiet is how soon after the restart of a service a machine may count as Ready: its Node says so for a while whatever happens.
+	// ServiceQuiet is the minimum wait after a service restart, because Node readiness lags.
 	ServiceQuiet time.Duration
 	// Retry is the pause after a call that was refused.
 	Retry time.Duration
-	// Busy and Steady are the pauses between two passes: while something is under way, and when nothing is. A cluster with
-	// held machines is never looked at less often than Held.
+	// Busy and Steady are the intervals between passes with and without work in progress. Held is
+	// the maximum interval for a cluster with held machines.
 	Busy, Steady, Held time.Duration
-	// Inbox is how often operations that are given without Git are looked for: who puts one there says so in one place for all clusters.
-	// InboxList is how often the inbox itself is listed where nobody says so.
+	// Inbox is the polling interval of the inbox notification, which all clusters share. InboxList
+	// is how often the inbox is listed without a notification.
 	Inbox, InboxList time.Duration
-	// Reread is how old what is known of a state may be for a pass that then finds nothing to do. Whatever is done rests on what
-	// the store says at that moment.
+	// Reread is the maximum age of the cached state for an idle pass. Actions always use the
+	// current stored state.
 	Reread time.Duration
-	// Observe bounds one look at one machine; Call one mutating call, Defragment that of a defragmentation.
+	// Timeouts for observing one machine, for a mutating call and for a defragmentation.
 	Observe, Call, Defragment time.Duration
 }
 
-// DefaultTiming is what agents use.
+// DefaultTiming returns the durations that agents use.
 func DefaultTiming() Timing {
 	return Timing{
 		LearnerGrace:    12 * time.Minute,
@@ -92,9 +92,9 @@ func TryTimeout(t Timing, controlPlane bool) time.Duration {
 	return max(t.TryTimeout, cmp.Or(t.ControlPlaneTry, DefaultTiming().ControlPlaneTry))
 }
 
-// Scaled divides what rests on Talos's own constants by n, for nodes whose time runs n times as fast. The bounds of single
-// calls stay as they are, for a network is no faster, and so does what protects from another agent, which isn't either. What
-// comes down to real work, such as the start of an etcd, is never shortened below what that takes on a busy host.
+// Scaled divides the Talos-derived durations by n, for nodes whose time runs n times faster. Call
+// timeouts and guards against other agents are unchanged, since neither the network nor agents
+// speed up. Waits for real work, such as starting etcd, keep a minimum for busy hosts.
 func (t Timing) Scaled(n float64) Timing {
 	if n <= 1 {
 		return t

@@ -9,8 +9,8 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// WindowOpen says whether a window is open by this machine's clock and by that of who wrote the state last: where one of them is wrong, a machine
-// is not rebooted in the middle of the day.
+// WindowOpen reports whether a window is open by both the local clock and the last writer's, so
+// that one wrong clock cannot cause a reboot outside of a window.
 func (in *Input) WindowOpen(s *statefile.State) (open bool, next string) {
 	windows := in.Cluster.Object.Spec.Rollout.Windows
 	if behind := s.Latest.Sub(in.Now); behind > MaxClockLag {
@@ -23,7 +23,7 @@ func (in *Input) WindowOpen(s *statefile.State) (open bool, next string) {
 	return windowOpen(windows, s.Time(in.Now))
 }
 
-// windowOpen says whether one of the windows is open, and when the next one opens. A schedule that doesn't parse opens none.
+// windowOpen reports whether a window is open, or when the next opens. It skips invalid schedules.
 func windowOpen(windows []schema.Window, now time.Time) (open bool, next string) {
 	now = now.UTC()
 	var first time.Time
@@ -32,7 +32,7 @@ func windowOpen(windows []schema.Window, now time.Time) (open bool, next string)
 		if err != nil {
 			continue
 		}
-		// The latest opening before now is the first after a window's length ago, if there is one.
+		// A window is open if it started within the last Duration.
 		if began := schedule.Next(now.Add(-time.Duration(window.Duration))); !began.IsZero() && !began.After(now) {
 			return true, ""
 		}

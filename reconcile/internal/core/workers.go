@@ -11,18 +11,18 @@ func Unavailable(in *Input, m *schema.TalosMachine, drain bool) bool {
 	return !ok || !RunsReady(seen) || drain && seen.Unschedulable == talos.Yes
 }
 
-// A rollout goes machine by machine, and each decision looks at all machines, so a forecast that made each of them with all would grow with the
-// square of the machines. It follows a rollout through a part instead: the control planes, the workers whose turn comes next, and whatever
-// else may need something. The other workers are put aside meanwhile, and the decisions only count them. They are the same decisions: as soon
-// as one on the part would do nothing, all machines are back and it is made with them.
-
-// AsideWorkers are the workers that a forecast has put aside, as the decisions count them.
+// AsideWorkers holds the totals of the workers that a forecast has set aside.
+//
+// Every decision examines every machine, so forecasting a rollout would take quadratic time. A
+// forecast instead decides on the control planes, the next workers and any machine that may need
+// work, and only counts the rest. The result is the same, because a decision that does nothing on
+// the subset is repeated with all machines.
 type AsideWorkers struct {
 	Approved, Down, DownOrCordoned int
 	TakesPods                      bool
 }
 
-// Add counts a worker in.
+// Add adds a worker to the totals.
 func (c *AsideWorkers) Add(in *Input, m *schema.TalosMachine) {
 	if m.Spec.Approved && !in.Record(m.Metadata.Name).Removed {
 		c.Approved++
@@ -36,7 +36,7 @@ func (c *AsideWorkers) Add(in *Input, m *schema.TalosMachine) {
 	c.TakesPods = c.TakesPods || TakesPods(in, m)
 }
 
-// TakesPods says whether a machine is Ready and takes pods.
+// TakesPods reports whether a machine is Ready and schedulable.
 func TakesPods(in *Input, m *schema.TalosMachine) bool {
 	if IsControlPlane(m) && !in.Cluster.Object.Spec.ControlPlanesSchedulable() {
 		return false
