@@ -12,8 +12,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Adopt decides whether a configured machine is Ichor's to change, and marks it in the state when it is: it runs what Ichor
-// sent it, or it differs from what it should run by nothing but Ichor's mark. Others are compared, shown and left alone.
+// Adopt marks a configured machine as managed if it runs what Ichor sent, or matches the desired
+// config apart from the ownership mark. Otherwise it returns why the machine is left alone.
 func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
 	memory := next.Machines[name]
@@ -24,7 +24,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	}
 	if memory.Managed {
 		if view.Owner == in.Mark && CompareConfigs(next, name, view) == ConfigSame {
-			memory.TakenFrom = "" // the other Ichor may take it back, by an adopt of its own, and then it is no longer ours
+			memory.TakenFrom = "" // The other Ichor may now adopt it back.
 		}
 		return core.Verdict{}
 	}
@@ -44,7 +44,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 		"changed until nothing differs; put what it runs into Git, or let Ichor change it with ichor run-op adopt %s", name, SummarizeDiff(view.Diff), name)
 }
 
-// SummarizeDiff says in how many lines a redacted diff differs, and shows the first few.
+// SummarizeDiff returns the number of changed lines in a redacted diff, with the first few.
 func SummarizeDiff(diff string) string {
 	const shown, width = 4, 80
 	var changed []string
@@ -64,8 +64,8 @@ func SummarizeDiff(diff string) string {
 	return fmt.Sprintf(" in %d lines (%s)", len(changed), strings.Join(changed, "; "))
 }
 
-// AdoptEtcd records an etcd that is there without a bootstrap of ours, so that none is ever made beside it, and ends a
-// bootstrap of ours whose etcd answers although nobody saw it begin.
+// AdoptEtcd records an etcd that Ichor did not bootstrap, so that it never bootstraps a second. It
+// also completes Ichor's own bootstrap if etcd responds when no intent is pending.
 func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 	if next.Bootstrap != nil {
 		if next.Bootstrap.Done.IsZero() && next.Intent == nil && etcd.Known {
@@ -83,7 +83,7 @@ func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 	}
 }
 
-// Unmanaged is the verdict on a machine that the state knows and Git doesn't.
+// Unmanaged returns the verdict for a machine that is in the state but not in Git.
 func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
 	if first, uuid, aside := strings.Cut(name, steps.AsideMark); aside {
 		return core.Verdictf("Unmanaged", "the machine %s, which was %s (%s) before another one got that name, was not removed: it runs on as it is; to remove it, put "+

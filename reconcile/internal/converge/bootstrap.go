@@ -15,12 +15,12 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// LostStateRemedy is what a person does where Ichor must not bootstrap.
+// LostStateRemedy is the advice given when Ichor must not bootstrap.
 const LostStateRemedy = "bring it back from a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md), or sign a " +
 	"bootstrap of one if there is nothing to restore (ichor run-op bootstrap)"
 
-// bootstrap decides about the one Bootstrap call of a cluster's life. Every guard must hold on what was seen in this very
-// pass; whatever is unknown stops it. The machine is the oldest approved.
+// bootstrap plans the cluster's only Bootstrap call, on the earliest approved control plane. Every
+// guard must hold in this pass's observations; anything unknown blocks it.
 func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible func(string) bool,
 	says map[string]core.Verdict) (action *core.Action, waiting core.Verdict, needBackups bool) {
 	if next.Bootstrap != nil && !next.Bootstrap.Done.IsZero() {
@@ -62,8 +62,8 @@ func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible 
 	}, core.Verdictf("Bootstrapping", "etcd is about to be bootstrapped on %s", target), false
 }
 
-// BootstrapObjection decides once more, on the state that the intent is written into, whether every guard holds. A signed bootstrap is
-// one that somebody answers for, whatever speaks of a past.
+// BootstrapObjection rechecks the guards against the state that will hold the intent. A signed
+// bootstrap overrides backups that show an earlier cluster.
 func BootstrapObjection(in core.Input, state *statefile.State, signed bool) string {
 	in.State = state
 	wanted := steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in)))
@@ -80,7 +80,7 @@ func BootstrapObjection(in core.Input, state *statefile.State, signed bool) stri
 	return why
 }
 
-// CannotBootstrap gives the first guard that doesn't hold, as a sentence; empty when all do.
+// CannotBootstrap describes the first guard that fails, or returns "".
 func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, says map[string]core.Verdict) string {
 	if len(wanted) == 0 {
 		return "no control plane is approved; set spec.approved: true on one TalosMachine of role controlplane"
@@ -117,7 +117,7 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 	return otherMembers(in, next, wanted)
 }
 
-// otherMembers names a machine beside the wanted ones that is, or may be, an etcd member.
+// otherMembers describes a machine outside wanted that may be an etcd member, or returns "".
 func otherMembers(in *core.Input, next *statefile.State, wanted []string) string {
 	names := make([]string, 0, len(next.Machines))
 	for name := range next.Machines {
@@ -129,7 +129,7 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) string
 			return fmt.Sprintf("%s was an etcd member when last seen and is not among the wanted control planes", name)
 		}
 	}
-	// Whatever answers with a certificate of this cluster counts, also a machine that isn't the one declared there.
+	// Any machine with a certificate of this cluster counts, even if its UUID is unexpected.
 	for _, name := range slices.Sorted(maps.Keys(in.Seen)) {
 		seen := in.Seen[name]
 		if slices.Contains(wanted, name) || seen.Mode != talos.ModeConfigured || !mayHoldEtcd(in, name) || seen.Etcd.Data == talos.No {
@@ -154,9 +154,9 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) string
 	return ""
 }
 
-// withoutData are the control planes, wanted or not, that this Ichor configured and that were seen to hold no etcd data. One that is one too
-// many, or of which the approval was taken back, is no member either: it joins the etcd that comes, and its removal, which needs that
-// etcd, takes it out again. To wait for it to go first would be to wait for ever.
+// withoutData returns the control planes that this Ichor configured and that have no etcd data,
+// including surplus and unapproved ones. Those must not block the bootstrap: removing them requires
+// etcd, so waiting would deadlock.
 func withoutData(in *core.Input, next *statefile.State) []string {
 	return slices.DeleteFunc(core.ControlPlaneNames(in), func(name string) bool {
 		seen, ok := in.Observed(name)
@@ -167,7 +167,7 @@ func withoutData(in *core.Input, next *statefile.State) []string {
 	})
 }
 
-// mayHoldEtcd says whether what answers as a machine may be a control plane: by its own word, else by what is declared.
+// mayHoldEtcd reports whether a machine is a control plane by its reported, or else declared, role.
 func mayHoldEtcd(in *core.Input, name string) bool {
 	switch kind := in.Seen[name].MachineType; kind {
 	case "":
@@ -177,8 +177,8 @@ func mayHoldEtcd(in *core.Input, name string) bool {
 	}
 }
 
-// Explained says whether what discovery lists is one of these machines: by its addresses, since another machine may bear the same
-// name.
+// Explained reports whether a discovered member is one of the named machines. It matches by address
+// where possible, because hostnames may not be unique.
 func Explained(in *core.Input, names []string, found talos.DiscoveredMember) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		return core.ContainsAny(in.Addresses(name), found.Addresses) ||
@@ -186,7 +186,7 @@ func Explained(in *core.Input, names []string, found talos.DiscoveredMember) boo
 	})
 }
 
-// oldestApproved is the machine that is bootstrapped: first by time of approval, then by name.
+// oldestApproved returns the earliest approved machine, breaking ties by name.
 func oldestApproved(in *core.Input, names []string) string {
 	sorted := slices.Clone(names)
 	at := func(name string) time.Time { return steps.ApprovedAt(in, in.Cluster.Machine(name)) }

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// EnrollMachines decides for each machine by itself: adoption and first configs. It returns the first configs that are due.
+// EnrollMachines adopts configured machines and returns the first configs that are due.
 func EnrollMachines(d *steps.Decision) []core.Action {
 	var first []core.Action
 	for _, m := range d.InOrder() {
@@ -22,7 +22,7 @@ func EnrollMachines(d *steps.Decision) []core.Action {
 			continue
 		}
 		if memory := d.Next.Machines[name]; seen.Mode == talos.ModeConfigured && memory.ConfigSentFor == "" {
-			// Whoever turns up in its place in maintenance mode needs an approval of its own.
+			// A machine that later appears here in maintenance mode needs a new approval.
 			memory.ConfigSentFor = approvalKey(d.In, m)
 		}
 		if why := d.In.Deferred[name]; seen.Mode == talos.ModeMaintenance && why != "" {
@@ -44,8 +44,8 @@ func EnrollMachines(d *steps.Decision) []core.Action {
 	return first
 }
 
-// NextAction decides on bootstrap, joins and the rollout: at most one of them acts, in that order, and only when no first
-// config is due, and no call of an operation.
+// NextAction plans at most one action: bootstrap, join repair or rollout, in that priority. First
+// configs and operations take precedence over all three.
 func NextAction(d *steps.Decision) {
 	action, v, need := bootstrap(d.In, d.Next, d.Wanted, d.Eligible, d.Verdicts)
 	d.Plan.NeedBackups = d.Plan.NeedBackups || need

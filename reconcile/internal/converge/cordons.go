@@ -8,9 +8,9 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// UncordonLeftovers lifts the cordon of an operation or a rollout that stopped before it could do so itself: because the Kubernetes API was away,
-// because it was cancelled or its machine left alone, or because its agent died. Not while somebody holds the cluster lock, who may be at
-// the same machine.
+// UncordonLeftovers uncordons Nodes that an operation or rollout left cordoned after an API outage,
+// cancellation, pause or crash. It waits while the cluster lock is held, because the holder may be
+// working on the same machine.
 func UncordonLeftovers(d *steps.Decision) {
 	if d.Next.Lock != nil {
 		return
@@ -32,7 +32,7 @@ func UncordonLeftovers(d *steps.Decision) {
 	}
 }
 
-// uncordonLeftover lifts a cordon that was left behind; true when there is something to be done for it now.
+// uncordonLeftover reports whether it planned to uncordon the machine.
 func uncordonLeftover(d *steps.Decision, machine string, e *statefile.Evacuation) bool {
 	if !e.Cordoned || e.Lifted {
 		return false

@@ -11,20 +11,20 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// conditionRefused is the type of the condition that keeps a node's refusal of a config.
+// conditionRefused is the condition that records a node's rejection of a config.
 const conditionRefused = "ConfigRefused"
 
-// approvalKey names one approval decision of a machine, as the state keeps it.
+// approvalKey identifies a machine's approval in the state.
 func approvalKey(in *core.Input, m *schema.TalosMachine) string {
 	return steps.ApprovedAt(in, m).UTC().Format(time.RFC3339)
 }
 
-// firstConfig decides about a machine in maintenance mode. Nothing authenticates it there and a control plane's config holds
-// every key, so the config goes out once an approval, only to a certificate or a network that someone vouched for, and only
-// to a disk that is there and empty.
+// firstConfig plans the config for a machine in maintenance mode. That mode is unauthenticated and
+// a control plane's config contains every key, so it is sent once per approval, only to a trusted
+// fingerprint or network, and only if the install disk exists and is empty.
 func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) (*core.Action, core.Verdict) {
 	name, memory, key := m.Metadata.Name, next.Machines[m.Metadata.Name], approvalKey(in, m)
-	// Decisions count by their times: one that is older than the one that was used is used too, or a revert would renew it.
+	// Older approvals count as used too; otherwise a Git revert would renew one.
 	if memory.ConfigSentFor != "" && key <= memory.ConfigSentFor {
 		if memory.ConfigSentTo == seen.Fingerprint && memory.ConfigSentTo != "" {
 			return nil, core.Verdictf("Configuring", "%s was given its config and has not left maintenance mode yet", name)
@@ -62,8 +62,8 @@ func trusted(in *core.Input, m *schema.TalosMachine, seen core.Seen) bool {
 	return Trusted(m, seen.Fingerprint, in.TrustedNetworks)
 }
 
-// Trusted says whether someone vouched for a machine in maintenance mode that shows this fingerprint: by its fingerprint, or by its network.
-// A name instead of an address vouches for nothing.
+// Trusted reports whether a machine in maintenance mode has the declared fingerprint or is in a
+// trusted network. An endpoint given as a DNS name is never in a trusted network.
 func Trusted(m *schema.TalosMachine, fingerprint string, networks []netip.Prefix) bool {
 	if m.Spec.Fingerprint != "" && m.Spec.Fingerprint == fingerprint {
 		return true

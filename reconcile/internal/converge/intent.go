@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// countOperationCall counts, in the write of an intent, the calls that an operation began.
+// countOperationCall counts an operation's call, in the same write as its intent.
 func countOperationCall(s *statefile.State, a core.Action) {
 	op := core.AcceptedOperation(s, a.Operation)
 	if op == nil {
@@ -19,8 +19,8 @@ func countOperationCall(s *statefile.State, a core.Action) {
 	op.Sent[string(a.Kind)]++
 }
 
-// RecordIntent writes into the state what goes with an intent, in the same write: that a first config was sent for an approval,
-// that this machine is the one to bootstrap, which step of a mending or a rollout this is, and the cluster lock.
+// RecordIntent records an intent and all that must be stored atomically with it: the cluster lock,
+// the approval used, the bootstrap target, and the repair or rollout step.
 func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	s.Intent = &intent
 	if a.Lock != "" && s.Lock == nil {
@@ -64,7 +64,7 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	}
 }
 
-// newRollout is a rollout that comes to a machine. What came to nothing there before is remembered.
+// newRollout starts a rollout on a machine, keeping earlier failures of the same config.
 func newRollout(s *statefile.State, a core.Action, phase string, intent statefile.Intent) *statefile.RolloutState {
 	r := &statefile.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
 		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"], Epoch: s.Writer.Epoch}

@@ -14,17 +14,17 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The steps of mending one member, as JoinState.Step keeps them.
+// The steps of a member repair, as stored in JoinState.Step.
 const (
-	stepRemove  = "remove"  // its removal from etcd was begun
-	stepRemoved = "removed" // it is gone from etcd; its machine is wiped if it still has the data
+	stepRemove  = "remove"  // removal from etcd has started
+	stepRemoved = "removed" // removed from etcd; any remaining data is wiped next
 	StepReset   = "reset"   // its machine's EPHEMERAL was reset
 	stepReboot  = "reboot"  // a machine without data and with a dead etcd service was rebooted
 )
 
-// joins watches every control plane on its way into etcd and mends what Talos doesn't mend by itself: it promotes a learner
-// only in the boot that added it, and retries nothing once etcd's start has failed. One act at a time, each with its
-// intent, never two on one boot of a machine.
+// joins tracks control planes that are joining etcd and repairs what Talos does not: Talos promotes
+// a learner only in the boot that added it, and does not retry a failed etcd start. It plans one
+// action at a time, and never two in the same boot of a machine.
 func joins(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, mendable func(string) bool) (*core.Action, map[string]core.Verdict) {
 	says := map[string]core.Verdict{}
 	if !etcd.Known || etcd.Split != "" || next.Bootstrap == nil || next.Bootstrap.Done.IsZero() {
@@ -43,7 +43,7 @@ func joins(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []s
 	return first, says
 }
 
-// watch keeps one entry for each member that has not joined, since when it was seen, and drops what is over.
+// watch records when each unjoined member was first seen, and drops finished entries.
 func watch(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string) {
 	for _, m := range etcd.Members {
 		name := etcd.Machine[m.ID]
@@ -69,7 +69,7 @@ func watch(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []s
 		case isMember && !listed && join.Step == stepRemove:
 			join.Step = stepRemoved
 		case isMember && !listed && join.Step == "":
-			// It left by other hands; whoever took it out sees to its machine.
+			// Whoever removed it is responsible for its machine.
 			delete(next.Joins, key)
 		case isMember && !listed && ok && seen.Etcd.Data == talos.No:
 			delete(next.Joins, key)
@@ -84,8 +84,7 @@ func watch(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []s
 	}
 }
 
-// patience is how long after the last act of a mending the next may come: a minute, twice as long each time, so that what the
-// machines refuse is not asked for without end.
+// patience returns the exponential backoff between repair actions, from a minute by default.
 func patience(in *core.Input, join *statefile.JoinState) time.Duration {
 	wait := 12 * in.Timing.Retry
 	for range join.Acts - 1 {
@@ -94,7 +93,7 @@ func patience(in *core.Input, join *statefile.JoinState) time.Duration {
 	return wait
 }
 
-// tooSoon says whether a mending waits for its patience to be over.
+// tooSoon reports whether a repair is still backing off.
 func tooSoon(in *core.Input, join *statefile.JoinState) bool {
 	return join != nil && join.Acts > 0 && in.Elapsed(core.RepairMoment(join), join.ActAt) < patience(in, join)
 }
@@ -114,7 +113,7 @@ func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 		case member.Name == "":
 			kind, grace = "an etcd member without a name", in.Timing.NamelessGrace
 		case !member.Learner:
-			continue // it was promoted since, and is a voter
+			continue // It has been promoted.
 		}
 		age := in.ElapsedAtLeast(core.JoinMoment(key), join.FirstSeen)
 		if age < grace {
@@ -143,7 +142,7 @@ func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 		}
 		if _, still := etcd.Member[join.Machine]; still || next.Machines[join.Machine] == nil || next.Machines[join.Machine].MemberID != "" ||
 			seen.Etcd.ServiceHealthy == talos.Yes {
-			continue // its data is of a member that is there, even where the list doesn't say that it is this machine's
+			continue // The data may belong to a live member that was not matched to it.
 		}
 		if stuck, wait := repaired(in, join, seen); wait {
 			says[join.Machine] = stuck
@@ -163,8 +162,8 @@ func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 	return first
 }
 
-// repairStaleName removes a member that stands at an empty machine's address under another name: it is the machine's former
-// self, and blocks its return for good.
+// repairStaleName removes a member that has an empty machine's address but another name. It is left
+// from an earlier install and would block the machine from ever joining.
 func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
 	var first *core.Action
 	for _, member := range etcd.Members {
@@ -188,8 +187,8 @@ func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, 
 	return first
 }
 
-// claimed names another machine that a member may be of, by its name or by what the state remembers: machines may have swapped
-// their addresses. Of a machine that another one took the place of, nothing runs at the address any more.
+// claimed returns another machine that may own the member, by hostname or recorded ID, since
+// machines may have swapped addresses. It ignores a machine that name has replaced.
 func claimed(in *core.Input, next *statefile.State, name string, member talos.EtcdMember) string {
 	for _, other := range core.ControlPlaneNames(in) {
 		memory := next.Machines[other]
@@ -200,7 +199,8 @@ func claimed(in *core.Input, next *statefile.State, name string, member talos.Et
 	return ""
 }
 
-// repairDeadService reboots a control plane without data whose etcd service has ended: Talos starts it again only at a boot.
+// repairDeadService reboots a control plane that has no data and whose etcd service has exited.
+// Talos restarts the service only at boot.
 func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
 	var first *core.Action
 	for _, name := range steps.WantedControlPlanes(in, nil) {
@@ -232,8 +232,8 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 	return first
 }
 
-// repaired says whether a machine was acted on in the boot that it still shows: then it is waited for, and after the cap that
-// is what is wrong with it.
+// repaired reports whether to wait because a repair was just refused, or was already sent in this
+// boot. After MendCap in the same boot, the verdict is a failure.
 func repaired(in *core.Input, join *statefile.JoinState, seen core.Seen) (core.Verdict, bool) {
 	if join.BootID == "" && join.Step != stepRemoved && tooSoon(in, join) {
 		return core.Verdictf("Mending", "%s refused a %s at %s and is asked again after %s", join.Machine, join.Step,
@@ -250,7 +250,7 @@ func repaired(in *core.Input, join *statefile.JoinState, seen core.Seen) (core.V
 		"power-cycle it by hand", join.Machine, join.Step, join.ActAt.Format(time.RFC3339), in.Timing.MendCap), true
 }
 
-// removal takes a member out of etcd over a machine that has joined it, is not the member's own, and may be touched.
+// removal returns the action that removes a member through another joined, eligible machine.
 func removal(in *core.Input, etcd core.EtcdView, mendable func(string) bool, name string, member talos.EtcdMember, attempt int, why string) *core.Action {
 	carriers := make([]string, 0, len(etcd.Joined))
 	for carrier, joined := range etcd.Joined {
@@ -270,7 +270,7 @@ func removal(in *core.Input, etcd core.EtcdView, mendable func(string) bool, nam
 	}
 }
 
-// joinKeys are the keys of the joins, those seen first first.
+// joinKeys returns the keys of s.Joins, oldest first.
 func joinKeys(s *statefile.State) []string {
 	keys := make([]string, 0, len(s.Joins))
 	for key := range s.Joins {

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// originVerdict is what can be said about the past of a cluster whose state is young.
+// originVerdict is the result of decideOrigin.
 type originVerdict struct {
 	origin statefile.Origin // empty: not known yet
 	why    string
@@ -21,9 +21,9 @@ type originVerdict struct {
 	needBackups bool
 }
 
-// decideOrigin tells a cluster that is new from one whose state was lost. New needs proof: every wanted control plane was seen
-// in maintenance mode, and no backup speaks of a past. Anything configured means that there was one. Until then nothing is
-// done, because a lost state is not an empty past.
+// decideOrigin distinguishes a new cluster from one whose state was lost. A cluster is new only if
+// every wanted control plane is in maintenance mode and no backup exists. Any configured control
+// plane proves an earlier cluster. A missing state alone proves nothing.
 func decideOrigin(in *core.Input, wanted []string) originVerdict {
 	if in.State.Origin != "" {
 		return originVerdict{origin: in.State.Origin}
@@ -66,8 +66,8 @@ func decideOrigin(in *core.Input, wanted []string) originVerdict {
 		why: fmt.Sprintf("all %d wanted control planes are in maintenance mode and nothing speaks of a past", len(wanted))}
 }
 
-// speaksOfPast says whether a backup destination holds a snapshot or a marker. When one could not be listed, past is false
-// and why says so: that destination may hold anything. need asks for a listing.
+// speaksOfPast reports whether a backup destination holds a snapshot or a marker. If one could not
+// be listed, past is false and why is set, since it may hold anything. need requests a listing.
 func speaksOfPast(in *core.Input) (past bool, why string, need bool) {
 	if len(in.Cluster.Backups) == 0 {
 		return false, "", false
@@ -94,7 +94,7 @@ func speaksOfPast(in *core.Input) (past bool, why string, need bool) {
 	return false, "", false
 }
 
-// SettleOrigin settles whether the cluster is new or lost; false means that it isn't known and nothing is done.
+// SettleOrigin records whether the cluster is new or lost. If it returns false, nothing may run.
 func SettleOrigin(d *steps.Decision) bool {
 	if d.Next.Origin != "" {
 		return true
@@ -113,7 +113,7 @@ func SettleOrigin(d *steps.Decision) bool {
 	return true
 }
 
-// spendApprovals treats every approval that stands now as used: in a lost state nobody knows whether its config was sent.
+// spendApprovals marks all approvals as used: after a state loss, any config may have been sent.
 func spendApprovals(in *core.Input, next *statefile.State) {
 	for _, m := range in.Cluster.Machines {
 		memory := next.Machines[m.Metadata.Name]

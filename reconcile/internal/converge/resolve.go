@@ -61,7 +61,7 @@ func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.
 
 func resolveBootstrap(in *core.Input, next *statefile.State, intent statefile.Intent, view core.EtcdView) (steps.Resolution, string) {
 	if view.Known {
-		// Whichever machine gives the list: the cluster has its etcd, and never gets another.
+		// A member list from any machine proves that the cluster is bootstrapped.
 		next.Bootstrap.Done = in.Timestamp()
 		return steps.ResolveDone, fmt.Sprintf("the etcd of %s answers with %d members", view.Source, len(view.Members))
 	}
@@ -116,12 +116,12 @@ func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Inten
 			return steps.ResolveNoEffect, "the machine shows no trace of it"
 		}
 		if kind == core.ActTry && intent.Outcome == statefile.OutcomeOK {
-			// It took the config, and took it back before anybody saw it: the rollout judges why.
+			// The try reverted before it was observed. The rollout determines why.
 			return steps.ResolveNoEffect, "it no longer runs the tried config"
 		}
 		again(in, next, "the machine shows no trace of it")
 		if r := next.Rollout; kind != core.ActTry && intent.Writer.Epoch != next.Writer.Epoch && r.Stopped == "" {
-			r.Failures-- // its agent died, and not of this call, which changes nothing that runs
+			r.Failures-- // The agent died, and this non-disruptive call was not the cause.
 		}
 		return steps.ResolveNoEffect, "the machine shows no trace of it"
 	case in.IntentAge(intent) > in.Timing.ComeBack:
@@ -132,7 +132,7 @@ func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Inten
 	return steps.ResolveWait, "the machine has not shown it yet"
 }
 
-// refusedConfig goes on after a config that was refused: by the machine, or by this program, which then sent nothing.
+// refusedConfig handles a config that the machine rejected or that Ichor did not send.
 func refusedConfig(in *core.Input, next *statefile.State, intent statefile.Intent) (steps.Resolution, string) {
 	r := next.Rollout
 	switch {
@@ -140,7 +140,7 @@ func refusedConfig(in *core.Input, next *statefile.State, intent statefile.Inten
 		again(in, next, "the machine refused it: "+intent.Message)
 		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
 	case intent.Action == string(core.ActConfirm):
-		r.Phase = PhaseTried // what is tried is taken back unless it is confirmed soon
+		r.Phase = PhaseTried // The try reverts unless it is confirmed soon.
 	case r.Failures > 0:
 		r.Phase, r.Since = PhaseAgain, in.Timestamp()
 	default:

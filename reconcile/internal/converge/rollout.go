@@ -12,15 +12,15 @@ import (
 
 // The phases of a rollout on one machine.
 const (
-	PhaseTry     = "try"     // the config is being tried: the node takes it back by itself
-	PhaseTried   = "tried"   // it was seen to run; it is confirmed once the machine is healthy
-	PhaseConfirm = "confirm" // it is being made to stay
-	PhaseSettle  = "settle"  // it stays; the next machine comes when this one runs and is Ready
-	phaseStage   = "stage"   // it is being stored for the next boot
-	PhaseAgain   = "again"   // it came to nothing, and is sent once more after a pause
+	PhaseTry     = "try"     // applying in try mode, which the node reverts by itself
+	PhaseTried   = "tried"   // active; confirmed once the machine is healthy
+	PhaseConfirm = "confirm" // being made permanent
+	PhaseSettle  = "settle"  // permanent; waiting for the machine to be Ready
+	phaseStage   = "stage"   // being staged for the next boot
+	PhaseAgain   = "again"   // had no effect; retried after a delay
 )
 
-// DescribePhase says for people in what phase a changed config is.
+// DescribePhase returns a rollout phase as shown to users.
 func DescribePhase(phase string) string {
 	switch phase {
 	case PhaseDrain:
@@ -45,28 +45,29 @@ func DescribePhase(phase string) string {
 	return phase
 }
 
-// maxFailures is how often a change may come to nothing on a machine before its rollout stops.
+// maxFailures is the number of ineffective attempts on a machine that stops a rollout.
 const maxFailures = 3
 
-// configState is how the configs of a machine stand to the one it should run.
+// configState is how a machine's configs relate to the desired one.
 type configState int
 
 const (
 	ConfigSame     configState = iota
 	configChange               // running something else
-	configUnstored             // runs the wanted one, which doesn't stay over a reboot
-	configStaged               // the wanted one waits for a reboot
-	configForeign              // something is staged or tried that Ichor didn't put there
+	configUnstored             // the desired config is active but not persisted
+	configStaged               // the desired config awaits a reboot
+	configForeign              // a config that Ichor did not send is staged or tried
 )
 
-// CompareConfigs says how a machine's configs stand. A config that is active and persistent is plain drift, whoever put it
-// there; where the two differ, something is staged or tried, and it is Ichor's only if Ichor remembers it.
+// CompareConfigs classifies a machine's configs. One that is both active and persistent is ordinary
+// drift, whoever applied it. A staged or tried config is foreign unless Ichor recognizes its
+// digest.
 func CompareConfigs(s *statefile.State, name string, view core.ConfigView) configState {
 	memory := s.Machines[name]
 	ours := map[string]bool{view.Wanted: true, memory.ConfigDigest: true, memory.PersistentDigest: true}
 	stored := view.Persistent
 	if stored == "" {
-		// A machine that booted from its disk shows no stored config until one is applied: it runs what it stores.
+		// After a boot, Talos reports no persistent config until one is applied.
 		stored = view.Active
 	}
 	if r := s.Rollout; r != nil && r.Machine == name {
@@ -104,7 +105,7 @@ func FollowStaged(memory *statefile.MachineState, view core.ConfigView) {
 	}
 }
 
-// tries says whether the machine runs the rollout's config without having stored it.
+// tries reports whether the rollout's config is active but not yet persisted.
 func tries(r *statefile.RolloutState, view core.ConfigView) bool {
 	switch r.Phase {
 	case PhaseTry, PhaseTried, PhaseConfirm:
@@ -113,8 +114,8 @@ func tries(r *statefile.RolloutState, view core.ConfigView) bool {
 	return false
 }
 
-// rollout decides how a changed config travels: one machine at a time, tried first and made to stay once the machine has
-// been healthy with it. What needs a reboot is stored for the next boot.
+// rollout applies config changes one machine at a time: first in try mode, then permanently once
+// the machine is healthy. A change that needs a reboot is staged.
 func rollout(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, eligible func(string) bool,
 	aside func(*schema.TalosMachine) bool, reboots roller) (*core.Action, map[string]core.Verdict) {
 	says := map[string]core.Verdict{}
@@ -147,7 +148,7 @@ func rollout(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 		m := in.Cluster.Machine(r.Machine)
 		_, compared := states[r.Machine]
 		if m == nil || aside(m) {
-			// It is nobody's to wait for any more. What was tried on it, it takes back by itself.
+			// Stop waiting for this machine. It reverts a tried config by itself.
 			endRollout(next)
 		} else if rebooting(r) {
 			if action, done := reboots.reboot(m, states[r.Machine], compared); !done {
@@ -169,8 +170,8 @@ func rollout(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 	return begin(in, next, etcd, wanted, changed, states, says), says
 }
 
-// withoutStaging leaves out the machines on which a change would be stored while another one waits for its reboot with it: what a boot
-// makes of it is seen on one machine first.
+// withoutStaging drops the machines that would stage a change while first awaits its reboot, so
+// that the change is tested on one machine before it reaches others.
 func withoutStaging(in *core.Input, next *statefile.State, first *schema.TalosMachine, changed []*schema.TalosMachine, states map[string]configState, says map[string]core.Verdict) []*schema.TalosMachine {
 	var left []*schema.TalosMachine
 	for _, m := range changed {
@@ -184,7 +185,7 @@ func withoutStaging(in *core.Input, next *statefile.State, first *schema.TalosMa
 	return left
 }
 
-// rolling goes on with the machine that the rollout is at; done says that the next may come.
+// rolling advances the rollout on its current machine and reports whether the next may start.
 func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, m *schema.TalosMachine, states map[string]configState,
 	says map[string]core.Verdict) (*core.Action, bool) {
 	r, name := next.Rollout, m.Metadata.Name
@@ -198,7 +199,7 @@ func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 				action.Why = fmt.Sprintf("rolling %s back to its previous config", name)
 				return action, false
 			}
-			// A second try would be taken back to the first one, not to what was there before it.
+			// A second try would revert to the first, not to the original config.
 			says[name] = core.Verdictf("RollingOut", "Git changed while %s tried the former change, which it takes back first", name)
 			return nil, false
 		}
@@ -240,10 +241,10 @@ func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 
 const noResponse = "the Talos API did not respond"
 
-// stoppedRemedy ends the sentence of a rollout that stopped at a machine that isn't there.
+// stoppedRemedy is the advice for a rollout stopped at an unavailable machine.
 const stoppedRemedy = "the rollout is stopped until you repair the machine, correct the commit, or pause the machine"
 
-// rollAgain sends once more what came to nothing, when a pause is over and nothing speaks against it.
+// rollAgain retries an ineffective call after a delay, if the guards still hold.
 func rollAgain(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, m *schema.TalosMachine, state configState,
 	says map[string]core.Verdict) *core.Action {
 	name := m.Metadata.Name
@@ -258,7 +259,7 @@ func rollAgain(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted
 	return configAction(in, next, kindOf(state, seen), name, seen)
 }
 
-// again notes that a call of the rollout came to nothing: it is made once more later, and not for ever.
+// again records an ineffective call and schedules a retry, up to maxFailures attempts.
 func again(in *core.Input, next *statefile.State, why string) {
 	r := next.Rollout
 	r.Failures++
@@ -270,9 +271,9 @@ func again(in *core.Input, next *statefile.State, why string) {
 	core.ReleaseLock(next, core.LockRollout)
 }
 
-// revertedTry judges a try that is no longer there: the machine took it back because nobody confirmed it. When that was
-// because the agent died, or because the machine was booted, it is tried once more; else the change is what locked it out or
-// made it less Ready.
+// revertedTry handles a try that reverted unconfirmed. It retries if the agent missed the
+// confirmation or the machine rebooted. Otherwise the change made the machine unreachable or
+// unhealthy, and the rollout stops.
 func revertedTry(in *core.Input, next *statefile.State, seen core.Seen, says map[string]core.Verdict) {
 	r := next.Rollout
 	switch {
@@ -295,7 +296,7 @@ func stop(next *statefile.State, why string, says map[string]core.Verdict) {
 	says[next.Rollout.Machine] = core.Verdict{Reason: "RolloutStopped", Message: why}
 }
 
-// begin takes the next machine.
+// begin starts the rollout on the next machine.
 func begin(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, changed []*schema.TalosMachine,
 	states map[string]configState, says map[string]core.Verdict) *core.Action {
 	for _, m := range changed {
@@ -319,7 +320,7 @@ func abandonedTry(memory *statefile.MachineState, state configState, seen core.S
 	return state == configUnstored && seen.Config.Active != memory.ConfigDigest
 }
 
-// kindOf is the call that a machine's change needs next.
+// kindOf returns the next call for a machine's change.
 func kindOf(state configState, seen core.Seen) core.ActionKind {
 	switch {
 	case state == configUnstored:
@@ -347,7 +348,7 @@ func configAction(in *core.Input, next *statefile.State, kind core.ActionKind, n
 	return action
 }
 
-// endRollout ends the rollout at a machine. A cordon that it could not lift is remembered: the next that can be done about it is done.
+// endRollout ends the rollout on a machine. It leaves any remaining cordon to UncordonLeftovers.
 func endRollout(next *statefile.State) {
 	if e := next.Rollout.Evacuation; e != nil && e.Cordoned && !e.Lifted {
 		next.Cordons = append(next.Cordons, statefile.LeftCordon{Machine: next.Rollout.Machine, Evacuation: *e})

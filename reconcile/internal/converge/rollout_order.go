@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The order of a rollout. Changes without a reboot use only controlPlaneTurn and workerTurn.
+// The order of a rollout. Changes without a reboot use only controlPlaneTurn and WorkerTurn.
 const (
 	controlPlaneTurn = iota
 	leaderTurn       // last among the control planes, so that etcd holds one election
