@@ -12,10 +12,10 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// FirstBackupPatience is how long the first snapshot waits for an etcd of which all members have joined.
+// FirstBackupPatience is how long the first snapshot waits for all etcd members to join.
 const FirstBackupPatience = 15 * time.Minute
 
-// attempted says whether an attempt of any backup was ever begun.
+// attempted reports whether any backup was ever attempted.
 func attempted(state *statefile.State) bool {
 	for _, b := range state.Backups {
 		if !b.LastAttempt.IsZero() {
@@ -25,7 +25,7 @@ func attempted(state *statefile.State) bool {
 	return false
 }
 
-// elsewhere names a machine that another Ichor manages; empty when none is known.
+// elsewhere returns a machine that another Ichor manages, or "".
 func elsewhere(state *statefile.State) string {
 	for _, name := range slices.Sorted(maps.Keys(state.Machines)) {
 		if state.Machines[name].Ready.Reason == "ManagedElsewhere" {
@@ -35,7 +35,7 @@ func elsewhere(state *statefile.State) string {
 	return ""
 }
 
-// BackupHold is why a cluster's backups stand still; its reason is empty when they don't.
+// BackupHold returns why a cluster's backups are suspended, or the zero Verdict.
 func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) keeper.Verdict {
 	why, isPaused := core.Paused(desired.Object.Metadata)
 	switch {

@@ -12,13 +12,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Marked says whether a machine that bears this mark is Ichor's as far as marks go: it bears none, or this state's, or the one that a
-// signed adopt took it over from, until its config is changed.
+// Marked reports whether an ownership mark lets this Ichor manage a machine: it is empty, this
+// state's, or the previous owner's between a signed adopt and the next config change.
 func Marked(in *core.Input, memory *statefile.MachineState, owner string) bool {
 	return owner == "" || owner == in.Mark || memory != nil && owner == memory.TakenFrom
 }
 
-// Excluded is what keeps a machine from being touched whatever it shows.
+// Excluded returns why a machine must be left alone regardless of its health, if it must.
 func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 	name := m.Metadata.Name
 	if d.Next.Machines[name].Removed {
@@ -43,7 +43,7 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 	return core.Verdict{}
 }
 
-// Unobserved is the verdict on a machine that doesn't answer, or where another one answers.
+// Unobserved returns the verdict for a machine that is unreachable or has the wrong identity.
 func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 	name := m.Metadata.Name
 	seen, looked := d.In.Seen[name]
@@ -51,7 +51,7 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 	case !looked:
 		return core.Verdictf("NotLookedAt", "%s was not looked at in this pass", name)
 	case seen.Mode == talos.ModeUnknown:
-		if strings.HasPrefix(seen.Problem, name+" ") { // a sentence of its own, with the address
+		if strings.HasPrefix(seen.Problem, name+" ") { // Already a full message.
 			return core.Verdict{Reason: "Unreachable", Message: seen.Problem}
 		}
 		return core.Verdictf("Unreachable", "%s (%s) can't be reached: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no answer"))
@@ -63,7 +63,7 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 		m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID)
 }
 
-// Eligible says whether a machine may be changed: approved, not held, not paused, and seen to be Ichor's own.
+// Eligible reports whether a machine may be changed: not excluded, and observed to be managed.
 func (d *Decision) Eligible(name string) bool {
 	m := d.In.Cluster.Machine(name)
 	if m == nil || !d.Excluded(m).None() || !d.Next.Machines[name].Managed {
@@ -84,7 +84,7 @@ func (d *Decision) repairedByReboot(name string) bool {
 	return staged && stored == d.Next.Machines[name].PersistentDigest && core.NeedsRepair(d.In, d.Next, name)
 }
 
-// mayRebootToRepair is mayReboot for such a machine. A running etcd member keeps its protection.
+// mayRebootToRepair is CheckReboot for such a machine. A running etcd member keeps its protection.
 func (d *Decision) mayRebootToRepair(m *schema.TalosMachine) (refuse, wait string) {
 	if name := m.Metadata.Name; core.IsControlPlane(m) && !d.Etcd.Stopped[name] {
 		return d.CheckControlPlane(name)
@@ -92,7 +92,7 @@ func (d *Decision) mayRebootToRepair(m *schema.TalosMachine) (refuse, wait strin
 	return "", ""
 }
 
-// CheckReboot holds the guards of a reboot, signed or rolled.
+// CheckReboot checks the guards shared by signed and rollout reboots.
 func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
 	name := m.Metadata.Name
 	seen, refuse := d.CheckManaged(m)
@@ -112,7 +112,7 @@ func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, 
 	return d.CheckCapacity(name, schema.ActionReboot, skipDrain), ""
 }
 
-// CheckManaged looks at a machine that must answer, configured, and be Ichor's own; the sentence says what is in the way.
+// CheckManaged returns a machine's observation, and a refusal unless it is configured and managed.
 func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, string) {
 	name := m.Metadata.Name
 	seen, ok := d.In.Observed(name)
@@ -127,7 +127,7 @@ func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, string) {
 	return seen, ""
 }
 
-// WhyUnmanaged says why a machine that answers isn't Ichor's to change.
+// WhyUnmanaged returns why Ichor may not change a reachable machine.
 func (d *Decision) WhyUnmanaged(name string, seen core.Seen) string {
 	switch {
 	case !Marked(d.In, d.Next.Machines[name], seen.Config.Owner):
@@ -138,7 +138,7 @@ func (d *Decision) WhyUnmanaged(name string, seen core.Seen) string {
 	return "it was configured before Ichor first saw it, and differs from Git"
 }
 
-// CheckControlPlane says what speaks against taking a control plane away for a while, by etcd's own answers; wait is what passes.
+// CheckControlPlane returns why a control plane must not be interrupted. wait is a temporary cause.
 func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
 	if d.Next.Bootstrap == nil || d.Next.Bootstrap.Done.IsZero() {
 		return "etcd is not bootstrapped yet, and a control plane is not disturbed before that", ""
@@ -156,7 +156,7 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
 	return "", core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
 }
 
-// CheckCapacity says why a machine must not go because its pods would have nowhere to go: no other Ready machine takes any.
+// CheckCapacity returns a refusal if no other Ready machine can take the machine's pods.
 func (d *Decision) CheckCapacity(name, action string, skipDrain bool) string {
 	if skipDrain || d.In.Aside().TakesPods || slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
 		return m.Metadata.Name != name && core.TakesPods(d.In, m)

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// NewDecision puts together what every decision rests on.
+// NewDecision copies the state and derives the views that all steps share.
 func NewDecision(in *core.Input) *Decision {
 	d := &Decision{In: in, Next: core.CloneState(in.State), Verdicts: map[string]core.Verdict{}}
 	d.prepare()
@@ -31,12 +31,12 @@ type Decision struct {
 	Verdicts       map[string]core.Verdict
 	Cluster        core.Verdict
 	Plan           core.Plan
-	// OperationAct is the call that an operation needs next, judgements how many operation files were judged.
+	// OperationAct is an operation's next call. Verifications counts the files verified.
 	OperationAct  *core.Action
 	Verifications int
 }
 
-// prepare makes room for the machines in Git and forgets what is over.
+// prepare creates records for the machines in Git and drops obsolete ones.
 func (d *Decision) prepare() {
 	if d.Next.Machines == nil {
 		d.Next.Machines = map[string]*statefile.MachineState{}
@@ -63,7 +63,7 @@ func (d *Decision) prepare() {
 	d.Next.Revision.Applied = d.In.Cluster.Commit
 }
 
-// InOrder gives control planes before workers, each the oldest approved first.
+// InOrder returns control planes, then workers, each sorted by approval time.
 func (d *Decision) InOrder() []*schema.TalosMachine {
 	list := slices.Clone(d.In.Cluster.Machines)
 	sort.SliceStable(list, func(i, j int) bool {

@@ -12,16 +12,16 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// claimant is who takes one of the count+1 places of a control plane.
+// claimant competes for one of the count+1 control plane slots.
 type claimant struct {
 	name   string
 	member bool
 	at     time.Time
 }
 
-// Hold recounts the control planes before anything is touched, since two pull requests may each pass and together exceed the
-// cap. Places go to etcd members first, their YAML gone or not, then to approvals by time, ties by name. The machines past the
-// first count+1 are held; the sentence says why. The hold changes nothing anywhere and lifts by itself.
+// Hold returns the control planes beyond the limit of count+1, with a message for each. Two pull
+// requests may each be valid and together exceed it. Slots go to etcd members, in Git or not, then
+// by approval time and name. A hold is not stored, so it ends with its cause.
 func Hold(in *core.Input, etcd core.EtcdView) map[string]string {
 	places := in.Cluster.Object.Spec.ControlPlane.Count + 1
 	var claims []claimant
@@ -71,8 +71,8 @@ func FileOr(c *schema.TalosCluster) string {
 	return c.Source.File
 }
 
-// isMember says whether a machine counts as an etcd member: etcd lists it, or it holds data, or it was a member when last
-// seen and no list has said otherwise.
+// isMember reports whether etcd lists a machine. Without a member list, it reports whether the
+// machine has etcd data or was a member when last seen.
 func isMember(in *core.Input, etcd core.EtcdView, name string) bool {
 	if etcd.Known {
 		_, listed := etcd.Member[name]
@@ -82,7 +82,7 @@ func isMember(in *core.Input, etcd core.EtcdView, name string) bool {
 	return ok && seen.Etcd.Data == talos.Yes || in.Record(name).MemberID != ""
 }
 
-// UnknownMembers are members that no machine in Git explains: by the name of the machine that the state remembers, else by theirs.
+// UnknownMembers returns the members without a machine in Git, by recorded name or else member ID.
 func UnknownMembers(in *core.Input, etcd core.EtcdView) []string {
 	var names []string
 	add := func(name string) {
@@ -108,8 +108,8 @@ func UnknownMembers(in *core.Input, etcd core.EtcdView) []string {
 	return names
 }
 
-// ApprovedAt is when a machine was approved: approvalDecision.at, else the committer time of the commit that approved it,
-// which the state keeps. A machine of which neither is known comes last.
+// ApprovedAt returns approvalDecision.at, or else the recorded time of the approving commit. If
+// neither is known, it returns a time that sorts last.
 func ApprovedAt(in *core.Input, m *schema.TalosMachine) time.Time {
 	if m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() {
 		return m.Spec.ApprovalDecision.At.UTC()
@@ -120,7 +120,8 @@ func ApprovedAt(in *core.Input, m *schema.TalosMachine) time.Time {
 	return time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 }
 
-// WantedControlPlanes are those that are approved, not held, not removed and not being removed, sorted.
+// WantedControlPlanes returns the sorted approved control planes, except those that are held,
+// removed or being removed.
 func WantedControlPlanes(in *core.Input, held map[string]string) []string {
 	var names []string
 	for _, m := range in.Cluster.Machines {

@@ -7,10 +7,10 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// AsideMark stands in the name under which a machine is remembered whose own name Git gave to another one. No machine in Git is called so.
+// AsideMark appears in the state key of a machine whose name Git has reused. No name in Git has it.
 const AsideMark = "~"
 
-// nameMachines has what is remembered stand under the names that Git gives the machines now.
+// nameMachines moves machine records to their current names in Git.
 func (d *Decision) nameMachines() {
 	aside := SetAside(d.Next, d.In.Cluster)
 	if renamed := d.follow(); aside || renamed {
@@ -18,8 +18,8 @@ func (d *Decision) nameMachines() {
 	}
 }
 
-// SetAside keeps what is remembered of a machine from the next one that gets its name: the UUID says which machine is meant. The first may be
-// a member of etcd and run on, and is remembered beside the other until Git has it again, under a name of its own.
+// SetAside moves a record away when Git gives its name to another UUID. The old machine may still
+// run as an etcd member, so its record is kept until Git declares it under a new name.
 func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 	for _, m := range c.Machines {
 		name := m.Metadata.Name
@@ -37,19 +37,19 @@ func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 	return changed
 }
 
-// forgettable says whether nothing needs to be remembered of a machine that is no longer in Git.
+// forgettable reports whether a machine's record can be dropped once it is no longer in Git.
 func forgettable(memory *statefile.MachineState) bool {
 	return memory.Removed || !memory.Managed && memory.ConfigSentFor == "" && memory.MemberID == ""
 }
 
-// TookPlace says whether a machine has the name and the address of another one that isn't in Git any more.
+// TookPlace reports whether name took over the name and address of other, which has left Git.
 func TookPlace(in *core.Input, name, other string) bool {
 	first, _, aside := strings.Cut(other, AsideMark)
 	return aside && first == name && in.Cluster.Machine(other) == nil && core.Host(in.Record(other).Address) == core.Host(in.Endpoint(name))
 }
 
-// follow lets what is remembered of a machine go with it where Git gave it another name: the UUID says which machine is meant,
-// and under a new name it must be neither configured once more for an approval that is used, nor somebody else's.
+// follow moves the records of renamed machines, matching by UUID, so that a rename neither renews a
+// used approval nor makes the machine unmanaged.
 func (d *Decision) follow() (renamed bool) {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
@@ -67,7 +67,7 @@ func (d *Decision) follow() (renamed bool) {
 	return renamed
 }
 
-// rename gives a machine another name everywhere in a state.
+// rename moves a machine's record and updates references to it.
 func rename(s *statefile.State, old, name string) {
 	s.Machines[name] = s.Machines[old]
 	delete(s.Machines, old)
