@@ -15,25 +15,23 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// Forecast is what comes of a look at the machines when every call has its effect and nothing else happens.
+// Forecast is the predicted result if every call succeeds and nothing else changes.
 type Forecast struct {
-	// Steps are what is done, in that order.
 	Steps []Step
-	// First is the first decision, before anything is done; End the one after which nothing follows.
+	// First is the decision before any action, and End the final one.
 	First, End core.Plan
-	// Seen is what the machines show then.
+	// Seen holds the final observations.
 	Seen map[string]core.Seen
-	// Unfinished says that the forecast was broken off, because it did not come to an end.
+	// Unfinished is set if the forecast reached its pass limit.
 	Unfinished bool
 }
 
-// Step is one call to a machine, or what a machine does by itself.
+// Step is either a call or an Event.
 type Step struct {
-	// Action is nil where the machine does it by itself.
+	// Action is nil for an event.
 	Action  *core.Action
 	Machine string
-	// Event is what the machine does by itself.
-	Event Event
+	Event   Event
 	// Refused is why the gate would not make the call.
 	Refused string
 }
@@ -41,10 +39,10 @@ type Step struct {
 // Event is what a machine does by itself.
 type Event string
 
-// EventJoin is that a control plane joins etcd: as a learner first, and then as a voter.
+// EventJoin is a control plane joining etcd, first as a learner and then as a voter.
 const EventJoin Event = "join"
 
-// String is the step in one line.
+// String formats the step on one line.
 func (s Step) String() string {
 	if s.Action == nil {
 		return string(s.Event) + " " + s.Machine
@@ -53,29 +51,29 @@ func (s Step) String() string {
 }
 
 const (
-	// forecastJump is how far time is moved where nothing happens, and forecastJumps how often: what is still to come (a mending,
-	// a second attempt) comes within that.
+	// An idle forecast advances time by forecastJump, up to forecastJumps times. That covers every
+	// delayed repair and retry.
 	forecastJump  = time.Minute
 	forecastJumps = 30
 )
 
-// Foretell follows the decisions of Decide and the refusals of the gate from one look at the machines to the end. It does no I/O:
-// the calls are made on imagined machines, on which each has its effect at once. So a forecast can't differ from what an agent
-// decides as long as the machines do what they are told.
+// Foretell runs Decide and the gate's checks until nothing is left to do. It does no I/O: calls
+// take effect immediately on a model. The forecast therefore matches the agent's decisions as long
+// as the real calls succeed.
 func Foretell(in core.Input) Forecast {
 	result, _ := Run(in, true)
 	return result
 }
 
-// Run is Foretell; inParts lets it follow rollouts through a part of the machines at a time.
-// The cost is the number of machines summed over all decisions.
+// Run implements Foretell. With inParts, it follows rollouts on a subset of machines at a time. The
+// cost is the number of machines summed over all decisions.
 func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 	in.Timing.Quiet = 0 // Nothing crashes in a forecast.
 	if in.NodeName == "" && in.LocalAddresses == nil {
 		in.NodeName = in.Hostname(in.State.AgentOn) // The order depends on where the agent runs.
 	}
 	f := &forecaster{in: in, world: newClusterModel(&in)}
-	// A machine is tried, confirmed, waited for; the rest is for joins, mending and what was under way.
+	// Each machine needs several passes. The constant covers joins, repairs and work in progress.
 	limit := 200 + 20*len(in.Cluster.Machines)
 	jumps := 0
 	for pass := 0; pass < limit; pass++ {
@@ -123,13 +121,13 @@ type forecaster struct {
 	world  *clusterModel
 	result Forecast
 	cost   int
-	// part is set while only a part of the machines is looked at.
+	// part is set while decisions use a subset of the machines.
 	part *part
 }
 
-// decide decides as a pass does: a destination that was not listed is taken for empty.
+// decide makes one pass's decision. It assumes that unlisted backup destinations are empty.
 func (f *forecaster) decide() core.Plan {
-	age := f.in.Timing.WriterQuiet // an intent of another writer is old by now
+	age := f.in.Timing.WriterQuiet // Do not wait for another writer's intent.
 	if f.in.WriterAge == nil {
 		f.in.WriterAge = &age
 	}
@@ -147,10 +145,10 @@ func (f *forecaster) decide() core.Plan {
 	return plan
 }
 
-// act makes the calls of a plan, as a pass does: after one that isn't a first config everything is looked at anew.
+// act applies a plan's actions. It continues only after first configs and Node updates.
 func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 	if len(plan.Actions) > 0 {
-		f.in.State = core.CloneState(f.in.State) // the plan's own stays as it was decided
+		f.in.State = core.CloneState(f.in.State) // Keep plan.Next unmodified.
 	}
 	refusal := f.refusals(f.in.State)
 	for _, action := range plan.Actions {
@@ -171,7 +169,7 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 			BootID: action.Boot, Carrier: action.Via, Member: memberText(action.Member), Digest: action.Digest, Facts: action.Facts,
 			Attempt: action.Attempt, Writer: next.Writer, At: f.in.Timestamp(), Outcome: statefile.OutcomeOK})
 		if action.Kind == core.ActFirstConfig {
-			next.Intent = nil // the machine's answer is all the proof there is, and enough
+			next.Intent = nil // The response is sufficient proof.
 		}
 		f.world.apply(action)
 		f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine})
@@ -183,7 +181,7 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 	return acted, false
 }
 
-// refusals gives what asks the gate's refusals about an action, the machine showing what was decided on and the state being this.
+// refusals returns a function that runs the gate's checks on state, assuming unchanged facts.
 func (f *forecaster) refusals(state *statefile.State) func(core.Action) string {
 	in := f.in
 	in.State = state
@@ -216,14 +214,14 @@ func memberText(id uint64) string {
 	return core.HexID(id)
 }
 
-// ClusterOf takes one cluster out of a fleet, as the agent does.
+// ClusterOf extracts one cluster from a fleet, as the agent does.
 func ClusterOf(fleet *schema.Fleet, name, commit string) core.Cluster {
 	c := ClustersOf(fleet, commit, name)[name]
 	c.Commit = commit
 	return c
 }
 
-// ClustersOf takes a fleet apart: all clusters that stand in it, or those that are named.
+// ClustersOf extracts the named clusters from a fleet, or all if none is named.
 func ClustersOf(fleet *schema.Fleet, commit string, names ...string) map[string]core.Cluster {
 	found := map[string]core.Cluster{}
 	for _, object := range fleet.Clusters {
@@ -250,15 +248,15 @@ func ClustersOf(fleet *schema.Fleet, commit string, names ...string) map[string]
 	return found
 }
 
-// StoppedBy says what findings stop in the agent, and LeftAlone which documents of a fleet it doesn't act on.
+// StoppedBy returns what the findings block in the agent.
 func StoppedBy(findings []validate.Finding) validate.Stopped {
 	return validate.Stops(findings, SkippedKinds(true)...)
 }
 
-// LeftAlone says of each document that the agent leaves alone that it does.
+// LeftAlone returns a finding for each document that the agent ignores.
 func LeftAlone(fleet *schema.Fleet) []validate.Finding { return SkippedDocuments(fleet, true) }
 
-// Members gives the machines that stand behind the etcd members of a look, sorted by member; voters and healthy count them.
+// Members returns the machines of the etcd members in member ID order, and the quorum counts.
 func Members(in core.Input) (machines []string, voters, healthy, need int) {
 	view := core.ViewEtcd(&in)
 	for _, m := range view.Members {

@@ -13,16 +13,16 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// clusterModel is the machines of a forecast: what they showed, changed by each call as the call is meant to change them. A machine
-// that did not answer, or is another one than is meant, stays as it is.
+// clusterModel holds the observed machines and applies the intended effect of each call. Machines
+// that were unreachable or had the wrong identity do not change.
 type clusterModel struct {
 	in   *core.Input
 	seen map[string]core.Seen
-	// members are those of the one etcd, and left the IDs that were given away.
+	// members is the etcd member list, and left the last member ID assigned.
 	members []talos.EtcdMember
 	left    uint64
 	boots   int
-	// cordons are the owners of cordons by machine, drained the last drain: nothing is left of it at once.
+	// cordons holds cordon owners by machine. drained is the last drain; drains finish instantly.
 	cordons map[string]string
 	drained string
 	// etcds are the machines that may have an etcd.
@@ -31,7 +31,7 @@ type clusterModel struct {
 	metadata map[string][]string
 }
 
-// cordonOfOthers owns the cordons that the state knows nothing of.
+// cordonOfOthers is the owner of cordons that are not recorded in the state.
 const cordonOfOthers = "somebody else"
 
 func newClusterModel(in *core.Input) *clusterModel {
@@ -73,10 +73,10 @@ func newClusterModel(in *core.Input) *clusterModel {
 	return w
 }
 
-// observe is what the machines show now. It shares nothing that a later call changes.
+// observe returns the current observations. Later calls do not modify them.
 func (w *clusterModel) observe() map[string]core.Seen { return maps.Clone(w.seen) }
 
-// kubernetes is what Kubernetes says of the machines: each has a Node, and nothing holds a pod where it is.
+// kubernetes returns a view in which every configured machine has a Node and no drain is blocked.
 func (w *clusterModel) kubernetes() *core.KubernetesView {
 	view := &core.KubernetesView{Nodes: map[string]kube.Node{}, Drain: &kube.Drain{}, DrainOf: w.drained}
 	for name, s := range w.seen {
@@ -93,7 +93,7 @@ func (w *clusterModel) kubernetes() *core.KubernetesView {
 	return view
 }
 
-// apply makes a call have its effect.
+// apply applies a call's effect.
 func (w *clusterModel) apply(a core.Action) {
 	switch a.Kind {
 	case core.ActCordon:
@@ -140,7 +140,7 @@ func (w *clusterModel) apply(a core.Action) {
 	w.spread()
 }
 
-// schedulable lets a machine show whether its Node is cordoned.
+// schedulable updates a machine's observation to match its cordon.
 func (w *clusterModel) schedulable(name string) {
 	s := w.seen[name]
 	s.Unschedulable = talos.No
@@ -150,7 +150,7 @@ func (w *clusterModel) schedulable(name string) {
 	w.seen[name] = s
 }
 
-// configure is the first boot from the disk after an install.
+// configure models the install and first boot.
 func (w *clusterModel) configure(s *core.Seen, a core.Action) {
 	m := w.in.Cluster.Machine(a.Machine)
 	s.Mode, s.Fingerprint, s.Discovery, s.MachineType = talos.ModeConfigured, "", []talos.DiscoveredMember{}, string(m.Spec.Role)
@@ -167,9 +167,9 @@ func (w *clusterModel) configure(s *core.Seen, a core.Action) {
 	w.boot(s)
 }
 
-// boot starts a machine anew with the config that it stores.
+// boot restarts a machine with its persistent config.
 func (w *clusterModel) boot(s *core.Seen) {
-	for was := s.BootID; s.BootID == was; { // what was seen may be another forecast's end
+	for was := s.BootID; s.BootID == was; { // The ID may come from an earlier forecast.
 		w.boots++
 		s.BootID = fmt.Sprintf("forecast-%d", w.boots)
 	}
@@ -186,12 +186,12 @@ func (w *clusterModel) boot(s *core.Seen) {
 	}
 }
 
-// arrive is that a machine runs what it should.
+// arrive marks the active config as matching the desired one.
 func arrive(c *core.ConfigView) {
 	c.Diff, c.BareSame, c.NeedsReboot, c.Why = "", true, false, ""
 }
 
-// live lets the machines do what they do by themselves: boot to the end, join etcd, be promoted. It says whether anything came of it.
+// live advances boots, etcd joins and promotions. It reports whether anything changed.
 func (w *clusterModel) live(f *Forecast) bool {
 	changed := w.promote()
 	for _, name := range slices.Sorted(maps.Keys(w.seen)) {
@@ -223,7 +223,7 @@ func (w *clusterModel) live(f *Forecast) bool {
 	return changed
 }
 
-// promote makes voters of learners.
+// promote promotes all learners to voters.
 func (w *clusterModel) promote() bool {
 	changed := false
 	for _, name := range w.etcds {
@@ -247,7 +247,7 @@ func (w *clusterModel) promote() bool {
 	return changed
 }
 
-// mayJoin says whether etcd takes another learner now: it takes one at a time.
+// mayJoin reports whether etcd accepts a learner. It allows one at a time.
 func (w *clusterModel) mayJoin() bool {
 	return len(w.members) > 0 && !slices.ContainsFunc(w.members, func(m talos.EtcdMember) bool { return m.Learner })
 }
@@ -262,7 +262,7 @@ func (w *clusterModel) member(name string, s core.Seen, learner bool) talos.Etcd
 	return talos.EtcdMember{ID: w.left, Name: cmp.Or(s.Hostname, name), PeerURLs: []string{peer}, Learner: learner}
 }
 
-// running is the etcd side of a machine that just became a member.
+// running returns the etcd observation of a new member.
 func running(m talos.EtcdMember) talos.EtcdObservation {
 	healthy := talos.Yes
 	if m.Learner {
@@ -271,7 +271,7 @@ func running(m talos.EtcdMember) talos.EtcdObservation {
 	return talos.EtcdObservation{Data: talos.Yes, Service: "Running", ServiceHealthy: healthy, MemberID: m.ID, Learner: m.Learner}
 }
 
-// spread lets every voter that answers give the list as it is now.
+// spread copies the member list to every healthy voter.
 func (w *clusterModel) spread() {
 	for _, name := range w.etcds {
 		if s := w.seen[name]; s.Mode == talos.ModeConfigured && s.Etcd.MemberID != 0 && !s.Etcd.Learner && s.Etcd.ServiceHealthy == talos.Yes {

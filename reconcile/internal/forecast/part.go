@@ -12,15 +12,15 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// part is what is put back when all machines are looked at again.
+// part holds what narrow set aside, for widen to restore.
 type part struct {
-	machines []*schema.TalosMachine // all of the cluster
+	machines []*schema.TalosMachine // all machines of the cluster
 	memories map[string]*statefile.MachineState
 	seen     map[string]core.Seen
 	window   bool // whether a window for reboots was open
 }
 
-// narrow puts aside the workers that nothing is done to before the next few had their turn, where a rollout is all that goes on.
+// narrow sets aside the workers that are not due soon, if only a rollout is in progress.
 func (f *forecaster) narrow() {
 	all := f.in.Cluster.Machines
 	if !rollingOnly(f.in.State) {
@@ -28,12 +28,12 @@ func (f *forecaster) narrow() {
 	}
 	p := &part{machines: all, memories: map[string]*statefile.MachineState{}, seen: map[string]core.Seen{}, window: f.windowOpen()}
 	var kept, aside []*schema.TalosMachine
-	// So many that all machines are looked at once a square root of them: then most looks are at few, and few are at all.
+	// Keeping sqrt(n) workers balances the size of the subset against the number of full passes.
 	turns := int(math.Ceil(math.Sqrt(float64(len(all)))))
 	for _, m := range all {
 		waits, inLine := f.standsBy(m, p.window)
 		if inLine {
-			turns-- // the order is theirs in which the rollout comes to them
+			turns-- // The machines are in rollout order.
 			waits = turns < 0
 		}
 		if waits {
@@ -60,7 +60,7 @@ func (f *forecaster) narrow() {
 	f.in.Cluster.Machines, f.in.State, f.in.Seen, f.part = kept, &state, f.world.observe(), p
 }
 
-// widen brings back what was put aside.
+// widen undoes narrow.
 func (f *forecaster) widen() {
 	if f.part == nil {
 		return
@@ -72,14 +72,14 @@ func (f *forecaster) widen() {
 	f.in.Cluster.Machines, f.in.State, f.in.Seen, *f.in.Aside(), f.part = f.part.machines, &state, f.world.observe(), core.AsideWorkers{}, nil
 }
 
-// rollingOnly says whether a rollout under way is all that a cluster has before it.
+// rollingOnly reports whether an active rollout is the cluster's only pending work.
 func rollingOnly(s *statefile.State) bool {
 	return s.Origin != "" && s.Bootstrap != nil && !s.Bootstrap.Done.IsZero() && len(s.Joins) == 0 && len(s.Cordons) == 0 &&
 		s.Rollout != nil && s.Rollout.Stopped == "" &&
 		!slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool { return !op.Phase.Over() })
 }
 
-// standsBy says whether nothing can come to a machine while a rollout goes through others, or only its turn in the line.
+// standsBy reports whether a machine is idle while others roll out, and whether it is queued.
 func (f *forecaster) standsBy(m *schema.TalosMachine, window bool) (waits, inLine bool) {
 	state, name := f.in.State, m.Metadata.Name
 	seen := f.in.Seen[name]
@@ -105,7 +105,7 @@ func (f *forecaster) windowOpen() bool {
 	return open
 }
 
-// enough says whether a decision on the part is the one that would be made with all machines: it acts, and the gate doesn't refuse it.
+// enough reports whether a plan for the subset holds for all machines: it acts and passes the gate.
 func (f *forecaster) enough(plan core.Plan) bool {
 	refusal := f.refusals(plan.Next)
 	return len(plan.Actions) > 0 && f.windowOpen() == f.part.window &&

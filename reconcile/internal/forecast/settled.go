@@ -12,10 +12,10 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// unseenFingerprint stands for the fingerprint of a machine that nobody looked at.
+// unseenFingerprint is the placeholder fingerprint of a machine that was not probed.
 const unseenFingerprint = "(not looked at)"
 
-// Waiting is a machine in maintenance mode that nobody looked at. It is taken to be the one that Git declares.
+// Waiting returns an assumed observation of the declared machine in maintenance mode.
 func Waiting(m *schema.TalosMachine, config core.ConfigView) core.Seen {
 	config.Active, config.Persistent, config.Owner, config.Disk, config.DiskProblem = "", "", "", "", ""
 	return core.Seen{Config: config, Observation: talos.Observation{
@@ -24,10 +24,10 @@ func Waiting(m *schema.TalosMachine, config core.ConfigView) core.Seen {
 	}}
 }
 
-// Settled gives an input in which the cluster stands as in.Cluster wants it: every approved machine runs its config, is managed and
-// Ready, and etcd has every approved control plane as a member; the other machines wait in maintenance mode. It is what a forecast
-// of bringing the cluster up from nothing ends with. Pauses count for nothing here, and neither does the cap: whoever is approved
-// counts as having come up before. Configs gives each machine's wanted config.
+// Settled returns an input for the converged cluster, by forecasting its creation. Every approved
+// machine is configured, managed and Ready, and every approved control plane is an etcd member.
+// Other machines are in maintenance mode. Pauses and the control plane limit are ignored. configs
+// holds each machine's desired config.
 func Settled(in core.Input, configs map[string]core.ConfigView) core.Input {
 	begin := in.Now.Add(-24 * time.Hour)
 	up := in
@@ -63,7 +63,8 @@ func unpaused(annotations map[string]string) map[string]string {
 	return kept
 }
 
-// Approve notes when machines were approved of which neither Git nor the state says it: at that time. The agent takes the commit's.
+// Approve records at as the approval time of approved machines that have none in Git or the state.
+// The agent uses the commit time.
 func Approve(s *statefile.State, c core.Cluster, at time.Time) {
 	steps.SetAside(s, c)
 	for _, m := range c.Machines {

@@ -8,9 +8,9 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// SkippedKinds are the kinds of which no document stops anything but itself, whatever is wrong with it: operations, which are judged one
-// by one and are no part of what the fleet wants, and what is read and not acted on yet. Backups are taken by agents that were told where
-// (Config.Backups).
+// SkippedKinds returns the kinds whose invalid documents block only themselves: operations, which
+// are validated individually and are not desired state, and backups if the agent takes none (see
+// reconcile.Config.Backups).
 func SkippedKinds(backups bool) []string {
 	if backups {
 		return []string{schema.KindOperation}
@@ -18,8 +18,8 @@ func SkippedKinds(backups bool) []string {
 	return []string{schema.KindBackup, schema.KindOperation}
 }
 
-// SkippedDocuments says of each document that the agent leaves alone that it does, because what is asked for must not be passed over
-// in silence. Before the merge these documents are judged like all others.
+// SkippedDocuments returns a finding for each document that the agent ignores, so that no request
+// is dropped silently. Validation before a merge treats these documents like any other.
 func SkippedDocuments(fleet *schema.Fleet, backups bool) []validate.Finding {
 	var findings []validate.Finding
 	add := func(kind, name string, ref schema.ClusterRef, at schema.Position, what string) {
