@@ -11,10 +11,10 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// StatusReader reads the status of clusters out of a store. It writes nothing, and needs no agent.
+// StatusReader reads cluster status from a state backend. It writes nothing and needs no agent.
 type StatusReader struct {
 	Store statefile.Store
-	// Sealer makes what a cluster's seal is checked with; its error is why the seal of that cluster is not checked.
+	// Sealer returns the verifier of a cluster's state. Its error is why integrity is not checked.
 	Sealer func(cluster string) (*statefile.Sealer, error)
 	// Now is the reader's clock; nil means time.Now.
 	Now func() time.Time

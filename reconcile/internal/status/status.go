@@ -16,7 +16,7 @@ type Status struct {
 	Clusters []ClusterStatus `json:"clusters"`
 }
 
-// ClusterStatus is one cluster in a Status. It is made from the state alone, so that no agent is needed to ask.
+// ClusterStatus is one cluster in a Status. It derives from the state alone and needs no agent.
 type ClusterStatus struct {
 	Name    string `json:"name"`
 	ID      string `json:"id"`
@@ -25,22 +25,22 @@ type ClusterStatus struct {
 	Message string `json:"message"`
 	// Freshness is nil in the result of StatusOf, which has no clock.
 	Freshness *Freshness `json:"freshness,omitempty"`
-	// Seal is "checked", or why the state's seal could not be checked.
+	// Seal is "checked", or why the state's integrity could not be checked.
 	Seal     string         `json:"seal"`
 	Revision RevisionStatus `json:"revision"`
 	Lease    LeaseStatus    `json:"lease"`
-	// Lock is who may do disruptive things at the moment; null when nobody does.
+	// Lock is the cluster lock, which disruptive calls require, or nil if it is free.
 	Lock *statefile.Lock `json:"lock"`
-	// Waiting is the call whose end is not known yet; null when there is none.
+	// Waiting is the call whose outcome is not yet known, or nil.
 	Waiting  *IntentStatus   `json:"waiting"`
 	Machines []MachineStatus `json:"machines"`
 	Backups  []BackupStatus  `json:"backups"`
-	// Operations stand in the order in which they were first seen. OperationsRefusedMore counts refusals that aren't among them.
+	// Operations are in the order first seen. OperationsRefusedMore counts unlisted refusals.
 	Operations            []OperationStatus `json:"operations"`
 	OperationsRefusedMore int               `json:"operationsRefusedMore,omitempty"`
 }
 
-// RevisionStatus says which commit was seen, which is acted on, and why the newest is refused where it is.
+// RevisionStatus holds the observed and applied commits, and any refusal of the newest.
 type RevisionStatus struct {
 	Observed string           `json:"observed"`
 	Applied  string           `json:"applied"`
@@ -49,19 +49,19 @@ type RevisionStatus struct {
 	NotYet   []string         `json:"notYet,omitempty"`
 }
 
-// RefusedRevision is a commit that is not acted on.
+// RefusedRevision is a commit that the agent will not apply.
 type RefusedRevision struct {
 	Commit   string   `json:"commit"`
 	Findings []string `json:"findings"`
 }
 
-// LeaseStatus says which agent works for the cluster.
+// LeaseStatus identifies the agent that manages the cluster.
 type LeaseStatus struct {
 	Holder string `json:"holder"`
 	Token  uint64 `json:"token"`
 }
 
-// IntentStatus is a call that was begun.
+// IntentStatus is a pending call.
 type IntentStatus struct {
 	Action  string `json:"action"`
 	Machine string `json:"machine"`
@@ -87,7 +87,7 @@ type BackupStatus struct {
 	Name   string `json:"name"`
 	Ready  bool   `json:"ready"`
 	Reason string `json:"reason"`
-	// Message says how it stands, and what it waits for.
+	// Message describes the backup's status and what it is waiting for.
 	Message     string `json:"message"`
 	LastAttempt string `json:"lastAttempt"`
 	LastSuccess string `json:"lastSuccess"`
@@ -119,28 +119,28 @@ type OperationStatus struct {
 	Step    string `json:"step"`
 	Signer  string `json:"signer"`
 	Message string `json:"message"`
-	// FailureReason is why it paused, or the reason of its refusal by name.
+	// FailureReason is why the operation paused, or the reason code of its refusal.
 	FailureReason string `json:"failureReason"`
 	StartedAt     string `json:"startedAt"`
 	FinishedAt    string `json:"finishedAt"`
 	FirstSeen     string `json:"firstSeen"`
 	ExpiresAt     string `json:"expiresAt"`
-	// WayOut is the command with which a person ends a restore by hand that is past its marker; empty otherwise.
+	// WayOut is the command that manually finishes a restore whose marker is written, or "".
 	WayOut string `json:"wayOut,omitempty"`
-	// Source is git or inbox, File where it was seen there.
+	// Source is "git" or "inbox", and File the path or key there.
 	Source string `json:"source"`
 	File   string `json:"file"`
-	// Steps are those that were begun, in their order.
+	// Steps are the steps started so far, in order.
 	Steps []OperationStepStatus `json:"steps"`
 }
 
-// OperationStepStatus is a step of an operation and when it was begun.
+// OperationStepStatus is a step of an operation and its start time.
 type OperationStepStatus struct {
 	Name string `json:"name"`
 	At   string `json:"at"`
 }
 
-// StatusOf makes a cluster's status from its state and the lease of its shard (nil: not known).
+// StatusOf returns a cluster's status from its state and its shard's lease, which may be nil.
 func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	status := ClusterStatus{
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: s.Ready.Status, Reason: s.Ready.Reason, Message: s.Ready.Message,
@@ -202,7 +202,7 @@ func operationStatus(op *statefile.OperationState) OperationStatus {
 	return status
 }
 
-// OptionalTime is a time in RFC 3339; empty when there is none.
+// OptionalTime formats t as RFC 3339, or returns "" if it is zero.
 func OptionalTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
