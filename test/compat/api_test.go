@@ -30,6 +30,8 @@ func incompatibleChanges(released, current *source) (messages []string) {
 	after := &apidiff.Module{Path: module, Packages: current.public()}
 	adoptInternalTypes(before.Packages)
 	adoptInternalTypes(after.Packages)
+	hideInternalPaths(before.Packages)
+	hideInternalPaths(after.Packages)
 	for _, change := range apidiff.ModuleChanges(before, after).Changes {
 		if !change.Compatible {
 			messages = append(messages, change.Message)
@@ -51,6 +53,21 @@ func adoptInternalTypes(packages []*types.Package) {
 			}
 			if named, ok := types.Unalias(alias.Type()).(*types.Named); ok && isInternal(named.Obj().Pkg()) {
 				*named.Obj() = *types.NewTypeName(alias.Pos(), p, name, named.Origin())
+			}
+		}
+	}
+}
+
+// hideInternalPaths identifies the remaining internal types by package name instead of path. No
+// outside program can import them, so moving their package breaks nothing.
+func hideInternalPaths(packages []*types.Package) {
+	for _, p := range packages {
+		for _, imported := range p.Imports() {
+			hidden := types.NewPackage("internal/"+imported.Name(), imported.Name())
+			for _, name := range imported.Scope().Names() {
+				if t, ok := imported.Scope().Lookup(name).(*types.TypeName); ok && isInternal(t.Pkg()) {
+					*t = *types.NewTypeName(t.Pos(), hidden, name, t.Type())
+				}
 			}
 		}
 	}
@@ -92,4 +109,15 @@ func TestAPI_DetectsChanges(t *testing.T) {
 			require.Contains(t, changes[0], c.want)
 		})
 	}
+}
+
+func TestAPI_InternalParameter(t *testing.T) {
+	tree := func(dir, parameter string) *source {
+		return newSource(t, fstest.MapFS{
+			"p/p.go":      {Data: []byte(`package p; import "` + module + "/" + dir + `"; func F(` + parameter + `) {}`)},
+			dir + "/q.go": {Data: []byte("package q; type T struct{}; type U struct{}")},
+		}, nil)
+	}
+	require.Empty(t, incompatibleChanges(tree("internal/q", "q.T"), tree("internal/moved/q", "q.T")))
+	require.Len(t, incompatibleChanges(tree("internal/q", "q.T"), tree("internal/moved/q", "q.U")), 1)
 }
