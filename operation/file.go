@@ -57,22 +57,11 @@ func Read(file string, data []byte) (*schema.TalosOperation, *Refusal) {
 	return op, nil
 }
 
-// TargetOf names what an operation is about: its machine, its backup, or the operation that a resume or cancel names.
-func TargetOf(spec schema.OperationSpec) string {
-	switch ref := spec.Machine(); {
-	case ref != nil:
-		return ref.Name
-	case spec.EtcdBackup != nil:
-		return spec.EtcdBackup.BackupRef.Name
-	case spec.EtcdRestore != nil:
-		return spec.EtcdRestore.BackupRef.Name
-	case spec.Resume != nil:
-		return spec.Resume.Operation
-	case spec.Cancel != nil:
-		return spec.Cancel.Operation
-	}
-	return ""
-}
+// TargetOf returns the name of the machine, backup or operation that an operation acts on.
+func TargetOf(spec schema.OperationSpec) string { return spec.TargetName() }
+
+// Sentence describes everything that the signer approves: "reboots w-1 (4c4c...) of prod".
+func Sentence(spec schema.OperationSpec) string { return spec.Summary() }
 
 // Namespace is what the signature of an ordinary operation on a cluster is made for.
 func Namespace(cluster string) string { return "ichor-operation@" + cluster }

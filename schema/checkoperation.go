@@ -2,8 +2,8 @@ package schema
 
 import (
 	"maps"
+	"reflect"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -24,17 +24,10 @@ func (d *decoder) checkOperation(spec OperationSpec) {
 	}
 	if spec.EtcdRestore != nil {
 		d.checkRestore(*spec.EtcdRestore)
-		d.checkConfirm("spec.etcdRestore.confirm", spec.EtcdRestore.Confirm, spec.ClusterRef.Name)
 	}
-	if spec.Bootstrap != nil {
-		d.checkConfirm("spec.bootstrap.confirm", spec.Bootstrap.Confirm, spec.ClusterRef.Name)
-	}
-}
-
-// checkConfirm holds that the confirmation is the cluster's name.
-func (d *decoder) checkConfirm(at, confirm, cluster string) {
-	if confirm != "" && cluster != "" && confirm != cluster {
-		d.problem(d.at(at), "%s is %s, and the cluster is %s; they must be the same", at, shown(confirm), shown(cluster))
+	if given, want := spec.Confirmation(); given != "" && want != "" && given != want {
+		at := "spec." + spec.Type().Body + ".confirm"
+		d.problem(d.at(at), "%s is %s, and the %s is %s; they must be the same", at, shown(given), spec.Type().Confirm, shown(want))
 	}
 }
 
@@ -47,10 +40,9 @@ func (d *decoder) checkBody(spec OperationSpec) {
 	if !d.has("spec." + body) {
 		d.problem(d.at("spec.kind"), "spec.kind is %s, and spec.%s is missing", spec.Kind, body)
 	}
-	for _, other := range []OperationKind{OperationNode, OperationEtcdBackup, OperationEtcdRestore, OperationAdopt,
-		OperationBootstrap, OperationResume, OperationCancel} {
-		if other != spec.Kind && d.has("spec."+other.Body()) {
-			d.problem(d.at("spec."+other.Body()), "spec.%s doesn't belong to spec.kind %s; leave it out", other.Body(), spec.Kind)
+	for _, kind := range operationKinds() {
+		if other := OperationKind(kind).Body(); other != body && d.has("spec."+other) {
+			d.problem(d.at("spec."+other), "spec.%s doesn't belong to spec.kind %s; leave it out", other, spec.Kind)
 		}
 	}
 }
@@ -76,30 +68,20 @@ func (d *decoder) checkNode(node NodeOperation) {
 	if node.Action == "" {
 		return // it has a problem of its own
 	}
-	only := func(field string, actions ...string) {
-		if at := "spec.node." + field; !slices.Contains(actions, node.Action) && d.has(at) {
-			d.problem(d.at(at), "%s is for action %s, and the action is %s; leave it out", at, strings.Join(actions, " or "), node.Action)
+	t := OperationNode.Type(node.Action)
+	for _, f := range d.layouts.of(reflect.TypeOf(node)).fields {
+		required := slices.ContainsFunc(t.Options, func(o OperationOption) bool { return o.Field == f.name && o.Required })
+		switch at := "spec.node." + f.name; {
+		case d.has(at) && !f.required && !t.accepts(f.name):
+			d.problem(d.at(at), "%s is for action %s, and the action is %s; leave it out", at, either(nodeActions(f.name)), node.Action)
+		case !d.has(at) && required:
+			d.problem(d.at("spec.node.action"), "%s is missing; it must be %s", at, f.form.want)
 		}
 	}
-	only("service", ActionRestartService)
-	only("allowLeader", ActionEtcdDefrag)
-	only("skipDrain", ActionReboot, ActionShutdown)
-	only("gone", ActionRemove)
-	only("then", ActionRemove)
-	only("confirm", ActionRemove)
-	if node.Action == ActionRestartService && !d.has("spec.node.service") {
-		d.problem(d.at("spec.node.action"), "spec.node.service is missing; it must be kubelet, containerd or cri")
+	if t.Confirm != "" && !d.has("spec.node.confirm") {
+		d.problem(d.at("spec.node.action"), "spec.node.confirm is missing; it must be the machine's name, because %s wipes it", node.Action)
 	}
-	if node.Action != ActionRemove {
-		return
-	}
-	switch name := node.MachineRef.Name; {
-	case !d.has("spec.node.confirm"):
-		d.problem(d.at("spec.node.action"), "spec.node.confirm is missing; it must be the machine's name, because remove wipes it")
-	case name != "" && node.Confirm != "" && node.Confirm != name:
-		d.problem(d.at("spec.node.confirm"), "spec.node.confirm is %s, and the machine is %s; they must be the same", shown(node.Confirm), shown(name))
-	}
-	if node.Gone && d.has("spec.node.then") {
+	if node.Action == ActionRemove && node.Gone && d.has("spec.node.then") {
 		d.problem(d.at("spec.node.then"), "spec.node.then says what the machine does, and spec.node.gone that it is off for good; leave one out")
 	}
 }

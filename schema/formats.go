@@ -147,8 +147,7 @@ func placeFormats() map[string]*format {
 
 func choiceFormats() map[string]*format {
 	choice := func(values ...string) *format { return &format{want: either(values), enum: values} }
-	operations := choice(string(OperationNode), string(OperationEtcdBackup), string(OperationEtcdRestore), string(OperationAdopt),
-		string(OperationBootstrap), string(OperationResume), string(OperationCancel))
+	operations := choice(operationKinds()...)
 	operations.later = []string{"shutdown", "ca-rotation"}
 	return map[string]*format{
 		"controlPlanes": {want: "1, 3 or 5: an even number bears no more failures than one less", ints: []int{1, 3, 5}},
@@ -159,13 +158,12 @@ func choiceFormats() map[string]*format {
 		"cni":           choice("flannel", "none"),
 		"addressing":    choice("auto", "path", "host"),
 		"operationKind": operations,
-		"nodeAction": choice(ActionReboot, ActionShutdown, ActionRestartService, ActionEtcdDefrag, ActionEtcdForfeit,
-			ActionRemove),
-		"service":  choice("kubelet", "containerd", "cri"),
-		"then":     choice("powerOff", "reboot"),
-		"accepted": choice("accepted"),
-		"scope":    choice("cluster", "machine", "backup", "operation"),
-		"severity": choice("error", "warning"),
+		"nodeAction":    choice(nodeActions("")...),
+		"service":       choice("kubelet", "containerd", "cri"),
+		"then":          choice("powerOff", "reboot"),
+		"accepted":      choice("accepted"),
+		"scope":         choice("cluster", "machine", "backup", "operation"),
+		"severity":      choice("error", "warning"),
 	}
 }
 

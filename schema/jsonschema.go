@@ -182,20 +182,19 @@ func clusterID(s *jsonschema.Schema, required bool) {
 
 // bodyConditions says that an operation has exactly the body of its kind.
 func bodyConditions() []*jsonschema.Schema {
-	kinds := []OperationKind{OperationNode, OperationEtcdBackup, OperationEtcdRestore, OperationAdopt, OperationBootstrap,
-		OperationResume, OperationCancel}
+	kinds := operationKinds()
 	var all []*jsonschema.Schema
 	for _, kind := range kinds {
 		is := jsonschema.NewProperties()
-		is.Set("kind", &jsonschema.Schema{Const: string(kind)})
+		is.Set("kind", &jsonschema.Schema{Const: kind})
 		others := jsonschema.NewProperties()
 		for _, other := range kinds {
 			if other != kind {
-				others.Set(other.Body(), jsonschema.FalseSchema)
+				others.Set(OperationKind(other).Body(), jsonschema.FalseSchema)
 			}
 		}
 		all = append(all, &jsonschema.Schema{If: &jsonschema.Schema{Properties: is, Required: []string{"kind"}},
-			Then: &jsonschema.Schema{Properties: others, Required: []string{kind.Body()}}})
+			Then: &jsonschema.Schema{Properties: others, Required: []string{OperationKind(kind).Body()}}})
 	}
 	return all
 }

@@ -27,24 +27,11 @@ const (
 	OperationCancel      OperationKind = "cancel"
 )
 
-// Body is the name of the field of spec that belongs to the kind, and empty for an unknown kind.
-func (k OperationKind) Body() string {
-	switch k {
-	case OperationNode, OperationAdopt, OperationBootstrap, OperationResume, OperationCancel:
-		return string(k)
-	case OperationEtcdBackup:
-		return "etcdBackup"
-	case OperationEtcdRestore:
-		return "etcdRestore"
-	}
-	return ""
-}
-
 // OperationSpec says what its signer saw and wants done. Exactly the body that belongs to kind is present.
 type OperationSpec struct {
 	// ClusterRef names the cluster, with its ID.
 	ClusterRef ClusterRef `json:"clusterRef"`
-	// Kind is node, etcd-backup, etcd-restore, adopt, bootstrap, resume or cancel.
+	// Kind selects the operation and its body.
 	Kind OperationKind `json:"kind" is:"operationKind"`
 	// CreatedAt is when the operation was written.
 	CreatedAt time.Time `json:"createdAt"`
@@ -66,31 +53,6 @@ type OperationSpec struct {
 	Resume *ResumeOperation `json:"resume,omitempty"`
 	// Cancel ends a pending or paused operation, for kind: cancel.
 	Cancel *CancelOperation `json:"cancel,omitempty"`
-}
-
-// NeedsOverride says whether the operation needs the override namespace. A resume or cancel needs what the operation
-// that it names needs, which it doesn't say by itself.
-func (s OperationSpec) NeedsOverride() bool {
-	switch s.Kind {
-	case OperationEtcdRestore, OperationBootstrap:
-		return true
-	case OperationNode:
-		return s.Node != nil && s.Node.Action == ActionRemove
-	}
-	return false
-}
-
-// Machine is the machine that the operation is about; nil where it is about something else.
-func (s OperationSpec) Machine() *MachineRef {
-	switch {
-	case s.Node != nil:
-		return &s.Node.MachineRef
-	case s.Adopt != nil:
-		return &s.Adopt.MachineRef
-	case s.Bootstrap != nil:
-		return &s.Bootstrap.MachineRef
-	}
-	return nil
 }
 
 // MachineRef names exactly one machine.
@@ -115,7 +77,7 @@ const (
 type NodeOperation struct {
 	// MachineRef names the machine.
 	MachineRef MachineRef `json:"machineRef"`
-	// Action is reboot, shutdown, restart-service, etcd-defrag, etcd-forfeit-leadership or remove.
+	// Action is what is done to the machine.
 	Action string `json:"action" is:"nodeAction"`
 	// Service is kubelet, containerd or cri, for restart-service.
 	Service string `json:"service,omitempty" is:"service"`

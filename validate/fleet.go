@@ -182,14 +182,9 @@ func (f *fleet) targets(o *object) *list {
 	if !ok {
 		return named
 	}
-	var ref schema.MachineRef
-	switch spec := op.Spec; {
-	case spec.Node != nil:
-		ref = spec.Node.MachineRef
-	case spec.Adopt != nil:
-		ref = spec.Adopt.MachineRef
-	case spec.Bootstrap != nil:
-		ref = spec.Bootstrap.MachineRef
+	ref := op.Spec.Machine()
+	if ref == nil {
+		return named
 	}
 	machine := f.new.find(schema.KindMachine, key{o.cluster, ref.Name})
 	if machine != nil && strings.EqualFold(machine.native().(*schema.TalosMachine).Spec.UUID, ref.UUID) {

@@ -83,13 +83,8 @@ func (c *operationCheck) sameSignature(op *schema.TalosOperation) bool {
 
 // override says whether a resume or cancel names an operation that needs the override namespace, as far as the repository knows.
 func (c *operationCheck) override(op *schema.TalosOperation) bool {
-	name := ""
-	switch {
-	case op.Spec.Resume != nil:
-		name = op.Spec.Resume.Operation
-	case op.Spec.Cancel != nil:
-		name = op.Spec.Cancel.Operation
-	default:
+	name, _ := op.Spec.Controlled()
+	if name == "" {
 		return false
 	}
 	named := find(c.proposed.Operations, op.Spec.ClusterRef.Name, name)

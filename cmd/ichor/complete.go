@@ -34,12 +34,11 @@ func complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluster string)
 	}
 }
 
-func (a *app) completeMachines(f *workspaceFlags, action string) completion {
+func (a *app) completeMachines(f *workspaceFlags, controlPlanes bool) completion {
 	return complete(f, func(fleet *schema.Fleet, cluster string) []string {
 		var words []string
 		for _, m := range fleet.Machines {
-			etcd := action == schema.ActionEtcdDefrag || action == schema.ActionEtcdForfeit
-			if cluster != "" && m.Spec.ClusterRef.Name != cluster || etcd && m.Spec.Role != schema.RoleControlPlane {
+			if cluster != "" && m.Spec.ClusterRef.Name != cluster || controlPlanes && m.Spec.Role != schema.RoleControlPlane {
 				continue
 			}
 			words = append(words, cobra.CompletionWithDesc(m.Metadata.Name, a.clean(string(m.Spec.Role)+" of "+m.Spec.ClusterRef.Name)))

@@ -112,13 +112,8 @@ func needsOverride(file string, op *schema.TalosOperation, asked bool) (override
 	if asked || op.Spec.NeedsOverride() {
 		return true, true
 	}
-	name, digest := "", ""
-	switch {
-	case op.Spec.Resume != nil:
-		name, digest = op.Spec.Resume.Operation, op.Spec.Resume.Digest
-	case op.Spec.Cancel != nil:
-		name, digest = op.Spec.Cancel.Operation, op.Spec.Cancel.Digest
-	default:
+	name, digest := op.Spec.Controlled()
+	if name == "" {
 		return false, true
 	}
 	beside := filepath.Join(filepath.Dir(file), name+".yaml")

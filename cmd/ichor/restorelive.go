@@ -22,10 +22,9 @@ type liveRestore struct {
 
 // addLive adds to restore the flags that --live takes and --recover-cluster doesn't.
 func (a *app) addLive(restore *cobra.Command) *liveRestore {
-	l := &liveRestore{cmd: &cobra.Command{}, flags: &runOpFlags{restore: &restoreOpFlags{}}, getenv: a.getenv}
+	l := &liveRestore{cmd: &cobra.Command{}, flags: &runOpFlags{}, getenv: a.getenv}
 	l.flags.add(l.cmd)
-	l.flags.restore.add(l.cmd)
-	l.flags.addConfirm(l.cmd, "cluster")
+	l.flags.addOptions(l.cmd, schema.OperationEtcdRestore.Type(""))
 	l.cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		if restore.Flags().Lookup(flag.Name) == nil {
 			added := *flag

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +25,44 @@ The fleet is read at the tip of that branch. With --state what runs or is paused
   ichor run-op node remove w-1 --dry-run
   ichor run-op resume 20261129-reboot-w-1 --state s3://ichor/prod`,
 	}
-	cmd.AddCommand(a.runOpNodeCommand(), a.runOpBackupCommand(), a.runOpRestoreCommand(), a.runOpAdoptCommand(), a.runOpBootstrapCommand(), a.runOpResumeCommand(), a.runOpCancelCommand())
+	node := &cobra.Command{Use: "node", Short: "Act on one machine"}
+	cmd.AddCommand(node)
+	for _, t := range schema.OperationTypes() {
+		if t.Kind == schema.OperationNode {
+			node.AddCommand(a.operationCommand(t.Action, t))
+		} else {
+			cmd.AddCommand(a.operationCommand(string(t.Kind), t))
+		}
+	}
+	return cmd
+}
+
+func (a *app) backupNowCommand() *cobra.Command {
+	cmd := a.operationCommand("now", schema.OperationEtcdBackup.Type(""))
+	cmd.Example = "  ichor backup now --state s3://ichor/prod --follow"
+	return cmd
+}
+
+// operationCommand builds the command that submits one type of operation.
+func (a *app) operationCommand(name string, t schema.OperationType) *cobra.Command {
+	f := &runOpFlags{request: runop.Request{Kind: t.Kind, Action: t.Action}}
+	cmd := &cobra.Command{Use: name, Short: t.Short, Long: t.Long, Args: cobra.NoArgs}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 1 {
+			f.request.Target = args[0]
+		}
+		return a.runOp(cmd.Context(), f)
+	}
+	switch t.Target {
+	case schema.TargetMachine:
+		cmd.Use, cmd.Args, cmd.ValidArgsFunction = name+" MACHINE", cobra.ExactArgs(1), a.completeMachines(&f.workspace, t.ControlPlane)
+	case schema.TargetBackup:
+		cmd.Use, cmd.Args, cmd.ValidArgsFunction = name+" [BACKUP]", cobra.MaximumNArgs(1), a.completeBackups(&f.workspace)
+	case schema.TargetOperation:
+		cmd.Use, cmd.Args, cmd.ValidArgsFunction = name+" OPERATION", cobra.ExactArgs(1), a.completeOperations(&f.workspace)
+	}
+	f.add(cmd)
+	f.addOptions(cmd, t)
 	return cmd
 }
 
@@ -63,6 +102,34 @@ func (f *runOpFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.viaState, "via-state", false, "put the two files into the state's inbox, for the day when Git is down")
 }
 
+var capital = regexp.MustCompile(`[A-Z]`)
+
+// addOptions adds the flags of one type of operation. The field skipDrain becomes --skip-drain.
+func (f *runOpFlags) addOptions(cmd *cobra.Command, t schema.OperationType) {
+	flags := cmd.Flags()
+	for _, option := range t.Options {
+		name := strings.ToLower(capital.ReplaceAllString(option.Field, "-$0"))
+		switch value := f.request.Option(option).(type) {
+		case *bool:
+			flags.BoolVar(value, name, false, option.Help)
+		case *int:
+			flags.IntVar(value, name, 0, option.Help)
+		case *string:
+			flags.StringVar(value, name, option.Default, option.Help)
+		}
+	}
+	if t.Confirm != "" {
+		flags.StringVar(&f.confirm, "confirm", "", "the "+string(t.Confirm)+"'s name, which is asked for otherwise")
+	}
+	switch {
+	case t.Action == schema.ActionRemove:
+		flags.StringVar(&f.request.UUID, "uuid", "", "the machine's UUID, if it is no longer in Git")
+	case t.Kind == schema.OperationEtcdRestore:
+		f.restore = &restoreOpFlags{}
+		f.restore.add(cmd)
+	}
+}
+
 func (f *runOpFlags) destination() submit.Destination {
 	switch {
 	case f.noPush:
@@ -71,11 +138,6 @@ func (f *runOpFlags) destination() submit.Destination {
 		return submit.Inbox
 	}
 	return submit.Git
-}
-
-// addConfirm adds the flag for what must be typed.
-func (f *runOpFlags) addConfirm(cmd *cobra.Command, what string) {
-	cmd.Flags().StringVar(&f.confirm, "confirm", "", "the "+what+"'s name, which is asked for otherwise")
 }
 
 // check refuses flags that exclude each other.
@@ -107,16 +169,4 @@ func (f *runOpFlags) check(a *app) error {
 		return usageError(errors.New("--follow reads the state, and where that is was not said"), "give --state URL, or --agent URL of a running agent, as in http://127.0.0.1:4246")
 	}
 	return nil
-}
-
-// machineArgument makes a command that takes the name of one machine, and completes it.
-func (a *app) machineArgument(cmd *cobra.Command, f *runOpFlags, kind schema.OperationKind, action string) *cobra.Command {
-	cmd.Args = cobra.ExactArgs(1)
-	cmd.ValidArgsFunction = a.completeMachines(&f.workspace, action)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		f.request.Kind, f.request.Action, f.request.Target = kind, action, args[0]
-		return a.runOp(cmd.Context(), f)
-	}
-	f.add(cmd)
-	return cmd
 }

@@ -43,32 +43,6 @@ func (f *restoreOpFlags) add(cmd *cobra.Command) {
 	flags.Float64Var(&f.timeScale, "time-scale", 1, "how many times as fast the time of the machines runs; for simulated ones only")
 }
 
-func (a *app) runOpRestoreCommand() *cobra.Command {
-	f := &runOpFlags{restore: &restoreOpFlags{}}
-	cmd := &cobra.Command{
-		Use:   "etcd-restore [BACKUP]",
-		Short: "Put a snapshot in the place of a live cluster's etcd",
-		Long: `Asks the agent to restore a snapshot into a cluster that lives. Everything that was written to its Kubernetes API since is lost.
-BACKUP is the name of the TalosEtcdBackup, which may be left out where the cluster has one only. The cluster's name has to be typed.
-
-It says which of the two ways would be taken and why, what is lost, how long it takes, and how it is ended by hand. 'ichor restore --live'
-is the same, and follows it to its end. For a cluster that is gone there is 'ichor restore --recover-cluster'.`,
-		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.completeBackups(&f.workspace),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			f.request.Kind = schema.OperationEtcdRestore
-			if len(args) == 1 {
-				f.request.Target = args[0]
-			}
-			return a.runOp(cmd.Context(), f)
-		},
-	}
-	f.add(cmd)
-	f.restore.add(cmd)
-	f.addConfirm(cmd, "cluster")
-	return cmd
-}
-
 // checkRestore refuses flags of a restore that make no sense.
 func (f *restoreOpFlags) check() error {
 	switch {

@@ -113,13 +113,8 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 		Branch:      cmp.Or(request.Branch, w.Watched),
 		destination: request.Destination, workspace: w, store: p.store, scrubber: p.Scrubber,
 	}
-	switch {
-	case request.Action == schema.ActionRemove:
-		p.request.Confirm = request.Target
-	case request.Kind == schema.OperationBootstrap:
-		p.request.Confirm = target.Cluster.Name()
-	case request.Kind == schema.OperationEtcdRestore:
-		p.request.Confirm = target.Cluster.Name()
+	p.request.Confirm = request.Type().Confirmation(target.Cluster.Name(), request.Target)
+	if request.Kind == schema.OperationEtcdRestore {
 		if err := p.prepareRestore(ctx); err != nil {
 			return nil, err
 		}

@@ -2,8 +2,8 @@ package runop
 
 import (
 	"fmt"
-	"maps"
 	"path"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -55,7 +55,7 @@ func Write(target *Target, request Request, options Options) (*Draft, error) {
 		return nil, err
 	}
 	name := nameFor(request, target, options)
-	data := file(name, spec)
+	data := encode(name, spec)
 	op, refusal := operation.Read(name+".yaml", data)
 	if refusal != nil {
 		return nil, usage("correct what was given", "the operation can't be written: %s", refusal.Message)
@@ -87,37 +87,39 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 	created := options.Now.UTC().Truncate(time.Second)
 	spec := schema.OperationSpec{ClusterRef: schema.ClusterRef{Name: cluster.Metadata.Name, ID: cluster.Spec.ID}, Kind: request.Kind, CreatedAt: created,
 		ExpiresAt: created.Add(request.Life.Truncate(time.Second)), Reason: request.Reason}
-	switch request.Kind {
-	case schema.OperationNode, schema.OperationAdopt, schema.OperationBootstrap:
-		ref, err := target.ref(request, options.State)
-		if err != nil {
-			return spec, err
-		}
-		switch request.Kind {
-		case schema.OperationAdopt:
-			spec.Adopt = &schema.MachineOperation{MachineRef: ref}
-		case schema.OperationBootstrap:
-			spec.Bootstrap = &schema.BootstrapOperation{MachineRef: ref, Confirm: request.Confirm}
-		default:
-			spec.Node = &schema.NodeOperation{MachineRef: ref, Action: request.Action, Service: request.Service, AllowLeader: request.AllowLeader,
-				SkipDrain: request.SkipDrain, Confirm: request.Confirm, Gone: request.Gone, Then: request.Then}
-		}
-	case schema.OperationEtcdBackup:
-		spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: schema.NameRef{Name: target.Backup.Metadata.Name}}
-	case schema.OperationEtcdRestore:
-		restore, err := target.restore(request, options.State)
-		if err != nil {
-			return spec, err
-		}
-		spec.EtcdRestore = restore
-	case schema.OperationResume:
-		spec.Resume = &schema.ResumeOperation{Operation: request.Target, Digest: request.Digest, Pause: request.Pause}
-	case schema.OperationCancel:
-		spec.Cancel = &schema.CancelOperation{Operation: request.Target, Digest: request.Digest}
-	default:
+	t := request.Type()
+	if t.Body == "" {
 		return spec, fmt.Errorf("operations of kind %s are not written by run-op", request.Kind)
 	}
-	return spec, nil
+	var err error
+	if t.Kind == schema.OperationEtcdRestore {
+		spec.EtcdRestore, err = target.restore(request, options.State)
+		return spec, err
+	}
+	// The body takes its values from the fields of the same name.
+	values := struct {
+		Request
+		MachineRef schema.MachineRef
+		BackupRef  schema.NameRef
+		Operation  string
+	}{Request: request, Operation: request.Target}
+	switch t.Target {
+	case schema.TargetMachine:
+		values.MachineRef, err = target.ref(request, options.State)
+	case schema.TargetBackup:
+		values.BackupRef.Name = target.Backup.Metadata.Name
+	}
+	body := fieldNamed(&spec, t.Body)
+	body.Set(reflect.New(body.Type().Elem()))
+	for _, field := range reflect.VisibleFields(body.Type().Elem()) {
+		body.Elem().FieldByIndex(field.Index).Set(fieldNamed(&values, field.Name))
+	}
+	return spec, err
+}
+
+// fieldNamed returns a field of the struct that pointer points to, ignoring case.
+func fieldNamed(pointer any, name string) reflect.Value {
+	return reflect.ValueOf(pointer).Elem().FieldByNameFunc(func(field string) bool { return strings.EqualFold(field, name) })
 }
 
 // ref names the machine as Git declares it, else as the state remembers it.
@@ -202,125 +204,4 @@ func nameFor(request Request, target *Target, options Options) string {
 			return name
 		}
 	}
-}
-
-// file writes the document in the order of its documentation. A text that a reader of YAML could take for something else stands
-// in quotes.
-func file(name string, spec schema.OperationSpec) []byte {
-	w := &writer{}
-	w.line(0, "apiVersion", schema.APIVersion)
-	w.line(0, "kind", schema.KindOperation)
-	w.open(0, "metadata")
-	w.line(1, "name", name)
-	w.open(0, "spec")
-	w.open(1, "clusterRef")
-	w.line(2, "name", spec.ClusterRef.Name)
-	w.line(2, "id", spec.ClusterRef.ID)
-	w.line(1, "kind", string(spec.Kind))
-	w.plain(1, "createdAt", spec.CreatedAt.Format(time.RFC3339))
-	w.plain(1, "expiresAt", spec.ExpiresAt.Format(time.RFC3339))
-	w.line(1, "reason", spec.Reason)
-	w.open(1, spec.Kind.Body())
-	w.body(spec)
-	return []byte(w.text.String())
-}
-
-type writer struct{ text strings.Builder }
-
-func (w *writer) body(spec schema.OperationSpec) {
-	switch {
-	case spec.Node != nil:
-		w.machine(spec.Node.MachineRef)
-		w.line(2, "action", spec.Node.Action)
-		w.line(2, "service", spec.Node.Service)
-		w.flag(2, "allowLeader", spec.Node.AllowLeader)
-		w.flag(2, "skipDrain", spec.Node.SkipDrain)
-		w.line(2, "confirm", spec.Node.Confirm)
-		w.flag(2, "gone", spec.Node.Gone)
-		w.line(2, "then", spec.Node.Then)
-	case spec.EtcdBackup != nil:
-		w.open(2, "backupRef")
-		w.line(3, "name", spec.EtcdBackup.BackupRef.Name)
-	case spec.EtcdRestore != nil:
-		w.restore(*spec.EtcdRestore)
-	case spec.Adopt != nil:
-		w.machine(spec.Adopt.MachineRef)
-	case spec.Bootstrap != nil:
-		w.machine(spec.Bootstrap.MachineRef)
-		w.line(2, "confirm", spec.Bootstrap.Confirm)
-	case spec.Resume != nil:
-		w.line(2, "operation", spec.Resume.Operation)
-		w.line(2, "digest", spec.Resume.Digest)
-		w.plain(2, "pause", fmt.Sprint(spec.Resume.Pause))
-	case spec.Cancel != nil:
-		w.line(2, "operation", spec.Cancel.Operation)
-		w.line(2, "digest", spec.Cancel.Digest)
-	}
-}
-
-func (w *writer) restore(r schema.RestoreOperation) {
-	w.open(2, "backupRef")
-	w.line(3, "name", r.BackupRef.Name)
-	w.open(2, "snapshot")
-	w.line(3, "name", r.Snapshot.Name)
-	w.line(3, "sha256", r.Snapshot.SHA256)
-	w.line(2, "confirm", r.Confirm)
-	w.uuids("controlPlanes", r.ControlPlanes)
-	w.uuids("without", r.Without)
-	w.line(2, "localDataLoss", r.LocalDataLoss)
-	if r.RevisionBump != nil {
-		w.plain(2, "revisionBump", fmt.Sprint(*r.RevisionBump))
-	}
-	w.flag(2, "acceptUnlisted", r.AcceptUnlisted)
-}
-
-// uuids writes machines with their UUIDs, sorted by name.
-func (w *writer) uuids(key string, byName map[string]string) {
-	if len(byName) == 0 {
-		return
-	}
-	w.open(2, key)
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		w.line(3, scalar(name), byName[name])
-	}
-}
-
-func (w *writer) machine(ref schema.MachineRef) {
-	w.open(2, "machineRef")
-	w.line(3, "name", ref.Name)
-	w.line(3, "uuid", ref.UUID)
-}
-
-func (w *writer) plain(depth int, key, value string) {
-	fmt.Fprintf(&w.text, "%s%s: %s\n", strings.Repeat("  ", depth), key, value)
-}
-
-func (w *writer) open(depth int, key string) {
-	fmt.Fprintf(&w.text, "%s%s:\n", strings.Repeat("  ", depth), key)
-}
-
-// line writes a text; an empty one is left out.
-func (w *writer) line(depth int, key, value string) {
-	if value != "" {
-		w.plain(depth, key, scalar(value))
-	}
-}
-
-func (w *writer) flag(depth int, key string, value bool) {
-	if value {
-		w.plain(depth, key, "true")
-	}
-}
-
-var (
-	// safe is a text that every reader of YAML takes for one: it begins with a letter, and is none of the words below.
-	safe  = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9./-]*$`)
-	words = []string{"y", "n", "yes", "no", "on", "off", "true", "false", "null", "nan", "inf"}
-)
-
-func scalar(value string) string {
-	if safe.MatchString(value) && !slices.Contains(words, strings.ToLower(value)) {
-		return value
-	}
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value) + `"`
 }

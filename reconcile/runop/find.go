@@ -40,6 +40,15 @@ type Request struct {
 	Restore RestoreRequest
 }
 
+// Type returns the definition of the requested operation.
+func (r Request) Type() schema.OperationType { return r.Kind.Type(r.Action) }
+
+// Option returns a pointer to the field that holds an option of the request's type: a *bool, *int
+// or *string.
+func (r *Request) Option(option schema.OperationOption) any {
+	return fieldNamed(r, option.Field).Addr().Interface()
+}
+
 // RestoreRequest is what a person asks for who wants a restore.
 type RestoreRequest struct {
 	// Snapshot is which one, with the digest of the object as it is stored.
@@ -81,17 +90,17 @@ func Find(fleet *schema.Fleet, commit string, request Request) (*Target, error) 
 	}
 	name := cluster.Metadata.Name
 	target := &Target{Cluster: reconcile.ClusterOf(fleet, name, commit)}
-	switch request.Kind {
-	case schema.OperationNode, schema.OperationAdopt, schema.OperationBootstrap:
+	switch request.Type().Target {
+	case schema.TargetMachine:
 		target.Machine = target.Cluster.Machine(request.Target)
 		if target.Machine == nil && request.Action != schema.ActionRemove {
 			return nil, usage("name one of them", "%s has no machine %s; it has %s", name, printable.Text(request.Target), machineNames(target.Cluster.Machines))
 		}
-	case schema.OperationEtcdBackup, schema.OperationEtcdRestore:
+	case schema.TargetBackup:
 		if target.Backup, err = findBackup(target.Cluster, request.Target); err != nil {
 			return nil, err
 		}
-	case schema.OperationResume, schema.OperationCancel:
+	case schema.TargetOperation:
 		target.Named = findOperation(fleet, name, request.Target)
 	}
 	return target, nil
@@ -141,12 +150,12 @@ func clustersWith(fleet *schema.Fleet, request Request) []string {
 			found = append(found, cluster)
 		}
 	}
-	switch request.Kind {
-	case schema.OperationEtcdBackup, schema.OperationEtcdRestore:
+	switch request.Type().Target {
+	case schema.TargetBackup:
 		for _, b := range fleet.Backups {
 			add(b.Spec.ClusterRef.Name, b.Metadata.Name)
 		}
-	case schema.OperationResume, schema.OperationCancel:
+	case schema.TargetOperation:
 		for _, o := range fleet.Operations {
 			add(o.Spec.ClusterRef.Name, o.Metadata.Name)
 		}
@@ -202,7 +211,7 @@ func findOperation(fleet *schema.Fleet, cluster, name string) *schema.TalosOpera
 
 // complete fills in what a resume or cancel must say and was not given: from the state, else from the file in Git.
 func (t *Target) complete(request *Request, state *statefile.State) (override bool, err error) {
-	if request.Kind != schema.OperationResume && request.Kind != schema.OperationCancel {
+	if request.Type().Target != schema.TargetOperation {
 		return false, nil
 	}
 	digest := ""

@@ -1,0 +1,106 @@
+package schema
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/printable"
+)
+
+// Summary describes everything that the signer approves: "reboots w-1 (4c4c...) of prod".
+func (s OperationSpec) Summary() string {
+	s.ClusterRef.Name = printable.Text(s.ClusterRef.Name)
+	switch t := s.Type(); {
+	case t.summary != nil:
+		return t.summary(s)
+	case s.Node != nil:
+		return fmt.Sprintf("does nothing that is known (action %q) to %s", printable.Text(s.Node.Action), s.subject())
+	}
+	return fmt.Sprintf("does nothing that is known (kind %q)", printable.Text(string(s.Kind)))
+}
+
+// subject names the machine of a node operation and the safeguards that are skipped.
+func (s OperationSpec) subject() string {
+	text := machineLabel(s.Node.MachineRef) + " of " + s.ClusterRef.Name
+	if s.Node.SkipDrain {
+		text += " without draining it"
+	}
+	return text
+}
+
+// summaryOf returns the summary of a node action that has no fields of its own.
+func summaryOf(format string) func(OperationSpec) string {
+	return func(s OperationSpec) string { return fmt.Sprintf(format, s.subject()) }
+}
+
+func summarizeRestart(s OperationSpec) string {
+	return fmt.Sprintf("restarts the service %s on %s", s.Node.Service, s.subject())
+}
+
+func summarizeDefrag(s OperationSpec) string {
+	if s.Node.AllowLeader {
+		return "defragments the etcd database of " + s.subject() + ", even while it leads"
+	}
+	return "defragments the etcd database of " + s.subject() + ", unless it leads"
+}
+
+func summarizeRemove(s OperationSpec) string {
+	switch {
+	case s.Node.Gone:
+		return "takes " + s.subject() + " out of the cluster without touching it, because it is off for good"
+	case s.Node.Then == "reboot":
+		return "takes " + s.subject() + " out of the cluster, wipes it, and reboots it"
+	}
+	return "takes " + s.subject() + " out of the cluster, wipes it, and powers it off"
+}
+
+func summarizeBackup(s OperationSpec) string {
+	return fmt.Sprintf("takes a snapshot of the etcd of %s for the backup %s", s.ClusterRef.Name, s.EtcdBackup.BackupRef.Name)
+}
+
+func summarizeAdopt(s OperationSpec) string {
+	return fmt.Sprintf("lets Ichor change %s of %s, which it did not configure", machineLabel(s.Adopt.MachineRef), s.ClusterRef.Name)
+}
+
+func summarizeBootstrap(s OperationSpec) string {
+	return fmt.Sprintf("permits that the etcd of %s begins anew on %s, where there may have been one", s.ClusterRef.Name, machineLabel(s.Bootstrap.MachineRef))
+}
+
+func summarizeResume(s OperationSpec) string {
+	return fmt.Sprintf("goes on with the operation %s (digest %s) of %s after its pause number %d", s.Resume.Operation, s.Resume.Digest, s.ClusterRef.Name, s.Resume.Pause)
+}
+
+func summarizeCancel(s OperationSpec) string {
+	return fmt.Sprintf("ends the operation %s (digest %s) of %s", s.Cancel.Operation, s.Cancel.Digest, s.ClusterRef.Name)
+}
+
+func summarizeRestore(s OperationSpec) string {
+	restore := s.EtcdRestore
+	text := fmt.Sprintf("puts the snapshot %s (sha256 %s) of the backup %s in the place of the etcd of %s, and what was written since is lost; its control planes are %s",
+		restore.Snapshot.Name, restore.Snapshot.SHA256, restore.BackupRef.Name, s.ClusterRef.Name, machineLabels(restore.ControlPlanes))
+	if len(restore.Without) > 0 {
+		text += "; off for good are " + machineLabels(restore.Without)
+	}
+	if restore.LocalDataLoss != "" {
+		text += "; that local volumes on them are lost is accepted"
+	}
+	if restore.RevisionBump != nil && !*restore.RevisionBump {
+		text += "; revisions are not bumped, so clients may see them go back"
+	}
+	if restore.AcceptUnlisted {
+		text += "; the snapshot may be one that the index doesn't list"
+	}
+	return text
+}
+
+func machineLabel(ref MachineRef) string { return fmt.Sprintf("%s (%s)", ref.Name, ref.UUID) }
+
+func machineLabels(uuids map[string]string) string {
+	var each []string
+	for _, name := range slices.Sorted(maps.Keys(uuids)) {
+		each = append(each, machineLabel(MachineRef{Name: name, UUID: uuids[name]}))
+	}
+	return strings.Join(each, ", ")
+}

@@ -1,0 +1,190 @@
+package schema
+
+import "slices"
+
+// TargetType is a type of object that an operation names.
+type TargetType string
+
+// The target types.
+const (
+	TargetCluster   TargetType = "cluster"
+	TargetMachine   TargetType = "machine"   // The body has a MachineRef.
+	TargetBackup    TargetType = "backup"    // The body has a BackupRef.
+	TargetOperation TargetType = "operation" // The body has an Operation and a Digest.
+)
+
+// OperationType defines an operation kind, or one action of the kind node. Decoding, the JSON
+// Schema, drafts, summaries and the run-op commands are derived from it.
+type OperationType struct {
+	Kind   OperationKind
+	Action string
+	// Body is the field of spec that holds the parameters.
+	Body   string
+	Target TargetType
+	// ControlPlane restricts the target to control planes.
+	ControlPlane bool
+	// Confirm is the object whose name the body's confirm field must repeat, if any.
+	Confirm TargetType
+	// Override requires a signature in the override namespace.
+	Override bool
+	Options  []OperationOption
+	// Short and Long are the help texts.
+	Short, Long string
+
+	summary func(OperationSpec) string
+}
+
+// OperationOption is a field of a body that the signer chooses.
+type OperationOption struct {
+	// Field is the name in YAML.
+	Field    string
+	Required bool
+	// Override requires the override namespace if the field is set.
+	Override bool
+	// Help and Default describe the command-line flag.
+	Help, Default string
+}
+
+var (
+	optionSkipDrain = OperationOption{Field: "skipDrain", Help: "do not drain the machine first (ignores PodDisruptionBudgets)"}
+	optionDigest    = OperationOption{Field: "digest", Help: "SHA-256 of the operation's file (default: from the state or Git)"}
+)
+
+var operationTypes = []OperationType{{
+	Kind: OperationNode, Action: ActionReboot, Body: "node", Target: TargetMachine,
+	Options: []OperationOption{optionSkipDrain},
+	Short:   "Drain a machine, reboot it once, and wait until it is back",
+	summary: summaryOf("reboots %s"),
+}, {
+	Kind: OperationNode, Action: ActionShutdown, Body: "node", Target: TargetMachine,
+	Options: []OperationOption{optionSkipDrain},
+	Short:   "Drain and shut down a machine; completes when the machine is back",
+	summary: summaryOf("shuts down %s"),
+}, {
+	Kind: OperationNode, Action: ActionRestartService, Body: "node", Target: TargetMachine,
+	Options: []OperationOption{{Field: "service", Required: true, Help: "kubelet, containerd or cri", Default: "kubelet"}},
+	Short:   "Restart the kubelet of a machine",
+	Long: `Restarts a Talos service: kubelet, containerd or cri. Talos 1.13 accepts only kubelet; for the
+others the operation pauses with the error from Talos.`,
+	summary: summarizeRestart,
+}, {
+	Kind: OperationNode, Action: ActionEtcdDefrag, Body: "node", Target: TargetMachine, ControlPlane: true,
+	Options: []OperationOption{{Field: "allowLeader", Help: "allow defragmenting the leader (pauses writes)"}},
+	Short:   "Defragment the etcd database of a control plane",
+	summary: summarizeDefrag,
+}, {
+	Kind: OperationNode, Action: ActionEtcdForfeit, Body: "node", Target: TargetMachine, ControlPlane: true,
+	Short:   "Transfer etcd leadership to another control plane",
+	summary: summaryOf("has another member lead etcd in the place of %s"),
+}, {
+	Kind: OperationNode, Action: ActionRemove, Body: "node", Target: TargetMachine, Confirm: TargetMachine, Override: true,
+	Options: []OperationOption{
+		{Field: "gone", Help: "the machine is permanently off: remove only its etcd member and its Node"},
+		{Field: "then", Help: "what the machine does at the end: powerOff (the default) or reboot"},
+	},
+	Short: "Remove a machine from the cluster and wipe it",
+	Long: `Drains a machine, removes it from etcd, wipes it, powers it off and deletes its Node. You must type
+the machine's name. With --gone the machine itself is not touched.
+
+To remove a machine that is no longer in Git, pass --state or --uuid.`,
+	summary: summarizeRemove,
+}, {
+	Kind: OperationEtcdBackup, Body: "etcdBackup", Target: TargetBackup,
+	Short: "Take one snapshot of etcd now",
+	Long: `Requests one snapshot with a signed operation. BACKUP names the TalosEtcdBackup, and is optional if
+the cluster has only one. 'ichor backup now' and 'ichor run-op etcd-backup' are the same command.`,
+	summary: summarizeBackup,
+}, {
+	Kind: OperationEtcdRestore, Body: "etcdRestore", Target: TargetBackup, Confirm: TargetCluster, Override: true,
+	Short: "Restore a snapshot into a running cluster",
+	Long: `Asks the agent to restore a snapshot into a running cluster. Everything written to the Kubernetes API
+since the snapshot is lost. BACKUP names the TalosEtcdBackup, and is optional if the cluster has
+only one. You must type the cluster's name.
+
+The plan shows the restore method, what is lost, how long it takes and how to finish it manually.
+'ichor restore --live' does the same and follows the restore to its end. To recover a lost cluster,
+use 'ichor restore --recover-cluster'.`,
+	summary: summarizeRestore,
+}, {
+	Kind: OperationAdopt, Body: "adopt", Target: TargetMachine,
+	Short:   "Let Ichor change a machine that it did not configure",
+	Long:    "Allows Ichor to apply the config in Git to a running machine. 'ichor plan --live' shows what would change.",
+	summary: summarizeAdopt,
+}, {
+	Kind: OperationBootstrap, Body: "bootstrap", Target: TargetMachine, ControlPlane: true, Confirm: TargetCluster, Override: true,
+	Short: "Bootstrap an empty etcd for a cluster that may have run before",
+	Long: `Allows the bootstrap of a cluster whose state was lost, or that has snapshots. To keep the data of an
+earlier etcd, restore a snapshot instead. You must type the cluster's name.`,
+	summary: summarizeBootstrap,
+}, {
+	Kind: OperationResume, Body: "resume", Target: TargetOperation,
+	Options: []OperationOption{optionDigest, {Field: "pause", Help: "the number of the pause to end (default: from the state)"}},
+	Short:   "Resume a paused operation",
+	Long: `Ends the current pause of an operation, and no later one. The pause number and the digest of the
+operation's file come from the state (--state); 'ichor op show' also prints them.`,
+	summary: summarizeResume,
+}, {
+	Kind: OperationCancel, Body: "cancel", Target: TargetOperation,
+	Options: []OperationOption{optionDigest},
+	Short:   "Cancel a pending or paused operation",
+	Long: `Cancels a pending or paused operation. Completed steps are not rolled back. Deleting the file also
+cancels an operation that has not started. The digest comes from the state (--state), Git or --digest.`,
+	summary: summarizeCancel,
+}}
+
+// OperationTypes returns all operation types.
+func OperationTypes() []OperationType { return slices.Clone(operationTypes) }
+
+// Type returns the definition of the kind. Only the kind node uses the action. If the action is
+// unknown, the result has only Kind, Body and Target; if the kind is unknown, it is zero.
+func (k OperationKind) Type(action string) OperationType {
+	var partial OperationType
+	for _, t := range operationTypes {
+		if t.Kind != k {
+			continue
+		}
+		if t.Action == "" || t.Action == action {
+			return t
+		}
+		partial = OperationType{Kind: k, Body: t.Body, Target: t.Target}
+	}
+	return partial
+}
+
+// Body is the name of the field of spec that belongs to the kind, and empty for an unknown kind.
+func (k OperationKind) Body() string { return k.Type("").Body }
+
+// Confirmation returns the name that the signer must type, or "".
+func (t OperationType) Confirmation(cluster, target string) string {
+	switch t.Confirm {
+	case "":
+		return ""
+	case TargetCluster:
+		return cluster
+	}
+	return target
+}
+
+// accepts reports whether the body may have an optional field.
+func (t OperationType) accepts(field string) bool {
+	return field == "confirm" && t.Confirm != "" || slices.ContainsFunc(t.Options, func(o OperationOption) bool { return o.Field == field })
+}
+
+func operationKinds() (kinds []string) {
+	for _, t := range operationTypes {
+		if !slices.Contains(kinds, string(t.Kind)) {
+			kinds = append(kinds, string(t.Kind))
+		}
+	}
+	return kinds
+}
+
+// nodeActions returns the actions that accept a field, or all actions if it is empty.
+func nodeActions(field string) (actions []string) {
+	for _, t := range operationTypes {
+		if t.Kind == OperationNode && (field == "" || t.accepts(field)) {
+			actions = append(actions, t.Action)
+		}
+	}
+	return actions
+}
