@@ -76,6 +76,37 @@ func (d *decoder) checkCluster(spec ClusterSpec) {
 	d.checkPatches("spec.patches.all", spec.Patches.All)
 	d.checkPatches("spec.patches.controlPlane", spec.Patches.ControlPlane)
 	d.checkPatches("spec.patches.worker", spec.Patches.Worker)
+	d.checkInstaller(spec.Install.Image)
+	d.checkGates(spec.Rollout.Gates)
+	if s := spec.Rollout.Storage; s != nil && s.Longhorn == nil && s.RookCeph == nil && len(d.problems) == 0 {
+		d.problem(d.at("spec.rollout.storage"), "spec.rollout.storage names no storage system; add longhorn or rookCeph")
+	}
+}
+
+func (d *decoder) checkInstaller(image string) {
+	if _, id := splitSchematic(image); id != "" && d.has("spec.install.schematic") {
+		d.problem(d.at("spec.install.image"), "spec.install.image ends with a schematic ID, and spec.install.schematic is set; remove one of them")
+	}
+}
+
+func (d *decoder) checkGates(gates []HealthGate) {
+	seen := map[string]bool{}
+	for i, gate := range gates {
+		at := fmt.Sprintf("spec.rollout.gates[%d]", i)
+		if seen[gate.Name] && gate.Name != "" {
+			d.problem(d.at(at+".name"), "%s.name repeats %s; give each gate its own name", at, shown(gate.Name))
+		}
+		seen[gate.Name] = true
+		if gate.Resource.APIVersion == "v1" && strings.EqualFold(gate.Resource.Kind, "Secret") {
+			d.problem(d.at(at+".resource.kind"), "%s cannot select Secrets, because its status could reveal their content", at)
+		}
+		if d.has(at+".resource.name") && d.has(at+".resource.selector") {
+			d.problem(d.at(at+".resource.selector"), "%s.resource has both name and selector; remove one of them", at)
+		}
+		if gate.Hold() >= gate.Limit() {
+			d.problem(d.at(at+".timeout"), "%s times out after %s, before it has held for %s; raise timeout or lower for", at, gate.Limit(), gate.Hold())
+		}
+	}
 }
 
 // checkPatches holds that each patch is either a file or inline.
@@ -94,6 +125,9 @@ func (d *decoder) checkPatches(at string, patches []Patch) {
 
 func (d *decoder) checkMachine(spec MachineSpec) {
 	d.checkPatches("spec.patches", spec.Patches)
+	if spec.Install != nil {
+		d.checkInstaller(spec.Install.Image)
+	}
 	if d.has("spec.install.disk") && d.has("spec.install.diskSelector") {
 		d.problem(d.at("spec.install.diskSelector"), "spec.install has both disk and diskSelector; give one of them")
 	}

@@ -144,6 +144,9 @@ func (d *decoder) structure(key, n *yaml.Node, into reflect.Value, at string, de
 			continue
 		}
 		if isNull(e.value) {
+			if into.Type().Field(shape.fields[i].index).Tag.Get("null") == "refuse" {
+				d.problem(d.position(e.key), "%s is empty; write {} to enable it with its defaults", join(at, e.name))
+			}
 			empty[i] = e.key
 			continue // an empty value is as good as none
 		}
@@ -188,6 +191,8 @@ func (d *decoder) refer(into reflect.Value, at string) {
 	switch v := into.Interface().(type) {
 	case FileRef:
 		name = v.File
+	case SchematicRef:
+		name, patch = v.File, true // like a patch, it is a YAML file without a kind
 	case Patch:
 		name, patch = v.File, true
 	}

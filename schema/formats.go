@@ -71,6 +71,7 @@ const (
 	dnsPattern     = labelPattern + `(\.` + labelPattern + `)*`
 	uuidPattern    = `[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{12}`
 	versionPattern = `v(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})(-(alpha|beta|rc)\.[0-9]{1,4})?`
+	imagePattern   = `[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[a-z0-9]+([._-]+[a-z0-9]+)*)+`
 	// labelValue is the part of a Kubernetes label or qualified name after the slash.
 	labelValuePattern = `[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?`
 	labelKeyPattern   = `(` + dnsPattern + `/)?` + labelValuePattern
@@ -118,6 +119,10 @@ func nameFormats() map[string]*format {
 		"line":     {want: "one line of at most 1024 characters", pattern: `^[^\x00-\x1f\x7f]*$`, longest: 1024},
 		"snapshot": {want: "a snapshot's name, as in etcd-20261129T100000Z.snapshot.age",
 			pattern: `^etcd-[0-9]{8}T[0-9]{6}Z\.snapshot\.age$`, check: snapshotTime},
+		"apiVersion": {want: "a Kubernetes API version, as in v1 or apps/v1", pattern: `^(` + dnsPattern + `/)?v[0-9][a-z0-9]*$`, longest: 317},
+		"objectKind": {want: "a Kubernetes kind, as in StatefulSet", pattern: `^[A-Z][A-Za-z0-9]{0,62}$`},
+		"objectName": {want: "the name of a Kubernetes object", pattern: `^[A-Za-z0-9][-A-Za-z0-9_.:]*$`, longest: 253},
+		"cephCheck":  {want: "a Ceph health check code, as in RECENT_CRASH", pattern: `^[A-Z][A-Z0-9_]{0,127}$`},
 		"expression": {want: "a CEL expression", pattern: `\S`, longest: 16384},
 		"cron": {want: `five cron fields in UTC, as in "0 2 * * SAT"`, pattern: `^[^\s@=]+( +[^\s=]+){4}$`, longest: 256,
 			check: cronFires},
@@ -133,7 +138,9 @@ func placeFormats() map[string]*format {
 		"machineEndpoint": {want: "an IP address or DNS name, with a port or without, as in 10.0.0.11 or [fd00::11]:50000",
 			pattern: `^[0-9A-Za-z.:\[\]-]+$`, longest: 300, check: hostAndPort},
 		"image": {want: "an image without tag or digest, as in factory.talos.dev/metal-installer/<schematic>: the tag is talosVersion",
-			pattern: `^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[a-z0-9]+([._-]+[a-z0-9]+)*)+$`, longest: 300},
+			pattern: `^` + imagePattern + `$`, longest: 300},
+		"taggedImage": {want: "an installer image with a version as its tag, as in ghcr.io/siderolabs/installer:v1.13.6",
+			pattern: `^` + imagePattern + `:` + versionPattern + `$`, longest: 400},
 		"device": {want: `a device, as in /dev/sda`, pattern: `^/dev/[A-Za-z0-9][-A-Za-z0-9_.:+@/]*$`, longest: 300, check: cleanPath},
 		"cidr":   {want: "a network, as in 10.244.0.0/16", pattern: `^[0-9A-Fa-f.:]+/[0-9]{1,3}$`, check: network},
 		"path":   {want: "a path relative to the file it stands in, with forward slashes, as in patches/time.yaml", pattern: `^[^/\\\x00-\x1f\x7f][^\\\x00-\x1f\x7f]*$`, longest: 1024},
@@ -155,6 +162,9 @@ func choiceFormats() map[string]*format {
 		"positive":      {want: "1 or more", least: 1},
 		"role":          choice(string(RoleControlPlane), string(RoleWorker)),
 		"reboots":       choice(string(RebootsAutomatic), string(RebootsWindow), string(RebootsManual)),
+		"rebootMode":    choice(RebootModeDefault, RebootModePowerCycle),
+		"manifests":     choice(ManifestsBuiltin, ManifestsAll, ManifestsNone),
+		"evict":         choice(EvictOnRemove, EvictAlways),
 		"cni":           choice("flannel", "none"),
 		"addressing":    choice("auto", "path", "host"),
 		"operationKind": operations,

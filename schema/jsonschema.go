@@ -22,6 +22,8 @@ var (
 	operationSource string
 	//go:embed policy.go
 	policySource string
+	//go:embed rollout.go
+	rolloutSource string
 )
 
 // Kinds lists the kinds of a fleet repository in the order in which they are documented.
@@ -37,7 +39,7 @@ func JSONSchema(kind string) ([]byte, error) {
 	if !isKind(kind) {
 		return nil, fmt.Errorf("there is no kind %s%s", shown(kind), suggestedKind(kind))
 	}
-	described, err := descriptions(typesSource, operationSource, policySource)
+	described, err := descriptions(typesSource, operationSource, policySource, rolloutSource)
 	if err != nil {
 		return nil, err
 	}
@@ -74,6 +76,9 @@ func (m *schemaMaker) make(kind string) ([]byte, error) {
 	}
 	if install := made.Definitions["MachineInstall"]; install != nil {
 		install.Not = &jsonschema.Schema{Required: []string{"disk", "diskSelector"}}
+	}
+	if resource := made.Definitions["GateResource"]; resource != nil {
+		resource.Not = &jsonschema.Schema{Required: []string{"name", "selector"}}
 	}
 	text, err := json.MarshalIndent(made, "", "  ")
 	if err != nil {

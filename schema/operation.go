@@ -71,6 +71,7 @@ const (
 	ActionEtcdDefrag     = "etcd-defrag"
 	ActionEtcdForfeit    = "etcd-forfeit-leadership"
 	ActionRemove         = "remove"
+	ActionUpgrade        = "upgrade"
 )
 
 // NodeOperation is an action on one machine.
@@ -91,6 +92,12 @@ type NodeOperation struct {
 	Gone bool `json:"gone,omitempty"`
 	// Then is what the machine does at the end of a remove: powerOff (the default) or reboot.
 	Then string `json:"then,omitempty" is:"then"`
+	// Image is the installer with its tag, for upgrade. It must equal what Git declares for the machine.
+	Image string `json:"image,omitempty" is:"taggedImage"`
+	// AllowDowngrade permits an upgrade to an older version. It needs the override namespace.
+	AllowDowngrade bool `json:"allowDowngrade,omitempty"`
+	// SkipGates skips health gates and storage checks, but not the quorum check. It needs the override namespace.
+	SkipGates bool `json:"skipGates,omitempty"`
 }
 
 // EtcdBackupOperation asks for one snapshot now.
@@ -123,6 +130,8 @@ type RestoreOperation struct {
 	RevisionBump *bool `json:"revisionBump,omitempty"`
 	// AcceptUnlisted permits a snapshot that the index doesn't list.
 	AcceptUnlisted bool `json:"acceptUnlisted,omitempty"`
+	// AcceptOlder permits a snapshot from more than one Kubernetes minor version ago.
+	AcceptOlder bool `json:"acceptOlder,omitempty"`
 }
 
 // SnapshotRef names a stored snapshot and the SHA-256 of its ciphertext.

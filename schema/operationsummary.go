@@ -27,6 +27,9 @@ func (s OperationSpec) subject() string {
 	if s.Node.SkipDrain {
 		text += " without draining it"
 	}
+	if s.Node.SkipGates {
+		text += " (skipping health gates and storage checks)"
+	}
 	return text
 }
 
@@ -54,6 +57,14 @@ func summarizeRemove(s OperationSpec) string {
 		return "takes " + s.subject() + " out of the cluster, wipes it, and reboots it"
 	}
 	return "takes " + s.subject() + " out of the cluster, wipes it, and powers it off"
+}
+
+func summarizeUpgrade(s OperationSpec) string {
+	text := "upgrades " + s.subject() + " to " + s.Node.Image
+	if s.Node.AllowDowngrade {
+		text += ", even if that is a downgrade"
+	}
+	return text
 }
 
 func summarizeBackup(s OperationSpec) string {
@@ -91,6 +102,9 @@ func summarizeRestore(s OperationSpec) string {
 	}
 	if restore.AcceptUnlisted {
 		text += "; the snapshot may be one that the index doesn't list"
+	}
+	if restore.AcceptOlder {
+		text += "; the snapshot may be more than one Kubernetes minor version old"
 	}
 	return text
 }

@@ -47,17 +47,18 @@ type OperationOption struct {
 
 var (
 	optionSkipDrain = OperationOption{Field: "skipDrain", Help: "do not drain the machine first (ignores PodDisruptionBudgets)"}
+	optionSkipGates = OperationOption{Field: "skipGates", Override: true, Help: "skip health gates and storage checks (needs the override namespace)"}
 	optionDigest    = OperationOption{Field: "digest", Help: "SHA-256 of the operation's file (default: from the state or Git)"}
 )
 
 var operationTypes = []OperationType{{
 	Kind: OperationNode, Action: ActionReboot, Body: "node", Target: TargetMachine,
-	Options: []OperationOption{optionSkipDrain},
+	Options: []OperationOption{optionSkipDrain, optionSkipGates},
 	Short:   "Drain a machine, reboot it once, and wait until it is back",
 	summary: summaryOf("reboots %s"),
 }, {
 	Kind: OperationNode, Action: ActionShutdown, Body: "node", Target: TargetMachine,
-	Options: []OperationOption{optionSkipDrain},
+	Options: []OperationOption{optionSkipDrain, optionSkipGates},
 	Short:   "Drain and shut down a machine; completes when the machine is back",
 	summary: summaryOf("shuts down %s"),
 }, {
@@ -81,6 +82,7 @@ others the operation pauses with the error from Talos.`,
 	Options: []OperationOption{
 		{Field: "gone", Help: "the machine is permanently off: remove only its etcd member and its Node"},
 		{Field: "then", Help: "what the machine does at the end: powerOff (the default) or reboot"},
+		optionSkipGates,
 	},
 	Short: "Remove a machine from the cluster and wipe it",
 	Long: `Drains a machine, removes it from etcd, wipes it, powers it off and deletes its Node. You must type
@@ -88,6 +90,17 @@ the machine's name. With --gone the machine itself is not touched.
 
 To remove a machine that is no longer in Git, pass --state or --uuid.`,
 	summary: summarizeRemove,
+}, {
+	Kind: OperationNode, Action: ActionUpgrade, Body: "node", Target: TargetMachine,
+	Options: []OperationOption{
+		{Field: "image", Required: true, Help: "the installer that you expect Git to declare (default: from Git)"},
+		{Field: "allowDowngrade", Override: true, Help: "allow an older Talos version, by at most one minor (needs the override namespace)"},
+		optionSkipGates,
+	},
+	Short: "Upgrade Talos on a machine to the version in Git",
+	Long: `Installs the Talos version and schematic that Git declares for a machine, and reboots it. Use it with
+'reboots: manual', to retry an upgrade that stopped, or to downgrade.`,
+	summary: summarizeUpgrade,
 }, {
 	Kind: OperationEtcdBackup, Body: "etcdBackup", Target: TargetBackup,
 	Short: "Take one snapshot of etcd now",

@@ -96,10 +96,12 @@ type fileReader struct {
 	layouts *layouts
 	budget  *budget
 	watch   func(name string, content []byte)
+	// schematics caches IDs by file, because many machines share one.
+	schematics map[string]func() (string, error)
 }
 
 func newFileReader(tree fs.FS) *fileReader {
-	return &fileReader{tree: tree, layouts: newLayouts(), budget: &budget{}}
+	return &fileReader{tree: tree, layouts: newLayouts(), budget: &budget{}, schematics: map[string]func() (string, error){}}
 }
 
 // file reads a file of the tree.
@@ -168,6 +170,7 @@ func (r *fileReader) document(doc document, data []byte) documentRead {
 		d.structure(doc.root, target(doc.root), reflect.ValueOf(object).Elem(), "", 0)
 		if !d.over {
 			d.check(object)
+			r.resolveSchematic(d, object)
 			if len(d.problems) == 0 {
 				read.object = object
 			}

@@ -129,10 +129,20 @@ type FileRef struct {
 
 // InstallSpec says what is installed where.
 type InstallSpec struct {
-	// Image is Talos's installer without a tag (from the image factory: with the schematic); the tag is talosVersion.
+	// Image is the Talos installer without a tag; the tag is talosVersion.
 	Image string `json:"image,omitempty" is:"image"`
+	// Schematic names an Image Factory schematic. Its ID is appended to image.
+	Schematic *SchematicRef `json:"schematic,omitempty"`
 	// Disk is the device that Talos is installed on ("/dev/sda").
 	Disk string `json:"disk,omitempty" is:"device"`
+}
+
+// SchematicRef names a file that holds an Image Factory schematic.
+type SchematicRef struct {
+	// File is the path, relative to this file, with forward slashes.
+	File string `json:"file" is:"path"`
+	// ID is the schematic's ID. Load sets it; Decode reads no other files and leaves it empty.
+	ID string `json:"-"`
 }
 
 // NetworkSpec is the cluster's own network.
@@ -186,6 +196,14 @@ type RolloutSpec struct {
 	Windows []Window `json:"windows,omitempty"`
 	// Drain bounds the drain before a reboot.
 	Drain DrainSpec `json:"drain,omitempty"`
+	// RebootMode is default, which may use kexec, or powercycle, which boots through the firmware.
+	RebootMode string `json:"rebootMode,omitempty" is:"rebootMode"`
+	// Manifests selects the bootstrap manifests that are synced: builtin (the default), all or none.
+	Manifests string `json:"manifests,omitempty" is:"manifests"`
+	// Gates must pass before each machine is disrupted.
+	Gates []HealthGate `json:"gates,omitempty"`
+	// Storage names the storage systems that must be healthy before each machine is disrupted.
+	Storage *StorageSpec `json:"storage,omitempty"`
 }
 
 // Window is a time in which reboots may start. A machine that was started is finished.
@@ -232,7 +250,9 @@ type MachineSpec struct {
 	Approved bool `json:"approved,omitempty"`
 	// ApprovalDecision records who approved the machine, and when. A later time asks for a new first config.
 	ApprovalDecision *ApprovalDecision `json:"approvalDecision,omitempty"`
-	// Install replaces the cluster's install disk for this machine; the image stays.
+	// TalosVersion overrides the cluster's version, by at most one minor, for a canary or a hold.
+	TalosVersion string `json:"talosVersion,omitempty" is:"version"`
+	// Install overrides the cluster's install settings.
 	Install *MachineInstall `json:"install,omitempty"`
 	// Labels are put on the Kubernetes node.
 	Labels map[string]string `json:"labels,omitempty" keys:"labelKey" is:"labelValue"`
@@ -258,7 +278,7 @@ type ApprovalDecision struct {
 	By string `json:"by,omitempty" is:"line"`
 }
 
-// MachineInstall replaces the cluster's install disk for one machine; the image stays.
+// MachineInstall overrides the cluster's install settings for one machine.
 type MachineInstall struct {
 	// Disk is the device that Talos is installed on ("/dev/nvme0n1").
 	Disk string `json:"disk,omitempty" is:"device"`
@@ -266,6 +286,10 @@ type MachineInstall struct {
 	DiskSelector map[string]any `json:"diskSelector,omitempty"`
 	// Wipe permits an install on a disk that holds partitions or a filesystem.
 	Wipe bool `json:"wipe,omitempty"`
+	// Image overrides the cluster's installer. It has no tag.
+	Image string `json:"image,omitempty" is:"image"`
+	// Schematic overrides the cluster's schematic.
+	Schematic *SchematicRef `json:"schematic,omitempty"`
 }
 
 // TalosEtcdBackup is the standing order to keep snapshots of a cluster's etcd.

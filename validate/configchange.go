@@ -118,6 +118,9 @@ func renderInputs(fleet *schema.Fleet) string {
 	}
 	for _, m := range fleet.Machines {
 		add(m.Source.File, m.Spec, m.Spec.Patches)
+		if c := fleet.Cluster(m.Spec.ClusterRef.Name); c != nil {
+			fmt.Fprint(sum, c.Spec.Target(m.Spec).Schematic)
+		}
 	}
 	return string(sum.Sum(nil))
 }

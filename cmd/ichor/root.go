@@ -147,6 +147,7 @@ func (a *app) commands() []*cobra.Command {
 		a.restoreCommand(),
 		a.runOpCommand(),
 		a.schemaCommand(),
+		a.schematicCommand(),
 		a.secretsCommand(),
 		a.stateCommand(),
 		a.statusCommand(),

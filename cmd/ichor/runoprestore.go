@@ -22,10 +22,10 @@ import (
 
 // restoreOpFlags are the flags of an etcd-restore beside those of every run-op.
 type restoreOpFlags struct {
-	snapshot, digest, localDataLoss, keyFile, spool string
-	without                                         []string
-	bump, acceptUnlisted, noFetch, noLook           bool
-	timeScale                                       float64
+	snapshot, digest, localDataLoss, keyFile, spool    string
+	without                                            []string
+	bump, acceptUnlisted, acceptOlder, noFetch, noLook bool
+	timeScale                                          float64
 }
 
 func (f *restoreOpFlags) add(cmd *cobra.Command) {
@@ -36,6 +36,7 @@ func (f *restoreOpFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.localDataLoss, "local-data-loss", "", `"accepted": what pods keep on control planes that are wiped may be lost; asked for where pods may run there`)
 	flags.BoolVar(&f.bump, "revision-bump", true, "raise etcd's revision, so that clients that live through this are told to read everything anew")
 	flags.BoolVar(&f.acceptUnlisted, "accept-unlisted", false, "also a snapshot that the sealed index doesn't list")
+	flags.BoolVar(&f.acceptOlder, "accept-older", false, "allow a snapshot from more than one Kubernetes minor version ago")
 	flags.BoolVar(&f.noFetch, "no-fetch", false, "don't fetch the snapshot to look into it; the agent does in any case before anything is changed")
 	flags.BoolVar(&f.noLook, "no-look", false, "don't ask the control planes how they stand; the agent does in any case")
 	flags.StringVar(&f.keyFile, "s3-credentials", "", "file with the S3 keys of the backups (accessKeyID, secretAccessKey), sealed or not, instead of the backup's own")
@@ -60,7 +61,7 @@ func (f *restoreOpFlags) check() error {
 func (f *restoreOpFlags) request() runop.RestoreRequest {
 	return runop.RestoreRequest{
 		Snapshot: schema.SnapshotRef{Name: f.snapshot, SHA256: f.digest},
-		Without:  f.without, LocalDataLoss: f.localDataLoss, PlainRevision: !f.bump, AcceptUnlisted: f.acceptUnlisted,
+		Without:  f.without, LocalDataLoss: f.localDataLoss, PlainRevision: !f.bump, AcceptUnlisted: f.acceptUnlisted, AcceptOlder: f.acceptOlder,
 	}
 }
 

@@ -96,6 +96,9 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 		spec.EtcdRestore, err = target.restore(request, options.State)
 		return spec, err
 	}
+	if t.Action == schema.ActionUpgrade && request.Image == "" && target.Machine != nil {
+		request.Image = cluster.Spec.Target(target.Machine.Spec).Image
+	}
 	// The body takes its values from the fields of the same name.
 	values := struct {
 		Request
@@ -144,7 +147,7 @@ func (t *Target) ref(request Request, state *statefile.State) (schema.MachineRef
 func (t *Target) restore(request Request, state *statefile.State) (*schema.RestoreOperation, error) {
 	asked := request.Restore
 	restore := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: t.Backup.Metadata.Name}, Snapshot: asked.Snapshot, Confirm: request.Confirm,
-		ControlPlanes: map[string]string{}, LocalDataLoss: asked.LocalDataLoss, AcceptUnlisted: asked.AcceptUnlisted}
+		ControlPlanes: map[string]string{}, LocalDataLoss: asked.LocalDataLoss, AcceptUnlisted: asked.AcceptUnlisted, AcceptOlder: asked.AcceptOlder}
 	if asked.PlainRevision {
 		no := false
 		restore.RevisionBump = &no

@@ -28,9 +28,12 @@ type Request struct {
 	Confirm string
 
 	// Of kind node.
-	Service, Then     string
-	AllowLeader, Gone bool
-	SkipDrain         bool
+	Service, Then             string
+	AllowLeader, Gone         bool
+	SkipDrain                 bool
+	SkipGates, AllowDowngrade bool
+	// Image is the installer of an upgrade. It defaults to what Git declares.
+	Image string
 	// UUID is of a machine that Git doesn't have any more.
 	UUID string
 	// Of resume and cancel: what the state says where they are left out.
@@ -61,6 +64,8 @@ type RestoreRequest struct {
 	PlainRevision bool
 	// AcceptUnlisted permits a snapshot that the index doesn't list.
 	AcceptUnlisted bool
+	// AcceptOlder permits a snapshot from more than one Kubernetes minor version ago.
+	AcceptOlder bool
 }
 
 // Target is what a request means in a fleet.

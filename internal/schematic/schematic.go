@@ -1,0 +1,91 @@
+// Package schematic computes the IDs of Image Factory schematics without contacting a factory.
+package schematic
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// MaxSize is the size limit of a schematic file in bytes.
+const MaxSize = 256 << 10
+
+// document is the factory's format. The order of the fields and each omitempty affect the ID.
+type document struct {
+	Owner         string        `yaml:"owner,omitempty"`
+	Overlay       overlay       `yaml:"overlay,omitempty"`
+	Customization customization `yaml:"customization"`
+}
+
+type overlay struct {
+	Image   string         `yaml:"image"`
+	Name    string         `yaml:"name"`
+	Options map[string]any `yaml:"options,omitempty"`
+}
+
+type customization struct {
+	Config     string   `yaml:"embeddedMachineConfiguration,omitempty"`
+	KernelArgs []string `yaml:"extraKernelArgs,omitempty"`
+	Meta       []struct {
+		Key   uint8  `yaml:"key"`
+		Value string `yaml:"value"`
+	} `yaml:"meta,omitempty"`
+	Extensions struct {
+		Official []string `yaml:"officialExtensions,omitempty"`
+	} `yaml:"systemExtensions,omitempty"`
+	Bootloader string `yaml:"bootloader,omitempty"`
+	SecureBoot struct {
+		EnrollKeys string `yaml:"enrollKeys,omitempty"`
+		WellKnown  bool   `yaml:"includeWellKnownCertificates,omitempty"`
+	} `yaml:"secureboot,omitempty"`
+	DiskImage struct {
+		SectorSize uint `yaml:"sectorSize,omitempty"`
+	} `yaml:"diskImage,omitempty"`
+}
+
+// IsID reports whether text has the form of a schematic ID.
+func IsID(text string) bool { return len(text) == 64 && strings.Trim(text, "0123456789abcdef") == "" }
+
+// ID returns the SHA-256 of the re-encoded schematic, so comments and layout do not affect it.
+func ID(data []byte) (string, error) {
+	encoded, err := normalize(data)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(encoded)), nil
+}
+
+// goType matches the Go types in the decoder's errors, which mean nothing to a user.
+var goType = regexp.MustCompile(` (in type|into) (\[\])?(struct|schematic\.)[^\n;]*(;[^\n]*\})?`)
+
+func normalize(data []byte) ([]byte, error) {
+	if len(data) > MaxSize {
+		return nil, fmt.Errorf("it is larger than %d bytes", MaxSize)
+	}
+	decoder := yaml.NewDecoder(bytes.NewReader(data))
+	decoder.KnownFields(true)
+	var doc *document
+	switch err := decoder.Decode(&doc); {
+	case errors.Is(err, io.EOF), err == nil && doc == nil:
+		return nil, errors.New("it is empty; write 'customization: {}' for no customization")
+	case err != nil:
+		return nil, errors.New(strings.Join(strings.Fields(goType.ReplaceAllString(err.Error(), "")), " "))
+	}
+	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
+		return nil, errors.New("it has more than one YAML document, and a factory reads only the first")
+	}
+	switch bootloader := &doc.Customization.Bootloader; *bootloader {
+	case "none":
+		*bootloader = "" // The factory omits its default.
+	case "", "dual-boot", "sd-boot", "grub":
+	default:
+		return nil, errors.New("customization.bootloader must be none, dual-boot, sd-boot or grub")
+	}
+	return yaml.Marshal(doc)
+}
