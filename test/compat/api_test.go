@@ -30,8 +30,8 @@ func incompatibleChanges(released, current *source) (messages []string) {
 	after := &apidiff.Module{Path: module, Packages: current.public()}
 	adoptInternalTypes(before.Packages)
 	adoptInternalTypes(after.Packages)
-	hideInternalPaths(before.Packages)
-	hideInternalPaths(after.Packages)
+	maskPrivateParameters(before.Packages)
+	maskPrivateParameters(after.Packages)
 	for _, change := range apidiff.ModuleChanges(before, after).Changes {
 		if !change.Compatible {
 			messages = append(messages, change.Message)
@@ -58,19 +58,37 @@ func adoptInternalTypes(packages []*types.Package) {
 	}
 }
 
-// hideInternalPaths identifies the remaining internal types by package name instead of path. No
-// outside program can import them, so moving their package breaks nothing.
-func hideInternalPaths(packages []*types.Package) {
+// maskPrivateParameters gives one type to all parameters whose struct type is unexported or
+// internal. No outside program can name such a type, so it may be moved or renamed.
+func maskPrivateParameters(packages []*types.Package) {
+	mask := func(f *types.Func) {
+		for v := range f.Signature().Params().Variables() {
+			if isPrivateStruct(v.Type()) {
+				*v = *types.NewParam(v.Pos(), v.Pkg(), v.Name(), types.Typ[types.UnsafePointer])
+			}
+		}
+	}
 	for _, p := range packages {
-		for _, imported := range p.Imports() {
-			hidden := types.NewPackage("internal/"+imported.Name(), imported.Name())
-			for _, name := range imported.Scope().Names() {
-				if t, ok := imported.Scope().Lookup(name).(*types.TypeName); ok && isInternal(t.Pkg()) {
-					*t = *types.NewTypeName(t.Pos(), hidden, name, t.Type())
+		for _, name := range p.Scope().Names() {
+			object := p.Scope().Lookup(name)
+			if f, ok := object.(*types.Func); ok {
+				mask(f)
+			} else if named, ok := types.Unalias(object.Type()).(*types.Named); ok {
+				for method := range named.Methods() {
+					mask(method)
 				}
 			}
 		}
 	}
+}
+
+func isPrivateStruct(t types.Type) bool {
+	if pointer, ok := t.(*types.Pointer); ok {
+		t = pointer.Elem()
+	}
+	named, isNamed := types.Unalias(t).(*types.Named)
+	_, isStruct := t.Underlying().(*types.Struct)
+	return isNamed && isStruct && (!named.Obj().Exported() || isInternal(named.Obj().Pkg()))
 }
 
 func isInternal(p *types.Package) bool {
@@ -114,10 +132,11 @@ func TestAPI_DetectsChanges(t *testing.T) {
 func TestAPI_InternalParameter(t *testing.T) {
 	tree := func(dir, parameter string) *source {
 		return newSource(t, fstest.MapFS{
-			"p/p.go":      {Data: []byte(`package p; import "` + module + "/" + dir + `"; func F(` + parameter + `) {}`)},
+			"p/p.go":      {Data: []byte(`package p; import "` + module + "/" + dir + `"; type Public = q.U; type private struct{}; func F(` + parameter + `) {}`)},
 			dir + "/q.go": {Data: []byte("package q; type T struct{}; type U struct{}")},
 		}, nil)
 	}
 	require.Empty(t, incompatibleChanges(tree("internal/q", "q.T"), tree("internal/moved/q", "q.T")))
-	require.Len(t, incompatibleChanges(tree("internal/q", "q.T"), tree("internal/moved/q", "q.U")), 1)
+	require.Empty(t, incompatibleChanges(tree("internal/q", "private"), tree("internal/q", "q.T")))
+	require.Len(t, incompatibleChanges(tree("internal/q", "Public"), tree("internal/q", "q.T")), 1)
 }
