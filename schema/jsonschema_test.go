@@ -130,7 +130,7 @@ func TestEveryFormatThatAFieldNamesExists(t *testing.T) {
 						used[format] = true
 					}
 				}
-				needsFormat := f.Type.Kind() == reflect.String && f.Type != reflect.TypeFor[IntOrPercent]() && f.Name != "APIVersion" && f.Name != "Kind"
+				needsFormat := f.Tag.Get("json") != "-" && f.Type.Kind() == reflect.String && f.Type != reflect.TypeFor[IntOrPercent]() && f.Name != "APIVersion" && f.Name != "Kind"
 				require.False(t, needsFormat && f.Tag.Get("is") == "", "%s.%s is a text that nothing checks", name, f.Name)
 			}
 		}
