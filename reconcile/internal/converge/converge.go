@@ -3,7 +3,6 @@ package converge
 import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
@@ -67,8 +66,7 @@ func NextAction(d *steps.Decision) {
 		}
 	}
 	if action == nil || d.Next.Rollout != nil {
-		roll, says := rollout(d.In, d.Next, d.Etcd, d.Wanted, d.Eligible, func(m *schema.TalosMachine) bool { return !d.Excluded(m).None() },
-			roller{mayReboot: func(m *schema.TalosMachine) (string, string) { return d.CheckReboot(m, false) }, returned: func(name, left string) string { return steps.AwaitReturn(d, name, left) }})
+		roll, says := rollout(d)
 		d.Report(says)
 		if action == nil {
 			action = roll

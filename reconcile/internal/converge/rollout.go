@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -116,16 +117,16 @@ func tries(r *statefile.RolloutState, view core.ConfigView) bool {
 
 // rollout applies config changes one machine at a time: first in try mode, then permanently once
 // the machine is healthy. A change that needs a reboot is staged.
-func rollout(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, eligible func(string) bool,
-	aside func(*schema.TalosMachine) bool, reboots roller) (*core.Action, map[string]core.Verdict) {
+func rollout(d *steps.Decision) (*core.Action, map[string]core.Verdict) {
+	in, next, etcd, wanted := d.In, d.Next, d.Etcd, d.Wanted
 	says := map[string]core.Verdict{}
-	reboots.in, reboots.next, reboots.etcd, reboots.wanted, reboots.says = in, next, etcd, wanted, says
+	reboots := roller{Decision: d, verdicts: says}
 	states := map[string]configState{}
 	var changed, staged []*schema.TalosMachine
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
 		seen, ok := in.Observed(name)
-		if !eligible(name) || !ok || seen.Mode != talos.ModeConfigured || seen.Config.Problem != "" || seen.Config.Active == "" {
+		if !d.Eligible(name) || !ok || seen.Mode != talos.ModeConfigured || seen.Config.Problem != "" || seen.Config.Active == "" {
 			continue
 		}
 		states[name] = CompareConfigs(next, name, seen.Config)
@@ -147,7 +148,7 @@ func rollout(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 	if r := next.Rollout; r != nil {
 		m := in.Cluster.Machine(r.Machine)
 		_, compared := states[r.Machine]
-		if m == nil || aside(m) {
+		if m == nil || !d.Excluded(m).None() {
 			// Stop waiting for this machine. It reverts a tried config by itself.
 			endRollout(next)
 		} else if rebooting(r) {
@@ -350,9 +351,7 @@ func configAction(in *core.Input, next *statefile.State, kind core.ActionKind, n
 
 // endRollout ends the rollout on a machine. It leaves any remaining cordon to UncordonLeftovers.
 func endRollout(next *statefile.State) {
-	if e := next.Rollout.Evacuation; e != nil && e.Cordoned && !e.Lifted {
-		next.Cordons = append(next.Cordons, statefile.LeftCordon{Machine: next.Rollout.Machine, Evacuation: *e})
-	}
+	steps.ReleaseCordon(next, next.Rollout.Machine, next.Rollout.Evacuation)
 	next.Rollout = nil
 	core.ReleaseLock(next, core.LockRollout)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -75,7 +76,7 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 	case seen.Stage != "running" && seen.Stage != "booting":
 		return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	case !core.IsControlPlane(m):
-		return tooManyWorkersDown(in, next, name, false)
+		return steps.TooManyWorkersDown(in, next, name, false)
 	case next.Bootstrap == nil:
 		return ""
 	case core.NeedsRepair(in, next, name) && seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil:
@@ -90,42 +91,4 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(etcd.Members), count, core.FinishReplacement)
 	}
 	return core.OtherAPIServerDown(in, next, wanted, name)
-}
-
-// tooManyWorkersDown checks the other workers against maxUnavailableWorkers. Before a drain,
-// cordoned workers count as unavailable.
-func tooManyWorkersDown(in *core.Input, next *statefile.State, name string, drain bool) string {
-	repair := core.NeedsRepair(in, next, name)
-	if repair && (!drain || !acceptsPods(in, name)) {
-		return ""
-	}
-	total, down := in.Aside().Approved, in.Aside().Down
-	if drain {
-		down = in.Aside().DownOrCordoned
-	}
-	first := ""
-	for _, m := range in.Cluster.Machines {
-		if core.IsControlPlane(m) || !m.Spec.Approved || in.Record(m.Metadata.Name).Removed {
-			continue
-		}
-		total++
-		// Workers that share a minor failure must not wait for each other forever.
-		if m.Metadata.Name != name && core.Unavailable(in, m, drain) && !(repair && acceptsPods(in, m.Metadata.Name)) {
-			down++
-			first = cmp.Or(first, m.Metadata.Name)
-		}
-	}
-	limit, err := in.Cluster.Object.Spec.Rollout.MaxUnavailableWorkers.Of(total)
-	if err != nil {
-		return "spec.rollout.maxUnavailableWorkers: " + err.Error()
-	}
-	if down < limit {
-		return ""
-	}
-	state, remedy := "not Ready", fmt.Sprintf("repair it, remove it with 'ichor run-op node remove %s'", first)
-	if seen, _ := in.Observed(first); core.RunsReady(seen) {
-		state, remedy = "cordoned", fmt.Sprintf("run 'kubectl uncordon %s'", in.Hostname(first))
-	}
-	return fmt.Sprintf("%s is %s (%d of %d workers unavailable, maxUnavailableWorkers is %d); %s, or raise spec.rollout.maxUnavailableWorkers",
-		first, state, down, total, limit, remedy)
 }

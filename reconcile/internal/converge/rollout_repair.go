@@ -7,7 +7,6 @@ import (
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -22,26 +21,6 @@ func noWorseAfterReboot(r *statefile.RolloutState, seen core.Seen) bool {
 	}
 	isNew := func(p health.Problem) bool { return !slices.Contains(before, p.Component) }
 	return slices.Contains(before, health.Boot) || !r.WasReady && !slices.ContainsFunc(health.Check(seen.Observation), isNew)
-}
-
-// acceptsPods reports whether a machine runs and accepts pods, whatever else fails on it.
-func acceptsPods(in *core.Input, name string) bool {
-	seen, ok := in.Observed(name)
-	problems := health.Check(seen.Observation)
-	return ok && seen.Unschedulable != talos.Yes && !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)
-}
-
-// cannotDrain returns why the failure that a reboot is to repair also prevents the drain, or "".
-func cannotDrain(in *core.Input, m *schema.TalosMachine, seen core.Seen) string {
-	problems := health.Check(seen.Observation)
-	_, listed := talos.ServiceNamed(seen.Services, health.Kubelet)
-	switch {
-	case problems.Has(health.Kubelet) || !listed && problems.Has(health.Boot):
-		return "it was not drained, because its kubelet does not run"
-	case core.IsControlPlane(m) && len(problems) > 0 && in.Kubernetes != nil && in.Kubernetes.Problem != "":
-		return "it was not drained, because the Kubernetes API is down"
-	}
-	return ""
 }
 
 // bootstrapAwaitsRepair reports whether etcd fails to start on the bootstrap target, and Git has a

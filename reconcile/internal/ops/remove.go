@@ -208,22 +208,17 @@ func (s Situation) takenOut(r removed, wiped bool) (move, bool) {
 	if s.Op.Left && r.listed {
 		s.Op.Left = false
 	}
-	if !s.Op.Left && s.sent(core.ActRemoveMember) == 0 {
-		refuse, wait := RefuseRemove(s)
-		if refuse == "" && wait == "" && s.Spec.Node.Gone {
-			if s.In.Kubernetes == nil {
-				return move{Step: stepDrain, needKubernetes: true}, false
-			}
-			refuse = s.Runs(r.name)
-		}
-		if held, is := s.held(r.name, refuse, wait); is {
-			return held, false
-		}
+	x, from := s.disruption(checkRemoval), steps.StageCheck
+	if s.Op.Left || s.sent(core.ActRemoveMember) > 0 {
+		from = steps.StageDrain
+	} else if s.Spec.Node.Gone && s.In.Kubernetes == nil {
+		return move{Step: stepDrain, needKubernetes: true}, false
 	}
-	if !wiped {
-		if empty, is := s.drained(stepDrain, r.name); !is {
-			return empty, false
-		}
+	if wiped {
+		x.Drain = nil
+	}
+	if step := steps.Disrupt(s.Decision, x, from); step.Stage != steps.StageCall {
+		return s.prepare(step), false
 	}
 	if s.Op.Left {
 		return move{}, true
@@ -236,6 +231,14 @@ func (s Situation) takenOut(r removed, wiped bool) (move, bool) {
 	}
 	s.Op.Left = true
 	return move{}, true
+}
+
+// checkRemoval also requires that a machine that is declared gone sends no heartbeats.
+func checkRemoval(s Situation) (refuse, wait string) {
+	if refuse, wait = RefuseRemove(s); refuse == "" && wait == "" && s.Spec.Node.Gone {
+		refuse = s.Runs(s.Spec.Node.MachineRef.Name)
+	}
+	return refuse, wait
 }
 
 // Runs says that a machine which was stated to be gone for good runs, by what Kubernetes hears of it.

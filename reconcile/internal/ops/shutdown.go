@@ -14,7 +14,7 @@ import (
 
 const stepShutdown = "shutdown"
 
-// refuseShutdown wants a cluster that can do without the machine. It need not be Ready: a sick one may be stopped.
+// refuseShutdown requires that the cluster can do without the machine, which need not be Ready.
 func refuseShutdown(s Situation) (refuse, wait string) {
 	m, refuse := s.target(s.Spec.Node.MachineRef)
 	if refuse != "" {
@@ -33,7 +33,7 @@ func refuseShutdown(s Situation) (refuse, wait string) {
 	return s.CheckCapacity(name, schema.ActionShutdown, s.Spec.Node.SkipDrain), ""
 }
 
-// ours looks at a machine that must answer and be Ichor's own, in whatever state it is.
+// ours requires a managed machine that responds, in any state of health.
 func (s Situation) ours(m *schema.TalosMachine) (core.Seen, string) {
 	name := m.Metadata.Name
 	seen, ok := s.In.Observed(name)
@@ -60,13 +60,12 @@ func nextShutdown(s Situation) move {
 	case s.sent(core.ActShutdown) > 0:
 		return s.resting(name)
 	}
-	refuse, wait := refuseShutdown(s)
-	if held, is := s.held(name, refuse, wait); is {
-		return held
-	}
-	if empty, is := s.drained(stepDrain, name); !is {
+	step := steps.Disrupt(s.Decision, s.disruption(refuseShutdown), steps.StageCheck)
+	if step.Stage == steps.StageDrain {
 		s.report(name, "Operating", fmt.Sprintf("%s is being drained for the shutdown %s", name, s.Op.Name))
-		return empty
+	}
+	if step.Stage != steps.StageCall {
+		return s.prepare(step)
 	}
 	seen, _ := s.In.Observed(name)
 	s.Op.BootID = seen.BootID
@@ -81,16 +80,19 @@ func (s Situation) resting(name string) move {
 	if memory == nil || memory.Removed {
 		return move{Step: stepShutdown, Done: name + " was shut down, and removed from the cluster while it was off"}
 	}
-	missing := steps.AwaitReturn(s.Decision, name, s.Op.BootID)
-	if missing == "" && s.Op.Pause > 0 && s.Op.SilentSince.IsZero() {
+	x := s.disruption(refuseShutdown)
+	x.IgnoreNode = true
+	step := steps.Disrupt(s.Decision, x, steps.StageReturn)
+	returned, missing := step.Stage > steps.StageReturn, step.Wait
+	if returned && s.Op.Pause > 0 && s.Op.SilentSince.IsZero() {
 		// It paused because nothing showed that the call had arrived, and whatever booted it since, nobody saw it off.
 		return s.fail(name, fmt.Sprintf("%s runs another boot, and was never seen off: nothing shows that it shut down; cancel this operation, and sign another if it is to be off", name))
 	}
-	if missing == "" {
-		// Whoever holds the lock may rely on the cordon. Then, or without an API, leftovers uncordons later.
+	if returned {
+		// Whoever holds the lock may rely on the cordon. Then, or without an API, UncordonLeftovers does it later.
 		if l := s.Next.Lock; l == nil || l.Holder == core.OperationLock(s.Op.Digest) {
-			if back := steps.Uncordon(s.In, name, s.Op.Evacuation); back.NeedKubernetes || back.Act != nil {
-				return move{Step: stepShutdown, needKubernetes: back.NeedKubernetes, act: back.Act}
+			if step.NeedKubernetes || step.Act != nil {
+				return move{Step: stepShutdown, act: step.Act}
 			}
 		}
 		said := "it is back"
@@ -115,8 +117,7 @@ func (s Situation) resting(name string) move {
 	return move{Step: stepShutdown, rest: rest}
 }
 
-// resolveShutdown waits until a machine is off: it has given no answer for a while, and somebody else says the same. A machine that can't be
-// reached isn't off, and one that is forgotten while it runs would be missed by nobody.
+// resolveShutdown waits until the machine is off. Silence alone may be a network failure.
 func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	name := intent.Machine
 	seen, ok := s.In.Observed(name)
@@ -145,8 +146,8 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	return steps.Waiting(fmt.Sprintf("%s was asked to shut down: %s", name, say))
 }
 
-// GoneSilent says whether a machine that gives no answer is off: it has given none for long, and a second witness agrees. That is
-// Kubernetes, which has had no new heartbeat of it all that time; for the only control plane, that Kubernetes is gone with it.
+// GoneSilent reports whether a silent machine is off: Kubernetes has had no heartbeat from it
+// for as long or, for a sole control plane, is down too.
 func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long time.Duration) (off bool, say string) {
 	if op.SilentSince.IsZero() {
 		op.SilentSince = in.Timestamp()
@@ -178,7 +179,7 @@ func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long 
 	return true, since + ", and Kubernetes has had no heartbeat of it since"
 }
 
-// onlyControlPlane says whether a machine is the one control plane that its cluster has.
+// onlyControlPlane reports whether a machine is the cluster's sole control plane.
 func onlyControlPlane(in *core.Input, name string) bool {
 	m := in.Cluster.Machine(name)
 	return m != nil && core.IsControlPlane(m) && len(steps.WantedControlPlanes(in, nil)) == 1

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// AgentNodeNote says of a call that takes this agent away, with the machine on which it runs or with the pods on that, what then goes on.
+// AgentNodeNote returns a message suffix for a call that stops this agent, or "".
 func AgentNodeNote(next *statefile.State, act core.Action) string {
 	switch {
 	case act.Machine != next.AgentOn:
@@ -23,13 +23,13 @@ func AgentNodeNote(next *statefile.State, act core.Action) string {
 	return ""
 }
 
-// RebootAction reboots a machine in the boot that it shows.
+// RebootAction returns the call that ends the observed boot.
 func RebootAction(name string, seen core.Seen, why string) *core.Action {
 	return &core.Action{Kind: core.ActReboot, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Facts: map[string]string{"boot": seen.BootID}, Why: why}
 }
 
-// AwaitReturn says what is still missing for a machine to be back in another boot than the one it was asked to leave; empty when it is.
-func AwaitReturn(d *Decision, name, left string) string {
+// awaitMachine returns why a machine is not yet healthy in a boot other than left, or "".
+func awaitMachine(d *Decision, name, left string) string {
 	seen, ok := d.In.Observed(name)
 	switch {
 	case !ok:
@@ -51,8 +51,8 @@ func AwaitReturn(d *Decision, name, left string) string {
 	return ""
 }
 
-// AwaitNode says what a machine's Node lacks after a boot: it must be Ready by the word of this boot's kubelet.
-func AwaitNode(in *core.Input, name string) string {
+// awaitNode returns why this boot's kubelet has not reported the Node as Ready, or "".
+func awaitNode(in *core.Input, name string) string {
 	seen, _ := in.Observed(name)
 	node, known := in.Kubernetes.Nodes[name]
 	switch {
@@ -68,12 +68,13 @@ func AwaitNode(in *core.Input, name string) string {
 	return ""
 }
 
+// GoingDown reports whether a Talos stage ends the current boot.
 func GoingDown(stage string) bool {
 	return stage == "resetting" || stage == "rebooting" || stage == "shutting down"
 }
 
-// ResolveReboot waits for another boot. Talos answers before it acts and drops what comes at a bad moment (LOCKED), without a word: so
-// whatever was answered, another boot is the only proof, and without it the machine isn't asked again.
+// ResolveReboot waits for a new boot ID. Talos responds before it acts and silently drops a
+// request during another sequence, so the response proves nothing. The call is never repeated.
 func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	seen, ok := in.Observed(intent.Machine)
 	left := in.IntentAge(intent)
@@ -88,7 +89,7 @@ func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	return Waiting(fmt.Sprintf("%s was asked to reboot at %s: %s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent)))
 }
 
-// DescribeBoot says how a machine shows itself that was asked to go down.
+// DescribeBoot describes a machine that was asked to go down.
 func DescribeBoot(in *core.Input, intent statefile.Intent) string {
 	seen, ok := in.Observed(intent.Machine)
 	switch {
@@ -102,7 +103,7 @@ func DescribeBoot(in *core.Input, intent statefile.Intent) string {
 	return fmt.Sprintf("it still shows the same boot, and is %s", cmp.Or(seen.Stage, "in an unknown stage"))
 }
 
-// ResponseNote is what a machine said to a call, for a sentence.
+// ResponseNote returns a message suffix with the machine's response to a call.
 func ResponseNote(intent statefile.Intent) string {
 	switch {
 	case intent.Outcome == statefile.OutcomeOK:

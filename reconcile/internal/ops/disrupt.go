@@ -1,0 +1,72 @@
+package ops
+
+import (
+	"cmp"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+)
+
+// Stored names of the steps that node operations share.
+const (
+	stepDrain = "evacuate"
+	stepHeld  = "held up"
+)
+
+// disruption describes a node operation that takes its machine down.
+func (s Situation) disruption(check func(Situation) (refuse, wait string)) steps.Disruption {
+	node := s.Spec.Node
+	x := steps.Disruption{
+		Machine: node.MachineRef.Name, Owner: cordonOwner(s.Op), Record: &s.Op.Evacuation, Boot: s.Op.BootID,
+		Check: func() (string, string) { return check(s) }, Drain: steps.Drain,
+	}
+	switch {
+	case node.SkipDrain:
+		x.Drain = steps.WithoutDrain("the operation sets skipDrain")
+	case node.Action == schema.ActionRemove:
+		// A PodDisruptionBudget may guard the last replica on the disk that is wiped.
+		x.Drain = steps.DrainNode
+	}
+	return x
+}
+
+// prepare returns the move for a stage before the call.
+func (s Situation) prepare(step steps.Step) move {
+	name, action := s.Spec.Node.MachineRef.Name, s.Spec.Node.Action
+	switch {
+	case step.Stage == steps.StageCheck:
+		held, _ := s.held(name, step.Stuck, step.Wait)
+		return held
+	case step.Stuck == "":
+		return move{Step: stepDrain, act: step.Act, Wait: step.Wait}
+	case action == schema.ActionRemove:
+		return s.fail(name, step.Stuck)
+	}
+	return s.fail(name, step.Stuck+"; "+steps.SkipDrainHint(action, name))
+}
+
+// held tolerates a failing check for a while, so that one missed observation does not pause the
+// operation. If nothing was changed yet, it waits without the lock, which its cause may need.
+func (s Situation) held(machine, why, wait string) (move, bool) {
+	late := s.Op.Step == stepHeld && s.Since() >= s.In.Timing.Patience
+	switch {
+	case why == "" && wait == "":
+		return move{}, false
+	case why == "" && s.untouched():
+		return move{later: wait}, true
+	case late:
+		return s.fail(machine, cmp.Or(why, wait)), true
+	}
+	return move{Step: stepHeld, Wait: cmp.Or(why, wait)}, true
+}
+
+// untouched reports whether the operation has changed no machine and no Node.
+func (s Situation) untouched() bool {
+	for kind, calls := range s.Op.Sent {
+		if calls > 0 && !core.Idempotent(core.ActionKind(kind)) {
+			return false
+		}
+	}
+	return s.Op.Evacuation == nil
+}

@@ -1,0 +1,142 @@
+package steps
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Stage is a position in the sequence that takes a machine down and brings it back.
+type Stage int
+
+// The stages, in order.
+const (
+	StageCheck Stage = iota
+	StageDrain
+	StageCall // The caller sends its call, and continues from StageReturn.
+	StageReturn
+	StageUncordon
+	StageDone
+)
+
+// DrainFunc decides how a machine is drained. Drain is the usual one.
+type DrainFunc func(in *core.Input, machine, owner string, record **statefile.Evacuation) Progress
+
+// WithoutDrain returns a DrainFunc that only records why the machine keeps its pods.
+func WithoutDrain(why string) DrainFunc {
+	return func(in *core.Input, machine, owner string, record **statefile.Evacuation) Progress {
+		return SkipDrain(in, machine, owner, record, why)
+	}
+}
+
+// DrainIfPossible returns a DrainFunc for a failing machine, whose failure may prevent the drain.
+func DrainIfPossible(m *schema.TalosMachine, seen core.Seen) DrainFunc {
+	return func(in *core.Input, machine, owner string, record **statefile.Evacuation) Progress {
+		if why := cannotDrain(in, m, seen); why != "" {
+			if *record == nil {
+				*record = &statefile.Evacuation{Owner: owner, Since: in.Timestamp()}
+			}
+			(*record).Undrained = why
+		}
+		return Drain(in, machine, owner, record)
+	}
+}
+
+// cannotDrain returns why the failure that a reboot is to repair also prevents the drain, or "".
+func cannotDrain(in *core.Input, m *schema.TalosMachine, seen core.Seen) string {
+	problems := health.Check(seen.Observation)
+	_, listed := talos.ServiceNamed(seen.Services, health.Kubelet)
+	switch {
+	case problems.Has(health.Kubelet) || !listed && problems.Has(health.Boot):
+		return "it was not drained, because its kubelet does not run"
+	case core.IsControlPlane(m) && len(problems) > 0 && in.Kubernetes != nil && in.Kubernetes.Problem != "":
+		return "it was not drained, because the Kubernetes API is down"
+	}
+	return ""
+}
+
+// ReleaseCordon leaves a cordon that is still in place to be removed later.
+func ReleaseCordon(s *statefile.State, machine string, e *statefile.Evacuation) {
+	if e != nil && e.Cordoned && !e.Lifted {
+		s.Cordons = append(s.Cordons, statefile.LeftCordon{Machine: machine, Evacuation: *e})
+	}
+}
+
+// ReclaimCordon cancels the removal of a released cordon that a new drain relies on.
+func ReclaimCordon(s *statefile.State, e *statefile.Evacuation) {
+	if e != nil && e.Cordoned {
+		s.Cordons = slices.DeleteFunc(s.Cordons, func(left statefile.LeftCordon) bool { return left.NodeUID == e.NodeUID })
+	}
+}
+
+// Disruption describes one machine's way through the stages. The caller stores its position and
+// decides how long to wait.
+type Disruption struct {
+	Machine string
+	// Owner identifies the cordon, and Record points to the drain's place in the next state.
+	Owner  string
+	Record **statefile.Evacuation
+	// Check is repeated until the call is sent. A refusal becomes Step.Stuck.
+	Check func() (refuse, wait string)
+	// Drain is nil for a machine that no longer runs.
+	Drain DrainFunc
+	// Boot is the boot ID that the call ends.
+	Boot string
+	// IgnoreNode lets the machine return without a Ready Node.
+	IgnoreNode bool
+}
+
+// Step is the first stage that is not complete, and what it needs.
+type Step struct {
+	Stage Stage
+	Progress
+}
+
+// Disrupt runs the sequence from the given stage: check, drain, call, wait, uncordon.
+func Disrupt(d *Decision, x Disruption, from Stage) Step {
+	for stage := from; ; stage++ {
+		var p Progress
+		switch stage {
+		case StageCheck:
+			p.Stuck, p.Wait = x.Check()
+		case StageDrain:
+			if x.Drain != nil {
+				p = x.Drain(d.In, x.Machine, x.Owner, x.Record)
+			}
+		case StageReturn:
+			p = x.awaitReturn(d)
+		case StageUncordon:
+			p = Uncordon(d.In, x.Machine, *x.Record)
+		case StageCall, StageDone:
+			return Step{Stage: stage}
+		}
+		if p.NeedKubernetes {
+			d.In.RequestKubernetes()
+		}
+		if !p.Done() {
+			return Step{Stage: stage, Progress: p}
+		}
+	}
+}
+
+func (x Disruption) awaitReturn(d *Decision) Progress {
+	missing := awaitMachine(d, x.Machine, x.Boot)
+	switch e := *x.Record; {
+	case missing != "", x.IgnoreNode, e != nil && e.Undrained != "":
+		return Progress{Wait: missing}
+	case d.In.Kubernetes == nil:
+		return Progress{NeedKubernetes: true}
+	}
+	return Progress{Wait: awaitNode(d.In, x.Machine)}
+}
+
+// DrainSettings identifies the settings that a drain failed with. New ones permit another attempt.
+func DrainSettings(in *core.Input) string {
+	drain := in.Cluster.Object.Spec.Rollout.Drain
+	return fmt.Sprintf("timeout=%s force=%t", drain.Limit(), drain.Force)
+}
