@@ -20,18 +20,18 @@ import (
 const (
 	// keptFor is how long an operation stays in the state after it expired.
 	keptFor = 30 * 24 * time.Hour
-	// MaxRefused is how many refusals stand in the state; those beyond are counted.
+	// MaxRefused limits the refusals stored in the state. Further ones are only counted.
 	MaxRefused = 100
-	// MaxNew is how many verdicts one pass comes to: each is an event of the audit, of which few may wait at a time.
+	// MaxNew limits verdicts per pass. Each is an audit event, and few of those may be queued.
 	MaxNew = 20
-	// MaxVerified is how many files one pass judges: each is read and its signature verified, some milliseconds. Who floods the repository
-	// with files must not hold the cluster's work up.
+	// MaxVerified limits signature checks per pass. Each takes milliseconds, and a flood of files
+	// must not stall reconciliation.
 	MaxVerified = 300
-	// maxSkew is how far this machine's clock may be from the store's.
+	// maxSkew is the allowed difference between the local clock and the state backend's.
 	maxSkew = 5 * time.Minute
 )
 
-// The reasons of the engine itself for refusing an operation, beside those of package operation.
+// Refusal reasons in addition to those of package operation.
 const (
 	refusedNoSigners         operation.Reason = "NoSigners"
 	refusedSignersUnread     operation.Reason = "SignersUnreadable"
@@ -49,8 +49,8 @@ const (
 	refusedIsOver            operation.Reason = "IsOver"
 )
 
-// judgedAgain are the reasons that say nothing of an operation's bytes, only of what stands beside them: a signature that is still to
-// come, a signer who isn't allowed yet. Nothing valid was ever seen, so nothing is used up, and they are judged again in each pass.
+// judgedAgain lists refusals that can clear without a change to the operation, such as a missing
+// signature. Nothing was accepted or used up, so such files are rechecked in every pass.
 var judgedAgain = []operation.Reason{
 	refusedNoSigners, refusedSignersUnread, operation.SignatureMissing, operation.SignatureMalformed, operation.SignatureWrong,
 	operation.NamespaceWrong, operation.KeyUnknown, operation.KeyWeak, operation.KeyUntouched, operation.KeyRevoked, operation.KeyExpired,
@@ -58,7 +58,7 @@ var judgedAgain = []operation.Reason{
 	operation.ClusterUnknown, operation.ClusterDiffers, operation.FileNameDiffers,
 }
 
-// Admit takes in the operation files that this pass found: each is accepted or refused, once.
+// Admit accepts or refuses the operation files found in this pass.
 func Admit(d *steps.Decision) {
 	dropOperations(d)
 	ops := d.In.Operations
@@ -72,22 +72,22 @@ func Admit(d *steps.Decision) {
 		d.Next.OperationsFrom = ops.Commit
 	}
 	if ClockSkew(d) != "" {
-		return // a wrong clock would refuse what is right, for good
+		return // A wrong clock would permanently refuse valid operations.
 	}
 	admitFiles(d)
 	endPending(d)
 }
 
-// operationTime is now, never behind the latest time in the state.
+// operationTime returns the current time, but never earlier than the latest time in the state.
 func operationTime(d *steps.Decision) time.Time { return core.Stamp(d.In.State.Time(d.In.Now)) }
 
-// ClockSkew says that this machine's clock can't be trusted, in a sentence; empty when it can.
+// ClockSkew returns why the local clock cannot be trusted, or "".
 func ClockSkew(d *steps.Decision) string {
 	if d.In.Operations == nil {
 		return ""
 	}
 	if behind := d.In.State.Latest.Sub(d.In.Now); behind > core.MaxClockLag {
-		// In whole hours: the sentence stands in the state, which would be written anew with each second.
+		// Use whole hours, because each change to the message causes a state write.
 		return fmt.Sprintf("the state was written at %s by some clock, and this machine's is more than %dh behind that: correct the clock; if that other one was ahead, "+
 			"ichor state accept %s goes on from this one's time", d.In.State.Latest.UTC().Format(time.RFC3339), int(behind/time.Hour), d.In.Cluster.Name())
 	}
@@ -102,7 +102,7 @@ func ClockSkew(d *steps.Decision) string {
 		d.In.Operations.Skew.Abs().Round(time.Minute), way, maxSkew)
 }
 
-// dropOperations forgets what is long over.
+// dropOperations drops finished operations after their retention period.
 func dropOperations(d *steps.Decision) {
 	now := operationTime(d)
 	present := map[string]bool{}
@@ -118,7 +118,7 @@ func dropOperations(d *steps.Decision) {
 		case op.ExpiresAt.IsZero() && d.In.Operations == nil:
 			return false
 		case op.ExpiresAt.IsZero() && present[op.Digest+core.BaseOf(op.File)]:
-			return false // it would be judged anew, and be an event again
+			return false // It would be verified and audited again.
 		}
 		return now.After(keptUntil(op))
 	})
@@ -128,8 +128,7 @@ func dropOperations(d *steps.Decision) {
 	}
 }
 
-// makeRoom forgets refusals of files that are gone, where there is no room for another: what was refused once must not hide, for a month,
-// why the next one is.
+// makeRoom drops refusals of deleted files at MaxRefused, so that they do not hide new ones.
 func makeRoom(d *steps.Decision, present map[string]bool) {
 	if d.In.Operations == nil || d.In.Operations.Stale != "" || refusedOperations(d) < MaxRefused {
 		return
@@ -139,12 +138,11 @@ func makeRoom(d *steps.Decision, present map[string]bool) {
 	})
 }
 
-// neverAccepted says whether a file was refused from the beginning.
 func neverAccepted(op *statefile.OperationState) bool {
 	return op.Phase == statefile.OperationRefused && op.AcceptedAt.IsZero()
 }
 
-// refusedOperations counts the files that were refused from the beginning.
+// refusedOperations counts the files refused at admission.
 func refusedOperations(d *steps.Decision) (count int) {
 	for _, op := range d.Next.Operations {
 		if neverAccepted(op) {
@@ -154,10 +152,10 @@ func refusedOperations(d *steps.Decision) (count int) {
 	return count
 }
 
-// keptUntil is when an operation that is over is forgotten.
+// keptUntil returns when a finished operation is dropped.
 func keptUntil(op *statefile.OperationState) time.Time {
 	if op.AcceptedAt.IsZero() {
-		most, _ := operation.MaxLife(schema.OperationSpec{}, false) // expiresAt of one that was refused may say anything
+		most, _ := operation.MaxLife(schema.OperationSpec{}, false) // Its expiresAt is untrusted.
 		if latest := op.FirstSeen.Add(most); op.ExpiresAt.After(latest) {
 			return latest.Add(keptFor)
 		}
@@ -168,12 +166,13 @@ func keptUntil(op *statefile.OperationState) time.Time {
 	return op.ExpiresAt.Add(keptFor)
 }
 
-// longOver says whether a file is of an operation that would be forgotten again at once.
+// longOver reports whether a file's retention period has already ended.
 func longOver(f core.Submitted, now time.Time) bool {
 	return !f.ExpiresAt.IsZero() && now.After(f.ExpiresAt.Add(keptFor))
 }
 
-// skipExisting marks what was there when a lost state was made anew, since it may have run; false while that can't be seen.
+// skipExisting skips the files present when a lost state was recreated, since they may have run. It
+// returns false while the file list is stale.
 func skipExisting(d *steps.Decision) bool {
 	ops := d.In.Operations
 	if ops.Stale != "" {
@@ -193,7 +192,7 @@ func skipExisting(d *steps.Decision) bool {
 	return true
 }
 
-// recordFile makes the entry of a file that was not seen before.
+// recordFile adds a record for a new file.
 func recordFile(d *steps.Decision, f core.Submitted) *statefile.OperationState {
 	name := printable.Text(strings.TrimSuffix(core.FileBase(f), ".yaml"))
 	op := &statefile.OperationState{Name: name[:min(len(name), 63)], Digest: f.Digest, Source: f.Source, File: core.FileName(f),
@@ -215,8 +214,8 @@ func stampOf(t time.Time) time.Time {
 	return core.Stamp(t)
 }
 
-// admitFiles judges new files, and those again that were refused for what stands beside them. resume and cancel come after what they
-// may name.
+// admitFiles checks new files and those refused for a reason in judgedAgain. Resume and cancel come
+// last, after the operations they may name.
 func admitFiles(d *steps.Decision) {
 	now := operationTime(d)
 	files := slices.Clone(d.In.Operations.Files)
@@ -258,13 +257,13 @@ func admitFiles(d *steps.Decision) {
 			settleFile(d, op, f, admitted, override, refusal)
 		}
 	}
-	if taken == MaxNew || d.Verifications == MaxVerified { // not all were judged
+	if taken == MaxNew || d.Verifications == MaxVerified { // Some files were not checked.
 		more = max(more, d.Next.RefusedMore)
 	}
 	d.Next.RefusedMore = more
 }
 
-// cachedVerdict is judge, and what this process knows from before it doesn't judge again. Not judged: there was too much to judge in this pass.
+// cachedVerdict is checkFile with cached refusals. judged is false once MaxVerified is reached.
 func cachedVerdict(d *steps.Decision, f core.Submitted) (admitted operation.Admitted, override bool, refusal *operation.Refusal, judged bool) {
 	key := core.FileKey(f)
 	if refusal := d.In.Operations.Refused[key]; refusal != nil {
@@ -285,7 +284,7 @@ func cachedVerdict(d *steps.Decision, f core.Submitted) (admitted operation.Admi
 	return admitted, override, refusal, true
 }
 
-// checkFile says whether a file is accepted.
+// checkFile validates a file and verifies its signature.
 func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *operation.Refusal) {
 	ops := d.In.Operations
 	override := false
@@ -320,7 +319,7 @@ func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *
 	return admitted, override, refusal
 }
 
-// settleFile puts a verdict into a file's entry.
+// settleFile records a file's acceptance or refusal.
 func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitted, admitted operation.Admitted, override bool, refusal *operation.Refusal) {
 	now := operationTime(d)
 	if refusal != nil {
@@ -337,7 +336,7 @@ func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitte
 	d.Plan.Busy = true
 }
 
-// endPending ends what has not started and never will: its file was taken away, or its time is over.
+// endPending ends pending operations that have expired or whose file was removed.
 func endPending(d *steps.Decision) {
 	now := operationTime(d)
 	for _, op := range d.Next.Operations {
@@ -352,7 +351,7 @@ func endPending(d *steps.Decision) {
 	}
 }
 
-// spec reads what an accepted operation asks for from the bytes in the state.
+// SpecOf parses an accepted operation from the bytes in the state.
 func SpecOf(op *statefile.OperationState) (schema.OperationSpec, *operation.Refusal) {
 	read, refusal := operation.Read(op.Name+".yaml", []byte(op.Data))
 	if refusal != nil {
@@ -361,8 +360,8 @@ func SpecOf(op *statefile.OperationState) (schema.OperationSpec, *operation.Refu
 	return read.Spec, nil
 }
 
-// verify judges the bytes and the signature in the state, which may not be what was accepted: before the start, before each resume, and
-// by each new writer. at is the time at which the signer must have had the right.
+// verify checks the stored bytes and signature, which may have changed since admission. It runs at
+// each start, resume and takeover. The signer must have been authorized at the given time.
 func verify(d *steps.Decision, op *statefile.OperationState, at time.Time) (schema.OperationSpec, *operation.Refusal) {
 	ops := d.In.Operations
 	read, refusal := operation.Read(op.Name+".yaml", []byte(op.Data))
@@ -392,7 +391,7 @@ func verify(d *steps.Decision, op *statefile.OperationState, at time.Time) (sche
 	return spec, refusal
 }
 
-// markAuthorized notes that an operation was judged by this writer, now.
+// markAuthorized records that the signer is authorized now, as verified by this writer.
 func markAuthorized(d *steps.Decision, op *statefile.OperationState) {
 	op.JudgedAt = operationTime(d)
 	markVerified(d, op)

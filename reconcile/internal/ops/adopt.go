@@ -12,7 +12,7 @@ import (
 
 const stepAdopt = "adopt"
 
-// refuseAdopt wants a machine that answers and whose config can be read, so that what would change can be said.
+// refuseAdopt requires a reachable machine with a readable config, so that changes can be shown.
 func refuseAdopt(s Situation) (refuse, wait string) {
 	m, refuse := s.target(s.Spec.Adopt.MachineRef)
 	if refuse != "" {
@@ -36,8 +36,7 @@ func refuseAdopt(s Situation) (refuse, wait string) {
 	return "", ""
 }
 
-// nextAdopt makes the machine Ichor's to change. Nothing is sent to it: what differs from Git is rolled out like any change, one machine at
-// a time, tried first.
+// nextAdopt marks the machine as managed. It sends nothing: a normal rollout applies any changes.
 func nextAdopt(s Situation) move {
 	name := s.Spec.Adopt.MachineRef.Name
 	seen, _ := s.In.Observed(name)

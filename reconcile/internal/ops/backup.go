@@ -21,7 +21,7 @@ func (s Situation) backup() *schema.TalosEtcdBackup {
 	return nil
 }
 
-// refuseBackup wants a backup that is there and is kept.
+// refuseBackup requires a backup that exists and is not suspended.
 func refuseBackup(s Situation) (refuse, wait string) {
 	name := s.Spec.EtcdBackup.BackupRef.Name
 	b := s.backup()
@@ -34,7 +34,7 @@ func refuseBackup(s Situation) (refuse, wait string) {
 	return "", ""
 }
 
-// nextBackup asks for the snapshot once, and reads what became of it in the state. Whatever that was, nothing is asked for again.
+// nextBackup requests one snapshot and waits for the result. Only a resume retries it.
 func nextBackup(s Situation) move {
 	name := s.Spec.EtcdBackup.BackupRef.Name
 	var request *statefile.BackupRequest
@@ -68,7 +68,7 @@ func nextBackup(s Situation) move {
 	return m
 }
 
-// ask puts the request into the plan; it is stored together with the word that it was made.
+// ask adds the request to the plan. It is stored atomically with the count in Sent.
 func (s Situation) ask(name string) {
 	if s.Op.Sent == nil {
 		s.Op.Sent = map[string]int{}

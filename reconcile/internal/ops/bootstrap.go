@@ -11,8 +11,8 @@ import (
 
 const stepBootstrap = "bootstrap"
 
-// refuseSignedBootstrap wants every guard of a bootstrap but those that speak of a past: that there is none that counts is what was
-// signed. A cluster that has an etcd, or of which a machine holds etcd data, never gets another.
+// refuseSignedBootstrap applies every bootstrap guard except those about an earlier cluster, which
+// the signature overrides. A running etcd or existing etcd data always blocks it.
 func refuseSignedBootstrap(s Situation) (refuse, wait string) {
 	m, refuse := s.target(s.Spec.Bootstrap.MachineRef)
 	if refuse != "" {
@@ -37,7 +37,6 @@ func refuseSignedBootstrap(s Situation) (refuse, wait string) {
 	return "", ""
 }
 
-// nextSignedBootstrap bootstraps etcd on the machine that was signed.
 func nextSignedBootstrap(s Situation) move {
 	name := s.Spec.Bootstrap.MachineRef.Name
 	if record := s.Next.Bootstrap; record != nil && record.Machine == name && !record.Done.IsZero() && s.sent(core.ActBootstrap) > 0 {

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// namedOperation is the accepted operation that a resume or cancel names; nil where there is none, and for other operations.
+// namedOperation returns the accepted operation that a resume or cancel names, or nil.
 func namedOperation(d *steps.Decision, spec schema.OperationSpec) *statefile.OperationState {
 	name, digest := "", ""
 	switch {
@@ -29,7 +29,7 @@ func namedOperation(d *steps.Decision, spec schema.OperationSpec) *statefile.Ope
 	return nil
 }
 
-// checkControl says why a resume or cancel can't be done: it is about what is there now, and never waits for what may come.
+// checkControl validates a resume or cancel against the current state. It refuses, never waits.
 func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refusal {
 	no := func(reason operation.Reason, format string, args ...any) *operation.Refusal {
 		return &operation.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
@@ -67,7 +67,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	return no(refusedIsRunning, "%s is Running (%s), and only what is pending or paused can be cancelled", op.Name, cmp.Or(op.Step, "it starts"))
 }
 
-// mayNotTurn says why a restore past its marker can't be cancelled; empty where it can.
+// mayNotTurn returns why a restore that has written its marker cannot be cancelled, or "".
 func mayNotTurn(op *statefile.OperationState) string {
 	switch {
 	case op.Cancelling && op.Phase == statefile.OperationPaused:
@@ -81,21 +81,21 @@ func mayNotTurn(op *statefile.OperationState) string {
 	return ""
 }
 
-// controlWaits is what a resume waits for: the lock that the resumed operation needs.
+// controlWaits returns why a resume must wait for the cluster lock, or "".
 func controlWaits(d *steps.Decision, spec schema.OperationSpec) string {
 	if spec.Resume == nil {
 		return ""
 	}
 	if op := namedOperation(d, spec); op != nil && needsLock(d, op) {
 		if l := d.Next.Lock; l != nil && l.Holder == core.OperationLock(op.Digest) {
-			return "" // a restore past its marker kept it
+			return "" // A restore with a marker keeps the lock while paused.
 		}
 		return lockTaken(d)
 	}
 	return ""
 }
 
-// Control does what a resume or cancel asks for.
+// Control executes a resume or cancel.
 func Control(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
 	if refusal := checkControl(d, spec); refusal != nil {
 		refuseAccepted(d, op, refusal.Reason, refusal.Message)
@@ -133,8 +133,7 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 	finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s goes on after its pause number %d", other.Name, other.Pause))
 }
 
-// GoesOn lets a paused operation run again. A drain begins anew, its time too: what was moved away may be back by now, the machine having
-// taken pods meanwhile.
+// GoesOn resumes a paused operation. Its drain and drain timeout restart, as pods may be back.
 func GoesOn(op *statefile.OperationState, now time.Time) {
 	op.Phase, op.FailureReason, op.StepSince, op.Unchanged = statefile.OperationRunning, "", now, false
 	if e := op.Evacuation; e != nil && op.Sent[string(core.ActReboot)]+op.Sent[string(core.ActShutdown)]+op.Sent[string(core.ActResetMachine)] == 0 {

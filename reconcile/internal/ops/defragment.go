@@ -13,7 +13,7 @@ import (
 
 const stepDefragment = "defragment"
 
-// member looks at a control plane whose own etcd member an operation is about: it answers, and no member of etcd is missing.
+// member checks that the target is a reachable etcd member and that every member is in joined.
 func (s Situation) member(ref schema.MachineRef, joined map[string]bool) (m *schema.TalosMachine, seen core.Seen, refuse, wait string) {
 	if m, refuse = s.target(ref); refuse != "" {
 		return nil, seen, refuse, ""
@@ -48,8 +48,8 @@ func leads(seen core.Seen) bool {
 	return seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader
 }
 
-// refuseDefragment wants an etcd of which no member is missing, since the one that is defragmented answers nobody meanwhile. The leader
-// of several is defragmented only where that was allowed: etcd takes no writes then.
+// refuseDefragment requires all members, because the target is unresponsive while it defragments.
+// The leader of several members also requires allowLeader, because writes pause.
 func refuseDefragment(s Situation) (refuse, wait string) {
 	m, seen, refuse, wait := s.member(s.Spec.Node.MachineRef, s.Etcd.Working)
 	switch {
@@ -62,7 +62,6 @@ func refuseDefragment(s Situation) (refuse, wait string) {
 	return "", ""
 }
 
-// nextDefragment defragments once.
 func nextDefragment(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
 	switch {
@@ -83,8 +82,8 @@ func nextDefragment(s Situation) move {
 		Why:   fmt.Sprintf("etcd on %s is defragmented, as %s asks; its database takes %s, of which %s are in use", name, s.Op.Name, size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}}
 }
 
-// resolveDefragment wants the machine's own reply, and no alarm left: Ichor disarms none, since what filled the database is a person's to
-// see. Without a reply the member must answer again, and what became of it stays unknown.
+// resolveDefragment requires a successful reply and no remaining alarm. Ichor disarms none, because
+// a user should find out what filled the database. Without a reply, the outcome stays unknown.
 func resolveDefragment(s Situation, intent statefile.Intent) steps.Outcome {
 	name := intent.Machine
 	seen, ok := s.In.Observed(name)
@@ -108,7 +107,7 @@ func resolveDefragment(s Situation, intent statefile.Intent) steps.Outcome {
 	return steps.Waiting(fmt.Sprintf("etcd on %s is defragmented, and answers nobody meanwhile", name))
 }
 
-// size is a number of bytes for people.
+// size formats a byte count in MiB.
 func size(bytes int64) string {
 	const mib = 1 << 20
 	if bytes < 10*mib {

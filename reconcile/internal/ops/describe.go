@@ -14,26 +14,25 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// OperationPlan says what an operation would do, in plain sentences.
+// OperationPlan describes to a user what an operation would do.
 type OperationPlan struct {
-	// Steps are what is done, in that order. Warnings are what goes away meanwhile, or for good. Blockers are why it would not be
-	// done; nothing is signed while there is one.
+	// Steps are in execution order. Warnings describe temporary or permanent losses. Any blocker
+	// prevents signing.
 	Steps    []string `json:"steps"`
 	Warnings []string `json:"warnings"`
 	Blockers []string `json:"blockers"`
-	// Confirm is the name that must be typed; empty where a yes is enough.
+	// Confirm is the name that the user must type, or "" if a yes is enough.
 	Confirm string `json:"confirm,omitempty"`
-	// Namespace is what the signature is made for.
+	// Namespace is the signature namespace.
 	Namespace string `json:"namespace"`
-	// Of a restore: what is restored, what is lost for good, and the command that ends it by hand.
+	// For a restore: what is restored, what is lost, and the manual recovery command.
 	Restores []string `json:"restores,omitempty"`
 	Lost     []string `json:"lost,omitempty"`
 	WayOut   string   `json:"wayOut,omitempty"`
 }
 
-// DescribeOperation says what an operation on a cluster does step by step, as the procedures do it, and what can be known
-// beforehand of what speaks against it. state is what is remembered of the cluster; nil where it wasn't read. objections are the
-// findings of the repository's rules on the operation.
+// DescribeOperation returns an operation's steps and the problems known in advance. state is nil if
+// it was not read. objections are the repository validation findings for the operation.
 func DescribeOperation(cluster core.Cluster, state *statefile.State, op *schema.TalosOperation, objections ...string) OperationPlan {
 	return describe(cluster, state, op, nil, objections...)
 }
@@ -77,7 +76,7 @@ func withKindOfBody(spec schema.OperationSpec) schema.OperationSpec {
 	return spec
 }
 
-// confirmOf is the name that an operation must bear as its confirmation.
+// confirmOf returns the name that an operation's confirm field must contain.
 func confirmOf(spec schema.OperationSpec) string {
 	switch {
 	case spec.Node != nil && spec.Node.Action == schema.ActionRemove:
@@ -88,14 +87,14 @@ func confirmOf(spec schema.OperationSpec) string {
 	return ""
 }
 
-// description is a plan in the making.
+// description builds an OperationPlan.
 type description struct {
 	cluster core.Cluster
 	state   *statefile.State
 	spec    schema.OperationSpec
-	// named is what the state has of the operation that a resume or cancel names.
+	// named is the operation that a resume or cancel names.
 	named *statefile.OperationState
-	// known is of a restore, and nil where nothing was found out.
+	// known is optional information for a restore.
 	known *RestoreKnown
 	plan  OperationPlan
 }
@@ -112,7 +111,7 @@ func (d *description) block(format string, args ...any) {
 	d.plan.Blockers = append(d.plan.Blockers, fmt.Sprintf(format, args...))
 }
 
-// confirmed compares the confirmation in the file with what it must be.
+// confirmed blocks the plan if the confirmation is wrong.
 func (d *description) confirmed() {
 	given := ""
 	switch {
@@ -128,8 +127,8 @@ func (d *description) confirmed() {
 	}
 }
 
-// others says which other operation is in the way: one is Running or Paused. A machine that a shutdown left off is none. A snapshot
-// disturbs nobody, and an adoption may be what a paused operation waits for.
+// others reports conflicting operations. A shutdown whose machine is off does not conflict.
+// Snapshots are exempt as harmless, and adoptions because a paused operation may need one.
 func (d *description) others() {
 	if d.state == nil {
 		return
@@ -158,7 +157,7 @@ func (d *description) others() {
 	}
 }
 
-// target says what speaks against acting on a machine, as far as the state knows; nil where Git doesn't have it.
+// target adds the state's blockers for a machine. It returns the machine in Git, or nil.
 func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 	if d.state != nil {
 		memory := d.state.Machines[ref.Name]
@@ -177,7 +176,7 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 	return d.cluster.Machine(ref.Name)
 }
 
-// controlPlanes are those that count at the moment: etcd's members as the state remembers them, else those that Git wants.
+// controlPlanes returns the recorded etcd members, or else the approved control planes.
 func (d *description) controlPlanes() []string {
 	var members []string
 	if d.state != nil {
@@ -245,7 +244,7 @@ func (d *description) endpoint(node schema.NodeOperation) {
 	}
 }
 
-// drains says how a machine is emptied.
+// drains describes a drain.
 func (d *description) drains(name string) {
 	d.step("%s is cordoned and drained: its pods are evicted, so that disruption budgets hold, for at most %s; then it waits until their volumes are detached", name,
 		core.FormatDuration(d.cluster.Object.Spec.Rollout.Drain.Limit()))
@@ -258,7 +257,7 @@ func (d *description) drains(name string) {
 	d.evictsAgent(name)
 }
 
-// evictsAgent warns of a drain that takes the agent's own pod: which nodes would take that isn't known here.
+// evictsAgent warns if a drain evicts the agent's pod, which may have nowhere else to run.
 func (d *description) evictsAgent(name string) {
 	if d.state != nil && d.state.AgentOn == name {
 		d.warn("the agent runs on %s: its own pod is evicted too, unless a DaemonSet made it; see that another node takes it (kubectl get pods -A -o wide), or nobody lifts the cordon "+
@@ -266,7 +265,7 @@ func (d *description) evictsAgent(name string) {
 	}
 }
 
-// away says what the cluster is without a control plane; it blocks where etcd would have no quorum.
+// away describes a control plane's downtime, and blocks the plan if etcd would lose quorum.
 func (d *description) away(name, what, until string) {
 	members := d.controlPlanes()
 	if !slices.Contains(members, name) {

@@ -23,8 +23,8 @@ func onNode(describe func(*description, *schema.TalosMachine, schema.NodeOperati
 	}
 }
 
-// unwell warns of what the agent last saw to be not Ready: the machine itself, where it has to answer, and for a control plane the other
-// ones. It doesn't block, since it may be mended until the operation's turn comes.
+// unwell warns if the target, or another control plane that matters, was last seen not Ready. It
+// does not block, because the machine may recover before the operation starts.
 func (d *description) unwell(node schema.NodeOperation, controlPlane bool) {
 	name := node.MachineRef.Name
 	if why := d.lastSeen(name); why != "" && !node.Gone && node.Action != schema.ActionShutdown {
@@ -40,7 +40,7 @@ func (d *description) unwell(node schema.NodeOperation, controlPlane bool) {
 	}
 }
 
-// lastSeen is why a machine was not Ready by the state; empty where it was, and where that isn't known.
+// lastSeen returns the recorded reason why a machine was not Ready, or "".
 func (d *description) lastSeen(name string) string {
 	if d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].Ready.Status {
 		return ""
@@ -55,7 +55,7 @@ func Numbered(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// operationNamed is what the state has of the operation that a resume or cancel names.
+// operationNamed returns the operation that a resume or cancel names, or nil.
 func (d *description) operationNamed() *statefile.OperationState {
 	digest := ""
 	switch {
@@ -111,7 +111,7 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	}
 }
 
-// turn says what the cancel of a restore does that is past its marker.
+// turn describes cancelling a restore that has written its marker.
 func (d *description) turn(op *statefile.OperationState) {
 	why := mayNotTurn(op)
 	switch {
@@ -124,12 +124,11 @@ func (d *description) turn(op *statefile.OperationState) {
 	}
 }
 
-// about says in short what an operation is: "node reboot w-1".
+// about returns a summary such as "node reboot w-1".
 func about(op *statefile.OperationState) string {
 	return strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " ")
 }
 
-// stepOf names the step at which an operation is.
 func stepOf(op *statefile.OperationState) string {
 	if op.Step == "" {
 		return "its start"

@@ -12,11 +12,10 @@ import (
 
 const stepForfeit = "forfeit"
 
-// mostForfeits is how often the leadership is asked to be handed on: Talos hands it to the first other member of the list, and an
-// election may come in between.
+// mostForfeits allows a retry: Talos picks the first other member, and an election may interfere.
 const mostForfeits = 2
 
-// refuseForfeit wants the member that leads, and others that could.
+// refuseForfeit requires the target to lead a multi-member etcd cluster.
 func refuseForfeit(s Situation) (refuse, wait string) {
 	m, seen, refuse, wait := s.member(s.Spec.Node.MachineRef, s.Etcd.Joined)
 	switch {
@@ -30,7 +29,6 @@ func refuseForfeit(s Situation) (refuse, wait string) {
 	return "", ""
 }
 
-// nextForfeit lets the leader hand the leadership on.
 func nextForfeit(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
 	seen, ok := s.In.Observed(name)

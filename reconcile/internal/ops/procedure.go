@@ -7,45 +7,45 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Situation is everything that a procedure decides from: the decision under way, and the operation that it carries out.
+// Situation is a procedure's input: the decision in progress and the operation.
 type Situation struct {
 	*steps.Decision
-	// Op is the operation's entry in the next state: what a procedure changes there is stored before its action is begun.
+	// Op is the record in the next state. Changes to it are stored before the action starts.
 	Op   *statefile.OperationState
 	Spec schema.OperationSpec
 }
 
-// move is what a procedure does next: exactly one of act, wait, later, done, pause and rest is set.
+// move is a procedure's next step. Set one of act, Wait, later, Done, Pause, rest, needKubernetes.
 type move struct {
-	// Step names the step that it belongs to, for the state and the status.
+	// Step is the step's name in the state and the status.
 	Step string
-	// act is the next call. Its Operation and Lock are filled in by the engine.
+	// act is the next call. ApplyMove sets its Operation and Lock.
 	act *core.Action
-	// Wait says what is waited for.
+	// Wait describes what the operation is waiting for.
 	Wait string
-	// later says what is waited for by an operation that has done nothing yet: it gives the lock back and its turn comes anew.
+	// later is like Wait, but releases the lock and requeues an operation that has done nothing.
 	later string
-	// Done is the sentence of an operation that is complete, or that was turned round by a cancel where cancelled says so.
+	// Done is the final message. cancelled ends the operation as Cancelled.
 	Done      string
 	cancelled bool
-	// Pause says why it can't go on: nothing is retried until a signed resume.
+	// Pause is why the operation cannot continue. Nothing is retried until a signed resume.
 	Pause string
-	// rest is the sentence of a machine that is off: the lock is given back, and the operation completes when it is back.
+	// rest is the message while the machine is off. The operation awaits it without the lock.
 	rest string
-	// needKubernetes asks for a look at the Kubernetes API and another decision in the same pass, where Input.Kubernetes is nil.
+	// needKubernetes repeats the decision in the same pass with Input.Kubernetes set.
 	needKubernetes bool
 }
 
-// Procedure is what one kind of operation, or one action on a machine, does step by step.
+// Procedure implements one operation kind or node action.
 type Procedure struct {
-	// check says why it can't start now: a sentence that names the thing, the number and the way out; empty when it can. What
-	// only waits (Transitioning, a lock) is not a refusal but wait.
+	// check returns why the operation cannot start, naming the object, values and remedy. Temporary
+	// causes, such as a control plane replacement, are returned as wait.
 	check func(Situation) (refuse, wait string)
-	// next decides the next move. It is called again and again until it says done or pause, by this process or the next one, and
-	// rests on the state and the machines alone.
+	// next is called until it returns Done or Pause. It must depend only on the state and the
+	// machines, because another process may take over.
 	next func(Situation) move
 	// describe writes the plan that is shown before signing.
 	describe func(*description)
-	// lock says whether the cluster lock is held from start to end.
+	// lock is set if the operation holds the cluster lock throughout.
 	lock bool
 }

@@ -23,13 +23,13 @@ const (
 	StepDelete = "delete Node"
 )
 
-// removed is the machine of a removal: in Git, or gone from there and known to the state.
+// removed is the target of a removal. It may exist only in the state.
 type removed struct {
 	name         string
 	controlPlane bool
 	seen         core.Seen
 	answers      bool
-	// member is its etcd member, where etcd lists one.
+	// member is its etcd member, if listed.
 	member talos.EtcdMember
 	listed bool
 }
@@ -47,7 +47,7 @@ func (s Situation) removed() removed {
 	return r
 }
 
-// RefuseRemove wants a cluster that stands without the machine for good, and a machine that is seen, or is stated to be gone for good.
+// RefuseRemove requires that the cluster can spare the machine, which must respond or be gone.
 func RefuseRemove(s Situation) (refuse, wait string) {
 	node, r := s.Spec.Node, s.removed()
 	memory := s.Next.Machines[r.name]
@@ -80,7 +80,7 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	return s.lastWorker(r.name), ""
 }
 
-// mayLoseControlPlane says what speaks against a cluster without that control plane, or what its removal waits for.
+// mayLoseControlPlane returns why a control plane's removal is refused or must wait.
 func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	if s.Etcd.Split != "" {
 		return s.Etcd.Split + "; look at both, and restore one from a backup", ""
@@ -103,7 +103,7 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	case !s.Spec.Node.Gone && left < count:
 		return fmt.Sprintf("count is %d, and without %s there would be %d approved control planes; approve another one first, or lower spec.controlPlane.count", count, r.name, left), ""
 	case !s.Etcd.Known && s.beforeEtcd() && s.Spec.Node.Gone:
-		return "", "" // what the bootstrap would wait for: nothing is lost with it, and nothing is sent to it
+		return "", "" // It would block the bootstrap. Nothing is lost or sent.
 	case !s.Etcd.Known:
 		return "", fmt.Sprintf("etcd isn't bootstrapped yet, and without its member list %s can't be taken out; the removal begins once etcd answers", r.name)
 	}
@@ -134,14 +134,14 @@ func removeGoneCommand(machine string) string {
 	return fmt.Sprintf("'ichor run-op node remove %s --gone'", machine)
 }
 
-// beforeEtcd says whether the cluster is new and nobody was ever asked to bootstrap it.
+// beforeEtcd reports whether the cluster is new and no bootstrap was attempted.
 func (s Situation) beforeEtcd() bool { return beforeBootstrap(s.Next) }
 
 func beforeBootstrap(s *statefile.State) bool {
 	return s.Origin == statefile.OriginNew && s.Bootstrap == nil && s.Intent == nil
 }
 
-// mayLoseMember says what speaks against an etcd without the machine's member.
+// mayLoseMember returns why etcd cannot spare the machine's member, or "".
 func (s Situation) mayLoseMember(r removed) string {
 	for _, member := range s.Etcd.Members {
 		on := s.Etcd.Machine[member.ID]
@@ -177,8 +177,8 @@ func (s Situation) lastWorker(name string) string {
 	return fmt.Sprintf("%s is the last worker, and control planes take no pods (spec.controlPlane.schedulable: false); approve another worker first", name)
 }
 
-// NextRemove empties the machine, takes it out of etcd, wipes it, and deletes its Node, in that order: it must not come back into etcd by a
-// power cycle, and its Node must not be deleted while its kubelet could make it anew.
+// NextRemove drains the machine, removes it from etcd, wipes it and deletes its Node. The order
+// keeps it from rejoining etcd after a power cycle, and its kubelet from recreating the Node.
 func NextRemove(s Situation) move {
 	r := s.removed()
 	if s.Op.FailureReason != "" {
@@ -202,8 +202,8 @@ func NextRemove(s Situation) move {
 	return s.deleteNode(r)
 }
 
-// takenOut empties the machine and takes it out of etcd; true once both are done. A member that joined again under another ID, before the
-// machine was wiped, is taken out again.
+// takenOut drains the machine and removes it from etcd, and reports whether both are done. If it
+// rejoins under another ID before the wipe, it is removed again.
 func (s Situation) takenOut(r removed, wiped bool) (move, bool) {
 	if s.Op.Left && r.listed {
 		s.Op.Left = false
@@ -241,7 +241,7 @@ func checkRemoval(s Situation) (refuse, wait string) {
 	return refuse, wait
 }
 
-// Runs says that a machine which was stated to be gone for good runs, by what Kubernetes hears of it.
+// Runs returns a refusal if Kubernetes suggests that a machine declared gone is still running.
 func (s Situation) Runs(name string) string {
 	if node, known := core.NodeOf(s.In, name); s.In.Kubernetes.Problem == "" && known && node.Ready == kube.Yes {
 		return fmt.Sprintf("Kubernetes has heartbeats of %s (its Node is Ready), so it is not gone for good; switch it off, or sign a removal without gone", name)
@@ -252,8 +252,8 @@ func (s Situation) Runs(name string) string {
 	return ""
 }
 
-// leave takes the machine's member out of etcd, over another one. Which member it is, the machine says itself, or, of one that is gone, the
-// state or its name and address together: a wrong one would be somebody's vote.
+// leave removes the machine's etcd member through another control plane. It verifies the member's
+// identity first, because removing the wrong one would cost a vote.
 func (s Situation) leave(r removed) (move, bool) {
 	if !r.controlPlane {
 		return move{}, true
@@ -293,7 +293,7 @@ func (s Situation) leave(r removed) (move, bool) {
 		Why: fmt.Sprintf("%s is taken out of etcd (member %s), as %s asks", r.name, core.HexID(r.member.ID), s.Op.Name)}}, false
 }
 
-// identity says why a listed member isn't certainly the machine's; empty when it is.
+// identity returns why the listed member may not be the machine's, or "".
 func (s Situation) identity(r removed) string {
 	id := core.HexID(r.member.ID)
 	if r.answers && r.seen.Mode == talos.ModeConfigured && r.seen.Etcd.MemberID != 0 {
@@ -313,7 +313,7 @@ func (s Situation) identity(r removed) string {
 		cmp.Or(r.member.Name, "nameless"), r.name, cmp.Or(memory.MemberID, "none"), id)
 }
 
-// carrier is a control plane over which a member can be taken out of etcd: joined, and Ichor's own.
+// carrier returns another joined, eligible control plane to receive the removal, or "".
 func (s Situation) carrier(name string) string {
 	var carriers []string
 	for other, joined := range s.Etcd.Joined {
@@ -328,10 +328,10 @@ func (s Situation) carrier(name string) string {
 	return carriers[0]
 }
 
-// off says whether the wipe was followed by the silence of a machine that is off.
+// off reports whether the machine was already found to be off after its wipe.
 func (s Situation) off() bool { return s.sent(core.ActResetMachine) > 0 && s.Op.Step == StepDelete }
 
-// wipe wipes STATE and EPHEMERAL, so that the machine knows nothing of the cluster any more.
+// wipe wipes STATE and EPHEMERAL, and reports whether that is done.
 func (s Situation) wipe(r removed) (move, bool) {
 	switch sent := s.sent(core.ActResetMachine); {
 	case sent > 0 && !r.answers:
@@ -356,8 +356,8 @@ func (s Situation) wipe(r removed) (move, bool) {
 		Why: fmt.Sprintf("%s wipes STATE and EPHEMERAL and %s, as %s asks", r.name, after, s.Op.Name)}}, false
 }
 
-// silent wants, of a machine that was asked to wipe itself and gives no answer, the proof that it is off: its intent may have ended
-// without one, and a machine that only can't be reached for a moment keeps its Node.
+// silent waits for proof that a machine is off after a wipe request. The intent may have ended
+// without proof, and a briefly unreachable machine must keep its Node.
 func (s Situation) silent(r removed) (move, bool) {
 	if s.In.Kubernetes == nil {
 		return move{Step: stepWipe, needKubernetes: true}, false
@@ -373,7 +373,7 @@ func (s Situation) silent(r removed) (move, bool) {
 	return move{Step: stepWipe, Wait: fmt.Sprintf("%s was asked to wipe itself: %s", r.name, say)}, false
 }
 
-// unwiped waits for a while for a machine that can't be wiped at the moment.
+// unwiped waits up to Timing.Return for a machine that cannot be wiped yet.
 func (s Situation) unwiped(r removed, why string) (move, bool) {
 	if s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Return {
 		return s.fail(r.name, fmt.Sprintf("%s is out of etcd and could not be wiped within %s: %s; bring it up and resume this operation, or cancel it and sign a removal "+
@@ -386,7 +386,7 @@ func stillConfigured(name string) string {
 	return fmt.Sprintf("%s runs another boot and is still configured, so its wipe came to nothing; reset it by hand (talosctl reset), and resume this operation", name)
 }
 
-// deleteNode deletes the machine's Node in Kubernetes, which nothing else does, and ends the removal.
+// deleteNode deletes the machine's Node, which nothing else would, and completes the removal.
 func (s Situation) deleteNode(r removed) move {
 	if r.answers && r.seen.Mode == talos.ModeConfigured {
 		if s.Spec.Node.Gone {
@@ -454,7 +454,7 @@ func (s Situation) goodbye(r removed) string {
 	return fmt.Sprintf("%s is removed: it is off, and %s; it powered off as it wiped itself, so that the wipe itself was not seen; delete its YAML", r.name, out)
 }
 
-// etcdLeftOn names a disk of a machine in maintenance mode on which etcd has a partition of its own; empty where none is seen.
+// etcdLeftOn returns a disk that still has an ETCD partition, or "".
 func etcdLeftOn(seen core.Seen) string {
 	for _, disk := range seen.Disks {
 		if slices.ContainsFunc(disk.Contents, func(content string) bool { label, _ := core.PartitionOf(content); return label == "ETCD" }) {
@@ -509,7 +509,7 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 	}
 }
 
-// removalQuorum says what etcd is without a member.
+// removalQuorum describes etcd after the removal.
 func (d *description) removalQuorum(name string, gone bool) {
 	members := d.controlPlanes()
 	if !slices.Contains(members, name) {

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// resolveLeave waits until the member is gone from a linearizable list. It may be asked for again: an ID is never used twice.
+// resolveLeave waits for a linearizable list without the member. Retries are safe: IDs are unique.
 func resolveLeave(s Situation, intent statefile.Intent) steps.Outcome {
 	id, _ := core.MemberKey(intent.Member)
 	switch {
@@ -56,7 +56,7 @@ func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
 	return steps.Waiting(fmt.Sprintf("%s wipes itself: %s", name, say))
 }
 
-// resolveDeleteNode waits until the Node is gone, or is another one.
+// resolveDeleteNode waits until the Node is deleted or replaced.
 func resolveDeleteNode(s Situation, intent statefile.Intent) steps.Outcome {
 	if s.In.Kubernetes == nil {
 		s.In.RequestKubernetes()

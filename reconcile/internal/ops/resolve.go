@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// ResolveOperation looks for the end of a call that a signed operation asked for.
+// ResolveOperation determines the outcome of a signed operation's call.
 func ResolveOperation(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
 	op := core.OperationOf(next, intent.Operation)
 	var e steps.Outcome
@@ -27,7 +27,7 @@ func ResolveOperation(in *core.Input, next *statefile.State, intent statefile.In
 	case e.Result == steps.ResolveWait:
 		op.Message = e.Message
 	case e.Result == steps.ResolveNoEffect && intent.Outcome == statefile.OutcomeRefused && op.Sent[intent.Action] > 0:
-		op.Sent[intent.Action]-- // nothing was begun
+		op.Sent[intent.Action]-- // The call never started.
 	}
 	if e.Failure != "" {
 		op.FailureReason = e.Failure

@@ -15,10 +15,10 @@ import (
 
 const stepRestart = "restart"
 
-// restartable are the services that an operation may restart. Talos 1.13 itself takes the kubelet alone, and says so of the others.
+// restartable lists the services that an operation may restart. Talos 1.13 accepts only kubelet.
 var restartable = []string{"kubelet", "containerd", "cri"}
 
-// refuseRestartService wants a service that may be restarted and runs.
+// refuseRestartService requires a restartable service that the machine lists.
 func refuseRestartService(s Situation) (refuse, wait string) {
 	id := s.Spec.Node.Service
 	if !slices.Contains(restartable, id) {
@@ -82,7 +82,7 @@ func (s Situation) readyAgain(name, id string) move {
 	return move{Step: stepRestart, Wait: missing}
 }
 
-// resolveRestartService waits for a later start of the service, healthy.
+// resolveRestartService waits until the service has started again and is healthy.
 func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
 	id, name := intent.Facts["service"], intent.Machine
 	seen, ok := s.In.Observed(name)

@@ -15,24 +15,23 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The steps of a restore that change nothing. stepLooking is for what one look at the machines can't settle.
+// The restore steps that change nothing. StepLooking waits out inconclusive observations.
 const (
 	StepPreparing = "preparing"
 	StepLooking   = "looking"
 )
 
-// NothingChanged begins every failure of a restore before its marker is written.
+// NothingChanged prefixes every restore failure that occurs before the marker is written.
 const NothingChanged = "nothing was changed: "
 
-// way is how a restore takes the old etcd's data away.
+// way assigns the control planes their roles in a restore. See core.RestoreOrder.
 type way struct {
 	Machines       []recovery.Machine
 	Target, Holder string
-	// own is the control plane that the agent runs on; empty where it is none of them.
-	own string
+	own            string
 }
 
-// RunRestore carries on a restore and nothing else: machines are only looked at.
+// RunRestore advances a restore. No other reconciliation runs meanwhile.
 func RunRestore(d *steps.Decision, op *statefile.OperationState) {
 	Run(d)
 	if op.Phase == statefile.OperationPaused && op.Marked {
@@ -49,8 +48,8 @@ func RunRestore(d *steps.Decision, op *statefile.OperationState) {
 	}
 }
 
-// RefuseRestore holds every guard that the state and the machines decide. Nothing was changed yet. What the next look may show otherwise
-// keeps no restore from beginning: [nextRestore] waits for it.
+// RefuseRestore checks a restore's guards before anything is changed. An inconclusive observation
+// is not a refusal: [NextRestore] waits for it to settle.
 func RefuseRestore(s Situation) (refuse, wait string) {
 	if refuse = s.missigned(); refuse == "" && s.unsettled() == "" {
 		refuse = s.RefuseRestore()
@@ -58,7 +57,7 @@ func RefuseRestore(s Situation) (refuse, wait string) {
 	return refuse, ""
 }
 
-// missigned says what no look at the machines changes.
+// missigned returns a refusal caused by the confirmation or the backup, or "".
 func (s Situation) missigned() string {
 	if cluster := s.In.Cluster.Name(); s.Spec.EtcdRestore.Confirm != cluster {
 		return NothingChanged + fmt.Sprintf("a restore must say confirm: %s, the cluster's name", cluster)
@@ -95,7 +94,7 @@ func (s Situation) RefuseRestore() string {
 	return ""
 }
 
-// livesAlone says whether the etcd of a machine may have a quorum without all the others.
+// livesAlone reports whether a machine's etcd may have quorum on its own.
 func (s Situation) livesAlone(name string) bool {
 	others := 0
 	if s.Etcd.Known {
@@ -114,7 +113,7 @@ func (s Situation) livesAlone(name string) bool {
 	return others == 0
 }
 
-// restoresFrom looks at what is restored.
+// restoresFrom returns why the backup cannot be used, or "".
 func (s Situation) restoresFrom(spec *schema.RestoreOperation) string {
 	at := slices.IndexFunc(s.In.Cluster.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == spec.BackupRef.Name })
 	switch {
@@ -126,7 +125,7 @@ func (s Situation) restoresFrom(spec *schema.RestoreOperation) string {
 	return ""
 }
 
-// Way decides which control planes lose their data how, or says why that can't be done.
+// Way assigns the control planes their roles, or returns why it cannot.
 func (s Situation) Way() (w way, why string) {
 	spec := s.Spec.EtcdRestore
 	if s.Etcd.Known && len(s.UnknownMembers) > 0 {
@@ -166,8 +165,8 @@ func (s Situation) Way() (w way, why string) {
 	return w, ""
 }
 
-// unsettled says what a restore can't be decided on yet: a machine that gave no answer to this one look, or an etcd that one look did not find
-// healthy. A single slow answer must neither refuse a restore nor have all control planes wiped where one would do.
+// unsettled returns what is inconclusive, such as an unreachable machine or an unhealthy etcd. One
+// slow response must neither refuse a restore nor wipe all control planes when one would do.
 func (s Situation) unsettled() string {
 	spec := s.Spec.EtcdRestore
 	for _, name := range s.Wanted {
@@ -185,10 +184,10 @@ func (s Situation) unsettled() string {
 		return why
 	}
 	if why := s.leftBehind(); why != "" {
-		return why // etcd's list, where the next look has it, says better who is a member
+		return why // A member list in the next pass may settle this.
 	}
 	if _, why := s.Way(); why != "" {
-		return "" // whatever etcd says
+		return "" // Refused regardless of etcd's health.
 	}
 	if healthy, why := s.Etcd.Healthy(s.Wanted); !healthy && len(s.Wanted) > 1 && len(spec.Without) == 0 {
 		return fmt.Sprintf("etcd is not healthy (%s)", why)
@@ -196,8 +195,9 @@ func (s Situation) unsettled() string {
 	return ""
 }
 
-// choose settles who recovers. Where etcd is healthy with two or more members one control plane is wiped, and the one that the agent runs on
-// recovers, so that the agent lives through it. Where all are wiped another one recovers, and the agent's own comes last.
+// choose picks the target and holder. If etcd is healthy with two or more members, only the holder
+// is wiped and the agent's machine recovers, so that the agent survives. If all are wiped, another
+// machine recovers and the agent's goes last.
 func (s Situation) choose(w *way) {
 	defer func() {
 		if other := slices.IndexFunc(w.Machines, func(m recovery.Machine) bool { return m.Name != w.own }); w.Holder == "" && other >= 0 {
@@ -231,7 +231,7 @@ func (w way) wiped() string {
 	return strings.Join(names, ", ")
 }
 
-// workers are those whose kubelet may be restarted in the end: Git wants them, and they are Ichor's own as far as they answer.
+// workers returns those whose kubelet may be restarted: not excluded, and managed or unreachable.
 func (s Situation) workers() []recovery.Machine {
 	var list []recovery.Machine
 	for _, m := range s.In.Cluster.Machines {
@@ -257,7 +257,7 @@ func (s Situation) isGone(m *schema.TalosMachine, uuid string) string {
 	return ""
 }
 
-// canBeRestored wants a control plane that answers, is the one that was signed, is Ichor's own, and says whether it holds etcd data.
+// canBeRestored requires the signed machine to be reachable, managed and report its etcd data.
 func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) string {
 	name := m.Metadata.Name
 	switch {
@@ -281,7 +281,7 @@ func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) string {
 	return ""
 }
 
-// NextRestore stores a snapshot of now where etcd answers, and then has the restore go on step by step; the last one says how it stands.
+// NextRestore takes a pre-restore snapshot, then requests each step and reports the last result.
 func NextRestore(s Situation) move {
 	view := s.In.Restore
 	if view != nil && (view.Digest != s.Op.Digest || view.Pause != s.Op.Pause) {
@@ -297,7 +297,7 @@ func NextRestore(s Situation) move {
 		case refuse != "" && s.Op.Sent[SentRestore] == 0:
 			return move{Step: StepPreparing, Pause: refuse}
 		case refuse != "":
-			// An agent that died may have written the marker last: whether it did is seen before anything is refused.
+			// A crashed agent may have written the marker. Check for it before refusing.
 			order.Refuse = strings.TrimPrefix(refuse, NothingChanged)
 		default:
 			if m := s.snapshotOfNow(); m.Done == "" {
@@ -338,7 +338,7 @@ func NextRestore(s Situation) move {
 	return m
 }
 
-// snapshotOfNow stores a snapshot before anything is lost, so that the restore can itself be undone; done where etcd doesn't answer.
+// snapshotOfNow stores a snapshot, if etcd responds, so that the restore can be undone.
 func (s Situation) snapshotOfNow() move {
 	if !s.Etcd.Known {
 		return move{Done: "etcd gives no snapshot any more"}
@@ -358,7 +358,7 @@ func (s Situation) snapshotOfNow() move {
 	return m
 }
 
-// wayOut is the command with which a person ends a restore by hand; begun anew it wipes what holds data.
+// wayOut returns the manual recovery command. With anew, it starts over and wipes any etcd data.
 func (s Situation) wayOut(anew bool) string { return RecoverCommand(s.In, s.Spec.EtcdRestore, anew) }
 
 func RecoverCommand(in *core.Input, spec *schema.RestoreOperation, anew bool) string {
@@ -377,10 +377,10 @@ func RecoverCommand(in *core.Input, spec *schema.RestoreOperation, anew bool) st
 	return text
 }
 
-// SentRestore counts in the state the effects of a restore: each is written there before its marker and its call.
+// SentRestore is the Sent key that counts a restore's effects, each before its marker and call.
 const SentRestore = "restore"
 
-// restorePhaseWords says what is done in a phase of a restore, until there is more to say of it.
+// restorePhaseWords returns the default progress message of a restore phase.
 func restorePhaseWords(phase string) string {
 	switch recovery.Phase(phase) {
 	case recovery.PhaseLeaving:

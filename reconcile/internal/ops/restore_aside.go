@@ -14,9 +14,9 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// leftBehind says which control plane a restore would leave with the old etcd's data, because Git does not want it: it is held, or not approved.
-// Enough of those are that etcd's quorum, out of sight, and it would live beside the restored one. Where etcd answers, its list says who is a
-// member.
+// leftBehind returns a refusal if a held, unapproved or undeclared control plane may keep old etcd
+// data. Enough of them could form a quorum beside the restored etcd. If etcd responds, Way checks
+// its member list instead.
 func (s Situation) leftBehind() string {
 	if s.Etcd.Known {
 		return ""
@@ -42,7 +42,7 @@ func (s Situation) leftBehind() string {
 	return cmp.Or(s.forgotten(), s.discovered())
 }
 
-// forgotten says which machine that Git has no more may hold the old etcd's data. It can't be removed, since etcd gives no list.
+// forgotten checks machines dropped from Git, which cannot be removed while etcd is down.
 func (s Situation) forgotten() string {
 	for _, name := range core.ControlPlaneNames(s.In) {
 		if s.In.Cluster.Machine(name) != nil || s.In.Record(name).Removed {
@@ -57,7 +57,7 @@ func (s Situation) forgotten() string {
 	return ""
 }
 
-// discovered says which machine discovery lists as a control plane that neither Git nor the state knows: of its etcd nothing is known.
+// discovered checks for control planes that only discovery knows. Their etcd state is unknown.
 func (s Situation) discovered() string {
 	names := core.ControlPlaneNames(s.In)
 	for _, name := range s.Wanted {
@@ -73,7 +73,7 @@ func (s Situation) discovered() string {
 	return ""
 }
 
-// unseenAs says whether a known control plane of which nothing is seen bears a name: what its addresses are is known to discovery alone.
+// unseenAs matches unreachable control planes by hostname, since their addresses are unknown.
 func (s Situation) unseenAs(names []string, hostname string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		_, answers := s.In.Observed(name)
@@ -81,8 +81,8 @@ func (s Situation) unseenAs(names []string, hostname string) bool {
 	})
 }
 
-// aboutToJoin names a control plane that is not restored on, has its config, and is no member yet: one that boots joins the old etcd a moment later,
-// and would keep its data. That is waited for and refuses nothing, since it may as well be off for good.
+// aboutToJoin describes a configured control plane outside the restore that may soon join the old
+// etcd and keep its data. That only delays the restore, since the machine may be permanently off.
 func (s Situation) aboutToJoin() string {
 	for _, name := range core.ControlPlaneNames(s.In) {
 		memory := s.In.Record(name)
@@ -101,8 +101,8 @@ func (s Situation) aboutToJoin() string {
 	return ""
 }
 
-// mayHoldOldData says of a machine that its data is that of the etcd that is replaced, or may be; empty where it certainly has none, and where
-// it gives no answer and never was a member.
+// mayHoldOldData returns why a machine may hold old etcd data. It returns "" if the machine has
+// none, or is unreachable and not a recorded member.
 func (s Situation) mayHoldOldData(name string) string {
 	seen, answers := s.In.Observed(name)
 	member := s.In.Record(name).MemberID
@@ -119,7 +119,7 @@ func (s Situation) mayHoldOldData(name string) string {
 	return ""
 }
 
-// takeIn is what has Git want a control plane, so that it is restored on with the others; empty where no count is high enough.
+// takeIn returns advice on including a control plane in the restore, or "" if no count suffices.
 func (s Situation) takeIn(m *schema.TalosMachine) string {
 	name := m.Metadata.Name
 	if op := core.Removing(s.In.State, name); op != nil {
@@ -146,8 +146,8 @@ func (s Situation) takeIn(m *schema.TalosMachine) string {
 		steps.FileOr(s.In.Cluster.Object), enough)
 }
 
-// signedAside says which control plane was signed that Git does not want any more. One that is held is left as it is: whoever signs names all that
-// are approved, and that it has no data of the old etcd was seen before.
+// signedAside returns a refusal if a signed control plane is no longer wanted. Held ones are
+// exempt: the signer names all approved machines, and earlier checks ruled out old etcd data.
 func (s Situation) signedAside() string {
 	for _, name := range slices.Sorted(maps.Keys(s.Spec.EtcdRestore.ControlPlanes)) {
 		if slices.Contains(s.Wanted, name) {

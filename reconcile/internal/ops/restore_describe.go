@@ -18,41 +18,40 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// localDataLossAccepted is what a restore must say where pods may run on control planes.
+// localDataLossAccepted is the acknowledgement required if control planes are schedulable.
 const localDataLossAccepted = "accepted"
 
-// RestoreKnown is what was found out for the plan of a restore, beside the state.
+// RestoreKnown is the information for a restore plan that does not come from the state.
 type RestoreKnown struct {
 	Now time.Time
-	// Snapshot is what the sealed index lists; nil: it doesn't, or was not read, and Unlisted says why. Newer counts the listed ones that
-	// are newer. Proved is the newest one that a drill has proved.
+	// Snapshot is the entry in the authenticated index; if nil, Unlisted explains why. Newer counts
+	// newer entries. Proved is the newest that passed a drill.
 	Snapshot *backup.Snapshot
 	Unlisted string
 	Newer    int
 	Proved   *backup.Snapshot
 	// PreRestore names the newest snapshot if that is a pre-restore one and was not chosen.
 	PreRestore string
-	// Opened is what the snapshot holds; nil: it was not fetched, and NotOpened says why.
+	// Opened summarizes the snapshot's content; if nil, NotOpened explains why.
 	Opened    *keyspace.Counts
 	NotOpened string
-	// Seen is what the control planes showed; nil: they were not asked, and NotAsked says why. Mark is of the state's location.
+	// Seen holds the control planes; if nil, NotAsked explains why. Mark is as in core.Input.
 	Seen     map[string]core.Seen
 	NotAsked string
 	Mark     string
-	// Previous is the marker of the last restore from this destination; nil if there is none or it was not read.
+	// Previous is the destination's last restore marker, or nil if absent or not read.
 	Previous *recovery.Marker
-	// Inside says which of the stores lies inside of the cluster that is restored.
+	// Inside holds warnings about storage hosted in the cluster being restored.
 	Inside []string
-	// RecoverFlags is what 'ichor restore --recover-cluster' needs besides.
+	// RecoverFlags are the extra flags that 'ichor restore --recover-cluster' needs.
 	RecoverFlags string
 }
 
-// DescribeRestore is [DescribeOperation] for a restore of which more is known.
+// DescribeRestore is [DescribeOperation] with additional information about a restore.
 func DescribeRestore(cluster core.Cluster, state *statefile.State, op *schema.TalosOperation, known RestoreKnown, objections ...string) OperationPlan {
 	return describe(cluster, state, op, &known, objections...)
 }
 
-// describeRestore describes a restore.
 func describeRestore(d *description) {
 	restore := *d.spec.EtcdRestore
 	forecast := d.forecastRestore(restore)
@@ -84,7 +83,6 @@ func describeRestore(d *description) {
 	}
 }
 
-// restoreInput is what the plan knows, as a decision is given it.
 func (d *description) restoreInput() core.Input {
 	in := core.Input{Cluster: d.cluster, State: d.state, Timing: core.DefaultTiming()}
 	if in.State == nil {
@@ -97,13 +95,13 @@ func (d *description) restoreInput() core.Input {
 	return in
 }
 
-// forecastRestore says how it would begin; nil where the machines were not asked.
+// forecastRestore returns nil if the machines were not probed.
 func (d *description) forecastRestore(restore schema.RestoreOperation) *restoreForecast {
 	if d.known == nil || d.known.Seen == nil {
 		return nil
 	}
 	in := d.restoreInput()
-	if d.state == nil { // whose they are only the state knows; that they are another's is seen when it begins
+	if d.state == nil { // Assume the machines are managed. The agent checks at the start.
 		in.State = &statefile.State{Machines: map[string]*statefile.MachineState{}}
 		for _, m := range d.cluster.Machines {
 			in.State.Machines[m.Metadata.Name] = &statefile.MachineState{Managed: true, TakenFrom: in.Seen[m.Metadata.Name].Config.Owner}
@@ -114,7 +112,7 @@ func (d *description) forecastRestore(restore schema.RestoreOperation) *restoreF
 	return &forecast
 }
 
-// warnOfSilence names the control planes that the forecast rests on without their having told all.
+// warnOfSilence warns of control planes whose observations are missing or incomplete.
 func (d *description) warnOfSilence(seen map[string]core.Seen) {
 	for _, name := range slices.Sorted(maps.Keys(seen)) {
 		one := seen[name]
@@ -127,7 +125,7 @@ func (d *description) warnOfSilence(seen map[string]core.Seen) {
 	}
 }
 
-// restores says what is restored: the snapshot, and what is known of it.
+// restores describes the snapshot.
 func (d *description) restores(restore schema.RestoreOperation) {
 	say := func(format string, args ...any) {
 		d.plan.Restores = append(d.plan.Restores, fmt.Sprintf(format, args...))
@@ -175,7 +173,7 @@ func (d *description) restores(restore schema.RestoreOperation) {
 	say("it was fetched and opened here: %s", holds(*known.Opened))
 }
 
-// holds says what a key space holds.
+// holds summarizes a key space.
 func holds(c keyspace.Counts) string {
 	text := fmt.Sprintf("%d keys", c.Keys)
 	var parts []string
@@ -193,7 +191,6 @@ func holds(c keyspace.Counts) string {
 	return text
 }
 
-// restoreSteps says what is done.
 func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *restoreForecast) {
 	names := slices.Sorted(maps.Keys(restore.ControlPlanes))
 	raised := "its revision raised so that whatever lives through this reads everything anew"
@@ -239,9 +236,9 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 	d.step("%s", lasts(len(names), forecast))
 }
 
-// lasts says how long a restore takes: by how many times it waits for a boot, and for a member to join.
+// lasts estimates a restore's duration from the number of boots and joins.
 func lasts(members int, forecast *restoreForecast) string {
-	// A boot of a machine takes 2 to 5 minutes, a join one, the API servers and the recovery itself two.
+	// A boot takes 2 to 5 minutes, a join 1, and the API servers and recovery 2.
 	boots := 1
 	if forecast == nil || forecast.Holder != "" {
 		boots = max(1, members-1)
@@ -251,7 +248,7 @@ func lasts(members int, forecast *restoreForecast) string {
 		"after an hour, and after two and a half in all", least, most)
 }
 
-// restoreLoses says what is lost for good.
+// restoreLoses describes what is permanently lost.
 func (d *description) restoreLoses(restore schema.RestoreOperation, forecast *restoreForecast) {
 	say := func(format string, args ...any) { d.plan.Lost = append(d.plan.Lost, fmt.Sprintf(format, args...)) }
 	since := "since the snapshot"
@@ -321,7 +318,7 @@ func (d *description) changedSince(say func(string, ...any)) {
 	}
 }
 
-// someOf names the first of many.
+// someOf joins names, truncating a long list.
 func someOf(names []string) string {
 	const most = 20
 	if len(names) > most {
@@ -351,7 +348,7 @@ func IsOrAre(n int, what string) string {
 	return Numbered(n, what) + " are"
 }
 
-// inDays is a duration for people: its two largest units.
+// inDays formats a duration with at most two units.
 func inDays(d time.Duration) string {
 	hours, minutes := int(d.Hours()), int(d.Minutes())
 	switch {

@@ -11,19 +11,19 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// restoreForecast is how a restore would begin on what was seen of the machines. It is decided by what the agent decides it by.
+// restoreForecast predicts how a restore would start, using the agent's own logic.
 type restoreForecast struct {
-	// Target recovers. Holder keeps the old etcd until the others left it, and is wiped then; empty where all are wiped, and then Full
-	// says why.
+	// Target and Holder are as in core.RestoreOrder. Full is why all are wiped, if they are.
 	Target, Holder, Full string
-	// Machines are the control planes that it restores on, Wiped those of them that lose their EPHEMERAL.
+	// Machines are the control planes to restore. Wiped are those that lose EPHEMERAL.
 	Machines, Wiped []string
-	// Refuse is why it would not begin; empty where it would.
+	// Refuse is why the restore would not start, or "".
 	Refuse string
 }
 
-// ForecastRestore says how a restore would begin. It needs Cluster, State, Seen, Timing, NodeName, Mark and RecoverFlags of the input. That
-// local data may be lost is left aside: who signs is asked for that. Previous is the marker at the destination, or nil.
+// ForecastRestore predicts how a restore would start. It needs the input's Cluster, State, Seen,
+// Timing, NodeName, Mark and RecoverFlags. It assumes that local data loss is accepted, because the
+// signer is asked separately. previous is the destination's marker, or nil.
 func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *recovery.Marker) restoreForecast {
 	spec.Confirm, spec.LocalDataLoss = in.Cluster.Name(), localDataLossAccepted
 	d := steps.NewDecision(&in)
@@ -55,7 +55,7 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 	return forecast
 }
 
-// SeenForRestore makes of observations what a forecast of a restore needs.
+// SeenForRestore converts observations for ForecastRestore.
 func SeenForRestore(observed map[string]talos.Observation) map[string]core.Seen {
 	seen := make(map[string]core.Seen, len(observed))
 	for name, o := range observed {
@@ -64,9 +64,9 @@ func SeenForRestore(observed map[string]talos.Observation) map[string]core.Seen 
 	return seen
 }
 
-// AvoidTarget takes another target than the last restore's: a restore gives the same machine the same member and cluster again, so that a straggler
-// of the last one, a machine that was removed since and is switched on again for instance, would be taken in. Where one is wiped only, the agent's own
-// machine recovers all the same, since the agent would end with its reboot.
+// AvoidTarget picks a target other than the last restore's. The same target would get the same
+// member and cluster IDs, and so admit a stale member that is powered on again. If only the holder
+// is wiped, the agent's machine stays the target, because rebooting it would stop the agent.
 func AvoidTarget(m *recovery.Marker, last string) {
 	if m.Target != last || m.Holder != "" && m.Own == last {
 		return

@@ -14,11 +14,10 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// maxSteps is how many steps of an operation the state names.
+// maxSteps limits an operation's step history in the state.
 const maxSteps = 32
 
-// Run carries operations on: those that are begun first, then the next ones in the order in which they were first seen. It gives the
-// one call that is due, if one is.
+// Run advances started operations, then pending ones, oldest first. It returns any call due.
 func Run(d *steps.Decision) *core.Action {
 	if d.In.Operations == nil || d.Next.Origin == "" {
 		return nil
@@ -66,7 +65,7 @@ func start(d *steps.Decision, op *statefile.OperationState) {
 		return
 	}
 	if why := mayNotStart(d, op, spec); why != "" {
-		// When it was judged is noted when it starts: an operation may wait for days, and each pass would write the state.
+		// Leave JudgedAt alone, or every pass would write the state while the operation waits.
 		markVerified(d, op)
 		op.Message = why
 		return
@@ -76,7 +75,7 @@ func start(d *steps.Decision, op *statefile.OperationState) {
 	advance(d, op)
 }
 
-// cannotVerify is why nothing can be said of signatures and times at the moment; empty when it can.
+// cannotVerify returns why signatures and times cannot be checked now, or "".
 func cannotVerify(d *steps.Decision) string {
 	if why := ClockSkew(d); why != "" {
 		return "ClockSkew: " + why
@@ -87,7 +86,7 @@ func cannotVerify(d *steps.Decision) string {
 	return ""
 }
 
-// begin makes an operation a running one, with the cluster lock where it needs that.
+// begin marks an operation as running and assigns its nonce.
 func begin(d *steps.Decision, op *statefile.OperationState) {
 	op.Phase, op.StartedAt, op.Message = statefile.OperationRunning, operationTime(d), "it starts"
 	if op.OnceNonce == "" {
@@ -95,7 +94,7 @@ func begin(d *steps.Decision, op *statefile.OperationState) {
 	}
 }
 
-// mayNotStart is what a pending operation waits for; empty when its turn has come.
+// mayNotStart returns what a pending operation is waiting for, or "".
 func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) string {
 	if IsControl(spec.Kind) {
 		return controlWaits(d, spec)
@@ -128,7 +127,7 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	return wait
 }
 
-// lockTaken says who has the cluster lock, or is about to; empty when it is free.
+// lockTaken describes who holds or is about to take the cluster lock, or returns "".
 func lockTaken(d *steps.Decision) string {
 	switch l, r := d.Next.Lock, d.Next.Rollout; {
 	case l != nil:
@@ -139,7 +138,7 @@ func lockTaken(d *steps.Decision) string {
 	return ""
 }
 
-// lockHolder names who holds the lock for people.
+// lockHolder returns the display name of the lock's holder.
 func lockHolder(d *steps.Decision, l *statefile.Lock) string {
 	if op := LockOwner(d, l); op != nil {
 		return "operation " + op.Name
@@ -147,7 +146,7 @@ func lockHolder(d *steps.Decision, l *statefile.Lock) string {
 	return l.Holder
 }
 
-// LockOwner is the operation that holds the lock, or nil.
+// LockOwner returns the operation that holds the lock, or nil.
 func LockOwner(d *steps.Decision, l *statefile.Lock) *statefile.OperationState {
 	for _, op := range d.Next.Operations {
 		if !op.AcceptedAt.IsZero() && core.OperationLock(op.Digest) == l.Holder {
@@ -157,7 +156,6 @@ func LockOwner(d *steps.Decision, l *statefile.Lock) *statefile.OperationState {
 	return nil
 }
 
-// needsLock says whether an operation needs the cluster lock.
 func needsLock(d *steps.Decision, op *statefile.OperationState) bool {
 	spec, refusal := SpecOf(op)
 	if refusal != nil {
@@ -171,7 +169,7 @@ func newSituation(d *steps.Decision, op *statefile.OperationState, spec schema.O
 	return Situation{Decision: d, Op: op, Spec: spec}
 }
 
-// advance carries on an operation that is begun.
+// advance runs the next step of a started operation.
 func advance(d *steps.Decision, op *statefile.OperationState) {
 	spec, goes := verifyAgain(d, op)
 	if !goes {
@@ -203,8 +201,8 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 	ApplyMove(d, op, proc, proc.next(newSituation(d, op, spec)))
 }
 
-// verifyAgain verifies what another writer began; false: it doesn't go on now. Who can seal a state can say in it that this writer
-// verified something: what this process remembers counts.
+// verifyAgain verifies an operation unless this process already has, and reports whether it may
+// continue. The state's record is not enough: anyone with the state's key could forge it.
 func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.OperationSpec, bool) {
 	judged := d.In.Operations.Judged[op.Digest] || slices.Contains(d.Plan.Judged, op.Digest)
 	if judged && op.JudgedEpoch == d.Next.Writer.Epoch && operation.Digest([]byte(op.Data)) == op.Digest {
@@ -219,7 +217,7 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 		op.Message = "another agent began it, and this one can't verify it: " + d.In.Operations.Problem
 		return schema.OperationSpec{}, false
 	}
-	// The right was judged when it started, or was resumed: that it ended since stops nothing halfway.
+	// Verify as of the start or last resume, so that later expiry does not stop it halfway.
 	spec, refusal := verify(d, op, op.JudgedAt)
 	switch {
 	case refusal == nil && !Supported(spec):
@@ -229,7 +227,7 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 		markVerified(d, op)
 		return spec, true
 	case slices.Contains(rightsGone, refusal.Reason) && op.Cancelling:
-		// Somebody who has the right had it cancelled, and half a cancel is worse than a whole one.
+		// An authorized signer cancelled it, and a cancellation should not stop halfway.
 		markVerified(d, op)
 		spec, refusal := SpecOf(op)
 		return spec, refusal == nil
@@ -241,11 +239,11 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 	return spec, false
 }
 
-// rightsGone are the reasons that say of a good signature that its signer lost the right to it.
+// rightsGone lists the refusals of a valid signature whose signer is not authorized.
 var rightsGone = []operation.Reason{operation.KeyUnknown, operation.KeyRevoked, operation.KeyExpired, operation.KeyNotYetValid,
 	operation.CertificateRefused, operation.CertificateExpired, operation.CertificateNotYetValid, operation.NamespacesMissing, operation.NamespaceNotAllowed}
 
-// beginOnce settles whether this state is the one that begins the operation, before its first effect; true once it is.
+// beginOnce claims the operation before its first effect, and reports whether the claim is held.
 func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) bool {
 	ops := d.In.Operations
 	switch {
@@ -257,7 +255,7 @@ func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.Oper
 		return false
 	}
 	if why := ops.Unbegun[core.StartKey(op.Digest, op.Pause)]; why != "" {
-		// It would stand there as begun, and nothing else would be done to the cluster, for as long as the store says so.
+		// Left running, it would block the cluster for as long as the error lasts.
 		if IsControl(spec.Kind) {
 			refuseAccepted(d, op, refusedCannotBegin, why+"; mend that, and write a new one")
 		} else {
@@ -283,7 +281,7 @@ func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.Oper
 	return false
 }
 
-// takeLock takes the cluster lock for an operation, or finds that it has it.
+// takeLock tries to take the cluster lock, and reports whether the operation holds it.
 func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
 	holder := core.OperationLock(op.Digest)
 	if l := d.Next.Lock; l != nil {
@@ -301,7 +299,7 @@ func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
 	return true
 }
 
-// ApplyMove does what a procedure decided.
+// ApplyMove applies a procedure's move to the operation and the plan.
 func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, m move) {
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || m.needKubernetes && d.In.Kubernetes == nil
 	if since := d.In.Elapsed(core.StepMoment(op), op.StepSince); m.act != nil && !core.Idempotent(m.act.Kind) && op.Step == m.Step && since >= d.In.Timing.Return && m.act.Attempt <= 1 {
@@ -340,14 +338,14 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 	}
 }
 
-// requeue lets an operation that has done nothing yet wait for its turn anew, without the lock: others may go first, and it can be cancelled.
+// requeue returns an operation that has done nothing to Pending and releases its lock, so that
+// others can run and it can be cancelled.
 func requeue(d *steps.Decision, op *statefile.OperationState, why string) {
 	op.Phase, op.Message = statefile.OperationPending, why
 	op.Step, op.StepSince, op.Steps = "", time.Time{}, nil
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
 
-// enterStep notes the step that an operation is at.
 func enterStep(d *steps.Decision, op *statefile.OperationState, name string) {
 	if name == "" || op.Step == name {
 		return
@@ -359,7 +357,7 @@ func enterStep(d *steps.Decision, op *statefile.OperationState, name string) {
 	}
 }
 
-// Pause stops an operation until a signed resume or cancel. The lock is given back, but by a restore past its marker.
+// Pause stops an operation until a signed resume or cancel. Only a marked restore keeps the lock.
 func Pause(d *steps.Decision, op *statefile.OperationState, why string) {
 	op.Phase, op.FailureReason = statefile.OperationPaused, why
 	op.Pause++
@@ -370,20 +368,20 @@ func Pause(d *steps.Decision, op *statefile.OperationState, why string) {
 	}
 }
 
-// finish ends an operation. What was signed isn't needed any more.
+// finish ends an operation and drops its signed data.
 func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.OperationPhase, say string) {
 	op.Phase, op.Message, op.FinishedAt = phase, say, operationTime(d)
 	op.Data, op.Signature, op.FailureReason, op.Answer, op.Unchanged = "", "", "", "", false
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
 
-// refuseAccepted refuses what was accepted before: it does not start, and its name stays used up.
+// refuseAccepted refuses a previously accepted operation. Its name cannot be reused.
 func refuseAccepted(d *steps.Decision, op *statefile.OperationState, reason operation.Reason, why string) {
 	finish(d, op, statefile.OperationRefused, why)
 	op.Refusal = string(reason)
 }
 
-// PausedOperations says of each operation that waits for a person why it does.
+// PausedOperations describes each paused operation and its cause.
 func PausedOperations(s *statefile.State) []string {
 	var list []string
 	for _, op := range s.Operations {

@@ -11,16 +11,16 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// sent says how many calls of a kind were begun for the operation, those left aside that proved to have begun nothing.
+// sent counts the operation's calls of a kind, excluding those that were refused.
 func (s Situation) sent(kind core.ActionKind) int { return s.Op.Sent[string(kind)] }
 
-// enoughRequests is how often a call that may be repeated without harm is made before its repeating is slowed down, and may be given up.
+// enoughRequests is the number of attempts before a repeatable call backs off and may time out.
 const enoughRequests = 3
 
-// Repeated is the rule for such a call. The other side refuses it for seconds or minutes while the time isn't right (etcd: "unhealthy cluster"
-// until each member was connected for 5 s), and a process that dies over it has used up a request that nobody got. So the number of requests
-// alone says nothing: it is over only when there were enough of them and its step is older than the limit. From the third on there is a
-// pause, a 40th of the limit longer each time. due is how old the step must be for the next one.
+// Repeated returns the step age at which a repeatable call is next due, and whether to give up.
+// Giving up takes both enoughRequests and limit, because refusals can be temporary (etcd reports
+// "unhealthy cluster" until all members are connected for 5 s) and a crash can waste an attempt.
+// After enoughRequests, the delay grows by limit/40 per attempt.
 func Repeated(asked int, since, limit time.Duration) (due time.Duration, over bool) {
 	if asked < enoughRequests {
 		return 0, false
@@ -29,7 +29,7 @@ func Repeated(asked int, since, limit time.Duration) (due time.Duration, over bo
 	return limit / 40 * time.Duration(pauses*(pauses+1)/2), since >= limit
 }
 
-// Since is for how long the operation has been at its step.
+// Since returns the time spent in the current step.
 func (s Situation) Since() time.Duration {
 	if s.Op.StepSince.IsZero() {
 		return 0
@@ -37,13 +37,11 @@ func (s Situation) Since() time.Duration {
 	return s.In.Elapsed(core.StepMoment(s.Op), s.Op.StepSince)
 }
 
-// report is the verdict on a machine that an operation is about.
 func (s Situation) report(machine, reason, message string) {
 	s.Verdicts[machine] = core.Verdict{Reason: reason, Message: message}
 }
 
-// target finds the machine that an operation names. It is refused where the name and the UUID that were signed are not one machine in
-// Git, and where that machine is not Ichor's to change.
+// target returns the machine in Git with the signed name and UUID, unless it is excluded.
 func (s Situation) target(ref schema.MachineRef) (m *schema.TalosMachine, refuse string) {
 	if m, refuse = s.named(ref); refuse != "" {
 		return nil, refuse
@@ -66,21 +64,19 @@ func (s Situation) named(ref schema.MachineRef) (m *schema.TalosMachine, refuse 
 	return m, ""
 }
 
-// stepUncordon is where a cordon that was made for an operation is lifted before the operation pauses.
+// stepUncordon is the step that undoes an operation's cordon before it pauses.
 const stepUncordon = "lift the cordon"
 
-// fail ends an operation in a pause, its reason being why. What it did for its own sake is taken back first: a machine that was
-// cordoned for it takes pods again.
+// fail pauses the operation, after undoing its cordon of the machine.
 func (s Situation) fail(machine, why string) move {
 	s.Op.FailureReason = why
 	return s.failing(machine)
 }
 
-// failing goes on with a failure that is on its way to its pause. FailureReason stands in an operation that still runs while what is
-// taken back is not.
+// failing continues fail. The operation keeps running, with FailureReason set, while it uncordons.
 func (s Situation) failing(machine string) move {
 	e := s.Op.Evacuation
-	step := "" // nothing to take back: it stays at the step that failed
+	step := "" // With no cordon to undo, stay at the failed step.
 	if e != nil {
 		step = stepUncordon
 	}
@@ -97,14 +93,14 @@ func (s Situation) failing(machine string) move {
 		return move{Step: step, Pause: fmt.Sprintf("%s; its cordon could not be lifted: kubectl uncordon %s", s.Op.FailureReason, e.Node)}
 	}
 	for _, kind := range []core.ActionKind{core.ActRestartService, core.ActDefragment, core.ActForfeit, core.ActRemoveMember, core.ActDeleteNode} {
-		delete(s.Op.Sent, string(kind)) // these may be asked for again once somebody has looked
+		delete(s.Op.Sent, string(kind)) // A resume may repeat these calls.
 	}
 	s.Op.Answer = ""
 	if e != nil && s.sent(core.ActReboot)+s.sent(core.ActShutdown)+s.sent(core.ActResetMachine) == 0 {
-		s.Op.Evacuation = nil // who resumes it begins with an empty hand
+		s.Op.Evacuation = nil // A resume starts a new drain.
 	}
 	return move{Step: step, Pause: s.Op.FailureReason}
 }
 
-// cordonOwner is what stands in the annotation of a cordon that is made for an operation.
+// cordonOwner returns the annotation value that marks an operation's cordon.
 func cordonOwner(op *statefile.OperationState) string { return "operation/" + op.Name }

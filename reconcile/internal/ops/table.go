@@ -54,18 +54,18 @@ var SignedResolvers = map[core.ActionKind]func(Situation, statefile.Intent) step
 	core.ActDeleteNode:     resolveDeleteNode,
 }
 
-// IsControl says whether an operation is about another one.
+// IsControl reports whether an operation acts on another operation.
 func IsControl(kind schema.OperationKind) bool {
 	return kind == schema.OperationResume || kind == schema.OperationCancel
 }
 
-// Supported says whether this version carries out what an operation asks for.
+// Supported reports whether this version implements an operation.
 func Supported(spec schema.OperationSpec) bool {
 	_, is := procedureFor(spec)
 	return is || IsControl(spec.Kind)
 }
 
-// KindName is what an operation asks for, in its own words: "node reboot".
+// KindName returns an operation's kind and action, such as "node reboot".
 func KindName(spec schema.OperationSpec) string {
 	if spec.Node != nil {
 		return string(spec.Kind) + " " + spec.Node.Action

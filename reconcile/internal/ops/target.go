@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// targetPaused is the reason why the machine of an operation is left alone; empty when it isn't.
+// targetPaused returns a message if the operation's machine is paused, or "".
 func targetPaused(d *steps.Decision, spec schema.OperationSpec) string {
 	ref := spec.Machine()
 	if ref == nil {
@@ -26,7 +26,7 @@ func targetPaused(d *steps.Decision, spec schema.OperationSpec) string {
 	return ""
 }
 
-// CheckTarget finds the machine that an operation names, in the revision that is acted on. It must be the one that its signer saw.
+// CheckTarget checks that the machine in the applied revision is the one that the signer saw.
 func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) *operation.Refusal {
 	ref := spec.Machine()
 	if ref == nil {
@@ -61,7 +61,7 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	return nil
 }
 
-// checkBackup finds the backup of which an operation wants a snapshot.
+// checkBackup requires the backup of a pending snapshot operation to exist.
 func checkBackup(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) *operation.Refusal {
 	if spec.EtcdBackup == nil || op.Phase != statefile.OperationPending || newSituation(d, op, spec).backup() != nil {
 		return nil
