@@ -131,7 +131,8 @@ func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 	return first
 }
 
-// repairByReset wipes EPHEMERAL on the machine of a removed member that still has the member's data.
+// repairByReset wipes EPHEMERAL on the machine of a removed member that still has the member's
+// data.
 func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
 	var first *core.Action
 	for _, key := range joinKeys(next) {

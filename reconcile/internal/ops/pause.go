@@ -26,7 +26,8 @@ func changedNothing(op *statefile.OperationState) bool {
 	})
 }
 
-// blocksOthers reports whether a running or paused operation holds up those that need the cluster lock.
+// blocksOthers reports whether a running or paused operation holds up those that need the cluster
+// lock.
 func blocksOthers(op *statefile.OperationState) bool {
 	switch schema.OperationKind(op.Kind) {
 	case schema.OperationEtcdBackup, schema.OperationAdopt:

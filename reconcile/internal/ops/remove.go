@@ -113,8 +113,8 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	return "", s.awaitReplacement(r.name, count)
 }
 
-// awaitReplacement returns why a healthy member must stay for now: without it, fewer than count would vote,
-// or one of those does not serve the Kubernetes API yet.
+// awaitReplacement returns why a healthy member must stay for now: without it, fewer than count
+// would vote, or one of those does not serve the Kubernetes API yet.
 func (s Situation) awaitReplacement(name string, count int) string {
 	_, healthy, _ := s.Etcd.Quorum()
 	if !s.Etcd.Joined[name] {

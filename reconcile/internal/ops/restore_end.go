@@ -23,8 +23,9 @@ func (s Situation) finishRestore(view *core.RestoreView) move {
 	return move{Step: view.Step, Done: view.Say, cancelled: view.Cancelled}
 }
 
-// snapshotAfter records the restore, which makes a snapshot due at every destination, and waits for the
-// one at its own. A failure only adds a note to the result: etcd is restored, and the backup retries.
+// snapshotAfter records the restore, which makes a snapshot due at every destination, and waits for
+// the one at its own. A failure only adds a note to the result: etcd is restored, and the backup
+// retries.
 func (s Situation) snapshotAfter(view *core.RestoreView) (note string, pending bool) {
 	if view.Restored == nil || view.Cancelled || s.Op.Cancelling {
 		return "", false
@@ -49,8 +50,8 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note string, pending b
 	return fmt.Sprintf("; there is no snapshot of the restored etcd yet (%s): run 'ichor backup now'", why), false
 }
 
-// endIfFinishedByHand ends a paused restore once its marker shows that 'restore --recover-cluster' has
-// finished it. That needs no signature, because nothing is sent to any machine.
+// endIfFinishedByHand ends a paused restore once its marker shows that 'restore --recover-cluster'
+// has finished it. That needs no signature, because nothing is sent to any machine.
 func endIfFinishedByHand(d *steps.Decision, op *statefile.OperationState) {
 	spec, refusal := SpecOf(op)
 	if refusal != nil || spec.EtcdRestore == nil {

@@ -27,7 +27,8 @@ func podsCanMove(in *core.Input, machine string) bool {
 	return slices.ContainsFunc(in.Kubernetes.Strangers, func(node kube.Node) bool { return node.TakesPodsOf(from) })
 }
 
-// PodsCanMoveAsDeclared is podsCanMove for a cluster whose machines are all Ready. State may be nil.
+// PodsCanMoveAsDeclared is podsCanMove for a cluster whose machines are all Ready. State may be
+// nil.
 func PodsCanMoveAsDeclared(c core.Cluster, state *statefile.State, machine string) bool {
 	from := c.Machine(machine)
 	return from == nil || slices.ContainsFunc(c.Machines, func(m *schema.TalosMachine) bool {
