@@ -84,7 +84,7 @@ type NodeOperation struct {
 	Service string `json:"service,omitempty" is:"service"`
 	// AllowLeader permits etcd-defrag on the leader of several members.
 	AllowLeader bool `json:"allowLeader,omitempty"`
-	// SkipDrain leaves the pods on the machine, for reboot and shutdown. PodDisruptionBudgets are not consulted.
+	// SkipDrain leaves the pods on the machine, for reboot, shutdown and upgrade. PodDisruptionBudgets are not consulted.
 	SkipDrain bool `json:"skipDrain,omitempty"`
 	// Confirm is the machine's name, for remove.
 	Confirm string `json:"confirm,omitempty" is:"label"`
