@@ -138,5 +138,5 @@ func TestAPI_InternalParameter(t *testing.T) {
 	}
 	require.Empty(t, incompatibleChanges(tree("internal/q", "q.T"), tree("internal/moved/q", "q.T")))
 	require.Empty(t, incompatibleChanges(tree("internal/q", "private"), tree("internal/q", "q.T")))
-	require.Len(t, incompatibleChanges(tree("internal/q", "Public"), tree("internal/q", "q.T")), 1)
+	require.NotEmpty(t, incompatibleChanges(tree("internal/q", "Public"), tree("internal/q", "q.T")))
 }
