@@ -40,12 +40,12 @@ func DescribeOperation(cluster core.Cluster, state *statefile.State, op *schema.
 func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOperation, known *RestoreKnown, objections ...string) OperationPlan {
 	d := &description{cluster: cluster, state: state, spec: op.Spec, known: known, plan: OperationPlan{Steps: []string{}, Warnings: []string{}, Blockers: []string{}}}
 	d.named = d.operationNamed()
-	d.plan.Confirm = confirmOf(op.Spec)
+	_, d.plan.Confirm = op.Spec.Confirmation()
 	d.plan.Namespace = operation.Namespaces(op.Spec, d.named != nil && d.named.Override)[0]
 	d.plan.Blockers = append(d.plan.Blockers, objections...)
 	d.confirmed()
 	d.others()
-	switch proc, found := procedureFor(withKindOfBody(op.Spec)); {
+	switch proc, found := procedures()[keyOf(op.Spec.Type())]; {
 	case found:
 		proc.describe(d)
 	case op.Spec.Resume != nil:
@@ -57,34 +57,6 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 		d.warn("the state was not read, so what runs or is paused at the moment isn't known")
 	}
 	return d.plan
-}
-
-// withKindOfBody lets callers describe an operation without setting its kind.
-func withKindOfBody(spec schema.OperationSpec) schema.OperationSpec {
-	switch spec.Kind = ""; {
-	case spec.Node != nil:
-		spec.Kind = schema.OperationNode
-	case spec.EtcdBackup != nil:
-		spec.Kind = schema.OperationEtcdBackup
-	case spec.EtcdRestore != nil:
-		spec.Kind = schema.OperationEtcdRestore
-	case spec.Adopt != nil:
-		spec.Kind = schema.OperationAdopt
-	case spec.Bootstrap != nil:
-		spec.Kind = schema.OperationBootstrap
-	}
-	return spec
-}
-
-// confirmOf returns the name that an operation's confirm field must contain.
-func confirmOf(spec schema.OperationSpec) string {
-	switch {
-	case spec.Node != nil && spec.Node.Action == schema.ActionRemove:
-		return spec.Node.MachineRef.Name
-	case spec.EtcdRestore != nil, spec.Bootstrap != nil:
-		return spec.ClusterRef.Name
-	}
-	return ""
 }
 
 // description builds an OperationPlan.
@@ -113,17 +85,8 @@ func (d *description) block(format string, args ...any) {
 
 // confirmed blocks the plan if the confirmation is wrong.
 func (d *description) confirmed() {
-	given := ""
-	switch {
-	case d.spec.Node != nil:
-		given = d.spec.Node.Confirm
-	case d.spec.EtcdRestore != nil:
-		given = d.spec.EtcdRestore.Confirm
-	case d.spec.Bootstrap != nil:
-		given = d.spec.Bootstrap.Confirm
-	}
-	if d.plan.Confirm != "" && given != d.plan.Confirm {
-		d.block("the confirmation is %q and must be %s", given, d.plan.Confirm)
+	if given, want := d.spec.Confirmation(); given != want {
+		d.block("the confirmation is %q and must be %s", given, want)
 	}
 }
 

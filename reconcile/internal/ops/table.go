@@ -13,6 +13,8 @@ type operationKey struct {
 	action string
 }
 
+func keyOf(t schema.OperationType) operationKey { return operationKey{t.Kind, t.Action} }
+
 // procedureFor returns the procedure of an operation. Resume and cancel have none, because they
 // only change another operation.
 func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
@@ -56,7 +58,7 @@ var SignedResolvers = map[core.ActionKind]func(Situation, statefile.Intent) step
 
 // IsControl reports whether an operation acts on another operation.
 func IsControl(kind schema.OperationKind) bool {
-	return kind == schema.OperationResume || kind == schema.OperationCancel
+	return kind.Type("").Target == schema.TargetOperation
 }
 
 // Supported reports whether this version implements an operation.

@@ -1,0 +1,24 @@
+package ops
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/schema"
+)
+
+func TestProcedures_MatchSchema(t *testing.T) {
+	var want []operationKey
+	for _, typ := range schema.OperationTypes() {
+		if typ.Action == schema.ActionUpgrade {
+			continue // The agent refuses it as NotYet.
+		}
+		if typ.Target != schema.TargetOperation {
+			want = append(want, keyOf(typ))
+		}
+	}
+	require.ElementsMatch(t, want, slices.Collect(maps.Keys(procedures())))
+}
