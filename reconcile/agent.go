@@ -472,7 +472,7 @@ func (a *Agent) standby(cluster string) error {
 	status := a.leases[a.shard(cluster)].Status()
 	switch {
 	case status.Problem != "":
-		return trouble("StateUnavailable", "nothing is done for %s: the lease of shard %d can't be had: %s", cluster, a.shard(cluster), status.Problem)
+		return trouble("StateUnavailable", "nothing is done for %s: the lease of shard %d can't be had: %w", cluster, a.shard(cluster), status.Err)
 	case status.Holder == "":
 		return trouble("Standby", "the lease of shard %d is being looked at", a.shard(cluster))
 	}

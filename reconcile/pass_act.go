@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
-	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -168,6 +167,6 @@ func (w *worker) notSent(nonce string) {
 // acknowledged and arrived all the same. Nobody could say so later, and a machine that loses its power meanwhile would seem to have done it.
 func (w *worker) settleUnsent(s *statefile.State) {
 	if i := s.Intent; i != nil && i.Outcome == "" && slices.Contains(w.unsent, i.Nonce) {
-		i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, steps.NotSent+"writing its intent was not acknowledged in time", core.Stamp(w.agent.clock.Now())
+		i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(w.agent.clock.Now())
 	}
 }

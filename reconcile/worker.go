@@ -183,7 +183,7 @@ func (w *worker) keep(err error) {
 		report.Ready = report.State.Ready
 	}
 	if report.Blocked {
-		w.tell("pass", sameCause(report.Ready), func() {
+		w.tell("pass", logKey(report.Ready, err), func() {
 			w.log.Warn("the pass ended early", "reason", report.Ready.Reason, "message", report.Ready.Message)
 		})
 	} else if w.said["pass"] != "" {
@@ -196,10 +196,9 @@ func (w *worker) keep(err error) {
 	w.noteFailure(report.Ready)
 }
 
-// sameCause is a text that stays the same while the cause does: a store that can't be reached is one cause, whatever was
-// asked of it, and also where the lease ended meanwhile.
-func sameCause(c statefile.Condition) string {
-	if c.Reason == "StateUnavailable" && strings.Contains(c.Message, statefile.ErrUnavailable.Error()) {
+// logKey identifies a failure so that it is logged once. All requests to an unreachable store share a key.
+func logKey(c statefile.Condition, err error) string {
+	if c.Reason == "StateUnavailable" && errors.Is(err, statefile.ErrUnavailable) {
 		return c.Reason
 	}
 	return c.Reason + ": " + c.Message

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/intent"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -90,8 +91,8 @@ func (r *Run) replace(ctx context.Context, a *action) error {
 	return r.Kubernetes.DeleteAgent(ctx, kube.Agent{DaemonSet: a.Pod.DaemonSet, Name: a.Pod.Name, UID: a.Pod.UID, Node: a.Pod.Node})
 }
 
-// do makes one call: it reads on the connection that will carry it that this is the machine and the boot that was decided for, writes the
-// intent, sends once while that is young, and writes the outcome. A nil error means that the marker says what became of it.
+// do makes one call, after checking on the same connection that the machine and its boot are those
+// of the decision. If it returns nil, the marker has the outcome.
 func (r *Run) do(ctx context.Context, a *action) error {
 	switch {
 	case a.Kind == ActVerify:
@@ -119,41 +120,32 @@ func (r *Run) do(ctx context.Context, a *action) error {
 	if err != nil {
 		return err
 	}
-	started := r.Clocks.Now()
-	intent := Intent{Nonce: statefile.NewNonce(), Action: a.Kind, Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Facts: facts, Attempt: a.Attempt}
-	if err := r.Fence.Begin(looking, intent); err != nil {
-		return err
+	record := Intent{Nonce: statefile.NewNonce(), Action: a.Kind, Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Facts: facts, Attempt: a.Attempt}
+	err = intent.Call{
+		Name:  fmt.Sprintf("%s on %s", a.Kind, a.Machine),
+		Write: func() error { return r.writeIntent(looking, a, record) },
+		Check: func() error { return r.Fence.Check(looking) },
+		Send: func(ctx context.Context) error {
+			begun := r.passed()
+			r.Say(a.Why)
+			err := r.send(ctx, session, a)
+			r.calls[record.Nonce] = callTimes{begun: begun, ended: r.passed()}
+			return err
+		},
+		Record: func(ctx context.Context, outcome statefile.Outcome, message string) error {
+			return r.writeOutcome(ctx, record.Nonce, outcome, message)
+		},
+		Unsent: func() {
+			r.unsent = append(r.unsent, record.Nonce)
+			r.settleUnsent()
+		},
+		MaxAge: r.Timing.Fresh, SendTimeout: limit, RecordTimeout: r.Timing.Call, WithdrawTimeout: r.Timing.Call,
+		Classify: intent.Classify, Clocks: r.Clocks, Scrubber: r.Scrubber,
+	}.Do(ctx)
+	if errors.Is(err, intent.ErrExpired) {
+		return nil // The next decision retries.
 	}
-	if err := r.write(looking, func(m *Marker) error {
-		intent.Driver, intent.Epoch, intent.At = m.Driver.ID, m.Driver.Epoch, r.now()
-		m.begin(intent)
-		m.note(a.Note)
-		if a.Undrained != "" {
-			m.drainOf(a.Machine, r.now()).Undrained = a.Undrained
-		}
-		return nil
-	}); err != nil {
-		r.notBegun(intent.Nonce)
-		return fmt.Errorf("%s on %s was not begun: %w", a.Kind, a.Machine, err)
-	}
-	// The lease may have expired while the intent was written.
-	if err := r.Fence.Check(looking); err != nil {
-		return errors.Join(err, r.outcome(ctx, intent, statefile.OutcomeRefused, notSent+r.Scrubber.Text(err.Error())))
-	}
-	if elapsed := r.Clocks.Now().Since(started); elapsed >= r.Timing.Fresh || ctx.Err() != nil {
-		return r.outcome(ctx, intent, statefile.OutcomeRefused, fmt.Sprintf("%swriting its intent took %s", notSent, elapsed.Round(time.Millisecond)))
-	}
-	r.calls[intent.Nonce] = callTimes{begun: r.passed(), ended: r.passed()}
-	r.Say(a.Why)
-	// From here on the call is made whatever becomes of ctx, within its own deadline.
-	sending, stop := context.WithTimeout(context.WithoutCancel(ctx), limit)
-	defer stop()
-	err = r.send(sending, session, a)
-	outcome, message := statefile.Outcome(talos.Classify(err)), ""
-	if err != nil {
-		message = r.Scrubber.Text(err.Error())
-	}
-	return r.outcome(ctx, intent, outcome, message)
+	return err
 }
 
 func (r *Run) dial(ctx context.Context, a *action) (Session, error) {
@@ -263,40 +255,37 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 	return fmt.Errorf("%s is no call that is known: %w", a.Kind, talos.ErrNotSent)
 }
 
-// notBegun remembers an intent whose call is not made, since its write failed: it may have arrived all the same, or arrive later.
-func (r *Run) notBegun(nonce string) {
-	r.unsent = append(r.unsent, nonce)
-	r.settleUnsent()
-}
-
 // settleUnsent says in the marker of calls that this process did not make that they weren't sent. The next write of the marker keeps it.
 func (r *Run) settleUnsent() {
 	for n := range r.marker.Intents {
 		if i := &r.marker.Intents[n]; i.Outcome == "" && slices.Contains(r.unsent, i.Nonce) {
-			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, notSent+"writing its intent was not acknowledged", r.now()
+			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged"), r.now()
 		}
 	}
 }
 
-func (r *Run) outcome(ctx context.Context, intent Intent, outcome statefile.Outcome, message string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timing.Call)
-	defer cancel()
-	if own, known := r.calls[intent.Nonce]; known {
-		r.calls[intent.Nonce] = callTimes{begun: own.begun, ended: r.passed()}
+func (r *Run) writeIntent(ctx context.Context, a *action, record Intent) error {
+	if err := r.Fence.Begin(ctx, record); err != nil {
+		return err
 	}
-	err := r.write(ctx, func(m *Marker) error {
-		i := m.find(intent.Nonce)
+	return r.write(ctx, func(m *Marker) error {
+		record.Driver, record.Epoch, record.At = m.Driver.ID, m.Driver.Epoch, r.now()
+		m.begin(record)
+		m.note(a.Note)
+		if a.Undrained != "" {
+			m.drainOf(a.Machine, r.now()).Undrained = a.Undrained
+		}
+		return nil
+	})
+}
+
+func (r *Run) writeOutcome(ctx context.Context, nonce string, outcome statefile.Outcome, message string) error {
+	return r.write(ctx, func(m *Marker) error {
+		i := m.find(nonce)
 		if i == nil {
-			return fmt.Errorf("the intent of %s on %s is gone from the marker", intent.Action, intent.Machine)
+			return errors.New("the intent is gone from the marker")
 		}
 		i.Outcome, i.Message, i.OutcomeAt = outcome, message, r.now()
 		return nil
 	})
-	if err != nil {
-		if strings.HasPrefix(message, notSent) {
-			r.notBegun(intent.Nonce)
-		}
-		return fmt.Errorf("%s on %s was sent (%s), and that could not be written: %w", intent.Action, intent.Machine, outcome, err)
-	}
-	return nil
 }

@@ -37,6 +37,8 @@ type Plan struct {
 	Lines, Warnings []string
 	// Blockers are why it can't begin, Waits what isn't known yet and will be.
 	Blockers, Waits []string
+	// EtcdAnswers is set if a blocker is an etcd that still answers, and so could be restored live.
+	EtcdAnswers bool
 }
 
 // Assess says what a recovery would do, or why it can't begin.
@@ -138,6 +140,7 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 		}
 	default:
 		block("%s; %s", holds(where, seen), mayWipe(m.Name))
+		p.EtcdAnswers = p.EtcdAnswers || len(seen.Etcd.Members) > 0
 	}
 }
 

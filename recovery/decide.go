@@ -90,9 +90,6 @@ type input struct {
 	Timing Timing
 }
 
-// notSent begins the message of an intent whose call this process did not make.
-const notSent = "not sent: "
-
 // action is one call, and what it rests on.
 type action struct {
 	Kind       ActionKind
@@ -135,7 +132,7 @@ func stop(format string, args ...any) nextStep { return nextStep{Stop: fmt.Sprin
 func (s nextStep) none() bool { return s == nextStep{} }
 
 // neverSent says that the call of an intent was not made for certain.
-func neverSent(i *Intent) bool { return strings.HasPrefix(i.Message, notSent) }
+func neverSent(i *Intent) bool { return statefile.Intent{Message: i.Message}.Withdrawn() }
 
 type decision struct {
 	input

@@ -1,11 +1,13 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 )
@@ -13,14 +15,11 @@ import (
 // defaultDrain is how long pods may take to be moved away where nothing else is set.
 const defaultDrain = 15 * time.Minute
 
-// blockedPatience is how long what no waiting solves is waited for all the same.
-const blockedPatience = 30 * time.Second
-
-// emptied is what must be done until the pods of a machine that is to be rebooted are moved away. A restore must come to its end: where that
-// can't be done it goes on without, and undrained says why.
-func (d *decision) emptied(name string) (step nextStep, undrained string) {
+// drainStep returns the next step of the drain before a reboot. A restore must finish, so it
+// continues if the drain is impossible; undrained then has the reason.
+func (d *decision) drainStep(name string) (step nextStep, undrained string) {
 	e := d.m.Drains[name]
-	if e != nil && (e.Drained || e.Undrained != "") {
+	if drain.Over(e) {
 		return nextStep{}, ""
 	}
 	k := d.Kubernetes
@@ -40,48 +39,32 @@ func (d *decision) emptied(name string) (step nextStep, undrained string) {
 		return nextStep{}, k.Doubts[name]
 	case e == nil && !k.podsCanMove(node):
 		return nextStep{}, "no other node could take them"
-	case node.Unschedulable && node.CordonedBy != d.m.ID:
-		// Somebody else's cordon, which stays; what is on it is moved all the same.
-	case !node.Unschedulable:
-		if e != nil && d.draining(name) >= d.drainLimit() {
-			return nextStep{}, fmt.Sprintf("it could not be kept from taking pods within %s", d.drainLimit())
-		}
-		return d.onNode(ActCordon, name, node, fmt.Sprintf("%s is to take no more pods, since it is rebooted next", name)), ""
 	}
-	return d.evicted(name, node)
-}
-
-// evicted decides on the next round of a drain by what the last one left.
-func (d *decision) evicted(name string, node kube.Node) (nextStep, string) {
-	e, says := d.m.Drains[name], "what is on it is looked at"
-	left, looked := d.Drains[name]
-	if looked {
-		says = left.Sentence()
-	}
+	// A drain that an earlier driver started counts from the takeover, since clocks may differ.
+	var elapsed time.Duration
 	if e != nil {
-		spent := d.draining(name)
-		if spent >= d.drainLimit() || looked && len(left.Blocked) > 0 && spent >= blockedPatience {
-			return nextStep{}, says
-		}
+		elapsed = d.Driven - d.DrainStarts[name]
 	}
-	return d.onNode(ActEvict, name, node, fmt.Sprintf("the pods on %s are moved away: %s", name, says)), ""
+	// A final round that the marker did not record is repeated.
+	var last *kube.Drain
+	if round, ok := d.Drains[name]; ok && !round.Done() {
+		last = &round
+	}
+	timeout := cmp.Or(max(d.DrainLimit, 0), defaultDrain)
+	switch drain.Next(node, last, elapsed, timeout) {
+	case drain.Cordon:
+		return d.onNode(ActCordon, name, node, fmt.Sprintf("%s is to take no more pods, since it is rebooted next", name)), ""
+	case drain.CordonTimedOut:
+		return nextStep{}, fmt.Sprintf("it could not be kept from taking pods within %s", timeout)
+	case drain.EvictTimedOut:
+		return nextStep{}, drain.Remaining(last)
+	}
+	return d.onNode(ActEvict, name, node, fmt.Sprintf("the pods on %s are moved away: %s", name, drain.Remaining(last))), ""
 }
 
-// draining returns how long a drain has run by the monotonic clock. One that an earlier driver started
-// counts from the takeover: a wrong clock must not cut it short and so override a disruption budget.
-func (d *decision) draining(name string) time.Duration { return d.Driven - d.DrainStarts[name] }
-
-func (d *decision) drainLimit() time.Duration {
-	if d.DrainLimit <= 0 {
-		return defaultDrain
-	}
-	return d.DrainLimit
-}
-
-// lifted is what must be done until a machine that has joined takes pods again.
-func (d *decision) lifted(name string) nextStep {
-	e := d.m.Drains[name]
-	if e == nil || !e.Cordoned || e.Lifted || d.Kubernetes == nil {
+// uncordonStep returns the next step to uncordon a machine that has joined.
+func (d *decision) uncordonStep(name string) nextStep {
+	if !drain.CordonPending(d.m.Drains[name]) || d.Kubernetes == nil {
 		return nextStep{}
 	}
 	if k := d.Kubernetes; k.Problem != "" {
@@ -91,7 +74,7 @@ func (d *decision) lifted(name string) nextStep {
 		return nextStep{} // the cordon is left to be lifted later
 	}
 	node, known := d.Kubernetes.Nodes[name]
-	if !known || node.CordonedBy != d.m.ID {
+	if !known || !drain.MayUncordon(node, d.m.ID) {
 		return nextStep{}
 	}
 	return d.onNode(ActUncordon, name, node, name+" takes pods again")
@@ -105,7 +88,7 @@ func (d *decision) onNode(kind ActionKind, name string, node kube.Node, why stri
 func (m *Marker) LeftCordons() map[string]statefile.Evacuation {
 	left := map[string]statefile.Evacuation{}
 	for name, e := range m.Drains {
-		if e.Cordoned && !e.Lifted {
+		if drain.CordonPending(e) {
 			left[name] = *e
 		}
 	}

@@ -95,7 +95,7 @@ func (d *decision) join(name, reference string, members []talos.EtcdMember) next
 	case etcd.ServiceHealthy != talos.Yes:
 		return wait("%s is a member and not healthy yet", name)
 	}
-	return d.lifted(name)
+	return d.uncordonStep(name)
 }
 
 // stranger says whether a machine's data is another etcd's for certain: it was removed as a member, its own etcd's list knows nothing of the
@@ -208,7 +208,7 @@ func (d *decision) reboot(name string) nextStep {
 	if last != nil && d.since(last) < d.Timing.Retry {
 		return wait("%s reboots, to join anew", name)
 	}
-	step, undrained := d.emptied(name)
+	step, undrained := d.drainStep(name)
 	if !step.none() {
 		return step
 	}

@@ -125,7 +125,10 @@ func (d *decision) mend() (next nextStep, open []string) {
 		take(step)
 	}
 	for _, m := range d.m.everyone() {
-		if why := d.unready(m); why != "" && !slices.ContainsFunc(open, func(said string) bool { return strings.HasPrefix(said, m.Name+" ") }) {
+		if done, survived := settled[m.Name]; survived && !done {
+			continue // Its kubelet is already listed.
+		}
+		if why := d.unready(m); why != "" {
 			open = append(open, why)
 		}
 	}

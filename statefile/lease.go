@@ -60,7 +60,7 @@ type Lease struct {
 	renewed Instant
 	// firstSeen is when a record of another was first seen as it is.
 	firstSeen Instant
-	problem   string
+	problem   error
 }
 
 // LeaseStatus is what is known of a lease.
@@ -72,6 +72,8 @@ type LeaseStatus struct {
 	Token uint64
 	// Problem is why the last try failed, or empty.
 	Problem string
+	// Err is the error that Problem describes.
+	Err error `json:"-"`
 }
 
 // leaseRecord is the content of leases/<shard>.json. It isn't sealed: a lease belongs to no cluster.
@@ -122,7 +124,10 @@ func (l *Lease) age() (time.Duration, bool) {
 func (l *Lease) Status() LeaseStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	status := LeaseStatus{Problem: l.problem}
+	var status LeaseStatus
+	if l.problem != nil {
+		status.Problem, status.Err = l.problem.Error(), l.problem
+	}
 	_, status.Held = l.age()
 	if l.record != nil {
 		status.Holder, status.Token = l.record.Holder, l.record.Token
@@ -144,10 +149,7 @@ func (l *Lease) Tick(ctx context.Context) (time.Duration, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.problem = ""
-	if err != nil {
-		l.problem = err.Error()
-	}
+	l.problem = err
 	next := LeaseRenew
 	if _, held := l.age(); held && err != nil {
 		next = leaseRetry // a store that was away for a moment must not cost the lease

@@ -99,7 +99,7 @@ func succeeded(m *statefile.BackupState, snapshot backup.Snapshot, at time.Time)
 	if !slices.ContainsFunc(m.Snapshots, func(have statefile.BackupSnapshot) bool { return have.Name == snapshot.Name }) {
 		m.Snapshots = newestFirst(append(m.Snapshots, entry(snapshot)))
 	}
-	answer(m, "stored "+snapshot.Name, at)
+	answer(m, statefile.StoredOutcome(snapshot.Name), at)
 	m.Attempt = nil
 }
 

@@ -258,7 +258,7 @@ func (r *recoverer) beginAnew(ctx context.Context, before *recovery.Marker) erro
 	}
 	if len(plan.Blockers) > 0 {
 		hint := ""
-		if slices.ContainsFunc(plan.Blockers, func(why string) bool { return strings.Contains(why, "and that answers") }) {
+		if plan.EtcdAnswers {
 			hint = "an etcd that answers is not lost: 'ichor restore --live' puts a snapshot in its place; to give it up all the same, go on with --wipe: " + commandLine(r.cmd)
 		}
 		return answerNo(fmt.Errorf("the recovery can't begin, and nothing was changed: %s", strings.Join(plan.Blockers, "; ")), hint)

@@ -3,7 +3,6 @@ package converge
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -46,7 +45,7 @@ func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.
 		return steps.ResolveTimedOut, "the machine is in maintenance mode in another boot, so the config may have been taken and lost"
 	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(in, next, intent, in.Timing.WriterQuiet):
 		memory.ConfigSentFor, memory.ConfigSentTo = "", ""
-		if intent.Outcome == statefile.OutcomeRefused && !strings.HasPrefix(intent.Message, steps.NotSent) {
+		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
 			core.SetCondition(memory, statefile.Condition{Type: conditionRefused, Status: true, Reason: conditionRefused, Since: in.Timestamp(),
 				Message: fmt.Sprintf("%s refused its config: %s; correct it in Git", intent.Machine, intent.Message)})
 			return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
@@ -136,7 +135,7 @@ func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Inten
 func refusedConfig(in *core.Input, next *statefile.State, intent statefile.Intent) (steps.Resolution, string) {
 	r := next.Rollout
 	switch {
-	case !strings.HasPrefix(intent.Message, steps.NotSent):
+	case !intent.Withdrawn():
 		again(in, next, "the machine refused it: "+intent.Message)
 		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
 	case intent.Action == string(core.ActConfirm):

@@ -3,7 +3,6 @@ package ops
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -53,7 +52,7 @@ func nextBackup(s Situation) move {
 		}
 	case mine && request.Done.IsZero():
 		m.Wait = fmt.Sprintf("the backup %s takes and stores the snapshot", name)
-	case mine && strings.HasPrefix(request.Outcome, "stored "):
+	case mine && request.Stored():
 		m.Done = fmt.Sprintf("the backup %s %s", name, request.Outcome)
 	case mine && asked:
 		m.Pause = fmt.Sprintf("no snapshot was stored; the backup %s says: %s", name, request.Outcome)

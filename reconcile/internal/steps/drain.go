@@ -5,23 +5,22 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
 
-// blockedTimeout is how long what no waiting solves is waited for all the same: a person may be at it.
-const blockedTimeout = 30 * time.Second
-
-// Progress is what a machine needs next to be emptied of its pods, or to take pods again. Nothing set: it is done.
+// Progress is what a drain or an uncordon needs next. The zero value means that it is done.
 type Progress struct {
 	Act  *core.Action
 	Wait string
-	// Stuck is why it comes to nothing.
+	// Stuck is why it cannot finish.
 	Stuck string
-	// NeedKubernetes asks for a look at the Kubernetes API.
+	// NeedKubernetes requests an observation of the Kubernetes API.
 	NeedKubernetes bool
 }
 
+// Done reports whether nothing is left to do.
 func (e Progress) Done() bool { return e == Progress{} }
 
 // Drain drains a machine that will come back, unless no other node can take its pods: evicting
@@ -35,7 +34,7 @@ func Drain(in *core.Input, machine, owner string, kept **statefile.Evacuation) P
 
 // SkipDrain records that a machine goes down with its pods on it.
 func SkipDrain(in *core.Input, machine, owner string, kept **statefile.Evacuation, why string) Progress {
-	if drainOver(*kept) {
+	if drain.Over(*kept) {
 		return Progress{}
 	}
 	if in.Kubernetes == nil {
@@ -52,10 +51,6 @@ func SkipDrain(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	return Progress{}
 }
 
-func drainOver(e *statefile.Evacuation) bool {
-	return e != nil && (e.Drained || e.Undrained != "" || e.Skipped != "")
-}
-
 // DrainNote returns the suffix for a result message if the machine was not drained.
 func DrainNote(e *statefile.Evacuation) string {
 	if e == nil || e.Undrained == "" && e.Skipped == "" {
@@ -64,10 +59,10 @@ func DrainNote(e *statefile.Evacuation) string {
 	return "; " + cmp.Or(e.Undrained, e.Skipped)
 }
 
-// DrainNode moves the pods off a machine: it is cordoned in the name of owner, and what may go is evicted round by round until nothing
-// is left, its volumes included, for at most spec.rollout.drain.timeout. How far it is stands in kept, a place in the next state.
+// DrainNode cordons a machine for owner and evicts its pods until none is left and its volumes are
+// detached, for at most spec.rollout.drain.timeout. kept points to its record in the next state.
 func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuation) Progress {
-	if drainOver(*kept) {
+	if drain.Over(*kept) {
 		return Progress{}
 	}
 	if in.Kubernetes == nil {
@@ -79,9 +74,8 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	e, view := *kept, in.Kubernetes
 	limit := in.Cluster.Object.Spec.Rollout.Drain.Limit()
 	since := in.Elapsed(core.DrainMoment(machine, e), e.Since)
-	late := since >= limit
 	if view.Problem != "" {
-		if late {
+		if since >= limit {
 			return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away within %s, because the Kubernetes API could not be asked: %s; mend it, "+
 				"or raise spec.rollout.drain.timeout", machine, limit, view.Problem)}
 		}
@@ -98,49 +92,40 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	if e.NodeUID != node.UID {
 		e.Node, e.NodeUID, e.Cordoned, e.Lifted = node.Name, node.UID, false, false
 	}
-	switch {
-	case node.Unschedulable && node.CordonedBy == owner:
+	if node.Unschedulable && drain.MayUncordon(node, owner) {
 		e.Cordoned = true
-	case node.Unschedulable:
-		e.Lifted = true // it is somebody else's cordon, and stays
-	case late:
-		return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away within %s: it takes pods, and could not be kept from that; look at the Node, or raise "+
-			"spec.rollout.drain.timeout", machine, limit)}
-	default:
+	} else if node.Unschedulable {
+		e.Lifted = true // The cordon is not ours to remove.
+	}
+	last := view.Drain
+	if view.DrainOf != core.DrainKey(machine, e) {
+		last = nil
+	}
+	switch drain.Next(node, last, since, limit) {
+	case drain.Done:
+		e.Drained = true
+		return Progress{}
+	case drain.Cordon:
 		e.Cordoned, e.Lifted = true, false
 		return Progress{Act: &core.Action{Kind: core.ActCordon, Machine: machine, Node: node.Name, NodeUID: node.UID, Owner: owner,
 			Why: fmt.Sprintf("%s is to take no more pods", machine)}}
-	}
-	return evict(in, machine, e, since, limit)
-}
-
-// evict decides on one round of a drain, by what the last one left.
-func evict(in *core.Input, machine string, e *statefile.Evacuation, since, limit time.Duration) Progress {
-	late := since >= limit
-	drain, says := in.Kubernetes.Drain, "what is on it is looked at"
-	if in.Kubernetes.DrainOf != core.DrainKey(machine, e) {
-		drain = nil
-	}
-	if drain == nil && late {
-		return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away within %s, and no round of the drain came to an end", machine, limit)}
-	}
-	if drain != nil {
-		if drain.Done() {
-			e.Drained = true
-			return Progress{}
+	case drain.CordonTimedOut:
+		return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away within %s: it takes pods, and could not be kept from that; look at the Node, or raise "+
+			"spec.rollout.drain.timeout", machine, limit)}
+	case drain.EvictTimedOut:
+		if last == nil {
+			return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away within %s, and no round of the drain came to an end", machine, limit)}
 		}
-		says = drain.Sentence()
-		if late || len(drain.Blocked) > 0 && since >= min(blockedTimeout, limit) {
-			return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away in %s (the limit is %s): %s", machine, core.FormatDuration(since.Round(time.Second)), core.FormatDuration(limit), says)}
-		}
+		return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away in %s (the limit is %s): %s",
+			machine, core.FormatDuration(since.Round(time.Second)), core.FormatDuration(limit), drain.Remaining(last))}
 	}
 	return Progress{Act: &core.Action{Kind: core.ActEvict, Machine: machine, Node: e.Node, NodeUID: e.NodeUID, Owner: e.Owner, Drain: core.DrainKey(machine, e),
-		Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("the pods on %s are moved away: %s", machine, says)}}
+		Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("the pods on %s are moved away: %s", machine, drain.Remaining(last))}}
 }
 
-// Uncordon takes the cordon of an evacuation away again, if it is its own.
+// Uncordon removes the cordon that a drain set.
 func Uncordon(in *core.Input, machine string, e *statefile.Evacuation) Progress {
-	if e == nil || e.Lifted || !e.Cordoned {
+	if !drain.CordonPending(e) {
 		return Progress{}
 	}
 	if in.Kubernetes == nil {
@@ -150,7 +135,7 @@ func Uncordon(in *core.Input, machine string, e *statefile.Evacuation) Progress 
 		return Progress{Wait: fmt.Sprintf("%s is to take pods again, and the Kubernetes API can't be asked: %s", machine, in.Kubernetes.Problem)}
 	}
 	node, name, known := core.CordonedNode(in.Kubernetes, machine, e)
-	if !known || node.CordonedBy != e.Owner {
+	if !known || !drain.MayUncordon(node, e.Owner) {
 		e.Lifted = true
 		return Progress{}
 	}

@@ -3,15 +3,11 @@ package steps
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
-
-// NotSent prefixes the message of an intent whose call was never sent.
-const NotSent = "not sent: "
 
 // Resolution is what an observation shows about a pending intent.
 type Resolution int
@@ -59,7 +55,7 @@ func Waiting(say string) Outcome { return Outcome{Result: ResolveWait, Message: 
 
 // RefusedByMachine returns the outcome of a call that was rejected or never sent.
 func RefusedByMachine(intent statefile.Intent) Outcome {
-	if strings.HasPrefix(intent.Message, NotSent) {
+	if intent.Withdrawn() {
 		return Outcome{Result: ResolveNoEffect, Message: intent.Message}
 	}
 	return Outcome{Result: ResolveNoEffect, Message: "the machine refused it: " + intent.Message,
