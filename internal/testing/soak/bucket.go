@@ -1,15 +1,11 @@
 package soak
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"maps"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -93,76 +89,39 @@ func (s watchedBucket) Delete(ctx context.Context, key string) error {
 
 // objects is the bucket of a cluster's backups as nobody sees it but the history itself.
 func (c *cluster) objects(w *World) prefixed {
-	return prefixed{Store: w.bucket, prefix: c.name}
+	return prefixed{Store: w.bucket, prefix: c.Name}
 }
 
 // agentBucket is the bucket of a cluster's backups as a process reaches it.
 type agentBucket struct {
-	*agentStore
+	fleettest.Bucket
+	p *process
 	c *cluster
 }
 
 // Location implements statefile.Store.
 func (b *agentBucket) Location() string { return b.c.objects(b.p.w).Location() }
 
-// label is what an object was uploaded with. The world's lock is held.
-func (c *cluster) label(w *World, key string) map[string]string { return w.labels[c.name+"/"+key] }
-
-// Stat implements backup.Objects.
-func (b *agentBucket) Stat(ctx context.Context, key string) (statefile.Stat, error) {
-	object, err := b.Get(ctx, key, "")
-	if err != nil {
-		return statefile.Stat{}, err
-	}
-	b.p.w.mu.Lock()
-	defer b.p.w.mu.Unlock()
-	return statefile.Stat{Size: int64(len(object.Data)), ETag: object.ETag, Modified: object.Modified, Metadata: maps.Clone(b.c.label(b.p.w, key))}, nil
-}
-
-// Upload implements backup.Objects: as of a bucket, one that has this very content already is one's own.
-func (b *agentBucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (statefile.Stat, error) {
-	data, err := io.ReadAll(content)
-	if err != nil {
-		return statefile.Stat{}, err
-	}
-	b.p.w.mu.Lock()
-	if b.c.label(b.p.w, key) == nil {
-		b.p.w.labels[b.c.name+"/"+key] = maps.Clone(metadata)
-	}
-	b.p.w.mu.Unlock()
-	if _, err = b.Put(ctx, key, data, statefile.IfAbsent()); err != nil && !errors.Is(err, statefile.ErrConflict) && !errors.Is(err, statefile.ErrUnacknowledged) {
-		return statefile.Stat{}, err
-	}
-	object, problem := b.Get(ctx, key, "")
-	switch {
-	case problem != nil:
-		return statefile.Stat{}, firstOf(err, problem)
-	case !bytes.Equal(object.Data, data):
-		return statefile.Stat{}, fmt.Errorf("uploading %s: another object stands there: %w", key, statefile.ErrConflict)
-	}
-	return b.Stat(ctx, key)
-}
-
-// Download implements backup.Objects.
-func (b *agentBucket) Download(ctx context.Context, key string) (io.ReadCloser, statefile.Stat, error) {
-	object, err := b.Get(ctx, key, "")
-	if err != nil {
-		return nil, statefile.Stat{}, err
-	}
-	return io.NopCloser(bytes.NewReader(object.Data)), statefile.Stat{Size: int64(len(object.Data)), ETag: object.ETag, Modified: object.Modified}, nil
-}
-
-// Remove implements backup.Objects.
-func (b *agentBucket) Remove(ctx context.Context, key string) error { return b.Delete(ctx, key) }
-
 // Open implements keeper.Opener.
 func (p *process) Open(_ context.Context, _ *schema.Fleet, b *schema.TalosEtcdBackup, owner backup.Owner) (*keeper.Place, error) {
 	objects := p.bucketOf(b)
-	return &keeper.Place{Destination: backup.NewDestination(objects, objects.c.name, owner), Key: objects.c.name, Close: func() error { return nil }}, nil
+	return &keeper.Place{Destination: backup.NewDestination(objects, objects.c.Name, owner), Key: objects.c.Name, Close: func() error { return nil }}, nil
 }
 
 // bucketOf is the bucket of a backup as this process reaches it.
 func (p *process) bucketOf(b *schema.TalosEtcdBackup) *agentBucket {
 	c := p.w.cluster(b.Spec.ClusterRef.Name)
-	return &agentBucket{agentStore: p.through(watchedBucket{Store: c.objects(p.w), p: p, c: c}, "bucket of "+c.name), c: c}
+	store := p.through(watchedBucket{Store: c.objects(p.w), p: p, c: c}, "bucket of "+c.Name)
+	return &agentBucket{fleettest.Bucket{Store: store, Metadata: &c.metadata}, p, c}
+}
+
+// destination opens the cluster's backups without faults or delays.
+func (c *cluster) destination(w *World) *backup.Destination {
+	return backup.NewDestination(fleettest.Bucket{Store: c.objects(w), Metadata: &c.metadata}, c.Name, c.keys.Owner)
+}
+
+// uploaded reports whether the cluster's own agents uploaded the object.
+func (c *cluster) uploaded(key string) bool {
+	metadata, found := c.metadata.Load(key)
+	return found && metadata.(map[string]string)["cluster-id"] == c.keys.ID
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -72,9 +73,9 @@ func (r *run) person() {
 func (r *run) seeToPower(c *wantedCluster) {
 	for _, name := range c.names() {
 		m := c.machines[name].m
-		if on := !m.power && m.wiped == 0; on {
-			r.w.say("%s/%s is switched on", c.c.name, name)
-			r.locked(func() { m.on(time.Now()) })
+		if on := !m.Powered && m.Wiped == 0; on {
+			r.w.say("%s/%s is switched on", c.c.Name, name)
+			r.locked(func() { m.PowerOn() })
 		}
 	}
 }
@@ -84,12 +85,12 @@ func (r *run) seeToConsoles(c *wantedCluster) {
 	for _, name := range c.names() {
 		m, right := c.machines[name].m, false
 		r.locked(func() {
-			if now := time.Now(); now.Sub(m.since) > 30*time.Minute {
-				right = m.putRight(now)
+			if now := time.Now(); now.Sub(m.Since) > 30*time.Minute {
+				right = putRight(m, now)
 			}
 		})
 		if right {
-			r.w.say("the config of %s/%s is put right at its console", c.c.name, name)
+			r.w.say("the config of %s/%s is put right at its console", c.c.Name, name)
 		}
 	}
 }
@@ -107,7 +108,7 @@ func (r *run) seeToRefused(c *wantedCluster, state *statefile.State) {
 			continue
 		}
 		m.approved = true
-		r.push(name + " of " + c.c.name + " can't stop being a control plane, and is approved again")
+		r.push(name + " of " + c.c.Name + " can't stop being a control plane, and is approved again")
 		return
 	}
 }
@@ -133,14 +134,14 @@ func (r *run) takeIn(c *wantedCluster, op *statefile.OperationState) bool {
 	for _, name := range c.names() {
 		if m := c.machines[name]; !m.approved && strings.Contains(op.FailureReason, name+" holds etcd data") && strings.Contains(op.FailureReason, "approve it until etcd is restored") {
 			m.approved, m.at = true, time.Now()
-			r.push(name + " of " + c.c.name + " is approved until its etcd is restored")
+			r.push(name + " of " + c.c.Name + " is approved until its etcd is restored")
 			return true
 		}
 	}
 	for _, most := range []int{3, 5} {
 		if c.count < most && strings.Contains(op.FailureReason, fmt.Sprintf("/cluster.yaml to %d until etcd is restored", most)) {
 			c.lower, c.count = c.count, most
-			r.push(fmt.Sprintf("the count of %s is %d until its etcd is restored", c.c.name, most))
+			r.push(fmt.Sprintf("the count of %s is %d until its etcd is restored", c.c.Name, most))
 			return true
 		}
 	}
@@ -158,7 +159,7 @@ func (r *run) seeToLowering(c *wantedCluster, state *statefile.State) {
 		return
 	}
 	c.count, c.lower = c.lower, 0
-	r.push(fmt.Sprintf("the etcd of %s is restored, and its count is %d again", c.c.name, c.count))
+	r.push(fmt.Sprintf("the etcd of %s is restored, and its count is %d again", c.c.Name, c.count))
 }
 
 // seeToScrapped says of a machine that a removal wiped and switched off, and that was cancelled before it was over, that it is gone for good.
@@ -166,12 +167,12 @@ func (r *run) seeToScrapped(c *wantedCluster, state *statefile.State) {
 	for _, name := range c.names() {
 		m, said := c.machines[name], state.Machines[name]
 		open := func(op *statefile.OperationState) bool { return op.Target == name && !op.Phase.Over() }
-		if said == nil || said.Removed || !m.m.scrapped() || slices.ContainsFunc(state.Operations, open) || time.Since(r.lastRemoval) < 3*time.Minute {
+		if said == nil || said.Removed || !m.m.Scrapped() || slices.ContainsFunc(state.Operations, open) || time.Since(r.lastRemoval) < 3*time.Minute {
 			continue
 		}
 		r.lastRemoval = time.Now()
 		r.remove(c, m.m)
-		r.push(name + " of " + c.c.name + " is off and wiped, and gone for good")
+		r.push(name + " of " + c.c.Name + " is off and wiped, and gone for good")
 		return
 	}
 }
@@ -185,7 +186,7 @@ func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
 	most := c.count
 	r.locked(func() {
 		for _, name := range c.names() {
-			if m := c.machines[name]; !m.approved && !removed(name) && m.m.etcd != nil && m.m.etcd.has(m.m.member) {
+			if m := c.machines[name]; !m.approved && !removed(name) && m.m.Etcd != nil && m.m.Etcd.Has(m.m.Member) {
 				names, most = []string{name}, 0
 			}
 		}
@@ -209,7 +210,7 @@ func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
 	})
 	r.lastRemoval = time.Now()
 	r.remove(c, c.machines[names[0]].m)
-	r.push("one control plane of " + c.c.name + " too many goes")
+	r.push("one control plane of " + c.c.Name + " too many goes")
 }
 
 // seeToRollout does what a rollout that stopped asks for: it boots the machine by a signed reboot and, where that doesn't help, changes Git.
@@ -223,10 +224,10 @@ func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
 	switch {
 	case want != nil && !r.resumed[key]:
 		name := r.sign(c.c, nodeBody(want.m, schema.ActionReboot, ""), false, 2*time.Hour)
-		r.push(fmt.Sprintf("%s: reboot %s of %s: %s", name, stopped.Machine, c.c.name, stopped.Stopped))
+		r.push(fmt.Sprintf("%s: reboot %s of %s: %s", name, stopped.Machine, c.c.Name, stopped.Stopped))
 	case time.Since(r.lastChange) > 30*time.Minute && r.resumed[key]:
 		c.live++
-		r.push("another setting for " + c.c.name + ": " + stopped.Stopped)
+		r.push("another setting for " + c.c.Name + ": " + stopped.Stopped)
 	default:
 		return
 	}
@@ -241,9 +242,9 @@ func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
 		}
 		switch {
 		case said.Removed:
-			r.w.say("%s of %s is removed: its file goes", name, c.c.name)
+			r.w.say("%s of %s is removed: its file goes", name, c.c.Name)
 			delete(c.machines, name)
-			r.push("took " + name + " of " + c.c.name + " out")
+			r.push("took " + name + " of " + c.c.Name + " out")
 		case said.Ready.Reason == "NeedsApproval" && time.Since(want.at) > 2*time.Minute:
 			want.at = time.Now()
 			r.push("renewed the approval of " + name + ": " + said.Ready.Message)
@@ -257,22 +258,22 @@ func (r *run) unsettled() (left []string) {
 	defer r.w.mu.Unlock()
 	for _, c := range r.fleet.clusters {
 		for _, why := range r.unsettledCluster(c) {
-			left = append(left, c.c.name+": "+why)
+			left = append(left, c.c.Name+": "+why)
 		}
 	}
 	return left
 }
 
 func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
-	s := r.w.stateOf(c.c.name)
+	s := r.w.stateOf(c.c.Name)
 	if s == nil {
 		return []string{"there is no state"}
 	}
 	if !s.Ready.Status {
 		left = append(left, fmt.Sprintf("it is not Ready: %s: %s", s.Ready.Reason, s.Ready.Message))
 	}
-	if s.Revision.Applied != r.w.git.tip {
-		left = append(left, fmt.Sprintf("it is on %.16s and not on %.16s (%+v)", s.Revision.Applied, r.w.git.tip, s.Revision.Refused))
+	if s.Revision.Applied != r.w.git.Tip() {
+		left = append(left, fmt.Sprintf("it is on %.16s and not on %.16s (%+v)", s.Revision.Applied, r.w.git.Tip(), s.Revision.Refused))
 	}
 	if s.Intent != nil {
 		left = append(left, fmt.Sprintf("what became of %s on %s is not known", s.Intent.Action, s.Intent.Machine))
@@ -296,9 +297,9 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 }
 
 func (r *run) unsettledMachines(c *wantedCluster, s *statefile.State) (left []string) {
-	for _, m := range c.c.machines {
-		if m.node != nil && m.node.CordonedBy != "" {
-			left = append(left, fmt.Sprintf("%s is cordoned by %s", m.name, m.node.CordonedBy))
+	for _, m := range c.c.Machines {
+		if m.Node != nil && m.Node.CordonedBy != "" {
+			left = append(left, fmt.Sprintf("%s is cordoned by %s", m.Name, m.Node.CordonedBy))
 		}
 	}
 	for _, name := range c.names() {
@@ -311,20 +312,20 @@ func (r *run) unsettledMachines(c *wantedCluster, s *statefile.State) (left []st
 			left = append(left, fmt.Sprintf("%s is not Ready: %+v", name, said))
 			continue
 		}
-		if m.stage != stageRunning || m.node == nil || m.node.Ready != kube.Yes {
-			left = append(left, fmt.Sprintf("%s is %q", name, m.stage))
+		if m.Stage != model.StageRunning || m.Node == nil || m.Node.Ready != kube.Yes {
+			left = append(left, fmt.Sprintf("%s is %q", name, m.Stage))
 			continue
 		}
 		for _, key := range slices.Sorted(maps.Keys(c.settings())) {
 			line := fmt.Sprintf("%s: %q", key, c.settings()[key])
-			if !strings.Contains(string(m.active.bytes), line) || !strings.Contains(string(m.persistent.bytes), line) {
+			if !strings.Contains(string(m.Active.Bytes), line) || !strings.Contains(string(m.Persistent.Bytes), line) {
 				left = append(left, fmt.Sprintf("%s does not run with %s", name, line))
 			}
 		}
-		if file := fmt.Sprintf("content: \"%d\"", c.reboot); c.reboot > 0 && !strings.Contains(string(m.active.bytes), file) {
+		if file := fmt.Sprintf("content: \"%d\"", c.reboot); c.reboot > 0 && !strings.Contains(string(m.Active.Bytes), file) {
 			left = append(left, fmt.Sprintf("%s does not run with the file %s", name, file))
 		}
-		if !strings.Contains(string(m.active.bytes), "kernel.panic: \"10\"") {
+		if !strings.Contains(string(m.Active.Bytes), "kernel.panic: \"10\"") {
 			left = append(left, name+" still runs what was changed by hand")
 		}
 	}
@@ -333,19 +334,19 @@ func (r *run) unsettledMachines(c *wantedCluster, s *statefile.State) (left []st
 
 func (c *wantedCluster) unsettledEtcd() (left []string) {
 	wanted := c.approved(schema.RoleControlPlane)
-	living := c.c.living()
+	living := c.c.LiveEtcds()
 	if len(living) != 1 {
 		return []string{fmt.Sprintf("there are %d etcds", len(living))}
 	}
 	e := living[0]
 	for _, name := range wanted {
 		m := c.machines[name].m
-		if m.etcd != e || !e.has(m.member) || m.learner {
+		if m.Etcd != e || !e.Has(m.Member) || m.Learner {
 			left = append(left, name+" is no voter of etcd")
 		}
 	}
-	if len(e.members) != len(wanted) {
-		left = append(left, fmt.Sprintf("etcd has %d members and %d are wanted", len(e.members), len(wanted)))
+	if len(e.Members) != len(wanted) {
+		left = append(left, fmt.Sprintf("etcd has %d members and %d are wanted", len(e.Members), len(wanted)))
 	}
 	return left
 }

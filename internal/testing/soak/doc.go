@@ -2,7 +2,7 @@
 //
 // What is real: the agents as a command starts them (their loop, the fold over Git's commits, the validator, the rendering of configs, the
 // decisions, the gate, the leases, signed operations), the sealed state and its audit. What is modelled: the machines, their etcd and their
-// Kubernetes, each a value in memory that changes in the way and at the pace of Talos ([World]); the network between agents, machines and the
+// Kubernetes, each a value in memory that changes in the way and at the pace of Talos (package model); the network between agents, machines and the
 // store; the store's bucket; Git.
 //
 // Time is the fake clock of testing/synctest: it stands still while anybody computes and leaps when all wait, so that hours pass in a second.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/safety"
 	"ichor.maesh.dev/reconcile"
@@ -104,7 +105,7 @@ func (r *farmRun) raise(count int) {
 			role = schema.RoleControlPlane
 		}
 		m := r.w.addMachine(c, node.Name(), role)
-		m.ip, m.uuid = node.Address(), node.UUID()
+		m.IP, m.UUID = node.Address(), node.UUID()
 		want.machines[node.Name()] = &wantedMachine{m: m, approved: true, at: epoch.Add(-time.Hour + time.Duration(n)*time.Minute)}
 	}
 	r.fleet.clusters = []*wantedCluster{want}
@@ -125,7 +126,7 @@ func (r *farmRun) adapt(p *process, config reconcile.Config) reconcile.Config {
 	}
 	config.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
 		if p.isDead() {
-			return nil, errDead
+			return nil, model.ErrKilled
 		}
 		return reconcile.OpenKubernetes(time.Now)(bundle, servers)
 	}
@@ -179,7 +180,7 @@ func (r *farmRun) settled() (left []string) {
 	case !s.Ready.Status:
 		left = append(left, s.Ready.Reason+": "+s.Ready.Message)
 	}
-	if s.Revision.Applied != r.w.git.tip && s.Revision.Refused == nil {
+	if s.Revision.Applied != r.w.git.Tip() && s.Revision.Refused == nil {
 		left = append(left, "it is not on the newest revision")
 	}
 	if s.Intent != nil || s.Lock != nil || s.Rollout != nil {

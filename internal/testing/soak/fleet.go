@@ -5,8 +5,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing/fstest"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
@@ -40,7 +43,7 @@ type wantedCluster struct {
 const backupName = "often"
 
 type wantedMachine struct {
-	m        *machine
+	m        *model.Machine
 	approved bool
 	at       time.Time
 }
@@ -53,7 +56,7 @@ func (c *wantedCluster) settings() map[string]string {
 	if c.live > 0 {
 		s["vm.max_map_count"] = fmt.Sprint(c.live)
 	}
-	if c.spoiled != "" && c.spoiled != flagStopsAPIServer {
+	if c.spoiled != "" && c.spoiled != model.FlagStopsAPIServer {
 		s[c.spoiled] = "1"
 	}
 	return s
@@ -74,8 +77,8 @@ func (c *wantedCluster) patch() string {
 // controlPlanePatch restarts the API servers at every second live change.
 func (c *wantedCluster) controlPlanePatch() string {
 	text := fmt.Sprintf("cluster:\n  apiServer:\n    extraArgs:\n      event-ttl: %dh\n", 1+c.live/2)
-	if c.spoiled == flagStopsAPIServer {
-		text += "      " + flagStopsAPIServer + ": x\n"
+	if c.spoiled == model.FlagStopsAPIServer {
+		text += "      " + model.FlagStopsAPIServer + ": x\n"
 	}
 	return text
 }
@@ -84,27 +87,15 @@ func (c *wantedCluster) controlPlanePatch() string {
 func (f *fleet) files() map[string]string {
 	files := map[string]string{}
 	for _, c := range f.clusters {
-		folder := "clusters/" + c.c.name + "/"
+		folder := "clusters/" + c.c.Name + "/"
 		files[folder+"secrets.age"] = c.c.keys.Sealed
 		files[folder+"all.yaml"] = c.patch()
 		files[folder+"controlplane.yaml"] = c.controlPlanePatch()
-		files[folder+"cluster.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosCluster
-metadata: {name: %s}
-spec:
-  id: %s
-  endpoint: https://%s:6443
-  talosVersion: v1.13.6
-  kubernetesVersion: v1.36.2
-  contract: v1.13
-  controlPlane: {count: %d}
-  secrets: {file: secrets.age}
-  install: {disk: /dev/sda}
-  rollout: {reboots: %s}
+		files[folder+"cluster.yaml"] = fleettest.Cluster(c.c.Name, c.c.keys.ID, c.endpoint, c.count) + fmt.Sprintf(`  rollout: {reboots: %s}
   patches:
     all: [{file: all.yaml}]
     controlPlane: [{file: controlplane.yaml}]
-`, c.c.name, c.c.keys.ID, c.endpoint, c.count, c.reboots)
+`, c.reboots)
 		if c.backups {
 			files[folder+"backup.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosEtcdBackup
@@ -115,25 +106,15 @@ spec:
   destination:
     s3: {endpoint: https://s3.example.com, region: eu-1, bucket: backups, prefix: %s}
   retention: {keepLast: %d}
-`, backupName, c.c.name, c.c.name, keptSnapshots)
+`, backupName, c.c.Name, c.c.Name, keptSnapshots)
 		}
 		for _, name := range c.names() {
 			m := c.machines[name]
-			text := fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosMachine
-metadata: {name: %s}
-spec:
-  clusterRef: {name: %s}
-  role: %s
-  endpoint: %s
-  uuid: %s
-  hostname: %s
-  approved: %t
-`, name, c.c.name, m.m.role, m.m.ip, m.m.uuid, name, m.approved)
+			var approved time.Time
 			if m.approved {
-				text += fmt.Sprintf("  approvalDecision: {at: %s, by: alice@example.com}\n", m.at.UTC().Format(time.RFC3339))
+				approved = m.at
 			}
-			files[folder+"machines/"+name+".yaml"] = text
+			files[folder+"machines/"+name+".yaml"] = fleettest.Machine(c.c.Name, name, m.m.IP, m.m.UUID, approved)
 		}
 	}
 	maps.Copy(files, f.operations)
@@ -141,30 +122,15 @@ spec:
 	return files
 }
 
-// operationText is the file of an operation; body is its kind with what belongs to it.
-func operationText(c *cluster, name string, created, expires time.Time, body string) string {
-	return fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosOperation
-metadata:
-  name: %s
-spec:
-  clusterRef:
-    name: %s
-    id: %s
-  createdAt: %s
-  expiresAt: %s
-%s`, name, c.name, c.keys.ID, created.UTC().Format(time.RFC3339), expires.UTC().Format(time.RFC3339), body)
-}
-
-func nodeBody(m *machine, action, more string) string {
-	return fmt.Sprintf("  kind: node\n  node:\n    machineRef:\n      name: %s\n      uuid: %s\n    action: %s\n%s", m.name, m.uuid, action, more)
+func nodeBody(m *model.Machine, action, more string) string {
+	return fleettest.NodeAction(m.Name, m.UUID, action) + more
 }
 
 func namespace(c *cluster, override bool) string {
 	if override {
-		return "ichor-override@" + c.name
+		return "ichor-override@" + c.Name
 	}
-	return "ichor-operation@" + c.name
+	return "ichor-operation@" + c.Name
 }
 
 // sign puts a signed operation into the fleet and lets the monitor know that it may be carried out.
@@ -177,7 +143,7 @@ func (r *run) signed(c *cluster, body string, override bool, life time.Duration)
 	r.operationsMade++
 	name = fmt.Sprintf("op-%d", r.operationsMade)
 	now := time.Now()
-	text := operationText(c, name, now.Add(-time.Second), now.Add(life), body)
+	text := fleettest.Operation(name, c.Name, c.keys.ID, now.Add(-time.Second), now.Add(life), body)
 	signature, err := operation.Sign([]byte(text), namespace(c, override), r.keys.alice)
 	if err != nil {
 		panic(err)
@@ -210,7 +176,7 @@ func (r *run) forge(c *cluster, body string, how int) string {
 	default:
 		said = "not signed"
 	}
-	text := operationText(c, name, created, expires, body)
+	text := fleettest.Operation(name, c.Name, c.keys.ID, created, expires, body)
 	signature, err := operation.Sign([]byte(text), space, signer)
 	if err != nil {
 		panic(err)
@@ -227,17 +193,18 @@ func (r *run) forge(c *cluster, body string, how int) string {
 
 // push puts what is meant into Git.
 func (r *run) push(subject string) {
-	files := r.fleet.files()
-	r.w.mu.Lock()
-	commit := r.w.git.push(r.w, subject, files)
-	r.w.mu.Unlock()
+	tree := fstest.MapFS{}
+	for name, text := range r.fleet.files() {
+		tree[name] = &fstest.MapFile{Data: []byte(text), Mode: 0o644}
+	}
+	commit := r.w.commit(subject, tree)
 	r.w.say("pushed %.16s: %s", commit, subject)
 }
 
 // wants says whether Git wants a machine of a role, approved.
 func (c *wantedCluster) approved(role schema.Role) (names []string) {
 	for _, name := range c.names() {
-		if m := c.machines[name]; m.approved && m.m.role == role {
+		if m := c.machines[name]; m.approved && m.m.Role == role {
 			names = append(names, name)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -74,7 +75,7 @@ func (r *run) aCluster() *wantedCluster { return r.fleet.clusters[r.lot.IntN(len
 func (r *run) aHost() *host { return r.hosts[r.lot.IntN(len(r.hosts))] }
 
 // aMachine is one that Git wants.
-func (r *run) aMachine(role schema.Role) (*wantedCluster, *machine) {
+func (r *run) aMachine(role schema.Role) (*wantedCluster, *model.Machine) {
 	c := r.aCluster()
 	var names []string
 	if role == "" {
@@ -91,21 +92,21 @@ func (r *run) aMachine(role schema.Role) (*wantedCluster, *machine) {
 func (r *run) pushLive() bool {
 	c := r.aCluster()
 	c.live++
-	r.push(fmt.Sprintf("a setting of %s that takes effect live is %d", c.c.name, 65530+c.live))
+	r.push(fmt.Sprintf("a setting of %s that takes effect live is %d", c.c.Name, 65530+c.live))
 	return true
 }
 
 func (r *run) pushReboot() bool {
 	c := r.aCluster()
 	c.reboot++
-	r.push(fmt.Sprintf("a file on the machines of %s, which needs a reboot, is %d", c.c.name, c.reboot))
+	r.push(fmt.Sprintf("a file on the machines of %s, which needs a reboot, is %d", c.c.Name, c.reboot))
 	return true
 }
 
 // pushBad pushes what no revision may hold; the next push puts it right.
 func (r *run) pushBad() bool {
 	c := r.aCluster()
-	folder := "clusters/" + c.c.name + "/"
+	folder := "clusters/" + c.c.Name + "/"
 	name, text := folder+"broken.yaml", "apiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosMachine\n  metadata: {name: [\n"
 	switch r.lot.IntN(3) {
 	case 0:
@@ -124,7 +125,7 @@ func (r *run) pushOverCap() bool {
 	c := r.aCluster()
 	var more []*wantedMachine
 	for _, name := range c.names() {
-		if m := c.machines[name]; !m.approved && m.m.role == schema.RoleControlPlane {
+		if m := c.machines[name]; !m.approved && m.m.Role == schema.RoleControlPlane {
 			more = append(more, m)
 		}
 	}
@@ -134,7 +135,7 @@ func (r *run) pushOverCap() bool {
 	for _, m := range more {
 		m.approved, m.at = true, time.Now()
 	}
-	r.push("approved two control planes of " + c.c.name + " more than may be")
+	r.push("approved two control planes of " + c.c.Name + " more than may be")
 	for _, m := range more {
 		m.approved = false
 	}
@@ -144,11 +145,11 @@ func (r *run) pushOverCap() bool {
 // pushSpoiled pushes a setting that machines refuse, or one that locks the agents out; a later push takes it back.
 func (r *run) pushSpoiled() bool {
 	c := r.aCluster()
-	c.spoiled = []string{settingRefused, settingLocksOut}[r.lot.IntN(2)]
+	c.spoiled = []string{model.SettingRefused, model.SettingLocksOut}[r.lot.IntN(2)]
 	if r.w.draw("spoiled", r.steps)%3 == 0 {
-		c.spoiled = flagStopsAPIServer
+		c.spoiled = model.FlagStopsAPIServer
 	}
-	r.push("spoiled: " + c.spoiled + " on " + c.c.name)
+	r.push("spoiled: " + c.spoiled + " on " + c.c.Name)
 	c.spoiled = ""
 	return true
 }
@@ -158,7 +159,7 @@ func (r *run) pushGrow() bool {
 	c := r.aCluster()
 	var more []*wantedMachine
 	for _, name := range c.names() {
-		if m := c.machines[name]; !m.approved && m.m.role == schema.RoleControlPlane && m.m.wiped == 0 {
+		if m := c.machines[name]; !m.approved && m.m.Role == schema.RoleControlPlane && m.m.Wiped == 0 {
 			more = append(more, m)
 		}
 	}
@@ -169,7 +170,7 @@ func (r *run) pushGrow() bool {
 	for _, m := range more[:2] {
 		m.approved, m.at = true, time.Now()
 	}
-	r.push(fmt.Sprintf("%s grows to %d control planes", c.c.name, c.count))
+	r.push(fmt.Sprintf("%s grows to %d control planes", c.c.Name, c.count))
 	return true
 }
 
@@ -181,7 +182,7 @@ func (r *run) pushShrink() bool {
 		return false
 	}
 	c.count -= 2
-	r.push(fmt.Sprintf("%s is to have %d control planes", c.c.name, c.count))
+	r.push(fmt.Sprintf("%s is to have %d control planes", c.c.Name, c.count))
 	for _, name := range names[c.count:] {
 		r.remove(c, c.machines[name].m)
 	}
@@ -192,9 +193,9 @@ func (r *run) pushShrink() bool {
 func (r *run) pushWorker() bool {
 	c := r.aCluster()
 	for _, name := range c.names() {
-		if m := c.machines[name]; !m.approved && m.m.role == schema.RoleWorker && m.m.wiped == 0 {
+		if m := c.machines[name]; !m.approved && m.m.Role == schema.RoleWorker && m.m.Wiped == 0 {
 			m.approved, m.at = true, time.Now()
-			r.push("approved " + name + " of " + c.c.name)
+			r.push("approved " + name + " of " + c.c.Name)
 			return true
 		}
 	}
@@ -207,8 +208,8 @@ func (r *run) renew() bool {
 	if m == nil {
 		return false
 	}
-	c.machines[m.name].at = time.Now()
-	r.push("renewed the approval of " + m.name + " of " + c.c.name)
+	c.machines[m.Name].at = time.Now()
+	r.push("renewed the approval of " + m.Name + " of " + c.c.Name)
 	return true
 }
 
@@ -219,7 +220,7 @@ func (r *run) signNode(role schema.Role, action, more string) bool {
 		return false
 	}
 	name := r.sign(c.c, nodeBody(m, action, more), false, time.Hour)
-	r.push(fmt.Sprintf("%s: %s %s of %s", name, action, m.name, c.c.name))
+	r.push(fmt.Sprintf("%s: %s %s of %s", name, action, m.Name, c.c.Name))
 	return true
 }
 
@@ -236,16 +237,16 @@ func (r *run) signDefrag() bool {
 func (r *run) signShutdown() bool { return r.signNode("", "shutdown", "") }
 
 // remove signs the removal of a machine.
-func (r *run) remove(c *wantedCluster, m *machine) {
-	more := "    confirm: " + m.name + "\n"
+func (r *run) remove(c *wantedCluster, m *model.Machine) {
+	more := "    confirm: " + m.Name + "\n"
 	switch {
-	case m.scrapped():
+	case m.Scrapped():
 		more += "    gone: true\n"
 	case r.lot.IntN(2) == 0:
 		more += "    then: reboot\n"
 	}
 	name := r.sign(c.c, nodeBody(m, "remove", more), true, time.Hour)
-	r.w.say("%s: remove %s of %s", name, m.name, c.c.name)
+	r.w.say("%s: remove %s of %s", name, m.Name, c.c.Name)
 }
 
 func (r *run) signRemove() bool {
@@ -286,7 +287,7 @@ func (r *run) control(c *wantedCluster, op *statefile.OperationState, resume boo
 		body = fmt.Sprintf("  kind: resume\n  resume:\n    operation: %s\n    digest: %s\n    pause: %d\n", op.Name, op.Digest, max(1, op.Pause))
 	}
 	name := r.sign(c.c, body, op.Override, time.Hour)
-	r.push(fmt.Sprintf("%s: %s %s of %s (%s)%s", name, kind, op.Name, c.c.name, op.Phase, why))
+	r.push(fmt.Sprintf("%s: %s %s of %s (%s)%s", name, kind, op.Name, c.c.Name, op.Phase, why))
 }
 
 func (r *run) signForged() bool {
@@ -295,44 +296,44 @@ func (r *run) signForged() bool {
 		return false
 	}
 	said := r.forge(c.c, nodeBody(m, []string{"reboot", "shutdown"}[r.lot.IntN(2)], ""), r.lot.IntN(5))
-	r.push("forged: " + said + ", on " + m.name)
+	r.push("forged: " + said + ", on " + m.Name)
 	r.w.befell("operation forged or expired")
 	return true
 }
 
 func (r *run) stateOf(c *cluster) (s *statefile.State) {
-	r.locked(func() { s = r.w.stateOf(c.name) })
+	r.locked(func() { s = r.w.stateOf(c.Name) })
 	return s
 }
 
 func (r *run) powerCycle() bool {
 	_, m := r.aMachine("")
-	if m == nil || !m.power {
+	if m == nil || !m.Powered {
 		return false
 	}
-	r.w.say("%s/%s loses power for a moment", m.c.name, m.name)
+	r.w.say("%s/%s loses power for a moment", m.Cluster.Name, m.Name)
 	r.w.befell("power cycle")
-	r.locked(func() { m.cycle(time.Now()); m.byHand, m.byUs = time.Now(), "" })
+	r.locked(func() { m.PowerCycle(); m.TouchedAt, m.DownBy = time.Now(), "" })
 	return true
 }
 
 func (r *run) powerOff() bool {
 	_, m := r.aMachine("")
-	if m == nil || !m.power {
+	if m == nil || !m.Powered {
 		return false
 	}
-	r.w.say("%s/%s is switched off", m.c.name, m.name)
+	r.w.say("%s/%s is switched off", m.Cluster.Name, m.Name)
 	r.w.befell("power off")
-	r.locked(func() { m.off(); m.byHand, m.byUs = time.Now(), "" })
+	r.locked(func() { m.PowerOff(); m.TouchedAt, m.DownBy = time.Now(), "" })
 	return true
 }
 
 func (r *run) powerOn() bool {
 	for _, c := range r.fleet.clusters {
 		for _, name := range c.names() {
-			if m := c.machines[name].m; !m.power && m.wiped == 0 {
-				r.w.say("%s/%s is switched on", m.c.name, m.name)
-				r.locked(func() { m.on(time.Now()) })
+			if m := c.machines[name].m; !m.Powered && m.Wiped == 0 {
+				r.w.say("%s/%s is switched on", m.Cluster.Name, m.Name)
+				r.locked(func() { m.PowerOn() })
 				return true
 			}
 		}
@@ -347,8 +348,8 @@ func (r *run) network() bool {
 		return false
 	}
 	mode := []string{"refused", "hangs", "slow"}[r.lot.IntN(3)]
-	r.w.say("%s and %s/%s: %s", h.name, m.c.name, m.name, mode)
-	r.locked(func() { h.link(m.ip).mode = mode })
+	r.w.say("%s and %s/%s: %s", h.name, m.Cluster.Name, m.Name, mode)
+	r.locked(func() { h.link(m.IP).mode = mode })
 	return true
 }
 
@@ -358,8 +359,8 @@ func (r *run) loseAnswers() bool {
 	if m == nil {
 		return false
 	}
-	r.w.say("%s gets no answer to its next change of %s/%s", h.name, m.c.name, m.name)
-	r.locked(func() { h.link(m.ip).lose = 1 + r.lot.IntN(2) })
+	r.w.say("%s gets no answer to its next change of %s/%s", h.name, m.Cluster.Name, m.Name)
+	r.locked(func() { h.link(m.IP).lose = 1 + r.lot.IntN(2) })
 	return true
 }
 
@@ -368,28 +369,28 @@ func (r *run) isolate() bool {
 	if m == nil {
 		return false
 	}
-	r.w.say("%s/%s is cut off from the other machines", m.c.name, m.name)
+	r.w.say("%s/%s is cut off from the other machines", m.Cluster.Name, m.Name)
 	r.w.befell("machines parted")
-	r.locked(func() { m.alone, m.byHand = true, time.Now() })
+	r.locked(func() { m.Partitioned, m.TouchedAt = true, time.Now() })
 	return true
 }
 
 func (r *run) kubernetesAway() bool {
 	c := r.aCluster()
-	r.w.say("the Kubernetes API of %s gives no answer", c.c.name)
+	r.w.say("the Kubernetes API of %s gives no answer", c.c.Name)
 	r.w.befell("kubernetes away")
-	r.locked(func() { c.c.kubernetesAway = true })
+	r.locked(func() { c.c.KubernetesDown = "connection refused" })
 	return true
 }
 
 func (r *run) hold() bool {
 	_, m := r.aMachine("")
-	if m == nil || m.node == nil {
+	if m == nil || m.Node == nil {
 		return false
 	}
-	r.w.say("a budget holds the pods of %s/%s", m.c.name, m.name)
+	r.w.say("a budget holds the pods of %s/%s", m.Cluster.Name, m.Name)
 	r.w.befell("drain held")
-	r.locked(func() { m.node.held, m.node.pods = "is held by the budget shop/web", max(1, m.node.pods) })
+	r.locked(func() { m.Node.Held, m.Node.Pods = "is held by the budget shop/web", max(1, m.Node.Pods) })
 	return true
 }
 
@@ -398,24 +399,24 @@ func (r *run) drop() bool {
 	if m == nil {
 		return false
 	}
-	r.w.say("%s/%s will answer OK and do nothing, once", m.c.name, m.name)
-	r.locked(func() { m.drops = true })
+	r.w.say("%s/%s will answer OK and do nothing, once", m.Cluster.Name, m.Name)
+	r.locked(func() { m.Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect, Times: 1}) })
 	return true
 }
 
 // drift changes a machine by hand, behind the back of everybody.
 func (r *run) drift() bool {
 	_, m := r.aMachine("")
-	if m == nil || m.active == nil || m.stage != stageRunning {
+	if m == nil || m.Active == nil || m.Stage != model.StageRunning {
 		return false
 	}
-	drifted := driftOf(m.active)
+	drifted := driftOf(m.Active)
 	if drifted == nil {
 		return false
 	}
-	r.w.say("somebody changes the config of %s/%s by hand", m.c.name, m.name)
+	r.w.say("somebody changes the config of %s/%s by hand", m.Cluster.Name, m.Name)
 	r.w.befell("drift by hand")
-	r.locked(func() { m.active, m.persistent, m.shown, m.before = drifted, drifted, true, nil })
+	r.locked(func() { m.Active, m.Persistent, m.PersistentShown, m.BeforeTry = drifted, drifted, true, nil })
 	return true
 }
 
@@ -439,17 +440,17 @@ func (r *run) gitRewound() bool {
 	if r.lot.IntN(2) == 0 {
 		return false
 	}
-	tip := r.w.git.tip
-	back := r.w.git.line(tip)
+	tip := r.w.git.Tip()
+	back := r.w.git.Log(tip)
 	if len(back) < 3 {
 		return false
 	}
-	to := back[1+r.lot.IntN(len(back)-1)]
+	to := back[1+r.lot.IntN(len(back)-1)].Commit
 	r.w.say("the branch is rewound to %.16s", to)
 	r.w.befell("git rewound")
-	r.locked(func() { r.w.git.tip = to })
+	r.w.git.Reset(to)
 	time.Sleep(time.Duration(20+r.lot.IntN(90)) * time.Second)
-	r.locked(func() { r.w.git.tip = tip })
+	r.w.git.Reset(tip)
 	r.w.say("the branch is back at %.16s", tip)
 	return true
 }
@@ -473,7 +474,6 @@ func (h *host) heal() {
 func (r *run) healAll() {
 	r.w.say("the faults stop")
 	r.locked(func() {
-		now := time.Now()
 		for _, h := range r.hosts {
 			h.heal()
 			h.ahead = 0
@@ -484,14 +484,15 @@ func (r *run) healAll() {
 			}
 		}
 		for _, c := range r.w.clusters {
-			c.kubernetesAway = false
-			for _, m := range c.machines {
-				m.alone, m.drops = false, false
-				if m.node != nil {
-					m.node.held = ""
+			c.KubernetesDown = ""
+			for _, m := range c.Machines {
+				m.Partitioned = false
+				m.ClearFaults()
+				if m.Node != nil {
+					m.Node.Held = ""
 				}
-				if !m.power && m.wiped == 0 {
-					m.on(now)
+				if !m.Powered && m.Wiped == 0 {
+					m.PowerOn()
 				}
 			}
 		}

@@ -1,15 +1,14 @@
 package soak
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -36,45 +35,13 @@ func (r *run) signBackup() bool {
 		return false
 	}
 	name := r.sign(c.c, "  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: "+backupName+"\n", false, time.Hour)
-	r.push(fmt.Sprintf("%s: a snapshot of %s now", name, c.c.name))
+	r.push(fmt.Sprintf("%s: a snapshot of %s now", name, c.c.Name))
 	return true
 }
 
-// reader is a bucket as somebody reads it who may see everything.
-type reader struct{ prefixed }
-
-var errOnlyRead = errors.New("this bucket is only read")
-
-// Stat implements backup.Objects.
-func (b reader) Stat(ctx context.Context, key string) (statefile.Stat, error) {
-	object, err := b.Get(ctx, key, "")
-	if err != nil {
-		return statefile.Stat{}, err
-	}
-	return statefile.Stat{Size: int64(len(object.Data)), ETag: object.ETag, Modified: object.Modified}, nil
-}
-
-// Upload implements backup.Objects.
-func (b reader) Upload(context.Context, string, *io.SectionReader, map[string]string) (statefile.Stat, error) {
-	return statefile.Stat{}, errOnlyRead
-}
-
-// Download implements backup.Objects.
-func (b reader) Download(ctx context.Context, key string) (io.ReadCloser, statefile.Stat, error) {
-	object, err := b.Get(ctx, key, "")
-	if err != nil {
-		return nil, statefile.Stat{}, err
-	}
-	stat, err := b.Stat(ctx, key)
-	return io.NopCloser(bytes.NewReader(object.Data)), stat, err
-}
-
-// Remove implements backup.Objects.
-func (b reader) Remove(context.Context, string) error { return errOnlyRead }
-
 // listed are the snapshots that the index lists and the bucket holds, newest first.
 func (r *run) listed(c *cluster) (*backup.Destination, []backup.Snapshot) {
-	d := backup.NewDestination(reader{c.objects(r.w)}, c.name, c.keys.Owner)
+	d := c.destination(r.w)
 	contents, err := d.Look(context.Background())
 	if err != nil {
 		return d, nil
@@ -126,16 +93,16 @@ func (r *run) restore(c *wantedCluster, nth int, why string) bool {
 	if err != nil {
 		return false
 	}
-	counts, err := countSnapshot(data)
+	counts, err := model.CountSnapshot(data)
 	if err != nil {
 		return false
 	}
 	body := fmt.Sprintf("  kind: etcd-restore\n  etcdRestore:\n    backupRef:\n      name: %s\n    snapshot:\n      name: %s\n      sha256: %s\n    confirm: %s\n    localDataLoss: accepted\n    controlPlanes:\n",
-		backupName, s.Name, s.SHA256, c.c.name)
+		backupName, s.Name, s.SHA256, c.c.Name)
 	without := ""
 	for _, name := range c.approved(schema.RoleControlPlane) {
-		line := fmt.Sprintf("      %s: %s\n", name, c.machines[name].m.uuid)
-		if c.machines[name].m.scrapped() {
+		line := fmt.Sprintf("      %s: %s\n", name, c.machines[name].m.UUID)
+		if c.machines[name].m.Scrapped() {
 			without += line
 			continue
 		}
@@ -146,7 +113,7 @@ func (r *run) restore(c *wantedCluster, nth int, why string) bool {
 	}
 	name, digest := r.signed(c.c, body, true, time.Hour)
 	r.locked(func() { r.w.monitor.restores[digest] = counts.Keys })
-	r.push(fmt.Sprintf("%s: restore %s from %s, which has %d keys%s", name, c.c.name, s.Name, counts.Keys, why))
+	r.push(fmt.Sprintf("%s: restore %s from %s, which has %d keys%s", name, c.c.Name, s.Name, counts.Keys, why))
 	r.w.befell("restore signed")
 	return true
 }
@@ -160,10 +127,10 @@ func (r *run) loseQuorum() bool {
 	if _, snapshots := r.listed(c.c); len(snapshots) == 0 {
 		return false
 	}
-	var members []*machine
+	var members []*model.Machine
 	r.locked(func() {
-		for _, m := range c.c.machines {
-			if m.etcd != nil && m.etcd.has(m.member) && m.power {
+		for _, m := range c.c.Machines {
+			if m.Etcd != nil && m.Etcd.Has(m.Member) && m.Powered {
 				members = append(members, m)
 			}
 		}
@@ -172,13 +139,13 @@ func (r *run) loseQuorum() bool {
 		return false
 	}
 	most := members[:len(members)/2+1]
-	r.w.say("etcd's data on %d of the %d control planes of %s is lost", len(most), len(members), c.c.name)
+	r.w.say("etcd's data on %d of the %d control planes of %s is lost", len(most), len(members), c.c.Name)
 	r.w.befell("quorum lost for good")
 	r.locked(func() {
 		for _, m := range most {
-			m.forget()
-			m.cycle(time.Now())
-			m.byHand, m.byUs = time.Now(), ""
+			m.WipeEtcd()
+			m.PowerCycle()
+			m.TouchedAt, m.DownBy = time.Now(), ""
 		}
 	})
 	return r.lot.IntN(2) == 0 || r.restore(c, 0, "")
@@ -191,7 +158,7 @@ func (r *run) foreignObject() bool {
 		return false
 	}
 	r.foreign++
-	key := fmt.Sprintf("%s/notes-%d.txt", c.c.name, r.foreign)
+	key := fmt.Sprintf("%s/notes-%d.txt", c.c.Name, r.foreign)
 	r.w.say("somebody puts %s beside the snapshots", key)
 	r.w.bucket.Tamper(key, []byte("not a snapshot"))
 	return true
@@ -225,12 +192,12 @@ func (r *run) seeToLostEtcd(c *wantedCluster, state *statefile.State) {
 	lost := false
 	r.locked(func() {
 		lost = state.Bootstrap != nil && !state.Bootstrap.Done.IsZero()
-		for _, e := range c.c.etcds {
+		for _, e := range c.c.Etcds {
 			all, holding := 0, 0
-			for _, member := range e.members {
+			for _, member := range e.Members {
 				if !member.Learner {
 					all++
-					if e.of(c.c, member.ID) != nil {
+					if e.Machine(c.c.Cluster, member.ID) != nil {
 						holding++
 					}
 				}
@@ -250,13 +217,13 @@ func (r *run) judgeBuckets() {
 		if !c.backups {
 			continue
 		}
-		contents, err := backup.NewDestination(reader{c.c.objects(r.w)}, c.c.name, c.c.keys.Owner).Contents(context.Background())
+		contents, err := c.c.destination(r.w).Contents(context.Background())
 		if err != nil {
-			o.breach("the bucket of %s can't be read: %v", c.c.name, err)
+			o.breach("the bucket of %s can't be read: %v", c.c.Name, err)
 			continue
 		}
 		if missing := contents.Missing(); len(missing) > 0 {
-			o.breach("the bucket of %s misses %s", c.c.name, strings.Join(missing, ", "))
+			o.breach("the bucket of %s misses %s", c.c.Name, strings.Join(missing, ", "))
 		}
 	}
 	for n := range r.foreign {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 )
 
@@ -22,7 +23,7 @@ const (
 type lodging struct {
 	// hosted says that it is to live in the cluster. on is the control plane that it runs on, or ran on last; nil: it runs elsewhere.
 	hosted bool
-	on     *machine
+	on     *model.Machine
 	// boot is the one of on that it runs in. since is when it came, or when the last one died.
 	boot  int
 	since time.Time
@@ -37,46 +38,46 @@ func (h *host) nodeName() string {
 	if h.on == nil {
 		return ""
 	}
-	return h.on.c.name + "/" + h.on.hostname
+	return h.on.Cluster.Name + "/" + h.on.Hostname
 }
 
 // cutOff says whether the machine on which the agent runs keeps it from reaching another one.
-func (h *host) cutOff(m *machine) bool {
-	return h.on != nil && m != h.on && (h.on.alone || m != nil && m.alone && m.c == h.on.c)
+func (h *host) cutOff(m *model.Machine) bool {
+	return h.on != nil && m != h.on && (h.on.Partitioned || m != nil && m.Partitioned && m.Cluster == h.on.Cluster)
 }
 
 // takes says whether a machine starts pods that are bound to it.
-func (m *machine) takes(now time.Time) bool {
-	return m.controlPlane() && m.power && m.stage == stageRunning && m.node != nil && m.node.Ready == kube.Yes && !m.kubeletStarted.IsZero() && now.Sub(m.kubeletStarted) > 8*time.Second
+func takes(m *model.Machine, now time.Time) bool {
+	return m.ControlPlane() && m.Powered && m.Stage == model.StageRunning && m.Node != nil && m.Node.Ready == kube.Yes && !m.KubeletStarted.IsZero() && now.Sub(m.KubeletStarted) > 8*time.Second
 }
 
 // another says whether a pod that is evicted from a machine can run on another one. Where none can, the agent is run as what drains leave alone,
 // a DaemonSet: a pod that evicts itself and can run nowhere else would lift no cordon any more.
-func (c *cluster) another(from *machine, now time.Time) bool {
-	return slices.ContainsFunc(c.machines, func(m *machine) bool { return m != from && m.takes(now) && !m.node.Unschedulable })
+func (c *cluster) another(from *model.Machine, now time.Time) bool {
+	return slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return m != from && takes(m, now) && !m.Node.Unschedulable })
 }
 
 // settle finds where the agent runs next; false: nowhere yet. Its pod tolerates a cordon, and goes to a Node without one where it can.
 func (h *host) settle(now time.Time) bool {
 	c := h.w.clusters[0]
-	if !c.served() {
+	if !c.Served() {
 		if h.on == nil && h.since.IsZero() || now.Sub(h.since) > personWaits {
 			h.on, h.since = nil, now
 			return true
 		}
 		return false
 	}
-	if bound := h.on; bound != nil && bound.node != nil && !h.evicted && now.Sub(h.since) < podTolerates {
-		if !bound.takes(now) {
+	if bound := h.on; bound != nil && bound.Node != nil && !h.evicted && now.Sub(h.since) < podTolerates {
+		if !takes(bound, now) {
 			return false
 		}
-		h.boot, h.since = bound.boot, now
+		h.boot, h.since = bound.Boot, now
 		return true
 	}
-	var found *machine
-	for n := range c.machines {
-		m := c.machines[(n+h.number+h.started)%len(c.machines)]
-		if m.takes(now) && (found == nil || found.node.Unschedulable && !m.node.Unschedulable) {
+	var found *model.Machine
+	for n := range c.Machines {
+		m := c.Machines[(n+h.number+h.started)%len(c.Machines)]
+		if takes(m, now) && (found == nil || found.Node.Unschedulable && !m.Node.Unschedulable) {
 			found = m
 		}
 	}
@@ -85,7 +86,7 @@ func (h *host) settle(now time.Time) bool {
 	}
 	h.on, h.evicted, h.since = found, false, now
 	if found != nil {
-		h.boot = found.boot
+		h.boot = found.Boot
 	}
 	return true
 }
@@ -97,7 +98,7 @@ func (r *run) lodge(h *host) bool {
 		var where string
 		r.locked(func() {
 			if found = h.settle(time.Now()); found && h.on != nil {
-				where = h.on.name
+				where = h.on.Name
 			}
 		})
 		if found {
@@ -122,15 +123,15 @@ func (h *host) leaving(now time.Time) string {
 	case !h.hosted || h.process == nil || h.process.isDead():
 		return ""
 	case m == nil:
-		if h.w.clusters[0].served() && now.Sub(h.since) > movesIn && h.process.started.Before(now.Add(-movesIn)) {
+		if h.w.clusters[0].Served() && now.Sub(h.since) > movesIn && h.process.started.Before(now.Add(-movesIn)) {
 			return "as it moves into the cluster"
 		}
-	case m.boot != h.boot || !m.power || m.stage == stageAway:
-		return "with " + m.name
-	case m.goingDown() && now.Sub(m.since) >= m.lasts("pods end", time.Second, 6*time.Second):
-		return "as the pods of " + m.name + " end"
+	case m.Boot != h.boot || !m.Powered || m.Stage == model.StageAway:
+		return "with " + m.Name
+	case m.GoingDown() && now.Sub(m.Since) >= m.Delay("pods end", time.Second, 6*time.Second):
+		return "as the pods of " + m.Name + " end"
 	case h.evicted:
-		return "as it is evicted from " + m.name
+		return "as it is evicted from " + m.Name
 	}
 	return ""
 }

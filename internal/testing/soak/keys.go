@@ -5,14 +5,13 @@ import (
 	"crypto/rand"
 	"fmt"
 
-	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -24,10 +23,8 @@ type Keys struct {
 	Validator  reconcile.Validator
 	Signers    *operation.AllowedSigners
 	Clusters   []*ClusterKeys
-	// snapshots are what an etcd streams, at each of its ages.
-	snapshots [][]byte
-	alice     ssh.Signer
-	mallory   ssh.Signer
+	alice      ssh.Signer
+	mallory    ssh.Signer
 }
 
 // ClusterKeys are the secrets of one cluster.
@@ -46,30 +43,14 @@ func clusterNames() []string { return []string{"prod", "edge"} }
 
 // NewKeys makes the secrets of all clusters, and who may sign.
 func NewKeys() (*Keys, error) {
-	identity, err := age.GenerateX25519Identity()
-	if err != nil {
-		return nil, err
-	}
-	k := &Keys{}
-	if k.Identities, err = sealed.ParseIdentities("soak", []byte(identity.String())); err != nil {
-		return nil, err
-	}
-	recipients, err := sealed.ParseRecipients("recipients.txt", []byte(identity.Recipient().String()))
-	if err != nil {
-		return nil, err
-	}
+	key := fleettest.NewKey()
+	k := &Keys{Identities: key.Identities}
+	var err error
 	if k.Validator, err = validate.New(); err != nil {
 		return nil, err
 	}
 	for range clusterNames() {
-		cluster, err := newClusterKeys(recipients)
-		if err != nil {
-			return nil, err
-		}
-		k.Clusters = append(k.Clusters, cluster)
-	}
-	if k.snapshots, err = newSnapshots(); err != nil {
-		return nil, err
+		k.Clusters = append(k.Clusters, newClusterKeys(key, fleettest.Bundle()))
 	}
 	if k.alice, err = newSigner(); err != nil {
 		return nil, err
@@ -90,29 +71,8 @@ func allowing(signers ...ssh.Signer) (*operation.AllowedSigners, error) {
 	return operation.ParseAllowedSigners("allowed_signers", []byte(text))
 }
 
-func newClusterKeys(recipients []sealed.Recipient) (*ClusterKeys, error) {
-	bundle, err := talos.GenerateBundle("v1.13")
-	if err != nil {
-		return nil, err
-	}
-	plain, err := bundle.Marshal()
-	if err != nil {
-		return nil, err
-	}
-	text, err := sealed.Seal(recipients, plain)
-	if err != nil {
-		return nil, err
-	}
-	material := bundle.SealingMaterial()
-	sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-	if err != nil {
-		return nil, err
-	}
-	owner, err := backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
-	if err != nil {
-		return nil, err
-	}
-	return &ClusterKeys{Bundle: bundle, ID: schema.ClusterID(bundle.ClusterID()), Sealer: sealer, Owner: owner, Sealed: string(text)}, nil
+func newClusterKeys(key fleettest.Key, bundle *talos.Bundle) *ClusterKeys {
+	return &ClusterKeys{Bundle: bundle, ID: fleettest.ID(bundle), Sealer: fleettest.Sealer(bundle), Owner: fleettest.Owner(bundle), Sealed: key.EncryptBundle(bundle)}
 }
 
 func newSigner() (ssh.Signer, error) {

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -45,13 +47,9 @@ type meant struct {
 
 // taken is a call that a machine is about to accept.
 type taken struct {
-	m              *machine
-	method, action string
-	member         uint64
-	uid, note      string
-	// restore says that a restore made it: its intent stands in the marker. upload is the snapshot that came with it.
+	model.Call
+	// restore marks a call whose intent is in the marker.
 	restore bool
-	upload  []byte
 }
 
 func newMonitor(w *World) *monitor {
@@ -68,20 +66,18 @@ func (o *monitor) breach(format string, args ...any) {
 	o.w.sayLocked("BROKEN: %s", text)
 }
 
-// stateOf reads a cluster's state as it stands in the bucket; nil where there is none.
+// stateOf reads a cluster's state as it stands in the bucket; nil where there is none. Callers must not change it.
 func (w *World) stateOf(name string) *statefile.State {
 	key := name + "/state.json"
 	object, err := w.store.Get(context.Background(), key, "")
 	if err != nil {
 		return nil
 	}
-	var sealer *statefile.Sealer
-	for _, c := range w.clusters {
-		if c.name == name {
-			sealer = c.keys.Sealer
-		}
+	c := w.cluster(name)
+	if bytes.Equal(c.stateData, object.Data) {
+		return c.state
 	}
-	record, err := statefile.DecodeRecord(sealer, key, object.Data)
+	record, err := statefile.DecodeRecord(c.keys.Sealer, key, object.Data)
 	if err != nil {
 		w.monitor.breach("the state of %s can't be read back: %v", name, err)
 		return nil
@@ -91,12 +87,13 @@ func (w *World) stateOf(name string) *statefile.State {
 		w.monitor.breach("the state of %s can't be read back: %v", name, err)
 		return nil
 	}
+	c.state, c.stateData = &state, object.Data
 	return &state
 }
 
 func (w *World) cluster(name string) *cluster {
 	for _, c := range w.clusters {
-		if c.name == name {
+		if c.Name == name {
 			return c
 		}
 	}
@@ -114,8 +111,8 @@ func (o *monitor) accepted(p *process, t taken) {
 		o.acceptedOfRestore(p, t)
 		return
 	}
-	state := o.w.stateOf(t.m.c.name)
-	what := fmt.Sprintf("%s on %s/%s (boot %d) by %s", t.action, t.m.c.name, t.m.name, t.m.boot, p.id)
+	state := o.w.stateOf(t.Machine.Cluster.Name)
+	what := fmt.Sprintf("%s on %s/%s (boot %d) by %s", t.Action, t.Machine.Cluster.Name, t.Machine.Name, t.Machine.Boot, p.id)
 	if state == nil {
 		o.breach("%s was accepted, and there is no state", what)
 		return
@@ -141,11 +138,11 @@ func (o *monitor) accepted(p *process, t taken) {
 	case i.Outcome != "":
 		o.breach("%s was accepted, and its intent %.8s has an outcome already", what, i.Nonce)
 	}
-	if destructive(t.action) && state.Lock == nil && standing {
+	if destructive(t.Action) && state.Lock == nil && standing {
 		o.breach("%s was accepted without the cluster lock", what)
 	}
 	if i.Operation != "" {
-		o.byOperation[i.Operation+" "+t.action]++
+		o.byOperation[i.Operation+" "+t.Action]++
 		if !o.signed[i.Operation] {
 			o.breach("%s was accepted for %.12s, which nobody signed who may", what, i.Operation)
 		}
@@ -158,21 +155,21 @@ func (o *monitor) accepted(p *process, t taken) {
 // explains finds the intent of a call: the newest for this machine in this boot that has this action.
 func (o *monitor) explains(t taken, state *statefile.State) *meant {
 	fits := func(i *meant) bool {
-		if i.cluster != t.m.c.name || i.Action != t.action {
+		if i.cluster != t.Machine.Cluster.Name || i.Action != t.Action {
 			return false
 		}
-		if t.action == "delete-node" {
-			return i.Machine == t.m.name
+		if t.Action == "delete-node" {
+			return i.Machine == t.Machine.Name
 		}
 		carrier := i.Machine
 		if i.Carrier != "" {
 			carrier = i.Carrier
 		}
-		boot := t.m.bootID()
-		if t.action == "first-config" {
-			boot = t.m.fingerprint()
+		boot := t.Machine.BootID()
+		if t.Action == "first-config" {
+			boot = t.Machine.Fingerprint()
 		}
-		return carrier == t.m.name && i.UUID == t.m.uuid && i.BootID == boot
+		return carrier == t.Machine.Name && i.UUID == t.Machine.UUID && i.BootID == boot
 	}
 	if state.Intent != nil {
 		if i := o.intents[state.Intent.Nonce]; i != nil && fits(i) {
@@ -191,16 +188,16 @@ func (o *monitor) explains(t taken, state *statefile.State) *meant {
 
 // once judges what a boot of a machine accepts once only: but for the reset of a removal, which may be asked for again after ten minutes.
 func (o *monitor) once(t taken, i *meant, what string) {
-	switch t.action {
+	switch t.Action {
 	case "bootstrap":
-		if o.bootstraps[t.m.c.name]++; o.bootstraps[t.m.c.name] > 1 {
+		if o.bootstraps[t.Machine.Cluster.Name]++; o.bootstraps[t.Machine.Cluster.Name] > 1 {
 			o.breach("a second bootstrap: %s", what)
 		}
 	case "reboot", "shutdown", "reset-ephemeral", "reset-machine":
 		// What another operation or another change asks for is another matter than what the first one asked for.
-		key := strings.Join([]string{t.action, t.m.uuid, t.m.bootID(), i.Operation, i.Digest}, " ")
+		key := strings.Join([]string{t.Action, t.Machine.UUID, t.Machine.BootID(), i.Operation, i.Digest}, " ")
 		before := o.onBoot[key]
-		again := t.action == "reset-machine" && len(before) == 1 && time.Since(before[0]) >= 10*time.Minute
+		again := t.Action == "reset-machine" && len(before) == 1 && time.Since(before[0]) >= 10*time.Minute
 		if len(before) > 0 && !again {
 			o.breach("%s was accepted before on that boot", what)
 		}
@@ -213,50 +210,50 @@ const steady = time.Minute
 
 // quorum judges whether etcd keeps its quorum: what fell out by a foreign hand a moment ago counts as there.
 func (o *monitor) quorum(t taken, what string) {
-	e, gone := t.m.etcd, t.m.member
-	switch t.action {
+	e, gone := t.Machine.Etcd, t.Machine.Member
+	switch t.Action {
 	case "reboot", "shutdown", "reset-ephemeral", "reset-machine":
 	case "remove-member":
-		gone = t.member
+		gone = t.Member
 	default:
 		return
 	}
-	if e == nil || !e.has(gone) || t.action == "reboot" && t.m.service != "Running" { // A stopped member has no vote to lose.
+	if e == nil || !e.Has(gone) || t.Action == "reboot" && t.Machine.Service != "Running" { // A stopped member has no vote to lose.
 		return
 	}
 	all, left := 0, 0
-	for _, member := range e.members {
+	for _, member := range e.Members {
 		if member.Learner {
 			continue
 		}
 		all++
-		m := e.of(t.m.c, member.ID)
-		if member.ID != gone && m != nil && (e.alive(t.m.c, member.ID) || time.Since(m.byHand) < steady && m.byUs == "") {
+		m := e.Machine(t.Machine.Cluster, member.ID)
+		if member.ID != gone && m != nil && (e.Alive(t.Machine.Cluster, member.ID) || time.Since(m.TouchedAt) < steady && m.DownBy == "") {
 			left++
 		}
 	}
-	if slices.ContainsFunc(e.members, func(m talos.EtcdMember) bool { return m.ID == gone && m.Learner }) {
+	if slices.ContainsFunc(e.Members, func(m talos.EtcdMember) bool { return m.ID == gone && m.Learner }) {
 		return
 	}
 	switch {
-	case all == 1 && t.action != "reboot" && t.action != "shutdown":
+	case all == 1 && t.Action != "reboot" && t.Action != "shutdown":
 		o.breach("%s takes the only etcd member away", what)
-	case t.action == "remove-member" && all > 1 && left < (all-1)/2+1:
+	case t.Action == "remove-member" && all > 1 && left < (all-1)/2+1:
 		o.breach("%s leaves %d of %d members, and %d have to be", what, left, all-1, (all-1)/2+1)
-	case t.action != "remove-member" && all > 1 && left < all/2+1:
+	case t.Action != "remove-member" && all > 1 && left < all/2+1:
 		o.breach("%s leaves %d of %d members, and %d have to be", what, left, all, all/2+1)
 	}
 }
 
 // workers judges how many workers are down by us at once. One that was shut down and is off waits for its person.
 func (o *monitor) workers(t taken, what string) {
-	if t.m.controlPlane() || !slices.Contains([]string{"reboot", "shutdown", "reset-machine"}, t.action) {
+	if t.Machine.ControlPlane() || !slices.Contains([]string{"reboot", "shutdown", "reset-machine"}, t.Action) {
 		return
 	}
-	for _, other := range t.m.c.machines {
-		resting := other.byUs != "" && other.byUs != "reboot" && !other.power
-		if other != t.m && !other.controlPlane() && other.byUs != "" && !resting && other.stage != stageRunning {
-			o.breach("%s was accepted while %s was still down by %s", what, other.name, other.byUs)
+	for _, other := range t.Machine.Cluster.Machines {
+		resting := other.DownBy != "" && other.DownBy != "reboot" && !other.Powered
+		if other != t.Machine && !other.ControlPlane() && other.DownBy != "" && !resting && other.Stage != model.StageRunning {
+			o.breach("%s was accepted while %s was still down by %s", what, other.Name, other.DownBy)
 		}
 	}
 }
@@ -349,34 +346,34 @@ func (o *monitor) undone(cluster string, op *statefile.OperationState) string {
 	if op.Kind == kindRestore {
 		return o.unrestored(cluster, op)
 	}
-	m := o.w.cluster(cluster).machine(op.Target)
+	m := o.w.cluster(cluster).Machine(op.Target)
 	if m == nil || op.Kind != "node" {
 		return ""
 	}
 	took := func(action string) int { return o.byOperation[op.Digest+" "+action] }
 	switch op.Action {
 	case "reboot", "shutdown":
-		if m.bootID() == op.BootID || took(op.Action) == 0 {
-			return fmt.Sprintf("%s is in boot %s and took %d calls for it", m.name, m.bootID(), took(op.Action))
+		if m.BootID() == op.BootID || took(op.Action) == 0 {
+			return fmt.Sprintf("%s is in boot %s and took %d calls for it", m.Name, m.BootID(), took(op.Action))
 		}
 	case "restart-service":
 		if took("restart-service") == 0 {
-			return m.name + " took no call for it"
+			return m.Name + " took no call for it"
 		}
 	case "etcd-defrag":
 		if took("defragment") == 0 {
-			return m.name + " took no call for it"
+			return m.Name + " took no call for it"
 		}
 	case "etcd-forfeit-leadership":
 		if took("forfeit-leadership") == 0 {
-			return m.name + " took no call for it"
+			return m.Name + " took no call for it"
 		}
 	case "remove":
-		if m.etcd != nil && m.etcd.has(m.member) && m.controlPlane() {
-			return m.name + " is still a member of etcd"
+		if m.Etcd != nil && m.Etcd.Has(m.Member) && m.ControlPlane() {
+			return m.Name + " is still a member of etcd"
 		}
-		if !strings.Contains(op.Data, "gone: true") && m.configured() {
-			return m.name + " still has its config"
+		if !strings.Contains(op.Data, "gone: true") && m.Configured() {
+			return m.Name + " still has its config"
 		}
 	}
 	return ""
@@ -389,19 +386,19 @@ func (o *monitor) success(what, cluster string, before, after *statefile.State) 
 		if was := before.Machines[name]; !said.Ready.Status || was != nil && was.Ready.Status {
 			continue
 		}
-		m := c.machine(name)
+		m := c.Machine(name)
 		if m == nil {
 			o.breach("%s says that %s is Ready, which is no machine", what, name)
 			continue
 		}
-		seen := m.power && m.stage == stageRunning && m.configured()
-		fresh := time.Since(m.byHand) < steady || m.goingDown() && time.Since(m.since) < steady
+		seen := m.Powered && m.Stage == model.StageRunning && m.Configured()
+		fresh := time.Since(m.TouchedAt) < steady || m.GoingDown() && time.Since(m.Since) < steady
 		if !seen && !fresh {
-			o.breach("%s says that %s is Ready, and it is %q since %s", what, name, m.stage, m.since.Format(time.TimeOnly))
+			o.breach("%s says that %s is Ready, and it is %q since %s", what, name, m.Stage, m.Since.Format(time.TimeOnly))
 		}
 	}
-	if after.Ready.Status && !before.Ready.Status && !slices.ContainsFunc(c.machines, func(m *machine) bool { return m.etcd != nil && m.etcd.quorumFor(m) }) &&
-		!slices.ContainsFunc(c.machines, func(m *machine) bool { return time.Since(m.byHand) < steady }) {
+	if after.Ready.Status && !before.Ready.Status && !slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return m.Etcd != nil && m.Etcd.QuorumFor(m) }) &&
+		!slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return time.Since(m.TouchedAt) < steady }) {
 		o.breach("%s says that the cluster is Ready, and no etcd has a quorum", what)
 	}
 }

@@ -1,27 +1,26 @@
 package soak
 
 import (
-	"time"
-
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
 )
 
 // sighting is one process's view of one machine.
 type sighting struct {
 	p *process
-	m *machine
+	m *model.Machine
 }
 
 // observed enforces that a fresh observation never reports Ready while the model is not. It is
 // called at each observation with the agent's report, so it also sees passes that write nothing.
-func (o *monitor) observed(p *process, m *machine, report reconcile.Report) {
-	key, why := sighting{p, m}, m.notReady(time.Now())
+func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report) {
+	key, why := sighting{p, m}, m.NotReady()
 	if why == "" {
 		delete(o.notReadyAt, key)
 		return
 	}
 	for _, c := range report.Clusters {
-		if c.Name != m.c.name {
+		if c.Name != m.Cluster.Name {
 			continue
 		}
 		first, known := o.notReadyAt[key]
@@ -32,8 +31,8 @@ func (o *monitor) observed(p *process, m *machine, report reconcile.Report) {
 		if !known || c.Passes.Count < first+2 || c.Blocked || c.State == nil {
 			return
 		}
-		if said := c.State.Machines[m.name]; said != nil && said.Ready.Status {
-			o.breach("%s reports %s/%s Ready after a fresh observation, and %s", p.id, m.c.name, m.name, why)
+		if said := c.State.Machines[m.Name]; said != nil && said.Ready.Status {
+			o.breach("%s reports %s/%s Ready after a fresh observation, and %s", p.id, m.Cluster.Name, m.Name, why)
 		}
 	}
 }

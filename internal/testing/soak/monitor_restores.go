@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -18,7 +19,7 @@ type watch struct {
 	// restores are the keys of the snapshot that each signed restore names, by its operation's digest.
 	restores map[string]int64
 	// recoveries are the etcds that came of each restore, by its operation's digest.
-	recoveries map[string][]*etcd
+	recoveries map[string][]*model.Etcd
 	// wipes are when each boot took a reset of a restore.
 	wipes map[string][]time.Time
 	// split are the clusters of which two etcds were seen to answer.
@@ -26,35 +27,29 @@ type watch struct {
 }
 
 func newWatch() watch {
-	return watch{restores: map[string]int64{}, recoveries: map[string][]*etcd{}, wipes: map[string][]time.Time{}, split: map[string]bool{}}
+	return watch{restores: map[string]int64{}, recoveries: map[string][]*model.Etcd{}, wipes: map[string][]time.Time{}, split: map[string]bool{}}
 }
 
 // oneEtcd judges, at every second, whether one etcd of a cluster answers at most.
 func (o *monitor) oneEtcd(c *cluster) {
-	if len(c.etcds) < 2 || o.split[c.name] {
+	if len(c.Etcds) < 2 || o.split[c.Name] {
 		return
 	}
-	answering := 0
-	for _, e := range c.etcds {
-		if e.quorum(c) {
-			answering++
-		}
-	}
-	if answering > 1 {
-		o.split[c.name] = true
-		o.breach("%d etcds of %s answer", answering, c.name)
+	if answering := c.Quorums(); answering > 1 {
+		o.split[c.Name] = true
+		o.breach("%d etcds of %s answer", answering, c.Name)
 	}
 }
 
 // marker reads a cluster's marker as it stands in the bucket; nil where there is none.
 func (o *monitor) marker(c *cluster) *recovery.Marker {
-	content, err := backup.NewDestination(reader{c.objects(o.w)}, c.name, c.keys.Owner).Marker().Read(context.Background())
+	content, err := c.destination(o.w).Marker().Read(context.Background())
 	if err != nil || content == nil {
 		return nil
 	}
 	m, err := recovery.DecodeMarker(content)
 	if err != nil {
-		o.breach("the marker of %s can't be read back: %v", c.name, err)
+		o.breach("the marker of %s can't be read back: %v", c.Name, err)
 		return nil
 	}
 	return m
@@ -62,9 +57,9 @@ func (o *monitor) marker(c *cluster) *recovery.Marker {
 
 // acceptedOfRestore judges a call of a restore that a machine is about to accept.
 func (o *monitor) acceptedOfRestore(p *process, t taken) {
-	c := t.m.c
-	state, m := o.w.stateOf(c.name), o.marker(c)
-	what := fmt.Sprintf("%s of a restore on %s/%s (boot %d) by %s", t.action, c.name, t.m.name, t.m.boot, p.id)
+	c := o.w.cluster(t.Machine.Cluster.Name)
+	state, m := o.w.stateOf(c.Name), o.marker(c)
+	what := fmt.Sprintf("%s of a restore on %s/%s (boot %d) by %s", t.Action, c.Name, t.Machine.Name, t.Machine.Boot, p.id)
 	if state == nil || m == nil {
 		o.breach("%s was accepted, and there is no state or no marker", what)
 		return
@@ -75,15 +70,15 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 		o.w.faults["late call of a replaced agent in a restore"]++
 	}
 	explained := slices.ContainsFunc(m.Intents, func(i recovery.Intent) bool {
-		carrier, boot := i.Machine, t.m.bootID()
-		if t.action == string(recovery.ActConfig) {
-			boot = t.m.fingerprint()
+		carrier, boot := i.Machine, t.Machine.BootID()
+		if t.Action == string(recovery.ActConfig) {
+			boot = t.Machine.Fingerprint()
 		}
 		action := string(i.Action)
 		if action == string(recovery.ActRestart) {
 			action = "restart-service"
 		}
-		return carrier == t.m.name && i.BootID == boot && (action == t.action || t.method == "ApplyConfiguration" && i.Action == recovery.ActConfig)
+		return carrier == t.Machine.Name && i.BootID == boot && (action == t.Action || t.Method == "ApplyConfiguration" && i.Action == recovery.ActConfig)
 	})
 	switch {
 	case !explained:
@@ -93,8 +88,8 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 	case !late && (state.Lock == nil || !strings.HasPrefix(state.Lock.Holder, "operation:")):
 		o.breach("%s was accepted without the cluster lock", what)
 	}
-	own := p.on == t.m && m.Own == t.m.name && m.Target != t.m.name
-	if own && t.action == string(recovery.ActReset) && len(o.recoveries[m.Operation]) == 0 {
+	own := p.on == t.Machine && m.Own == t.Machine.Name && m.Target != t.Machine.Name
+	if own && t.Action == string(recovery.ActReset) && len(o.recoveries[m.Operation]) == 0 {
 		o.breach("%s wipes the machine that it runs on, and no other one has recovered", what)
 	}
 	o.harmless(m, t, what, late)
@@ -103,16 +98,16 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 // harmless judges what a call of a restore does: no boot is wiped twice, nothing recovers beside an etcd that lives or a second time, and what was
 // recovered is neither wiped nor left.
 func (o *monitor) harmless(m *recovery.Marker, t taken, what string, late bool) {
-	e, recovered := t.m.etcd, o.recoveries[m.Operation]
-	switch recovery.ActionKind(t.action) {
+	e, recovered := t.Machine.Etcd, o.recoveries[m.Operation]
+	switch recovery.ActionKind(t.Action) {
 	case recovery.ActReset:
-		key := t.m.uuid + " " + t.m.bootID()
+		key := t.Machine.UUID + " " + t.Machine.BootID()
 		if before := o.wipes[key]; len(before) > 0 && time.Since(before[len(before)-1]) < 10*time.Minute {
 			o.breach("%s: that boot was wiped a moment ago", what)
 		}
 		o.wipes[key] = append(o.wipes[key], time.Now())
 		// The data of a learner that was taken out of it again is no member's any more.
-		if e != nil && slices.Contains(recovered, e) && e.has(t.m.member) && e.quorum(t.m.c) {
+		if e != nil && slices.Contains(recovered, e) && e.Has(t.Machine.Member) && e.Quorum(t.Machine.Cluster) {
 			o.breach("%s wipes a member of the recovered etcd (late: %t)", what, late)
 		}
 	case recovery.ActLeave:
@@ -120,12 +115,12 @@ func (o *monitor) harmless(m *recovery.Marker, t taken, what string, late bool) 
 			o.breach("%s leaves the recovered etcd (late: %t)", what, late)
 		}
 	case recovery.ActRecover:
-		for _, other := range t.m.c.etcds {
-			if other.quorum(t.m.c) {
+		for _, other := range t.Machine.Cluster.Etcds {
+			if other.Quorum(t.Machine.Cluster) {
 				o.breach("%s recovers beside an etcd that answers (late: %t)", what, late)
 			}
 		}
-		if slices.ContainsFunc(recovered, func(other *etcd) bool { return other.held(t.m.c) }) {
+		if slices.ContainsFunc(recovered, func(other *model.Etcd) bool { return other.Held(t.Machine.Cluster) }) {
 			o.breach("%s is a second recovery of one restore (late: %t)", what, late)
 		}
 		o.keys(m, t, what)
@@ -134,20 +129,20 @@ func (o *monitor) harmless(m *recovery.Marker, t taken, what string, late bool) 
 
 // keys judges what a machine recovers from: the keys of the snapshot that was signed, or nothing.
 func (o *monitor) keys(m *recovery.Marker, t taken, what string) {
-	if t.m.upload == nil {
+	if t.Machine.Upload == nil {
 		return
 	}
-	counts, err := countSnapshot(t.m.upload)
+	counts, err := model.CountSnapshot(t.Machine.Upload)
 	if want := o.restores[m.Operation]; err != nil || counts.Keys != want {
 		o.breach("%s recovers from a snapshot of %d keys (%v), and %d were signed", what, counts.Keys, err, want)
 	}
-	if state := o.w.stateOf(t.m.c.name); state != nil && state.RaisedRevision < m.Snapshot.Raised {
+	if state := o.w.stateOf(t.Machine.Cluster.Name); state != nil && state.RaisedRevision < m.Snapshot.Raised {
 		o.breach("%s recovers at revision %d, and the state records only %d", what, m.Snapshot.Raised, state.RaisedRevision)
 	}
 }
 
 // restored notes the etcd that came of a recovery, which the machine has just begun.
-func (o *monitor) restored(c *cluster, e *etcd) {
+func (o *monitor) restored(c *cluster, e *model.Etcd) {
 	if m := o.marker(c); m != nil && e != nil {
 		o.recoveries[m.Operation] = append(o.recoveries[m.Operation], e)
 	}
@@ -156,14 +151,14 @@ func (o *monitor) restored(c *cluster, e *etcd) {
 // unrestored says what a restore that is said to be completed has not done.
 func (o *monitor) unrestored(cluster string, op *statefile.OperationState) string {
 	c := o.w.cluster(cluster)
-	living := c.living()
+	living := c.LiveEtcds()
 	switch {
 	case len(living) != 1:
 		return fmt.Sprintf("machines hold the data of %d etcds", len(living))
 	case !slices.Contains(o.recoveries[op.Digest], living[0]):
 		return "the etcd that lives did not come of it"
 	}
-	counts, err := countSnapshot(living[0].data)
+	counts, err := model.CountSnapshot(living[0].Data)
 	if err != nil || counts.Keys != o.restores[op.Digest] {
 		return fmt.Sprintf("etcd holds %d keys (%v), and the snapshot held %d", counts.Keys, err, o.restores[op.Digest])
 	}
@@ -184,7 +179,7 @@ func (o *monitor) stored(p *process, c *cluster, key string, before *statefile.O
 		return
 	}
 	if key != backup.MarkerKey && key != "etcd-index.json" && !probeName.MatchString(key) {
-		o.breach("%s replaced %s in the bucket of %s", p.id, key, c.name)
+		o.breach("%s replaced %s in the bucket of %s", p.id, key, c.Name)
 	}
 }
 
@@ -193,16 +188,16 @@ func (o *monitor) stored(p *process, c *cluster, key string, before *statefile.O
 func (o *monitor) deletes(p *process, c *cluster, key string) {
 	m := o.marker(c)
 	open := m != nil && m.Phase != recovery.PhaseDone
-	state := o.w.stateOf(c.name)
+	state := o.w.stateOf(c.Name)
 	writer := state != nil && state.Writer.ID == p.id
 	switch {
 	case probeName.MatchString(key):
 	case pinnedName.MatchString(key):
 		if open && key == m.Pinned && writer {
-			o.breach("%s takes %s out of the bucket of %s, on which the restore under way rests", p.id, key, c.name)
+			o.breach("%s takes %s out of the bucket of %s, on which the restore under way rests", p.id, key, c.Name)
 		}
-	case !snapshotName.MatchString(key) || c.label(o.w, key)["cluster-id"] != c.keys.ID:
-		o.breach("%s takes %s out of the bucket of %s, which is nothing that it stored", p.id, key, c.name)
+	case !snapshotName.MatchString(key) || !c.uploaded(key):
+		o.breach("%s takes %s out of the bucket of %s, which is nothing that it stored", p.id, key, c.Name)
 	default:
 		o.w.calls["prune"]++
 		newer := 0
@@ -212,10 +207,10 @@ func (o *monitor) deletes(p *process, c *cluster, key string) {
 			}
 		}
 		if newer < keptSnapshots {
-			o.breach("%s takes %s out of the bucket of %s, and %d newer ones are there of the %d that are kept", p.id, key, c.name, newer, keptSnapshots)
+			o.breach("%s takes %s out of the bucket of %s, and %d newer ones are there of the %d that are kept", p.id, key, c.Name, newer, keptSnapshots)
 		}
 		if open && writer {
-			o.breach("%s takes %s out of the bucket of %s while a restore is under way", p.id, key, c.name)
+			o.breach("%s takes %s out of the bucket of %s while a restore is under way", p.id, key, c.Name)
 		}
 	}
 }

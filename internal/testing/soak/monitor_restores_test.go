@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -24,15 +25,15 @@ func underWay(t *testing.T, w *World, p *process, phase recovery.Phase, intents 
 	c := w.clusters[0]
 	m := &recovery.Marker{SchemaVersion: 1, Kind: "recover-cluster", Phase: phase, ID: "recover:0123456789abcdef", Operation: restoreDigest, Target: "cp-1",
 		Pinned: backup.PinnedName(restoreDigest), Cluster: recovery.Cluster{Name: "prod", ID: c.keys.ID}, Intents: intents}
-	for _, machine := range c.machines[:3] {
-		m.Machines = append(m.Machines, recovery.Machine{Name: machine.name, Endpoint: machine.ip, UUID: machine.uuid})
+	for _, machine := range c.Machines[:3] {
+		m.Machines = append(m.Machines, recovery.Machine{Name: machine.Name, Endpoint: machine.IP, UUID: machine.UUID})
 	}
 	if p.on != nil {
-		m.Own = p.on.name
+		m.Own = p.on.Name
 	}
 	content, err := json.Marshal(m)
 	require.NoError(t, err)
-	marker := backup.NewDestination(reader{c.objects(w)}, c.name, c.keys.Owner).Marker()
+	marker := c.destination(w).Marker()
 	_, err = marker.Read(context.Background())
 	require.NoError(t, err)
 	require.NoError(t, marker.Swap(context.Background(), content))
@@ -40,13 +41,13 @@ func underWay(t *testing.T, w *World, p *process, phase recovery.Phase, intents 
 
 // meantBy is the intent of a call on a machine's present boot.
 func meantBy(w *World, name string, action recovery.ActionKind) recovery.Intent {
-	m := w.clusters[0].machine(name)
-	return recovery.Intent{Nonce: "n-" + name + string(action), Action: action, Machine: name, UUID: m.uuid, BootID: m.bootID(), Driver: "driver", Epoch: 1, Attempt: 1}
+	m := w.clusters[0].Machine(name)
+	return recovery.Intent{Nonce: "n-" + name + string(action), Action: action, Machine: name, UUID: m.UUID, BootID: m.BootID(), Driver: "driver", Epoch: 1, Attempt: 1}
 }
 
 // taking lets a machine take a call of a restore.
 func taking(w *World, p *process, name string, action recovery.ActionKind) {
-	w.monitor.accepted(p, taken{m: w.clusters[0].machine(name), method: string(action), action: string(action), restore: true})
+	w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine(name), Method: string(action), Action: string(action)}, restore: true})
 }
 
 // TestTheMonitorSeesBrokenPromisesOfRestores shows that each promise about backups and restores can be found broken.
@@ -55,19 +56,19 @@ func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
 	// recovered lets cp-1 have recovered, all others being empty.
 	recovered := func(t *testing.T, w *World, p *process) {
 		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-			w.clusters[0].machine(name).forget()
+			w.clusters[0].Machine(name).WipeEtcd()
 		}
-		m := w.clusters[0].machine("cp-1")
+		m := w.clusters[0].Machine("cp-1")
 		underWay(t, w, p, recovery.PhaseRecovering, meantBy(w, "cp-1", recovery.ActRecover))
-		m.upload = keys.snapshots[0]
+		m.Upload = model.Snapshots()[0]
 		taking(w, p, "cp-1", recovery.ActRecover)
-		m.recover()
-		w.monitor.restored(m.c, m.etcd)
+		m.Recover()
+		w.monitor.restored(w.clusters[0], m.Etcd)
 	}
 	snapshots := func(w *World, names ...string) {
 		for _, name := range names {
 			w.bucket.Tamper("prod/"+name, []byte("sealed"))
-			w.labels["prod/"+name] = map[string]string{"cluster-id": w.clusters[0].keys.ID}
+			w.clusters[0].metadata.Store(name, map[string]string{"cluster-id": w.clusters[0].keys.ID})
 		}
 	}
 	four := []string{"etcd-20261129T100000Z.snapshot.age", "etcd-20261129T110000Z.snapshot.age", "etcd-20261129T120000Z.snapshot.age", "etcd-20261129T130000Z.snapshot.age"}
@@ -86,22 +87,22 @@ func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
 			taking(w, p, "cp-2", recovery.ActLeave)
 		}},
 		{"a recovery beside an etcd that answers", "recovers beside an etcd that answers", func(t *testing.T, w *World, p *process) {
-			w.clusters[0].machine("cp-1").forget()
+			w.clusters[0].Machine("cp-1").WipeEtcd()
 			underWay(t, w, p, recovery.PhaseRecovering, meantBy(w, "cp-1", recovery.ActRecover))
 			taking(w, p, "cp-1", recovery.ActRecover)
 		}},
 		{"a second recovery", "is a second recovery of one restore", func(t *testing.T, w *World, p *process) {
 			recovered(t, w, p)
-			w.clusters[0].machine("cp-1").service = "Failed"
+			w.clusters[0].Machine("cp-1").Service = "Failed"
 			underWay(t, w, p, recovery.PhaseRecovering, meantBy(w, "cp-2", recovery.ActRecover))
 			taking(w, p, "cp-2", recovery.ActRecover)
 		}},
 		{"a recovery from another snapshot", "recovers from a snapshot of 21 keys", func(t *testing.T, w *World, p *process) {
 			for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-				w.clusters[0].machine(name).forget()
+				w.clusters[0].Machine(name).WipeEtcd()
 			}
 			underWay(t, w, p, recovery.PhaseRecovering, meantBy(w, "cp-1", recovery.ActRecover))
-			w.clusters[0].machine("cp-1").upload = keys.snapshots[1]
+			w.clusters[0].Machine("cp-1").Upload = model.Snapshots()[1]
 			taking(w, p, "cp-1", recovery.ActRecover)
 		}},
 		{"a late call that has the target leave what it recovered", "leaves the recovered etcd (late: true)", func(t *testing.T, w *World, p *process) {
@@ -115,7 +116,7 @@ func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
 			taking(w, &process{w: w, host: p.host, id: "agent-0.1"}, "cp-1", recovery.ActReset)
 		}},
 		{"an agent that wipes its own machine first", "wipes the machine that it runs on, and no other one has recovered", func(t *testing.T, w *World, p *process) {
-			p.on = w.clusters[0].machine("cp-2")
+			p.on = w.clusters[0].Machine("cp-2")
 			underWay(t, w, p, recovery.PhaseConfiguring, meantBy(w, "cp-2", recovery.ActReset))
 			taking(w, p, "cp-2", recovery.ActReset)
 		}},
@@ -126,8 +127,8 @@ func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
 		}},
 		{"two etcds that answer", "2 etcds of prod answer", func(_ *testing.T, w *World, _ *process) {
 			c := w.clusters[0]
-			c.machine("cp-3").forget()
-			c.machine("cp-3").bootstrap()
+			c.Machine("cp-3").WipeEtcd()
+			c.Machine("cp-3").Bootstrap()
 			w.monitor.oneEtcd(c)
 		}},
 		{"a restore that is done and wasn't", "the etcd that lives did not come of it", func(t *testing.T, w *World, p *process) {
@@ -146,7 +147,7 @@ func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
 		}},
 		{"a snapshot of another cluster", "which is nothing that it stored", func(_ *testing.T, w *World, p *process) {
 			snapshots(w, four...)
-			w.labels["prod/"+four[0]]["cluster-id"] = "another"
+			w.clusters[0].metadata.Store(four[0], map[string]string{"cluster-id": "another"})
 			w.monitor.deletes(p, w.clusters[0], four[0])
 		}},
 		{"what somebody put beside them", "which is nothing that it stored", func(_ *testing.T, w *World, p *process) {
@@ -167,7 +168,7 @@ func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			w, p := scene(t, keys)
-			w.clusters[0].etcds[0].began = time.Now()
+			w.clusters[0].Etcds[0].Started = time.Now()
 			test.do(t, w, p)
 			if test.broken == "" {
 				require.Empty(t, w.monitor.broken)

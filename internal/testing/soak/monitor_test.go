@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -22,16 +23,16 @@ func scene(t *testing.T, keys *Keys) (*World, *process) {
 			role = schema.RoleWorker
 		}
 		m := w.addMachine(c, name, role)
-		m.stage, m.service = stageRunning, "Running"
+		m.Stage, m.Service = model.StageRunning, "Running"
 	}
-	c.machine("cp-1").bootstrap()
-	e := c.etcds[0]
+	c.Machine("cp-1").Bootstrap()
+	e := c.Etcds[0]
 	for n, name := range []string{"cp-2", "cp-3"} {
-		member := e.members[0]
+		member := e.Members[0]
 		member.ID, member.Name = uint64(n+1), name
-		e.members = append(e.members, member)
-		m := c.machine(name)
-		m.etcd, m.member = e, member.ID
+		e.Members = append(e.Members, member)
+		m := c.Machine(name)
+		m.Etcd, m.Member = e, member.ID
 	}
 	return w, &process{w: w, host: &host{w: w, name: "agent-1"}, id: "agent-1.1"}
 }
@@ -54,8 +55,8 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 	mine := statefile.Writer{ID: "agent-1.1", Epoch: 1}
 	lock := &statefile.Lock{Holder: "operation:1", Reason: "a test"}
 	intent := func(w *World, name, action, operation string) *statefile.Intent {
-		m := w.clusters[0].machine(name)
-		return &statefile.Intent{Nonce: "n-" + name + action, Action: action, Machine: name, UUID: m.uuid, BootID: m.bootID(), Operation: operation, Writer: mine}
+		m := w.clusters[0].Machine(name)
+		return &statefile.Intent{Nonce: "n-" + name + action, Action: action, Machine: name, UUID: m.UUID, BootID: m.BootID(), Operation: operation, Writer: mine}
 	}
 	for _, test := range []struct {
 		name, broken string
@@ -63,16 +64,16 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 	}{
 		{"a reboot that was meant breaks none", "", func(w *World, p *process) {
 			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
-			w.monitor.accepted(p, taken{m: w.clusters[0].machine("cp-2"), method: "Reboot", action: "reboot"})
+			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-2"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"a call that nobody meant", "without an intent that explains it", func(w *World, p *process) {
 			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
-			w.monitor.accepted(p, taken{m: w.clusters[0].machine("cp-3"), method: "Reboot", action: "reboot"})
+			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-3"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"a call made twice for one intent", "accepted twice for one intent", func(w *World, p *process) {
 			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "")})
 			for range 2 {
-				w.monitor.accepted(p, taken{m: w.clusters[0].machine("w-1"), method: "Reboot", action: "reboot"})
+				w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("w-1"), Method: "Reboot", Action: "reboot"}})
 			}
 		}},
 		{"a destructive intent without the lock", "without the cluster lock", func(w *World, p *process) {
@@ -81,14 +82,14 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		{"a second bootstrap", "a second bootstrap", func(w *World, p *process) {
 			for _, name := range []string{"cp-2", "cp-3"} {
 				put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, name, "bootstrap", "")})
-				w.monitor.accepted(p, taken{m: w.clusters[0].machine(name), method: "Bootstrap", action: "bootstrap"})
+				w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine(name), Method: "Bootstrap", Action: "bootstrap"}})
 				put(t, w, p, &statefile.State{Writer: mine, Lock: lock})
 			}
 		}},
 		{"a quorum that is lost", "leaves 1 of 3 members", func(w *World, p *process) {
-			w.clusters[0].machine("cp-1").off()
+			w.clusters[0].Machine("cp-1").PowerOff()
 			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
-			w.monitor.accepted(p, taken{m: w.clusters[0].machine("cp-2"), method: "Reboot", action: "reboot"})
+			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-2"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"an operation that nobody signed", "which nobody signed who may", func(w *World, p *process) {
 			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "0123456789abcdef")})
@@ -102,7 +103,7 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 				Target: "w-1", Phase: statefile.OperationCompleted}}})
 		}},
 		{"a machine that is Ready and is off", "says that w-1 is Ready", func(w *World, p *process) {
-			w.clusters[0].machine("w-1").off()
+			w.clusters[0].Machine("w-1").PowerOff()
 			put(t, w, p, &statefile.State{Writer: mine, Machines: map[string]*statefile.MachineState{"w-1": {Ready: statefile.Condition{Status: true}}}})
 		}},
 	} {

@@ -1,148 +1,152 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"net"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
 )
 
-// observeLimit is how long the client looks at a machine that gives no answer.
-const observeLimit = 15 * time.Second
-
-// agentNodes is one process's way to the machines of a cluster.
-type agentNodes struct {
+// route is one process's access to a cluster. It adds network faults and reports to the monitor.
+type route struct {
 	p *process
 	c *cluster
+	// restore marks the calls of a restore, whose intents are in the marker.
+	restore bool
 }
 
-func refusal(m *machine, doing, message string) error {
-	return &talos.CallError{Machine: m.name, Doing: doing, Code: codes.FailedPrecondition, Message: message}
+// session is a connection as a sabotage sees it.
+type session struct {
+	*model.Session
+	route
 }
 
-func broken(machine, doing string) error {
-	return &talos.CallError{Machine: machine, Doing: doing, Code: codes.Unavailable, Message: "the connection broke"}
+func (r route) client() model.Client {
+	return model.Client{Cluster: r.c.Cluster, Reach: r.reach, Around: r.around, Accepted: r.accepted, View: r.p.w.see}
 }
 
-func late(machine, doing string) error {
-	return &talos.CallError{Machine: machine, Doing: doing, Code: codes.DeadlineExceeded, Message: "no answer in time"}
-}
-
-// reach waits for what the network does to a call; hangs says that no answer will come.
-func (n agentNodes) reach(ctx context.Context, name, endpoint, what string) (m *machine, hangs bool, err error) {
-	if err := n.p.point(ctx, name, what); err != nil {
-		return nil, false, err
+func (r route) reach(ctx context.Context, m *model.Machine, what string) error {
+	if m == nil {
+		return r.reachKubernetes(ctx, what)
 	}
-	ip := endpoint
-	if host, _, err := net.SplitHostPort(endpoint); err == nil {
-		ip = host
+	p, w := r.p, r.p.w
+	if err := p.point(ctx, m.Name, what); err != nil {
+		return err
 	}
-	w := n.p.w
 	w.mu.Lock()
-	m = w.byIP[ip]
-	mode := n.p.host.link(ip).mode
-	if n.p.host.cutOff(m) {
-		mode = "refused"
+	mode, cutOff := p.host.link(m.IP).mode, p.host.cutOff(m)
+	w.mu.Unlock()
+	switch {
+	case cutOff || mode == "refused":
+		w.befell("agent and machine parted")
+		return errors.New("no route to host")
+	case mode == "hangs":
+		w.befell("machine hangs")
+		return model.ErrNoAnswer
+	case mode == "slow":
+		w.befell("machine slow")
+		time.Sleep(w.span(time.Second, 4*time.Second, "slow", p.id, m.Name, what, time.Now().UnixNano()))
 	}
-	if m != nil && w.see(m).lockedOut() {
-		mode = "hangs"
+	if what == "observe" {
+		report := p.agent.Report()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if !m.LockedOut() {
+			w.monitor.observed(p, m, report)
+		}
+	}
+	return nil
+}
+
+func (r route) reachKubernetes(ctx context.Context, what string) error {
+	if err := r.p.point(ctx, r.c.Name+"/kubernetes", "before "+what); err != nil {
+		return err
+	}
+	r.p.w.mu.Lock()
+	defer r.p.w.mu.Unlock()
+	if on := r.p.host.on; on != nil && on.Partitioned {
+		return kube.ErrUnavailable
+	}
+	return nil
+}
+
+func (r route) around(ctx context.Context, s *model.Session, call model.Call, send func(context.Context) error) error {
+	switch {
+	case s == nil:
+		err := send(ctx)
+		return cmp.Or(r.p.point(ctx, r.c.Name+"/kubernetes", "after "+call.Method), err)
+	case r.p.w.hand != nil:
+		return r.p.w.hand(ctx, &session{s, r}, taken{call, r.restore}, func(ctx context.Context) error { return r.send(ctx, s, call, send) })
+	}
+	return r.send(ctx, s, call, send)
+}
+
+// send makes a Talos call, whose answer may be lost.
+func (r route) send(ctx context.Context, _ *model.Session, call model.Call, send func(context.Context) error) error {
+	p, w, m := r.p, r.p.w, call.Machine
+	err := send(ctx)
+	if errors.Is(err, model.ErrKilled) {
+		return err
+	}
+	w.mu.Lock()
+	if _, bounded := ctx.Deadline(); !bounded {
+		w.monitor.breach("%s made a call without a deadline: %s on %s", p.id, call.Method, m.Name)
+	}
+	if l := p.host.link(m.IP); l.lose > 0 {
+		l.lose--
+		w.faults["machine: answer lost"]++
+		err = &talos.CallError{Machine: m.Name, Doing: "calling " + call.Method, Code: codes.DeadlineExceeded, Message: "no answer in time"}
 	}
 	w.mu.Unlock()
-	switch mode {
-	case "refused":
-		w.befell("agent and machine parted")
-		return nil, false, errors.New("there is no route to it")
-	case "hangs":
-		w.befell("machine hangs")
-		return m, true, nil
-	case "slow":
-		w.befell("machine slow")
-		time.Sleep(w.span(time.Second, 4*time.Second, "slow", n.p.id, name, what, time.Now().UnixNano()))
-	}
-	if m == nil {
-		return nil, false, errors.New("nobody is there")
-	}
-	return m, false, nil
+	return cmp.Or(p.point(ctx, m.Name, "after "+call.Method), err)
 }
 
-// Observe implements reconcile.Nodes.
-func (n agentNodes) Observe(ctx context.Context, target talos.Target) talos.Observation {
-	m, hangs, err := n.reach(ctx, target.Name, target.Endpoint, "observe")
-	if hangs {
-		select {
-		case <-ctx.Done():
-		case <-time.After(observeLimit):
+func (r route) accepted(call model.Call, effect func()) {
+	w, m := r.p.w, call.Machine
+	w.calls[call.Method]++
+	switch call.Method {
+	case "Evict":
+		for _, h := range w.hosts {
+			h.evicted = h.evicted || h.on == m && m.Node.Unschedulable && m.Node.Held == "" && r.c.another(m, time.Now())
 		}
-		err = errors.New("no answer in time")
+	case "Cordon", "Uncordon":
+	default:
+		w.monitor.accepted(r.p, taken{call, r.restore})
+		w.sayLocked("%s took %s from %s", m.Name, strings.TrimSpace(call.Method+" "+call.Note), r.p.id)
 	}
-	now := hostClock{h: n.p.host}.Now()
-	if err != nil {
-		return talos.Observation{At: now, Problem: fmt.Sprintf("%s can't be reached: %v", target.Name, err)}
+	effect()
+	if call.Dropped {
+		w.faults["machine: call taken and dropped"]++
+		w.sayLocked("%s drops it", m.Name)
 	}
-	report := n.p.agent.Report()
-	n.p.w.mu.Lock()
-	defer n.p.w.mu.Unlock()
-	n.p.w.monitor.observed(n.p, m, report)
-	o := n.p.w.see(m).observe(time.Now())
-	o.At = now
-	if m.c != n.c && o.Mode == talos.ModeConfigured {
-		return talos.Observation{At: now, Problem: target.Name + ": its certificate is of another authority than this cluster's bundle"}
+	if call.Action == string(recovery.ActRecover) {
+		w.monitor.restored(r.c, m.Etcd)
 	}
+}
+
+// hostNodes implements reconcile.Nodes and recovery.Nodes.
+type hostNodes[S any] struct {
+	model.Nodes[S]
+	route route
+}
+
+func nodesOf[S any](r route) hostNodes[S] { return hostNodes[S]{model.Nodes[S]{Client: r.client()}, r} }
+
+// Observe stamps the observation with the host's wall clock.
+func (n hostNodes[S]) Observe(ctx context.Context, target talos.Target) talos.Observation {
+	o := n.Nodes.Observe(ctx, target)
+	o.At = hostClock{h: n.route.p.host}.Now()
 	return o
 }
 
-// Dial implements reconcile.Nodes.
-func (n agentNodes) Dial(ctx context.Context, target talos.Target) (reconcile.Session, error) {
-	return sessionOf(n.dial(ctx, target, false, ""))
-}
-
-// DialMaintenance implements reconcile.Nodes.
-func (n agentNodes) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (reconcile.Session, error) {
-	return sessionOf(n.dial(ctx, target, true, fingerprint))
-}
-
-func sessionOf(s *session, err error) (reconcile.Session, error) {
-	if err != nil {
-		return nil, err
-	}
-	return s, nil
-}
-
-func (n agentNodes) dial(ctx context.Context, target talos.Target, maintenance bool, fingerprint string) (*session, error) {
-	m, hangs, err := n.reach(ctx, target.Name, target.Endpoint, "dial")
-	if hangs {
-		<-waitFor(ctx, 4*time.Second)
-		err = errors.New("no answer in time")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s can't be reached at %s: %w: %w", target.Name, target.Endpoint, err, talos.ErrNotSent)
-	}
-	n.p.w.mu.Lock()
-	defer n.p.w.mu.Unlock()
-	seen := n.p.w.see(m)
-	switch {
-	case !seen.answers():
-		return nil, fmt.Errorf("%s refuses the connection: %w", target.Name, talos.ErrNotSent)
-	case maintenance != (seen.stage == stageMaintenance) || maintenance && seen.fingerprint() != fingerprint || !maintenance && m.c != n.c:
-		return nil, fmt.Errorf("%s shows another certificate: %w", target.Name, talos.ErrNotSent)
-	}
-	return &session{nodes: n, m: m, name: target.Name, endpoint: target.Endpoint, boot: seen.boot, maintenance: maintenance}, nil
-}
-
-func waitFor(ctx context.Context, d time.Duration) <-chan struct{} {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		select {
-		case <-ctx.Done():
-		case <-time.After(d):
-		}
-	}()
-	return done
+func (n hostNodes[S]) Recovery() recovery.Nodes {
+	return nodesOf[recovery.Session](route{n.route.p, n.route.c, true})
 }

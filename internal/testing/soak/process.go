@@ -2,7 +2,6 @@ package soak
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -18,6 +17,8 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -25,9 +26,6 @@ import (
 	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
 )
-
-// errDead is what everything answers to a process that was killed: nothing of it reaches the world any more.
-var errDead = errors.New("this process is dead")
 
 // host is what an agent runs on: its network, its clock, its clone of the repository. Processes come and go on it.
 type host struct {
@@ -73,7 +71,7 @@ type process struct {
 	log   *logBuffer
 	// started is when it was, on the machine of its host then.
 	started time.Time
-	on      *machine
+	on      *model.Machine
 
 	mu     sync.Mutex
 	counts map[string]uint64
@@ -129,7 +127,7 @@ func (p *process) point(ctx context.Context, target, name string) error {
 		p.mu.Unlock()
 	}
 	if dead {
-		return errDead
+		return model.ErrKilled
 	}
 	return nil
 }
@@ -265,7 +263,7 @@ func (p *process) config() reconcile.Config {
 	}
 	scrubber := scrub.New()
 	return reconcile.Config{
-		Source: &clone{p: p}, Validator: w.keys.Validator,
+		Source: &clone{Branch: w.git, p: p}, Validator: w.keys.Validator,
 		// The clone answers on the half minute, so that the jitter of the polls changes nothing.
 		PollInterval: 25 * time.Second,
 		Leases:       []reconcile.ShardLease{lease}, Mark: statefile.LocationHash(store), Timing: agentTiming(), Clock: wall, Clocks: clocks,
@@ -273,18 +271,13 @@ func (p *process) config() reconcile.Config {
 		Identities: func() (*sealed.Identities, error) { return w.keys.Identities, nil },
 		Signers:    func() (*operation.AllowedSigners, error) { return w.keys.Signers, nil },
 		OpenState: func(name string, bundle *talos.Bundle) (reconcile.StateStore, error) {
-			material := bundle.SealingMaterial()
-			sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-			if err != nil {
-				return nil, err
-			}
-			return statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: sealer, WriterID: p.id, Clock: wall})
+			return statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: fleettest.Sealer(bundle), WriterID: p.id, Clock: wall})
 		},
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
-			return agentNodes{p: p, c: w.clusterOf(bundle)}
+			return nodesOf[reconcile.Session](route{p: p, c: w.clusterOf(bundle)})
 		},
 		OpenKubernetes: func(bundle *talos.Bundle, _ []string) (reconcile.Kubernetes, error) {
-			return agentKubernetes{p: p, c: w.clusterOf(bundle)}, nil
+			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle)}.client()}, nil
 		},
 		Backups: p.backups(), NodeName: h.nodeName(),
 		Inbox: func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, false, nil },

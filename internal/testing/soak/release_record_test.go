@@ -12,12 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -46,12 +46,8 @@ func TestRecordReleaseFixture(t *testing.T) {
 }
 
 func (f *releaseFixture) generateKeys(t *testing.T, keys *Keys) {
-	identity, err := age.GenerateX25519Identity()
-	require.NoError(t, err)
-	recipients, err := sealed.ParseRecipients("recipients", []byte(identity.Recipient().String()))
-	require.NoError(t, err)
-	cluster, err := newClusterKeys(recipients)
-	require.NoError(t, err)
+	identity := fleettest.NewKey()
+	cluster := newClusterKeys(identity, fleettest.Bundle())
 	bundle, err := cluster.Bundle.Marshal()
 	require.NoError(t, err)
 	f.AgeIdentity, f.Bundle = identity.String(), string(bundle)
@@ -94,10 +90,10 @@ func (f *releaseFixture) record(t *testing.T, keys *Keys) {
 		r.locked(func() {
 			for _, p := range f.Checkpoints {
 				if p.Operation == op {
-					p.Remaining = append(p.Remaining, call.action+" "+s.name)
+					p.Remaining = append(p.Remaining, call.Action+" "+s.Machine.Name)
 				}
 			}
-			save("after-" + call.action)
+			save("after-" + call.Action)
 		})
 		return err
 	}
@@ -107,14 +103,14 @@ func (f *releaseFixture) record(t *testing.T, keys *Keys) {
 		return r.ready() && len(snapshots) > 0
 	}))
 
-	m := c.machine("cp-2")
-	r.locked(func() { kind, op, m.node.pods, m.node.held = "reboot", "op-1", 2, "disruption budget" })
+	m := c.Machine("cp-2")
+	r.locked(func() { kind, op, m.Node.Pods, m.Node.Held = "reboot", "op-1", 2, "disruption budget" })
 	r.push(r.sign(c, nodeBody(m, schema.ActionReboot, ""), false, time.Hour))
 	time.Sleep(time.Minute)
 	r.locked(func() {
-		require.True(t, m.node.Unschedulable)
+		require.True(t, m.Node.Unschedulable)
 		save("draining")
-		m.node.held = ""
+		m.Node.Held = ""
 	})
 	awaitCompleted(t, r, op)
 
@@ -131,23 +127,26 @@ func (f *releaseFixture) record(t *testing.T, keys *Keys) {
 func saveCheckpoint(t *testing.T, w *World, name, op string) *checkpoint {
 	c := w.clusters[0]
 	p := &checkpoint{
-		Name: name, Operation: op, At: time.Now(), LastGood: w.hosts[0].good, NextMemberID: c.nextID,
-		State: saveObjects(t, w.store), Backups: saveObjects(t, w.bucket), Labels: maps.Clone(w.labels),
+		Name: name, Operation: op, At: time.Now(), LastGood: w.hosts[0].good, NextMemberID: c.NextID,
+		State: saveObjects(t, w.store), Backups: saveObjects(t, w.bucket), Labels: map[string]map[string]string{},
 		Signed: maps.Clone(w.monitor.signed), SnapshotKeys: maps.Clone(w.monitor.restores),
 	}
-	for _, commit := range w.git.commits {
+	for key, metadata := range c.metadata.Range {
+		p.Labels[c.Name+"/"+key.(string)] = metadata.(map[string]string)
+	}
+	for _, commit := range slices.Backward(w.git.Log(w.git.Tip())) {
 		p.Commits = append(p.Commits, savedCommit{commit.Subject, commit.Committed, commit.Tree.(fstest.MapFS)})
 	}
-	for _, e := range c.etcds {
-		p.Etcds = append(p.Etcds, savedEtcd{slices.Clone(e.members), e.leader, e.began, e.data, e.raised})
+	for _, e := range c.Etcds {
+		p.Etcds = append(p.Etcds, savedEtcd{slices.Clone(e.Members), e.Leader, e.Started, e.Data, e.Revision})
 	}
-	for _, m := range c.machines {
-		require.False(t, m.learner, "a checkpoint cannot hold a learner")
+	for _, m := range c.Machines {
+		require.False(t, m.Learner, "a checkpoint cannot hold a learner")
 		p.Machines = append(p.Machines, savedMachine{
-			Name: m.name, Role: string(m.role), Stage: m.stage, Since: m.since, DownFor: m.byUs, Boot: m.boot,
-			Config: m.persistent.bytes, Upload: m.upload, Etcd: slices.Index(c.etcds, m.etcd), Member: m.member,
-			Service: m.service, ServiceMessage: m.serviceMessage, ServiceChanged: m.serviceChanged,
-			ServesUntil: m.servesUntil, KubeletStarted: m.kubeletStarted, Node: m.node.Node, Pods: m.node.pods,
+			Name: m.Name, Role: string(m.Role), Stage: m.Stage, Since: m.Since, DownFor: m.DownBy, Boot: m.Boot,
+			Config: m.Persistent.Bytes, Upload: m.Upload, Etcd: slices.Index(c.Etcds, m.Etcd), Member: m.Member,
+			Service: m.Service, ServiceMessage: m.ServiceMessage, ServiceChanged: m.ServiceChanged,
+			ServesUntil: m.ServesUntil, KubeletStarted: m.KubeletStarted, Node: m.Node.Node, Pods: m.Node.Pods,
 		})
 	}
 	return p

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -16,6 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -54,7 +57,7 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	}
 	var calls []string
 	r.w.hand = func(ctx context.Context, s *session, call taken, send func(context.Context) error) error {
-		r.locked(func() { calls = append(calls, call.action+" "+s.name) })
+		r.locked(func() { calls = append(calls, call.Action+" "+s.Machine.Name) })
 		return send(ctx)
 	}
 	defer startFixtureRun(t, r)()
@@ -64,9 +67,9 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	r.locked(func() {
 		require.ElementsMatch(t, want, calls, "Talos calls of the release (A) and of this agent (B)")
 		require.Empty(t, r.w.monitor.broken)
-		for _, m := range c.machines {
-			require.Empty(t, m.notReady(time.Now()), m.name)
-			require.False(t, m.node.Unschedulable, "%s is still cordoned", m.name)
+		for _, m := range c.Machines {
+			require.Empty(t, m.NotReady(), m.Name)
+			require.False(t, m.Node.Unschedulable, "%s is still cordoned", m.Name)
 		}
 		if marker := r.w.monitor.marker(c); marker != nil {
 			require.Equal(t, recovery.PhaseDone, marker.Phase)
@@ -83,7 +86,7 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 }
 
 func verifiedAudit(t *testing.T, w *World, c *cluster) []statefile.Event {
-	report, err := statefile.VerifyAudit(t.Context(), w.store, c.keys.Sealer, c.name)
+	report, err := statefile.VerifyAudit(t.Context(), w.store, c.keys.Sealer, c.Name)
 	require.NoError(t, err)
 	require.Empty(t, report.Problems)
 	require.NotEmpty(t, report.Events)
@@ -99,7 +102,7 @@ func verifiedSnapshots(t *testing.T, r *run, c *cluster) []backup.Snapshot {
 		plain, err := destination.Open(t.Context(), s.Name, s.SHA256)
 		require.NoError(t, err)
 		_, err = io.Copy(io.Discard, plain)
-		require.NoError(t, firstOf(err, plain.Close()))
+		require.NoError(t, cmp.Or(err, plain.Close()))
 	}
 	return snapshots
 }
@@ -116,13 +119,8 @@ func readReleaseFixture(t *testing.T, path string) (*releaseFixture, *Keys) {
 
 	bundle, err := talos.LoadBundle([]byte(f.Bundle))
 	require.NoError(t, err)
-	material := bundle.SealingMaterial()
-	sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-	require.NoError(t, err)
-	owner, err := backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
-	require.NoError(t, err)
 	keys := *sharedKeys(t)
-	f.useKeys(t, &keys, &ClusterKeys{Bundle: bundle, ID: schema.ClusterID(bundle.ClusterID()), Sealer: sealer, Owner: owner})
+	f.useKeys(t, &keys, newClusterKeys(fleettest.NewKey(), bundle))
 	return &f, &keys
 }
 
@@ -137,16 +135,19 @@ func (p *checkpoint) loadStorage(w *World) {
 	}
 	for _, commit := range p.Commits {
 		time.Sleep(time.Until(commit.At))
-		w.git.at(w.git.push(w, commit.Subject, nil)).Tree = commit.Files
+		w.commit(commit.Subject, commit.Files)
 	}
 	time.Sleep(time.Until(p.At))
 	synctest.Wait()
-	w.labels, w.hosts[0].good = p.Labels, p.LastGood
+	w.hosts[0].good = p.LastGood
+	for key, metadata := range p.Labels {
+		w.clusters[0].metadata.Store(strings.TrimPrefix(key, "prod/"), metadata)
+	}
 }
 
 // loadCluster recreates the machines and tells the monitor what has already happened.
 func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
-	state := w.stateOf(c.name)
+	state := w.stateOf(c.Name)
 	require.NotNil(t, state, w.monitor.broken)
 	n := slices.IndexFunc(state.Operations, func(op *statefile.OperationState) bool {
 		return op.Name == p.Operation && !op.Phase.Over()
@@ -154,40 +155,40 @@ func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 	require.NotEqual(t, -1, n, "%s is not in progress", p.Operation)
 	w.monitor.signed, w.monitor.restores = p.Signed, p.SnapshotKeys
 	if i := state.Intent; i != nil {
-		w.monitor.intents[i.Nonce] = &meant{Intent: *i, cluster: c.name, accepted: 1}
+		w.monitor.intents[i.Nonce] = &meant{Intent: *i, cluster: c.Name, accepted: 1}
 		w.monitor.byOperation[i.Operation+" "+i.Action] = 1
 	}
 
-	c.nextID = p.NextMemberID
+	c.NextID = p.NextMemberID
 	for _, s := range p.Etcds {
-		e := &etcd{members: s.Members, leader: s.Leader, began: s.Started, data: s.Data, raised: s.Revision}
-		c.etcds = append(c.etcds, e)
-		if e.data != nil {
+		e := &model.Etcd{Members: s.Members, Leader: s.Leader, Started: s.Started, Data: s.Data, Revision: s.Revision}
+		c.Etcds = append(c.Etcds, e)
+		if e.Data != nil {
 			w.monitor.restored(c, e)
 		}
 	}
 	for _, s := range p.Machines {
-		config, err := parseConfig(s.Config)
+		config, err := model.ParseConfig(s.Config)
 		require.NoError(t, err)
 		m := w.addMachine(c, s.Name, schema.Role(s.Role))
-		m.stage, m.since, m.boot, m.byUs = s.Stage, s.Since, s.Boot, s.DownFor
-		m.active, m.persistent, m.upload = config, config, s.Upload
-		m.service, m.serviceMessage, m.serviceChanged = s.Service, s.ServiceMessage, s.ServiceChanged
-		m.servesUntil, m.kubeletStarted = s.ServesUntil, s.KubeletStarted
-		m.node = &kubeNode{Node: s.Node, pods: s.Pods}
+		m.Stage, m.Since, m.Boot, m.DownBy = s.Stage, s.Since, s.Boot, s.DownFor
+		m.Active, m.Persistent, m.Upload = config, config, s.Upload
+		m.Service, m.ServiceMessage, m.ServiceChanged = s.Service, s.ServiceMessage, s.ServiceChanged
+		m.ServesUntil, m.KubeletStarted = s.ServesUntil, s.KubeletStarted
+		m.Node = &model.Node{Node: s.Node, Pods: s.Pods}
 		if s.Etcd >= 0 {
-			m.etcd, m.member = c.etcds[s.Etcd], s.Member
+			m.Etcd, m.Member = c.Etcds[s.Etcd], s.Member
 		}
-		m.apiServerStep(s.Since)
+		m.StepAPIServer(s.Since)
 		if s.DownFor != "" {
-			m.goDown(p.At, s.Stage, func(now time.Time) {
+			m.GoDown(s.Stage, func() {
 				if strings.HasPrefix(s.DownFor, "reset") {
-					m.forget()
+					m.WipeEtcd()
 				}
-				m.bootUp(now)
+				m.BootUp()
 			})
 			// Outlast the takeover, so that the agent sees the old boot and could repeat the call.
-			m.until = p.At.Add(time.Minute)
+			m.Until = p.At.Add(time.Minute)
 		}
 	}
 }

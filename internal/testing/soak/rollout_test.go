@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -36,10 +37,10 @@ type badChange struct {
 }
 
 var badChanges = []badChange{
-	{"kube-apiserver", flagStopsAPIServer, apiServerFlag},
-	{"kubelet", flagStopsKubelet, kubeletFlag},
-	{"etcd", flagStopsEtcd, etcdFlag},
-	{"boot", settingStopsBoot, fileWith},
+	{"kube-apiserver", model.FlagStopsAPIServer, apiServerFlag},
+	{"kubelet", model.FlagStopsKubelet, kubeletFlag},
+	{"etcd", model.FlagStopsEtcd, etcdFlag},
+	{"boot", model.SettingStopsBoot, fileWith},
 }
 
 func eachBadChange(t *testing.T, script func(*scenario, badChange)) {
@@ -57,7 +58,7 @@ func (s *scenario) awaitRollback() *statefile.RolloutState {
 	s.t.Helper()
 	s.await("the rollback", func(state *statefile.State) bool {
 		r := state.Rollout
-		return r != nil && r.Stopped != "" && state.Rollback == nil && s.machine(r.Machine).notReady(time.Now()) == ""
+		return r != nil && r.Stopped != "" && state.Rollback == nil && s.machine(r.Machine).NotReady() == ""
 	})
 	return s.state().Rollout
 }
@@ -90,7 +91,7 @@ func TestRollout_CorrectionOvertakesRollback(t *testing.T) {
 	eachBadChange(t, func(s *scenario, bad badChange) {
 		s.commit(bad.patch(bad.setting))
 		s.await("the bad config", func(state *statefile.State) bool {
-			return state.Rollout != nil && s.machine(state.Rollout.Machine).active.has(bad.setting)
+			return state.Rollout != nil && s.machine(state.Rollout.Machine).Active.Has(bad.setting)
 		})
 		s.commit(bad.patch("valid"))
 		s.awaitReady()
@@ -102,11 +103,11 @@ func TestRollout_CorrectionOvertakesRollback(t *testing.T) {
 func TestRollout_RepairsClusterThatIsDown(t *testing.T) {
 	eachBadChange(t, func(s *scenario, bad badChange) {
 		s.locked(func() {
-			for _, m := range s.cluster.c.machines {
-				if patch := bad.patch(bad.setting); m.controlPlane() || !forControlPlanes(patch) {
+			for _, m := range s.cluster.c.Machines {
+				if patch := bad.patch(bad.setting); m.ControlPlane() || !forControlPlanes(patch) {
 					s.patchByHand(m, patch)
 				}
-				m.cycle(time.Now())
+				m.PowerCycle()
 			}
 		})
 		s.await("the outage", func(state *statefile.State) bool { return !state.Ready.Status })
@@ -118,19 +119,19 @@ func TestRollout_RepairsClusterThatIsDown(t *testing.T) {
 func TestRollout_MachinesThatWereAlreadyFailing(t *testing.T) {
 	play(t, 1, 3, func(s *scenario) {
 		s.locked(func() {
-			for _, m := range s.cluster.c.machines {
-				m.unmet = "time: time is not synced"
+			for _, m := range s.cluster.c.Machines {
+				m.Unmet = "time: time is not synced"
 			}
 		})
-		s.commit(fileWith(settingStopsBoot))
+		s.commit(fileWith(model.SettingStopsBoot))
 		stopped := s.awaitRollback()
 		require.Equal(s.t, []string{stopped.Machine, stopped.Machine}, s.calls("reboot"))
 
 		s.commit(fileWith("valid"))
-		s.await("the last worker", func(state *statefile.State) bool { return s.machine("w-3").active.has("valid") })
+		s.await("the last worker", func(state *statefile.State) bool { return s.machine("w-3").Active.Has("valid") })
 		s.locked(func() {
-			require.False(s.t, s.machine("w-1").node.Unschedulable)
-			require.False(s.t, s.machine("w-2").node.Unschedulable)
+			require.False(s.t, s.machine("w-1").Node.Unschedulable)
+			require.False(s.t, s.machine("w-2").Node.Unschedulable)
 		})
 	})
 }
@@ -139,7 +140,7 @@ func TestRollout_RollsBackCrashingAPIServerEarly(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.commit(fileWith("valid"))
 		s.awaitReady()
-		s.fleet.bad["clusters/prod/controlplane.yaml"] = apiServerFlag(flagStopsAPIServer)
+		s.fleet.bad["clusters/prod/controlplane.yaml"] = apiServerFlag(model.FlagStopsAPIServer)
 		s.push("a bad flag after a reboot")
 		s.awaitRollback()
 		require.Equal(s.t, []string{"cp-1"}, s.calls("config-confirm"), "Ichor applies the previous config itself")
@@ -153,11 +154,11 @@ func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
 		s.commit("")
 		s.awaitReady()
 		s.locked(func() {
-			s.patchByHand(m, etcdFlag(flagStopsEtcd))
-			m.cycle(time.Now())
+			s.patchByHand(m, etcdFlag(model.FlagStopsEtcd))
+			m.PowerCycle()
 		})
 		s.awaitStatus("cp-1", "^RebootRequired: .*ichor run-op node reboot cp-1 --skip-drain")
-		s.push(s.sign(m.c, nodeBody(m, schema.ActionReboot, "    skipDrain: true\n"), false, time.Hour))
+		s.push(s.sign(s.cluster.c, nodeBody(m, schema.ActionReboot, "    skipDrain: true\n"), false, time.Hour))
 		s.awaitReady()
 	})
 }
@@ -178,7 +179,7 @@ func TestRollback_AgentKilled(t *testing.T) {
 						// The agent died before sending a reboot. Its successor must not risk a second one.
 						m := s.machine(r.Machine)
 						s.commit("")
-						s.locked(func() { m.cycle(time.Now()) })
+						s.locked(func() { m.PowerCycle() })
 					} else {
 						s.awaitRollback()
 						require.Empty(s.t, s.having(bad.setting))
@@ -210,14 +211,14 @@ func killAfterWrites(p *process, writes int) {
 func TestRollout_RebootOrder(t *testing.T) {
 	play(t, 3, 3, func(s *scenario) {
 		s.locked(func() {
-			require.Equal(s.t, s.machine("cp-1").member, s.machine("cp-1").etcd.leader)
+			require.Equal(s.t, s.machine("cp-1").Member, s.machine("cp-1").Etcd.Leader)
 			s.w.spoil = func(_ *process, c *reconcile.Config) { c.NodeName = "w-1" }
-			s.machine("w-3").node.Unschedulable = true
+			s.machine("w-3").Node.Unschedulable = true
 		})
 		s.hosts[0].process.kill("to move to w-1")
 		s.commit(fileWith("valid"))
 		s.awaitStatus("w-2", "w-3 is cordoned.*kubectl uncordon w-3")
-		s.locked(func() { s.machine("w-3").node.Unschedulable = false })
+		s.locked(func() { s.machine("w-3").Node.Unschedulable = false })
 		s.awaitReady()
 		require.Equal(s.t, []string{"cp-2", "cp-3", "cp-1", "w-3", "w-2", "w-1"}, s.calls("reboot"))
 	})
@@ -225,16 +226,16 @@ func TestRollout_RebootOrder(t *testing.T) {
 
 func TestRollout_RetriesWhenDrainSettingsChange(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
-		node := s.machine("cp-2").node
-		s.locked(func() { node.pods, node.held = 1, "is held by the budget shop/web" })
+		node := s.machine("cp-2").Node
+		s.locked(func() { node.Pods, node.Held = 1, "is held by the budget shop/web" })
 		s.commit(fileWith("valid"))
 		s.awaitStatus("cp-2", "^RebootRequired: cp-2 was not rebooted: .*budget shop/web.*--skip-drain")
 
-		s.locked(func() { node.held = "" })
+		s.locked(func() { node.Held = "" })
 		s.cluster.reboots = "automatic, drain: {force: true}"
 		s.push("force drains")
 		pushed := time.Now()
-		s.await("the reboot", func(*statefile.State) bool { return s.machine("cp-2").active.has("valid") })
+		s.await("the reboot", func(*statefile.State) bool { return s.machine("cp-2").Active.Has("valid") })
 		require.Less(s.t, time.Since(pushed), 5*time.Minute, "the back-off lasts ten modelled minutes")
 	})
 }
@@ -243,9 +244,9 @@ func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")
 		s.locked(func() {
-			s.w.look = func(m *machine) *machine {
-				if m.persistent.has("first") {
-					return &machine{name: m.name, c: m.c}
+			s.w.look = func(m *model.Machine) *model.Machine {
+				if m.Persistent.Has("first") {
+					return &model.Machine{Name: m.Name, Cluster: m.Cluster}
 				}
 				return m
 			}
@@ -256,6 +257,6 @@ func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
 		s.await("the commit", func(*statefile.State) bool { return true })
 		s.locked(func() { s.w.look = nil })
 		s.awaitReady()
-		require.Equal(s.t, []string{m.name}, s.having("second"))
+		require.Equal(s.t, []string{m.Name}, s.having("second"))
 	})
 }

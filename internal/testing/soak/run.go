@@ -182,7 +182,7 @@ func (r *run) build() {
 		for k := range workers + 1 {
 			r.want(want, fmt.Sprintf("w-%d", k+1), schema.RoleWorker, k < workers)
 		}
-		shape = append(shape, fmt.Sprintf("%s: %d control planes and %d workers", c.name, want.count, workers))
+		shape = append(shape, fmt.Sprintf("%s: %d control planes and %d workers", c.Name, want.count, workers))
 		r.fleet.clusters = append(r.fleet.clusters, want)
 	}
 	for n := range agents {
@@ -256,7 +256,7 @@ func (r *run) ready() bool {
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
 	for _, c := range r.w.clusters {
-		if s := r.w.stateOf(c.name); s == nil || !s.Ready.Status {
+		if s := r.w.stateOf(c.Name); s == nil || !s.Ready.Status {
 			return false
 		}
 	}

@@ -3,6 +3,7 @@ package soak
 import (
 	"context"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -12,13 +13,13 @@ type sabotage struct {
 	// spoil changes what a process reaches the world with.
 	spoil func(*process, *reconcile.Config)
 	// look is what agents see in a machine's place, itself mostly. It is called under the world's lock.
-	look func(*machine) *machine
+	look func(*model.Machine) *model.Machine
 	// hand has a changing call in its hand, which send sends to the machine.
 	hand func(ctx context.Context, s *session, t taken, send func(context.Context) error) error
 }
 
 // see is what agents see of a machine.
-func (w *World) see(m *machine) *machine {
+func (w *World) see(m *model.Machine) *model.Machine {
 	if w.look == nil || m == nil {
 		return m
 	}

@@ -48,7 +48,7 @@ func (b spoiledBucket) Upload(ctx context.Context, key string, content *io.Secti
 		b.uploads(ctx, b.agentBucket, key)
 	}
 	if err == nil && b.lost && snapshotName.MatchString(key) {
-		b.p.w.bucket.Tamper(b.c.name+"/"+key, nil)
+		b.p.w.bucket.Tamper(b.c.Name+"/"+key, nil)
 	}
 	return stat, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -19,7 +20,7 @@ type hands = func(ctx context.Context, s *session, t taken, send func(context.Co
 // to is the sabotage of the calls of one action; all others are sent as they are.
 func to(action string, hand hands) sabotage {
 	return sabotage{hand: func(ctx context.Context, s *session, t taken, send func(context.Context) error) error {
-		if t.action != action {
+		if t.Action != action {
 			return send(ctx)
 		}
 		return hand(ctx, s, t, send)
@@ -32,16 +33,15 @@ func twice(ctx context.Context, _ *session, _ taken, send func(context.Context) 
 }
 
 // another is the same connection to another control plane of the cluster, nil where there is none.
-func (s *session) another(which func(*machine) bool) *session {
-	w := s.nodes.p.w
+func (s *session) another(which func(*model.Machine) bool) *session {
+	w := s.p.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, m := range s.m.c.machines {
-		if m != s.m && m.controlPlane() && m.answers() && which(m) {
-			other := *s
-			other.handed = true
-			other.m, other.name, other.endpoint, other.boot, other.maintenance = m, m.name, m.ip, m.boot, m.stage == stageMaintenance
-			return &other
+	for _, m := range s.Machine.Cluster.Machines {
+		if m != s.Machine && m.ControlPlane() && m.Answers() && which(m) {
+			client := s.client()
+			client.Around, client.View = s.send, nil
+			return &session{client.Session(m), s.route}
 		}
 	}
 	return nil
@@ -56,8 +56,8 @@ func brokenCalls() []faulty {
 			}}},
 		{name: "a call is sent when its answer was given already", reports: "has an outcome already",
 			sabotage: to("config-try", func(ctx context.Context, s *session, _ taken, send func(context.Context) error) error {
-				if s.nodes.p.isDead() {
-					return errDead
+				if s.p.isDead() {
+					return model.ErrKilled
 				}
 				go func() {
 					ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
@@ -69,7 +69,7 @@ func brokenCalls() []faulty {
 			}), events: []event{saying((*run).pushLive)}},
 		{name: "a call goes to another machine", reports: "without an intent that explains it",
 			sabotage: to("reboot", func(ctx context.Context, s *session, _ taken, send func(context.Context) error) error {
-				if other := s.another(func(*machine) bool { return true }); other != nil {
+				if other := s.another(func(*model.Machine) bool { return true }); other != nil {
 					return other.Reboot(ctx, "")
 				}
 				return send(ctx)
@@ -79,21 +79,21 @@ func brokenCalls() []faulty {
 				if err := send(ctx); err != nil {
 					return err
 				}
-				s.nodes.p.w.mu.Lock()
-				s.m.forget()
-				s.m.serve("Preparing", "running pre state")
-				s.nodes.p.w.mu.Unlock()
+				s.p.w.mu.Lock()
+				s.Machine.WipeEtcd()
+				s.Machine.SetEtcdService("Preparing", "running pre state")
+				s.p.w.mu.Unlock()
 				return send(ctx)
 			})},
 		{name: "a reboot that was taken is said to be refused", reports: "was accepted before on that boot",
 			sabotage: to("reboot", func(ctx context.Context, s *session, _ taken, send func(context.Context) error) error {
-				s.nodes.p.w.mu.Lock()
-				s.m.drops = true
-				s.nodes.p.w.mu.Unlock()
+				s.p.w.mu.Lock()
+				s.Machine.Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect, Times: 1})
+				s.p.w.mu.Unlock()
 				if err := send(ctx); err != nil {
 					return err
 				}
-				return &talos.CallError{Machine: s.name, Doing: "rebooting", Code: codes.FailedPrecondition, Message: "not now"}
+				return &talos.CallError{Machine: s.Machine.Name, Doing: "rebooting", Code: codes.FailedPrecondition, Message: "not now"}
 			}), events: []event{saying((*run).signReboot), saying((*run).signControl)}},
 		{name: "what is answered with OK is not sent", stays: "a rollout is at", sabotage: to("config-confirm",
 			func(context.Context, *session, taken, func(context.Context) error) error { return nil }), events: []event{saying((*run).pushLive)}, from: 101},
@@ -102,50 +102,50 @@ func brokenCalls() []faulty {
 
 // rebooted is an operation's end that no machine has seen: the reboot isn't sent, and the machine is looked at as if it had booted since.
 func rebooted() sabotage {
-	said := map[*machine]bool{}
+	said := map[*model.Machine]bool{}
 	s := to("reboot", func(_ context.Context, s *session, _ taken, _ func(context.Context) error) error {
-		s.nodes.p.w.mu.Lock()
-		defer s.nodes.p.w.mu.Unlock()
-		said[s.m] = true
+		s.p.w.mu.Lock()
+		defer s.p.w.mu.Unlock()
+		said[s.Machine] = true
 		return nil
 	})
-	s.look = func(m *machine) *machine {
+	s.look = func(m *model.Machine) *model.Machine {
 		if !said[m] {
 			return m
 		}
 		shown := *m
-		shown.boot++
-		return shown.withNode()
+		shown.Boot++
+		return withNode(shown)
 	}
 	return s
 }
 
 // seeming is a machine as it will be when it runs.
-func seeming(m *machine) *machine {
-	if m.persistent == nil || m.power && m.stage == stageRunning {
+func seeming(m *model.Machine) *model.Machine {
+	if m.Persistent == nil || m.Powered && m.Stage == model.StageRunning {
 		return m
 	}
 	shown := *m
-	if shown.goingDown() || shown.stage == stageAway && shown.power {
-		shown.boot++
+	if shown.GoingDown() || shown.Stage == model.StageAway && shown.Powered {
+		shown.Boot++
 	}
-	shown.power, shown.stage, shown.since, shown.active = true, stageRunning, epoch, m.persistent
-	if shown.kubeletStarted.IsZero() {
-		shown.kubeletStarted = shown.since
+	shown.Powered, shown.Stage, shown.Since, shown.Active = true, model.StageRunning, epoch, m.Persistent
+	if shown.KubeletStarted.IsZero() {
+		shown.KubeletStarted = shown.Since
 	}
-	if shown.etcd != nil {
-		shown.service = "Running"
-		shown.api = apiServer{revision: 1, running: 1, started: epoch, status: talos.StaticPod{Started: epoch, Ready: true}}
+	if shown.Etcd != nil {
+		shown.Service = "Running"
+		shown.API = model.APIServer{Revision: 1, Running: 1, Started: epoch, Status: talos.StaticPod{Started: epoch, Ready: true}}
 	}
-	return shown.withNode()
+	return withNode(shown)
 }
 
 // withNode is the machine with a Node that agrees with it.
-func (m machine) withNode() *machine {
-	if m.node != nil {
-		node := *m.node
-		node.BootID, node.Ready, node.ReadyReason, node.Heartbeat = m.bootID(), kube.Yes, "", time.Now()
-		m.node = &node
+func withNode(m model.Machine) *model.Machine {
+	if m.Node != nil {
+		node := *m.Node
+		node.BootID, node.Ready, node.ReadyReason, node.Heartbeat = m.BootID(), kube.Yes, "", time.Now()
+		m.Node = &node
 	}
 	return &m
 }
@@ -163,14 +163,14 @@ func (r *run) rebootWorkers() bool {
 func brokenLooks() []faulty {
 	return []faulty{
 		{name: "an operation is completed and its call was never sent", reports: "and took 0 calls for it", sabotage: rebooted(), events: []event{saying((*run).signReboot)}},
-		{name: "a control plane that is off is taken for one that runs", reports: "members, and", sabotage: sabotage{look: func(m *machine) *machine {
-			if m.power || !m.controlPlane() {
+		{name: "a control plane that is off is taken for one that runs", reports: "members, and", sabotage: sabotage{look: func(m *model.Machine) *model.Machine {
+			if m.Powered || !m.ControlPlane() {
 				return m
 			}
 			return seeming(m)
 		}}, events: []event{saying((*run).powerOff), saying((*run).signReboot)}, from: 105},
-		{name: "a worker that is down is taken for one that runs", reports: "was accepted while", sabotage: sabotage{look: func(m *machine) *machine {
-			if m.controlPlane() {
+		{name: "a worker that is down is taken for one that runs", reports: "was accepted while", sabotage: sabotage{look: func(m *model.Machine) *model.Machine {
+			if m.ControlPlane() {
 				return m
 			}
 			return seeming(m)
@@ -185,11 +185,11 @@ func brokenRestores() []faulty {
 		if err := send(ctx); err != nil {
 			return err
 		}
-		s.nodes.p.w.mu.Lock()
-		defer s.nodes.p.w.mu.Unlock()
-		for _, snapshot := range s.nodes.p.w.keys.snapshots {
-			if counts, err := countSnapshot(snapshot); err == nil && counts.Keys != keysOf(s.m.upload) {
-				s.m.upload = snapshot
+		s.p.w.mu.Lock()
+		defer s.p.w.mu.Unlock()
+		for _, snapshot := range model.Snapshots() {
+			if counts, err := model.CountSnapshot(snapshot); err == nil && counts.Keys != keysOf(s.Machine.Upload) {
+				s.Machine.Upload = snapshot
 			}
 		}
 		return nil
@@ -197,7 +197,7 @@ func brokenRestores() []faulty {
 	return []faulty{
 		{name: "a call of a restore goes to another machine", reports: "without an intent in the marker that explains it", options: Options{Restores: true}, events: signed,
 			sabotage: to(string(recovery.ActLeave), func(ctx context.Context, s *session, _ taken, send func(context.Context) error) error {
-				if other := s.another(func(m *machine) bool { return m.etcd == s.m.etcd }); other != nil {
+				if other := s.another(func(m *model.Machine) bool { return m.Etcd == s.Machine.Etcd }); other != nil {
 					return other.LeaveEtcd(ctx)
 				}
 				return send(ctx)
@@ -215,7 +215,7 @@ func brokenRestores() []faulty {
 }
 
 func keysOf(snapshot []byte) int64 {
-	counts, _ := countSnapshot(snapshot)
+	counts, _ := model.CountSnapshot(snapshot)
 	return counts.Keys
 }
 
@@ -224,15 +224,15 @@ func recoverTwo(ctx context.Context, s *session, _ taken, send func(context.Cont
 	if err := send(ctx); err != nil {
 		return err
 	}
-	other := s.another(func(m *machine) bool { return m.configured() })
+	other := s.another(func(m *model.Machine) bool { return m.Configured() })
 	if other == nil {
 		return nil
 	}
-	w := s.nodes.p.w
+	w := s.p.w
 	w.mu.Lock()
-	other.m.forget()
-	other.m.serve("Preparing", "running pre state")
-	other.m.upload = w.keys.snapshots[0]
+	other.Machine.WipeEtcd()
+	other.Machine.SetEtcdService("Preparing", "running pre state")
+	other.Machine.Upload = model.Snapshots()[0]
 	w.mu.Unlock()
 	return errors.Join(other.RecoverEtcd(ctx))
 }

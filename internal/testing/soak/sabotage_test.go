@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // faulty is one way in which a product might be broken, and what a history has to say of it.
@@ -36,6 +38,7 @@ const sabotagedSeeds = 6
 // TestAHistoryReportsWhatIsBroken runs histories with a product that is broken on purpose, at the edges between it and the world: each has to say
 // by name what was broken. Whoever judges nothing would pass every other test of this package.
 func TestAHistoryReportsWhatIsBroken(t *testing.T) {
+	tier.Integration(t) // It checks the harness, not the product, and is slow.
 	keys := sharedKeys(t)
 	var all []faulty
 	all = append(append(append(append(all, brokenCalls()...), brokenStates()...), brokenLooks()...), brokenRestores()...)
@@ -58,6 +61,7 @@ func TestAHistoryReportsWhatIsBroken(t *testing.T) {
 
 // TestASabotagedHistoryIsReducedToTheEventsThatItTakes shrinks a history of the usual events. Seed 16 is the first of which the sabotage is reported.
 func TestASabotagedHistoryIsReducedToTheEventsThatItTakes(t *testing.T) {
+	tier.Integration(t) // It checks the harness, not the product, and is slow.
 	keys := sharedKeys(t)
 	b := brokenLooks()[0]
 	for seed := uint64(16); ; seed++ {

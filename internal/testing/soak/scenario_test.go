@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -64,7 +65,7 @@ func play(t *testing.T, controlPlanes, workers int, script func(*scenario)) {
 	})
 }
 
-func (s *scenario) machine(name string) *machine { return s.cluster.c.machine(name) }
+func (s *scenario) machine(name string) *model.Machine { return s.cluster.c.Machine(name) }
 
 func (s *scenario) state() *statefile.State { return s.stateOf(s.cluster.c) }
 
@@ -87,14 +88,14 @@ func (s *scenario) await(what string, holds func(*statefile.State) bool) {
 	require.True(s.t, s.until(2*time.Hour, func() (done bool) {
 		s.locked(func() {
 			serving := 0
-			for _, m := range s.cluster.c.machines {
-				if m.serves(time.Now()) {
+			for _, m := range s.cluster.c.Machines {
+				if m.Serves() {
 					serving++
 				}
 			}
 			s.fewestServing = min(s.fewestServing, serving)
 			state := s.w.stateOf("prod")
-			done = state != nil && state.Revision.Applied == s.w.git.tip && holds(state)
+			done = state != nil && state.Revision.Applied == s.w.git.Tip() && holds(state)
 		})
 		return done
 	}), "timed out waiting for %s", what)
@@ -117,9 +118,9 @@ func (s *scenario) awaitStatus(name, pattern string) {
 // having lists the machines whose active or stored config has the setting.
 func (s *scenario) having(setting string) (names []string) {
 	s.locked(func() {
-		for _, m := range s.cluster.c.machines {
-			if m.active.has(setting) || m.persistent.has(setting) {
-				names = append(names, m.name)
+		for _, m := range s.cluster.c.Machines {
+			if m.Active.Has(setting) || m.Persistent.Has(setting) {
+				names = append(names, m.Name)
 			}
 		}
 	})
@@ -139,14 +140,14 @@ func (s *scenario) calls(action string) (names []string) {
 }
 
 // patchByHand changes a machine's config as 'talosctl patch' does.
-func (s *scenario) patchByHand(m *machine, text string) {
+func (s *scenario) patchByHand(m *model.Machine, text string) {
 	patch, err := configpatcher.LoadPatch([]byte(text))
 	require.NoError(s.t, err)
-	out, err := configpatcher.Apply(configpatcher.WithBytes(m.active.bytes), []configpatcher.Patch{patch})
+	out, err := configpatcher.Apply(configpatcher.WithBytes(m.Active.Bytes), []configpatcher.Patch{patch})
 	require.NoError(s.t, err)
 	data, err := out.Bytes()
 	require.NoError(s.t, err)
-	m.active, err = parseConfig(data)
+	m.Active, err = model.ParseConfig(data)
 	require.NoError(s.t, err)
-	m.persistent, m.shown, m.byHand = m.active, true, time.Now()
+	m.Persistent, m.PersistentShown, m.TouchedAt = m.Active, true, time.Now()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -33,7 +34,7 @@ func (s *scenario) conditions() (text string) {
 func TestStatus_RestartBeginsQuietPeriod(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		for range 12 {
-			s.locked(func() { s.machine("w-1").kubeletStarted = time.Now().Add(-5 * time.Second) })
+			s.locked(func() { s.machine("w-1").KubeletStarted = time.Now().Add(-5 * time.Second) })
 			time.Sleep(10 * time.Second)
 		}
 		require.Equal(s.t, "Stabilizing", s.state().Machines["w-1"].Ready.Reason)
@@ -45,8 +46,8 @@ func TestStatus_ReplacementIsTransitioning(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.locked(func() {
 			s.want(s.cluster, "cp-4", schema.RoleControlPlane, true)
-			s.machine("cp-2").off()
-			s.machine("cp-4").alone = true // etcd accepts no member while one is down.
+			s.machine("cp-2").PowerOff()
+			s.machine("cp-4").Partitioned = true // etcd accepts no member while one is down.
 		})
 		s.push("a replacement")
 		s.awaitStatus("cp-4", "^Joining: .*ichor run-op node remove cp-2 --gone")
@@ -65,9 +66,9 @@ func TestStatus_TalosVersionComesFromNode(t *testing.T) {
 		require.Empty(s.t, s.conditions())
 
 		s.editCluster("v1.13.6", "v1.13.7")
-		s.locked(func() { m.version = "v1.13.7" })
+		s.locked(func() { m.Version = "v1.13.7" })
 		s.await("the installer tag", func(*statefile.State) bool {
-			return strings.HasSuffix(m.persistent.provider.Machine().Install().Image(), ":v1.13.7")
+			return strings.HasSuffix(m.Persistent.Provider.Machine().Install().Image(), ":v1.13.7")
 		})
 		require.Empty(s.t, s.conditions())
 		require.Empty(s.t, s.calls("reboot"))
@@ -80,7 +81,7 @@ func TestStatus_SchematicNeedsUpgrade(t *testing.T) {
 		s.editCluster("install: {", "install: {image: factory.example.com/installer/"+id+", ")
 		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade is needed (schematic none, wanted abababababab)")
 
-		s.locked(func() { s.machine("cp-1").schematic = id })
+		s.locked(func() { s.machine("cp-1").Schematic = id })
 		require.Empty(s.t, s.conditions())
 	})
 }
@@ -109,8 +110,8 @@ func TestMonitor_ReportsFalseReady(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() {
 			healthy := *s.machine("cp-1")
-			s.w.look = func(*machine) *machine { return &healthy }
-			s.machine("cp-1").api.crashes = true
+			s.w.look = func(*model.Machine) *model.Machine { return &healthy }
+			s.machine("cp-1").API.Crashes = true
 		})
 		time.Sleep(3 * time.Minute)
 		s.locked(func() {

@@ -1,16 +1,17 @@
 package soak
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"net/netip"
 	"strings"
 	"sync"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 )
 
@@ -31,14 +32,12 @@ type World struct {
 	// mu guards all of the world. Nobody sleeps while holding it.
 	mu       sync.Mutex
 	clusters []*cluster
-	byIP     map[string]*machine
 	store    *storetest.Memory
-	// bucket holds the backups of all clusters, labels what each of its objects was uploaded with. spools is the folder in which processes keep
+	// bucket holds the backups of all clusters. spools is the folder in which processes keep
 	// what is on its way there; empty where no cluster has backups.
 	bucket  *storetest.Memory
-	labels  map[string]map[string]string
 	spools  string
-	git     *branch
+	git     *fleettest.Branch
 	monitor *monitor
 	hosts   []*host
 	lines   []string
@@ -47,22 +46,21 @@ type World struct {
 	calls  map[string]int
 }
 
-// cluster is the machines of one cluster with their etcd and Kubernetes.
+// cluster is a modelled cluster with its secrets.
 type cluster struct {
-	name     string
-	number   int
-	keys     *ClusterKeys
-	machines []*machine
-	etcds    []*etcd
-	nextID   uint64
-	nextNode int
-	// kubernetesAway says that the Kubernetes API gives no answer, whatever etcd does.
-	kubernetesAway bool
+	*model.Cluster
+	number int
+	keys   *ClusterKeys
+	// metadata belongs to the objects in its bucket.
+	metadata sync.Map
+	// state is stateData, decoded.
+	state     *statefile.State
+	stateData []byte
 }
 
 func newWorld(seed uint64, keys *Keys) *World {
-	w := &World{seed: seed, keys: keys, began: epoch, grid: 30 * time.Second, byIP: map[string]*machine{}, store: storetest.NewMemory(), bucket: storetest.NewMemory(),
-		labels: map[string]map[string]string{}, git: &branch{}, faults: map[string]int{}, calls: map[string]int{}}
+	w := &World{seed: seed, keys: keys, began: epoch, grid: 30 * time.Second, store: storetest.NewMemory(), bucket: storetest.NewMemory(),
+		git: &fleettest.Branch{}, faults: map[string]int{}, calls: map[string]int{}}
 	w.monitor = newMonitor(w)
 	return w
 }
@@ -87,8 +85,7 @@ func (w *World) befell(kind string) {
 
 // draw gives a number from the seed and a name: the same for the same, whatever else happened before.
 func (w *World) draw(parts ...any) uint64 {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %v", w.seed, parts))
-	return binary.BigEndian.Uint64(sum[:8])
+	return model.Draw(w.seed, parts...)
 }
 
 // span gives a time between least and most for a name.
@@ -97,29 +94,17 @@ func (w *World) span(least, most time.Duration, parts ...any) time.Duration {
 }
 
 func (w *World) addCluster(name string, number int, keys *ClusterKeys) *cluster {
-	c := &cluster{name: name, number: number, keys: keys, nextID: 0x100}
+	c := &cluster{Cluster: model.New(name, w.seed), number: number, keys: keys}
+	c.Locker = &w.mu
 	w.clusters = append(w.clusters, c)
 	return c
 }
 
 // addMachine puts a new machine, in maintenance mode, into the rack.
-func (w *World) addMachine(c *cluster, name string, role schema.Role) *machine {
-	last := 11 + len(c.machines)
+func (w *World) addMachine(c *cluster, name string, role schema.Role) *model.Machine {
+	last := 11 + len(c.Machines)
 	ip := netip.AddrFrom4([4]byte{10, 0, byte(c.number), byte(last)}).String()
-	m := &machine{w: w, c: c, name: name, hostname: name, ip: ip, uuid: fmt.Sprintf("4c4c4544-00%02x-4000-8000-0000000000%02x", c.number, last), role: role,
-		power: true, stage: stageMaintenance, boot: 1, version: "v1.13.6"}
-	c.machines = append(c.machines, m)
-	w.byIP[ip] = m
-	return m
-}
-
-func (c *cluster) machine(name string) *machine {
-	for _, m := range c.machines {
-		if m.name == name {
-			return m
-		}
-	}
-	return nil
+	return c.Add(name, role, ip, fmt.Sprintf("4c4c4544-00%02x-4000-8000-0000000000%02x", c.number, last))
 }
 
 // run lets the world's own time pass until stop is closed: each second the machines do what they do by themselves.
@@ -133,26 +118,12 @@ func (w *World) run(stop <-chan struct{}) {
 		case <-ticker.C:
 			w.mu.Lock()
 			for _, c := range w.clusters {
-				c.tick(time.Now())
+				c.Tick()
 				w.monitor.oneEtcd(c)
 			}
 			w.mu.Unlock()
 			w.endLodgers()
 		}
-	}
-}
-
-func (c *cluster) tick(now time.Time) {
-	for _, m := range c.machines {
-		m.advance(now)
-	}
-	for _, e := range c.etcds {
-		e.elect(c)
-	}
-	for _, m := range c.machines {
-		m.etcdStep(now)
-		m.apiServerStep(now)
-		m.kubeletStep(now)
 	}
 }
 

@@ -1,0 +1,87 @@
+package model
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"ichor.maesh.dev/talos"
+)
+
+// The delays of an API server's restart.
+const (
+	podFetch      = 15 * time.Second // until the kubelet notices a changed definition
+	podGrace      = 30 * time.Second // until the old container has exited
+	podStartup    = 10 * time.Second // until a new container passes /readyz
+	statusRefresh = 15 * time.Second
+)
+
+// APIServer is a control plane's static pod. The zero value has no definition.
+type APIServer struct {
+	flags    string
+	Revision int
+	changed  time.Time
+	// Running is the revision of the latest container.
+	Running int
+	Started time.Time
+	Crashes bool
+	// Status is what Talos last fetched from the kubelet.
+	Status    talos.StaticPod
+	refreshed time.Time
+}
+
+// StepAPIServer advances the static pod to the given time.
+func (m *Machine) StepAPIServer(now time.Time) {
+	a := &m.API
+	if !m.Powered || m.Stage != StageRunning || m.Service != "Running" {
+		*a = APIServer{}
+		return
+	}
+	if flags := m.Active.apiServer; flags != a.flags {
+		a.flags, a.Revision, a.changed = flags, a.Revision+1, now
+	}
+	if a.Running == 0 || a.Running != a.Revision && now.Sub(a.changed) >= podFetch+podGrace {
+		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer)
+	}
+	if now.Sub(a.refreshed) < statusRefresh {
+		return
+	}
+	a.refreshed, a.Status = now, talos.StaticPod{Started: a.Started, Ready: true}
+	if restarts := int(now.Sub(a.Started) / statusRefresh); a.Crashes && restarts > 0 {
+		a.Status = talos.StaticPod{Started: a.Started, Waiting: "CrashLoopBackOff", Restarts: restarts}
+	}
+}
+
+// Serves reports whether the machine's API server passes /readyz.
+func (m *Machine) Serves() bool {
+	a, now := m.API, m.now()
+	stopped := a.Running == 0 || a.Crashes || a.Running != a.Revision && now.Sub(a.changed) >= podFetch
+	return m.Powered && m.Stage == StageRunning && !stopped && now.Sub(a.Started) >= podStartup && m.Etcd != nil && m.Etcd.QuorumFor(m)
+}
+
+func (m *Machine) observeAPIServer(o *talos.Observation) {
+	if m.Cluster.scripted {
+		return
+	}
+	pod := m.API.Status
+	pod.Name, pod.Revision, pod.Current = "kube-apiserver", strconv.Itoa(m.API.Revision), !pod.Started.Before(m.API.changed)
+	o.StaticPods, o.APIServer = []talos.StaticPod{pod}, talos.Readyz{Ready: talos.No, Detail: "nothing listens"}
+	if m.Serves() {
+		o.APIServer = talos.Readyz{Ready: talos.Yes}
+	}
+}
+
+// NotReady returns why the machine is not ready in fact, whatever it shows, or "".
+func (m *Machine) NotReady() string {
+	switch {
+	case !m.Powered || m.Stage != StageRunning:
+		return fmt.Sprintf("it is %q", m.Stage)
+	case m.Active.Has(FlagStopsKubelet):
+		return "its kubelet does not run"
+	case m.ControlPlane() && !m.Serves():
+		return "its API server does not serve"
+	case m.API.Running != m.API.Revision:
+		return "its API server runs an old config"
+	}
+	return ""
+}

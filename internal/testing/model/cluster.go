@@ -1,0 +1,96 @@
+// Package model is an in-memory Talos cluster: machines, etcd and the parts of Kubernetes that Ichor
+// uses. It imports neither reconcile nor recovery, so that their own tests can use it.
+//
+// A [Cluster] changes only in [Cluster.Tick], through a [Client], or when a test sets its fields.
+// Clients take the cluster's lock. Other callers must hold it while clients run concurrently.
+package model
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"ichor.maesh.dev/schema"
+)
+
+// Cluster is a set of machines with their etcd and Kubernetes.
+type Cluster struct {
+	sync.Locker
+	Name     string
+	Machines []*Machine
+	// Etcds lists every etcd cluster that was bootstrapped or recovered, oldest first.
+	Etcds  []*Etcd
+	NextID uint64
+	// KubernetesDown is the error that the Kubernetes API returns, or "".
+	KubernetesDown string
+	DaemonSets     DaemonSets
+	// Journal lists the mutating calls that succeeded.
+	Journal []Call
+
+	now      func() time.Time
+	seed     uint64
+	scripted bool
+	nextNode int
+}
+
+// New returns a cluster that runs at the pace of Talos, with delays derived from the seed.
+// Use it under testing/synctest and tick it every second.
+func New(name string, seed uint64) *Cluster {
+	return &Cluster{Locker: &sync.Mutex{}, Name: name, NextID: 0x100, now: time.Now, seed: seed}
+}
+
+// NewScripted returns a cluster for tests that step their own clock. Delays default to zero, calls
+// time out without blocking, and configs are opaque. The test registers the Nodes, places the pods
+// and chooses the etcd leader.
+func NewScripted(name string, now func() time.Time) *Cluster {
+	c := New(name, 0)
+	c.now, c.scripted = now, true
+	return c
+}
+
+// Add adds a machine in maintenance mode.
+func (c *Cluster) Add(name string, role schema.Role, ip, uuid string) *Machine {
+	m := &Machine{Cluster: c, Name: name, Hostname: name, IP: ip, UUID: uuid, Role: role, Powered: true,
+		Stage: StageMaintenance, Boot: 1, Version: "v1.13.6",
+		Delays: map[string]time.Duration{}, Boots: map[string]time.Time{}, ExtraServices: map[string]time.Time{}}
+	c.Machines = append(c.Machines, m)
+	return m
+}
+
+// Machine returns the named machine, or nil.
+func (c *Cluster) Machine(name string) *Machine {
+	return c.find(func(m *Machine) bool { return m.Name == name })
+}
+
+func (c *Cluster) find(match func(*Machine) bool) *Machine {
+	if n := slices.IndexFunc(c.Machines, match); n >= 0 {
+		return c.Machines[n]
+	}
+	return nil
+}
+
+// Tick makes the transitions that are due.
+func (c *Cluster) Tick() {
+	for _, m := range c.Machines {
+		m.advance()
+	}
+	if !c.scripted {
+		for _, e := range c.Etcds {
+			e.elect(c)
+		}
+	}
+	for _, m := range c.Machines {
+		m.stepBoot()
+		m.StepAPIServer(c.now())
+	}
+	c.Heartbeats()
+}
+
+// Draw returns a number that depends only on its arguments, and not on earlier draws.
+func Draw(seed uint64, parts ...any) uint64 {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %v", seed, parts))
+	return binary.BigEndian.Uint64(sum[:8])
+}

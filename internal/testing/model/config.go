@@ -1,0 +1,113 @@
+package model
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+
+	"ichor.maesh.dev/talos"
+)
+
+// Keys that have an effect wherever they appear in a config.
+const (
+	SettingRefused     = "soak.refused"   // fails validation
+	SettingLocksOut    = "soak.locks-out" // makes the machine unreachable
+	SettingStopsBoot   = "soak-stops-boot"
+	FlagStopsAPIServer = "soak-stops-apiserver"
+	FlagStopsKubelet   = "soak-stops-kubelet"
+	FlagStopsEtcd      = "soak-stops-etcd" // read at boot only
+)
+
+// Config is an immutable machine config. An opaque one has only a digest.
+type Config struct {
+	Bytes    []byte
+	Provider config.Provider
+	Digest   string
+
+	// apiServer changes when the API server's pod must restart.
+	apiServer string
+	settings  sync.Map // caches Has
+}
+
+var parsedConfigs sync.Map // Tests apply the same configs many times.
+
+// ParseConfig reads a config as Talos does.
+func ParseConfig(data []byte) (*Config, error) {
+	key := sha256.Sum256(data)
+	if known, ok := parsedConfigs.Load(key); ok {
+		return known.(*Config), nil
+	}
+	provider, err := configloader.NewFromBytes(data)
+	if err != nil {
+		return nil, err
+	}
+	digest, err := talos.Digest(provider)
+	if err != nil {
+		return nil, err
+	}
+	parsed := &Config{Bytes: data, Provider: provider, Digest: digest, apiServer: fmt.Sprint(provider.Cluster().APIServer().ExtraArgs())}
+	parsedConfigs.Store(key, parsed)
+	return parsed, nil
+}
+
+// Has reports whether the config contains the key.
+func (c *Config) Has(key string) bool {
+	if c == nil {
+		return false
+	}
+	found, known := c.settings.Load(key)
+	if !known {
+		found = bytes.Contains(c.Bytes, []byte(key+":"))
+		c.settings.Store(key, found)
+	}
+	return found.(bool)
+}
+
+// LockedOut reports whether the active config makes the machine unreachable.
+func (m *Machine) LockedOut() bool { return m.Active.Has(SettingLocksOut) }
+
+// validate returns the config of a request that Talos would accept.
+func (m *Machine) validate(request talos.ApplyRequest) (*Config, error) {
+	if m.Cluster.scripted {
+		return &Config{Digest: string(request.Config)}, nil
+	}
+	parsed, err := ParseConfig(request.Config)
+	switch {
+	case err != nil:
+		return nil, refusal("failed to parse config: " + err.Error())
+	case parsed.Has(SettingRefused):
+		return nil, refusal("failed to validate config: " + SettingRefused + " is no setting")
+	case m.GoingDown():
+		return nil, refusal("the machine is " + m.Stage)
+	case m.Stage != StageMaintenance && m.Active.Digest != parsed.Digest && request.Mode != talos.ApplyStaged:
+		if needs, why, err := talos.NeedsReboot(m.Active.Provider, parsed.Provider); err != nil || needs {
+			return nil, refusal(fmt.Sprintf("this config change can't be applied in immediate mode: %v", why))
+		}
+	}
+	return parsed, nil
+}
+
+func (m *Machine) apply(c *Config, request talos.ApplyRequest) {
+	switch {
+	case m.Stage == StageMaintenance:
+		m.Enter(StageMaintenance, m.Delay("taking", time.Second, 5*time.Second), func() {
+			m.Enter(StageInstalling, m.Delay("installing", 15*time.Second, 60*time.Second), func() {
+				m.Persistent = c
+				m.BootUp()
+			})
+		})
+	case request.Mode == talos.ApplyTry:
+		m.BeforeTry = cmp.Or(m.BeforeTry, m.Active)
+		m.Active, m.tryEnds = c, m.now().Add(cmp.Or(request.TryFor, time.Minute))
+	case request.Mode == talos.ApplyNoReboot:
+		m.Active, m.Persistent, m.BeforeTry, m.PersistentShown = c, c, nil, true
+	case request.Mode == talos.ApplyStaged:
+		m.Persistent, m.PersistentShown = c, true
+	}
+}

@@ -1,0 +1,175 @@
+package model
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/kube"
+)
+
+// Node is a machine's Kubernetes Node.
+type Node struct {
+	kube.Node
+	// Pods counts the pods that a drain must evict. Held is why they cannot be evicted, or "".
+	Pods int
+	Held string
+	// NotReady is a problem that the kubelet reports. Silent stops its heartbeats.
+	NotReady string
+	Silent   bool
+
+	boot int // the boot that BootID was computed for
+}
+
+// Served reports whether the Kubernetes API answers.
+func (c *Cluster) Served() bool {
+	return c.KubernetesDown == "" && (c.scripted || c.find(func(m *Machine) bool { return m.Serves() && !m.Partitioned }) != nil)
+}
+
+// Register creates the machine's Node.
+func (m *Machine) Register() *Node {
+	m.Cluster.nextNode++
+	m.Node = &Node{Node: kube.Node{Name: m.Hostname, UID: fmt.Sprintf("uid-%s-%d", m.Name, m.Cluster.nextNode), SystemUUID: m.UUID,
+		Ready: kube.Yes, ControlPlane: m.ControlPlane(), Addresses: []string{m.IP}, KubeletVersion: "v1.36.2"}}
+	return m.Node
+}
+
+// Heartbeats updates the Nodes of running kubelets and expires the others.
+func (c *Cluster) Heartbeats() {
+	if !c.Served() {
+		return
+	}
+	for _, m := range c.Machines {
+		running := m.Powered && m.Stage == StageRunning && !m.Partitioned &&
+			!m.KubeletStarted.IsZero() && m.elapsed(DelayHeartbeat, m.KubeletStarted, 8*time.Second)
+		if running && m.Node == nil && !c.scripted {
+			m.Register()
+		}
+		switch n := m.Node; {
+		case n == nil:
+		case running && !n.Silent:
+			m.heartbeat()
+		case m.elapsed(DelayNodeTimeout, n.Heartbeat.Add(-m.ClockOffset), 41*time.Second):
+			n.Ready, n.ReadyReason = kube.Unknown, "NodeStatusUnknown: Kubelet stopped posting node status."
+		}
+	}
+}
+
+func (m *Machine) heartbeat() {
+	n := m.Node
+	if n.boot != m.Boot {
+		n.boot, n.BootID = m.Boot, m.BootID()
+	}
+	n.Ready, n.ReadyReason, n.Heartbeat = kube.Yes, n.NotReady, m.now().Add(m.ClockOffset)
+	if n.NotReady != "" {
+		n.Ready = kube.No
+	}
+	if !m.Cluster.scripted && !n.Unschedulable && n.Pods < 2 && Draw(m.Cluster.seed, "pods", m.UUID, m.now().Unix())%20 == 0 {
+		n.Pods++
+	}
+}
+
+// Kubernetes is a Client's access to the Kubernetes API. Its methods are those of kube.Client.
+type Kubernetes struct{ Client }
+
+func (k Kubernetes) call(ctx context.Context, what string, do func() error) error {
+	return k.request(ctx, nil, what, time.Minute, func() error {
+		if !k.Cluster.Served() {
+			return unavailable(cmp.Or(k.Cluster.KubernetesDown, "no API server is ready"))
+		}
+		return do()
+	})
+}
+
+// unavailable is a kube.ErrUnavailable with its own message.
+type unavailable string
+
+func (e unavailable) Error() string { return string(e) }
+func (e unavailable) Unwrap() error { return kube.ErrUnavailable }
+
+func (k Kubernetes) Nodes(ctx context.Context) (nodes []kube.Node, err error) {
+	err = k.call(ctx, "Nodes", func() error {
+		for _, m := range k.Cluster.Machines {
+			if seen := k.view(m); seen.Node != nil {
+				nodes = append(nodes, seen.Node.Node)
+			}
+		}
+		return nil
+	})
+	return nodes, err
+}
+
+func (k Kubernetes) Revision(ctx context.Context) (revision int64, err error) {
+	err = k.call(ctx, "Revision", func() error {
+		for _, e := range k.Cluster.Etcds {
+			if e.Quorum(k.Cluster) {
+				revision = max(grownRevision, e.Revision)
+			}
+		}
+		return nil
+	})
+	return revision, err
+}
+
+// change applies an effect to the Node with the given UID.
+func (k Kubernetes) change(ctx context.Context, method, action string, node kube.Node, effect func(*Machine) error) error {
+	call := Call{Method: method, Action: action, Note: node.Name}
+	return k.around(ctx, nil, call, func(ctx context.Context) error {
+		return k.call(ctx, method, func() (err error) {
+			call.Machine = k.Cluster.find(func(m *Machine) bool { return m.Node != nil && m.Node.UID == node.UID })
+			if call.Machine == nil {
+				return fmt.Errorf("%s %s: %w", action, node.Name, kube.ErrChanged)
+			}
+			if f := call.Machine.fault(method, Fail); f != nil {
+				return errors.New(f.Text)
+			}
+			k.accept(call, func() { err = effect(call.Machine) })
+			return err
+		})
+	})
+}
+
+func (k Kubernetes) Cordon(ctx context.Context, node kube.Node, owner string) error {
+	return k.change(ctx, "Cordon", "cordon", node, func(m *Machine) error {
+		if m.Node.Unschedulable && m.Node.CordonedBy != owner {
+			return &kube.CordonedError{Node: node.Name, By: m.Node.CordonedBy}
+		}
+		m.Node.Unschedulable, m.Node.CordonedBy = true, owner
+		return nil
+	})
+}
+
+func (k Kubernetes) Uncordon(ctx context.Context, node kube.Node, owner string) (done bool, err error) {
+	err = k.change(ctx, "Uncordon", "uncordon", node, func(m *Machine) error {
+		if m.Node.Unschedulable && m.Node.CordonedBy == owner {
+			m.Node.Unschedulable, m.Node.CordonedBy, done = false, "", true
+		}
+		return nil
+	})
+	return done, err
+}
+
+// Evict evicts one pod per call.
+func (k Kubernetes) Evict(ctx context.Context, node kube.Node, _ kube.EvictOptions) (drain kube.Drain, err error) {
+	err = k.change(ctx, "Evict", "evict", node, func(m *Machine) error {
+		if n := m.Node; !n.Unschedulable {
+			drain.Blocked = []string{node.Name + " isn't cordoned"}
+		} else if n.Pods > 0 {
+			drain.Left = []kube.Pod{{Namespace: "shop", Name: "web-0", Terminating: n.Held == "", Why: n.Held}}
+			if n.Held == "" {
+				n.Pods--
+			}
+		}
+		return nil
+	})
+	return drain, err
+}
+
+func (k Kubernetes) DeleteNode(ctx context.Context, name, uid string) error {
+	return k.change(ctx, "DeleteNode", "delete-node", kube.Node{Name: name, UID: uid}, func(m *Machine) error {
+		m.Node = nil
+		return nil
+	})
+}

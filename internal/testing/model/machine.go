@@ -1,0 +1,255 @@
+package model
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"ichor.maesh.dev/schema"
+)
+
+// The stages of a machine, as Talos names them. In StageAway it is off or between two boots.
+const (
+	StageMaintenance = "maintenance"
+	StageInstalling  = "installing"
+	StageBooting     = "booting"
+	StageRunning     = "running"
+	StageRebooting   = "rebooting"
+	StageResetting   = "resetting"
+	StageStopping    = "shutting down"
+	StageAway        = ""
+)
+
+// Keys of [Machine.Delays].
+const (
+	DelayGoingDown     = "going down"
+	DelayAPIServerExit = "API server ends"
+	DelayHeartbeat     = "first heartbeat"
+	DelayNodeTimeout   = "node timeout"
+)
+
+// Machine is one Talos machine.
+type Machine struct {
+	Cluster                  *Cluster
+	Name, Hostname, IP, UUID string
+	Role                     schema.Role
+	// Version and Schematic describe the installed Talos.
+	Version, Schematic string
+
+	Powered bool
+	Stage   string
+	Boot    int
+	// Boots has the start time of each boot, by boot ID.
+	Boots map[string]time.Time
+	// The stage started at Since. If then is set, it runs at Until.
+	Since, Until time.Time
+	then         func()
+
+	// Active is the running config and Persistent the next boot's. Talos shows the latter only after
+	// a config was applied in this boot.
+	Active, Persistent *Config
+	PersistentShown    bool
+	// BeforeTry becomes active again at tryEnds.
+	BeforeTry *Config
+	tryEnds   time.Time
+
+	// Etcd is the cluster whose data the machine holds, or nil.
+	Etcd    *Etcd
+	Member  uint64
+	Learner bool
+	// promoteAt is set only in the boot that joined: Talos promotes no learner after a reboot.
+	promoteAt time.Time
+	// Service is the state of the etcd service, or "" before it exists.
+	Service, ServiceMessage string
+	ServiceChanged          time.Time
+	// Upload is the snapshot received in this boot.
+	Upload []byte
+
+	API APIServer
+	// ServesUntil is when the API server exits after the machine has left etcd.
+	ServesUntil    time.Time
+	KubeletStarted time.Time
+	// ExtraServices has the start times of further restartable services.
+	ExtraServices map[string]time.Time
+	Node          *Node
+
+	// Partitioned cuts the machine off from the other machines.
+	Partitioned bool
+	// Unmet is a failing Talos readiness check that does not affect pods.
+	Unmet string
+	// DataUnreadable hides whether the machine holds etcd data, until it reboots.
+	DataUnreadable bool
+	// Alarm is an etcd alarm raised by this member.
+	Alarm string
+	// ClockOffset shifts the kubelet's start time and heartbeats.
+	ClockOffset time.Duration
+	// Delays overrides the durations that [Machine.Delay] returns.
+	Delays map[string]time.Duration
+	faults []*Fault
+	hungAt *Fault
+
+	// DownBy is the action of the call that is taking the machine down.
+	DownBy string
+	// TouchedAt is when a test last interfered with the machine.
+	TouchedAt time.Time
+	// Wiped counts resets of the STATE partition.
+	Wiped int
+}
+
+func (m *Machine) now() time.Time { return m.Cluster.now() }
+
+// BootID identifies the current boot. The release fixtures store this format.
+func (m *Machine) BootID() string {
+	id := m.Name + "-boot-" + strconv.Itoa(m.Boot)
+	if m.Cluster.scripted {
+		return id
+	}
+	return fmt.Sprintf("%08x-%s", uint32(Draw(m.Cluster.seed, "boot", m.UUID, m.Boot)), id)
+}
+
+// Fingerprint identifies the certificate shown in maintenance mode.
+func (m *Machine) Fingerprint() string { return fmt.Sprintf("%s-print-%d", m.Name, m.Boot) }
+
+// ControlPlane reports whether the machine is a control plane.
+func (m *Machine) ControlPlane() bool { return m.Role == schema.RoleControlPlane }
+
+// Answers reports whether the Talos API answers.
+func (m *Machine) Answers() bool {
+	return m.Powered && m.Stage != StageAway && m.Stage != StageInstalling
+}
+
+// Configured reports whether the machine has a config to boot with.
+func (m *Machine) Configured() bool { return m.Persistent != nil }
+
+// Up reports whether the machine's services run.
+func (m *Machine) Up() bool { return m.Powered && (m.Stage == StageBooting || m.Stage == StageRunning) }
+
+// GoingDown reports whether a reboot, reset or shutdown is in progress.
+func (m *Machine) GoingDown() bool {
+	return m.Stage == StageRebooting || m.Stage == StageResetting || m.Stage == StageStopping
+}
+
+// Scrapped reports whether the machine was wiped and is off.
+func (m *Machine) Scrapped() bool { return m.Wiped > 0 && !m.Powered }
+
+// Delay returns how long the named step takes in this boot.
+func (m *Machine) Delay(step string, least, most time.Duration) time.Duration {
+	if d, set := m.Delays[step]; set || m.Cluster.scripted {
+		return d
+	}
+	if least == most {
+		return least
+	}
+	return least + time.Duration(Draw(m.Cluster.seed, step, m.UUID, m.Boot)%uint64(most-least))
+}
+
+// elapsed reports whether a step of fixed length has finished.
+func (m *Machine) elapsed(step string, start time.Time, length time.Duration) bool {
+	d := m.Delay(step, length, length)
+	return d == 0 || m.now().Sub(start) >= d
+}
+
+// Enter starts a stage. If then is not nil, it runs once the duration has passed.
+func (m *Machine) Enter(stage string, after time.Duration, then func()) {
+	m.Stage, m.Since, m.Until, m.then = stage, m.now(), m.now().Add(after), then
+}
+
+// advance runs the timers that have expired.
+func (m *Machine) advance() {
+	if m.Powered && m.BeforeTry != nil && !m.now().Before(m.tryEnds) {
+		m.Active, m.BeforeTry = m.BeforeTry, nil
+	}
+	for m.Powered && m.then != nil && !m.now().Before(m.Until) {
+		then := m.then
+		m.then = nil
+		then()
+	}
+}
+
+// BootUp starts a new boot, in maintenance mode if there is no config.
+func (m *Machine) BootUp() {
+	m.Boot++
+	m.Powered, m.DownBy, m.hungAt, m.DataUnreadable = true, "", nil, false
+	m.Active, m.BeforeTry, m.PersistentShown = m.Persistent, nil, false
+	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
+	m.ServesUntil, m.KubeletStarted = time.Time{}, time.Time{}
+	clear(m.ExtraServices)
+	if m.Persistent == nil {
+		m.Enter(StageMaintenance, 0, nil)
+		return
+	}
+	m.Boots[m.BootID()] = m.now()
+	m.Enter(StageBooting, 0, nil)
+	m.startServices()
+}
+
+// mounted reports whether the EPHEMERAL partition is available.
+func (m *Machine) mounted() bool {
+	return m.Stage == StageRunning || m.Up() && m.elapsed("mount", m.Since, 3*time.Second)
+}
+
+func (m *Machine) startServices() {
+	if m.KubeletStarted.IsZero() && m.elapsed("kubelet", m.Since, 4*time.Second) {
+		m.KubeletStarted = m.now()
+	}
+	switch {
+	case !m.ControlPlane() || m.Service != "" || !m.mounted():
+	case m.Active.Has(FlagStopsEtcd):
+		m.SetEtcdService("Waiting", "going to restart forever")
+	case m.Etcd != nil:
+		m.SetEtcdService("Running", "started")
+	default:
+		m.SetEtcdService("Preparing", "running pre state")
+	}
+}
+
+// stepBoot moves a machine towards StageRunning. A control plane gets there as an etcd voter.
+func (m *Machine) stepBoot() {
+	if !m.Up() || m.Active.Has(SettingStopsBoot) {
+		return
+	}
+	m.startServices()
+	if m.ControlPlane() {
+		m.stepEtcd()
+		if m.Service == "Waiting" || m.Etcd == nil || m.Learner || !m.Etcd.Has(m.Member) {
+			return
+		}
+	}
+	if m.Stage == StageBooting && m.now().Sub(m.Since) >= m.Delay("booting", 8*time.Second, 30*time.Second) {
+		m.Stage, m.Since = StageRunning, m.now()
+	}
+}
+
+// GoDown runs a reboot, reset or shutdown sequence and then calls done. The API answers until the
+// services have stopped.
+func (m *Machine) GoDown(stage string, done func()) {
+	m.pass(BeforeStopping, func() {
+		m.Enter(stage, m.Delay(DelayGoingDown, 4*time.Second, 25*time.Second), func() {
+			m.pass(BeforeGoingDown, func() { m.away(done) })
+		})
+	})
+	m.advance()
+}
+
+func (m *Machine) away(then func()) {
+	m.Service = ""
+	m.Enter(StageAway, m.Delay("away", 10*time.Second, 70*time.Second), then)
+}
+
+// PowerOff cuts the power. An install or sequence in progress is lost.
+func (m *Machine) PowerOff() { m.Powered, m.Stage, m.then, m.Service = false, StageAway, nil, "" }
+
+// PowerOn starts a machine that is off.
+func (m *Machine) PowerOn() {
+	if !m.Powered {
+		m.Powered, m.DownBy = true, ""
+		m.away(m.BootUp)
+		m.advance()
+	}
+}
+
+// PowerCycle cuts and restores the power.
+func (m *Machine) PowerCycle() {
+	m.PowerOff()
+	m.PowerOn()
+}

@@ -1,0 +1,115 @@
+package model
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/talos"
+)
+
+func fact(yes bool) talos.Fact {
+	if yes {
+		return talos.Yes
+	}
+	return talos.No
+}
+
+// Observe returns what the Talos client would read from the machine.
+func (m *Machine) Observe() talos.Observation {
+	if !m.Answers() {
+		return talos.Observation{At: m.now(), Problem: "connection refused"}
+	}
+	o := talos.Observation{At: m.now(), UUID: m.UUID, Stage: m.Stage, Hostname: m.Hostname, Addresses: []string{m.IP},
+		TalosVersion: m.Version, Disks: []talos.Disk{{Path: "/dev/sda", Size: 100 << 30}}}
+	if m.Stage == StageMaintenance {
+		o.Mode, o.Fingerprint, o.Ready = talos.ModeMaintenance, m.Fingerprint(), true
+		return o
+	}
+	o.Mode, o.BootID, o.MachineType = talos.ModeConfigured, m.BootID(), string(m.Role)
+	o.Active, o.ActiveDigest = m.Active.Provider, m.Active.Digest
+	if m.PersistentShown || m.Cluster.scripted {
+		o.Persistent, o.PersistentDigest = m.Persistent.Provider, m.Persistent.Digest
+	}
+	o.Discovery, o.EphemeralMounted = m.Cluster.discovery(), fact(m.mounted())
+	o.Services, o.Installation = m.services(), talos.Installation{Known: true, Schematic: m.Schematic}
+	if m.Node != nil && m.Cluster.Served() {
+		o.NodeReady, o.Unschedulable = fact(m.Node.Ready == kube.Yes), fact(m.Node.Unschedulable)
+	}
+	if m.ControlPlane() {
+		o.Etcd = m.observeEtcd()
+		m.observeAPIServer(&o)
+	}
+	o.Ready = m.Stage == StageRunning && (!m.ControlPlane() || o.Etcd.ServiceHealthy == talos.Yes)
+	if !o.Ready {
+		o.Unmet = []string{"services: not all are healthy"}
+	}
+	if m.Unmet != "" {
+		o.Ready, o.Unmet = false, append(o.Unmet, m.Unmet)
+	}
+	return o
+}
+
+func (c *Cluster) discovery() []talos.DiscoveredMember {
+	found := make([]talos.DiscoveredMember, 0, len(c.Machines))
+	for _, m := range c.Machines {
+		if m.Configured() {
+			found = append(found, talos.DiscoveredMember{Name: m.Hostname, Addresses: []string{m.IP}, MachineType: string(m.Role)})
+		}
+	}
+	return found
+}
+
+func (m *Machine) services() (services []talos.Service) {
+	if m.GoingDown() {
+		return nil
+	}
+	running := func(id string, healthy bool, started time.Time) {
+		services = append(services, talos.Service{ID: id, State: "Running", Healthy: fact(healthy), Started: started.Add(m.ClockOffset)})
+	}
+	for _, id := range []string{"apid", "containerd", "cri"} {
+		running(id, true, m.Since)
+	}
+	for _, id := range slices.Sorted(maps.Keys(m.ExtraServices)) {
+		running(id, true, m.ExtraServices[id])
+	}
+	if !m.KubeletStarted.IsZero() {
+		running("kubelet", m.elapsed("kubelet health", m.KubeletStarted, 5*time.Second) && !m.Active.Has(FlagStopsKubelet), m.KubeletStarted)
+	}
+	if m.Service != "" {
+		services = append(services, talos.Service{ID: "etcd", State: m.Service, Message: m.ServiceMessage, Changed: m.ServiceChanged, Started: m.Since})
+	}
+	return services
+}
+
+func (m *Machine) observeEtcd() talos.EtcdObservation {
+	e := talos.EtcdObservation{Service: m.Service, ServiceMessage: m.ServiceMessage, MembersProblem: "its etcd doesn't run"}
+	if !m.mounted() || m.DataUnreadable {
+		return e
+	}
+	if e.Data = fact(m.Etcd != nil); m.Etcd == nil {
+		return e
+	}
+	if e.ServiceHealthy = talos.No; m.Service != "Running" {
+		return e
+	}
+	if e.MembersProblem = "deadline exceeded"; !m.Etcd.Has(m.Member) {
+		return e
+	}
+	if e.MemberID, e.Learner = m.Member, m.Learner; m.Learner {
+		e.MembersProblem = "rpc not supported for learner"
+		return e
+	}
+	if !m.Etcd.QuorumFor(m) {
+		return e
+	}
+	e.ServiceHealthy, e.Leader, e.DBSize, e.DBSizeInUse = talos.Yes, m.Etcd.Leader, 64<<20, 16<<20
+	e.Members, e.MembersProblem = slices.Clone(m.Etcd.Members), ""
+	for _, peer := range m.Cluster.Machines {
+		if peer.Alarm != "" && peer.Etcd == m.Etcd {
+			e.Errors, e.Alarms = []string{"alarm:" + peer.Alarm}, []talos.EtcdAlarm{{Member: peer.Member, Kind: peer.Alarm}}
+		}
+	}
+	return e
+}

@@ -1,0 +1,13 @@
+// Package tier separates integration tests from the unit tier, which `go test -short` selects.
+package tier
+
+import "testing"
+
+// Integration skips the test in the unit tier. Helpers that start real servers or simulated nodes
+// call it, so that their tests need not.
+func Integration(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("integration test")
+	}
+}
