@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/backup/drill"
 )
 
 // backupDrillFlags are the command line of backup drill.
@@ -72,19 +71,19 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 	if err != nil {
 		return cannot(err, "give another folder with --spool")
 	}
-	source, err := f.open(a, cmd, args)
+	snapshot, err := f.open(a, cmd, args)
 	if err != nil {
 		return err
 	}
-	defer source.close()
-	result, err := f.run(cmd, source, spool, a)
+	defer snapshot.Close()
+	result, err := snapshot.Drill(cmd.Context(), spool, a.clock.Now)
 	if err != nil {
-		return f.refuse(fmt.Errorf("drilling %s: %w", source.name, err))
+		return f.source.Fail(fmt.Errorf("drilling %s: %w", snapshot.Name, err))
 	}
-	answer := drillAnswer{Name: source.name, Drill: result, Listed: source.listed != nil}
+	answer := drillAnswer{Name: snapshot.Name, Drill: result, Listed: snapshot.Listed != nil}
 	var unrecorded error
 	if answer.Listed && !f.noRecord {
-		unrecorded = source.destination.NoteDrill(cmd.Context(), source.name, result)
+		unrecorded = snapshot.Destination.NoteDrill(cmd.Context(), snapshot.Name, result)
 		answer.Recorded = unrecorded == nil
 	}
 	if err := a.printDrill(f.output, answer); err != nil {
@@ -92,35 +91,16 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 	}
 	switch {
 	case !result.Passed:
-		err = answerNo(fmt.Errorf("the drill of %s failed: %s", source.name, result.Problem), "take another snapshot from 'ichor backup list', and drill that")
+		err = answerNo(fmt.Errorf("the drill of %s failed: %s", snapshot.Name, result.Problem), "take another snapshot from 'ichor backup list', and drill that")
 		if unrecorded != nil {
-			err = answerNo(fmt.Errorf("the drill of %s failed: %s; and that could not be written into the index: %w", source.name, result.Problem, unrecorded), "")
+			err = answerNo(fmt.Errorf("the drill of %s failed: %s; and that could not be written into the index: %w", snapshot.Name, result.Problem, unrecorded), "")
 		}
-		return f.refuse(err)
+		return f.source.Fail(err)
 	case unrecorded != nil:
-		return f.refuse(cannot(fmt.Errorf("the drill of %s passed, and that could not be written into the index: %w", source.name, unrecorded),
+		return f.source.Fail(cannot(fmt.Errorf("the drill of %s passed, and that could not be written into the index: %w", snapshot.Name, unrecorded),
 			"with keys that may only read, give --no-record"))
 	}
 	return nil
-}
-
-// run drills; a snapshot that is no good is a result, and an error says that nobody knows.
-func (f *backupDrillFlags) run(cmd *cobra.Command, source *backupSource, spool *backup.Spool, a *app) (backup.DrillResult, error) {
-	size := source.size
-	if source.listed != nil {
-		size = source.listed.Size
-	}
-	plain, err := backup.OpenChecked(source.Checked, f.owner.Passphrase)
-	var counts drill.Counts
-	if err == nil {
-		counts, err = drill.Run(cmd.Context(), plain, size, spool)
-	}
-	result := backup.DrillResult{At: a.clock.Now().UTC(), Passed: err == nil, Revision: counts.Revision, Keys: counts.Keys, Resources: counts.Resources}
-	var failed *drill.FailedError
-	if errors.As(err, &failed) || backup.Bad(err) {
-		result.Problem, err = f.scrubber.Text(err.Error()), nil
-	}
-	return result, err
 }
 
 func (a *app) printDrill(output string, answer drillAnswer) error {

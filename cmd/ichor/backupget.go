@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/diskspace"
 	"ichor.maesh.dev/internal/wholefile"
@@ -54,19 +53,19 @@ The file is there as a whole and checked, or not at all; it is readable by you a
 }
 
 func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) error {
-	if f.file != "" && !f.decrypt {
+	if f.File != "" && !f.decrypt {
 		return usageError(errors.New("--file without --decrypt would only copy the file"), "give --decrypt")
 	}
 	if err := refuseExisting(f.out); err != nil {
 		return err
 	}
-	source, err := f.open(a, cmd, args)
+	snapshot, err := f.open(a, cmd, args)
 	if err != nil {
 		return err
 	}
-	defer source.close()
+	defer snapshot.Close()
 	if f.out == "" {
-		f.out = filepath.Base(source.name)
+		f.out = filepath.Base(snapshot.Name)
 		if f.decrypt {
 			f.out = strings.TrimSuffix(f.out, ".age")
 		}
@@ -74,15 +73,15 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 	if err := refuseExisting(f.out); err != nil {
 		return err
 	}
-	if err := needRoom(filepath.Dir(f.out), source.size); err != nil {
-		return f.refuse(err)
+	if err := needRoom(filepath.Dir(f.out), snapshot.Size); err != nil {
+		return f.source.Fail(err)
 	}
-	answer := backupAnswer{Name: source.name, SealedSize: source.size, Listed: source.listed != nil, File: f.out}
+	answer := backupAnswer{Name: snapshot.Name, SealedSize: snapshot.Size, Listed: snapshot.Listed != nil, File: f.out}
 	err = wholefile.SaveStream(f.out, 0o600, false, func(w io.Writer) error {
-		var plain io.Reader = source.Checked
+		var plain io.Reader = snapshot.Checked
 		if f.decrypt {
 			var err error
-			if plain, err = backup.OpenChecked(source.Checked, f.owner.Passphrase); err != nil {
+			if plain, err = snapshot.Decrypt(); err != nil {
 				return err
 			}
 		}
@@ -93,9 +92,9 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 		return err
 	})
 	if err != nil {
-		return f.refuse(fmt.Errorf("getting %s, of which nothing was kept: %w", source.name, err))
+		return f.source.Fail(fmt.Errorf("getting %s, of which nothing was kept: %w", snapshot.Name, err))
 	}
-	answer.SHA256 = source.SHA256()
+	answer.SHA256 = snapshot.SHA256()
 	if f.output == "json" {
 		return json.NewEncoder(a.out).Encode(answer)
 	}

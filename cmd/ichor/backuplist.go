@@ -72,23 +72,23 @@ type listedSnapshot struct {
 }
 
 func (a *app) listBackups(cmd *cobra.Command, f *backupFlags, output string) error {
-	if err := f.load(cmd); err != nil {
+	if err := f.load(a, cmd); err != nil {
 		return err
 	}
-	destination, err := f.destination(cmd)
+	destination, err := f.source.Destination(cmd.Context())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = destination.Close() }()
 	contents, err := destination.Look(cmd.Context())
 	if err != nil {
-		return f.refuse(err)
+		return f.source.Fail(err)
 	}
-	answer := backupList{Location: destination.Location(), Cluster: f.owner.ClusterID, Index: "checked", Restoring: contents.Marker,
+	answer := backupList{Location: destination.Location(), Cluster: f.source.Owner.ClusterID, Index: "checked", Restoring: contents.Marker,
 		Snapshots: listedOf(contents, a.clock.Now())}
 	switch {
 	case contents.IndexProblem != nil:
-		answer.Index = f.scrubber.Text(contents.IndexProblem.Error())
+		answer.Index = f.source.Scrubber.Text(contents.IndexProblem.Error())
 	case !contents.Indexed:
 		answer.Index = "missing"
 	}
@@ -102,7 +102,7 @@ func (a *app) listBackups(cmd *cobra.Command, f *backupFlags, output string) err
 	if err != nil {
 		return cannot(err, "")
 	}
-	return f.refuse(problemOf(answer, contents))
+	return f.source.Fail(problemOf(answer, contents))
 }
 
 // problemOf is what is wrong with a destination as a whole.

@@ -50,19 +50,19 @@ type backupAnswer struct {
 }
 
 func (a *app) verifyBackup(cmd *cobra.Command, f *backupFlags, args []string, output string) error {
-	source, err := f.open(a, cmd, args)
+	snapshot, err := f.open(a, cmd, args)
 	if err != nil {
 		return err
 	}
-	defer source.close()
-	size, revision, err := backup.VerifySealed(source.Checked, f.owner.Passphrase)
-	if err == nil && source.listed != nil {
-		err = source.listed.Agrees(size, revision)
+	defer snapshot.Close()
+	size, revision, err := backup.VerifySealed(snapshot.Checked, f.source.Owner.Passphrase)
+	if err == nil && snapshot.Listed != nil {
+		err = snapshot.Listed.Agrees(size, revision)
 	}
 	if err != nil {
-		return f.refuse(fmt.Errorf("verifying %s: %w", source.name, err))
+		return f.source.Fail(fmt.Errorf("verifying %s: %w", snapshot.Name, err))
 	}
-	answer := backupAnswer{Name: source.name, Size: size, SealedSize: source.size, SHA256: source.SHA256(), Revision: revision, Listed: source.listed != nil}
+	answer := backupAnswer{Name: snapshot.Name, Size: size, SealedSize: snapshot.Size, SHA256: snapshot.SHA256(), Revision: revision, Listed: snapshot.Listed != nil}
 	if output == "json" {
 		return json.NewEncoder(a.out).Encode(answer)
 	}

@@ -85,3 +85,8 @@ func (a *app) writeCredential(c credential) error {
 	fmt.Fprintf(a.err, "%s serves until %s\n", a.clean(c.out), a.clock.Now().Add(c.life).UTC().Format(time.RFC3339))
 	return nil
 }
+
+// loadTree reads a checkout.
+func loadTree(folder string) (*schema.Fleet, []schema.Problem) {
+	return schema.Load(os.DirFS(folder), []string{"."})
+}

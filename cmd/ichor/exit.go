@@ -28,10 +28,10 @@ func (e *exitError) Unwrap() error { return e.err }
 var errNo = &exitError{code: exitNo}
 
 // answerNo says that the command ran and the answer is no, for the reason in err.
-func answerNo(err error, hint string) error { return &exitError{code: exitNo, err: err, hint: hint} }
+func answerNo(err error, hint string) error { return failure.Refuse(err, hint) }
 
 // cannot says that the command could not run.
-func cannot(err error, hint string) error { return &exitError{code: exitCannot, err: err, hint: hint} }
+func cannot(err error, hint string) error { return failure.New(err, hint) }
 
 // usageError is a command line that makes no sense.
 func usageError(err error, hint string) error { return cannot(err, hint) }

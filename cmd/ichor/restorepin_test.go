@@ -2,19 +2,17 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/disaster"
+	"ichor.maesh.dev/internal/snapshots"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
 )
 
@@ -134,129 +132,18 @@ func TestARecoveryOutlivesItsSnapshot(t *testing.T) {
 	require.Equal(t, []string{"prod", own}, []string{record.Backup, record.Pinned})
 }
 
-func TestTheCopyIsLeftToAnAgentOnlyWhereOneKnowsOfIt(t *testing.T) {
-	for name, test := range map[string]struct {
-		r      recoverer
-		marker recovery.Marker
-		agent  bool
-	}{
-		"the checkout names the backup":       {recoverer{state: &statefile.Cluster{}, restoreFlags: &restoreFlags{backupFlags: backupFlags{backup: "hourly"}}}, recovery.Marker{}, true},
-		"no state remembers it":               {recoverer{restoreFlags: &restoreFlags{backupFlags: backupFlags{backup: "hourly"}}}, recovery.Marker{}, false},
-		"--from says which bucket":            {recoverer{state: &statefile.Cluster{}, restoreFlags: &restoreFlags{backupFlags: backupFlags{backup: "hourly", from: "s3://a/b"}}}, recovery.Marker{}, false},
-		"it is of an agent's own operation":   {recoverer{restoreFlags: &restoreFlags{}}, recovery.Marker{Operation: "0123"}, true},
-		"nobody named a backup in a checkout": {recoverer{state: &statefile.Cluster{}, restoreFlags: &restoreFlags{}}, recovery.Marker{}, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			require.Equal(t, test.agent, test.r.agentUnpins(&test.marker))
-		})
-	}
-}
-
-// between is a store in which an agent writes just before the first write of who holds it.
-type between struct {
-	*storetest.Memory
-	agent func()
-}
-
-func (b *between) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
-	if act := b.agent; act != nil {
-		b.agent = nil
-		act()
-	}
-	return b.Memory.Put(ctx, key, data, cond)
-}
-
-// TestWhatAnAgentHadBegunIsWaitedOut: nothing but its age says that a call of another process can't arrive any more.
-func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
-	text, err := newBundleText()
-	require.NoError(t, err)
-	bundle, err := talos.LoadBundle(text)
-	require.NoError(t, err)
-	owner := ownerOf(t, bundle)
-	for name, test := range map[string]struct {
-		age    time.Duration
-		late   bool // begun while the command was taking the lock
-		waited time.Duration
-	}{
-		"three minutes ago":                  {age: 3 * time.Minute, waited: 7 * time.Minute},
-		"just as the command takes the lock": {late: true, waited: 10 * time.Minute},
-		"by a machine whose clock is ahead":  {age: -time.Hour, waited: 10 * time.Minute},
-		"ten minutes ago":                    {age: 10 * time.Minute},
-	} {
-		t.Run(name, func(t *testing.T) {
-			memory := storetest.NewMemory()
-			clock := testclock.NewFakeClock(time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC))
-			open := func(store statefile.Store) *statefile.Cluster {
-				c, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: owner.Sealer, WriterID: statefile.NewNonce(), Clock: clock})
-				require.NoError(t, err)
-				return c
-			}
-			agent, store := open(memory), &between{Memory: memory}
-			require.NoError(t, agent.Create(t.Context(), &statefile.State{SchemaVersion: statefile.SchemaVersion, Cluster: statefile.ClusterIdentity{Name: "prod"}}))
-			begin := func() {
-				require.NoError(t, agent.Swap(t.Context(), func(s *statefile.State) error {
-					s.Intent = &statefile.Intent{Nonce: statefile.NewNonce(), Action: "reboot", Machine: "cp-2", At: clock.Now().Add(-test.age)}
-					return nil
-				}))
-			}
-			if store.agent = begin; !test.late {
-				store.agent = nil
-				begin()
-			}
-			var said bytes.Buffer
-			r := &recoverer{app: &app{terminal: &terminal{err: &said}, clock: clock}, timing: recovery.DefaultTiming(), state: open(store),
-				restoreFlags: &restoreFlags{name: "prod", backupFlags: backupFlags{scrubber: scrub.New(), secrets: bundle, owner: owner}}}
-			m, ended := &recovery.Marker{}, make(chan error, 1)
-			go func() {
-				_, err := r.takeFence(t.Context(), m)
-				ended <- err
-			}()
-			if test.waited > 0 {
-				require.Eventually(t, clock.HasWaiters, 5*time.Minute, time.Millisecond)
-				clock.Step(test.waited - time.Second)
-				require.True(t, clock.HasWaiters(), "it went on too soon")
-				clock.Step(time.Second)
-			}
-			require.NoError(t, <-ended)
-			require.Equal(t, test.waited > 0, bytes.Contains(said.Bytes(), []byte("an agent had begun reboot on cp-2 at ")), said.String())
-			state, err := agent.Load(t.Context())
-			require.NoError(t, err)
-			require.Equal(t, m.ID, state.Lock.Holder)
-			require.ErrorIs(t, agent.Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
-		})
-	}
-}
-
 func TestACancelledRestoreThatTheCommandEndedIsNotCalledARecovery(t *testing.T) {
 	var out bytes.Buffer
-	r := &recoverer{app: &app{terminal: &terminal{out: &out}}, restoreFlags: &restoreFlags{name: "prod"}}
-	require.NoError(t, r.end(t.Context(), recovery.NoFence{}, &recovery.Marker{Phase: recovery.PhaseDone, Cancelled: true,
+	r := &recoveryReport{Recovery: &disaster.Recovery{Name: "prod"}, source: &snapshots.Source{}, out: &out}
+	require.NoError(t, r.result(disaster.Resume, &recovery.Marker{Phase: recovery.PhaseDone, Cancelled: true,
 		Snapshot: recovery.Snapshot{Name: "etcd-20261129T100000Z.snapshot.age"}, Notes: []string{"cp-3 was the last"}}))
 	require.Contains(t, out.String(), "prod is not restored: a cancel of the restore from etcd-20261129T100000Z.snapshot.age had been begun, and is at its end\ncp-3 was the last\n")
 	require.NotContains(t, out.String(), "is recovered")
 }
 
-func TestWhateverBreaksARecoveryOffTheLastLineIsTheCommandThatGoesOn(t *testing.T) {
-	a := &app{terminal: &terminal{}}
-	r := &recoverer{app: a, cmd: a.restoreCommand(), restoreFlags: &restoreFlags{name: "prod"}}
-	require.NoError(t, r.cmd.ParseFlags([]string{"--recover-cluster", "--fleet", "my fleet", "--cluster", "prod", "--without", "cp-3", "--wipe", "cp-1", "--start-over",
+func TestResumeCommand(t *testing.T) {
+	cmd := (&app{terminal: &terminal{}}).restoreCommand()
+	require.NoError(t, cmd.ParseFlags([]string{"--recover-cluster", "--fleet", "my fleet", "--cluster", "prod", "--without", "cp-3", "--wipe", "cp-1", "--start-over",
 		"--confirm", "prod", "--state", "s3://ichor/prod"}))
-	for name, test := range map[string]struct {
-		err  error
-		code int
-		says string
-	}{
-		"it stopped":            {&recovery.StoppedError{Why: "cp-1 was reset 5 times"}, exitNo, "the recovery of prod is not at its end: cp-1 was reset 5 times"},
-		"the lock is another's": {&recovery.FenceError{Why: "the lock is gone"}, exitNo, "the recovery of prod is not at its end: the lock is gone"},
-		"another one drives it": {recovery.ErrOtherDriver, exitNo, "the recovery of prod is not at its end: another process has taken this recovery over, and goes on with it"},
-		"a person broke it off": {context.Canceled, exitCannot, "the recovery of prod was broken off: context canceled"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			var exit *exitError
-			require.ErrorAs(t, r.brokenOff(test.err), &exit)
-			require.Equal(t, test.code, exit.code)
-			require.Equal(t, test.says, exit.err.Error())
-			require.Equal(t, "it goes on with: ichor restore --recover-cluster --cluster prod --fleet 'my fleet' --state s3://ichor/prod --without cp-3", exit.hint)
-		})
-	}
+	require.Equal(t, "ichor restore --recover-cluster --cluster prod --fleet 'my fleet' --state s3://ichor/prod --without cp-3", resumeCommand(cmd))
 }

@@ -33,31 +33,3 @@ func TestTheLossOfLocalVolumesIsSaidToBeAcceptedOnlyOnceItWasAsked(t *testing.T)
 }
 
 const localLoss = "accepted"
-
-func TestARecoveryAsksTheControlPlanesOfTheCheckoutThatItDoesNotRecoverOn(t *testing.T) {
-	declared := map[string]*schema.TalosMachine{}
-	for _, name := range []string{"cp-1", "cp-2", "cp-3", "cp-4"} {
-		m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: name}}
-		m.Spec.Approved, m.Spec.Endpoint = name != "cp-4", name+".example.com"
-		declared[name] = m
-	}
-	for name, test := range map[string]struct {
-		named, without []string
-		want           []string
-	}{
-		"one that is not approved": {nil, nil, []string{"cp-4"}},
-		"one that is left out":     {nil, []string{"cp-2"}, []string{"cp-2", "cp-4"}},
-		"those that are not named": {[]string{"cp-4", "new=10.0.0.9"}, nil, []string{"cp-1", "cp-2", "cp-3"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := &restoreFlags{declared: declared, controlPlanes: test.named, without: test.without}
-			require.NoError(t, f.chooseMachines())
-			var got []string
-			for _, one := range f.others() {
-				got = append(got, one.Name)
-				require.Equal(t, one.Name+".example.com", one.Endpoint)
-			}
-			require.Equal(t, test.want, got)
-		})
-	}
-}

@@ -1,0 +1,142 @@
+package disaster
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// loadFleet reads the cluster's machines from the checkout.
+func (r *Recovery) loadFleet() error {
+	tree, problems := schema.Load(os.DirFS(r.source.Dir), []string{"."})
+	r.source.Fleet = tree
+	cluster, err := r.source.FindCluster()
+	if err != nil {
+		return err
+	}
+	if id := r.source.Owner.ClusterID; cluster.Spec.ID != "" && cluster.Spec.ID != id {
+		return failure.Refuse(fmt.Errorf("the bundle is of the cluster %s, and the cluster's YAML says spec.id: %s", id, cluster.Spec.ID), "give the bundle of this cluster")
+	}
+	r.Name, r.declared = cluster.Metadata.Name, map[string]*schema.TalosMachine{}
+	for _, problem := range problems {
+		r.source.Noticef("warning: the checkout: %s", problem.Message)
+	}
+	for _, m := range tree.Machines {
+		if m.Spec.ClusterRef.Name != r.Name {
+			continue
+		}
+		if m.Spec.Role == schema.RoleControlPlane {
+			r.declared[m.Metadata.Name] = m
+		} else if m.Spec.Approved {
+			r.workers = append(r.workers, recovery.Machine{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, UUID: strings.ToLower(m.Spec.UUID)})
+		}
+	}
+	r.endpoint = cluster.Spec.Endpoint
+	return nil
+}
+
+// chooseMachines selects the control planes to recover.
+func (r *Recovery) chooseMachines() error {
+	given := r.ControlPlanes
+	if len(given) == 0 {
+		for name, m := range r.declared {
+			if m.Spec.Approved {
+				given = append(given, name)
+			}
+		}
+	}
+	for _, text := range given {
+		name, endpoint, addressed := strings.Cut(text, "=")
+		m := recovery.Machine{Name: name, Endpoint: endpoint}
+		if declared := r.declared[name]; declared != nil {
+			m.UUID = strings.ToLower(declared.Spec.UUID)
+			if !addressed {
+				m.Endpoint = declared.Spec.Endpoint
+			}
+		}
+		switch {
+		case name == "" || m.Endpoint == "":
+			return failure.New(fmt.Errorf("--control-plane %s doesn't say where it is", text), "write it as NAME=ADDRESS, or name one that is in the checkout")
+		case slices.ContainsFunc(r.machines, func(o recovery.Machine) bool { return o.Name == name || o.Endpoint == m.Endpoint }):
+			return failure.New(fmt.Errorf("--control-plane %s is named twice, by its name or its address", text), "")
+		}
+		if !slices.Contains(r.Without, name) {
+			r.machines = append(r.machines, m)
+		}
+	}
+	slices.SortFunc(r.machines, func(a, b recovery.Machine) int { return strings.Compare(a.Name, b.Name) })
+	if len(r.machines) == 0 {
+		return failure.New(errors.New("no control plane is named"), "give --control-plane NAME=ADDRESS for each, or a checkout with --fleet")
+	}
+	return nil
+}
+
+// others returns the declared control planes that are not recovered.
+func (r *Recovery) others() []recovery.Machine {
+	var others []recovery.Machine
+	for _, name := range slices.Sorted(maps.Keys(r.declared)) {
+		if !slices.ContainsFunc(r.machines, func(m recovery.Machine) bool { return m.Name == name }) {
+			others = append(others, recovery.Machine{Name: name, Endpoint: r.declared[name].Spec.Endpoint})
+		}
+	}
+	return others
+}
+
+// Declares reports whether the checkout has a control plane of that name.
+func (r *Recovery) Declares(name string) bool { return r.declared[name] != nil }
+
+// checkNames refuses an unknown name in Wipe. One in Without is only a warning, because the command
+// that an agent prints may name a machine that has left Git.
+func (r *Recovery) checkNames(machines []recovery.Machine) error {
+	is := func(name string) func(recovery.Machine) bool {
+		return func(m recovery.Machine) bool { return m.Name == name }
+	}
+	for _, name := range r.Wipe {
+		if !slices.ContainsFunc(machines, is(name)) || slices.Contains(r.Without, name) {
+			return failure.New(fmt.Errorf("--wipe %s names none of the control planes", name), "")
+		}
+	}
+	for _, name := range r.Without {
+		named := slices.ContainsFunc(r.ControlPlanes, func(text string) bool { return text == name || strings.HasPrefix(text, name+"=") })
+		if !named && r.declared[name] == nil && !slices.ContainsFunc(machines, is(name)) {
+			r.source.Noticef("WARNING: --without %s names none of the control planes, so nothing is left out by it: is it written right?", name)
+		}
+	}
+	return nil
+}
+
+// firstConfigs renders first configs under the agent's rules for trust and install disks.
+func firstConfigs(comparer *reconcile.Comparer, machines map[string]*schema.TalosMachine, networks []netip.Prefix) func(string, talos.Observation) (recovery.Config, string) {
+	return func(name string, seen talos.Observation) (recovery.Config, string) {
+		m := machines[name]
+		if m == nil {
+			return recovery.Config{}, fmt.Sprintf("%s is in maintenance mode and not in the fleet checkout: no config can be made for it", name)
+		}
+		if !reconcile.Trusted(m, seen.Fingerprint, networks) {
+			return recovery.Config{}, fmt.Sprintf("%s is in maintenance mode and shows the fingerprint %s, and neither is that its spec.fingerprint nor is %s in a trusted "+
+				"network; compare it with the machine's console and set spec.fingerprint, or give --trust-maintenance-network", name, seen.Fingerprint, m.Spec.Endpoint)
+		}
+		view := comparer.View(m, seen)
+		switch {
+		case view.Problem != "":
+			return recovery.Config{}, fmt.Sprintf("the config of %s can't be rendered: %s", name, view.Problem)
+		case view.DiskProblem != "":
+			return recovery.Config{}, fmt.Sprintf("%s is not installed: %s", name, view.DiskProblem)
+		}
+		rendered, err := comparer.Render(m, seen.Active, true)
+		if err != nil {
+			return recovery.Config{}, fmt.Sprintf("the config of %s can't be rendered: %s", name, err)
+		}
+		return recovery.Config{Bytes: rendered.Bytes, Digest: rendered.Digest}, ""
+	}
+}

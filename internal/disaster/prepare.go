@@ -1,0 +1,221 @@
+package disaster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/snapshots"
+	"ichor.maesh.dev/recovery"
+)
+
+// How long Prepare waits for the control planes to answer.
+const (
+	answerTimeout = 10 * time.Minute
+	dryRunTimeout = 20 * time.Second
+)
+
+// Action is what Run does with a proposal.
+type Action int
+
+// The actions. ReleaseLock is for a recovery whose process died after it had finished.
+const (
+	Start Action = iota + 1
+	Resume
+	ReleaseLock
+)
+
+// Proposal is what a recovery would do. The caller must close it.
+type Proposal struct {
+	Action Action
+	Marker *recovery.Marker
+	// Snapshot is nil if none is needed any more.
+	Snapshot *snapshots.Prepared
+	// Plan and Listed, the stored snapshots from newest to oldest, are set for Start.
+	Plan   recovery.Plan
+	Listed []backup.Snapshot
+
+	spool *backup.Spool
+	// abandonedPin is the snapshot copy of the recovery that StartOver replaces.
+	abandonedPin string
+}
+
+// Close deletes the decrypted snapshot.
+func (p *Proposal) Close() {
+	if p.Snapshot != nil {
+		_ = p.Snapshot.Close()
+	}
+}
+
+// Prepare plans a new recovery, or the rest of the one in progress. It changes nothing.
+func (r *Recovery) Prepare(ctx context.Context) (*Proposal, error) {
+	found, err := access.ReadMarker(ctx, r.marker.Marker)
+	switch {
+	case errors.Is(err, recovery.ErrOtherRestore):
+		return nil, failure.Refuse(err, "let the agent finish it, or follow what its status says")
+	case err != nil:
+		return nil, failure.New(err, "")
+	case found != nil && found.Cluster.Name != r.Name && (!r.UseFleet || found.Phase != recovery.PhaseDone):
+		return nil, failure.Refuse(fmt.Errorf("%s is of a recovery of %s, and the cluster's name is given as %s", backup.DisplayLocation(r.marker.Location()), found.Cluster.Name, r.Name),
+			"give --cluster "+found.Cluster.Name)
+	case found != nil && found.Phase != recovery.PhaseDone && !r.StartOver:
+		return r.prepareResume(ctx, found)
+	case found != nil && found.Phase == recovery.PhaseDone && r.state != nil:
+		holder, _, err := recovery.Standing(ctx, r.state)
+		if err != nil {
+			return nil, r.stateError(err)
+		}
+		if holder == found.ID {
+			return &Proposal{Action: ReleaseLock, Marker: found}, nil
+		}
+	}
+	return r.prepareStart(ctx, found)
+}
+
+func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*Proposal, error) {
+	switch {
+	case found.Cluster.ID != r.source.Owner.ClusterID:
+		return nil, failure.Refuse(fmt.Errorf("%s is of a recovery of another cluster", backup.DisplayLocation(r.marker.Location())), "give the bundle of that cluster")
+	case r.Snapshot != "latest" && r.Snapshot != found.Snapshot.Name:
+		return nil, failure.Refuse(fmt.Errorf("a recovery from %s is under way", found.Snapshot.Name), "leave --snapshot out to go on with it, or give --start-over to begin anew")
+	}
+	if !r.DryRun {
+		r.source.Noticef("a recovery of %s from %s, begun at %s, is under way (%s); it is gone on with", r.Name, found.Snapshot.Name,
+			found.Began.Format(time.RFC3339), found.Phase)
+	}
+	if found.Problem != "" {
+		r.source.Noticef("  the last run stopped: %s", found.Problem)
+	}
+	if err := r.adjust(found); err != nil {
+		return nil, err
+	}
+	state, err := r.loadState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := found.RaiseAbove(max(state.RaisedRevision, r.MinRevision)); err != nil {
+		return nil, failure.New(err, "")
+	}
+	if max(found.Snapshot.Raised, found.Snapshot.Revision) < r.MinRevision {
+		return nil, failure.Refuse(errors.New("the recovery in progress can no longer be raised to --min-revision"), "leave the flag out, or add --start-over")
+	}
+	found.Resume(r.Clock.Now(), found.Pause)
+	spool, err := backup.OpenSpool(r.SpoolDir)
+	if err != nil {
+		return nil, failure.New(err, "give another folder with --spool")
+	}
+	ready, err := r.prepareAgain(ctx, found, spool)
+	if err != nil {
+		return nil, err
+	}
+	return &Proposal{Action: Resume, Marker: found, Snapshot: ready, spool: spool}, nil
+}
+
+// adjust applies changed addresses, Wipe and Without to the marker.
+func (r *Recovery) adjust(m *recovery.Marker) error {
+	if err := r.checkNames(m.Machines); err != nil {
+		return err
+	}
+	if err := m.Leave(r.Without); err != nil {
+		return failure.Refuse(err, "power it off for good, and give --start-over with --without")
+	}
+	if len(r.ControlPlanes) > 0 {
+		for _, given := range r.machines {
+			at := slices.IndexFunc(m.Machines, func(one recovery.Machine) bool { return one.Name == given.Name })
+			if at < 0 {
+				return failure.Refuse(fmt.Errorf("the recovery that is under way is not of %s", given.Name), "give --start-over to begin anew with it")
+			}
+			m.Machines[at].Endpoint = given.Endpoint
+		}
+	}
+	for _, name := range r.Wipe {
+		if !slices.Contains(m.Wipe, name) {
+			m.Wipe = append(m.Wipe, name)
+		}
+	}
+	return nil
+}
+
+func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*Proposal, error) {
+	if err := r.checkNames(r.machines); err != nil {
+		return nil, err
+	}
+	spool, err := backup.OpenSpool(r.SpoolDir)
+	if err != nil {
+		return nil, failure.New(err, "give another folder with --spool")
+	}
+	state, err := r.loadState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.Wipe, Mark: r.mark, LastTarget: recovery.LastTarget(before, state.LastRestore)}
+	plan, err := r.assess(ctx, assessment)
+	if err != nil {
+		return nil, err
+	}
+	if len(plan.Blockers) > 0 {
+		hint := ""
+		if plan.EtcdAnswers {
+			hint = "an etcd that answers is not lost: 'ichor restore --live' puts a snapshot in its place; to give it up all the same, go on with --wipe: " + r.RetryCommand
+		}
+		return nil, failure.Refuse(fmt.Errorf("the recovery can't begin, and nothing was changed: %s", strings.Join(plan.Blockers, "; ")), hint)
+	}
+	known := r.revisions(ctx, state, before)
+	ready, err := r.source.Prepare(ctx, r.Snapshot, spool, func(own int64) (int64, error) {
+		if !r.BumpRevision {
+			return 0, nil
+		}
+		known.Snapshot = own
+		return revision.Target(known.Known)
+	})
+	if err != nil {
+		return nil, err
+	}
+	m := &recovery.Marker{
+		Cluster:  recovery.Cluster{Name: r.Name, ID: r.source.Owner.ClusterID},
+		Snapshot: recovery.Snapshot{Name: ready.Name, SHA256: ready.Digest, Revision: ready.Before.Revision, Keys: ready.Before.Keys},
+		Machines: plan.Machines, Target: plan.Target, Wipe: r.Wipe, Workers: r.workers,
+	}
+	m.Snapshot.Raise(ready.After.Revision, known.LastRestore)
+	p := &Proposal{Action: Start, Marker: m, Plan: plan, Snapshot: ready, Listed: r.marker.snapshots, spool: spool}
+	if before != nil {
+		m.Driver.Epoch = before.Driver.Epoch
+	}
+	if before != nil && before.Phase != recovery.PhaseDone {
+		m.ID, p.abandonedPin = before.ID, before.Pinned // It holds the lock.
+	}
+	return p, nil
+}
+
+// assess observes the machines until it can plan.
+func (r *Recovery) assess(ctx context.Context, assessment recovery.Assessment) (recovery.Plan, error) {
+	began, said, limit := r.Clock.Now(), "", answerTimeout
+	if r.DryRun {
+		limit = dryRunTimeout
+	}
+	for {
+		assessment.Seen = recovery.LookAt(ctx, r.nodes, r.machines, r.config)
+		assessment.Strangers, assessment.Others = recovery.Beside(ctx, r.nodes, r.machines, r.others(), assessment.Seen)
+		plan := recovery.Assess(assessment)
+		if len(plan.Blockers) > 0 || len(plan.Waits) == 0 {
+			return plan, nil
+		}
+		if line := strings.Join(plan.Waits, "; "); line != said {
+			said = line
+			r.progress("waiting: " + line)
+		}
+		if r.Clock.Since(began) > limit {
+			return plan, failure.Refuse(fmt.Errorf("nothing was changed: after %s it is still so: %s", limit, said), "power on what doesn't answer, or leave it out with --without NAME")
+		}
+		if err := r.sleep(ctx, r.Timing.Look); err != nil {
+			return plan, err
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package disaster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Run carries out a proposal and returns the final marker.
+func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, error) {
+	m := p.Marker
+	if p.Action == ReleaseLock {
+		if err := r.release(ctx, m, "it was at its end already", r.fence(m.ID)); err != nil {
+			return nil, r.stateError(err)
+		}
+		return m, nil
+	}
+	if err := r.pin(ctx, m, p.Snapshot, p.spool); err != nil {
+		return nil, err
+	}
+	fence, err := r.takeFence(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	kubernetes, err := r.kubernetes(m.Machines)
+	if err != nil {
+		return nil, err
+	}
+	run := &recovery.Run{
+		Nodes: r.nodes, Marker: r.marker, Fence: fence, Kubernetes: kubernetes, Config: r.config, Count: recovery.CountIn(p.spool), Say: r.progress,
+		Clock: r.Clock, Clocks: statefile.SystemClocks(), Timing: r.Timing, Scrubber: r.source.Scrubber,
+	}
+	if p.Snapshot != nil {
+		run.Prepared = p.Snapshot.Prepared
+	}
+	if err := run.Begin(ctx, m); err != nil {
+		return nil, failure.New(fmt.Errorf("%w; nothing was sent to any machine", err), "")
+	}
+	if p.abandonedPin != m.Pinned {
+		r.deletePin(ctx, p.abandonedPin)
+	}
+	ended, err := run.Go(ctx)
+	if err != nil {
+		return nil, r.interrupted(err)
+	}
+	if ended.Recovered != nil {
+		r.snapshotAfter(ctx, ended, p.spool)
+	}
+	what := "the cluster was recovered from " + ended.Snapshot.Name
+	if ended.Recovered == nil {
+		what = "the restore was cancelled, and the old etcd lives on"
+	}
+	if err := r.release(ctx, ended, what, fence); err != nil {
+		return nil, failure.New(fmt.Errorf("%s: %s, and its lock could not be given back: %w", r.Name, what, err), "")
+	}
+	return ended, nil
+}
+
+// release releases the cluster lock and deletes the snapshot copies that are no longer needed.
+func (r *Recovery) release(ctx context.Context, ended *recovery.Marker, why string, fence recovery.Fence) error {
+	last := r.lastRestore(ctx)
+	if state, ok := fence.(*recovery.StateFence); ok {
+		if err := state.Release(ctx, why, r.record(ended)); err != nil {
+			return err
+		}
+	}
+	if ended.Recovered != nil {
+		r.unpin(ctx, ended, last)
+	}
+	return nil
+}
+
+// interrupted adds the command that resumes the recovery to an error.
+func (r *Recovery) interrupted(err error) error {
+	var stopped *recovery.StoppedError
+	var fenced *recovery.FenceError
+	if errors.As(err, &stopped) || errors.As(err, &fenced) || errors.Is(err, recovery.ErrOtherDriver) {
+		return failure.Refuse(fmt.Errorf("the recovery of %s is not at its end: %w", r.Name, err), "it goes on with: "+r.ResumeCommand)
+	}
+	return failure.New(fmt.Errorf("the recovery of %s was broken off: %w", r.Name, err), "it goes on with: "+r.ResumeCommand)
+}
+
+// snapshotAfter stores a snapshot of the recovered etcd, so that the default snapshot is not one of
+// the data that was just replaced. A failure does not fail the recovery.
+func (r *Recovery) snapshotAfter(ctx context.Context, ended *recovery.Marker, spool *backup.Spool) {
+	why := "--file names no destination"
+	if r.marker.destination != nil {
+		name, err := r.storeSnapshot(ctx, ended.Machines, spool)
+		if err == nil {
+			r.progress("stored a snapshot of the recovered etcd: " + name)
+			return
+		}
+		why = err.Error()
+	}
+	next := "run 'ichor backup now' once the agent runs"
+	if r.state != nil {
+		next = "the agent takes one as soon as it runs"
+	}
+	r.progress(fmt.Sprintf("no snapshot of the recovered etcd was stored (%s); %s", why, next))
+}
+
+func (r *Recovery) storeSnapshot(ctx context.Context, machines []recovery.Machine, spool *backup.Spool) (string, error) {
+	var members []backup.Node
+	for _, m := range machines {
+		members = append(members, reconcile.TalosNodes(r.client).Member(talos.Target{Name: m.Name, Endpoint: m.Endpoint, ControlPlane: true}))
+	}
+	taken, err := backup.Take(ctx, members, spool, r.source.Owner.Passphrase, r.Clock)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = taken.Close() }()
+	snapshot := r.marker.destination.Describe(taken, "", "")
+	return snapshot.Name, r.marker.destination.Store(ctx, snapshot, taken)
+}

@@ -1,0 +1,110 @@
+package disaster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/statefile"
+)
+
+// loadState returns the cluster's state, or an empty one if there is none.
+func (r *Recovery) loadState(ctx context.Context) (*statefile.State, error) {
+	if r.state == nil {
+		return &statefile.State{}, nil
+	}
+	state, err := r.state.Load(ctx)
+	switch {
+	case errors.Is(err, statefile.ErrNotFound):
+		return &statefile.State{}, nil
+	case err != nil:
+		return nil, r.stateError(err)
+	}
+	return state, nil
+}
+
+func (r *Recovery) stateError(err error) error {
+	var fenced *recovery.FenceError
+	if errors.As(err, &fenced) {
+		return failure.Refuse(err, "")
+	}
+	return failure.New(fmt.Errorf("the state of %s: %w", r.Name, err), "where it is lost, leave --state out and stop every agent first")
+}
+
+// checkClusterName refuses a mistyped cluster name, which would take a lock that no agent checks.
+func (r *Recovery) checkClusterName(ctx context.Context) error {
+	if r.UseFleet {
+		return nil
+	}
+	_, err := r.state.Load(ctx)
+	if !errors.Is(err, statefile.ErrNotFound) {
+		return nil // Other errors are reported when the state is used.
+	}
+	names, err := statefile.Clusters(ctx, r.store)
+	if err != nil {
+		return r.stateError(err)
+	}
+	for _, name := range names {
+		other, err := statefile.OpenCluster(r.store, statefile.Options{Name: name, Sealer: r.source.Owner.Sealer, WriterID: statefile.NewNonce(), Clock: r.Clock})
+		if err != nil {
+			return failure.New(err, "")
+		}
+		var forged *statefile.StateForgedError
+		state, err := other.Load(ctx)
+		switch {
+		case errors.As(err, &forged), errors.Is(err, statefile.ErrNotFound): // another bundle's
+		case err != nil:
+			return r.stateError(err)
+		case state.Cluster.ID == r.source.Owner.ClusterID:
+			return failure.Refuse(fmt.Errorf("--state has no state of %s, and that of %s is of this secrets bundle: under another name no agent of %s would be kept from acting",
+				r.Name, name, name), "give --cluster "+name+", or a checkout with --fleet where both are clusters")
+		}
+	}
+	return nil
+}
+
+func (r *Recovery) fence(id string) *recovery.StateFence {
+	return &recovery.StateFence{State: r.state, ID: id}
+}
+
+// takeFence takes the cluster lock, if there is a state, and waits until an agent's last call can no
+// longer arrive.
+func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.Fence, error) {
+	if r.state == nil {
+		if m.ID == "" {
+			m.ID = recovery.NewID()
+		}
+		return recovery.NoFence{}, nil
+	}
+	id, _, err := recovery.Standing(ctx, r.state)
+	if err != nil {
+		return nil, r.stateError(err)
+	}
+	if m.ID == "" {
+		if m.ID = id; id == "" { // An existing lock is from a run that died before writing the marker.
+			m.ID = recovery.NewID()
+		}
+	}
+	fence := r.fence(m.ID)
+	fence.Revision = m.Snapshot.Highest()
+	identity := statefile.ClusterIdentity{Name: r.Name, ID: r.source.Owner.ClusterID, BundleFingerprint: r.source.Bundle.Fingerprint(), CAs: r.source.Bundle.CAs()}
+	if err := fence.Take(ctx, identity, r.Clock.Now().UTC()); err != nil {
+		return nil, r.stateError(err)
+	}
+	_, intent, err := recovery.Standing(ctx, r.state) // An agent could start a call until the lock was taken.
+	if err != nil {
+		return nil, r.stateError(err)
+	}
+	if intent == nil {
+		return fence, nil
+	}
+	if left := r.Timing.Standing - r.Clock.Since(intent.At); left > 0 {
+		left = min(left, r.Timing.Standing)
+		r.progress(fmt.Sprintf("an agent had begun %s on %s at %s: its end is waited for, %s", intent.Action, intent.Machine, intent.At.Format(time.RFC3339), left.Round(time.Second)))
+		return fence, r.sleep(ctx, left)
+	}
+	return fence, nil
+}
