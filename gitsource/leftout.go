@@ -1,8 +1,6 @@
 package gitsource
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/go-git/go-git/v5/plumbing/format/gitignore"
+	"ichor.maesh.dev/internal/ignore"
 )
 
 // LeftOut says which of the files of a checkout Git leaves out: those that a .gitignore on the way to them, or
@@ -29,7 +27,7 @@ func (c *Checkout) LeftOut(names []string) (map[string]bool, error) {
 		return nil, fmt.Errorf("open the checkout %s: %w", c.Dir, err)
 	}
 	defer func() { _ = top.Close() }()
-	read := map[string][]gitignore.Pattern{}
+	read := map[string][]ignore.Pattern{}
 	left := map[string]bool{}
 	for _, name := range names {
 		if added[name] {
@@ -39,35 +37,35 @@ func (c *Checkout) LeftOut(names []string) (map[string]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		left[name] = gitignore.NewMatcher(patterns).Match(strings.Split(name, "/"), false)
+		left[name] = ignore.MatchPath(patterns, name)
 	}
 	return left, nil
 }
 
 // ignorePatterns gives the patterns that hold for a name, those of the nearest folder last.
-func ignorePatterns(top *os.Root, name string, read map[string][]gitignore.Pattern) ([]gitignore.Pattern, error) {
-	patterns, err := ignoreFile(top, ".git/info/exclude", nil, read)
+func ignorePatterns(top *os.Root, name string, read map[string][]ignore.Pattern) ([]ignore.Pattern, error) {
+	patterns, err := ignoreFile(top, ".git/info/exclude", ".", read)
 	if err != nil {
 		return nil, err
 	}
-	var domain []string
+	dir := "."
 	for _, part := range strings.Split(name, "/") {
-		own, err := ignoreFile(top, path.Join(path.Join(domain...), ".gitignore"), domain, read)
+		own, err := ignoreFile(top, path.Join(dir, ".gitignore"), dir, read)
 		if err != nil {
 			return nil, err
 		}
 		patterns = append(patterns[:len(patterns):len(patterns)], own...)
-		domain = append(domain[:len(domain):len(domain)], part)
+		dir = path.Join(dir, part)
 	}
 	return patterns, nil
 }
 
-func ignoreFile(top *os.Root, file string, domain []string, read map[string][]gitignore.Pattern) ([]gitignore.Pattern, error) {
+func ignoreFile(top *os.Root, file, dir string, read map[string][]ignore.Pattern) ([]ignore.Pattern, error) {
 	if known, ok := read[file]; ok {
 		return known, nil
 	}
 	const limit = 1 << 20
-	var patterns []gitignore.Pattern
+	var patterns []ignore.Pattern
 	info, err := top.Lstat(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -77,11 +75,9 @@ func ignoreFile(top *os.Root, file string, domain []string, read map[string][]gi
 		if err != nil && !strings.HasPrefix(file, ".git/") { // .git may be a file
 			return nil, fmt.Errorf("read %s: %w", file, err)
 		}
-		lines := bufio.NewScanner(bytes.NewReader(data))
-		lines.Buffer(nil, limit)
-		for lines.Scan() {
-			if line := lines.Text(); strings.TrimSpace(line) != "" && !strings.HasPrefix(line, "#") {
-				patterns = append(patterns, gitignore.ParsePattern(strings.TrimSuffix(line, "\r"), domain))
+		for line := range strings.Lines(string(data)) {
+			if pattern, ok, _ := ignore.Parse(dir, strings.TrimRight(line, "\r\n")); ok { // Git skips invalid patterns.
+				patterns = append(patterns, pattern)
 			}
 		}
 	}

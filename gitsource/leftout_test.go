@@ -12,7 +12,7 @@ import (
 
 func TestWhatGitLeavesOutIsWhatIsIgnoredAndWasNotAdded(t *testing.T) {
 	r := gittest.New(t)
-	r.Commit(gittest.Files{".gitignore": "# keys\n*.key\n/top.txt\n!kept.key\n", "a/.gitignore": "local\r\n!again.key\n", "a/added.txt": "1"})
+	r.Commit(gittest.Files{".gitignore": "# keys\n*.key\n/top.txt\n!kept.key\n[!a].pem\n[[:digit:]].crt\nout/\n!out/x\nd/**/b/c\n[z-a]\n", "a/.gitignore": "local\r\n!again.key\n", "a/added.txt": "1"})
 	folder := filepath.Join(t.TempDir(), "work")
 	gitIn(t, ".", "clone", "--quiet", r.Dir, folder)
 	for _, name := range []string{"age.key", "a/age.key", "a/added.key", "kept.key", "top.txt", "a/top.txt", "a/local", "a/b/local", "a/again.key", "excluded", "other"} {
@@ -26,7 +26,8 @@ func TestWhatGitLeavesOutIsWhatIsIgnoredAndWasNotAdded(t *testing.T) {
 	c, err := OpenCheckout(folder)
 	require.NoError(t, err)
 	want := map[string]bool{"age.key": true, "a/age.key": true, "a/added.key": false, "kept.key": false, "top.txt": true, "a/top.txt": false,
-		"a/local": true, "a/b/local": true, "a/again.key": false, "excluded": true, "other": false, "a/added.txt": false}
+		"a/local": true, "a/b/local": true, "a/again.key": false, "excluded": true, "other": false, "a/added.txt": false,
+		"a.pem": false, "b.pem": true, "7.crt": true, "out/x": true, "d/b/x/b/c": true}
 	var names []string
 	for name := range want {
 		names = append(names, name)

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,8 +9,13 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/ignore"
 	"ichor.maesh.dev/internal/printable"
 )
+
+// IgnoreFile names what is left out, in gitignore's syntax. One may stand in any folder; it speaks for that folder and
+// what is below it.
+const IgnoreFile = ".ichorignore"
 
 // walker finds the YAML files under the roots.
 type walker struct {
@@ -17,7 +23,7 @@ type walker struct {
 	entries int
 	seen    map[string]bool
 	// ignored holds the patterns that hold in a folder: its own behind those of the folders around it.
-	ignored  map[string][]ignorePattern
+	ignored  map[string][]ignore.Pattern
 	files    []string
 	problems []located
 }
@@ -28,7 +34,7 @@ var errTooMany = fmt.Errorf("more than %d files and folders are under the roots;
 // yamlFiles lists every YAML file under the roots, each once, in the order of the roots and then of their paths.
 // Symlinks, names that begin with a dot, and what an ignore file names are left out.
 func yamlFiles(tree fs.FS, roots []string) ([]string, []located) {
-	w := &walker{tree: tree, seen: map[string]bool{}, ignored: map[string][]ignorePattern{}}
+	w := &walker{tree: tree, seen: map[string]bool{}, ignored: map[string][]ignore.Pattern{}}
 	for _, root := range roots {
 		at := Position{File: root}
 		name, err := cleanRoot(root)
@@ -123,7 +129,7 @@ func (w *walker) readIgnore(folder string) error {
 	if _, done := w.ignored[folder]; done {
 		return nil
 	}
-	var patterns []ignorePattern
+	var patterns []ignore.Pattern
 	if folder != "." {
 		patterns = w.ignored[path.Dir(folder)]
 	}
@@ -159,7 +165,7 @@ func (w *walker) folder(name string, depth int) error {
 			continue
 		}
 		here := path.Join(name, entry.Name())
-		if ignores(w.ignored[name], here, entry.IsDir()) {
+		if ignore.Match(w.ignored[name], here, entry.IsDir()) {
 			continue
 		}
 		switch {
@@ -195,4 +201,26 @@ func (w *walker) take(name string) {
 func isYAML(name string) bool {
 	extension := path.Ext(name)
 	return extension == ".yaml" || extension == ".yml"
+}
+
+// readIgnore reads a folder's ignore file, if there is one.
+func readIgnore(tree fs.FS, folder string) ([]ignore.Pattern, error) {
+	data, err := readRegular(tree, path.Join(folder, IgnoreFile), maxIgnoreSize)
+	if err != nil {
+		return nil, err
+	}
+	var patterns []ignore.Pattern
+	for i, line := range bytes.Split(data, []byte("\n")) {
+		p, ok, err := ignore.Parse(folder, strings.TrimSuffix(string(line), "\r"))
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %s is no pattern that can be read", i+1, shown(string(bytes.TrimSpace(line))))
+		}
+		if ok {
+			patterns = append(patterns, p)
+		}
+		if len(patterns) > maxIgnoreLines {
+			return nil, fmt.Errorf("it holds more than %d patterns", maxIgnoreLines)
+		}
+	}
+	return patterns, nil
 }

@@ -1,90 +1,65 @@
-package schema
+// Package ignore matches gitignore patterns. The matcher of go-git differs from Git on [!a],
+// character classes and **.
+package ignore
 
 import (
-	"bytes"
-	"fmt"
-	"io/fs"
-	"path"
 	"regexp"
 	"strings"
 )
 
-// IgnoreFile names what is left out, in gitignore's syntax. One may stand in any folder; it speaks for that folder and
-// what is below it.
-const IgnoreFile = ".ichorignore"
-
-// ignorePattern is one line of an ignore file.
-type ignorePattern struct {
-	folder     string // where the file stands, "." for the root
-	regexp     *regexp.Regexp
-	again      bool // the line begins with "!": take in again
-	onlyFolder bool // the line ends with "/"
+// Pattern is one line of an ignore file.
+type Pattern struct {
+	folder  string // of the ignore file, "." for the root
+	regexp  *regexp.Regexp
+	negated bool // the line begins with "!"
+	dirOnly bool // the line ends with "/"
 }
 
-// ignores says whether a name is left out. The last pattern that matches decides, as in Git.
-func ignores(patterns []ignorePattern, name string, isFolder bool) bool {
+// Match reports whether a name is ignored, regardless of its parents. The last pattern that matches decides, as in Git.
+func Match(patterns []Pattern, name string, isDir bool) bool {
 	for i := len(patterns) - 1; i >= 0; i-- {
 		p := patterns[i]
-		if p.onlyFolder && !isFolder {
+		if p.dirOnly && !isDir {
 			continue
 		}
-		if p.regexp.MatchString(below(p.folder, name)) {
-			return !p.again
+		if relative, inside := strings.CutPrefix(name, p.folder+"/"); (inside || p.folder == ".") && p.regexp.MatchString(relative) {
+			return !p.negated
 		}
 	}
 	return false
 }
 
-// below gives a name relative to a folder around it.
-func below(folder, name string) string {
-	if folder == "." {
-		return name
+// MatchPath reports whether a file or one of its parent directories is ignored.
+func MatchPath(patterns []Pattern, file string) bool {
+	for i := range len(file) {
+		if file[i] == '/' && Match(patterns, file[:i], true) {
+			return true
+		}
 	}
-	return strings.TrimPrefix(name, folder+"/")
+	return Match(patterns, file, false)
 }
 
-// readIgnore reads a folder's ignore file, if there is one.
-func readIgnore(tree fs.FS, folder string) ([]ignorePattern, error) {
-	data, err := readRegular(tree, path.Join(folder, IgnoreFile), maxIgnoreSize)
-	if err != nil {
-		return nil, err
-	}
-	var patterns []ignorePattern
-	for i, line := range bytes.Split(data, []byte("\n")) {
-		p, ok, err := parseIgnore(folder, strings.TrimSuffix(string(line), "\r"))
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
-		}
-		if ok {
-			patterns = append(patterns, p)
-		}
-		if len(patterns) > maxIgnoreLines {
-			return nil, fmt.Errorf("it holds more than %d patterns", maxIgnoreLines)
-		}
-	}
-	return patterns, nil
-}
-
-// parseIgnore reads a line as git does (gitignore(5), "Pattern format").
-func parseIgnore(folder, line string) (ignorePattern, bool, error) {
+// Parse reads a line as git does (gitignore(5), "Pattern format"). It returns false for a blank line
+// or a comment.
+func Parse(folder, line string) (Pattern, bool, error) {
 	line = trimSpaces(line)
 	if line == "" || line[0] == '#' {
-		return ignorePattern{}, false, nil
+		return Pattern{}, false, nil
 	}
-	p := ignorePattern{folder: folder}
+	p := Pattern{folder: folder}
 	if line[0] == '!' {
-		p.again = true
+		p.negated = true
 		line = line[1:]
 	}
 	if strings.HasSuffix(line, "/") {
-		p.onlyFolder = true
+		p.dirOnly = true
 		line = line[:len(line)-1]
 	}
 	// A slash that isn't the last character ties the pattern to this folder; else it matches at any depth.
 	tied := strings.Contains(line, "/")
 	line = strings.TrimPrefix(line, "/")
 	if line == "" {
-		return ignorePattern{}, false, nil
+		return Pattern{}, false, nil
 	}
 	expression := globExpression(line)
 	if !tied {
@@ -92,7 +67,7 @@ func parseIgnore(folder, line string) (ignorePattern, bool, error) {
 	}
 	compiled, err := regexp.Compile(`^(?s:` + expression + `)$`)
 	if err != nil {
-		return ignorePattern{}, false, fmt.Errorf("%s is no pattern that can be read", shown(line))
+		return Pattern{}, false, err
 	}
 	p.regexp = compiled
 	return p, true, nil

@@ -1,4 +1,4 @@
-package schema
+package ignore
 
 import (
 	"io/fs"
@@ -52,7 +52,7 @@ func TestIgnorePatternsMeanWhatTheyMeanToGit(t *testing.T) {
 		}
 		parsed := parseAll(t, pattern)
 		for _, p := range paths {
-			if leftOut(parsed, p) {
+			if MatchPath(parsed, p) {
 				got = append(got, p)
 			}
 		}
@@ -60,27 +60,17 @@ func TestIgnorePatternsMeanWhatTheyMeanToGit(t *testing.T) {
 	}
 }
 
-func parseAll(t *testing.T, text string) []ignorePattern {
+func parseAll(t *testing.T, text string) []Pattern {
 	t.Helper()
-	var all []ignorePattern
+	var all []Pattern
 	for _, line := range strings.Split(text, "\n") {
-		p, ok, err := parseIgnore(".", line)
+		p, ok, err := Parse(".", line)
 		require.NoError(t, err)
 		if ok {
 			all = append(all, p)
 		}
 	}
 	return all
-}
-
-// leftOut walks down to a file as the walker does: what stands in a folder that is left out is left out.
-func leftOut(patterns []ignorePattern, file string) bool {
-	for _, folder := range parents(file)[1:] {
-		if ignores(patterns, folder, true) {
-			return true
-		}
-	}
-	return ignores(patterns, file, false)
 }
 
 func FuzzIgnore(f *testing.F) {
@@ -91,23 +81,23 @@ func FuzzIgnore(f *testing.F) {
 		if strings.Contains(line, "\n") {
 			return
 		}
-		p, ok, err := parseIgnore(".", line)
+		p, ok, err := Parse(".", line)
 		if err != nil || !ok || !fs.ValidPath(name) {
 			return
 		}
-		patterns := []ignorePattern{p}
-		ignored := ignores(patterns, name, false)
+		patterns := []Pattern{p}
+		ignored := Match(patterns, name, false)
 		if ignored {
-			require.True(t, ignores(patterns, name, true), "a pattern for a file also matches a directory")
+			require.True(t, Match(patterns, name, true), "a pattern for a file also matches a directory")
 		}
-		nested, _, err := parseIgnore("sub", line)
+		nested, _, err := Parse("sub", line)
 		require.NoError(t, err)
-		require.Equal(t, ignored, ignores([]ignorePattern{nested}, "sub/"+name, false), "patterns are relative to their file")
+		require.Equal(t, ignored, Match([]Pattern{nested}, "sub/"+name, false), "patterns are relative to their file")
 		if line[0] == '!' {
 			require.False(t, ignored)
 			return
 		}
-		require.Equal(t, !ignored, ignores(parseAll(t, "*\n!"+line), name, false), "negation includes exactly what the pattern excludes")
+		require.Equal(t, !ignored, Match(parseAll(t, "*\n!"+line), name, false), "negation includes exactly what the pattern excludes")
 		if !strings.ContainsAny(line, `/[?\ `) {
 			want, err := path.Match(line, path.Base(name))
 			require.NoError(t, err)
