@@ -51,7 +51,7 @@ func adopt(t *testing.T, own string, phase Phase, steps int) {
 
 	s.clock.Step(3 * time.Hour) // nobody was there, and the machines lived on: the limits count from when the command was typed
 	for range 3 {
-		LookAt(t.Context(), mortalNodes{s.world, &mortal{}}, m.Machines, nil)
+		s.Tick()
 	}
 	command, _, ctx := s.process(0)
 	content, err := command.Marker.Read(ctx)

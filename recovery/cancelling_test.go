@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/talos"
 )
 
 // cancelled runs a gentle restore until so many machines have left, and then its cancel.
@@ -57,7 +59,7 @@ func TestTheAgentsOwnOneIsRebootedLast(t *testing.T) {
 func TestALeaveThatMayStillHappenIsWaitedForBeforeTheOldClusterIsCalledWhole(t *testing.T) {
 	s := working(t)
 	withKubernetes(s)
-	s.machines["cp-1"].dropLeaves = 1 // it says nothing of what becomes of it
+	s.machines["cp-1"].Inject(times(1, failLeaves)) // it says nothing of what becomes of it
 	r, _, ctx := s.process(0)
 	require.NoError(t, s.begin(ctx, r))
 	for s.count("leave") < 1 {
@@ -81,12 +83,12 @@ func TestACancelWipesNobodyWhileNobodySaysWhichMemberItIs(t *testing.T) {
 		require.NoError(t, r.step(ctx))
 	}
 	r.Cancel = true
-	s.machines["cp-2"].unsaid, s.machines["cp-3"].unsaid = true, true
+	s.edit = func(o *talos.Observation) { o.Etcd.MemberID = 0 }
 	for range 20 {
 		require.NoError(t, r.step(ctx))
 	}
 	require.Zero(t, s.count("reset"), s.accepted)
-	s.machines["cp-2"].unsaid, s.machines["cp-3"].unsaid = false, false
+	s.edit = nil
 	m, err := r.Go(ctx)
 	require.NoError(t, err, s.said)
 	s.requireOld(m)

@@ -89,22 +89,18 @@ func (c scenario) play(t *testing.T, at int) (*stage, *Marker, int) {
 		if at > seen {
 			p.at = at - seen
 		}
-		s.world.died = func(name string) {
-			if n == 0 && name == s.own { // the next agent runs wherever Kubernetes has put it
-				p.end()
-			}
-		}
 		err := s.begin(ctx, r)
 		for err == nil && r.marker.Phase != PhaseDone {
 			if err = ctx.Err(); err == nil {
 				r.Cancel = c.cancel && (s.count("leave") >= c.size-1 || r.marker.Phase == PhaseCancelling)
 				_, err = r.once(ctx)
 				s.clock.Step(r.Timing.Look)
+				if n == 0 && s.own != "" && s.machines[s.own].Boot > 1 { // The next agent runs elsewhere.
+					p.end()
+				}
 			}
 		}
-		p.mu.Lock()
 		seen += p.points
-		p.mu.Unlock()
 		if err == nil {
 			return s, r.marker, seen
 		}
@@ -141,7 +137,7 @@ func (c scenario) require(t *testing.T, s *stage, m *Marker) {
 		if c.gentle && name != s.holder {
 			require.Zero(t, resets["reset "+name], "%s lost its data: %v", name, s.accepted)
 		}
-		require.Zero(t, b.resetIn)
+		require.False(t, b.GoingDown())
 	}
 }
 

@@ -18,7 +18,7 @@ func TestRun_EndsAfterQuietPeriod(t *testing.T) {
 	require.NoError(t, s.begin(ctx, r))
 	// The scheduler is ready at every observation, but restarts between them.
 	s.advanceUntil(r, func() bool {
-		s.machines["cp-2"].staticPods = []talos.StaticPod{{Name: "kube-scheduler", Current: true, Ready: true, Started: s.machines["cp-2"].kubelet.clock(s.world)}}
+		s.showPod("cp-2", talos.StaticPod{Name: "kube-scheduler", Current: true, Ready: true, Started: s.clock.Now().Add(s.machines["cp-2"].ClockOffset)})
 		return r.marker.Survivors != nil && s.clock.Since(r.marker.Survivors.Since) > 5*time.Minute
 	})
 	stable := s.clock.Now()
@@ -31,7 +31,7 @@ func TestRun_EndsAfterQuietPeriod(t *testing.T) {
 func TestRun_UnhealthyControlPlaneIsNoSuccess(t *testing.T) {
 	s := working(t)
 	withKubernetes(s)
-	s.machines["cp-2"].staticPods = []talos.StaticPod{{Name: health.APIServer, Waiting: "CrashLoopBackOff"}}
+	s.showPod("cp-2", talos.StaticPod{Name: health.APIServer, Waiting: "CrashLoopBackOff"})
 	const want = "cp-2 is not healthy: kube-apiserver is not running"
 	r, _, ctx := s.process(0)
 	r.StopIfUnhealthy = true

@@ -6,17 +6,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/talos"
 )
 
 func TestWhatKeepsOthersFromJoiningIsRemovedByItsID(t *testing.T) {
 	for name, test := range map[string]struct {
-		spoil  func(b *box)
+		spoil  func(b *model.Machine)
 		grace  time.Duration
 		resets int
 	}{
-		"a learner that nobody promotes": {func(b *box) { b.learner = 1 }, DefaultTiming().Learner, 1},
-		"a member that never got a name": {func(b *box) { b.nameless = 1 }, DefaultTiming().Nameless, 0},
+		"a learner that nobody promotes": {func(b *model.Machine) { b.Inject(times(1, stayLearner)) }, DefaultTiming().Learner, 1},
+		"a member that never got a name": {func(b *model.Machine) { b.Inject(times(1, stayNameless)) }, DefaultTiming().Nameless, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld("cp-1", "cp-2", "cp-3")
@@ -38,7 +39,7 @@ func TestWhatKeepsOthersFromJoiningIsRemovedByItsID(t *testing.T) {
 
 func TestALearnerThatWasPromotedMeanwhileIsNotRemoved(t *testing.T) {
 	w := newWorld("cp-1", "cp-2", "cp-3")
-	w.machines["cp-2"].learner = 1
+	w.machines["cp-2"].Inject(times(1, stayLearner))
 	s := newStage(t, w)
 	r, _, ctx := s.process(0)
 	require.NoError(t, s.begin(ctx, r))
@@ -57,8 +58,8 @@ func TestALearnerThatWasPromotedMeanwhileIsNotRemoved(t *testing.T) {
 		}
 		require.NoError(t, r.step(ctx))
 	}
-	w.machines["cp-2"].learner = 0
-	w.promote(w.machines["cp-2"])
+	w.machines["cp-2"].ClearFaults()
+	w.Tick()
 	require.ErrorIs(t, r.do(ctx, due), errMoved)
 	require.Zero(t, s.count("remove-member"))
 	m, err := r.Go(ctx)
@@ -78,18 +79,18 @@ func TestAStragglerIsWipedAgainAtMostEveryTenMinutes(t *testing.T) {
 	// Somebody's old etcd takes cp-3 in, twice.
 	old := func() {
 		b := w.machines["cp-3"]
-		if b.of != nil {
-			b.of.remove(b.member)
+		if b.Etcd != nil {
+			b.Etcd.Remove(b.Member)
 		}
-		b.of, b.member = w.old, 9
-		b.serve(w, "Running", "started")
+		b.Etcd, b.Member = w.old, 9
+		b.SetEtcdService("Running", "started")
 	}
 	old()
 	for s.count("reset") < 1 {
 		require.NoError(t, r.step(ctx))
 	}
 	first := r.marker.last(ActReset, "cp-3").At
-	for w.machines["cp-3"].of == w.old {
+	for w.machines["cp-3"].Etcd == w.old {
 		require.NoError(t, r.step(ctx))
 	}
 	old()
@@ -108,7 +109,7 @@ func TestNothingRecoversBesideTheAgentsOwnEtcdWhileThatAnswers(t *testing.T) {
 	w := newWorld("cp-1", "cp-2", "cp-3")
 	w.runOld("cp-1") // it lives without the others
 	for _, name := range []string{"cp-2", "cp-3"} {
-		w.machines[name].stuck = true
+		w.machines[name].Inject(neverJoin)
 	}
 	s := newStage(t, w, "cp-1", "cp-2", "cp-3")
 	s.own, s.target = "cp-1", "cp-2"
@@ -130,8 +131,8 @@ func TestTheAgentsOwnMachineIsWipedLast(t *testing.T) {
 	require.NoError(t, err, s.said)
 	s.requireWhole(m)
 	require.Equal(t, []string{"reset cp-2", "reset cp-3", "upload cp-2", "recover cp-2", "reset cp-1"}, s.accepted)
-	require.True(t, w.machines["cp-1"].runs(w.recovered))
-	require.Equal(t, talos.Yes, s.Observe(t.Context(), talos.Target{Name: "cp-3"}).Etcd.ServiceHealthy)
+	require.True(t, runs(w.machines["cp-1"], w.recovered()))
+	require.Equal(t, talos.Yes, s.machines["cp-3"].Observe().Etcd.ServiceHealthy)
 }
 
 // TestNothingRecoversBesideAnOldEtcdOfWhichNothingIsKnown: only a service that is seen to be unwell, or to have ended, is quiet.

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -38,9 +39,9 @@ func TestOfAnEtcdThatWorksOneMachineIsWipedAndTheOthersLeave(t *testing.T) {
 }
 
 func TestAnAPIServerThatIsNotSeenToEndIsWaitedForTwoMinutesAndSaid(t *testing.T) {
-	for name, spoil := range map[string]func(b *box, now time.Time){
-		"it can't be asked":  func(b *box, _ time.Time) { b.mute = true },
-		"it lives on and on": func(b *box, now time.Time) { b.server = now.Add(time.Hour) },
+	for name, spoil := range map[string]func(b *model.Machine, now time.Time){
+		"it can't be asked":  func(b *model.Machine, _ time.Time) { b.Inject(hideContainers) },
+		"it lives on and on": func(b *model.Machine, now time.Time) { b.ServesUntil = now.Add(time.Hour) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := working(t)
@@ -91,7 +92,7 @@ func TestOneThatLeftIsRebootedWithItsPodsWhereNobodyCanMoveThem(t *testing.T) {
 	}{
 		"the Kubernetes API doesn't answer": {func(s *stage) { s.kubernetes.down = "no route to host" }, 10 * time.Minute, "has not answered for 10m0s (no route to host)"},
 		"no way to it is known":             {func(s *stage) { s.kubernetes = nil }, 0, "no way to the Kubernetes API is known here"},
-		"a budget holds one":                {func(s *stage) { s.machines["cp-2"].held = "is held by the budget shop/web" }, 15 * time.Minute, "shop/web-0 is held by the budget"},
+		"a budget holds one":                {func(s *stage) { s.machines["cp-2"].Node.Held = "is held by the budget shop/web" }, 15 * time.Minute, "shop/web-0 is held by the budget"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := working(t)
@@ -102,7 +103,7 @@ func TestOneThatLeftIsRebootedWithItsPodsWhereNobodyCanMoveThem(t *testing.T) {
 			require.NoError(t, err, s.said)
 			s.requireWhole(m)
 			require.Equal(t, 1, s.count("reboot"))
-			require.Equal(t, 2, s.machines["cp-2"].pods)
+			require.Equal(t, 2, s.machines["cp-2"].Node.Pods)
 			require.Contains(t, m.Notes[0], "cp-2 was rebooted with its pods on it: ")
 			require.Contains(t, m.Notes[0], test.says)
 			require.GreaterOrEqual(t, m.last(ActReboot, "cp-2").At.Sub(m.Recovered.At), test.after)
@@ -118,7 +119,7 @@ func TestACordonThatCanNotBeLiftedIsLeftToBeLiftedLater(t *testing.T) {
 	for s.count("reboot") == 0 {
 		require.NoError(t, r.step(ctx))
 	}
-	require.Equal(t, m0(r).ID, s.cordons["cp-2"])
+	require.Equal(t, m0(r).ID, s.machines["cp-2"].Node.CordonedBy)
 	s.kubernetes.down = "gone"
 	for r.marker.Phase == PhaseJoining {
 		require.NoError(t, r.step(ctx))
@@ -126,7 +127,7 @@ func TestACordonThatCanNotBeLiftedIsLeftToBeLiftedLater(t *testing.T) {
 	m := r.marker
 	left := m.LeftCordons()
 	require.Len(t, left, 1)
-	require.Equal(t, "uid-of-cp-2", left["cp-2"].NodeUID)
+	require.Equal(t, "uid-cp-2", left["cp-2"].NodeUID)
 	require.Equal(t, m.ID, left["cp-2"].Owner)
 }
 
@@ -142,17 +143,17 @@ func m0(r *Run) *Marker { return r.marker }
 func TestSomebodyElsesCordonStays(t *testing.T) {
 	s := working(t)
 	withKubernetes(s)
-	s.cordons["cp-2"] = "somebody"
+	s.machines["cp-2"].Node.Unschedulable, s.machines["cp-2"].Node.CordonedBy = true, "somebody"
 	m, _, err := s.run(0)
 	require.NoError(t, err, s.said)
-	require.Equal(t, "somebody", s.cordons["cp-2"])
-	require.Zero(t, s.machines["cp-2"].pods, "its pods are moved all the same")
+	require.Equal(t, "somebody", s.machines["cp-2"].Node.CordonedBy)
+	require.Zero(t, s.machines["cp-2"].Node.Pods, "its pods are moved all the same")
 	require.Empty(t, m.LeftCordons())
 }
 
 func TestALeaveThatFailsIsAskedForAgain(t *testing.T) {
 	s := working(t)
-	s.machines["cp-2"].dropLeaves = maxLeaves - 1
+	s.machines["cp-2"].Inject(times(maxLeaves-1, failLeaves))
 	began := s.clock.Now()
 	m, _, err := s.run(0)
 	require.NoError(t, err, s.said)
@@ -164,11 +165,11 @@ func TestALeaveThatFailsIsAskedForAgain(t *testing.T) {
 
 func TestNothingIsWipedWhileAMachineDoesNotLeave(t *testing.T) {
 	for name, spoil := range map[string]func(w *world){
-		"one refuses to leave":      func(w *world) { w.machines["cp-2"].dropLeaves = 99 },
-		"one doesn't answer":        func(w *world) { w.machines["cp-2"].off = true },
-		"the holder doesn't answer": func(w *world) { w.machines["cp-3"].off = true },
+		"one refuses to leave":      func(w *world) { w.machines["cp-2"].Inject(failLeaves) },
+		"one doesn't answer":        func(w *world) { w.machines["cp-2"].PowerOff() },
+		"the holder doesn't answer": func(w *world) { w.machines["cp-3"].PowerOff() },
 		"a stranger is a member": func(w *world) {
-			w.old.members = append(w.old.members, talos.EtcdMember{ID: 5, Name: "stranger"})
+			w.old.Members = append(w.old.Members, talos.EtcdMember{ID: 5, Name: "stranger"})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

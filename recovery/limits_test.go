@@ -18,10 +18,10 @@ func TestALimitIsReachedToTheMinute(t *testing.T) {
 		limit time.Duration
 		phase Phase
 	}{
-		"one that never leaves the holder":          {working, func(s *stage) { s.machines["cp-2"].off = true }, time.Hour, PhaseLeaving},
-		"a machine that never comes back":           {empty, func(s *stage) { s.machines["cp-3"].off = true }, time.Hour, PhaseConfiguring},
-		"a control plane that never joins":          {empty, func(s *stage) { s.machines["cp-3"].stuck = true }, 150 * time.Minute, PhaseJoining},
-		"a holder that never joins, once recovered": {working, func(s *stage) { s.machines["cp-3"].stuck = true }, 150 * time.Minute, PhaseJoining},
+		"one that never leaves the holder":          {working, func(s *stage) { s.machines["cp-1"].PowerOff() }, time.Hour, PhaseLeaving},
+		"a machine that never comes back":           {empty, func(s *stage) { s.machines["cp-3"].PowerOff() }, time.Hour, PhaseConfiguring},
+		"a control plane that never joins":          {empty, func(s *stage) { s.machines["cp-3"].Inject(neverJoin) }, 150 * time.Minute, PhaseJoining},
+		"a holder that never joins, once recovered": {working, func(s *stage) { s.machines["cp-3"].Inject(neverJoin) }, 150 * time.Minute, PhaseJoining},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := test.begin(t)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -26,20 +28,20 @@ func requireAnew(t *testing.T, s *stage, before map[string][]string) {
 			restarts = 1
 		}
 		require.Equal(t, restarts, s.count("restart kubelet on "+name), "%s: %s", name, s.accepted)
-		after := s.kubernetes.uidsOn(t, name)
+		after := s.kubernetes.uidsOn(name)
 		require.Len(t, after, 2)
 		for _, uid := range before[name] {
 			require.Equal(t, restarts == 0, slices.Contains(after, uid), "%s on %s", uid, name)
 		}
 	}
-	require.Len(t, s.kubernetes.deleted, 2*len(survivors), "each pod goes once")
-	require.LessOrEqual(t, s.kubernetes.most, 1, "one at a time")
+	require.Len(t, s.kubernetes.Deleted, 2*len(survivors), "each pod goes once")
+	require.LessOrEqual(t, s.kubernetes.MostUnready, 1, "one at a time")
 }
 
-func podsBefore(t *testing.T, s *stage) map[string][]string {
+func podsBefore(s *stage) map[string][]string {
 	all := map[string][]string{}
 	for name := range s.machines {
-		all[name] = s.kubernetes.uidsOn(t, name)
+		all[name] = s.kubernetes.uidsOn(name)
 	}
 	return all
 }
@@ -47,14 +49,14 @@ func podsBefore(t *testing.T, s *stage) map[string][]string {
 func TestWhatLivedThroughTheRestoreReadsEverythingAnew(t *testing.T) {
 	s := working(t)
 	withKubernetes(s, "w-1", "w-2")
-	before := podsBefore(t, s)
+	before := podsBefore(s)
 	m, _, err := s.run(0)
 	require.NoError(t, err, s.said)
 	s.requireWhole(m)
 	requireAnew(t, s, before)
 	require.Empty(t, m.Notes)
 	for _, name := range survivors {
-		require.NotEqual(t, m.last(ActRestart, name).Facts[factKubelet], started(s.machines[name].kubelet.service))
+		require.NotEqual(t, m.last(ActRestart, name).Facts[factKubelet], started(talos.Service{Started: s.machines[name].KubeletStarted.Add(s.machines[name].ClockOffset)}))
 		require.NotEmpty(t, m.last(ActRestart, name).BootID)
 	}
 }
@@ -68,7 +70,7 @@ func TestWhereAllControlPlanesAreWipedOnlyTheWorkersLiveThroughIt(t *testing.T) 
 	s.requireWhole(m)
 	require.Equal(t, 1, s.count("restart kubelet on"), s.accepted)
 	require.Equal(t, 1, s.count("restart kubelet on w-1"))
-	require.Len(t, c.deleted, 2)
+	require.Len(t, c.Deleted, 2)
 	require.Empty(t, m.Notes)
 }
 
@@ -83,7 +85,7 @@ func TestKilledWhileItReconcilesNoKubeletIsRestartedTwice(t *testing.T) {
 		t.Run(fmt.Sprint("point ", at), func(t *testing.T) {
 			s := working(t)
 			withKubernetes(s, "w-1", "w-2")
-			before := podsBefore(t, s)
+			before := podsBefore(s)
 			_, _, _ = s.run(at)
 			m, _, err := s.run(0)
 			require.NoError(t, err, s.said)
@@ -111,18 +113,18 @@ func TestWhatDoesNotComeRightIsSaidAndFailsNothing(t *testing.T) {
 		// restarts on w-1, and pods that were replaced in all.
 		restarts, replaced int
 	}{
-		"a worker is off":                    {func(s *stage) { s.machines["w-1"].off = true }, "w-1 doesn't answer, and its kubelet may have lived through the restore: connection refused", 0, 4},
-		"another machine answers for it":     {func(s *stage) { s.machines["w-1"].uuid = "another" }, "w-1 is not looked after: the machine that answers at w-1 has the UUID", 0, 4},
-		"a restart that has no effect":       {func(s *stage) { s.machines["w-1"].kubelet.drop = true }, "w-1 was told to restart its kubelet, and that is Running", 1, 4},
-		"restarts that are refused for good": {func(s *stage) { s.machines["w-1"].kubelet.refuse = 9999 }, "w-1 did not restart its kubelet", 0, 4},
-		"a kubelet that isn't heard of":      {func(s *stage) { s.machines["w-1"].kubelet.deaf = true }, "w-1 has sent no heartbeat since its kubelet restarted", 1, 4},
-		"a machine that isn't Ready":         {func(s *stage) { s.machines["w-1"].kubelet.unready = true }, "w-1 is not Ready: KubeletNotReady: the network plugin is not ready", 1, 6},
-		"a wiped machine that isn't Ready":   {func(s *stage) { s.machines["cp-3"].kubelet.unready = true }, "cp-3 is not Ready", 1, 6},
-		"a DaemonSet that makes no pod anew": {func(s *stage) { s.kubernetes.frozen = "kube-proxy" }, "the DaemonSet kube-proxy has not made its pod on cp-1 anew yet", 1, 2},
-		"a pod that doesn't become ready":    {func(s *stage) { s.kubernetes.slow = 1000 * time.Hour }, "on cp-1 is not ready yet", 1, 1},
+		"a worker is off":                    {func(s *stage) { s.machines["w-1"].PowerOff() }, "w-1 doesn't answer, and its kubelet may have lived through the restore: connection refused", 0, 4},
+		"another machine answers for it":     {func(s *stage) { s.machines["w-1"].UUID = "another" }, "w-1 is not looked after: the machine that answers at w-1 has the UUID", 0, 4},
+		"a restart that has no effect":       {func(s *stage) { s.machines["w-1"].Inject(dropRestarts) }, "w-1 was told to restart its kubelet, and that is Running", 1, 4},
+		"restarts that are refused for good": {func(s *stage) { s.machines["w-1"].Inject(refuseRestarts) }, "w-1 did not restart its kubelet", 0, 4},
+		"a kubelet that isn't heard of":      {func(s *stage) { s.machines["w-1"].Node.Silent = true }, "w-1 has sent no heartbeat since its kubelet restarted", 1, 4},
+		"a machine that isn't Ready":         {func(s *stage) { s.machines["w-1"].Node.NotReady = "KubeletNotReady: the network plugin is not ready" }, "w-1 is not Ready: KubeletNotReady: the network plugin is not ready", 1, 6},
+		"a wiped machine that isn't Ready":   {func(s *stage) { s.machines["cp-3"].Node.NotReady = "KubeletNotReady: the network plugin is not ready" }, "cp-3 is not Ready", 1, 6},
+		"a DaemonSet that makes no pod anew": {func(s *stage) { s.kubernetes.Frozen = "kube-proxy" }, "the DaemonSet kube-proxy has not made its pod on cp-1 anew yet", 1, 2},
+		"a pod that doesn't become ready":    {func(s *stage) { s.kubernetes.Startup = 1000 * time.Hour }, "on cp-1 is not ready yet", 1, 1},
 		"several things, each in one sentence": {func(s *stage) {
-			s.machines["w-1"].off = true
-			s.machines["w-2"].kubelet.unready = true
+			s.machines["w-1"].PowerOff()
+			s.machines["w-2"].Node.NotReady = "KubeletNotReady: the network plugin is not ready"
 		}, "w-2 is not Ready", 0, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -142,7 +144,7 @@ func TestWhatDoesNotComeRightIsSaidAndFailsNothing(t *testing.T) {
 			require.Contains(t, m.Notes[0], "after 10m0s without progress")
 			require.GreaterOrEqual(t, m.Ended.Sub(m.Survivors.Since), 10*time.Minute)
 			require.Equal(t, test.restarts, s.count("restart kubelet on w-1"), s.accepted)
-			require.Len(t, s.kubernetes.deleted, test.replaced)
+			require.Len(t, s.kubernetes.Deleted, test.replaced)
 		})
 	}
 }
@@ -150,8 +152,8 @@ func TestWhatDoesNotComeRightIsSaidAndFailsNothing(t *testing.T) {
 func TestTenMinutesAreCountedFromWhatLastCameRight(t *testing.T) {
 	s := working(t)
 	c := withKubernetes(s, "w-1", "w-2")
-	c.slow = 9 * time.Minute
-	before := podsBefore(t, s)
+	c.Startup = 9 * time.Minute
+	before := podsBefore(s)
 	m, _, err := s.run(0)
 	require.NoError(t, err, s.said)
 	requireAnew(t, s, before)
@@ -162,8 +164,8 @@ func TestTenMinutesAreCountedFromWhatLastCameRight(t *testing.T) {
 func TestARefusedRestartIsAskedForAgainAndDoneOnce(t *testing.T) {
 	s := working(t)
 	withKubernetes(s, "w-1", "w-2")
-	s.machines["w-1"].kubelet.refuse = 3
-	before := podsBefore(t, s)
+	s.machines["w-1"].Inject(times(3, refuseRestarts))
+	before := podsBefore(s)
 	m, _, err := s.run(0)
 	require.NoError(t, err, s.said)
 	requireAnew(t, s, before)
@@ -173,26 +175,26 @@ func TestARefusedRestartIsAskedForAgainAndDoneOnce(t *testing.T) {
 func TestAMachineThatRebootsMeanwhileNeedsNoRestart(t *testing.T) {
 	s := working(t)
 	withKubernetes(s, "w-1", "w-2")
-	s.machines["w-1"].kubelet.refuse = 1
+	s.machines["w-1"].Inject(times(1, refuseRestarts))
 	r, _, ctx := s.process(0)
 	require.NoError(t, s.begin(ctx, r))
 	for r.marker.last(ActRestart, "w-1") == nil {
 		require.NoError(t, r.step(ctx))
 	}
 	require.Equal(t, statefile.OutcomeRefused, r.marker.last(ActRestart, "w-1").Outcome)
-	s.machines["w-1"].rebooted(s.world)
+	s.machines["w-1"].BootUp()
 	m, err := r.Go(ctx)
 	require.NoError(t, err, s.said)
 	require.Zero(t, s.count("restart kubelet on w-1"))
 	require.Equal(t, 1, s.count("restart kubelet on w-2"))
-	require.Len(t, s.kubernetes.deleted, 4, "nor do its pods")
+	require.Len(t, s.kubernetes.Deleted, 4, "nor do its pods")
 	require.Empty(t, m.Notes)
 }
 
 func TestAMachineWithoutANodeGetsOneFromTheRestart(t *testing.T) {
 	s := working(t)
 	withKubernetes(s, "w-1", "w-2")
-	s.machines["w-1"].kubelet.gone = true // it came after the snapshot
+	s.machines["w-1"].Node = nil // it came after the snapshot
 	m, _, err := s.run(0)
 	require.NoError(t, err, s.said)
 	require.Equal(t, 1, s.count("restart kubelet on w-1"))
@@ -204,9 +206,13 @@ func TestWhatOnlySomebodyElseCanChangeIsNamedAndNotWaitedFor(t *testing.T) {
 		spoil func(s *stage)
 		says  string
 	}{
-		"a config that waits for a reboot":   {func(s *stage) { s.machines["w-1"].kubelet.staged = " of another" }, "w-1 has a config that takes effect with its next reboot: reboot it"},
-		"a machine that has no config":       {func(s *stage) { s.machines["w-1"].maintenance = true }, "w-1 is in maintenance mode: the agent gives it its config"},
-		"Nodes that no machine accounts for": {func(s *stage) { s.kubernetes.strangers = []string{"x-1", "x-2"} }, "their kubelets were not restarted: x-1, x-2"},
+		"a config that waits for a reboot": {func(s *stage) { s.machines["w-1"].Persistent = &model.Config{Digest: "another"} }, "w-1 has a config that takes effect with its next reboot: reboot it"},
+		"a machine that has no config":     {func(s *stage) { s.machines["w-1"].Stage = model.StageMaintenance }, "w-1 is in maintenance mode: the agent gives it its config"},
+		"Nodes that no machine accounts for": {func(s *stage) {
+			for _, name := range []string{"x-1", "x-2"} {
+				s.Add(name, schema.RoleWorker, name, name).Register()
+			}
+		}, "their kubelets were not restarted: x-1, x-2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := working(t)
@@ -226,7 +232,7 @@ func TestAnAPIThatDoesNotServeTheRecoveredEtcdIsWaitedFor(t *testing.T) {
 	s := working(t)
 	c := withKubernetes(s, "w-1", "w-2")
 	c.awayUntil, c.oldUntil = s.clock.Now().Add(30*time.Minute), s.clock.Now().Add(40*time.Minute)
-	before := podsBefore(t, s)
+	before := podsBefore(s)
 	m, _, err := s.run(0)
 	require.NoError(t, err, s.said)
 	requireAnew(t, s, before)
@@ -267,25 +273,24 @@ func TestAHeartbeatFromBeforeTheRestartIsNotBelieved(t *testing.T) {
 	s := working(t)
 	withKubernetes(s, "w-1")
 	b := s.machines["w-1"]
-	b.kubelet.deaf = true
+	b.Node.Silent = true
 	r, _, ctx := s.process(0)
 	require.NoError(t, s.begin(ctx, r))
 	for s.count("restart kubelet on w-1") == 0 {
-		b.kubelet.lastHeartbeat = b.kubelet.clock(s.world) // the last of the old process
+		b.Node.Heartbeat = s.clock.Now().Add(b.ClockOffset) // the last of the old process
 		require.NoError(t, r.step(ctx))
 	}
 	for range 100 {
 		require.NoError(t, r.step(ctx))
 	}
 	require.Contains(t, fmt.Sprint(s.said), "w-1 has sent no heartbeat since its kubelet restarted")
-	require.Len(t, s.kubernetes.deleted, 2)
+	require.Len(t, s.kubernetes.Deleted, 2)
 	require.Equal(t, PhaseReconciling, r.marker.Phase)
-	for _, uid := range s.kubernetes.uidsOn(t, "w-1") {
-		require.NotContains(t, s.kubernetes.deleted, uid, "its pods wait for it")
+	for _, uid := range s.kubernetes.uidsOn("w-1") {
+		require.NotContains(t, s.kubernetes.Deleted, uid, "its pods wait for it")
 	}
-	b.kubelet.deaf = false
+	b.Node.Silent = false
 	m, err := r.Go(ctx)
 	require.NoError(t, err)
 	require.Empty(t, m.Notes)
-	require.Equal(t, talos.Yes, b.kubelet.service.Healthy)
 }

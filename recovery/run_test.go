@@ -10,13 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 )
 
 // lost gives control planes in every shape that a total loss leaves: one in maintenance mode, one configured and empty, one with old data.
 func lost() *world {
 	w := newWorld("cp-1", "cp-2", "cp-3")
-	w.machines["cp-2"].maintenance = true
+	w.machines["cp-2"].Stage = model.StageMaintenance
 	w.runOld("gone-1", "gone-2", "cp-3")
 	return w
 }
@@ -108,15 +109,15 @@ func TestWhatGoesWrongOnTheWayIsGotOver(t *testing.T) {
 		recoveries, uploads int
 		resets              int
 	}{
-		"a reset is dropped":                   {func(w *world) { w.machines["cp-3"].dropResets = 1 }, 1, 1, 2},
-		"a reset takes long":                   {func(w *world) { w.machines["cp-3"].slow = 100 }, 1, 1, 1},
-		"a recovery is dropped":                {func(w *world) { w.machines["cp-1"].dropRecoveries = 1 }, 2, 2, 1},
-		"a recovery is refused for a while":    {func(w *world) { w.machines["cp-1"].refuseRecoveries = 20 }, 1, 1, 1},
-		"uploads break":                        {func(w *world) { w.machines["cp-1"].breakUploads = 5 }, 1, 1, 1},
-		"an upload is damaged":                 {func(w *world) { w.machines["cp-1"].damageUploads = 1 }, 2, 2, 2},
-		"an upload is gone when it is needed":  {func(w *world) { w.machines["cp-1"].tearUploads = 1 }, 2, 2, 1},
-		"one has given up joining":             {func(w *world) { w.machines["cp-2"].maintenance = false; w.machines["cp-2"].serve(w, "Failed", "join") }, 1, 1, 1},
-		"the target has given up joining, too": {func(w *world) { w.machines["cp-1"].serve(w, "Failed", "join") }, 1, 1, 1},
+		"a reset is dropped":                   {func(w *world) { w.machines["cp-3"].Inject(times(1, dropResets)) }, 1, 1, 2},
+		"a reset takes long":                   {func(w *world) { w.machines["cp-3"].Delays[model.DelayGoingDown] = 5 * time.Minute }, 1, 1, 1},
+		"a recovery is dropped":                {func(w *world) { w.machines["cp-1"].Inject(times(1, dropRecoveries)) }, 2, 2, 1},
+		"a recovery is refused for a while":    {func(w *world) { w.machines["cp-1"].Inject(times(20, refuseRecoveries)) }, 1, 1, 1},
+		"uploads break":                        {func(w *world) { w.machines["cp-1"].Inject(times(5, breakUploads)) }, 1, 1, 1},
+		"an upload is damaged":                 {func(w *world) { w.machines["cp-1"].Inject(times(1, damageUploads)) }, 2, 2, 2},
+		"an upload is gone when it is needed":  {func(w *world) { w.machines["cp-1"].Inject(times(1, dropUploads)) }, 2, 2, 1},
+		"one has given up joining":             {func(w *world) { w.machines["cp-2"].BootUp(); w.machines["cp-2"].SetEtcdService("Failed", "join") }, 1, 1, 1},
+		"the target has given up joining, too": {func(w *world) { w.machines["cp-1"].SetEtcdService("Failed", "join") }, 1, 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := lost()
@@ -138,12 +139,12 @@ func TestWhatAPersonMustLookAtStopsIt(t *testing.T) {
 		says  string
 	}{
 		"data that nobody said may be lost":   {func(_ *world, s *stage) { s.wipe = nil }, "cp-3 runs an etcd with data (member 48); if that may be lost, name it: --wipe cp-3"},
-		"a snapshot that never comes whole":   {func(w *world, _ *stage) { w.machines["cp-1"].damageUploads = 99 }, "expected sha256 [1], got [2]"},
-		"a target that never keeps an upload": {func(w *world, _ *stage) { w.machines["cp-1"].tearUploads = 99 }, "no such file or directory"},
-		"recoveries that never arrive":        {func(w *world, _ *stage) { w.machines["cp-1"].dropRecoveries = 99 }, "was told to recover 5 times"},
-		"one that never comes back":           {func(w *world, _ *stage) { w.machines["cp-2"].off = true }, "cp-2 doesn't answer"},
-		"one that never joins":                {func(w *world, _ *stage) { w.machines["cp-2"].stuck = true }, "cp-2 joins"},
-		"a reset that never has an effect":    {func(w *world, _ *stage) { w.machines["cp-3"].dropResets = 99 }, "cp-3 was reset 5 times"},
+		"a snapshot that never comes whole":   {func(w *world, _ *stage) { w.machines["cp-1"].Inject(damageUploads) }, "expected sha256"},
+		"a target that never keeps an upload": {func(w *world, _ *stage) { w.machines["cp-1"].Inject(dropUploads) }, "no such file or directory"},
+		"recoveries that never arrive":        {func(w *world, _ *stage) { w.machines["cp-1"].Inject(dropRecoveries) }, "was told to recover 5 times"},
+		"one that never comes back":           {func(w *world, _ *stage) { w.machines["cp-2"].PowerOff() }, "cp-2 doesn't answer"},
+		"one that never joins":                {func(w *world, _ *stage) { w.machines["cp-2"].Inject(neverJoin) }, "cp-2 joins"},
+		"a reset that never has an effect":    {func(w *world, _ *stage) { w.machines["cp-3"].Inject(dropResets) }, "cp-3 was reset 5 times"},
 		"another machine at that address":     {func(w *world, s *stage) { s.uuids(map[string]string{"cp-2": "another"}) }, "has the UUID"},
 		"an etcd that has not what it had":    {func(w *world, _ *stage) { w.held.Keys = 41 }, "it began with 41 keys, and the snapshot has 42"},
 	} {
@@ -165,7 +166,7 @@ func (s *stage) uuids(shown map[string]string) {
 	r, _, ctx := s.process(0)
 	require.NoError(s.t, s.begin(ctx, r))
 	for name, uuid := range shown {
-		s.machines[name].uuid = uuid
+		s.machines[name].UUID = uuid
 	}
 }
 
@@ -174,8 +175,8 @@ func TestOneMachineUnderTwoNamesIsToldNothing(t *testing.T) {
 	w.runOld("cp-1", "cp-9")
 	s := newStage(t, w, "cp-1", "cp-2")
 	r, _, ctx := s.process(0)
-	w.machines["cp-2"] = w.machines["cp-1"]
-	w.machines["cp-1"].dropResets = 1
+	w.machines["cp-2"].UUID = w.machines["cp-1"].UUID
+	w.machines["cp-1"].Inject(times(1, dropResets))
 	require.NoError(t, s.begin(ctx, r))
 	_, err := r.Go(ctx)
 	var stopped *StoppedError
@@ -201,7 +202,7 @@ func TestAMachineThatRebootsAfterItRecoveredIsNotRecoveredAgain(t *testing.T) {
 	for w.count("recover") == 0 {
 		require.NoError(t, r.step(ctx))
 	}
-	w.machines["cp-1"].rebooted(w)
+	w.machines["cp-1"].BootUp()
 	m, err := r.Go(ctx)
 	require.NoError(t, err)
 	s.requireWhole(m)
@@ -216,7 +217,7 @@ func TestAMachineThatRebootsBetweenUploadAndRecoveryIsGivenTheSnapshotAgain(t *t
 	for w.count("upload") == 0 {
 		require.NoError(t, r.step(ctx))
 	}
-	w.machines["cp-1"].rebooted(w)
+	w.machines["cp-1"].BootUp()
 	m, err := r.Go(ctx)
 	require.NoError(t, err)
 	s.requireWhole(m)
@@ -327,7 +328,7 @@ func TestAMarkerThatThisIchorDoesNotUnderstandIsNotGoneOnFrom(t *testing.T) {
 
 func TestTimeCountsFromTheMarkerAndAnewFromAResume(t *testing.T) {
 	w := newWorld("cp-1", "cp-2", "cp-3")
-	w.machines["cp-2"].off = true
+	w.machines["cp-2"].PowerOff()
 	s := newStage(t, w)
 	began := s.clock.Now()
 	// No process lives long: each is killed after ten minutes, and the next one goes on.
@@ -364,7 +365,7 @@ func TestTimeCountsFromTheMarkerAndAnewFromAResume(t *testing.T) {
 	m.Resume(s.clock.Now(), 1)
 	require.NoError(t, r.Begin(ctx, m))
 	require.NoError(t, r.step(ctx))
-	w.machines["cp-2"].off = false
+	w.machines["cp-2"].PowerOn()
 	ended, err := r.Go(ctx)
 	require.NoError(t, err, s.said)
 	s.requireWhole(ended)

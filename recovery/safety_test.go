@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -35,7 +36,7 @@ func TestDrain_UsesMonotonicClock(t *testing.T) {
 		s := working(t)
 		withKubernetes(s, "w-1")
 		for _, b := range s.machines {
-			b.held = "is held by a budget"
+			b.Node.Held = "is held by a budget"
 		}
 		r, _, ctx := s.process(0)
 		require.NoError(t, s.begin(ctx, r))
@@ -50,7 +51,7 @@ func TestDrain_UsesMonotonicClock(t *testing.T) {
 func TestDrain_SkippedIfPodsCannotMove(t *testing.T) {
 	s := working(t)
 	withKubernetes(s)
-	s.cordons["cp-1"], s.cordons[s.holder] = "a person", "a person"
+	s.machines["cp-1"].Node.Unschedulable, s.machines[s.holder].Node.Unschedulable = true, true
 	m, _, err := s.run(0)
 	require.NoError(t, err)
 	require.Zero(t, s.count("evict"))
@@ -131,12 +132,12 @@ func (c *lateManager) ControllerManagerRenewed(context.Context) (time.Time, erro
 func TestRun_WaitsForControllerManager(t *testing.T) {
 	s := working(t)
 	cluster := &lateManager{testCluster: withKubernetes(s, "w-1", "w-2")}
-	before := podsBefore(t, s)
+	before := podsBefore(s)
 	r, _, ctx := s.process(0)
 	r.Kubernetes = cluster
 	require.NoError(t, s.begin(ctx, r))
 	s.advanceUntil(r, func() bool { return r.marker.Survivors != nil && s.clock.Since(r.marker.Survivors.Since) > time.Minute })
-	require.Empty(t, cluster.deleted)
+	require.Empty(t, cluster.Deleted)
 	require.Contains(t, r.said, "kube-controller-manager")
 	cluster.running = true
 	_, err := r.Go(ctx)
@@ -146,9 +147,9 @@ func TestRun_WaitsForControllerManager(t *testing.T) {
 
 func TestRun_RedactsMessagesButNotFacts(t *testing.T) {
 	const secret = "registry-password"
-	for name, spoil := range map[string]func(*box){
-		"note": func(b *box) { b.held = "is held by " + secret },
-		"stop": func(b *box) { b.stuck = true },
+	for name, spoil := range map[string]func(*model.Machine){
+		"note": func(b *model.Machine) { b.Node.Held = "is held by " + secret },
+		"stop": func(b *model.Machine) { b.Inject(neverJoin) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := working(t)
@@ -157,14 +158,14 @@ func TestRun_RedactsMessagesButNotFacts(t *testing.T) {
 				spoil(b)
 			}
 			r, _, ctx := s.process(0)
-			r.Scrubber.Add(secret, "Running pre state", "cp-1-boot-1")
+			r.Scrubber.Add(secret, "running pre state", "cp-1-boot-1")
 			require.NoError(t, s.begin(ctx, r))
 			m, stopped := r.Go(ctx)
 			stored, err := json.Marshal(m)
 			require.NoError(t, err)
 			all := fmt.Sprint(string(stored), s.said, stopped)
 			require.NotContains(t, all, secret)
-			require.NotContains(t, all, "Running pre state")
+			require.NotContains(t, all, "running pre state")
 			require.Equal(t, "cp-1-boot-1", m.Recovered.Boots["cp-1"])
 		})
 	}

@@ -2,11 +2,13 @@ package recovery
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,6 +16,8 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
@@ -52,7 +56,7 @@ func newStage(t *testing.T, w *world, wipe ...string) *stage {
 	sealer, err := statefile.NewSealer("cluster", "secret", "")
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "snapshot.db")
-	require.NoError(t, os.WriteFile(file, []byte("the snapshot"), 0o600))
+	require.NoError(t, os.WriteFile(file, snapshot(), 0o600))
 	return &stage{world: w, t: t, store: storetest.NewMemory(), sealer: sealer, file: file, wipe: wipe}
 }
 
@@ -62,10 +66,10 @@ func (s *stage) marker() *Marker {
 		Snapshot: Snapshot{Name: "snapshot.db", Revision: 7, Keys: 42, Raised: 1_000_000_007}}
 	for name, b := range s.machines {
 		list := &m.Machines
-		if b.worker {
+		if !b.ControlPlane() {
 			list = &m.Workers
 		}
-		*list = append(*list, Machine{Name: name, Endpoint: name, UUID: b.uuid})
+		*list = append(*list, Machine{Name: name, Endpoint: name, UUID: b.UUID})
 	}
 	for _, list := range [][]Machine{m.Machines, m.Workers} {
 		slices.SortFunc(list, func(a, b Machine) int { return strings.Compare(a.Name, b.Name) })
@@ -74,23 +78,54 @@ func (s *stage) marker() *Marker {
 	return m
 }
 
+var snapshot = sync.OnceValue(func() []byte { return model.NewSnapshot(map[string]string{"key": ""}, 1_000_000_100) })
+
+// mortal is a process that dies at its point number at, or before the named action.
+type mortal struct {
+	*crashmatrix.Process
+	points, at int
+	before     string
+	end        context.CancelFunc
+}
+
+// mortalMarker has a point before and after each write.
+type mortalMarker struct {
+	*backup.Marker
+	process *mortal
+}
+
+func (m mortalMarker) Swap(ctx context.Context, content json.RawMessage) error {
+	return m.process.Around("marker", func() error { return m.Marker.Swap(ctx, content) })
+}
+
+func runs(m *model.Machine, e *model.Etcd) bool {
+	return e.Has(m.Member) && e.Alive(m.Cluster, m.Member)
+}
+
 // process is a run of the command that dies at one of its points, or at none.
 func (s *stage) process(at int) (*Run, *mortal, context.Context) {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(s.t.Context())
 	s.t.Cleanup(cancel)
 	p := &mortal{at: at, end: cancel}
+	p.Process = crashmatrix.NewProcess(func(point string) bool {
+		if p.points++; p.points == p.at || point == "before "+p.before {
+			cancel()
+		}
+		return ctx.Err() != nil
+	})
 	r := &Run{
-		Nodes: mortalNodes{s.world, p}, Marker: mortalMarker{backup.NewMarker(s.store, s.sealer), p}, Fence: NoFence{},
+		Nodes: editedNodes{model.Nodes[Session]{Client: s.client(p)}, s.world}, Marker: mortalMarker{backup.NewMarker(s.store, s.sealer), p}, Fence: NoFence{},
 		Prepared: &revision.Prepared{Path: s.file}, Clock: s.clock, Clocks: turnedClocks{s.clock}, Timing: DefaultTiming(), Scrubber: scrub.New(),
 		Config: func(name string, seen talos.Observation) (Config, string) {
-			return Config{Bytes: []byte("config of " + name), Digest: "digest"}, ""
+			return Config{Bytes: []byte("digest"), Digest: "digest"}, ""
 		},
 		Count: func(context.Context, io.Reader, int64) (revision.Contents, error) { return s.held, nil },
 		Say:   func(line string) { s.said = append(s.said, line) }, Cancel: s.cancel,
 	}
 	if s.kubernetes != nil {
-		r.Kubernetes = mortalKubernetes{s.kubernetes, p}
+		s.kubernetes.Client = s.client(p)
+		s.kubernetes.Reach, r.Kubernetes = s.kubernetes.reach, s.kubernetes
 	}
 	return r, p, ctx
 }
@@ -142,13 +177,14 @@ func (s *stage) requireWhole(m *Marker) {
 	require.Equal(s.t, PhaseDone, m.Phase)
 	require.Empty(s.t, s.wrong)
 	require.False(s.t, m.Cancelled)
-	require.Len(s.t, s.recovered.members, len(m.Machines))
+	require.Len(s.t, s.Etcds, 2, "the old etcd and one recovery")
+	require.Len(s.t, s.recovered().Members, len(m.Machines))
 	for _, one := range m.Machines {
-		require.True(s.t, s.machines[one.Name].runs(s.recovered), one.Name)
-		require.Empty(s.t, s.cordons[one.Name])
+		require.True(s.t, runs(s.machines[one.Name], s.recovered()), one.Name)
+		require.Empty(s.t, s.machines[one.Name].Node.CordonedBy)
 	}
-	at := slices.IndexFunc(s.recovered.members, func(member talos.EtcdMember) bool { return member.Name == m.Target })
-	require.True(s.t, s.recovered.members[at].Restored())
+	at := slices.IndexFunc(s.recovered().Members, func(member talos.EtcdMember) bool { return member.Name == m.Target })
+	require.True(s.t, s.recovered().Members[at].Restored())
 	for _, one := range s.accepted {
 		if strings.HasPrefix(one, "recover ") || strings.HasPrefix(one, "upload ") {
 			require.True(s.t, strings.HasSuffix(one, " "+m.Target), one)
@@ -162,10 +198,10 @@ func (s *stage) requireOld(m *Marker) {
 	require.Equal(s.t, PhaseDone, m.Phase)
 	require.Empty(s.t, s.wrong)
 	require.True(s.t, m.Cancelled)
-	require.Len(s.t, s.old.members, len(s.machines))
+	require.Len(s.t, s.old.Members, len(s.machines))
 	for name, b := range s.machines {
-		require.True(s.t, b.runs(s.old), name)
-		require.Empty(s.t, s.cordons[name])
+		require.True(s.t, runs(b, s.old), name)
+		require.Empty(s.t, s.machines[name].Node.CordonedBy)
 	}
 	require.Zero(s.t, s.count("reset")+s.count("upload")+s.count("recover"))
 }

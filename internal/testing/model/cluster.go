@@ -33,7 +33,6 @@ type Cluster struct {
 	now      func() time.Time
 	seed     uint64
 	scripted bool
-	nextNode int
 }
 
 // New returns a cluster that runs at the pace of Talos, with delays derived from the seed.

@@ -30,8 +30,11 @@ func (c *Cluster) Served() bool {
 
 // Register creates the machine's Node.
 func (m *Machine) Register() *Node {
-	m.Cluster.nextNode++
-	m.Node = &Node{Node: kube.Node{Name: m.Hostname, UID: fmt.Sprintf("uid-%s-%d", m.Name, m.Cluster.nextNode), SystemUUID: m.UUID,
+	uid := "uid-" + m.Name
+	if m.registrations++; m.registrations > 1 && !m.Cluster.scripted {
+		uid += fmt.Sprint("-", m.registrations)
+	}
+	m.Node = &Node{Node: kube.Node{Name: m.Hostname, UID: uid, SystemUUID: m.UUID,
 		Ready: kube.Yes, ControlPlane: m.ControlPlane(), Addresses: []string{m.IP}, KubeletVersion: "v1.36.2"}}
 	return m.Node
 }

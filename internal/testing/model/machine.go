@@ -36,9 +36,10 @@ type Machine struct {
 	// Version and Schematic describe the installed Talos.
 	Version, Schematic string
 
-	Powered bool
-	Stage   string
-	Boot    int
+	Powered  bool
+	offSince time.Time
+	Stage    string
+	Boot     int
 	// Boots has the start time of each boot, by boot ID.
 	Boots map[string]time.Time
 	// The stage started at Since. If then is set, it runs at Until.
@@ -72,6 +73,7 @@ type Machine struct {
 	// ExtraServices has the start times of further restartable services.
 	ExtraServices map[string]time.Time
 	Node          *Node
+	registrations int
 
 	// Partitioned cuts the machine off from the other machines.
 	Partitioned bool
@@ -237,7 +239,10 @@ func (m *Machine) away(then func()) {
 }
 
 // PowerOff cuts the power. An install or sequence in progress is lost.
-func (m *Machine) PowerOff() { m.Powered, m.Stage, m.then, m.Service = false, StageAway, nil, "" }
+func (m *Machine) PowerOff() {
+	m.Powered, m.Stage, m.then, m.Service = false, StageAway, nil, ""
+	m.offSince = m.now()
+}
 
 // PowerOn starts a machine that is off.
 func (m *Machine) PowerOn() {

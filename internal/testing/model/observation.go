@@ -34,15 +34,15 @@ func (m *Machine) Observe() talos.Observation {
 	}
 	o.Discovery, o.EphemeralMounted = m.Cluster.discovery(), fact(m.mounted())
 	o.Services, o.Installation = m.services(), talos.Installation{Known: true, Schematic: m.Schematic}
-	if m.Node != nil && m.Cluster.Served() {
-		o.NodeReady, o.Unschedulable = fact(m.Node.Ready == kube.Yes), fact(m.Node.Unschedulable)
+	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
+		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)
 	}
 	if m.ControlPlane() {
 		o.Etcd = m.observeEtcd()
 		m.observeAPIServer(&o)
 	}
 	o.Ready = m.Stage == StageRunning && (!m.ControlPlane() || o.Etcd.ServiceHealthy == talos.Yes)
-	if !o.Ready {
+	if !o.Ready && !m.Cluster.scripted {
 		o.Unmet = []string{"services: not all are healthy"}
 	}
 	if m.Unmet != "" {
@@ -54,7 +54,7 @@ func (m *Machine) Observe() talos.Observation {
 func (c *Cluster) discovery() []talos.DiscoveredMember {
 	found := make([]talos.DiscoveredMember, 0, len(c.Machines))
 	for _, m := range c.Machines {
-		if m.Configured() {
+		if m.Configured() && (m.Powered || !m.elapsed("discovery", m.offSince, 30*time.Minute)) {
 			found = append(found, talos.DiscoveredMember{Name: m.Hostname, Addresses: []string{m.IP}, MachineType: string(m.Role)})
 		}
 	}
@@ -67,9 +67,6 @@ func (m *Machine) services() (services []talos.Service) {
 	}
 	running := func(id string, healthy bool, started time.Time) {
 		services = append(services, talos.Service{ID: id, State: "Running", Healthy: fact(healthy), Started: started.Add(m.ClockOffset)})
-	}
-	for _, id := range []string{"apid", "containerd", "cri"} {
-		running(id, true, m.Since)
 	}
 	for _, id := range slices.Sorted(maps.Keys(m.ExtraServices)) {
 		running(id, true, m.ExtraServices[id])
