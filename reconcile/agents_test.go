@@ -67,20 +67,20 @@ type tappedStore struct {
 }
 
 func (s tappedStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
-	if s.tap.freeze != nil {
-		s.tap.freeze("store")
+	if s.tap.Hook != nil {
+		s.tap.Hook("store")
 	}
-	if err := s.tap.alive(); err != nil {
+	if err := s.tap.Err(); err != nil {
 		return nil, err
 	}
 	return s.Store.Get(ctx, key, known)
 }
 
 func (s tappedStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
-	if s.tap.freeze != nil {
-		s.tap.freeze("store")
+	if s.tap.Hook != nil {
+		s.tap.Hook("store")
 	}
-	if err := s.tap.alive(); err != nil {
+	if err := s.tap.Err(); err != nil {
 		return "", err
 	}
 	return s.Store.Put(ctx, key, data, cond)
@@ -121,7 +121,7 @@ func TestOneOfTwoAgentsActsAndTheOtherGoesOnWhenItIsKilled(t *testing.T) {
 	second := newTap(func(point string) bool {
 		if point == "after writer taken over" {
 			select {
-			case taken <- first.alive() == nil:
+			case taken <- first.Err() == nil:
 			default:
 			}
 		}
@@ -130,11 +130,7 @@ func TestOneOfTwoAgentsActsAndTheOtherGoesOnWhenItIsKilled(t *testing.T) {
 	require.Eventually(t, func() bool { return l.leaseHolder() == "agent-1" }, ample, 10*time.Millisecond)
 	standby, stopSecond := start(l.leased("agent-2", second, fast))
 	defer stopSecond()
-	select {
-	case <-first.died:
-	case <-time.After(ample):
-		t.Fatal("agent-1 did not get as far as the bootstrap")
-	}
+	require.Eventually(t, func() bool { return first.Err() != nil }, ample, 50*time.Millisecond)
 	fast.hurry()
 	select {
 	case early := <-taken:
@@ -171,7 +167,7 @@ func TestAFrozenAgentThawedSendsNothingIntoALaterBoot(t *testing.T) {
 			fast := newFastClock(t, 3)
 			ice := newIce(test.point)
 			frozen := newTap(nil)
-			frozen.freeze = ice.freeze
+			frozen.Hook = ice.freeze
 			_, stopFirst := start(l.leased("agent-1", frozen, fast))
 			defer stopFirst()
 			defer ice.thaw()

@@ -102,7 +102,7 @@ func (k *keeping) around(call string, effect func() error) error {
 	}
 	err := effect
 	if k.tap != nil {
-		err = func() error { return k.tap.around(call, effect) }
+		err = func() error { return k.tap.Around(call, effect) }
 	}
 	if err := err(); err != nil {
 		return err

@@ -112,14 +112,15 @@ func (l *lab) runUntilKilled(config Config, isDone func(Report) bool, dies func(
 	defer ticker.Stop()
 	for {
 		select {
-		case <-p.died:
-			cancel()
-			<-done
-			return true, p.at
 		case <-ctx.Done():
 			<-done
 			require.FailNow(l.t, "the agent was not done in time", "%v", agent.Report().Problems())
 		case <-ticker.C:
+			if p.Err() != nil {
+				cancel()
+				<-done
+				return true, p.DiedAt()
+			}
 			if isDone(agent.Report()) {
 				cancel()
 				<-done

@@ -22,8 +22,8 @@ func TestThreeControlPlanesAndAWorkerComeUpFromNothing(t *testing.T) {
 		}
 	}
 	require.True(t, d.state.Ready.Status, "%+v\n%v", d.state.Ready, d.log)
-	require.Equal(t, 1, m.bootstraps)
-	require.Len(t, m.etcds[0].members, 3)
+	require.Equal(t, 1, len(m.Etcds))
+	require.Len(t, m.Etcds[0].Members, 3)
 	require.Equal(t, statefile.OriginNew, d.state.Origin)
 	require.Equal(t, []string{
 		"first-config cp-1 where mode=maintenance", "first-config cp-2 where mode=maintenance", "first-config cp-3 where mode=maintenance",

@@ -1,13 +1,20 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
+	"testing"
+	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -15,7 +22,7 @@ import (
 
 // drive is an agent over the model: decide, store, and do the first action, without any I/O.
 type drive struct {
-	model   *model
+	model   *scripted
 	cluster Cluster
 	wanted  string
 	state   *statefile.State
@@ -28,7 +35,7 @@ type drive struct {
 	begun map[string]string
 }
 
-func newDrive(m *model, count int) *drive {
+func newDrive(m *scripted, count int) *drive {
 	return &drive{model: m, cluster: m.cluster(count), wanted: "config-1", state: &statefile.State{SchemaVersion: 1,
 		Writer: statefile.Writer{ID: "agent-1", Epoch: 1, Since: m.now}}}
 }
@@ -91,7 +98,7 @@ func (d *drive) pass() (*Action, error) {
 	}
 	if core.Idempotent(a.Kind) {
 		d.log = append(d.log, a.String())
-		d.model.askKubernetes(a)
+		d.model.apply(a)
 		return &a, nil
 	}
 	next := core.CloneState(d.state)
@@ -99,11 +106,7 @@ func (d *drive) pass() (*Action, error) {
 		Carrier: a.Via, Member: memberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Operation: a.Operation, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(d.model.now)})
 	d.state = next
 	d.log = append(d.log, a.String())
-	outcome, err := d.model.apply(a)
-	if err != nil {
-		outcome = statefile.OutcomeUnknown
-	}
-	d.state.Intent.Outcome, d.state.Intent.Message = outcome, d.model.said
+	d.state.Intent.Outcome, d.state.Intent.Message = d.model.apply(a)
 	return &a, nil
 }
 
@@ -113,13 +116,13 @@ func (d *drive) check(a Action, in core.Input) error {
 		return nil
 	}
 	carrier := d.model.nodes[core.Recipient(a)]
-	declared := carrier.uuid
+	declared := carrier.UUID
 	if m := d.cluster.Machine(core.Recipient(a)); m != nil {
 		declared = m.Spec.UUID
 	}
-	at := gate.Attempt{Action: a, Cluster: d.cluster.Object, BundleID: d.cluster.Object.Spec.ID, Declared: declared, UUID: carrier.uuid,
+	at := gate.Attempt{Action: a, Cluster: d.cluster.Object, BundleID: d.cluster.Object.Spec.ID, Declared: declared, UUID: carrier.UUID,
 		Boot: a.Boot, Facts: a.Facts, State: d.state, Etcd: core.ViewEtcd(&in), LeaseHeld: true, Mode: talos.ApplyNoReboot, HasDeadline: true,
-		Partitions: []gate.Wipe{{Label: "EPHEMERAL", Wipe: true}}, Worker: d.model.nodes[a.Machine].role != schema.RoleControlPlane}
+		Partitions: []gate.Wipe{{Label: "EPHEMERAL", Wipe: true}}, Worker: d.model.nodes[a.Machine].Role != schema.RoleControlPlane}
 	return gate.Refuse(at)
 }
 
@@ -128,4 +131,49 @@ func memberHex(id uint64) string {
 		return ""
 	}
 	return core.HexID(id)
+}
+
+// operation is a signed operation that was accepted and verified.
+func (d *drive) operation(t testing.TB, name, action, machine string, options map[string]string) {
+	t.Helper()
+	uuid := cmp.Or(options["uuid"], d.model.nodes[machine].UUID)
+	kind, data := "node", ""
+	switch action {
+	case "adopt", "bootstrap":
+		kind = action
+		data = fmt.Sprintf("  kind: %s\n  %s:\n    machineRef:\n      name: %s\n      uuid: %s\n", kind, kind, machine, uuid)
+	default:
+		data = nodeBody(machine, uuid, action)
+	}
+	if confirm := options["confirm"]; kind == "bootstrap" {
+		data += fmt.Sprintf("    confirm: %s\n", confirm)
+		delete(options, "confirm")
+	}
+	for _, key := range []string{"service", "allowLeader", "confirm", "gone", "then"} {
+		if value := options[key]; value != "" {
+			data += fmt.Sprintf("    %s: %s\n", key, value)
+		}
+	}
+	if kind != "node" {
+		action = ""
+	}
+	at := core.Stamp(d.model.now)
+	text := operationText(name, d.cluster.Object.Spec.ID, at, time.Hour, data)
+	d.state = core.CloneState(d.state)
+	if d.begun == nil {
+		d.begun = map[string]string{}
+	}
+	d.state.Operations = append(d.state.Operations, &statefile.OperationState{Name: name, Digest: operation.Digest([]byte(text)),
+		Kind: kind, Action: action, Target: machine, Source: "git", File: "operations/" + name + ".yaml", Phase: statefile.OperationRunning, AcceptedAt: at, StartedAt: at,
+		JudgedAt: at, JudgedEpoch: d.state.Writer.Epoch, OnceNonce: "nonce", ExpiresAt: at.Add(1 << 40),
+		Data: text})
+}
+
+// resume does what a signed resume does to the operation that it names.
+func (d *drive) resume(t testing.TB, name string) {
+	t.Helper()
+	d.state = core.CloneState(d.state)
+	op := operationNamed(d.state, name)
+	require.Equal(t, statefile.OperationPaused, op.Phase)
+	ops.GoesOn(op, core.Stamp(d.model.now))
 }

@@ -25,7 +25,7 @@ func newKeys(tb testing.TB) (*sealed.Identities, []sealed.Recipient) {
 // newBundle makes the secrets of a new cluster.
 func newBundle(tb testing.TB) *talos.Bundle {
 	tb.Helper()
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := talos.GenerateBundle("v1.6")
 	require.NoError(tb, err)
 	return bundle
 }

@@ -33,29 +33,29 @@ func all(config string) func(w *world) bool {
 	return func(w *world) bool {
 		return !slices.ContainsFunc(w.model.names(), func(name string) bool {
 			node := w.model.nodes[name]
-			return node.active != config || node.persistent != config || node.tried
+			return node.Observe().ActiveDigest != config || node.Observe().PersistentDigest != config || node.BeforeTry != nil
 		})
 	}
 }
 
 // joinedAll says whether all control planes are voters of one etcd, by the names that they have.
 func joinedAll(w *world) bool {
-	if len(w.model.etcds) != 1 {
+	if len(w.model.Etcds) != 1 {
 		return false
 	}
-	etcd, joined := w.model.etcds[0], 0
+	etcd, joined := w.model.Etcds[0], 0
 	for _, name := range w.model.names() {
 		node := w.model.nodes[name]
-		if node.role == schema.RoleWorker {
+		if node.Role == schema.RoleWorker {
 			continue
 		}
 		joined++
-		at := slices.IndexFunc(etcd.members, func(m talos.EtcdMember) bool { return m.ID == node.member })
-		if node.etcd != etcd || at < 0 || etcd.members[at].Learner || etcd.members[at].Name != node.hostname {
+		at := slices.IndexFunc(etcd.Members, func(m talos.EtcdMember) bool { return m.ID == node.Member })
+		if node.Etcd != etcd || at < 0 || etcd.Members[at].Learner || etcd.Members[at].Name != node.Hostname {
 			return false
 		}
 	}
-	return len(etcd.members) == joined
+	return len(etcd.Members) == joined
 }
 
 // everyMending is all of that. A member that is no machine's is counted with the control plane that took it out.
@@ -70,7 +70,7 @@ func everyMending() []unasked {
 				"config-confirm cp-1": 2, "config-confirm cp-2": 2, "config-confirm cp-3": 2, "config-confirm w-1": 2}},
 		{name: "changed config, stored for the next boot", script: "machines 1 1\nrun\nmachine w-1 reboot-because=machine.files\nmachine cp-1 active=config-2 persistent=config-2\ngit config config-2",
 			ended: func(w *world) bool {
-				return w.model.nodes["w-1"].persistent == "config-2" && w.model.nodes["w-1"].active == "config-1"
+				return w.model.nodes["w-1"].Observe().PersistentDigest == "config-2" && w.model.nodes["w-1"].Observe().ActiveDigest == "config-1"
 			},
 			met: []string{"config-stage w-1"}, calls: map[string]int{"config-stage w-1": 2}},
 		{name: "join mending: a learner that nobody promotes", script: "machines 3 0\nrun until=bootstrap\ntick 2s\nmachine cp-2 power=cycle\nrun", ended: joinedAll,
@@ -152,7 +152,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) {
 		require.Contains(t, stuck, "it isn't asked twice on one boot: power-cycle it by hand")
 		for name, m := range w.state().Machines {
 			if m.Ready.Reason == "MendFailed" {
-				w.model.powerCycle(w.model.nodes[name])
+				w.model.nodes[name].PowerCycle()
 			}
 		}
 		w.live(nil, func(s *statefile.State) bool { return w.quiet(s) && u.ended(w) && len(s.Joins) == 0 })

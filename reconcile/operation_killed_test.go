@@ -33,7 +33,7 @@ type killed struct {
 
 func aboutNode(machine, action string, more ...string) func(*world) string {
 	return func(w *world) string {
-		body := nodeBody(machine, w.model.nodes[machine].uuid, action)
+		body := nodeBody(machine, w.model.nodes[machine].UUID, action)
 		for _, line := range more {
 			body += "    " + line + "\n"
 		}
@@ -43,7 +43,7 @@ func aboutNode(machine, action string, more ...string) func(*world) string {
 
 func aboutMachine(kind, machine, more string) func(*world) string {
 	return func(w *world) string {
-		return fmt.Sprintf("  kind: %s\n  %s:\n    machineRef:\n      name: %s\n      uuid: %s\n%s", kind, kind, machine, w.model.nodes[machine].uuid, more)
+		return fmt.Sprintf("  kind: %s\n  %s:\n    machineRef:\n      name: %s\n      uuid: %s\n%s", kind, kind, machine, w.model.nodes[machine].UUID, more)
 	}
 }
 
@@ -90,8 +90,8 @@ func everyOperation() []killed {
 
 func powerOn(name string) func(*world) {
 	return func(w *world) {
-		if op := operationNamed(w.state(), "asked"); op != nil && op.Phase == statefile.OperationShutDown && !w.model.nodes[name].up {
-			w.model.bootUp(w.model.nodes[name])
+		if op := operationNamed(w.state(), "asked"); op != nil && op.Phase == statefile.OperationShutDown && !w.model.nodes[name].Powered {
+			w.model.nodes[name].BootUp()
 		}
 	}
 }
@@ -103,8 +103,8 @@ func dropsAReboot(w *world) {
 		op := operationNamed(s, "reboot-w-1")
 		return op != nil && op.Phase == statefile.OperationPaused && w.quiet(s)
 	})
-	w.model.nodes["w-1"].drops = false
-	w.model.bootUp(w.model.nodes["w-1"])
+	w.model.nodes["w-1"].ClearFaults()
+	w.model.nodes["w-1"].BootUp()
 	w.model.tick(aTurn)
 	clear(w.model.accepted)
 }
@@ -283,7 +283,7 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 	m := newMortals(t)
 	over := func(w *world) func(*statefile.State) bool {
 		return func(s *statefile.State) bool {
-			ended := s.Rollout == nil && w.model.nodes["w-1"].active == "config-2"
+			ended := s.Rollout == nil && w.model.nodes["w-1"].Observe().ActiveDigest == "config-2"
 			return w.quiet(s) && (ended || s.Rollout != nil && s.Rollout.Stopped != "")
 		}
 	}
@@ -304,7 +304,7 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 		if unsent {
 			require.Contains(t, w.state().Rollout.Stopped, "it is not asked twice", "killed %s", at)
 			require.Zero(t, w.model.accepted["reboot w-1"], "killed %s", at)
-			w.model.bootUp(w.model.nodes["w-1"])
+			w.model.nodes["w-1"].BootUp()
 			w.live(nil, func(s *statefile.State) bool { return s.Rollout == nil })
 			return
 		}

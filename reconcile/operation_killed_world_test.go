@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -13,13 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
-	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
@@ -50,7 +47,7 @@ type world struct {
 	*mortals
 	t     *testing.T
 	story *story
-	model *model
+	model *scripted
 	store *storetest.Memory
 	files []Submitted
 	// agents counts those that were started, snapshots what the keeper of the backups stored.
@@ -117,11 +114,11 @@ func (w *world) mortal(dies func(string) bool) *mortal {
 	agent := New(Config{Leases: []ShardLease{&heldLease{token: uint64(w.agents)}}, Mark: "mark", Timing: core.DefaultTiming(), Clock: modelClock{model: w.model},
 		Clocks: modelClocks{w.model}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 		OpenKubernetes: func(*talos.Bundle, []string) (Kubernetes, error) {
-			return tappedKubernetes{tap: p, inner: modelKubernetes{w.model}}, nil
+			return tappedKubernetes{tap: p, inner: model.Kubernetes{Client: w.model.client()}}, nil
 		}})
 	m := &mortal{worker: newWorker(agent, "prod"), world: w, tap: p}
 	p.unheard = w.unheard
-	m.bundle, m.nodes = w.bundle, tappedNodes{tap: p, inner: modelNodes{w.model}}
+	m.bundle, m.nodes = w.bundle, tappedNodes{tap: p, inner: nodesOn(w.model.client())}
 	m.state = tappedState{tap: p, inner: w.handle(fmt.Sprintf("agent-%d", w.agents))}
 	return m
 }
@@ -195,7 +192,7 @@ func (m *mortal) keep(ctx context.Context) error {
 		case !m.snapshot: // another process began it, and died
 			return change("SnapshotLost", func(r *statefile.BackupRequest) { r.Done, r.Outcome = at, "failed: the agent that took it is gone" })
 		}
-		if err := m.tap.around("snapshot", func() error { m.world.snapshots++; return nil }); err != nil {
+		if err := m.tap.Around("snapshot", func() error { m.world.snapshots++; return nil }); err != nil {
 			return err
 		}
 		return change("SnapshotStored", func(r *statefile.BackupRequest) { r.Done, r.Outcome = at, "stored etcd.snapshot.age" })
@@ -216,8 +213,8 @@ func (w *world) live(dies func(string) bool, done func(*statefile.State) bool) (
 	for range 300 {
 		before := points
 		last = m.once(w.t.Context())
-		if m.tap.alive() != nil {
-			return true, m.tap.at
+		if m.tap.Err() != nil {
+			return true, m.tap.DiedAt()
 		}
 		if turn = min(2*turn, time.Minute); points > before {
 			turn = aTurn
@@ -243,7 +240,7 @@ func (w *world) quiet(s *statefile.State) bool {
 func (w *world) cordoned() []string {
 	var names []string
 	for _, name := range w.model.names() {
-		if k := w.model.nodes[name].kubernetes; k != nil && k.Unschedulable {
+		if k := w.model.nodes[name].Node; k != nil && k.Unschedulable {
 			names = append(names, name)
 		}
 	}
@@ -253,7 +250,7 @@ func (w *world) cordoned() []string {
 // modelClock is the model's time.
 type modelClock struct {
 	clock.RealClock
-	model *model
+	model *scripted
 }
 
 func (c modelClock) Now() time.Time                       { return c.model.now }
@@ -261,179 +258,9 @@ func (c modelClock) Since(then time.Time) time.Duration   { return c.model.now.S
 func (c modelClock) NewTimer(d time.Duration) clock.Timer { panic("nobody waits in a model") }
 
 // modelClocks are three clocks that agree.
-type modelClocks struct{ model *model }
+type modelClocks struct{ model *scripted }
 
 func (c modelClocks) Now() statefile.Instant {
 	since := c.model.now.Sub(time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC))
 	return statefile.Instant{Monotonic: since, Boot: since, Wall: c.model.now}
-}
-
-// modelNodes reach the machines of a model.
-type modelNodes struct{ model *model }
-
-func (n modelNodes) Observe(_ context.Context, target talos.Target) talos.Observation {
-	return n.model.observe(n.model.nodes[target.Name])
-}
-
-func (n modelNodes) Dial(_ context.Context, target talos.Target) (Session, error) {
-	node := n.model.nodes[target.Name]
-	if !node.up || node.stage == "maintenance" {
-		return nil, fmt.Errorf("%s: connection refused: %w", target.Name, talos.ErrNotSent)
-	}
-	return &modelSession{model: n.model, node: node, boot: node.bootID()}, nil
-}
-
-func (n modelNodes) DialMaintenance(_ context.Context, target talos.Target, fingerprint string) (Session, error) {
-	node := n.model.nodes[target.Name]
-	if !node.up || node.stage != "maintenance" || node.fingerprint() != fingerprint {
-		return nil, fmt.Errorf("%s: connection refused: %w", target.Name, talos.ErrNotSent)
-	}
-	return &modelSession{model: n.model, node: node, boot: fingerprint, maintenance: true}, nil
-}
-
-func (n modelNodes) Recovery() recovery.Nodes { return nil }
-
-func (n modelNodes) Member(talos.Target) backup.Node { return nil }
-func (n modelNodes) Close() error                    { return nil }
-
-// modelSession is a connection to one boot of a machine of a model.
-type modelSession struct {
-	model *model
-	node  *modelNode
-	boot  string
-	// maintenance: it is in maintenance mode, and boot the fingerprint.
-	maintenance bool
-}
-
-func (s *modelSession) Maintenance() bool                            { return s.maintenance }
-func (s *modelSession) Fingerprint() string                          { return s.boot }
-func (s *modelSession) Close() error                                 { return nil }
-func (s *modelSession) UUID(context.Context) (string, error)         { return s.node.uuid, nil }
-func (s *modelSession) BootID(context.Context) (string, error)       { return s.node.bootID(), nil }
-func (s *modelSession) EtcdData(context.Context) (talos.Fact, error) { return s.look().Etcd.Data, nil }
-func (s *modelSession) Services(context.Context) ([]talos.Service, error) {
-	return s.look().Services, nil
-}
-func (s *modelSession) Members(context.Context) ([]talos.EtcdMember, error) {
-	return s.look().Etcd.Members, nil
-}
-
-func (s *modelSession) EtcdStatus(context.Context) (talos.EtcdObservation, error) {
-	return s.look().Etcd, nil
-}
-
-func (s *modelSession) ConfigDigests(context.Context) (active, persistent string, err error) {
-	return s.node.active, s.node.persistent, nil
-}
-
-func (s *modelSession) look() talos.Observation { return s.model.observe(s.node) }
-
-// take lets the machine do what it is asked for.
-func (s *modelSession) take(a Action) error {
-	if a.Machine == "" {
-		a.Machine = s.node.name
-	}
-	a.Boot = s.boot
-	outcome, err := s.model.apply(a)
-	if err == nil && outcome != statefile.OutcomeOK {
-		err = errors.New("the connection broke off")
-	}
-	return err
-}
-
-func (s *modelSession) ApplyConfig(_ context.Context, request talos.ApplyRequest) error {
-	if s.maintenance {
-		return s.take(Action{Kind: ActFirstConfig, Digest: string(request.Config)})
-	}
-	kind := map[talos.ApplyMode]ActionKind{talos.ApplyTry: ActTry, talos.ApplyNoReboot: ActConfirm, talos.ApplyStaged: ActStage}[request.Mode]
-	return s.take(Action{Kind: kind, Digest: string(request.Config)})
-}
-
-func (s *modelSession) Bootstrap(context.Context) error  { return s.take(Action{Kind: ActBootstrap}) }
-func (s *modelSession) Defragment(context.Context) error { return s.take(Action{Kind: ActDefragment}) }
-func (s *modelSession) ForfeitLeadership(context.Context) error {
-	return s.take(Action{Kind: ActForfeit})
-}
-
-func (s *modelSession) RemoveMember(_ context.Context, id uint64) error {
-	a := Action{Kind: ActRemoveMember, Member: id, Via: s.node.name}
-	for _, name := range s.model.names() {
-		if s.model.nodes[name].member == id {
-			a.Machine = name
-		}
-	}
-	return s.take(a)
-}
-
-func (s *modelSession) Reset(_ context.Context, request talos.ResetRequest) error {
-	if !slices.Contains(request.Partitions, "STATE") {
-		return s.take(Action{Kind: ActReset})
-	}
-	return s.take(Action{Kind: ActResetMachine, PowerOff: !request.Reboot})
-}
-
-func (s *modelSession) Reboot(context.Context, talos.RebootMode) error {
-	return s.take(Action{Kind: ActReboot})
-}
-func (s *modelSession) Shutdown(context.Context, bool) error {
-	return s.take(Action{Kind: ActShutdown})
-}
-
-func (s *modelSession) RestartService(_ context.Context, id string) error {
-	return s.take(Action{Kind: ActRestartService, Service: id})
-}
-
-// modelKubernetes is the Kubernetes API of a model.
-type modelKubernetes struct{ model *model }
-
-func (k modelKubernetes) Nodes(context.Context) ([]kube.Node, error) {
-	if k.model.kubernetes != "" {
-		return nil, errors.New(k.model.kubernetes)
-	}
-	k.model.beat()
-	var nodes []kube.Node
-	for _, name := range k.model.names() {
-		if node := k.model.nodes[name].kubernetes; node != nil {
-			nodes = append(nodes, *node)
-		}
-	}
-	return nodes, nil
-}
-
-// ask makes a call about the Node with this UID.
-func (k modelKubernetes) ask(a Action) error {
-	for _, name := range k.model.names() {
-		if node := k.model.nodes[name].kubernetes; node != nil && node.UID == a.NodeUID {
-			a.Machine = name
-			k.model.accepted[string(a.Kind)+" "+name]++
-			k.model.askKubernetes(a)
-			return nil
-		}
-	}
-	return fmt.Errorf("another Node: %w", kube.ErrChanged)
-}
-
-func (k modelKubernetes) Cordon(_ context.Context, node kube.Node, owner string) error {
-	return k.ask(Action{Kind: ActCordon, NodeUID: node.UID, Owner: owner})
-}
-
-func (k modelKubernetes) Uncordon(_ context.Context, node kube.Node, owner string) (bool, error) {
-	return true, k.ask(Action{Kind: ActUncordon, NodeUID: node.UID, Owner: owner})
-}
-
-func (k modelKubernetes) Evict(_ context.Context, node kube.Node, _ kube.EvictOptions) (kube.Drain, error) {
-	if err := k.ask(Action{Kind: ActEvict, NodeUID: node.UID}); err != nil {
-		return kube.Drain{}, err
-	}
-	return *k.model.drain, nil
-}
-
-func (k modelKubernetes) Revision(context.Context) (int64, error) { return 1, nil }
-
-func (k modelKubernetes) Agents(context.Context) ([]kube.Agent, error) { return nil, nil }
-
-func (k modelKubernetes) DeleteAgent(context.Context, kube.Agent) error { return nil }
-
-func (k modelKubernetes) DeleteNode(_ context.Context, _, uid string) error {
-	return k.ask(Action{Kind: ActDeleteNode, NodeUID: uid})
 }

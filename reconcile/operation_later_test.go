@@ -58,7 +58,7 @@ func TestAnOperationThatDidNothingYetWaitsWithoutTheLockForTheRemovalThatEndsIts
 					d.model.tick(5 * time.Second)
 				}
 				require.Equal(t, statefile.OperationCompleted, operationNamed(d.state, "remove").Phase, operationNamed(d.state, "remove").Message)
-				require.False(t, d.model.nodes["cp-1"].kubernetes.Unschedulable)
+				require.False(t, d.model.nodes["cp-1"].Node.Unschedulable)
 			})
 		}
 	}
@@ -68,7 +68,7 @@ func TestAnOperationWhoseMachineIsBeingEmptiedPausesWhenEtcdKeepsTooManyMembers(
 	d := upWithTooMany(t, "reboot", func(_ *drive, op *statefile.OperationState) bool {
 		return op.Evacuation != nil && op.Evacuation.Cordoned
 	})
-	require.True(t, d.model.nodes["cp-1"].kubernetes.Unschedulable)
+	require.True(t, d.model.nodes["cp-1"].Node.Unschedulable)
 	_, err := d.pass()
 	require.NoError(t, err)
 	require.Equal(t, statefile.OperationRunning, operationNamed(d.state, "reboot").Phase, "a moment is waited")
@@ -77,7 +77,7 @@ func TestAnOperationWhoseMachineIsBeingEmptiedPausesWhenEtcdKeepsTooManyMembers(
 	require.Contains(t, op.FailureReason, "etcd has 4 members and count is 3")
 	require.Zero(t, op.Sent[string(ActReboot)])
 	require.Nil(t, d.state.Lock)
-	require.False(t, d.model.nodes["cp-1"].kubernetes.Unschedulable, "its cordon is lifted")
+	require.False(t, d.model.nodes["cp-1"].Node.Unschedulable, "its cordon is lifted")
 }
 
 func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMembers(t *testing.T) {

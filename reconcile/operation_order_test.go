@@ -53,7 +53,7 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 	w.story.do("machine cp-4 config=config-1 power=on")
 	w.live(nil, func(s *statefile.State) bool {
 		voters := 0
-		for _, member := range w.model.etcds[0].members {
+		for _, member := range w.model.Etcds[0].Members {
 			if !member.Learner {
 				voters++
 			}
@@ -65,7 +65,7 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 
 func TestPlan_NamesClusterEndpoint(t *testing.T) {
 	w := newMortals(t).newWorld(t, "machines 4 0\nrun\nkubernetes\ncount 3")
-	w.story.drive.cluster.Object.Spec.Endpoint = "https://" + w.model.nodes["cp-2"].ip + ":6443"
+	w.story.drive.cluster.Object.Spec.Endpoint = "https://" + w.model.nodes["cp-2"].IP + ":6443"
 	for machine, want := range map[string]bool{"cp-1": false, "cp-2": true} {
 		for _, action := range [][]string{{"reboot"}, {"shutdown"}, {"remove", "confirm: " + machine}} {
 			w.sign("op", aboutNode(machine, action[0], action[1:]...)(w))
@@ -81,13 +81,13 @@ func TestShutdown_DrainsFirst(t *testing.T) {
 	op := w.reach("blocked", statefile.OperationPaused)
 	require.Contains(t, op.Message, "is held by a budget")
 	require.Contains(t, op.Message, "ichor run-op node shutdown w-1 --skip-drain")
-	require.True(t, w.model.nodes["w-1"].up)
+	require.True(t, w.model.nodes["w-1"].Powered)
 	require.Empty(t, w.cordoned())
 
 	w.story.do("machine w-1 held=no")
 	w.sign("stop", aboutNode("w-1", "shutdown")(w))
 	w.reach("stop", statefile.OperationShutDown)
-	require.Zero(t, w.model.nodes["w-1"].pods)
+	require.Zero(t, w.model.nodes["w-1"].Node.Pods)
 	require.Equal(t, []string{"w-1"}, w.cordoned())
 	w.story.do("machine w-1 power=cycle")
 	w.reach("stop", statefile.OperationCompleted)
@@ -112,11 +112,11 @@ func TestReboot_DrainsOnlyIfPodsCanMove(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := m.newWorld(t, test.script)
 			for _, machine := range test.tainted {
-				w.model.nodes[machine].kubernetes.Taints = []string{"gpu=true:NoSchedule"}
+				w.model.nodes[machine].Node.Taints = []string{"gpu=true:NoSchedule"}
 			}
 			w.sign("reboot", aboutNode("cp-1", "reboot")(w))
 			op := w.reach("reboot", statefile.OperationCompleted)
-			require.Equal(t, test.drains, w.model.nodes["cp-1"].pods == 0)
+			require.Equal(t, test.drains, w.model.nodes["cp-1"].Node.Pods == 0)
 			require.Equal(t, !test.drains, strings.Contains(op.Message, "not drained"), op.Message)
 		})
 	}

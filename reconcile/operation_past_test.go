@@ -51,8 +51,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 	l.push("today", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
 	reboots := 0
 	config := l.config("agent-2")
-	running := newTap(func(point string) bool { return point == "after Reboot w-1" })
-	l.runUntilKilled(config, func(Report) bool { return false }, running.dies)
+	l.runUntilKilled(config, func(Report) bool { return false }, func(point string) bool { return point == "after Reboot w-1" })
 	midway := l.object("prod/state.json")
 	require.Equal(t, statefile.OperationCompleted, l.phaseOf(l.run(l.config("agent-3"), inPhase("today", statefile.OperationCompleted)), "today"))
 	reboots++

@@ -207,7 +207,7 @@ func (s *story) file(arguments []string, options map[string]string) {
 	default: // reboot w-1
 		uuid := options["uuid"]
 		if node := s.drive.model.nodes[arguments[2]]; node != nil && uuid == "" {
-			uuid = node.uuid
+			uuid = node.UUID
 		}
 		body = nodeBody(arguments[2], uuid, kind)
 	}

@@ -67,7 +67,7 @@ func TestAnOperationWhoseCallIsNeverBegunPausesAndItsMachineTakesPodsAgain(t *te
 	require.Contains(t, op.FailureReason, "the reboot of w-1 was decided again and again for 20m")
 	require.Zero(t, op.Sent[string(ActReboot)])
 	require.Nil(t, d.state.Lock)
-	require.False(t, d.model.nodes["w-1"].kubernetes.Unschedulable)
+	require.False(t, d.model.nodes["w-1"].Node.Unschedulable)
 }
 
 func TestARebootedMachineThatCannotBeUncordonedPausesItsOperation(t *testing.T) {
@@ -77,9 +77,9 @@ func TestARebootedMachineThatCannotBeUncordonedPausesItsOperation(t *testing.T) 
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "kubectl uncordon w-1")
 	require.Equal(t, 1, op.Sent[string(ActReboot)])
-	require.True(t, d.model.nodes["w-1"].kubernetes.Unschedulable)
+	require.True(t, d.model.nodes["w-1"].Node.Unschedulable)
 	d.without(t, 5, "reboot-w-1")
-	require.False(t, d.model.nodes["w-1"].kubernetes.Unschedulable, "it is lifted once that can be done")
+	require.False(t, d.model.nodes["w-1"].Node.Unschedulable, "it is lifted once that can be done")
 }
 
 func TestADrainOfANodeThatCannotBeCordonedEnds(t *testing.T) {
@@ -104,7 +104,7 @@ func TestAMachineOfWhichNobodyKnowsWhetherItTakesPodsIsNotTheOneThatTakesThem(t 
 			op := d.without(t, 10, "reboot-w-1")
 			require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 			require.Contains(t, op.FailureReason, "no other machine is Ready and takes pods")
-			require.False(t, d.model.nodes["w-1"].kubernetes.Unschedulable)
+			require.False(t, d.model.nodes["w-1"].Node.Unschedulable)
 		})
 	}
 }

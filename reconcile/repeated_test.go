@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/statefile"
@@ -73,14 +75,17 @@ func (d *drive) passes(t *testing.T, long time.Duration) (op *statefile.Operatio
 	return operationNamed(d.state, "remove-cp-4"), writes
 }
 
+var unhealthyEtcd = model.Fault{Method: "EtcdRemoveMemberByID", Kind: model.Fail, Code: codes.Unavailable, Text: "etcdserver: unhealthy cluster"}
+
 func TestARemovalThatEtcdRefusesForMinutesIsAskedForUntilItIsDone(t *testing.T) {
 	d := leaving(t)
-	d.model.unhealthy = d.model.now.Add(10 * time.Minute)
+	heal := d.model.nodes["cp-1"].Inject(unhealthyEtcd)
 	op, writes := d.passes(t, 9*time.Minute)
 	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
 	require.Contains(t, op.Message, "etcdserver: unhealthy cluster; it is asked again at ")
 	require.Equal(t, "etcdserver: unhealthy cluster", op.Answer)
 	require.Less(t, writes, 60, "not each of the 270 passes writes the state")
+	heal()
 	op, _ = d.passes(t, 15*time.Minute)
 	require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
 	require.Empty(t, op.Answer)
@@ -88,7 +93,7 @@ func TestARemovalThatEtcdRefusesForMinutesIsAskedForUntilItIsDone(t *testing.T) 
 
 func TestARemovalThatEtcdRefusesForTooLongPausesWithItsLastWord(t *testing.T) {
 	d := leaving(t)
-	d.model.unhealthy = d.model.now.Add(24 * time.Hour)
+	d.model.nodes["cp-1"].Inject(unhealthyEtcd)
 	op, _ := d.passes(t, 19*time.Minute)
 	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
 	op, _ = d.passes(t, 3*time.Minute)
@@ -103,15 +108,16 @@ func TestARemovalThatEtcdRefusesForTooLongPausesWithItsLastWord(t *testing.T) {
 
 func TestANodeThatCannotBeDeletedIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	d := leaving(t)
-	d.model.kept = "the server is currently unable to handle the request"
+	const problem = "the server is currently unable to handle the request"
+	heal := d.model.nodes["cp-4"].Inject(model.Fault{Method: "DeleteNode", Kind: model.Fail, Text: problem})
 	op, _ := d.passes(t, 8*time.Minute)
 	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
 	require.Equal(t, ops.StepDelete, op.Step)
 	op, _ = d.passes(t, 12*time.Minute)
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "the Node of cp-4 could not be deleted within 10m0s")
-	require.Contains(t, op.FailureReason, d.model.kept)
-	d.model.kept = ""
+	require.Contains(t, op.FailureReason, problem)
+	heal()
 	d.resume(t, "remove-cp-4")
 	op, _ = d.passes(t, 2*time.Minute)
 	require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)

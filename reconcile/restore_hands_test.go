@@ -25,7 +25,7 @@ func (l *restoreLab) hooked(hook func(point string) error, stop func(Report) boo
 	l.t.Helper()
 	l.agents++
 	p, failed := newTap(nil), make(chan error, 1)
-	p.freeze = func(point string) {
+	p.Hook = func(point string) {
 		if err := hook(point); err != nil {
 			select {
 			case failed <- fmt.Errorf("%s: %w", point, err):

@@ -241,7 +241,7 @@ func frozen(l *restoreLab) {
 	thaw, reached := make(chan struct{}), make(chan struct{})
 	p := newTap(nil)
 	var once, warm sync.Once
-	p.freeze = func(point string) {
+	p.Hook = func(point string) {
 		if strings.HasPrefix(point, "before restore's Reset") {
 			once.Do(func() { close(reached); <-thaw })
 		}

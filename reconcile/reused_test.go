@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/schema"
@@ -17,13 +18,13 @@ import (
 // cp-3 in between only if so much was seen.
 type reused struct {
 	*drive
-	first, second *modelNode
+	first, second *model.Machine
 }
 
-func reuse(t *testing.T, address string, between bool, spoil func(first *modelNode, memory *statefile.MachineState)) reused {
+func reuse(t *testing.T, address string, between bool, spoil func(first *model.Machine, memory *statefile.MachineState)) reused {
 	m := newModel(3, 0)
 	for name, node := range m.nodes {
-		node.hostname = "talos-" + name
+		node.Hostname = "talos-" + name
 	}
 	r := reused{drive: newDrive(m, 3), first: m.nodes["cp-3"]}
 	r.follow(t, 100, false)
@@ -36,7 +37,7 @@ func reuse(t *testing.T, address string, between bool, spoil func(first *modelNo
 		r.follow(t, 20, false)
 	}
 	r.second = m.add("cp-3", address, schema.RoleControlPlane)
-	r.second.hostname, r.second.uuid = "talos-second", "4c4c4544-0000-4000-8000-0000000000ff"
+	r.second.Hostname, r.second.UUID = "talos-second", "4c4c4544-0000-4000-8000-0000000000ff"
 	r.log = nil
 	r.declare()
 	r.cluster.Machine("cp-3").Spec.ApprovalDecision.At = m.now
@@ -56,8 +57,8 @@ func (r reused) follow(t *testing.T, passes int, joins bool) {
 	for range passes {
 		_, err := r.pass()
 		require.NoError(t, err)
-		if r.second != nil && !joins && r.second.service == "Preparing" {
-			r.second.service = "Waiting"
+		if r.second != nil && !joins && r.second.Service == "Preparing" {
+			r.second.Service = "Waiting"
 		}
 		r.model.tick(2 * time.Second)
 	}
@@ -65,7 +66,7 @@ func (r reused) follow(t *testing.T, passes int, joins bool) {
 
 // members are those of the etcd members.
 func (r reused) members() (names []string) {
-	for _, member := range r.model.etcds[0].members {
+	for _, member := range r.model.Etcds[0].Members {
 		names = append(names, member.Name)
 	}
 	return names
@@ -73,21 +74,21 @@ func (r reused) members() (names []string) {
 
 // TestTheNextMachineOfANameBringsNothingOfTheFirst: a machine goes from Git, and another one gets its name.
 func TestTheNextMachineOfANameBringsNothingOfTheFirst(t *testing.T) {
-	runsOn := func(*modelNode, *statefile.MachineState) {}
+	runsOn := func(*model.Machine, *statefile.MachineState) {}
 	for _, between := range []bool{true, false} {
 		for name, test := range map[string]struct {
 			address string
-			spoil   func(first *modelNode, memory *statefile.MachineState)
+			spoil   func(first *model.Machine, memory *statefile.MachineState)
 			// log is what is done, aside whether the first one is remembered.
 			log   []string
 			aside bool
 		}{
 			"the first one was not removed and is a healthy member": {"10.0.0.99", runsOn, []string{"first-config cp-3"}, true},
-			"the first one is dead, and the next one has its address": {"10.0.0.13", func(first *modelNode, _ *statefile.MachineState) { first.up = false },
+			"the first one is dead, and the next one has its address": {"10.0.0.13", func(first *model.Machine, _ *statefile.MachineState) { first.Powered = false },
 				[]string{"first-config cp-3", "remove-member cp-3 via cp-1 member 102"}, true},
-			"the first one was removed": {"10.0.0.99", func(first *modelNode, memory *statefile.MachineState) {
-				memory.Removed, memory.MemberID, first.up = true, "", false
-				first.etcd.drop(first.member)
+			"the first one was removed": {"10.0.0.99", func(first *model.Machine, memory *statefile.MachineState) {
+				memory.Removed, memory.MemberID, first.Powered = true, "", false
+				first.Etcd.Remove(first.Member)
 			}, []string{"first-config cp-3"}, false},
 		} {
 			t.Run(name, func(t *testing.T) {
@@ -97,14 +98,14 @@ func TestTheNextMachineOfANameBringsNothingOfTheFirst(t *testing.T) {
 				for n, line := range test.log {
 					require.True(t, strings.HasPrefix(r.log[n], line), "%v", r.log)
 				}
-				require.Equal(t, r.second.uuid, r.state.Machines["cp-3"].UUID)
-				aside := r.state.Machines["cp-3~"+r.first.uuid]
+				require.Equal(t, r.second.UUID, r.state.Machines["cp-3"].UUID)
+				aside := r.state.Machines["cp-3~"+r.first.UUID]
 				require.Equal(t, test.aside, aside != nil)
 				if aside != nil {
-					require.Equal(t, r.first.uuid, aside.UUID)
+					require.Equal(t, r.first.UUID, aside.UUID)
 					require.Contains(t, aside.Ready.Message, "which was cp-3 (10.0.0.13) before another one got that name, was not removed")
 				}
-				r.second.service = "Preparing"
+				r.second.Service = "Preparing"
 				r.follow(t, 60, true)
 				require.Contains(t, r.members(), "talos-second", "%+v", r.state.Machines["cp-3"].Ready)
 			})
@@ -114,15 +115,15 @@ func TestTheNextMachineOfANameBringsNothingOfTheFirst(t *testing.T) {
 
 // TestTheFirstMachineOfANameIsKnownAgainUnderItsOwn: what is remembered of it comes back with it.
 func TestTheFirstMachineOfANameIsKnownAgainUnderItsOwn(t *testing.T) {
-	r := reuse(t, "10.0.0.99", false, func(*modelNode, *statefile.MachineState) {})
+	r := reuse(t, "10.0.0.99", false, func(*model.Machine, *statefile.MachineState) {})
 	r.follow(t, 5, false)
 	delete(r.model.nodes, "first")
-	r.model.nodes["cp-4"], r.first.name = r.first, "cp-4"
+	r.model.nodes["cp-4"], r.first.Name = r.first, "cp-4"
 	r.cluster = r.model.cluster(3)
 	r.follow(t, 5, false)
-	require.NotContains(t, r.state.Machines, "cp-3~"+r.first.uuid)
+	require.NotContains(t, r.state.Machines, "cp-3~"+r.first.UUID)
 	require.True(t, r.state.Machines["cp-4"].Managed)
-	require.Equal(t, core.HexID(r.first.member), r.state.Machines["cp-4"].MemberID)
+	require.Equal(t, core.HexID(r.first.Member), r.state.Machines["cp-4"].MemberID)
 	require.Equal(t, "Ready", r.state.Machines["cp-4"].Ready.Reason)
 }
 

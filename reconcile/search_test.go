@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
@@ -49,7 +50,7 @@ func searchOne(t *testing.T, seed uint64) {
 type search struct {
 	t      *testing.T
 	random *rand.Rand
-	model  *model
+	model  *scripted
 	drive  *drive
 	events []string
 }
@@ -65,34 +66,33 @@ func (s *search) note(format string, args ...any) {
 func (s *search) happen() {
 	names := s.model.names()
 	node := s.model.nodes[names[s.random.IntN(len(names))]]
-	machine := s.drive.cluster.Machine(node.name)
+	machine := s.drive.cluster.Machine(node.Name)
 	switch s.random.IntN(24) {
 	case 0:
-		node.up = false
-		s.note("%s loses power", node.name)
+		node.Powered = false
+		s.note("%s loses power", node.Name)
 	case 1, 2, 3:
-		if !node.up {
-			s.model.powerCycle(node)
-			node.up = true
-			s.note("%s has power again", node.name)
+		if !node.Powered {
+			node.PowerCycle()
+			s.note("%s has power again", node.Name)
 		}
 	case 4:
-		s.model.powerCycle(node)
-		s.note("%s is power-cycled", node.name)
+		node.PowerCycle()
+		s.note("%s is power-cycled", node.Name)
 	case 5:
-		node.unknown = !node.unknown
-		s.note("%s can be read: %t", node.name, !node.unknown)
+		node.DataUnreadable = !node.DataUnreadable
+		s.note("%s can be read: %t", node.Name, !node.DataUnreadable)
 	case 6:
-		if node.etcd == nil && node.stage != "maintenance" {
-			node.service = "Failed"
-			s.note("%s's etcd service fails", node.name)
+		if node.Etcd == nil && node.Stage != "maintenance" {
+			node.Service = "Failed"
+			s.note("%s's etcd service fails", node.Name)
 		}
 	case 7:
 		s.takeOver()
 	case 8:
 		if machine != nil && machine.Spec.Approved && s.random.IntN(3) == 0 {
 			machine.Spec.Approved = false
-			s.note("%s is unapproved", node.name)
+			s.note("%s is unapproved", node.Name)
 		} else if machine != nil {
 			machine.Spec.Approved = true
 		}
@@ -106,14 +106,14 @@ func (s *search) happen() {
 }
 
 // loseBootstrap cuts a machine's power between its answer to the bootstrap and its first write.
-func (s *search) loseBootstrap(node *modelNode) {
+func (s *search) loseBootstrap(node *model.Machine) {
 	intent := s.drive.state.Intent
-	if intent == nil || intent.Action != string(ActBootstrap) || intent.Machine != node.name || node.etcd == nil || len(node.etcd.members) > 1 {
+	if intent == nil || intent.Action != string(ActBootstrap) || intent.Machine != node.Name || node.Etcd == nil || len(node.Etcd.Members) > 1 {
 		return
 	}
-	node.etcd, node.member, s.model.etcds = nil, 0, nil
-	s.model.bootUp(node)
-	s.note("%s loses the etcd that it was about to write", node.name)
+	node.Etcd, node.Member, s.model.Etcds = nil, 0, nil
+	node.BootUp()
+	s.note("%s loses the etcd that it was about to write", node.Name)
 }
 
 // takeOver lets a new writer find the state, its predecessor's last outcome perhaps not written.
@@ -154,13 +154,10 @@ func (s *search) pass() {
 		s.takeOver()
 		return // it died before the call
 	}
-	quorate := len(m.etcds) == 1 && m.quorum(m.etcds[0])
-	outcome, err := m.apply(a)
-	if err != nil {
-		outcome = statefile.OutcomeUnknown
-	}
+	quorate := len(m.Etcds) == 1 && m.Etcds[0].Quorum(m.Cluster)
+	outcome, _ := m.apply(a)
 	s.sane()
-	require.True(s.t, !quorate || m.quorum(m.etcds[0]), "%s takes etcd's quorum: %v", a, s.events)
+	require.True(s.t, !quorate || m.Etcds[0].Quorum(m.Cluster), "%s takes etcd's quorum: %v", a, s.events)
 	if s.random.IntN(6) == 0 {
 		s.takeOver() // it died after the call and before the outcome
 		return
@@ -175,7 +172,7 @@ func (s *search) allowed(a Action, in core.Input) {
 	require.True(s.t, machine.Spec.Approved, "%s goes to a machine that isn't approved: %v", a, s.events)
 	carrier := in.Seen[core.Recipient(a)]
 	require.NotEqual(s.t, talos.ModeUnknown, carrier.Mode, "%s goes to a machine that doesn't answer: %v", a, s.events)
-	require.Equal(s.t, s.model.nodes[core.Recipient(a)].uuid, a.UUID, "%s: %v", a, s.events)
+	require.Equal(s.t, s.model.nodes[core.Recipient(a)].UUID, a.UUID, "%s: %v", a, s.events)
 	target := in.Seen[a.Machine]
 	switch a.Kind {
 	case ActBootstrap:
@@ -186,9 +183,9 @@ func (s *search) allowed(a Action, in core.Input) {
 		require.Equal(s.t, talos.No, target.Etcd.Data, "%s where the data isn't known to be absent: %v", a, s.events)
 	case ActReset:
 		require.Equal(s.t, talos.Yes, target.Etcd.Data, "%s wipes what isn't known: %v", a, s.events)
-		for _, e := range s.model.etcds {
-			for _, member := range e.members {
-				if s.model.nodes[a.Machine].etcd == e && member.ID == s.model.nodes[a.Machine].member {
+		for _, e := range s.model.Etcds {
+			for _, member := range e.Members {
+				if s.model.nodes[a.Machine].Etcd == e && member.ID == s.model.nodes[a.Machine].Member {
 					require.True(s.t, member.Learner, "%s wipes a voter: %v", a, s.events)
 				}
 			}
@@ -200,18 +197,17 @@ func (s *search) allowed(a Action, in core.Input) {
 
 // sane holds the world against what must never be.
 func (s *search) sane() {
-	require.LessOrEqual(s.t, len(s.model.etcds), 1, "two etcd clusters: %v", s.events)
+	require.LessOrEqual(s.t, len(s.model.Etcds), 1, "two etcd clusters: %v", s.events)
 }
 
 // heal lets everything work again and asks for what every history must come to: no intent that stands for ever, and where the
 // cluster was bootstrapped, one etcd in which every wanted control plane is.
 func (s *search) heal() {
-	for _, node := range s.model.nodes {
-		if !node.up {
-			s.model.powerCycle(node)
-			node.up = true
+	for _, node := range s.model.Machines {
+		if !node.Powered {
+			node.PowerCycle()
 		}
-		node.unknown = false
+		node.DataUnreadable = false
 	}
 	later := s.model.now.Add(time.Hour)
 	for _, m := range s.drive.cluster.Machines {
@@ -228,8 +224,8 @@ func (s *search) heal() {
 			s.drive.wanted = fmt.Sprintf("config-last-%d", n)
 		}
 		if n%60 == 59 {
-			for _, node := range s.model.nodes {
-				s.model.powerCycle(node)
+			for _, node := range s.model.Machines {
+				node.PowerCycle()
 				s.model.tick(2 * time.Second)
 			}
 			if r := s.drive.state.Rollout; r != nil && r.Stopped != "" {

@@ -25,7 +25,7 @@ type tappedRecovery struct {
 }
 
 func (n tappedRecovery) Observe(ctx context.Context, target talos.Target) talos.Observation {
-	if err := n.tap.alive(); err != nil {
+	if err := n.tap.Err(); err != nil {
 		return talos.Observation{Problem: err.Error()}
 	}
 	return n.inner.Observe(ctx, target)
@@ -40,7 +40,7 @@ func (n tappedRecovery) DialMaintenance(ctx context.Context, target talos.Target
 }
 
 func (n tappedRecovery) session(target talos.Target, dial func() (recovery.Session, error)) (session recovery.Session, err error) {
-	err = n.tap.around("restore's dial "+target.Name, func() error {
+	err = n.tap.Around("restore's dial "+target.Name, func() error {
 		session, err = dial()
 		return err
 	})
@@ -61,7 +61,7 @@ type tappedRestore struct {
 }
 
 func (s tappedRestore) around(call string, effect func() error) error {
-	return s.tap.around("restore's "+call+" "+s.name, effect)
+	return s.tap.Around("restore's "+call+" "+s.name, effect)
 }
 
 func (s tappedRestore) UUID(ctx context.Context) (uuid string, err error) {
@@ -163,7 +163,7 @@ func (b *tappedBucket) decoded(data []byte) *recovery.Marker {
 }
 
 func (b *tappedBucket) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
-	if err := b.tap.alive(); err != nil {
+	if err := b.tap.Err(); err != nil {
 		return nil, err
 	}
 	object, err := b.Bucket.Get(ctx, key, known)
@@ -176,7 +176,7 @@ func (b *tappedBucket) Get(ctx context.Context, key, known string) (*statefile.O
 func (b *tappedBucket) Put(ctx context.Context, key string, data []byte, condition statefile.If) (etag string, err error) {
 	put := func() error { etag, err = b.Bucket.Put(ctx, key, data, condition); return err }
 	if key != backup.MarkerKey {
-		if err := b.tap.alive(); err != nil {
+		if err := b.tap.Err(); err != nil {
 			return "", err
 		}
 		err := put()
@@ -184,7 +184,7 @@ func (b *tappedBucket) Put(ctx context.Context, key string, data []byte, conditi
 	}
 	marker := b.decoded(data)
 	name := "marker " + changed(b.seen, marker)
-	err = b.tap.around(name, put)
+	err = b.tap.Around(name, put)
 	if err == nil {
 		b.seen = marker
 	}
@@ -194,24 +194,24 @@ func (b *tappedBucket) Put(ctx context.Context, key string, data []byte, conditi
 func (b *tappedBucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (stat statefile.Stat, err error) {
 	upload := func() error { stat, err = b.Bucket.Upload(ctx, key, content, metadata); return err }
 	if _, snapshot := backup.ParseName(key); snapshot {
-		if err := b.tap.alive(); err != nil {
+		if err := b.tap.Err(); err != nil {
 			return stat, err
 		}
 		err := upload()
 		return stat, err
 	}
-	return stat, b.tap.around("pinned copy", upload)
+	return stat, b.tap.Around("pinned copy", upload)
 }
 
 func (b *tappedBucket) Remove(ctx context.Context, key string) error {
 	remove := func() error { return b.Bucket.Remove(ctx, key) }
 	if _, snapshot := backup.ParseName(key); snapshot {
-		if err := b.tap.alive(); err != nil {
+		if err := b.tap.Err(); err != nil {
 			return err
 		}
 		return remove()
 	}
-	return b.tap.around("pinned copy away", remove)
+	return b.tap.Around("pinned copy away", remove)
 }
 
 // changed names what is new in a marker.

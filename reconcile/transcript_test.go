@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -101,11 +102,11 @@ func (s *story) do(line string) {
 		s.git(arguments, options)
 	case "kubernetes": // kubernetes [problem] [pods=2]: every machine has a Node with pods
 		s.drive.model.withKubernetes(options["pods"])
-		s.drive.model.kubernetes = strings.Join(arguments, " ")
+		s.drive.model.KubernetesDown = strings.Join(arguments, " ")
 	case "kubernetes-away": // kubernetes-away <problem>: it can't be asked any more
-		s.drive.model.kubernetes = strings.Join(arguments, " ")
+		s.drive.model.KubernetesDown = strings.Join(arguments, " ")
 	case "kubernetes-back":
-		s.drive.model.kubernetes = ""
+		s.drive.model.KubernetesDown = ""
 	case "operation": // operation <name> <action> <machine>: signed and accepted
 		s.drive.operation(s.t, arguments[0], arguments[1], arguments[2], options)
 	case "resume":
@@ -155,44 +156,40 @@ func (s *story) machine(name string, options map[string]string) {
 		value := options[key]
 		switch key {
 		case "power":
-			node.up = value != "off"
+			node.Powered = value != "off"
 			if value == "cycle" {
-				s.drive.model.powerCycle(node)
+				node.PowerCycle()
 			}
 		case "maintenance":
-			node.stage, node.boot, node.installed = "maintenance", node.boot+1, ""
+			node.Persistent = nil
+			node.BootUp()
 		case "data":
 			if value == "lost" {
-				s.drive.model.etcds[0].drop(node.member)
+				s.drive.model.Etcds[0].Remove(node.Member)
 			}
 			if value == "none" || value == "lost" {
-				node.etcd, node.member, node.service = nil, 0, "Preparing"
+				node.WipeEtcd()
+				node.Service = "Preparing"
 			}
-			node.unknown = value == "unknown"
+			node.DataUnreadable = value == "unknown"
 			if value == "present" {
-				e := &modelEtcd{members: []talos.EtcdMember{{ID: 0xd0, Name: name, PeerURLs: []string{node.peer()}}}}
-				s.drive.model.etcds = append(s.drive.model.etcds, e)
-				node.etcd, node.member, node.service = e, 0xd0, "Running"
+				node.StartEtcd(0xd0)
 			}
 		case "forget-install":
-			node.installed = ""
+			node.Enter(node.Stage, 0, nil)
 		case "boot": // put back to a boot: what was asked for did not happen
-			node.boot = number(s.t, value)
+			node.Boot = number(s.t, value)
 		case "service":
-			node.service = value
+			node.SetEtcdService(value, "")
 		case "uuid":
-			node.uuid = value
+			node.UUID = value
 		case "config":
-			node.active, node.persistent = value, value
-			node.stage = "booting"
-			node.service = "Preparing"
-			if node.role != schema.RoleControlPlane {
-				node.service = ""
-			}
+			node.Persistent, node.Boot = &model.Config{Digest: value}, node.Boot-1
+			node.BootUp()
 		case "active":
-			node.active = value
+			node.Active = &model.Config{Digest: value}
 		case "persistent":
-			node.persistent = value
+			node.Persistent = &model.Config{Digest: value}
 		case "type":
 			s.over(name, func(seen *Seen) { seen.MachineType = value })
 		case "no-discovery":
@@ -220,8 +217,6 @@ func (s *story) machine(name string, options map[string]string) {
 			s.over(name, func(seen *Seen) { seen.Config.Upgrade = strings.ReplaceAll(value, "_", " ") })
 		case "ready":
 			s.over(name, func(seen *Seen) { seen.Ready = value == "yes" })
-		case "promote":
-			node.promoting = value == "yes"
 		case "discovery":
 			s.over(name, func(seen *Seen) {
 				seen.Discovery = []talos.DiscoveredMember{{Name: value, Addresses: []string{"10.0.0.99"}, MachineType: "controlplane"}}
@@ -233,22 +228,30 @@ func (s *story) machine(name string, options map[string]string) {
 		case "unreachable":
 			s.over(name, func(seen *Seen) { *seen = Seen{Observation: talos.Observation{Problem: "no route"}} })
 		case "drops": // it answers OK and does nothing
-			node.drops = value == "yes"
+			if node.ClearFaults(); value == "yes" {
+				for _, method := range []string{model.AnySequence, "ServiceRestart", "EtcdDefragment", "EtcdForfeitLeadership"} {
+					node.Inject(model.Fault{Method: method, Kind: model.DropEffect})
+				}
+			}
 		case "pods": // how many have to go when it is drained
-			node.pods = number(s.t, value)
+			node.Node.Pods = number(s.t, value)
 		case "held": // why they don't go
-			node.held = strings.ReplaceAll(value, "_", " ")
+			node.Node.Held = strings.ReplaceAll(value, "_", " ")
 			if value == "no" {
-				node.held = ""
+				node.Node.Held = ""
 			}
 		case "leader":
-			node.leader = value == "yes"
+			if value == "yes" {
+				node.Etcd.Leader = node.Member
+			} else if node.Etcd.Leader == node.Member {
+				node.Etcd.Leader = 0
+			}
 		case "alarm":
-			node.alarm = strings.TrimSuffix(value, "none")
+			node.Alarm = strings.TrimSuffix(value, "none")
 		case "cordoned":
-			node.kubernetes.Unschedulable, node.kubernetes.CordonedBy = value != "no", strings.TrimSuffix(value, "yes")
+			node.Node.Unschedulable, node.Node.CordonedBy = value != "no", strings.TrimSuffix(value, "yes")
 		case "service-of":
-			node.services[value] = s.drive.model.now
+			node.ExtraServices[value] = s.drive.model.now
 		default:
 			s.t.Fatalf("unknown option %s", key)
 		}
@@ -266,20 +269,20 @@ func (s *story) over(name string, change func(*Seen)) {
 }
 
 // nameless makes the node's member one that was added and never started.
-func (s *story) nameless(node *modelNode) {
-	e := s.drive.model.etcds[0]
-	e.drop(node.member)
-	s.drive.model.nextID++
-	e.members = append(e.members, talos.EtcdMember{ID: s.drive.model.nextID, PeerURLs: []string{node.peer()}, Learner: true})
-	node.etcd, node.member, node.learner = nil, 0, false
-	s.drive.model.bootUp(node)
+func (s *story) nameless(node *model.Machine) {
+	e := s.drive.model.Etcds[0]
+	e.Remove(node.Member)
+	s.drive.model.NextID++
+	e.Members = append(e.Members, talos.EtcdMember{ID: s.drive.model.NextID, PeerURLs: []string{node.PeerURL()}, Learner: true})
+	node.WipeEtcd()
+	node.BootUp()
 }
 
 // rename lets the node come back without data under another name, its former self still being a member.
-func (s *story) rename(node *modelNode, name string) {
-	node.etcd, node.member, node.learner = nil, 0, false
-	s.drive.model.bootUp(node)
-	node.hostname = name
+func (s *story) rename(node *model.Machine, name string) {
+	node.WipeEtcd()
+	node.BootUp()
+	node.Hostname = name
 }
 
 // git changes what Git wants.
@@ -300,13 +303,13 @@ func (s *story) git(arguments []string, options map[string]string) {
 		d.cluster.Machine(arguments[1]).Metadata.Name = arguments[2]
 		node := d.model.nodes[arguments[1]]
 		delete(d.model.nodes, arguments[1])
-		node.name, d.model.nodes[arguments[2]] = arguments[2], node
+		node.Name, d.model.nodes[arguments[2]] = arguments[2], node
 		core.SortMachines(d.cluster.Machines)
 	case "add": // git add cp-4 role=controlplane ip=10.0.0.14 at=2026-11-29T11:00:00Z
 		role := schema.Role(options["role"])
 		node := d.model.add(arguments[1], options["ip"], role)
-		m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: node.name}}
-		m.Spec = schema.MachineSpec{ClusterRef: schema.ClusterRef{Name: "prod"}, Role: role, Endpoint: node.ip, UUID: node.uuid, Approved: true,
+		m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: node.Name}}
+		m.Spec = schema.MachineSpec{ClusterRef: schema.ClusterRef{Name: "prod"}, Role: role, Endpoint: node.IP, UUID: node.UUID, Approved: true,
 			ApprovalDecision: &schema.ApprovalDecision{At: moment(s.t, options["at"])}}
 		d.cluster.Machines = append(d.cluster.Machines, m)
 		core.SortMachines(d.cluster.Machines)
@@ -445,7 +448,7 @@ func (s *story) node(name string) string {
 	if !is {
 		return ""
 	}
-	switch k := s.drive.model.nodes[machine].kubernetes; {
+	switch k := s.drive.model.nodes[machine].Node; {
 	case k == nil:
 		return machine + " has no Node"
 	case k.Unschedulable:

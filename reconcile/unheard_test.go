@@ -55,7 +55,7 @@ func TestAShutdownThatNobodySawIsNoSuccess(t *testing.T) {
 	w := k.begin(t, m)
 	died, _ := w.live(func(point string) bool { return strings.HasPrefix(point, "after state Intent shutdown") }, k.settled(w))
 	require.True(t, died)
-	w.model.bootUp(w.model.nodes["w-1"])
+	w.model.nodes["w-1"].BootUp()
 	w.model.tick(aTurn)
 	w.live(nil, k.settled(w))
 	op := operationNamed(w.state(), "asked")
