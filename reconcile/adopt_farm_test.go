@@ -150,9 +150,9 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 	require.True(t, allReady(report), "%+v", report.Problems())
 	require.Equal(t, map[string]int{"cp-1": 3, "w-1": 3}, l.accepted("ApplyConfiguration"))
 	for _, name := range []string{"cp-1", "w-1"} {
-		machine := l.runs(client, name).Active.Machine()
-		require.NotContains(t, machine.Sysctls(), "vm.swappiness", name)
-		require.Equal(t, l.config("").Mark, machine.NodeAnnotations()[talos.AnnotationState], name)
+		active := l.runs(client, name).Active
+		require.NotContains(t, active.SysctlConfig(), "vm.swappiness", name)
+		require.Equal(t, l.config("").Mark, talos.StateAnnotationOf(active), name)
 	}
 	require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("Bootstrap"))
 	require.Empty(t, l.cordonedNodes())

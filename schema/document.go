@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 	"strings"
 	"unicode/utf8"
 
@@ -128,30 +127,18 @@ func syntaxProblem(file string, data []byte, err error) *located {
 	return &located{at, "the file is not YAML: " + cutTo(printable.Text(text), 300)}
 }
 
-// place takes the parser's error apart. Its types are not exported and their lines count from 0 in errors of the parser
-// and from 1 in errors of the scanner, so they are read by reflection; TestSyntaxErrorsAreSaidWithTheirPlace holds it.
+// place returns the position and the message of a parser error.
 func place(err error, data []byte) (Position, string) {
-	failed := reflect.Indirect(reflect.ValueOf(err))
-	if cause := errors.Unwrap(err); cause != nil && failed.Kind() == reflect.Struct && failed.FieldByName("Offset").IsValid() {
-		before := data[:min(int(failed.FieldByName("Offset").Int()), len(data))]
-		return Position{Line: bytes.Count(before, []byte("\n")) + 1, Column: 1}, cause.Error()
-	}
-	if failed.Kind() != reflect.Struct || !failed.FieldByName("Mark").IsValid() {
+	failed, ok := errors.AsType[*yaml.LoadError](err)
+	if !ok {
 		return Position{}, strings.TrimPrefix(err.Error(), "yaml: ")
 	}
-	mark := func(name string) Position {
-		m := failed.FieldByName(name)
-		return Position{Line: int(m.FieldByName("Line").Int()), Column: int(m.FieldByName("Column").Int()) + 1}
+	if failed.Stage == yaml.ReaderStage { // The reader knows only the byte offset.
+		before := data[:min(failed.Mark.Index, len(data))]
+		return Position{Line: bytes.Count(before, []byte("\n")) + 1, Column: 1}, failed.Message
 	}
-	at, context := mark("Mark"), mark("ContextMark")
-	text, around := failed.FieldByName("Message").String(), failed.FieldByName("ContextMessage").String()
-	switch {
-	case strings.HasPrefix(text, "unknown anchor"):
-		at.Column-- // this one counts both from 1
-	case failed.Type().Name() == "ParserError":
-		at.Line++
-		context.Line++
-	}
+	at, context := Position{Line: failed.Mark.Line, Column: max(1, failed.Mark.Column)}, failed.ContextMark
+	text, around := failed.Message, failed.ContextMsg
 	if around != "" && context.Line != at.Line {
 		return at, fmt.Sprintf("%s, %s that begins in line %d", text, around, context.Line)
 	}

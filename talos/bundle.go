@@ -12,15 +12,15 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
 	siderox509 "github.com/siderolabs/crypto/x509"
-	"go.yaml.in/yaml/v4"
-
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
+	"go.yaml.in/yaml/v4"
 )
 
 // maxBundle bounds the text of a secrets bundle; a real one has some 20 KiB.
@@ -64,7 +64,7 @@ func newBundle(loaded *secrets.Bundle) (*Bundle, error) {
 
 // validateBundle is the machinery's check, with its words kept only where they can't quote a value.
 func validateBundle(loaded *secrets.Bundle) error {
-	if err := loaded.Validate(); err != nil {
+	if err := loaded.Validate(config.TalosVersion1_14); err != nil {
 		return errors.New(bundleProblem(loaded))
 	}
 	for name, pair := range authorities(loaded) {
@@ -147,7 +147,7 @@ func GenerateBundle(contract string) (*Bundle, error) {
 	return newBundle(made)
 }
 
-// parseContract gives the machinery's form of a contract. Empty means that of the machinery itself.
+// parseContract gives the machinery's form of a contract. Empty means v1.13.
 func parseContract(contract string) (*config.VersionContract, error) {
 	if contract == "" {
 		return config.TalosVersion1_13, nil
@@ -156,8 +156,8 @@ func parseContract(contract string) (*config.VersionContract, error) {
 	if err != nil {
 		return nil, fmt.Errorf("contract %q is not a Talos version; write it as in v1.13", contract)
 	}
-	if version.Greater(config.TalosVersion1_13) {
-		return nil, fmt.Errorf("contract %s is newer than v1.13, the newest that this program generates configs for", version)
+	if version.Greater(config.TalosVersion1_14) {
+		return nil, fmt.Errorf("contract %s is newer than v1.14, the newest that this program generates configs for", version)
 	}
 	return version, nil
 }
@@ -175,14 +175,34 @@ func ImportBundle(data []byte) (*Bundle, error) {
 	if !provider.Machine().Type().IsControlPlane() {
 		return nil, errors.New("this is a worker's config, which lacks the keys; take a control plane's (talosctl get machineconfig v1alpha1 -o jsonpath='{.spec}')")
 	}
-	if len(raw.MachineConfig.MachineAcceptedCAs) > 0 || len(raw.ClusterConfig.ClusterAcceptedCAs) > 0 {
+	kubernetes, aggregator := provider.K8sAPIServerCAConfig(), provider.K8sAggregatorCAConfig()
+	if len(raw.MachineConfig.MachineAcceptedCAs) > 0 || kubernetes != nil && len(kubernetes.AcceptedCAs()) > 1 ||
+		aggregator != nil && len(aggregator.AcceptedCAs()) > 1 {
 		return nil, errors.New("this config accepts further authorities (acceptedCAs), which a bundle can't hold: a rotation of the authorities is under way; finish it first")
 	}
 	if raw.ClusterConfig.EtcdConfig == nil {
 		return nil, errors.New("the secrets bundle is incomplete or damaged: certs.etcd is required")
 	}
-	return newBundle(secrets.NewBundleFromConfig(secrets.NewClock(), provider))
+	imported, err := secrets.NewBundleFromConfig(secrets.NewClock(), provider)
+	if err != nil {
+		return nil, errCustomEncryption // The cause may quote a key.
+	}
+	bundle, err := newBundle(imported)
+	if err != nil || provider.K8sEtcdEncryptionConfig() == nil {
+		return bundle, err
+	}
+	// A rendered config with other keys or key names could not decrypt the cluster's Secrets.
+	generated, err := generatedLike(provider, bundle, config.TalosVersion1_14)
+	if err != nil {
+		return nil, err
+	}
+	if !reflect.DeepEqual(generated.K8sEtcdEncryptionConfig().EtcdEncryptionConfig(), provider.K8sEtcdEncryptionConfig().EtcdEncryptionConfig()) {
+		return nil, errCustomEncryption
+	}
+	return bundle, nil
 }
+
+var errCustomEncryption = errors.New("this config has a customized KubeEtcdEncryptionConfig; a bundle holds only the single key that Talos generates")
 
 // Marshal gives the bundle's text, in the format of `talosctl gen secrets`. It is to be sealed at once.
 func (b *Bundle) Marshal() ([]byte, error) {

@@ -166,7 +166,7 @@ func TestOldContractsSealWithTheOtherEncryptionSecret(t *testing.T) {
 	require.Equal(t, testBundle().secrets.Secrets.SecretboxEncryptionSecret, material.EncryptionSecret)
 	require.Equal(t, testBundle().secrets.Cluster.Secret, material.ClusterSecret)
 	_, err = GenerateBundle("v1.99")
-	require.ErrorContains(t, err, "newer than v1.13")
+	require.ErrorContains(t, err, "newer than v1.14")
 	_, err = GenerateBundle("latest")
 	require.ErrorContains(t, err, "not a Talos version")
 }

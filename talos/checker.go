@@ -7,6 +7,7 @@ import (
 	"path"
 	"sync"
 
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/labels"
@@ -69,6 +70,7 @@ func (c *Checker) Check(machine *schema.TalosMachine) error {
 // Inspect is Check, and also examines a valid config. Machines that are alike share the result.
 func (c *Checker) Inspect(machine *schema.TalosMachine) (Inspection, error) {
 	alike := likenessOf(machine)
+	alike.Installer = c.cluster.Spec.Target(machine.Spec).Image
 	common := c.rendering(c.common, alike.key(machine), standInFor(machine))
 	if common.err == nil {
 		hostname := common.hostname
@@ -150,7 +152,7 @@ func (c *Checker) keep(field string, patch *loadedPatch) {
 func (c *Checker) ownProblem(machine *schema.TalosMachine) error {
 	r := &renderer{cluster: c.cluster, machine: machine, bundle: c.bundle, options: c.options}
 	alone := &v1alpha1.Config{MachineConfig: &v1alpha1.MachineConfig{}}
-	if err := errors.Join(r.declareInstall(alone), r.declareNode(alone)); err != nil {
+	if err := errors.Join(r.installSettings(&v1alpha1.InstallConfig{}), r.declareNode(&draft{[]coreconfig.Document{alone}})); err != nil {
 		return err
 	}
 	if err := labels.Validate(alone.MachineConfig.MachineNodeLabels); err != nil {
@@ -174,13 +176,14 @@ func (c *Checker) ownProblem(machine *schema.TalosMachine) error {
 
 // likeness is what decides, beside the cluster, whether a machine's config can be rendered.
 type likeness struct {
-	Role     schema.Role
-	Patches  []schema.Patch
-	Hostname bool
-	Disk     bool
-	Selector map[string]any
-	Wipe     bool
-	Own      *ownValues
+	Role      schema.Role
+	Patches   []schema.Patch
+	Hostname  bool
+	Disk      bool
+	Selector  map[string]any
+	Wipe      bool
+	Installer string
+	Own       *ownValues
 }
 
 // ownValues are what a machine alone has.

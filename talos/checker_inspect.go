@@ -10,6 +10,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
+	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
@@ -48,7 +49,7 @@ func (r *renderer) inspect(provider config.Provider) Inspection {
 		}
 	}
 	if r.machine.Spec.Role == schema.RoleWorker {
-		found.Restricted = r.restrictedEntries(provider.Machine())
+		found.Restricted = r.restrictedEntries(provider.K8sNodeConfig())
 	}
 	return found
 }
@@ -80,13 +81,13 @@ func fileEntryProblem(file coreconfig.File) string {
 }
 
 // restrictedEntries returns what makes NodeRestriction reject a worker's update of its Node.
-func (r *renderer) restrictedEntries(machine coreconfig.MachineConfig) []*RenderError {
+func (r *renderer) restrictedEntries(node coreconfig.K8sNodeConfig) []*RenderError {
 	const why = "cannot be set by a worker, and Kubernetes (NodeRestriction) rejects its other labels and annotations with it; move it to spec.%s of the TalosMachine"
 	var found []*RenderError
-	for _, key := range slices.Sorted(maps.Keys(machine.NodeTaints())) {
+	for _, key := range slices.Sorted(maps.Keys(node.Taints())) {
 		found = append(found, r.blameEntry("nodeTaints", key, fmt.Sprintf(why, "taints")))
 	}
-	for _, key := range slices.Sorted(maps.Keys(machine.NodeLabels())) {
+	for _, key := range slices.Sorted(maps.Keys(node.Labels())) {
 		if !noderestriction.AllowsLabel(key) {
 			found = append(found, r.blameEntry("nodeLabels", key, fmt.Sprintf(why, "labels")))
 		}
@@ -99,6 +100,10 @@ func (r *renderer) blameEntry(field, name, why string) *RenderError {
 	err := fmt.Errorf("machine.%s entry %q %s", field, r.hidden.words(name), why)
 	patches, _ := r.patches() // they were loaded for the rendering
 	for _, patch := range slices.Backward(patches) {
+		if entry, key := patch.nodeEntry(field, name); entry != nil {
+			err = patch.problem(spotOf(entry), fmt.Errorf("KubeNodeConfig %s entry %q %s", key, r.hidden.words(name), why))
+			break
+		}
 		if entry := patch.machineEntry(field, name); entry != nil {
 			err = patch.problem(spotOf(entry), err)
 			break
@@ -126,4 +131,15 @@ func (p *loadedPatch) machineEntry(field, name string) *yaml.Node {
 		}
 	}
 	return nil
+}
+
+// nodeEntry finds an entry under the key of KubeNodeConfig that replaces machine.<field>.
+func (p *loadedPatch) nodeEntry(field, name string) (entry *yaml.Node, key string) {
+	key = strings.ToLower(strings.TrimPrefix(field, "node"))
+	for _, document := range p.nodes {
+		if root := content(document); entry == nil && kindOf(root) == k8sconfig.KubeNodeConfig {
+			entry, _ = locate(root, []string{key, name})
+		}
+	}
+	return entry, key
 }

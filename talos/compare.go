@@ -2,16 +2,13 @@ package talos
 
 import (
 	"errors"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	"go.yaml.in/yaml/v4"
 )
 
 // Equal says whether two configs say the same. With ignoreAnnotation Ichor's own mark on the node does not count: that is
@@ -36,23 +33,18 @@ func Equal(a, b config.Provider, ignoreAnnotation bool) (bool, error) {
 
 // StateAnnotationOf gives the mark that says from where a machine is managed; empty when there is none.
 func StateAnnotationOf(provider config.Provider) string {
-	if provider == nil || provider.Machine() == nil {
+	if provider == nil || provider.K8sNodeConfig() == nil {
 		return ""
 	}
-	return provider.Machine().NodeAnnotations()[AnnotationState]
+	return provider.K8sNodeConfig().Annotations()[AnnotationState]
 }
 
 func withoutAnnotation(provider config.Provider) config.Provider {
 	if StateAnnotationOf(provider) == "" {
 		return provider
 	}
-	stripped, err := provider.PatchV1Alpha1(func(c *v1alpha1.Config) error {
-		annotations := maps.Clone(c.MachineConfig.MachineNodeAnnotations)
-		delete(annotations, AnnotationState)
-		if len(annotations) == 0 {
-			annotations = nil
-		}
-		c.MachineConfig.MachineNodeAnnotations = annotations
+	stripped, err := edit(provider, func(d *draft) error {
+		delete(*d.node().annotations, AnnotationState)
 		return nil
 	})
 	if err != nil {

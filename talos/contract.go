@@ -2,19 +2,19 @@ package talos
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 )
 
 // The contracts that configs can be generated for, newest first.
 const (
-	newestContract = 13
+	newestContract = 14
 	oldestContract = 0
 )
 
@@ -40,7 +40,11 @@ func ContractOf(data []byte) string {
 		if err != nil {
 			continue
 		}
-		if differing := differingLines(text, generated); differing < fewest {
+		candidate, err := canonical(generated)
+		if err != nil {
+			continue
+		}
+		if differing := differingLines(text, candidate); differing < fewest {
 			best, fewest = fmt.Sprintf("v1.%d", minor), differing
 		}
 	}
@@ -48,21 +52,18 @@ func ContractOf(data []byte) string {
 }
 
 // generatedLike generates what the machinery would for the same cluster under a contract.
-func generatedLike(active config.Provider, bundle *Bundle, contract *config.VersionContract) ([]byte, error) {
-	endpoint := ""
-	if url := active.Cluster().Endpoint(); url != nil {
-		endpoint = url.String()
+func generatedLike(active config.Provider, bundle *Bundle, contract *config.VersionContract) (config.Provider, error) {
+	cluster := active.K8sClusterConfig()
+	if cluster == nil || cluster.ClusterEndpoint() == nil {
+		return nil, errors.New("the config has no cluster endpoint")
 	}
-	input, err := generate.NewInput(active.Cluster().Name(), endpoint, strings.TrimPrefix(VersionsOf(active).Kubelet, "v"),
+	_, version := splitImage(active.K8sKubeletConfig().Image())
+	input, err := generate.NewInput(cluster.ClusterName(), cluster.ClusterEndpoint().String(), strings.TrimPrefix(version, "v"),
 		generate.WithSecretsBundle(bundle.secrets), generate.WithVersionContract(contract))
 	if err != nil {
 		return nil, err
 	}
-	generated, err := input.Config(active.Machine().Type())
-	if err != nil {
-		return nil, err
-	}
-	return generated.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+	return input.Config(active.Machine().Type())
 }
 
 // differingLines counts the lines that stand in one text and not in the other.

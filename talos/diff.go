@@ -6,14 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"strings"
-
-	"go.yaml.in/yaml/v4"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/textdiff"
+	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/printable"
 )
@@ -21,39 +21,45 @@ import (
 // Diff shows how an active config differs from the wanted one, as a unified diff of their canonical texts. It is empty when
 // they are equal. Hidden are: what the machinery itself redacts; every value of a sealed patch, in both configs; private
 // keys and passwords in URLs; and, of the active config, what stands in places that often hold secrets (file contents,
-// environment, inline manifests, headers) unless the wanted config says the same in the clear. A hidden value shows as a
+// environment, inline manifests, headers, typed documents) unless the wanted config says the same in the clear. A hidden value shows as a
 // number, so that a changed one is seen to have changed.
 func Diff(active config.Provider, wanted *Rendered) (string, error) {
+	return DiffSince(active, wanted, nil)
+}
+
+// DiffSince is Diff for a machine whose config was rendered before: what came from a sealed patch of that one is hidden too.
+// What its typed documents had in the clear is in Git, and is shown.
+func DiffSince(active config.Provider, wanted, before *Rendered) (string, error) {
 	if wanted == nil || wanted.Config == nil {
 		return "", errors.New("there is no wanted config to compare with")
 	}
 	mask := newMasker(&wanted.hidden)
+	if before != nil {
+		mask.hidden = new(before.hidden.with(wanted.hidden))
+	}
+	if before != nil && before.Config != nil {
+		if _, err := mask.text(before.Config, false); err != nil {
+			return "", err
+		}
+		maps.DeleteFunc(mask.clear, func(place string, _ bool) bool { return !inTypedDocument(place) })
+		clear(mask.numbers)
+	}
 	// The wanted config goes first: what it says in the clear stands in Git and needs no hiding in the active one.
 	after, err := mask.text(wanted.Config, false)
 	if err != nil {
 		return "", err
 	}
-	before := ""
+	current := ""
 	if active != nil {
-		if before, err = mask.text(active, true); err != nil {
+		if current, err = mask.text(active, true); err != nil {
 			return "", err
 		}
 	}
-	text, err := textdiff.DiffWithCustomPaths(before, after, "active", "wanted")
+	text, err := textdiff.DiffWithCustomPaths(current, after, "active", "wanted")
 	if err != nil {
 		return "", errors.New("the configs can't be compared")
 	}
 	return printable.Lines(text), nil
-}
-
-// DiffSince is Diff for a machine whose config was rendered before: what came from a sealed patch of that one is hidden too.
-func DiffSince(active config.Provider, wanted, before *Rendered) (string, error) {
-	if wanted == nil || before == nil {
-		return Diff(active, wanted)
-	}
-	both := *wanted
-	both.hidden = before.hidden.with(wanted.hidden)
-	return Diff(active, &both)
 }
 
 // redactedMark is what the machinery puts in the place of a secret; no config holds it by chance.
@@ -224,13 +230,13 @@ var secretPlaces = [][]string{
 	{"", "cluster", "apiServer", "authorizationConfig"},
 }
 
-var secretKinds = []string{"ExtensionServiceConfig/", "EnvironmentConfig", "RegistryAuthConfig/", "WireguardConfig/", "SideroLinkConfig"}
+// inTypedDocument reports whether a path is outside the v1alpha1 document.
+func inTypedDocument(path string) bool { return !strings.HasPrefix(path, pathSeparator) }
 
+// oftenSecret includes all typed documents, so that a new kind cannot leak a secret.
 func oftenSecret(path string) bool {
-	for _, kind := range secretKinds {
-		if strings.HasPrefix(path, kind) {
-			return true
-		}
+	if inTypedDocument(path) {
+		return true
 	}
 	for _, place := range secretPlaces {
 		prefix := strings.Join(place, pathSeparator)

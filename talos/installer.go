@@ -4,10 +4,9 @@ import (
 	"path"
 	"regexp"
 	"strings"
-)
 
-// emptySchematic is the ID of the Image Factory schematic that customizes nothing.
-const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
+	"ichor.maesh.dev/schema"
+)
 
 var (
 	schematicID = regexp.MustCompile(`^[0-9a-f]{64}$`)
@@ -19,20 +18,23 @@ type Installer struct {
 	Version string
 	// Schematic is the Image Factory schematic ID; empty for a custom image.
 	Schematic string
+	// Image is the installer with its tag. Declared is false if it is a default.
+	Image    string
+	Declared bool
 }
 
-// installerOf parses an image name. It uses version if the tag does not name a Talos release.
-func installerOf(image, version string) Installer {
+// installerOf parses an image name. It differs from the target's if a patch sets it.
+func installerOf(image string, target schema.InstallTarget) Installer {
 	repository, tag := splitImage(image)
-	installer := Installer{Version: version}
+	installer := Installer{Version: target.Version, Image: image, Declared: target.Declared || image != "" && image != target.Image}
 	if tag, _, _ = strings.Cut(tag, "@"); releaseTag.MatchString(tag) {
 		installer.Version = tag
 	}
 	switch id := path.Base(repository); {
 	case schematicID.MatchString(id):
 		installer.Schematic = id
-	case repository == defaultInstaller:
-		installer.Schematic = emptySchematic
+	case repository == schema.LegacyInstaller:
+		installer.Schematic = schema.EmptySchematic
 	}
 	return installer
 }
@@ -42,5 +44,5 @@ func (i Installer) SameSchematic(on Installation) Fact {
 	if !on.Known || i.Schematic == "" {
 		return Unknown
 	}
-	return factOf(on.Schematic == i.Schematic || on.Schematic == "" && i.Schematic == emptySchematic, nil)
+	return factOf(on.Schematic == i.Schematic || on.Schematic == "" && i.Schematic == schema.EmptySchematic, nil)
 }

@@ -18,9 +18,9 @@ import (
 
 // componentConfigs are the resources from which Talos builds the static pods.
 var componentConfigs = map[string]*resource.Metadata{
-	k8s.APIServerID:         k8s.NewAPIServerConfig().Metadata(),
-	k8s.ControllerManagerID: k8s.NewControllerManagerConfig().Metadata(),
-	k8s.SchedulerID:         k8s.NewSchedulerConfig().Metadata(),
+	k8s.APIServerID:         k8s.NewAPIServerConfig(k8s.APIServerID).Metadata(),
+	k8s.ControllerManagerID: k8s.NewControllerManagerConfig(k8s.ControllerManagerID).Metadata(),
+	k8s.SchedulerID:         k8s.NewSchedulerConfig(k8s.SchedulerID).Metadata(),
 }
 
 // podOutdated reports whether a definition was built from an earlier config. It needs RoleAdmin.
@@ -37,10 +37,10 @@ func (s *Session) podOutdated(ctx context.Context, definition *k8s.StaticPod) (b
 // kubelet checks that the kubelet's definition has the extra settings of the active config.
 func (l *look) kubelet(ctx context.Context) {
 	active := l.observation.Active
-	if active == nil || active.Machine() == nil {
+	if active == nil || active.K8sKubeletConfig() == nil {
 		return
 	}
-	settings := active.Machine().Kubelet()
+	settings := active.K8sKubeletConfig()
 	if len(settings.ExtraArgs())+len(settings.ExtraConfig()) == 0 {
 		return
 	}
@@ -60,7 +60,7 @@ func (l *look) kubelet(ctx context.Context) {
 
 // kubeletOutdated compares flags, and the names of config fields. Talos normalizes the values of
 // those fields, and omits empty ones.
-func kubeletOutdated(settings config.Kubelet, spec *k8s.KubeletSpecSpec) bool {
+func kubeletOutdated(settings config.K8sKubeletConfig, spec *k8s.KubeletSpecSpec) bool {
 	for name, values := range settings.ExtraArgs() {
 		overwritten := strings.HasPrefix(name, "image-credential-provider-")
 		for _, value := range values {

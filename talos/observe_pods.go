@@ -62,10 +62,10 @@ func (l *look) controlPlane(ctx context.Context) {
 func expectedPods(active config.Provider) []StaticPod {
 	unknown := active == nil || active.Machine() == nil
 	pods := []StaticPod{{Name: k8s.APIServerID}}
-	if unknown || !active.Machine().Controlplane().ControllerManager().Disabled() {
+	if unknown || active.K8sControllerManagerConfig().Enabled() {
 		pods = append(pods, StaticPod{Name: k8s.ControllerManagerID})
 	}
-	if unknown || !active.Machine().Controlplane().Scheduler().Disabled() {
+	if unknown || active.K8sSchedulerConfig().Enabled() {
 		pods = append(pods, StaticPod{Name: k8s.SchedulerID})
 	}
 	return pods

@@ -44,7 +44,7 @@ type readyzProbe struct {
 func (l *look) readyz(ctx context.Context, active config.Provider) Readyz {
 	port := constants.DefaultControlPlanePort
 	if active != nil && active.Cluster() != nil {
-		port = active.Cluster().LocalAPIServerPort()
+		port = active.K8sAPIServerConfig().APIPort()
 	}
 	bundle, clock := l.client.bundle, l.client.clock
 	roots := x509.NewCertPool()

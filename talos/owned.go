@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
-
 	siderox509 "github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	"go.yaml.in/yaml/v4"
 )
 
 // owned are the fields that come from the bundle or from the declared machine alone.
@@ -37,7 +37,7 @@ var owned = map[string]string{
 func ownedProblem(patch *loadedPatch, document *yaml.Node) error {
 	root := content(document)
 	if kindOf(root) != "" {
-		return nil
+		return ownedDocumentProblem(patch, root)
 	}
 	for _, field := range slices.Sorted(keysOf(owned)) {
 		if key, _ := locate(root, strings.SplitN(field, ".", 3)); key != nil {
@@ -56,6 +56,41 @@ func ownedProblem(patch *loadedPatch, document *yaml.Node) error {
 	return nil
 }
 
+// ownedKinds are the documents that hold nothing but the bundle's keys and identities.
+var ownedKinds = []string{"DiscoveryIdentityConfig", "KubeAPIServerCAConfig", "KubeAggregatorCAConfig", "KubeEtcdEncryptionConfig"}
+
+func ownedDocumentProblem(patch *loadedPatch, root *yaml.Node) error {
+	const refusal = "%s comes from %s; a patch may not set or delete it"
+	switch kind := kindOf(root); {
+	case slices.Contains(ownedKinds, kind):
+		return patch.problem(spotOf(root), fmt.Errorf(refusal, kind, "the secrets bundle"))
+	case kind == k8sconfig.KubeServiceAccountConfig:
+		for _, field := range []string{"$patch", "issuer.$patch", "issuer.privateKey", "accepted.publicKeys"} {
+			if key, _ := locate(root, strings.Split(field, ".")); key != nil {
+				return patch.problem(spotOf(key), fmt.Errorf(refusal, "the key of "+kind, "the secrets bundle"))
+			}
+		}
+	case kind == k8sconfig.KubeNodeConfig:
+		if key, _ := locate(root, []string{"annotations", AnnotationState}); key != nil {
+			return patch.problem(spotOf(key), fmt.Errorf(refusal, "the annotation "+AnnotationState, "the agent"))
+		}
+	}
+	return nil
+}
+
+// ownedDocuments returns what the bundle owns outside the v1alpha1 document.
+func ownedDocuments(provider config.Provider) map[string]any {
+	found := map[string]any{}
+	for _, document := range provider.Documents() {
+		if account, ok := document.(*k8sconfig.KubeServiceAccountConfigV1Alpha1); ok {
+			found[document.Kind()] = append([]string{account.ServiceIssuer.PrivateKey}, account.ServiceAccepted.PublicKeys...)
+		} else if slices.Contains(ownedKinds, document.Kind()) {
+			found[document.Kind()] = document
+		}
+	}
+	return found
+}
+
 func keysOf(fields map[string]string) func(func(string) bool) {
 	return func(yield func(string) bool) {
 		for field := range fields {
@@ -72,7 +107,7 @@ func (r *renderer) checkOwned(base, patched config.Provider) error {
 	if got == nil || got.MachineConfig == nil || got.ClusterConfig == nil {
 		return errors.New("the patches took the machine config itself away")
 	}
-	if !reflect.DeepEqual(ownedValues(want), ownedValues(got)) {
+	if !reflect.DeepEqual(ownedValues(want), ownedValues(got)) || !reflect.DeepEqual(ownedDocuments(base), ownedDocuments(patched)) {
 		return errors.New("a patch changes what comes from the secrets bundle or from spec.role (authorities, tokens, encryption secrets, cluster ID and secret, machine type); take that out of the patches")
 	}
 	return nil

@@ -158,8 +158,10 @@ func parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 	}
 	var err error
 	if patch.nodes, err = yamlDocuments(patch.text); err != nil {
-		said := fmt.Errorf("the patch is not YAML: %s", strings.TrimPrefix(oneSentence(err), "yaml: "))
-		return nil, patch.problem(spot{line: lineIn(err.Error())}, patch.words(said, "the patch is not YAML"))
+		said := fmt.Errorf("the patch is not YAML: %s", yamlErrorText(err))
+		// The parser reports an unexpected end on the line after the last.
+		last := bytes.Count(bytes.TrimRight(patch.text, "\n"), []byte("\n")) + 1
+		return nil, patch.problem(spot{line: min(lineIn(said.Error()), last)}, patch.words(said, "the patch is not YAML"))
 	}
 	for _, document := range patch.nodes {
 		root := content(document)
@@ -218,6 +220,9 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 		where, said := loaderProblem(patch, err)
 		return nil, patch.problem(where, patch.words(fmt.Errorf("the patch is no Talos config: %s", said),
 			"the patch is no Talos config: an unknown or misspelt field, or a wrong type"))
+	}
+	if err := r.checkKinds(loaded, patch); err != nil {
+		return nil, err
 	}
 	if err := r.nothingToDelete(provider, loaded, patch); err != nil {
 		return nil, err

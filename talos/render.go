@@ -1,8 +1,6 @@
 package talos
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/url"
@@ -10,15 +8,14 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
+	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
-	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
@@ -26,9 +23,6 @@ import (
 
 // AnnotationState is the node annotation by which a machine names the state that it is managed from.
 const AnnotationState = "ichor.maesh.dev/state"
-
-// defaultInstaller is installed where spec.install.image is empty.
-const defaultInstaller = "ghcr.io/siderolabs/installer"
 
 // RenderOptions are what a rendering may need besides cluster, machine and bundle.
 type RenderOptions struct {
@@ -39,6 +33,11 @@ type RenderOptions struct {
 	// Running are the versions the machine runs (VersionsOf its active config), which the config then keeps: versions are
 	// moved by an upgrade only. The zero value renders those of the spec, for a first config.
 	Running Versions
+	// Pin overrides Running for the components that it names. Each gets that release (v1.37.0), with
+	// the repository and suffix of its desired image.
+	Pin Versions
+	// InstallerImage, if set, replaces the whole installer image.
+	InstallerImage string
 	// TalosVersion is the version that the machine reports. If it is set, it decides whether an
 	// upgrade is pending, and the installer's tag follows the spec once the machine runs that version.
 	TalosVersion string
@@ -62,6 +61,9 @@ type Rendered struct {
 	Pending []string
 	// Installer is what the spec and its patches ask to have installed.
 	Installer Installer
+	// Desired are the images that the spec and its patches name, before any version is pinned.
+	// Components that the machine does not run are empty.
+	Desired Images
 
 	hidden hiddenPaths
 	// hostname is what the patches left of it.
@@ -166,11 +168,11 @@ func (r *renderer) settle() (*Rendered, error) {
 		return nil, err
 	}
 	var pending []string
-	var installer Installer
-	finished, err := patched.PatchV1Alpha1(func(c *v1alpha1.Config) error {
-		r.finish(c)
-		installer = installerOf(c.Machine().Install().Image(), r.cluster.Spec.TalosVersion)
-		pending = r.options.Running.pin(c, r.options.TalosVersion, installer.Version)
+	desired := enabledImages(patched)
+	installer := installerOf(desired.Installer, r.target())
+	finished, err := edit(patched, func(d *draft) error {
+		r.finish(d)
+		pending = r.pin(d, desired, installer.Version)
 		return nil
 	})
 	if err != nil {
@@ -185,41 +187,17 @@ func (r *renderer) settle() (*Rendered, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the rendered config can't be read back: %s", r.hidden.words(err.Error()))
 	}
-	warnings, err := loaded.Validate(mode)
+	warnings, err := r.validate(loaded, mode)
 	if err != nil {
 		return nil, r.blame(err, base, patches, mode)
 	}
 	for n, warning := range warnings {
 		warnings[n] = r.hidden.words(warning)
 	}
-	return &Rendered{Config: loaded, Bytes: text, Warnings: warnings, Pending: pending, Installer: installer, hidden: r.hidden, hostname: hostnameOf(patched)}, nil
-}
-
-// blame finds the patch that makes the config invalid: the first with which what the validator says comes up.
-func (r *renderer) blame(invalid error, base config.Provider, patches []*loadedPatch, mode validation.RuntimeMode) error {
-	said := sentences(invalid)
-	message := fmt.Errorf("the rendered config is not valid: %s", r.hidden.words(strings.Join(said, "; ")))
-	if slices.ContainsFunc(said, func(s string) bool { return strings.Contains(s, "hostname is already set") }) {
-		message = fmt.Errorf("%w; a patch names the machine in another place than its config does: take that out, and set spec.hostname of the TalosMachine", message)
-	}
-	if len(said) == 0 {
-		return message
-	}
-	for n := range len(patches) + 1 {
-		patched, err := r.lay(base, patches[:n])
-		if err != nil {
-			return message
-		}
-		if _, err := patched.Validate(mode); err == nil || !slices.Contains(sentences(err), said[0]) {
-			continue
-		}
-		if n == 0 {
-			return message
-		}
-		culprit := patches[n-1]
-		return culprit.problem(culprit.spotOfValue(said[0]), message)
-	}
-	return message
+	return &Rendered{
+		Config: loaded, Bytes: text, Warnings: warnings, Pending: pending, Desired: desired,
+		Installer: installer, hidden: r.hidden, hostname: hostnameOf(patched),
+	}, nil
 }
 
 func hostnameOf(provider config.Provider) string {
@@ -238,35 +216,16 @@ func hostnameProblem(m *schema.TalosMachine, patched string) error {
 	return at(m.Source, "spec.hostname", fmt.Errorf("it says %q and a patch sets another hostname; keep one", declared))
 }
 
-// sentences takes the bullets and line breaks out of the validator's list.
-func sentences(err error) []string {
-	var parts []string
-	above := ""
-	for _, line := range strings.Split(err.Error(), "\n") {
-		line = strings.TrimPrefix(strings.TrimSpace(line), "* ")
-		if strings.HasSuffix(line, "errors occurred:") || strings.HasSuffix(line, "error occurred:") {
-			if cut := strings.LastIndex(line, ": "); cut >= 0 {
-				above = line[:cut+2] // what the list below it is about
-			}
-			continue
-		}
-		if line == "" {
-			continue
-		}
-		parts = append(parts, above+line)
-	}
-	return parts
-}
-
-// oneSentence makes one line of the validator's list.
-func oneSentence(err error) string { return strings.Join(sentences(err), "; ") }
-
 // generate makes the config before patches.
 func (r *renderer) generate() (config.Provider, error) {
 	spec := r.cluster.Spec
 	contract, err := parseContract(spec.ContractVersion())
 	if err != nil {
 		return nil, at(r.cluster.Source, "spec.contract", err)
+	}
+	if contract.MultidocKubernetesConfigSupported() && r.bundle.secrets.Secrets.AESCBCEncryptionSecret != "" {
+		// The machinery would declare the key as a secretbox key, which cannot decrypt existing Secrets.
+		return nil, at(r.cluster.Source, "spec.contract", errors.New("a secrets bundle with an AES-CBC key needs the contract that the cluster was created with"))
 	}
 	if endpoint, err := url.Parse(spec.Endpoint); err != nil || endpoint.Host == "" {
 		return nil, at(r.cluster.Source, "spec.endpoint", fmt.Errorf("%q is no URL of a Kubernetes API; write it as in https://10.0.0.10:6443", spec.Endpoint))
@@ -278,16 +237,14 @@ func (r *renderer) generate() (config.Provider, error) {
 	options := []generate.Option{
 		generate.WithSecretsBundle(r.bundle.secrets),
 		generate.WithVersionContract(contract),
-		generate.WithInstallImage(r.installImage()),
+		generate.WithInstallImage(r.target().Image),
 		generate.WithAllowSchedulingOnControlPlanes(kind == machine.TypeControlPlane && spec.ControlPlanesSchedulable()),
 	}
 	if spec.Network.DNSDomain != "" {
 		options = append(options, generate.WithDNSDomain(spec.Network.DNSDomain))
 	}
 	switch spec.Network.CNI {
-	case "", "flannel":
-	case "none":
-		options = append(options, generate.WithClusterCNIConfig(&v1alpha1.CNIConfig{CNIName: "none"}))
+	case "", "flannel", "none":
 	default:
 		return nil, at(r.cluster.Source, "spec.network.cni", fmt.Errorf("cni %q is not known; want flannel or none, and bring another one as manifests by a patch", spec.Network.CNI))
 	}
@@ -311,44 +268,19 @@ func (r *renderer) generate() (config.Provider, error) {
 
 // declare puts what the TalosMachine says into the generated config.
 func (r *renderer) declare(generated config.Provider) (config.Provider, error) {
-	var problem error
-	declared, err := generated.PatchV1Alpha1(func(c *v1alpha1.Config) error {
-		problem = errors.Join(r.declareInstall(c), r.declareNode(c))
-		return problem
+	declared, err := edit(generated, func(d *draft) error {
+		if r.cluster.Spec.Network.CNI == "none" {
+			d.remove(k8sconfig.KubeFlannelCNIConfig)
+			if legacy := d.main().ClusterConfig.ClusterNetwork; legacy != nil {
+				legacy.CNI = &v1alpha1.CNIConfig{CNIName: "none"}
+			}
+		}
+		return errors.Join(r.declareInstall(d), r.declareNode(d))
 	})
 	if err != nil {
 		return nil, err
 	}
 	return r.declareHostname(declared)
-}
-
-func (r *renderer) declareInstall(c *v1alpha1.Config) error {
-	install := c.MachineConfig.MachineInstall
-	if install == nil {
-		install = &v1alpha1.InstallConfig{}
-		c.MachineConfig.MachineInstall = install
-	}
-	install.InstallDisk = r.cluster.Spec.Install.Disk
-	own := r.machine.Spec.Install
-	if own == nil {
-		return nil
-	}
-	if own.Disk != "" && len(own.DiskSelector) > 0 {
-		return at(r.machine.Source, "spec.install", errors.New("disk and diskSelector exclude each other; keep one"))
-	}
-	if own.Disk != "" {
-		install.InstallDisk = own.Disk
-	}
-	if len(own.DiskSelector) > 0 {
-		selector, err := diskSelector(own.DiskSelector)
-		if err != nil {
-			return at(r.machine.Source, "spec.install.diskSelector", err)
-		}
-		install.InstallDisk, install.InstallDiskSelector = "", selector
-	}
-	wipe := own.Wipe
-	install.InstallWipe = &wipe
-	return nil
 }
 
 // declareHostname sets the static hostname where the machine has one, in the form that the contract uses.
@@ -369,25 +301,16 @@ func (r *renderer) declareHostname(provider config.Provider) (config.Provider, e
 }
 
 // finish is applied after the patches, because no patch may take it away.
-func (r *renderer) finish(c *v1alpha1.Config) {
-	r.registerWithTaints(c)
+func (r *renderer) finish(d *draft) {
+	r.registerWithTaints(d)
+	dropUnusedInstall(d)
+	c := d.main()
 	if host := r.machine.Spec.Host(); !slices.Contains(c.MachineConfig.MachineCertSANs, host) {
 		c.MachineConfig.MachineCertSANs = append(c.MachineConfig.MachineCertSANs, host)
 	}
 	if r.options.StateAnnotation != "" {
-		if c.MachineConfig.MachineNodeAnnotations == nil {
-			c.MachineConfig.MachineNodeAnnotations = map[string]string{}
-		}
-		c.MachineConfig.MachineNodeAnnotations[AnnotationState] = r.options.StateAnnotation
+		setEntry(d.node().annotations, AnnotationState, r.options.StateAnnotation)
 	}
-}
-
-func (r *renderer) installImage() string {
-	image := r.cluster.Spec.Install.Image
-	if image == "" {
-		image = defaultInstaller
-	}
-	return image + ":" + r.cluster.Spec.TalosVersion
 }
 
 func machineType(role schema.Role) (machine.Type, error) {
@@ -398,50 +321,4 @@ func machineType(role schema.Role) (machine.Type, error) {
 		return machine.TypeWorker, nil
 	}
 	return machine.TypeUnknown, fmt.Errorf("role %q is not known; want controlplane or worker", role)
-}
-
-// Digest identifies a config by what it says: the SHA-256, in hex, of its canonical text. Comments, order of documents and
-// the way it was written don't count.
-func Digest(provider config.Provider) (string, error) {
-	text, err := canonical(provider)
-	if err != nil {
-		return "", err
-	}
-	sum := sha256.Sum256(text)
-	return hex.EncodeToString(sum[:]), nil
-}
-
-// canonical gives a config's text without comments, its documents sorted by kind and name after the machine config itself.
-func canonical(provider config.Provider) ([]byte, error) {
-	text, err := ordered(provider)
-	if err != nil {
-		return nil, err
-	}
-	encoded, err := text.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
-	if err != nil {
-		return nil, errors.New("the config can't be encoded")
-	}
-	return encoded, nil
-}
-
-func ordered(provider config.Provider) (config.Provider, error) {
-	documents := slices.Clone(provider.Documents())
-	slices.SortStableFunc(documents, func(a, b coreconfig.Document) int { return strings.Compare(documentID(a), documentID(b)) })
-	sorted, err := container.New(documents...)
-	if err != nil {
-		return nil, errors.New("the config holds a document twice")
-	}
-	return sorted, nil
-}
-
-// documentID names a document; the machine config itself has no name and comes first.
-func documentID(document coreconfig.Document) string {
-	if _, ok := document.(*v1alpha1.Config); ok {
-		return ""
-	}
-	id := document.Kind()
-	if named, ok := document.(coreconfig.NamedDocument); ok {
-		id += "/" + named.Name()
-	}
-	return id
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/labels"
 
 	"ichor.maesh.dev/internal/noderestriction"
@@ -14,16 +13,13 @@ import (
 )
 
 // declareNode adds the labels and taints that Talos is permitted to set on the machine's Node.
-func (r *renderer) declareNode(c *v1alpha1.Config) error {
+func (r *renderer) declareNode(d *draft) error {
 	worker := r.machine.Spec.Role == schema.RoleWorker
 	for key, value := range r.machine.Spec.Labels {
 		if worker && !noderestriction.AllowsLabel(key) {
 			continue
 		}
-		if c.MachineConfig.MachineNodeLabels == nil {
-			c.MachineConfig.MachineNodeLabels = map[string]string{}
-		}
-		c.MachineConfig.MachineNodeLabels[key] = value
+		setEntry(d.node().labels, key, value)
 	}
 	taints := map[string]string{}
 	for n, taint := range r.machine.Spec.Taints {
@@ -37,7 +33,9 @@ func (r *renderer) declareNode(c *v1alpha1.Config) error {
 		taints[key] = value
 	}
 	if !worker {
-		c.MachineConfig.MachineNodeTaints = taints
+		for key, value := range taints {
+			setEntry(d.node().taints, key, value)
+		}
 		return nil
 	}
 	// Talos's validator does not see what stays out of the config.
@@ -53,19 +51,13 @@ func (r *renderer) declareNode(c *v1alpha1.Config) error {
 // registerWithTaints makes a worker's kubelet create its Node with the declared taints, so that no
 // pod is scheduled before they are set. It skips those that a patch already lists, because
 // Kubernetes rejects a Node with duplicate taints.
-func (r *renderer) registerWithTaints(c *v1alpha1.Config) {
+func (r *renderer) registerWithTaints(d *draft) {
 	const setting = "registerWithTaints"
 	if r.machine.Spec.Role != schema.RoleWorker || len(r.machine.Spec.Taints) == 0 {
 		return
 	}
-	if c.MachineConfig.MachineKubelet == nil {
-		c.MachineConfig.MachineKubelet = &v1alpha1.KubeletConfig{}
-	}
-	extra := &c.MachineConfig.MachineKubelet.KubeletExtraConfig
-	if extra.Object == nil {
-		extra.Object = map[string]any{}
-	}
-	taints, _ := extra.Object[setting].([]any)
+	extra := d.kubeletConfig()
+	taints, _ := (*extra)[setting].([]any)
 	for _, declared := range r.machine.Spec.Taints {
 		pair, effect, _ := strings.Cut(declared, ":")
 		key, value, _ := strings.Cut(pair, "=")
@@ -76,7 +68,7 @@ func (r *renderer) registerWithTaints(c *v1alpha1.Config) {
 			taints = append(taints, map[string]any{"key": key, "value": value, "effect": effect})
 		}
 	}
-	extra.Object[setting] = taints
+	setEntry(extra, setting, any(taints))
 }
 
 // splitTaint takes key=value:Effect or key:Effect apart into the form of machine.nodeTaints.

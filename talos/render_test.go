@@ -367,7 +367,7 @@ func TestAConfigThatTalosWouldRefuseIsRefused(t *testing.T) {
 		"a bad label":       {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Labels = map[string]string{"-": "x"} }, "label"},
 		"an unknown CNI":    {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Network.CNI = "cilium" }, `cni "cilium" is not known`},
 		"an endpoint":       {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Endpoint = "10.0.0.10" }, "no URL"},
-		"a newer contract":  {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Contract = "v1.99" }, "newer than v1.13"},
+		"a newer contract":  {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Contract = "v1.99" }, "newer than v1.14"},
 		"a role":            {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Role = "etcd" }, `role "etcd" is not known`},
 		"a second hostname": {func(_ *schema.TalosCluster, m *schema.TalosMachine) {
 			m.Spec.Hostname = "cp-1"

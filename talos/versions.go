@@ -1,11 +1,17 @@
 package talos
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
+	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
+	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 )
 
 // Versions are the versions of a machine's components: what stands after the colon of an image, digest included. Empty
@@ -14,88 +20,162 @@ type Versions struct {
 	Kubelet, APIServer, ControllerManager, Scheduler, Proxy, Etcd, CoreDNS, Installer string
 }
 
-// VersionsOf gives the versions that a config names. Of a nil config there are none.
-func VersionsOf(provider config.Provider) Versions {
-	var found Versions
+// Images are the full image names of a machine's components; empty where a config names none.
+type Images Versions
+
+// ImagesOf returns the images that a config names. provider may be nil.
+func ImagesOf(provider config.Provider) Images {
 	if provider == nil {
-		return found
+		return Images{}
 	}
-	raw := provider.RawV1Alpha1() // Each call makes a deep copy.
-	if raw == nil {
-		return found
-	}
-	for _, component := range components(raw, &found) {
-		_, *component.running = splitImage(*component.image)
+	var found Images
+	for c, image := range (&draft{provider.Documents()}).imageFields() {
+		found = found.With(c, *image)
 	}
 	return found
 }
 
-// component is an image in a config and its version in Versions.
-type component struct {
-	name    string
-	image   *string
-	running *string
-}
-
-func components(c *v1alpha1.Config, versions *Versions) []component {
-	var found []component
-	if machine := c.MachineConfig; machine != nil {
-		if machine.MachineKubelet != nil {
-			found = append(found, component{"kubelet", &machine.MachineKubelet.KubeletImage, &versions.Kubelet})
-		}
-		if machine.MachineInstall != nil {
-			found = append(found, component{"Talos", &machine.MachineInstall.InstallImage, &versions.Installer})
-		}
-	}
-	cluster := c.ClusterConfig
-	if cluster == nil {
-		return found
-	}
-	if cluster.APIServerConfig != nil {
-		found = append(found, component{"kube-apiserver", &cluster.APIServerConfig.ContainerImage, &versions.APIServer})
-	}
-	if cluster.ControllerManagerConfig != nil {
-		found = append(found, component{"kube-controller-manager", &cluster.ControllerManagerConfig.ContainerImage, &versions.ControllerManager})
-	}
-	if cluster.SchedulerConfig != nil {
-		found = append(found, component{"kube-scheduler", &cluster.SchedulerConfig.ContainerImage, &versions.Scheduler})
-	}
-	if cluster.ProxyConfig != nil {
-		found = append(found, component{"kube-proxy", &cluster.ProxyConfig.ContainerImage, &versions.Proxy})
-	}
-	if cluster.EtcdConfig != nil {
-		found = append(found, component{"etcd", &cluster.EtcdConfig.ContainerImage, &versions.Etcd})
-	}
-	if cluster.CoreDNSConfig != nil {
-		found = append(found, component{"coredns", &cluster.CoreDNSConfig.CoreDNSImage, &versions.CoreDNS})
+// VersionsOf returns the versions that a config names. provider may be nil.
+func VersionsOf(provider config.Provider) Versions {
+	found := Versions(ImagesOf(provider))
+	for _, c := range components {
+		_, *found.field(c) = splitImage(*found.field(c))
 	}
 	return found
 }
 
-// pin puts the running versions into a config, which keeps its repositories, and lists what was wanted otherwise.
-//
-// An upgrade does not rewrite the installer's tag, so the tag represents the Talos version only if
-// the machine has not reported one.
-func (v Versions) pin(c *v1alpha1.Config, reported, desired string) (pending []string) {
-	if reported == desired {
-		v.Installer = ""
-	} else if reported != "" {
-		pending = append(pending, fmt.Sprintf("Talos %s, wanted %s", reported, desired))
+// Component names a part of a machine that has its own image.
+type Component string
+
+// The components.
+const (
+	Kubelet           Component = "kubelet"
+	Talos             Component = "Talos" // the installer
+	APIServer         Component = "kube-apiserver"
+	ControllerManager Component = "kube-controller-manager"
+	Scheduler         Component = "kube-scheduler"
+	Proxy             Component = "kube-proxy"
+	Etcd              Component = "etcd"
+	CoreDNS           Component = "coredns"
+)
+
+// components is in the order of the fields in Versions.field.
+var components = []Component{Kubelet, Talos, APIServer, ControllerManager, Scheduler, Proxy, Etcd, CoreDNS}
+
+func (v *Versions) field(c Component) *string {
+	fields := [...]*string{&v.Kubelet, &v.Installer, &v.APIServer, &v.ControllerManager, &v.Scheduler, &v.Proxy, &v.Etcd, &v.CoreDNS}
+	if n := slices.Index(components, c); n >= 0 {
+		return fields[n]
 	}
-	for _, component := range components(c, &v) {
-		repository, wanted := splitImage(*component.image)
-		if *component.running == "" || *component.image == "" || wanted == *component.running {
-			continue
-		}
-		*component.image = repository + ":" + *component.running
-		if strings.HasPrefix(*component.running, "@") {
-			*component.image = repository + *component.running
-		}
-		if component.running != &v.Installer || reported == "" {
-			pending = append(pending, fmt.Sprintf("%s %s, wanted %s", component.name, *component.running, wanted))
+	return new(string)
+}
+
+// Of returns a component's image.
+func (i Images) Of(c Component) string { return *(*Versions)(&i).field(c) }
+
+// With returns the images with that of one component replaced.
+func (i Images) With(c Component, image string) Images {
+	*(*Versions)(&i).field(c) = image
+	return i
+}
+
+// enabledImages is ImagesOf without the components that the machine does not run.
+func enabledImages(provider config.Provider) Images {
+	images := ImagesOf(provider)
+	if !provider.Machine().Type().IsControlPlane() {
+		return Images{Kubelet: images.Kubelet, Installer: images.Installer}
+	}
+	for c, settings := range map[Component]interface{ Enabled() bool }{
+		ControllerManager: provider.K8sControllerManagerConfig(), Scheduler: provider.K8sSchedulerConfig(),
+		Proxy: provider.K8sProxyConfig(), CoreDNS: provider.K8sCoreDNSConfig(),
+	} {
+		if !settings.Enabled() {
+			images = images.With(c, "")
 		}
 	}
-	return pending
+	return images
+}
+
+// SetImage returns a config with one image replaced. Only Config, Bytes and Digest are set. The
+// result must not be passed to Diff, because it does not know which values were encrypted in Git.
+func SetImage(provider config.Provider, c Component, image string) (*Rendered, error) {
+	edited, err := edit(provider, func(d *draft) error {
+		field := d.imageFields()[c]
+		if field == nil {
+			return fmt.Errorf("the config has no section for the %s image", c)
+		}
+		*field = image
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	text, err := edited.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+	if err != nil {
+		return nil, errors.New("cannot encode the config")
+	}
+	loaded, err := configloader.NewFromBytes(text)
+	if err != nil {
+		return nil, errors.New("cannot decode the edited config")
+	}
+	digest, err := Digest(loaded)
+	return &Rendered{Config: loaded, Bytes: text, Digest: digest}, err
+}
+
+// imageFields points to each component's image, where the config has that section.
+func (d *draft) imageFields() map[Component]*string {
+	found := legacyImageFields(d.main())
+	for _, document := range d.documents {
+		switch document := document.(type) {
+		case *k8sconfig.KubeletConfigV1Alpha1:
+			found[Kubelet] = &document.KubeletImage
+		case *runtimeconfig.UnattendedInstallConfigV1Alpha1:
+			found[Talos] = &document.Installer.Image
+		case *k8sconfig.KubeAPIServerConfigV1Alpha1:
+			found[APIServer] = &document.PodImage
+		case *k8sconfig.KubeControllerManagerConfigV1Alpha1:
+			found[ControllerManager] = &document.PodImage
+		case *k8sconfig.KubeSchedulerConfigV1Alpha1:
+			found[Scheduler] = &document.PodImage
+		case *k8sconfig.KubeProxyConfigV1Alpha1:
+			found[Proxy] = &document.ProxyImage
+		case *k8sconfig.KubeCoreDNSConfigV1Alpha1:
+			found[CoreDNS] = &document.PodImage
+		}
+	}
+	return found
+}
+
+var releasePrefix = regexp.MustCompile(`^v\d+\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?`)
+
+// ReleaseOf returns the release in an image's tag: v1.36.2 for kubelet:v1.36.2-slim. It returns ""
+// if the tag does not start with one.
+func ReleaseOf(image string) string {
+	_, version := splitImage(image)
+	return releasePrefix.FindString(version)
+}
+
+// WithRelease returns the image for another release, with the same repository and suffix. It drops
+// a digest, which would select the old release.
+func WithRelease(image, release string) string {
+	current := ReleaseOf(image)
+	if current == release {
+		return image
+	}
+	if _, version := splitImage(image); current != "" {
+		suffix, _, _ := strings.Cut(version[len(current):], "@")
+		release += suffix
+	}
+	return withVersion(image, release)
+}
+
+// withVersion replaces the version that splitImage returns.
+func withVersion(image, version string) string {
+	repository, _ := splitImage(image)
+	if strings.HasPrefix(version, "@") {
+		return repository + version
+	}
+	return repository + ":" + version
 }
 
 // splitImage takes repository and version apart: the tag with its digest, or the digest with its @ alone.

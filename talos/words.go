@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -9,10 +10,9 @@ import (
 	"strings"
 
 	"github.com/agnivade/levenshtein"
-	"go.yaml.in/yaml/v4"
-
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	"go.yaml.in/yaml/v4"
 )
 
 // unknownKeys is how the loader begins its list of fields that a document has and Talos doesn't know.
@@ -24,9 +24,22 @@ var (
 	documentHead = regexp.MustCompile(`^error decoding document \S* \(line \d+\): `)
 )
 
+// yamlErrorText returns an error's text, with the YAML library's prefix shortened to the line.
+func yamlErrorText(err error) string {
+	failed, ok := errors.AsType[*yaml.LoadError](err)
+	if !ok {
+		return err.Error()
+	}
+	text := failed.Message
+	if line := failed.Mark.Line; line > 0 {
+		text = fmt.Sprintf("line %d: %s", line, text)
+	}
+	return strings.Replace(err.Error(), failed.Error(), text, 1)
+}
+
 // loaderProblem says in plain words, and where, why Talos's loader doesn't take a patch.
 func loaderProblem(patch *loadedPatch, err error) (spot, string) {
-	text := err.Error()
+	text := yamlErrorText(err)
 	if strings.Contains(text, unknownKeys) {
 		return unknownProblem(patch)
 	}
@@ -52,7 +65,7 @@ func loaderProblem(patch *loadedPatch, err error) (spot, string) {
 // typeProblems says which values have the wrong type: the first without its line, which the place tells.
 func typeProblems(listed string) string {
 	var said []string
-	for _, line := range strings.Split(strings.TrimSpace(listed), "\n") {
+	for _, line := range strings.Split(strings.ReplaceAll(strings.TrimSpace(listed), "; line ", "\nline "), "\n") {
 		line = strings.TrimSpace(line)
 		head, rest, ok := strings.Cut(line, ": ")
 		if !ok || !strings.HasPrefix(head, "line ") {

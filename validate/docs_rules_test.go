@@ -40,7 +40,7 @@ func examples() map[string]struct{ old, proposed string } {
 		"cluster-ref-immutable": {"cluster prod\ncluster test\nmachine prod/w-1",
 			"cluster prod\ncluster test\nmachine test/w-1 uuid=" + uuidOf("prod", "w-1")},
 		"cluster-removal":    {`cluster prod`, ``},
-		"talos-version":      {"-", `cluster prod talos=v1.14.0`},
+		"talos-version":      {"-", `cluster prod talos=v1.15.0`},
 		"kubernetes-version": {"-", `cluster prod kubernetes=v1.37.1`},
 		"contract-version":   {"-", `cluster prod talos=v1.12.4 kubernetes=v1.35.2`},
 		"talos-upgrade": {`cluster prod talos=v1.11.5 kubernetes=v1.34.1 contract=v1.11`,

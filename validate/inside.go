@@ -74,10 +74,10 @@ func (p *places) inside(endpoint, cluster string) string {
 func networksOf(spec schema.NetworkSpec) []string {
 	pods, services := spec.PodSubnets, spec.ServiceSubnets
 	if len(pods) == 0 {
-		pods = []string{constants.DefaultIPv4PodNet}
+		pods = []string{constants.DefaultIPv4PodCIDR}
 	}
 	if len(services) == 0 {
-		services = []string{constants.DefaultIPv4ServiceNet}
+		services = []string{constants.DefaultIPv4ServiceCIDR}
 	}
 	return slices.Concat(pods, services)
 }

@@ -36,8 +36,8 @@ func fallbacks() map[string]any {
 	return map[string]any{
 		"ControlPlaneSpec.schedulable":      schema.ClusterSpec{}.ControlPlanesSchedulable(),
 		"ClusterSpec.contract":              schema.DefaultContract,
-		"NetworkSpec.podSubnets":            []string{constants.DefaultIPv4PodNet},
-		"NetworkSpec.serviceSubnets":        []string{constants.DefaultIPv4ServiceNet},
+		"NetworkSpec.podSubnets":            []string{constants.DefaultIPv4PodCIDR},
+		"NetworkSpec.serviceSubnets":        []string{constants.DefaultIPv4ServiceCIDR},
 		"NetworkSpec.dnsDomain":             constants.DefaultDNSDomain,
 		"RolloutSpec.reboots":               string(schema.RolloutSpec{}.RebootPolicy()),
 		"RolloutSpec.maxUnavailableWorkers": "1",

@@ -21,8 +21,9 @@ func TestVersions(t *testing.T) {
 		{"a candidate of the oldest Kubernetes counts as that release", `-`, `cluster prod talos=v1.13.0 kubernetes=v1.31.0-rc.1`, nil},
 		{"a patch that came out after this program", `-`, `cluster prod talos=v1.13.99`, nil},
 		{"a candidate of a release that is known", `-`, `cluster prod talos=v1.13.7-rc.0`, nil},
-		{"a Talos newer than all that are known", `-`, `cluster prod talos=v1.14.0`, []string{"talos-version prod/prod"}},
-		{"a candidate of a Talos newer than all that are known", `-`, `cluster prod talos=v1.14.0-alpha.0`, []string{"talos-version prod/prod"}},
+		{"a patch release newer than the machinery", `-`, `cluster prod talos=v1.14.99`, nil},
+		{"a Talos newer than all that are known", `-`, `cluster prod talos=v1.15.0`, []string{"talos-version prod/prod"}},
+		{"a candidate of a Talos newer than all that are known", `-`, `cluster prod talos=v1.15.0-alpha.0`, []string{"talos-version prod/prod"}},
 		{"another major version of Talos", `-`, `cluster prod talos=v2.0.0`, []string{"talos-version prod/prod"}},
 		{"a Talos older than all that are known", `-`, `cluster prod talos=v1.1.2 contract=v1.1`, []string{"talos-version prod/prod"}},
 		{"the contract of the version", `-`, `cluster prod talos=v1.12.4 kubernetes=v1.35.0 contract=v1.12`, nil},
@@ -48,7 +49,7 @@ func TestUpgrades(t *testing.T) {
 		{"Talos goes two releases up, which Talos itself would take", talos("v1.11.5"), talos("v1.13.6"), refused("talos-upgrade")},
 		{"Talos goes three releases up", talos("v1.10.5") + " ", talos("v1.13.6"), refused("talos-upgrade")},
 		{"Talos goes one release down", talos("v1.13.6"), talos("v1.12.9"), refused("talos-upgrade")},
-		{"Talos goes up to a release that isn't known", talos("v1.13.6"), talos("v1.14.0"), refused("talos-version")},
+		{"Talos goes up to a release that isn't known", talos("v1.14.3"), talos("v1.15.0"), refused("talos-version")},
 		{"Talos goes from a candidate to its release", talos("v1.13.0-rc.1"), talos("v1.13.0"), nil},
 		{"Talos goes from a release to its candidate", talos("v1.13.0"), talos("v1.13.0-rc.1"), refused("talos-upgrade")},
 		{"Talos goes from one candidate to the next, as a number", talos("v1.13.0-beta.9"), talos("v1.13.0-beta.10"), nil},
@@ -78,10 +79,10 @@ func TestUpgrades(t *testing.T) {
 // What a finding about versions says is enough to go on.
 func TestVersionsAreNamedWithTheNextOne(t *testing.T) {
 	for _, c := range []struct{ old, proposed, want string }{
-		{"-", "cluster prod talos=v1.14.0",
-			"prod can't run Talos v1.14.0: this ichor knows the releases v1.2 to v1.13 and nothing newer; use a newer ichor, or a v1.13 version until then"},
+		{"-", "cluster prod talos=v1.15.0",
+			"prod can't run Talos v1.15.0: this ichor knows the releases v1.2 to v1.14 and nothing newer; use a newer ichor, or a v1.14 version until then"},
 		{"-", "cluster prod talos=v1.1.0 contract=v1.1",
-			"prod can't run Talos v1.1.0: this ichor knows the releases v1.2 to v1.13 and nothing older; use a version of one of them"},
+			"prod can't run Talos v1.1.0: this ichor knows the releases v1.2 to v1.14 and nothing older; use a version of one of them"},
 		{"-", "cluster prod kubernetes=v1.37.1",
 			"prod can't run Kubernetes v1.37.1 on Talos v1.13.6, which takes the releases v1.31 to v1.36; set spec.kubernetesVersion to a version of one of them, or upgrade Talos first"},
 		{"-", "cluster prod kubernetes=v1.30.1",
@@ -120,8 +121,8 @@ func TestReleasesAreThoseOfTheMachinery(t *testing.T) {
 	known, err := knownReleases()
 	require.NoError(t, err)
 	require.Equal(t, "v1.2", known.talos[0])
-	require.Equal(t, "v1.13", known.talos[len(known.talos)-1])
-	require.Len(t, known.talos, 12)
+	require.Equal(t, "v1.14", known.talos[len(known.talos)-1])
+	require.Len(t, known.talos, 13)
 	for minor := range 20 {
 		talos := fmt.Sprintf("v1.%d", minor)
 		target, err := talosVersion(talos + ".3")
@@ -146,7 +147,7 @@ func TestWhatTalosHasAgainstAnUpgrade(t *testing.T) {
 		{"v1.12.4", "v1.13.6", ""},
 		{"v1.10.4", "v1.13.6", "host version 1.10.4 is too old to upgrade to Talos 1.13.6"},
 		{"v1.15.0", "v1.13.6", "host version 1.15.0 is too new to downgrade to Talos 1.13.6"},
-		{"v1.13.0", "v1.14.0", "upgrades to version 1.14.0 are not supported"},
+		{"v1.13.0", "v1.15.0", "upgrades to version 1.15.0 are not supported"},
 	} {
 		got, err := upgradeProblem(c.from, c.to)
 		require.NoError(t, err)

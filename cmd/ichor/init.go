@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"filippo.io/age"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"github.com/siderolabs/talos/pkg/machinery/gendata"
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/gitsource"
@@ -21,6 +19,12 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+)
+
+// The versions of a new repository. They match schema.DefaultContract, not the machinery.
+const (
+	defaultTalosVersion      = "v1.13.6"
+	defaultKubernetesVersion = "v1.36.2"
 )
 
 // initFlags are the command line of init.
@@ -68,8 +72,8 @@ A machine is NAME=ADDRESS,UUID. With NAME=ADDRESS alone, the machine, which must
 	flags := cmd.Flags()
 	flags.StringVar(&f.cluster, "cluster", "", "name of the cluster")
 	flags.StringVar(&f.endpoint, "endpoint", "", "URL of its Kubernetes API: a virtual IP, load balancer or DNS name (default: the only control plane)")
-	flags.StringVar(&f.talosVersion, "talos-version", gendata.VersionTag, "version of Talos")
-	flags.StringVar(&f.kubernetesVersion, "kubernetes-version", "v"+constants.DefaultKubernetesVersion, "version of Kubernetes")
+	flags.StringVar(&f.talosVersion, "talos-version", defaultTalosVersion, "version of Talos")
+	flags.StringVar(&f.kubernetesVersion, "kubernetes-version", defaultKubernetesVersion, "version of Kubernetes")
 	flags.StringArrayVar(&f.controlPlanes, "control-plane", nil, "a control plane, as NAME=ADDRESS[,UUID] (may be repeated)")
 	flags.StringArrayVar(&f.workers, "worker", nil, "a worker, as NAME=ADDRESS[,UUID] (may be repeated)")
 	flags.IntVar(&f.count, "control-plane-count", 0, "how many control planes the cluster has: 1, 3 or 5 (default: as many as are given, or 3)")
@@ -348,7 +352,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 func contractOf(version string) (string, error) {
 	match := regexp.MustCompile(`^(v\d+\.\d+)\.\d+`).FindStringSubmatch(version)
 	if match == nil {
-		return "", usageError(fmt.Errorf("--talos-version %q is no version", version), "write it as in "+gendata.VersionTag)
+		return "", usageError(fmt.Errorf("--talos-version %q is no version", version), "write it as in "+defaultTalosVersion)
 	}
 	return match[1], nil
 }

@@ -17,7 +17,7 @@ type document struct {
 	number, begin, end int
 	looked             bool
 
-	bundle, kubeconfig, talosconfig, machineConfig, accessKey, registries bool
+	bundle, kubeconfig, talosconfig, machineConfig, accessKey, registries, encryption bool
 }
 
 // maxDocuments is how many documents of a file are told apart; what comes after is one.
@@ -96,6 +96,7 @@ func (t *text) around(offset int) *document {
 	d.kubeconfig = has("clusters", "users", "contexts") || has("client-key-data")
 	d.talosconfig = !d.kubeconfig && has("contexts", "ca", "crt", "key")
 	d.machineConfig = hasKey(lower, "machine", false) || hasKey(lower, "cluster", false)
+	d.encryption = has("kubeetcdencryptionconfig")
 	for _, name := range []string{"accesskeyid", "accesskey", "access_key", "access-key"} {
 		d.accessKey = d.accessKey || hasKey(lower, name, true)
 	}

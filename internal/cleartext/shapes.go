@@ -24,7 +24,7 @@ var shapes = []shape{
 	{[]string{"secretboxencryptionsecret", "aescbcencryptionsecret"}, false, encryptionSecret},
 	{[]string{"bootstraptoken", "token"}, false, token},
 	{[]string{"secret"}, false, clusterSecret},
-	{[]string{"privatekey", "presharedkey"}, false, wireguardKey},
+	{[]string{"privatekey", "presharedkey", "clustersecret"}, false, namedKey},
 	{[]string{"passphrase"}, false, diskPassphrase},
 	{[]string{"password"}, false, password},
 }
@@ -240,6 +240,9 @@ func clusterSecret(t *text, begin, end int) (What, bool) {
 		return "", false
 	}
 	value, ok := t.value(end)
+	if ok && keyBase64.MatchString(value) && t.around(begin).encryption { // AES keys may be shorter.
+		return MachineConfig, true
+	}
 	if !ok || !key32.MatchString(value) {
 		return "", false
 	}
@@ -252,7 +255,8 @@ func clusterSecret(t *text, begin, end int) (What, bool) {
 	return "", false
 }
 
-func wireguardKey(t *text, begin, end int) (What, bool) {
+// namedKey finds the 32-byte keys of WireGuard and DiscoveryIdentityConfig.
+func namedKey(t *text, begin, end int) (What, bool) {
 	value, ok := t.value(end)
 	return MachineConfig, ok && t.isKey(begin, end) && key32.MatchString(value)
 }

@@ -1,15 +1,20 @@
 package effect
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/stableyaml"
+	"ichor.maesh.dev/talos"
 )
 
 // InstallImage is the installer's repository. Its tag is compared with the running version instead.
@@ -40,6 +45,7 @@ type field struct {
 var fields = []field{
 	{name: "cluster.etcd", when: AtReboot, controlPlane: true, read: etcd},
 	{name: "EnvironmentConfig", when: AtReboot, read: environment},
+	{name: "SecurityProfileConfig", when: AtReboot, read: workloadIsolation},
 	{name: "machine.kernel.modules", when: AtReboot, addIsLive: true, read: kernelModules},
 	{name: "volumes.encryption", when: AtReboot, addIsLive: true, removeIsLive: true, read: encryptionKeys},
 
@@ -77,7 +83,7 @@ func (f field) items(c config.Provider) map[string]string {
 		if err != nil {
 			text = fmt.Append(nil, value)
 		}
-		items[name] = string(text)
+		items[name] = string(stableyaml.NormalizeQuotes(text))
 	}
 	return items
 }
@@ -98,14 +104,14 @@ func environment(c config.Provider) values {
 
 func kernelModules(c config.Provider) values {
 	found := values{}
-	for _, module := range c.Machine().Kernel().Modules() {
+	for _, module := range c.KernelModuleConfigs() {
 		found[module.Name()] = module.Parameters()
 	}
 	return found
 }
 
 func installImage(c config.Provider) values {
-	image, _, _ := strings.Cut(c.Machine().Install().Image(), "@")
+	image, _, _ := strings.Cut(talos.ImagesOf(c).Installer, "@")
 	if colon := strings.LastIndex(image, ":"); colon > strings.LastIndex(image, "/") {
 		image = image[:colon]
 	}
@@ -126,6 +132,9 @@ func installOptions(c config.Provider) values {
 }
 
 func installDisk(c config.Provider) values {
+	if install := c.UnattendedInstallConfig(); install != nil {
+		return values{"selector": install.VolumeSelector()}
+	}
 	options := install(c)
 	return values{"disk": options.InstallDisk, "selector": options.InstallDiskSelector}
 }
@@ -153,7 +162,7 @@ func encryptionKeys(c config.Provider) values {
 
 func inlineManifests(c config.Provider) values {
 	found := values{}
-	for _, manifest := range c.Cluster().InlineManifests() {
+	for _, manifest := range c.K8sInlineManifestConfigs() {
 		found[manifest.Name()] = manifest.Contents()
 	}
 	return found
@@ -161,29 +170,60 @@ func inlineManifests(c config.Provider) values {
 
 func extraManifests(c config.Provider) values {
 	found := values{}
-	for _, url := range slices.Concat(c.Cluster().ExtraManifestURLs(), c.Cluster().ExternalCloudProvider().ManifestURLs()) {
+	for _, manifest := range c.K8sExternalManifestConfigs() {
+		if !slices.Contains(legacyCNI(c).CNIUrls, manifest.URL()) {
+			found[manifest.URL()] = true
+		}
+	}
+	for _, url := range c.Cluster().ExternalCloudProvider().ManifestURLs() {
 		found[url] = true
 	}
 	return found
 }
 
 func proxy(c config.Provider) values {
-	if p := c.Cluster().Proxy(); p.Enabled() {
-		return values{"image": p.Image(), "mode": p.Mode(), "args": p.ExtraArgs()}
+	p := c.K8sProxyConfig()
+	if !p.Enabled() {
+		return nil
 	}
-	return nil
+	found := values{"image": p.Image(), "mode": p.Mode(), "args": p.ExtraArgs()}
+	if p.UseConfigFile() {
+		found["config"], found["resources"] = p.Config(), p.Resources()
+	}
+	return found
 }
 
+// defaultCoreDNS represents an unset image. Stored hashes include it, so it must not follow the
+// machinery's default.
+const defaultCoreDNS = "registry.k8s.io/coredns/coredns:v1.14.2"
+
 func coreDNS(c config.Provider) values {
-	if dns := c.Cluster().CoreDNS(); dns.Enabled() {
-		return values{"image": dns.Image(), "domain": c.Cluster().Network().DNSDomain()}
+	if !c.K8sCoreDNSConfig().Enabled() {
+		return nil
 	}
-	return nil
+	domain := constants.DefaultDNSDomain
+	if network := c.K8sNetworkConfig(); network != nil {
+		domain = network.DNSDomain()
+	}
+	return values{"image": cmp.Or(talos.ImagesOf(c).CoreDNS, defaultCoreDNS), "domain": domain}
 }
 
 func cni(c config.Provider) values {
-	if plugin := c.Cluster().Network().CNI(); plugin.Name() != "none" {
+	if c.Has(k8s.KubeNetworkConfig) || c.Has(k8s.KubeFlannelCNIConfig) {
+		if flannel := c.K8sFlannelCNIConfig(); flannel != nil {
+			return values{"": flannel}
+		}
+	} else if plugin := legacyCNI(c); plugin.CNIName != constants.NoneCNI {
 		return values{"": plugin}
 	}
 	return nil
+}
+
+func legacyCNI(c config.Provider) *v1alpha1.CNIConfig {
+	return cmp.Or(c.RawV1Alpha1().ClusterConfig, &v1alpha1.ClusterConfig{}).CNI()
+}
+
+func workloadIsolation(c config.Provider) values {
+	profile := c.SecurityProfileConfig()
+	return values{"": profile != nil && profile.WorkloadIsolation()}
 }

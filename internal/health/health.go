@@ -117,10 +117,10 @@ func checkServices(o talos.Observation) (problems Problems) {
 }
 
 func kubeletRevision(o talos.Observation) string {
-	if o.Active == nil || o.Active.Machine() == nil {
+	if o.Active == nil || o.Active.K8sKubeletConfig() == nil {
 		return ""
 	}
-	kubelet := o.Active.Machine().Kubelet()
+	kubelet := o.Active.K8sKubeletConfig()
 	settings, err := json.Marshal([]any{kubelet, kubelet.ExtraArgs(), kubelet.ExtraConfig()})
 	if err != nil {
 		return o.ActiveDigest

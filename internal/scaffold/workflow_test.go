@@ -18,7 +18,7 @@ func workflow(t *testing.T, system scaffold.CI) []byte {
 	t.Helper()
 	text, err := system.Workflow("v1.2.3")
 	require.NoError(t, err)
-	require.Contains(t, string(text), "go install ichor.maesh.dev/cmd/ichor@v1.2.3\n")
+	require.Contains(t, string(text), "go mod download ichor.maesh.dev@v1.2.3\n")
 	require.NotContains(t, string(text), "[[ ", "nothing of the template is left")
 	return text
 }
@@ -96,14 +96,16 @@ func TestTheGitLabFileIsOneThatGitLabTakes(t *testing.T) {
 	require.Equal(t, "always", file.Ichor.Artifacts.When, "a report is wanted most when the job failed")
 }
 
-// go install takes a command of another module only where that module replaces and excludes nothing.
+// The workflows build the downloaded module, which cannot refer to a local directory.
 func TestGoCanInstallTheCommandThatTheWorkflowsInstall(t *testing.T) {
 	data, err := os.ReadFile("../../go.mod")
 	require.NoError(t, err)
 	module, err := modfile.Parse("go.mod", data, nil)
 	require.NoError(t, err)
 	require.Equal(t, "ichor.maesh.dev", module.Module.Mod.Path)
-	require.Empty(t, module.Replace)
+	for _, replace := range module.Replace {
+		require.NotEmpty(t, replace.New.Version, replace.Old.Path)
+	}
 	require.Empty(t, module.Exclude)
 	require.FileExists(t, "../../cmd/ichor/main.go")
 }

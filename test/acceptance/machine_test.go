@@ -90,7 +90,7 @@ func (m *machine) hasAPIServerArg(ctx context.Context, configID, name string) (b
 	if err != nil {
 		return false, err
 	}
-	_, found := r.Provider().Cluster().APIServer().ExtraArgs()[name]
+	_, found := r.Provider().K8sAPIServerConfig().ExtraArgs()[name]
 	return found, nil
 }
 

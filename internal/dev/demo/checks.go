@@ -123,7 +123,7 @@ func (d *demo) settingOf(ctx context.Context, n talossim.NodeSpec, which string)
 }
 
 func settingIn(c *config.MachineConfig) string {
-	return c.Provider().RawV1Alpha1().MachineConfig.MachineSysctls[setting]
+	return c.Provider().SysctlConfig()[setting]
 }
 
 // everyNodeRuns is nil when every node's running config holds that value.

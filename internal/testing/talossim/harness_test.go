@@ -22,7 +22,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -68,7 +67,7 @@ func newBench(t *testing.T, opts talossim.Options) *bench {
 			endpoints = append(endpoints, n.Address())
 		}
 	}
-	b.input, err = generate.NewInput("sim", "https://"+endpoints[0]+":6443", constants.DefaultKubernetesVersion,
+	b.input, err = generate.NewInput("sim", "https://"+endpoints[0]+":6443", "1.36.2", generate.WithVersionContract(config.TalosVersion1_13),
 		generate.WithSecretsBundle(bundle), generate.WithInstallDisk("/dev/sda"), generate.WithEndpointList(endpoints))
 	require.NoError(t, err)
 	b.talos, err = b.input.Talosconfig()

@@ -14,11 +14,11 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
+	machineconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	talosconfig1 "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/role"
 	"github.com/stretchr/testify/require"
@@ -244,7 +244,8 @@ func (e *cluster) generate(t *testing.T, kind machinetype.Type, more ...generate
 		m(&options)
 	}
 
-	input, err := generate.NewInput("conformance", "https://"+endpoint+":6443", constants.DefaultKubernetesVersion, options...)
+	input, err := generate.NewInput("conformance", "https://"+endpoint+":6443", "1.36.2",
+		append(options, generate.WithVersionContract(machineconfig.TalosVersion1_13))...)
 	require.NoError(t, err)
 
 	provider, err := input.Config(kind)

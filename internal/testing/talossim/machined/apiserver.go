@@ -39,7 +39,7 @@ func (m *Machine) startAPIServer(p config.Provider) (*kubeapi.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	image := p.Cluster().APIServer().Image()
+	image := p.K8sAPIServerConfig().Image()
 	server, err := kubeapi.Start(kubeapi.Config{
 		Address: m.cfg.Address, Link: m.cfg.World.Network.Link(m.cfg.Address).Wrap,
 		Certificate: cert, ClientCAs: pool(kubernetesCAs(p)), Etcd: etcd,
@@ -56,11 +56,11 @@ func (m *Machine) startAPIServer(p config.Provider) (*kubeapi.Server, error) {
 
 // kubernetesCAs are those that the config has callers of the API accepted by: the issuing one and the further accepted ones.
 func kubernetesCAs(p config.Provider) []byte {
-	var out bytes.Buffer
-	if ca := p.Cluster().IssuingCA(); ca != nil {
-		out.Write(ca.Crt)
+	if p.K8sAPIServerCAConfig() == nil {
+		return nil
 	}
-	for _, ca := range p.Cluster().AcceptedCAs() {
+	var out bytes.Buffer
+	for _, ca := range p.K8sAPIServerCAConfig().AcceptedCAs() {
 		out.WriteByte('\n')
 		out.Write(ca.Crt)
 	}
@@ -69,23 +69,18 @@ func kubernetesCAs(p config.Provider) []byte {
 
 // apiServerCertificate is made with the Kubernetes CA of the config, for the names and addresses that Talos gives it.
 func (m *Machine) apiServerCertificate(p config.Provider) (tls.Certificate, error) {
-	c := p.Cluster()
-	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(c.IssuingCA())
+	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(p.K8sAPIServerCAConfig().IssuingCA())
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("failed to parse the Kubernetes CA: %w", err)
 	}
 	ips := []net.IP{m.cfg.Address.AsSlice(), net.IPv4(127, 0, 0, 1)}
 	names := []string{
-		"kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." + c.Network().DNSDomain(), "localhost", m.hostname(),
+		"kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." + p.K8sNetworkConfig().DNSDomain(), "localhost", m.hostname(),
 	}
-	service, err := c.Network().APIServerIPs()
-	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("the API server's service addresses: %w", err)
+	for _, subnet := range p.K8sNetworkConfig().ServiceCIDRs() {
+		ips = append(ips, subnet.Masked().Addr().Next().AsSlice())
 	}
-	for _, addr := range service {
-		ips = append(ips, addr.AsSlice())
-	}
-	for _, san := range append(slices.Clone(c.CertSANs()), c.Endpoint().Hostname()) {
+	for _, san := range append(slices.Clone(p.K8sAPIServerConfig().CertSANs()), p.K8sClusterConfig().ClusterEndpoint().Hostname()) {
 		if ip := net.ParseIP(san); ip != nil {
 			ips = append(ips, ip)
 		} else {
@@ -121,7 +116,7 @@ func (m *Machine) signKubelet(_ context.Context, token string, csr []byte) ([]by
 	if !strings.HasPrefix(request.Subject.CommonName, kubeletUser) || !slices.Equal(request.Subject.Organization, []string{kubeletGroup}) {
 		return nil, fmt.Errorf("%s is no kubelet's name", request.Subject.CommonName)
 	}
-	ca := p.Cluster().IssuingCA()
+	ca := p.K8sAPIServerCAConfig().IssuingCA()
 	signed, err := x509.NewCertificateFromCSRBytes(ca.Crt, ca.Key, csr, x509.NotAfter(time.Now().Add(kubeCertLifetime)),
 		x509.KeyUsage(stdx509.KeyUsageDigitalSignature), x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}))
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configdiff"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -101,7 +102,7 @@ func (m *Machine) checkConfig(ctx context.Context, data []byte, maintenance bool
 			"the applied machine configuration doesn't contain v1alpha1 config, did you mean to patch the machine config instead?")
 	}
 	mode := runtimeMode{container: m.cfg.Container, installed: m.cfg.Store.Installed()}
-	warnings, err := p.Validate(mode)
+	warnings, err := p.Validate(mode, validation.WithLocal())
 	if err != nil {
 		return nil, nil, status.Error(codes.InvalidArgument, err.Error())
 	}

@@ -45,12 +45,12 @@ func (m *Machine) publishMachineType() {
 
 func (m *Machine) publishCluster(p config.Provider) {
 	info := cluster.NewInfo()
-	info.TypedSpec().ClusterID, info.TypedSpec().ClusterName = p.Cluster().ID(), p.Cluster().Name()
+	info.TypedSpec().ClusterID, info.TypedSpec().ClusterName = clusterID(p), p.K8sClusterConfig().ClusterName()
 	m.put(info)
 	if name := m.hostname(); name != "" {
 		nodename := k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID)
 		nodename.TypedSpec().Nodename = name
-		nodename.TypedSpec().SkipNodeRegistration = p.Machine().Kubelet().SkipNodeRegistration()
+		nodename.TypedSpec().SkipNodeRegistration = p.K8sNodeConfig().SkipNodeRegistration()
 		m.put(nodename)
 		if p.Machine().Type().IsControlPlane() {
 			spec := etcdres.NewSpec(etcdres.NamespaceName, etcdres.SpecID)
@@ -88,7 +88,7 @@ func (m *Machine) publishSecrets(p config.Provider) {
 // publishEndpoint resolves the cluster endpoint of the config.
 func (m *Machine) publishEndpoint(p config.Provider) {
 	var addrs []netip.Addr
-	if u := p.Cluster().Endpoint(); u != nil {
+	if u := p.K8sClusterConfig().ClusterEndpoint(); u != nil {
 		if a, err := netip.ParseAddr(u.Hostname()); err == nil {
 			addrs = append(addrs, a)
 		} else if ips, err := (&net.Resolver{}).LookupNetIP(m.ctx, "ip4", u.Hostname()); err == nil {
@@ -100,11 +100,9 @@ func (m *Machine) publishEndpoint(p config.Provider) {
 
 // kubeletInputs is what the kubelet has to be restarted for.
 func kubeletInputs(p config.Provider) []byte {
-	raw := p.RawV1Alpha1()
-	inputs := map[string]any{"kubelet": raw.MachineConfig.MachineKubelet, "taints": controlPlaneTaints(p)}
-	if c := raw.ClusterConfig; c != nil {
-		inputs["ca"], inputs["acceptedCAs"] = c.ClusterCA, c.ClusterAcceptedCAs
-		inputs["network"], inputs["endpoint"] = c.ClusterNetwork, c.Endpoint()
+	inputs := []any{p.K8sKubeletConfig(), p.K8sNodeConfig().NodeIP(), controlPlaneTaints(p), string(kubernetesCAs(p)), p.K8sClusterConfig().ClusterEndpoint()}
+	if network := p.K8sNetworkConfig(); network != nil {
+		inputs = append(inputs, network.DNSDomain(), network.PodCIDRs(), network.ServiceCIDRs())
 	}
 	out, _ := yaml.Marshal(inputs) // what can't be encoded can't have been decoded
 	return out

@@ -2,6 +2,7 @@ package machined
 
 import (
 	"encoding/json"
+	"net/netip"
 	"strconv"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -16,11 +17,11 @@ import (
 // publishComponents publishes the configs of the control plane's components and defines their pods.
 // A changed config gets a new version, which restarts the pod.
 func (k *kubeControl) publishComponents(p config.Provider) {
-	m, c := k.m, p.Cluster()
+	m, network, endpoint := k.m, p.K8sNetworkConfig(), p.K8sClusterConfig().ClusterEndpoint()
 	if !m.conf.machineType().IsControlPlane() {
 		return
 	}
-	secrets := k.secrets.of(c.IssuingCA(), c.AcceptedCAs(), c.AggregatorCA(), c.ServiceAccount(), c.Endpoint())
+	secrets := k.secrets.of(kubernetesCAs(p), p.K8sAggregatorCAConfig().IssuingCA(), p.K8sServiceAccountConfig().IssuingKey(), endpoint)
 	specs := map[string]podSpec{}
 	define := func(r resource.Resource, name string, enabled bool, image string, extra map[string][]string) {
 		m.put(r)
@@ -31,34 +32,34 @@ func (k *kubeControl) publishComponents(p config.Provider) {
 		spec.version = podVersion{config: m.resourceVersion(r), secrets: secrets}
 		spec.crashes = flagset.CheckKubernetes(name, spec.args) != nil
 		spec.refused = flagset.OverridesReserved(name, extra)
-		if api := c.APIServer(); name == k8s.APIServerID {
+		if name == k8s.APIServerID {
 			// Talos versions these files together, so a scheduler change restarts the API server too.
-			spec.version.configFiles = k.configFiles.of(api.AdmissionControl(), api.AuditPolicy(),
-				api.AuthorizationConfig(), m.resourceVersion(k8s.NewSchedulerConfig()))
+			spec.version.configFiles = k.configFiles.of(p.K8sAdmissionControlPluginConfigs(), p.K8sAuditPolicyConfig().Configuration(),
+				p.K8sAuthorizerConfigs(), m.resourceVersion(k8s.NewSchedulerConfig(k8s.SchedulerID)))
 		}
 		specs[name] = spec
 	}
 
-	scheduler := k8s.NewSchedulerConfig()
-	ss := scheduler.TypedSpec()
-	ss.Enabled, ss.Image = !p.Machine().Controlplane().Scheduler().Disabled(), c.Scheduler().Image()
-	ss.ExtraArgs, ss.EnvironmentVariables = argValues[k8s.ArgValues](c.Scheduler().ExtraArgs()), c.Scheduler().Env()
-	ss.ExtraVolumes, ss.Resources = extraVolumes(c.Scheduler().ExtraVolumes()), podResources(c.Scheduler().Resources())
-	ss.Config = unstructured(c.Scheduler().Config())
-	define(scheduler, k8s.SchedulerID, ss.Enabled, ss.Image, c.Scheduler().ExtraArgs())
+	scheduler := k8s.NewSchedulerConfig(k8s.SchedulerID)
+	ss, sc := scheduler.TypedSpec(), p.K8sSchedulerConfig()
+	ss.Enabled, ss.Image = sc.Enabled(), sc.Image()
+	ss.ExtraArgs, ss.EnvironmentVariables = argValues[k8s.ArgValues](sc.ExtraArgs()), sc.Env()
+	ss.ExtraVolumes, ss.Resources = extraVolumes(sc.ExtraVolumes()), podResources(sc.Resources())
+	ss.Config = unstructured(sc.Config())
+	define(scheduler, k8s.SchedulerID, ss.Enabled, ss.Image, sc.ExtraArgs())
 
-	manager := k8s.NewControllerManagerConfig()
-	ms, mc := manager.TypedSpec(), c.ControllerManager()
-	ms.Enabled, ms.Image = !p.Machine().Controlplane().ControllerManager().Disabled(), mc.Image()
-	ms.PodCIDRs, ms.ServiceCIDRs = c.Network().PodCIDRs(), c.Network().ServiceCIDRs()
+	manager := k8s.NewControllerManagerConfig(k8s.ControllerManagerID)
+	ms, mc := manager.TypedSpec(), p.K8sControllerManagerConfig()
+	ms.Enabled, ms.Image = mc.Enabled(), mc.Image()
+	ms.PodCIDRs, ms.ServiceCIDRs = prefixStrings(network.PodCIDRs()), prefixStrings(network.ServiceCIDRs())
 	ms.ExtraArgs, ms.EnvironmentVariables = argValues[k8s.ArgValues](mc.ExtraArgs()), mc.Env()
 	ms.ExtraVolumes, ms.Resources = extraVolumes(mc.ExtraVolumes()), podResources(mc.Resources())
 	define(manager, k8s.ControllerManagerID, ms.Enabled, ms.Image, mc.ExtraArgs())
 
-	api := k8s.NewAPIServerConfig()
-	as, ac := api.TypedSpec(), c.APIServer()
-	as.Image, as.LocalPort, as.ServiceCIDRs = ac.Image(), c.LocalAPIServerPort(), c.Network().ServiceCIDRs()
-	as.ControlPlaneEndpoint, as.AdvertisedAddress = c.Endpoint().String(), m.cfg.Address.String()
+	api := k8s.NewAPIServerConfig(k8s.APIServerID)
+	as, ac := api.TypedSpec(), p.K8sAPIServerConfig()
+	as.Image, as.LocalPort, as.ServiceCIDRs = ac.Image(), ac.APIPort(), prefixStrings(network.ServiceCIDRs())
+	as.ControlPlaneEndpoint, as.AdvertisedAddress = endpoint.String(), m.cfg.Address.String()
 	as.EtcdServers = []string{"https://localhost:2379"}
 	as.ExtraArgs, as.EnvironmentVariables = argValues[k8s.ArgValues](ac.ExtraArgs()), ac.Env()
 	as.ExtraVolumes, as.Resources = extraVolumes(ac.ExtraVolumes()), podResources(ac.Resources())
@@ -69,7 +70,7 @@ func (k *kubeControl) publishComponents(p config.Provider) {
 
 // publishKubelet publishes the kubelet's spec and reports whether it has changed.
 func (m *Machine) publishKubelet(p config.Provider) bool {
-	r, kubelet := k8s.NewKubeletSpec(k8s.NamespaceName, k8s.KubeletID), p.Machine().Kubelet()
+	r, kubelet := k8s.NewKubeletSpec(k8s.NamespaceName, k8s.KubeletID), p.K8sKubeletConfig()
 	spec := r.TypedSpec()
 	spec.Image, spec.ExpectedNodename = kubelet.Image(), m.hostname()
 	spec.Args, spec.Config = flagset.Format(kubelet.ExtraArgs()), unstructured(kubelet.ExtraConfig())
@@ -126,4 +127,12 @@ func podResources(r configapi.Resources) k8s.Resources {
 		Requests: map[string]string{"cpu": r.CPURequests(), "memory": r.MemoryRequests()},
 		Limits:   map[string]string{"cpu": r.CPULimits(), "memory": r.MemoryLimits()},
 	}
+}
+
+func prefixStrings(prefixes []netip.Prefix) []string {
+	var out []string
+	for _, prefix := range prefixes {
+		out = append(out, prefix.String())
+	}
+	return out
 }

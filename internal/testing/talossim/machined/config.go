@@ -156,3 +156,10 @@ func (c *configs) cancelRollback() {
 		c.rollback = nil
 	}
 }
+
+func clusterID(p config.Provider) string {
+	if identity := p.DiscoveryIdentityConfig(); identity != nil {
+		return identity.ClusterID()
+	}
+	return ""
+}

@@ -18,17 +18,17 @@ const discoveryLag = 3 * time.Second
 // discover tells the discovery service about the machine and shows what it tells about the others.
 func (m *Machine) discover(ctx context.Context) {
 	for m.pace.Sleep(ctx, discoveryLag) == nil {
-		if p := m.conf.current(); p == nil || p.Cluster() == nil || !p.Cluster().Discovery().Enabled() || !p.Cluster().Discovery().Registries().Service().Enabled() {
+		if p := m.conf.current(); p == nil || len(p.DiscoveryServiceConfigs()) == 0 {
 			continue
 		}
 		if m.cfg.World.Network.Link(m.cfg.Address).Partitioned() {
 			continue
 		}
-		clusterID := m.conf.current().Cluster().ID()
+		id := clusterID(m.conf.current())
 		if own := m.affiliate(); own.NodeID != "" && own.Nodename != "" && !m.status.leaving() {
-			m.cfg.World.Discovery.Publish(clusterID, own)
+			m.cfg.World.Discovery.Publish(id, own)
 		}
-		m.showAffiliates(m.cfg.World.Discovery.List(clusterID))
+		m.showAffiliates(m.cfg.World.Discovery.List(id))
 	}
 }
 
@@ -39,7 +39,7 @@ func (m *Machine) affiliate() cluster.AffiliateSpec {
 		OperatingSystem: "Talos (" + m.release.version + ")", MachineType: t,
 	}
 	if t.IsControlPlane() {
-		spec.ControlPlane = &cluster.ControlPlane{APIServerPort: m.conf.current().Cluster().LocalAPIServerPort()}
+		spec.ControlPlane = &cluster.ControlPlane{APIServerPort: m.conf.current().K8sAPIServerConfig().APIPort()}
 	}
 	return spec
 }
@@ -47,7 +47,7 @@ func (m *Machine) affiliate() cluster.AffiliateSpec {
 // forgetAffiliate takes the machine's entry back, as a reset does.
 func (m *Machine) forgetAffiliate() {
 	if p := m.conf.current(); p != nil && p.Cluster() != nil {
-		m.cfg.World.Discovery.Delete(p.Cluster().ID(), m.nodeID())
+		m.cfg.World.Discovery.Delete(clusterID(p), m.nodeID())
 	}
 }
 

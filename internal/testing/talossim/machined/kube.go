@@ -75,7 +75,7 @@ func (k *kubeControl) serve(p config.Provider, wanted bool) {
 		}
 		k.server = server
 	}
-	k.serving, k.clusterID = true, p.Cluster().ID()
+	k.serving, k.clusterID = true, clusterID(p)
 	m.cfg.World.Kubernetes.Serve(k.clusterID, m.cfg.Address, m.signKubelet)
 }
 

@@ -55,7 +55,7 @@ func (k *kubelet) certified() bool { return k.m.volumes.exists(kubeletCert) }
 func (k *kubelet) connect(ctx context.Context, p config.Provider) (*kubeClient, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	m, id := k.m, p.Cluster().ID()
+	m, id := k.m, clusterID(p)
 	reachable := slices.DeleteFunc(m.cfg.World.Kubernetes.APIs(id), func(a netip.Addr) bool {
 		return !m.cfg.World.Network.Reachable(m.cfg.Address, a)
 	})
@@ -152,7 +152,7 @@ func (k *kubelet) certificate(ctx context.Context, p config.Provider, addr netip
 	if err != nil {
 		return nil, fmt.Errorf("making the kubelet's key: %w", err)
 	}
-	sign := k.m.cfg.World.Kubernetes.Signer(p.Cluster().ID(), addr)
+	sign := k.m.cfg.World.Kubernetes.Signer(clusterID(p), addr)
 	if sign == nil {
 		return nil, errNoAPI
 	}

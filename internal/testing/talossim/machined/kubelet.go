@@ -74,7 +74,7 @@ func (k *kubelet) run(ctx context.Context) {
 		pause = settling
 		k.follow()
 		p := m.conf.current()
-		if p == nil || p.Cluster() == nil || p.Machine() == nil || m.hostname() == "" || p.Machine().Kubelet().SkipNodeRegistration() {
+		if p == nil || p.Cluster() == nil || p.Machine() == nil || m.hostname() == "" || p.K8sNodeConfig().SkipNodeRegistration() {
 			continue
 		}
 		if err := k.round(ctx, p); err != nil {

@@ -31,7 +31,7 @@ func (k *kubelet) newNode(p config.Provider) *corev1.Node {
 func (k *kubelet) withStatus(p config.Provider, node *corev1.Node, ready bool) *corev1.Node {
 	m := k.m
 	next := node.DeepCopy()
-	image := p.Machine().Kubelet().Image()
+	image := p.K8sKubeletConfig().Image()
 	next.Status.NodeInfo = corev1.NodeSystemInfo{
 		BootID: m.bootID, SystemUUID: m.cfg.UUID, MachineID: strings.ReplaceAll(m.cfg.UUID, "-", ""), OSImage: "Talos (" + m.release.version + ")",
 		KubeletVersion: image[strings.LastIndex(image, ":")+1:], OperatingSystem: "linux", Architecture: runtime.GOARCH,
@@ -61,7 +61,7 @@ func (k *kubelet) withStatus(p config.Provider, node *corev1.Node, ready bool) *
 // registrationTaints returns the taints that the kubelet registers its Node with.
 func registrationTaints(p config.Provider) []corev1.Taint {
 	var taints []corev1.Taint
-	kubelet := p.Machine().Kubelet()
+	kubelet := p.K8sKubeletConfig()
 	if values := kubelet.ExtraArgs()["register-with-taints"]; len(values) > 0 {
 		for text := range strings.SplitSeq(values[len(values)-1], ",") {
 			pair, effect, _ := strings.Cut(text, ":")

@@ -79,7 +79,7 @@ func (a *api) Kubeconfig(_ *emptypb.Empty, srv grpc.ServerStreamingServer[common
 // adminCertificate issues a Kubernetes administrator's client certificate.
 func adminCertificate(p config.Provider) (*x509.PEMEncodedCertificateAndKey, error) {
 	c := p.Cluster()
-	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(c.IssuingCA())
+	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(p.K8sAPIServerCAConfig().IssuingCA())
 	if err != nil {
 		return nil, fmt.Errorf("error getting Kubernetes CA: %w", err)
 	}
@@ -97,13 +97,13 @@ func (m *Machine) kubeconfig() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := p.Cluster()
-	user := "admin@" + c.Name()
+	c := p.K8sClusterConfig()
+	user := "admin@" + c.ClusterName()
 	return yaml.Marshal(map[string]any{
 		"apiVersion": "v1", "kind": "Config", "current-context": user,
-		"clusters": []any{map[string]any{"name": c.Name(), "cluster": map[string]any{"server": c.Endpoint().String(), "certificate-authority-data": c.IssuingCA().Crt}}},
+		"clusters": []any{map[string]any{"name": c.ClusterName(), "cluster": map[string]any{"server": c.ClusterEndpoint().String(), "certificate-authority-data": p.K8sAPIServerCAConfig().IssuingCA().Crt}}},
 		"users":    []any{map[string]any{"name": user, "user": map[string]any{"client-certificate-data": admin.Crt, "client-key-data": admin.Key}}},
-		"contexts": []any{map[string]any{"name": user, "context": map[string]any{"cluster": c.Name(), "user": user, "namespace": "default"}}},
+		"contexts": []any{map[string]any{"name": user, "context": map[string]any{"cluster": c.ClusterName(), "user": user, "namespace": "default"}}},
 	})
 }
 
@@ -123,7 +123,7 @@ func (a *api) GenerateClientConfiguration(_ context.Context, in *machine.Generat
 	if err != nil {
 		return nil, fmt.Errorf("minting a client certificate: %w", err)
 	}
-	name := strings.Join(roles.Strings(), "-") + "@" + p.Cluster().Name()
+	name := strings.Join(roles.Strings(), "-") + "@" + p.K8sClusterConfig().ClusterName()
 	cfg := clientconfig.NewConfig(name, []string{a.m.cfg.Address.String()}, ca.Crt, cert)
 	data, err := cfg.Bytes()
 	if err != nil {

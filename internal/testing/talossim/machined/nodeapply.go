@@ -38,15 +38,11 @@ func (k *kubelet) applyNode(ctx context.Context, c *kubeClient, p config.Provide
 func configuredNode(p config.Provider, node *corev1.Node) *corev1.Node {
 	next := node.DeepCopy()
 	next.Labels, next.Annotations = copyOf(node.Labels), copyOf(node.Annotations)
-	labels := copyOf(p.Machine().NodeLabels())
-	if p.Machine().Type().IsControlPlane() {
-		labels[constants.LabelNodeRoleControlPlane] = ""
-	}
-	applyOwned(next, constants.AnnotationOwnedLabels, next.Labels, labels)
-	applyOwned(next, constants.AnnotationOwnedAnnotations, next.Annotations, p.Machine().NodeAnnotations())
+	applyOwned(next, constants.AnnotationOwnedLabels, next.Labels, p.K8sNodeConfig().Labels())
+	applyOwned(next, constants.AnnotationOwnedAnnotations, next.Annotations, p.K8sNodeConfig().Annotations())
 
-	taints := controlPlaneTaints(p)
-	for key, text := range p.Machine().NodeTaints() {
+	var taints []corev1.Taint
+	for key, text := range p.K8sNodeConfig().Taints() {
 		value, effect, found := strings.Cut(text, ":")
 		if !found {
 			value, effect = "", text
@@ -87,7 +83,7 @@ func applyOwned[V comparable](node *corev1.Node, annotation string, current, des
 }
 
 func controlPlaneTaints(p config.Provider) []corev1.Taint {
-	if !p.Machine().Type().IsControlPlane() || p.Cluster().ScheduleOnControlPlanes() {
+	if !p.Machine().Type().IsControlPlane() || p.K8sNodeConfig().Taints()[constants.LabelNodeRoleControlPlane] == "" {
 		return nil
 	}
 	return []corev1.Taint{{Key: constants.LabelNodeRoleControlPlane, Effect: corev1.TaintEffectNoSchedule}}

@@ -229,7 +229,7 @@ func (m *Machine) shutdownPhases(force bool) []phase {
 
 func (m *Machine) skipsNodeRegistration() bool {
 	p := m.conf.current()
-	return p == nil || p.Machine() == nil || p.Machine().Kubelet().SkipNodeRegistration()
+	return p == nil || p.Machine() == nil || p.K8sNodeConfig().SkipNodeRegistration()
 }
 
 // resetOptions is a reset request whose checks have passed.

@@ -184,7 +184,7 @@ func (m *Machine) serviceDef(id string) serviceDef {
 		def.deps = []string{"cri"}
 		def.waits = []condition{m.ephemeralMounted(), m.timeSynced(), m.networkReady(), {"nodename", func() bool { return m.hostname() != "" }}}
 		def.configure = func() error {
-			return flagset.CheckKubernetes(id, flagset.Format(m.conf.current().Machine().Kubelet().ExtraArgs()))
+			return flagset.CheckKubernetes(id, flagset.Format(m.conf.current().K8sKubeletConfig().ExtraArgs()))
 		}
 		def.pre = func(ctx context.Context) error { return m.pace.Sleep(ctx, time.Second) } // the image
 		return def

@@ -1,0 +1,80 @@
+// Package talosrelease describes how Talos releases differ.
+package talosrelease
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/compatibility"
+	"golang.org/x/mod/semver"
+)
+
+// The oldest and the newest supported release.
+const (
+	Oldest = "v1.11"
+	Newest = "v1.14"
+)
+
+// AtLeast reports whether a version, such as v1.14.0-rc.1, belongs to a release, such as v1.14, or
+// to a later one. It is false for an invalid version.
+func AtLeast(version, release string) bool {
+	return semver.Compare(semver.MajorMinor(version), release) >= 0
+}
+
+// kinds lists the config document kinds by the first supported release that has them.
+var kinds = map[string][]string{
+	"v1.11": {
+		"v1alpha1",
+		"EthernetConfig", "EventSinkConfig", "ExistingVolumeConfig", "ExtensionServiceConfig",
+		"KmsgLogConfig", "KubeSpanEndpointsConfig", "NetworkDefaultActionConfig",
+		"NetworkRuleConfig", "PCIDriverRebindConfig", "RawVolumeConfig", "SideroLinkConfig",
+		"SwapVolumeConfig", "TrustedRootsConfig", "UserVolumeConfig", "VolumeConfig",
+		"WatchdogTimerConfig", "ZswapConfig",
+	},
+	"v1.12": {
+		"BondConfig", "BridgeConfig", "DHCPv4Config", "DHCPv6Config", "DummyLinkConfig",
+		"HCloudVIPConfig", "HostnameConfig", "Layer2VIPConfig", "LinkAliasConfig", "LinkConfig",
+		"OOMConfig", "RegistryAuthConfig", "RegistryMirrorConfig", "RegistryTLSConfig",
+		"ResolverConfig", "StaticHostConfig", "TimeSyncConfig", "VLANConfig", "WireguardConfig",
+	},
+	"v1.13": {
+		"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig",
+		"ImageVerificationConfig", "KubeSpanConfig", "RoutingRuleConfig", "TCPProbeConfig",
+		"VRFConfig",
+	},
+}
+
+// OfKind returns the first supported release that accepts a document kind of the machinery.
+func OfKind(kind string) string {
+	for release, names := range kinds {
+		if slices.Contains(names, kind) {
+			return release
+		}
+	}
+	return Newest
+}
+
+// Etcd returns the etcd release, such as v3.6, that a Talos version runs by default.
+func Etcd(version string) string {
+	switch {
+	case AtLeast(version, "v1.14"):
+		return "v3.7"
+	case AtLeast(version, "v1.11"):
+		return "v3.6"
+	}
+	return "v3.5"
+}
+
+// CheckKubernetes returns an error unless a Talos version supports a Kubernetes version.
+func CheckKubernetes(talos, kubernetes string) error {
+	host, err := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: talos})
+	if err != nil {
+		return fmt.Errorf("invalid Talos version %q: %w", talos, err)
+	}
+	version, err := compatibility.ParseKubernetesVersion(kubernetes)
+	if err != nil {
+		return fmt.Errorf("invalid Kubernetes version %q: %w", kubernetes, err)
+	}
+	return version.SupportedWith(host)
+}

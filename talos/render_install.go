@@ -1,0 +1,85 @@
+package talos
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/cel"
+	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
+	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+
+	"ichor.maesh.dev/schema"
+)
+
+// target is the system that Git declares for the machine, before patches.
+func (r *renderer) target() schema.InstallTarget { return r.cluster.Spec.Target(r.machine.Spec) }
+
+// declareInstall adds the install settings in the form that the contract generates.
+func (r *renderer) declareInstall(d *draft) error {
+	if install := d.main().MachineConfig.MachineInstall; install != nil {
+		return r.installSettings(install)
+	}
+	var install v1alpha1.InstallConfig
+	if err := r.installSettings(&install); err != nil {
+		return err
+	}
+	match, err := diskExpression(&install)
+	if err != nil {
+		return at(r.machine.Source, "spec.install", err)
+	}
+	document := runtimeconfig.NewUnattendedInstallConfigV1Alpha1()
+	document.Installer.Image = r.target().Image
+	document.ProvisioningSpec.Wipe = new(install.Zero()) // Unset means true in this document.
+	if match != nil {
+		document.ProvisioningSpec.DiskSelector.Match = *match
+	}
+	d.documents = append(d.documents, document)
+	return nil
+}
+
+// installSettings fills in the declared disk.
+func (r *renderer) installSettings(install *v1alpha1.InstallConfig) error {
+	install.InstallDisk = r.cluster.Spec.Install.Disk
+	own := r.machine.Spec.Install
+	if own == nil {
+		return nil
+	}
+	if own.Disk != "" && len(own.DiskSelector) > 0 {
+		return at(r.machine.Source, "spec.install", errors.New("disk and diskSelector exclude each other; keep one"))
+	}
+	if own.Disk != "" {
+		install.InstallDisk = own.Disk
+	}
+	if len(own.DiskSelector) > 0 {
+		selector, err := diskSelector(own.DiskSelector)
+		if err != nil {
+			return at(r.machine.Source, "spec.install.diskSelector", err)
+		}
+		install.InstallDisk, install.InstallDiskSelector = "", selector
+	}
+	wipe := own.Wipe
+	install.InstallWipe = &wipe
+	return nil
+}
+
+// diskExpression converts a disk path or selector to CEL. It returns nil if there is neither.
+func diskExpression(install *v1alpha1.InstallConfig) (*cel.Expression, error) {
+	if install.InstallDisk == "" {
+		return install.DiskMatchExpression()
+	}
+	text := fmt.Sprintf("disk.dev_path == %q", install.InstallDisk)
+	if strings.HasPrefix(install.InstallDisk, "/dev/disk/") {
+		text = fmt.Sprintf("%q in disk.symlinks", install.InstallDisk)
+	}
+	match, err := cel.ParseBooleanExpression(text, celenv.DiskLocator())
+	return &match, err
+}
+
+// dropUnusedInstall removes an install document for which no disk was selected.
+func dropUnusedInstall(d *draft) {
+	if install := documentOf[*runtimeconfig.UnattendedInstallConfigV1Alpha1](d); install != nil && install.ProvisioningSpec.IsZero() {
+		d.remove(install.Kind())
+	}
+}
