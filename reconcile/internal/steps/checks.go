@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -51,7 +50,7 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 	case !looked:
 		return core.Verdictf("NotLookedAt", "%s was not looked at in this pass", name)
 	case seen.Mode == talos.ModeUnknown:
-		if strings.HasPrefix(seen.Problem, name+" ") { // Already a full message.
+		if seen.DialProblem != "" { // Problem already names the machine and its address.
 			return core.Verdict{Reason: "Unreachable", Message: seen.Problem}
 		}
 		return core.Verdictf("Unreachable", "%s (%s) can't be reached: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no answer"))
