@@ -41,3 +41,20 @@ func TestID_InvalidInput(t *testing.T) {
 		require.Regexp(t, want, err.Error())
 	}
 }
+
+// A YAML library that quotes or wraps differently would change IDs, and so upgrade machines.
+func TestNormalize_IsStable(t *testing.T) {
+	text := `customization:
+    embeddedMachineConfiguration: |
+        a: b
+    extraKernelArgs:
+        - -console
+        - console=ttyS0,115200
+        - '{"a": 1}'
+        - 'yes'
+        - "1"
+        - ` + strings.Repeat("long ", 40) + "line\n"
+	encoded, err := normalize([]byte(text))
+	require.NoError(t, err)
+	require.Equal(t, text, string(encoded))
+}
