@@ -99,7 +99,7 @@ func (n versionedNodes) Observe(context.Context, talos.Target) talos.Observation
 	return talos.Observation{Mode: talos.ModeConfigured, UUID: n.uuid, TalosVersion: n.version.Load().(string)}
 }
 
-func TestAgent_ValidatesDowngradesAgainstNodes(t *testing.T) {
+func TestAgent_ValidatesVersionsAgainstNodes(t *testing.T) {
 	b := newBench(t, "prod")
 	fleet, _ := schema.Load(b.files, []string{"."})
 	nodes := versionedNodes{uuid: fleet.Machines[0].Spec.UUID, version: &atomic.Value{}}
@@ -108,17 +108,18 @@ func TestAgent_ValidatesDowngradesAgainstNodes(t *testing.T) {
 	require.Empty(t, b.verdictOn())
 	original := b.read(prodFile)
 	set := func(version string) string {
-		b.write(prodFile, strings.Replace(original, "v1.13.6", version, 1))
+		b.write(prodFile, strings.NewReplacer("v1.13.6", version, "v1.36.2", "v1.34.1", "contract: v1.13", "contract: v1.11").Replace(original))
 		return b.verdictOn()
 	}
 	require.Empty(t, set("v1.13.7"))
 	require.Empty(t, set("v1.13.6"), "no node runs the bump")
-	require.Contains(t, set("v1.13.5"), "prod-cp runs v1.13.6")
+	require.Empty(t, set("v1.11.5"), "a version below that of the nodes is accepted")
+	require.Empty(t, set("v1.13.6"), "the node skips no minor")
 
-	require.Empty(t, set("v1.13.7"))
-	nodes.version.Store("v1.13.7")
-	require.Contains(t, set("v1.13.6"), "prod-cp runs v1.13.7")
-	nodes.version.Store("v1.13.6") // talosctl rollback
+	require.Empty(t, set("v1.11.5"))
+	nodes.version.Store("v1.11.5")
+	require.Contains(t, set("v1.13.6"), "in one step")
+	nodes.version.Store("v1.12.4") // talosctl upgrade
 	b.until("prod", func(c ClusterReport) bool { return c.State.Revision.Refused == nil })
 }
 

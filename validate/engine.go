@@ -81,7 +81,7 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	}
 	if w.hasBase {
 		for n := range findings {
-			o.reviewDowngrade(&findings[n], old, proposed)
+			o.reviewVersionChange(&findings[n], old, proposed)
 		}
 		findings = append(findings, e.loosened(w, policies, findings)...)
 	}

@@ -107,6 +107,7 @@ func clusterOf(t *testing.T, name string, settings map[string]string) *schema.Ta
 	c.Spec.Network.DNSDomain = take(settings, "domain", "")
 	c.Spec.TalosVersion = take(settings, "talos", "v1.13.6")
 	c.Spec.KubernetesVersion = take(settings, "kubernetes", "v1.36.2")
+	c.Spec.Install.Image = take(settings, "image", "")
 	c.Spec.Contract = take(settings, "contract", "")
 	c.Spec.Rollout.Reboots = schema.RebootPolicy(take(settings, "reboots", ""))
 	open, err := time.ParseDuration(take(settings, "open", "1h"))
@@ -132,6 +133,10 @@ func machineOf(t *testing.T, cluster, name string, settings map[string]string) *
 	m.Spec.Approved = takeFlag(settings, "approved")
 	m.Spec.Endpoint = take(settings, "endpoint", name+"."+cluster+".example.com")
 	m.Spec.UUID = take(settings, "uuid", uuidOf(cluster, name))
+	m.Spec.TalosVersion = take(settings, "talos", "")
+	if id := take(settings, "schematic", ""); id != "" {
+		m.Spec.Install = &schema.MachineInstall{Schematic: &schema.SchematicRef{ID: id}}
+	}
 	m.Spec.Hostname = take(settings, "hostname", "")
 	if decided := take(settings, "decided", ""); decided != "" {
 		after, err := time.ParseDuration(decided)
@@ -163,6 +168,7 @@ func removeOf(t *testing.T, cluster, machine string, settings map[string]string)
 	o.Spec.CreatedAt, o.Spec.ExpiresAt = morning.Add(made), morning.Add(made+time.Hour)
 	o.Spec.Node = &schema.NodeOperation{
 		Action:     take(settings, "action", "remove"),
+		Image:      take(settings, "image", ""),
 		Gone:       takeFlag(settings, "gone"),
 		MachineRef: schema.MachineRef{Name: machine, UUID: take(settings, "uuid", uuidOf(cluster, machine))},
 	}

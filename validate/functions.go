@@ -42,6 +42,8 @@ func (l *library) machines() []cel.EnvOption {
 	machines := types.NewListType(machine)
 	operations := types.NewListType(l.set.celType(reflect.TypeFor[schema.TalosOperation]()))
 	return []cel.EnvOption{
+		cel.Function("installer", cel.Overload("installer_cluster_machine",
+			[]*cel.Type{l.set.celType(reflect.TypeFor[schema.TalosCluster]()), machine}, types.StringType, cel.BinaryBinding(installer))),
 		cel.Function("approved", cel.Overload("approved_machines_role", []*cel.Type{machines, types.StringType}, machines,
 			cel.BinaryBinding(func(of, role ref.Val) ref.Val {
 				list, ok := listOf(of)
@@ -70,6 +72,17 @@ func (l *library) machines() []cel.EnvOption {
 				return types.Bool(list.removing(o))
 			}))),
 	}
+}
+
+func installer(cluster, machine ref.Val) ref.Val {
+	if isObject(cluster) && isObject(machine) {
+		c, isCluster := cluster.(*object).native().(*schema.TalosCluster)
+		m, isMachine := machine.(*object).native().(*schema.TalosMachine)
+		if isCluster && isMachine {
+			return types.String(c.Spec.Target(m.Spec).Image)
+		}
+	}
+	return types.MaybeNoSuchOverloadErr(cluster)
 }
 
 // fleet declares what is asked of the whole repository.

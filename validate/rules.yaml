@@ -202,16 +202,126 @@ spec:
       "%s can't have configs generated for Talos %s and run Talos %s, which is older; set spec.contract: %s"
       .format([self.metadata.name, self.spec.contract, self.spec.talosVersion, release(self.spec.talosVersion)])
 
-  # Talos goes forward only, ...
+  # Older versions stay valid, so that their clusters keep their backups.
+  - name: talos-too-old
+    scope: cluster
+    severity: warning
+    field: spec.talosVersion
+    when: release(self.spec.talosVersion) in talosReleases()
+    expr: semver(self.spec.talosVersion).minor() >= 11
+    message: >-
+      "%s uses Talos %s, and Ichor upgrades only v1.11 and later; use talosctl to reach v1.11"
+      .format([self.metadata.name, self.spec.talosVersion])
+
+  # A machine's own version must pass the same checks as the cluster's.
+  - name: talos-version
+    scope: machine
+    field: spec.talosVersion
+    when: has(self.spec.talosVersion)
+    expr: release(self.spec.talosVersion) in talosReleases()
+    message: >-
+      "%s cannot run Talos %s: this ichor supports %s to %s; use one of those, or a newer ichor"
+      .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1]])
+
+  - name: kubernetes-version
+    scope: machine
+    field: spec.talosVersion
+    when: has(self.spec.talosVersion) && release(self.spec.talosVersion) in talosReleases()
+    expr: release(cluster.spec.kubernetesVersion) in kubernetesReleases(self.spec.talosVersion)
+    message: >-
+      cel.bind(supported, kubernetesReleases(self.spec.talosVersion),
+        "%s cannot run Kubernetes %s on Talos %s, which supports %s to %s; change spec.talosVersion here, or spec.kubernetesVersion in %s"
+        .format([self.metadata.name, cluster.spec.kubernetesVersion, self.spec.talosVersion, supported[0], supported[supported.size() - 1], file(cluster)]))
+
+  - name: contract-version
+    scope: machine
+    field: spec.talosVersion
+    when: has(self.spec.talosVersion)
+    expr: "!semver(cluster.spec.contract + '.0').isGreaterThan(semver(release(self.spec.talosVersion) + '.0'))"
+    message: >-
+      "%s cannot run Talos %s with configs generated for %s; raise spec.talosVersion"
+      .format([self.metadata.name, self.spec.talosVersion, cluster.spec.contract])
+
+  - name: talos-too-old
+    scope: machine
+    severity: warning
+    field: spec.talosVersion
+    when: has(self.spec.talosVersion) && release(self.spec.talosVersion) in talosReleases()
+    expr: semver(self.spec.talosVersion).minor() >= 11
+    message: >-
+      "%s uses Talos %s, and Ichor upgrades only v1.11 and later; use talosctl to reach v1.11"
+      .format([self.metadata.name, self.spec.talosVersion])
+
+  # A canary or a held machine stays within one upgrade of its cluster.
+  - name: talos-skew
+    scope: machine
+    field: spec.talosVersion
+    when: has(self.spec.talosVersion)
+    expr: math.abs(semver(self.spec.talosVersion).minor() - semver(cluster.spec.talosVersion).minor()) <= 1
+    message: >-
+      "%s cannot run Talos %s while %s runs %s; keep them within one minor version"
+      .format([self.metadata.name, self.spec.talosVersion, cluster.metadata.name, cluster.spec.talosVersion])
+
+  # This image has no schematics and is not published after Talos v1.13.
+  - name: installer-image
+    scope: cluster
+    field: spec.install.image
+    when: self.spec.install.image == 'ghcr.io/siderolabs/installer'
+    expr: "!has(self.spec.install.schematic) && semver(self.spec.talosVersion).minor() < 14"
+    message: >-
+      "%s cannot use ghcr.io/siderolabs/installer with a schematic or from Talos v1.14; remove spec.install.image to use the Image Factory"
+      .format([self.metadata.name])
+
+  - name: installer-image
+    scope: machine
+    field: spec.install.image
+    when: >-
+      has(self.spec.install.image) ? self.spec.install.image == 'ghcr.io/siderolabs/installer'
+      : cluster.spec.install.image == 'ghcr.io/siderolabs/installer' && (has(self.spec.talosVersion) || has(self.spec.install.schematic))
+    expr: >-
+      !has(self.spec.install.schematic) && !has(cluster.spec.install.schematic)
+      && semver(self.spec.?talosVersion.orValue(cluster.spec.talosVersion)).minor() < 14
+    message: >-
+      "%s would install %s, which is not published; set spec.install.image to an Image Factory installer"
+      .format([self.metadata.name, installer(cluster, self)])
+
+  # A lower version is accepted so that a revert stops an upgrade. It downgrades no machine.
   - name: talos-upgrade
     scope: cluster
+    severity: warning
     field: spec.talosVersion
     expr: "!semver(self.spec.talosVersion).isLessThan(semver(oldSelf.?spec.talosVersion.orValue(self.spec.talosVersion)))"
     message: >-
-      "%s can't go back from Talos %s to %s: an older version may not read what a newer one wrote; keep %s, or go on to a newer version"
-      .format([self.metadata.name, oldSelf.value().spec.talosVersion, self.spec.talosVersion, oldSelf.value().spec.talosVersion])
+      "%s lowers Talos from %s to %s: upgraded machines keep their version until you run 'ichor run-op node upgrade --allow-downgrade'"
+      .format([self.metadata.name, oldSelf.value().spec.talosVersion, self.spec.talosVersion])
 
-  # ... one release at a time, and only where Talos itself permits it.
+  - name: talos-upgrade
+    scope: machine
+    severity: warning
+    field: spec.talosVersion
+    when: oldSelf.hasValue() && (has(self.spec.talosVersion) || has(oldSelf.value().spec.talosVersion)) && oldCluster.hasValue()
+    expr: >-
+      !semver(self.spec.?talosVersion.orValue(cluster.spec.talosVersion))
+      .isLessThan(semver(oldSelf.?spec.?talosVersion.orValue(oldCluster.value().spec.talosVersion)))
+    message: >-
+      "%s lowers Talos from %s to %s: if it was upgraded, it keeps its version until you run 'ichor run-op node upgrade --allow-downgrade'"
+      .format([self.metadata.name, oldSelf.?spec.?talosVersion.orValue(oldCluster.value().spec.talosVersion),
+        self.spec.?talosVersion.orValue(cluster.spec.talosVersion)])
+
+  # A machine can skip a minor version although its cluster does not, such as when a hold is removed.
+  - name: talos-upgrade
+    scope: machine
+    field: spec.talosVersion
+    when: oldSelf.hasValue() && (has(self.spec.talosVersion) || has(oldSelf.value().spec.talosVersion)) && oldCluster.hasValue()
+    expr: >-
+      semver(self.spec.?talosVersion.orValue(cluster.spec.talosVersion)).minor()
+      - semver(oldSelf.?spec.?talosVersion.orValue(oldCluster.value().spec.talosVersion)).minor() <= 1
+    message: >-
+      cel.bind(was, oldSelf.?spec.?talosVersion.orValue(oldCluster.value().spec.talosVersion),
+        "%s cannot go from Talos %s to %s in one step; upgrade it to v1.%d first"
+        .format([self.metadata.name, was, self.spec.?talosVersion.orValue(cluster.spec.talosVersion), semver(was).minor() + 1]))
+
+  # Talos moves one minor version at a time, and only where Talos itself permits it.
   - name: talos-upgrade
     scope: cluster
     field: spec.talosVersion
@@ -232,17 +342,17 @@ spec:
           .format([self.metadata.name, oldSelf.value().spec.talosVersion, self.spec.talosVersion, was.major(), was.minor() + 1,
             self.spec.talosVersion])))
 
-  # Kubernetes goes forward only, ...
+  # A lower version is accepted so that a revert stops an upgrade.
   - name: kubernetes-upgrade
     scope: cluster
+    severity: warning
     field: spec.kubernetesVersion
     expr: "!semver(self.spec.kubernetesVersion).isLessThan(semver(oldSelf.?spec.kubernetesVersion.orValue(self.spec.kubernetesVersion)))"
     message: >-
-      "%s can't go back from Kubernetes %s to %s: an older version may not read what a newer one stored; keep %s, or go on to a newer version"
-      .format([self.metadata.name, oldSelf.value().spec.kubernetesVersion, self.spec.kubernetesVersion,
-        oldSelf.value().spec.kubernetesVersion])
+      "%s lowers Kubernetes from %s to %s: upgraded components keep their version"
+      .format([self.metadata.name, oldSelf.value().spec.kubernetesVersion, self.spec.kubernetesVersion])
 
-  # ... one release at a time: its components bear no greater distance to the API server.
+  # The version skew policy of Kubernetes allows one minor version at a time.
   - name: kubernetes-upgrade
     scope: cluster
     field: spec.kubernetesVersion
@@ -663,6 +773,16 @@ spec:
     message: >-
       "%s can't act on %s: it is a worker, and etcd runs on control planes only; name one of those"
       .format([self.metadata.name, names(fleet.targets(self))])
+
+  # Only a new operation is checked: a finished one may stay in Git through later version changes.
+  - name: upgrade-image
+    scope: operation
+    field: spec.node.image
+    when: "!oldSelf.hasValue() && self.spec.node.action == 'upgrade'"
+    expr: fleet.targets(self).all(m, installer(cluster, m) == self.spec.node.image)
+    message: >-
+      "%s names the image %s, but Git declares %s for %s; change Git first, or sign a new operation"
+      .format([self.metadata.name, self.spec.node.image, installer(cluster, fleet.targets(self)[0]), self.spec.node.machineRef.name])
 
   # The pods of a machine that is drained need somewhere to go.
   - name: last-schedulable

@@ -31,7 +31,7 @@ func TestVersions(t *testing.T) {
 		{"a newer contract", `-`, `cluster prod talos=v1.12.4 kubernetes=v1.35.0 contract=v1.13`, []string{"contract-version prod/prod"}},
 		{"no contract means v1.13, which is too new for an older Talos", `-`, `cluster prod talos=v1.12.4 kubernetes=v1.35.0`,
 			[]string{"contract-version prod/prod"}},
-		{"contracts are numbers, not texts", `-`, `cluster prod talos=v1.9.5 kubernetes=v1.32.0 contract=v1.10`, []string{"contract-version prod/prod"}},
+		{"contracts are numbers, not texts", `-`, `cluster prod talos=v1.9.5 kubernetes=v1.32.0 contract=v1.10`, []string{"contract-version prod/prod", "talos-too-old prod/prod"}},
 	})
 }
 
@@ -39,40 +39,40 @@ func TestUpgrades(t *testing.T) {
 	const rest = " kubernetes=v1.34.1 contract=v1.10"
 	talos := func(version string) string { return "cluster prod talos=" + version + rest }
 	kubernetes := func(version string) string { return "cluster prod kubernetes=" + version }
-	refused := func(rule string) []string { return []string{rule + " prod/prod"} }
+	finds := func(rule string) []string { return []string{rule + " prod/prod"} }
 	judge(t, []step{
 		{"Talos stays", talos("v1.12.4"), talos("v1.12.4"), nil},
 		{"Talos goes one patch up", talos("v1.12.4"), talos("v1.12.5"), nil},
 		{"Talos goes many patches up", talos("v1.12.0"), talos("v1.12.9"), nil},
-		{"Talos goes one patch down", talos("v1.12.5"), talos("v1.12.4"), refused("talos-upgrade")},
+		{"Talos goes one patch down", talos("v1.12.5"), talos("v1.12.4"), finds("talos-upgrade")},
 		{"Talos goes one release up", talos("v1.12.4"), talos("v1.13.0"), nil},
-		{"Talos goes two releases up, which Talos itself would take", talos("v1.11.5"), talos("v1.13.6"), refused("talos-upgrade")},
-		{"Talos goes three releases up", talos("v1.10.5") + " ", talos("v1.13.6"), refused("talos-upgrade")},
-		{"Talos goes one release down", talos("v1.13.6"), talos("v1.12.9"), refused("talos-upgrade")},
-		{"Talos goes up to a release that isn't known", talos("v1.14.3"), talos("v1.15.0"), refused("talos-version")},
+		{"Talos goes two releases up, which Talos itself would take", talos("v1.11.5"), talos("v1.13.6"), finds("talos-upgrade")},
+		{"Talos goes three releases up", talos("v1.10.5") + " ", talos("v1.13.6"), finds("talos-upgrade")},
+		{"Talos goes one release down", talos("v1.13.6"), talos("v1.12.9"), finds("talos-upgrade")},
+		{"Talos goes up to a release that isn't known", talos("v1.14.3"), talos("v1.15.0"), finds("talos-version")},
 		{"Talos goes from a candidate to its release", talos("v1.13.0-rc.1"), talos("v1.13.0"), nil},
-		{"Talos goes from a release to its candidate", talos("v1.13.0"), talos("v1.13.0-rc.1"), refused("talos-upgrade")},
+		{"Talos goes from a release to its candidate", talos("v1.13.0"), talos("v1.13.0-rc.1"), finds("talos-upgrade")},
 		{"Talos goes from one candidate to the next, as a number", talos("v1.13.0-beta.9"), talos("v1.13.0-beta.10"), nil},
-		{"Talos goes from a candidate to an alpha", talos("v1.13.0-rc.0"), talos("v1.13.0-alpha.2"), refused("talos-upgrade")},
+		{"Talos goes from a candidate to an alpha", talos("v1.13.0-rc.0"), talos("v1.13.0-alpha.2"), finds("talos-upgrade")},
 		{"Talos goes to the next patch's candidate", talos("v1.13.0"), talos("v1.13.1-alpha.0"), nil},
 		{"Talos goes to the next release's candidate", talos("v1.12.4"), talos("v1.13.0-alpha.1"), nil},
 		{"Talos goes from v1.9 to v1.10", "cluster prod talos=v1.9.5 kubernetes=v1.32.0 contract=v1.9",
-			"cluster prod talos=v1.10.0 kubernetes=v1.32.0 contract=v1.9", nil},
+			"cluster prod talos=v1.10.0 kubernetes=v1.32.0 contract=v1.9", finds("talos-too-old")},
 		{"a cluster begins with any version", ``, talos("v1.11.0"), nil},
 		{"Kubernetes goes one patch up", kubernetes("v1.35.1"), kubernetes("v1.35.2"), nil},
-		{"Kubernetes goes one patch down", kubernetes("v1.35.2"), kubernetes("v1.35.1"), refused("kubernetes-upgrade")},
+		{"Kubernetes goes one patch down", kubernetes("v1.35.2"), kubernetes("v1.35.1"), finds("kubernetes-upgrade")},
 		{"Kubernetes goes one release up", kubernetes("v1.35.2"), kubernetes("v1.36.0"), nil},
-		{"Kubernetes goes two releases up", kubernetes("v1.34.2"), kubernetes("v1.36.0"), refused("kubernetes-upgrade")},
-		{"Kubernetes goes one release down", kubernetes("v1.36.0"), kubernetes("v1.35.9"), refused("kubernetes-upgrade")},
+		{"Kubernetes goes two releases up", kubernetes("v1.34.2"), kubernetes("v1.36.0"), finds("kubernetes-upgrade")},
+		{"Kubernetes goes one release down", kubernetes("v1.36.0"), kubernetes("v1.35.9"), finds("kubernetes-upgrade")},
 		{"Kubernetes goes from a candidate to its release", kubernetes("v1.36.0-rc.0"), kubernetes("v1.36.0"), nil},
-		{"Kubernetes goes from a release to its candidate", kubernetes("v1.36.0"), kubernetes("v1.36.0-rc.0"), refused("kubernetes-upgrade")},
+		{"Kubernetes goes from a release to its candidate", kubernetes("v1.36.0"), kubernetes("v1.36.0-rc.0"), finds("kubernetes-upgrade")},
 		{"both go one release up", "cluster prod talos=v1.12.4 kubernetes=v1.35.0 contract=v1.12",
 			"cluster prod talos=v1.13.6 kubernetes=v1.36.0 contract=v1.12", nil},
 		{"both jump", "cluster prod talos=v1.11.4 kubernetes=v1.34.0 contract=v1.11",
 			"cluster prod talos=v1.13.6 kubernetes=v1.36.0 contract=v1.11",
 			[]string{"talos-upgrade prod/prod", "kubernetes-upgrade prod/prod"}},
 		{"another cluster's version is no base", "cluster test talos=v1.10.0 kubernetes=v1.33.0 contract=v1.10",
-			"cluster prod\ncluster test talos=v1.10.0 kubernetes=v1.33.0 contract=v1.10", nil},
+			"cluster prod\ncluster test talos=v1.10.0 kubernetes=v1.33.0 contract=v1.10", []string{"talos-too-old test/test"}},
 	})
 }
 
@@ -90,7 +90,7 @@ func TestVersionsAreNamedWithTheNextOne(t *testing.T) {
 		{"cluster prod talos=v1.10.5 kubernetes=v1.33.0 contract=v1.10", "cluster prod talos=v1.13.6 kubernetes=v1.33.0 contract=v1.10",
 			"prod can't go from Talos v1.10.5 to v1.13.6 in one step: releases are taken one at a time; the next is v1.11, so set spec.talosVersion to its newest version first, and to v1.13.6 in a later change"},
 		{"cluster prod talos=v1.13.6", "cluster prod talos=v1.13.5",
-			"prod can't go back from Talos v1.13.6 to v1.13.5: an older version may not read what a newer one wrote; keep v1.13.6, or go on to a newer version"},
+			"prod lowers Talos from v1.13.6 to v1.13.5: upgraded machines keep their version until you run 'ichor run-op node upgrade --allow-downgrade'"},
 		{"cluster prod kubernetes=v1.34.6", "cluster prod kubernetes=v1.36.2",
 			"prod can't go from Kubernetes v1.34.6 to v1.36.2 in one step: releases are taken one at a time; the next is v1.35, so set spec.kubernetesVersion to its newest version first, and to v1.36.2 in a later change"},
 		{"-", "cluster prod talos=v1.12.1 kubernetes=v1.35.0",
@@ -159,23 +159,4 @@ func TestWhatTalosHasAgainstAnUpgrade(t *testing.T) {
 	require.Error(t, err)
 	_, err = releaseOf("v1.13")
 	require.Error(t, err)
-}
-
-func TestCheck_DowngradeWithRunningVersions(t *testing.T) {
-	engine, err := New()
-	require.NoError(t, err)
-	old, proposed := fleetOf(t, "cluster prod kubernetes=v1.36.3"), fleetOf(t, "cluster prod kubernetes=v1.36.2")
-	for name, test := range map[string]struct {
-		running Running
-		want    Severity
-	}{
-		"no node runs the bump": {Running{Kubernetes: map[string]string{"cp-1": "v1.36.2", "w-1": ""}}, Warning},
-		"one node runs it":      {Running{Kubernetes: map[string]string{"cp-1": "v1.36.2", "w-1": "v1.36.3"}}, Error},
-		"an older state":        {Running{Kubernetes: map[string]string{"cp-1": ""}}, Error},
-		"nothing is installed":  {Running{Uninstalled: true}, Warning},
-	} {
-		findings := engine.Check(old, proposed, WithRunning("prod", test.running))
-		require.Len(t, findings, 1, name)
-		require.Equal(t, test.want, findings[0].Severity, name)
-	}
 }
