@@ -23,7 +23,7 @@ func panicsOnce(config *Config) {
 func TestClustersThatAPanicLeftUnsortedAreSortedAtTheNextPoll(t *testing.T) {
 	b := newBench(t, "prod")
 	b.run(panicsOnce)
-	b.until("prod", applied(b.source.revisions[0].Commit))
+	b.until("prod", applied(b.source.revisions()[0].Commit))
 	require.Contains(t, b.log.String(), "sorting the clusters of a revision failed; the next poll tries again")
 	require.Contains(t, b.log.String(), "a fault of this program")
 }

@@ -25,11 +25,11 @@ type apiServerProbe struct {
 // probeAPIServers waits until all API servers are ready, and then polls them until the test ends.
 func probeAPIServers(t *testing.T, l *lab) *apiServerProbe {
 	p := &apiServerProbe{}
-	for _, node := range l.farm.Nodes() {
+	for _, node := range l.farm {
 		api, err := OpenKubernetes(time.Now)(l.fleet.bundle, []string{node.Address()})
 		require.NoError(t, err)
 		client := api.(*kube.Client)
-		l.eventually(node.Name()+" serves", client.Ready)
+		l.await(func() bool { return client.Ready(t.Context()) == nil })
 		p.clients = append(p.clients, client)
 	}
 	var polling sync.WaitGroup
@@ -60,7 +60,7 @@ func (p *apiServerProbe) ready(ctx context.Context) int {
 
 func TestRollout_KeepsTwoAPIServersReady(t *testing.T) {
 	t.Parallel()
-	l := newLabOn(t, talossim.Options{First: "127.0.121.1", ControlPlanes: 3, TimeScale: 30, LooseMembership: true})
+	l := newSimulatedLab(t, 3, 0)
 	config := l.config("agent-1")
 	require.True(t, allReady(l.run(config, allReady)))
 	probe := probeAPIServers(t, l)
@@ -69,11 +69,11 @@ func TestRollout_KeepsTwoAPIServersReady(t *testing.T) {
 	original := string(l.fleet.files[file].Data)
 	push := func(args string) string {
 		l.fleet.write(file, original+"  patches:\n    controlPlane:\n    - inline: {cluster: {apiServer: {extraArgs: {"+args+"}}}}\n")
-		return l.source.push(l.fleet.files)
+		return l.source.Push(l.fleet.files)
 	}
 	running := func(flag string) (names []string) {
-		for _, node := range l.farm.Nodes() {
-			if slices.Contains(node.APIServerArgs(), flag) {
+		for _, node := range l.farm {
+			if slices.Contains(node.(*talossim.Node).APIServerArgs(), flag) {
 				names = append(names, node.Name())
 			}
 		}
@@ -130,13 +130,13 @@ func TestRollout_KeepsTwoAPIServersReady(t *testing.T) {
 // The old API server keeps serving, so only the pod's definition reveals the failure.
 func TestRollout_RejectsFlagThatTalosReserves(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, "127.0.121.21", 1, 0, 50)
+	l := newSimulatedLab(t, 1, 0)
 	config := l.config("agent-1")
 	require.True(t, allReady(l.run(config, allReady)))
 
 	const file = "clusters/prod/cluster.yaml"
 	l.fleet.write(file, string(l.fleet.files[file].Data)+"  patches: {all: [{inline: {cluster: {apiServer: {extraArgs: {etcd-servers: other}}}}}]}\n")
-	commit := l.source.push(l.fleet.files)
+	commit := l.source.Push(l.fleet.files)
 	report := l.run(config, func(r Report) bool {
 		if len(r.Clusters) == 0 || r.Clusters[0].State == nil {
 			return false

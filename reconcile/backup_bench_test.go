@@ -19,6 +19,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim/member"
 	"ichor.maesh.dev/talos"
 )
@@ -29,19 +30,17 @@ const snapshotBytes = 64 << 20
 // BenchmarkWholeBackup takes a snapshot of a simulated machine's etcd into a real bucket: asked for, streamed, hashed, sealed, uploaded,
 // looked at and listed. Its peer is what `talosctl etcd snapshot` does with the same stream: the machinery's client writes it to a file.
 func BenchmarkWholeBackup(b *testing.B) {
-	l := newLab(b, "127.0.57.1", 1, 0, 30)
-	v := l.withBackups(b)
+	l := newSimulatedLab(b, 1, 0)
 	l.run(l.config("agent-1"), allReady)
-	fill(b, l.farm.Nodes()[0].Address(), snapshotBytes)
-	target := talos.Target{Name: "cp-1", Endpoint: l.farm.Nodes()[0].Address(), ControlPlane: true}
+	l.withBackups(b, "")
+	fill(b, l.farm[0].Address(), snapshotBytes)
+	target := talos.Target{Name: "cp-1", Endpoint: l.farm[0].Address(), ControlPlane: true}
 	b.Run("ichor", func(b *testing.B) {
 		node := TalosNodes(talos.NewClient(l.fleet.bundle, talos.ClientOptions{Scrubber: l.scrubber})).Member(target)
-		material := l.fleet.bundle.SealingMaterial()
-		owner, err := backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
-		require.NoError(b, err)
+		owner := fleettest.Owner(l.fleet.bundle)
 		spool, err := backup.OpenSpool(b.TempDir())
 		require.NoError(b, err)
-		d := l.destination(b, v)
+		d := l.destination()
 		at := time.Now()
 		b.SetBytes(snapshotBytes)
 		for b.Loop() {

@@ -17,14 +17,17 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
-// keeping is one cluster's backup over a real etcd and a real S3 server, kept by one process after the other, at a time that the test
+// keeping is one cluster's backup, kept by one process after the other, at a time that the test
 // turns.
 type keeping struct {
 	t     *testing.T
@@ -44,18 +47,10 @@ type keeping struct {
 }
 
 // newKeeping brings up one control plane, and gives it a backup that is taken hourly, kept twice, and drilled hourly.
-func newKeeping(t *testing.T, first string) *keeping {
-	l := newLab(t, first, 1, 0, 30)
-	k := &keeping{t: t, lab: l, vault: l.withBackups(t)}
-	report := l.run(l.config("agent-0"), allReady)
-	require.True(t, allReady(report), "%v", report.Problems())
-	k.clock = testclock.NewFakeClock(time.Now().Add(time.Hour).Truncate(time.Hour))
-	material := l.fleet.bundle.SealingMaterial()
-	var err error
-	k.owner, err = backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
-	require.NoError(t, err)
-	text := string(l.fleet.files["clusters/prod/backup.yaml"].Data)
-	l.fleet.write("clusters/prod/backup.yaml", strings.Replace(text, "30 4 * * *", "0 * * * *", 1)+"  retention: {keepLast: 2}\n")
+func newKeeping(t *testing.T, l *lab) *keeping {
+	l.run(l.config("agent-0"), allReady)
+	k := &keeping{t: t, lab: l, vault: l.withBackups(t, "  drill: {schedule: '0 * * * *'}\n  retention: {keepLast: 2}\n"),
+		owner: fleettest.Owner(l.fleet.bundle), clock: testclock.NewFakeClock(time.Now().Add(time.Hour).Truncate(time.Hour))}
 	fleet, problems := schema.Load(l.fleet.files, []string{"."})
 	require.Empty(t, problems)
 	k.fleet = fleet
@@ -65,9 +60,7 @@ func newKeeping(t *testing.T, first string) *keeping {
 // process makes a process that became the writer, and the keeper in it.
 func (k *keeping) process() *keeper.Keeper {
 	k.processes++
-	sealer, err := statefile.NewSealer(k.lab.fleet.bundle.SealingMaterial().ClusterID, k.lab.fleet.bundle.SealingMaterial().EncryptionSecret, "")
-	require.NoError(k.t, err)
-	state, err := statefile.OpenCluster(k.lab.store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: fmt.Sprintf("process-%d", k.processes), Clock: k.clock})
+	state, err := statefile.OpenCluster(k.lab.store, statefile.Options{Name: "prod", Sealer: fleettest.Sealer(k.lab.fleet.bundle), WriterID: fmt.Sprintf("process-%d", k.processes), Clock: k.clock})
 	require.NoError(k.t, err)
 	taken, err := state.TakeOver(k.t.Context())
 	require.NoError(k.t, err)
@@ -78,16 +71,26 @@ func (k *keeping) process() *keeper.Keeper {
 	}
 	spool, err := backup.OpenSpool(k.vault.spool)
 	require.NoError(k.t, err)
-	return keeper.New(keeper.Options{State: countedAttempts{k, state}, Opener: k, Spool: spool, Limits: keeper.NewLimits(1), Clock: k.clock,
-		Log: slog.New(slog.NewTextHandler(k.lab.log, nil)), Scrubber: k.lab.scrubber})
+	options := keeper.Options{State: countedAttempts{k, state}, Opener: k, Spool: spool, Limits: keeper.NewLimits(1), Clock: k.clock,
+		Log: slog.New(slog.NewTextHandler(k.lab.log, nil)), Scrubber: k.lab.scrubber}
+	if k.lab.model != nil { // A real drill starts etcd in a child process.
+		options.Drill = func(_ context.Context, plain io.Reader, _ int64, _ *backup.Spool) (keyspace.Counts, error) {
+			data, err := io.ReadAll(plain)
+			if err != nil {
+				return keyspace.Counts{}, err
+			}
+			return model.CountSnapshot(data)
+		}
+	}
+	return keeper.New(options)
 }
 
 // want is what a pass would know; names are those by which the one control plane is asked.
 func (k *keeping) want(names ...string) keeper.Want {
 	want := keeper.Want{Fleet: k.fleet, Backups: k.fleet.Backups, Owner: k.owner}
-	nodes := TalosNodes(talos.NewClient(k.lab.fleet.bundle, talos.ClientOptions{Scrubber: k.lab.scrubber}))
+	nodes := k.lab.openNodes(k.lab.fleet.bundle)
 	for _, name := range names {
-		inner := nodes.Member(talos.Target{Name: name, Endpoint: k.lab.farm.Nodes()[0].Address(), ControlPlane: true})
+		inner := nodes.Member(talos.Target{Name: name, Endpoint: k.lab.farm[0].Address(), ControlPlane: true})
 		want.Nodes = append(want.Nodes, tappedMember{k, inner})
 	}
 	return want
@@ -170,18 +173,12 @@ func memoryOf(s *statefile.State) string {
 
 // Open opens the destination behind the tap and the faults.
 func (k *keeping) Open(ctx context.Context, _ *schema.Fleet, b *schema.TalosEtcdBackup, owner backup.Owner) (*keeper.Place, error) {
-	s3 := b.Spec.Destination.S3
-	bucket, err := statefile.OpenBucket(ctx, statefile.S3Config{Endpoint: s3.Endpoint, Region: s3.Region, Bucket: s3.Bucket, Prefix: s3.Prefix,
-		Credentials: &statefile.S3Credentials{AccessKeyID: backupAccess, SecretAccessKey: backupSecret}, Timeout: time.Minute})
-	if err != nil {
-		return nil, err
-	}
-	return &keeper.Place{Destination: backup.NewDestination(tappedObjects{bucket, k}, s3.Prefix, owner), Key: s3.Bucket, Close: bucket.Close}, nil
+	return placeOn(tappedObjects{k.vault.objects, k}, owner), nil
 }
 
 // tappedObjects is a bucket behind a tap.
 type tappedObjects struct {
-	*statefile.Bucket
+	backup.Objects
 	k *keeping
 }
 
@@ -197,40 +194,40 @@ func keyKind(key string) string {
 }
 
 func (o tappedObjects) Get(ctx context.Context, key, known string) (object *statefile.Object, err error) {
-	err = o.k.around("get "+keyKind(key), func() error { object, err = o.Bucket.Get(ctx, key, known); return err })
+	err = o.k.around("get "+keyKind(key), func() error { object, err = o.Objects.Get(ctx, key, known); return err })
 	return object, err
 }
 
 func (o tappedObjects) Put(ctx context.Context, key string, data []byte, cond statefile.If) (etag string, err error) {
-	err = o.k.around("put "+keyKind(key), func() error { etag, err = o.Bucket.Put(ctx, key, data, cond); return err })
+	err = o.k.around("put "+keyKind(key), func() error { etag, err = o.Objects.Put(ctx, key, data, cond); return err })
 	return etag, err
 }
 
 func (o tappedObjects) Delete(ctx context.Context, key string) error {
-	return o.k.around("delete "+keyKind(key), func() error { return o.Bucket.Delete(ctx, key) })
+	return o.k.around("delete "+keyKind(key), func() error { return o.Objects.Delete(ctx, key) })
 }
 
 func (o tappedObjects) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
-	return o.k.around("list", func() error { return o.Bucket.List(ctx, prefix, after, fn) })
+	return o.k.around("list", func() error { return o.Objects.List(ctx, prefix, after, fn) })
 }
 
 func (o tappedObjects) Stat(ctx context.Context, key string) (stat statefile.Stat, err error) {
-	err = o.k.around("stat "+keyKind(key), func() error { stat, err = o.Bucket.Stat(ctx, key); return err })
+	err = o.k.around("stat "+keyKind(key), func() error { stat, err = o.Objects.Stat(ctx, key); return err })
 	return stat, err
 }
 
 func (o tappedObjects) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (stat statefile.Stat, err error) {
-	err = o.k.around("upload "+keyKind(key), func() error { stat, err = o.Bucket.Upload(ctx, key, content, metadata); return err })
+	err = o.k.around("upload "+keyKind(key), func() error { stat, err = o.Objects.Upload(ctx, key, content, metadata); return err })
 	return stat, err
 }
 
 func (o tappedObjects) Download(ctx context.Context, key string) (body io.ReadCloser, stat statefile.Stat, err error) {
-	err = o.k.around("download "+keyKind(key), func() error { body, stat, err = o.Bucket.Download(ctx, key); return err })
+	err = o.k.around("download "+keyKind(key), func() error { body, stat, err = o.Objects.Download(ctx, key); return err })
 	return body, stat, err
 }
 
 func (o tappedObjects) Remove(ctx context.Context, key string) error {
-	return o.k.around("remove "+keyKind(key), func() error { return o.Bucket.Remove(ctx, key) })
+	return o.k.around("remove "+keyKind(key), func() error { return o.Objects.Remove(ctx, key) })
 }
 
 // tappedMember is a control plane behind a tap.
@@ -289,31 +286,33 @@ func (k *keeping) settled() bool {
 // each hour the snapshot of that hour is stored, listed and drilled, whatever happened. In an ordinary run one in three dies, until what matters was met.
 func TestABackupKilledAtEveryPointEndsRight(t *testing.T) {
 	t.Parallel()
-	k := newKeeping(t, "127.0.56.9")
-	met, ever := map[string]bool{}, map[string]bool{}
-	points := []string{"after state attempt", "after state described", "before upload snapshot", "after upload snapshot", "after put etcd-index.json",
-		"before state outcome", "after state outcome", "after etcd snapshot", "after stream", "after remove snapshot", "after state drilling", "after state drilled"}
-	dies := crashmatrix.Of(t, "backup: a snapshot, its drill, and the pruning", crashmatrix.Simulated).Once(met, 3, 1, points...)
-	for hour := 1; ; hour++ {
-		require.Less(t, hour, 40, "it never ends: %v", met)
-		before := len(met)
-		for n := 0; !k.settled(); n++ {
-			require.Less(t, n, 200, "the hour never ends: %+v", k.memory())
-			k.dieOnce(dies)
-			k.clock.Step(5 * time.Second)
-			if m := k.memory(); m.Attempt == nil && m.LastError != "" || m.DrillProblem != "" {
-				k.clock.Step(5 * time.Minute) // the retry
+	onModel(t, 1, 0, func(t *testing.T, l *lab) {
+		k := newKeeping(t, l)
+		met, ever := map[string]bool{}, map[string]bool{}
+		points := []string{"after state attempt", "after state described", "before upload snapshot", "after upload snapshot", "after put etcd-index.json",
+			"before state outcome", "after state outcome", "after etcd snapshot", "after stream", "after remove snapshot", "after state drilling", "after state drilled"}
+		dies := crashmatrix.Of(t, "backup: a snapshot, its drill, and the pruning", labWorld()).Once(met, 3, 1, points...)
+		for hour := 1; ; hour++ {
+			require.Less(t, hour, 40, "it never ends: %v", met)
+			before := len(met)
+			for n := 0; !k.settled(); n++ {
+				require.Less(t, n, 200, "the hour never ends: %+v", k.memory())
+				k.dieOnce(dies)
+				k.clock.Step(5 * time.Second)
+				if m := k.memory(); m.Attempt == nil && m.LastError != "" || m.DrillProblem != "" {
+					k.clock.Step(5 * time.Minute) // the retry
+				}
 			}
+			k.endedRight(ever)
+			if len(met) == before || !crashmatrix.Full() && k.allMet(met, points) {
+				break
+			}
+			k.clock.Step(time.Hour - time.Duration(k.clock.Now().Minute())*time.Minute)
 		}
-		k.endedRight(ever)
-		if len(met) == before || !crashmatrix.Full() && k.allMet(met, points) {
-			break
-		}
-		k.clock.Step(time.Hour - time.Duration(k.clock.Now().Minute())*time.Minute)
-	}
-	require.Greater(t, len(met), 50)
-	require.True(t, k.allMet(met, points), "of %v were met %v", points, met)
-	t.Logf("%d points, %d processes, %d attempts", len(met), k.processes, k.begun)
+		require.Greater(t, len(met), 50)
+		require.True(t, k.allMet(met, points), "of %v were met %v", points, met)
+		t.Logf("%d points, %d processes, %d attempts", len(met), k.processes, k.begun)
+	})
 }
 
 func (k *keeping) allMet(met map[string]bool, points []string) bool {
@@ -340,7 +339,7 @@ func (k *keeping) endedRight(ever map[string]bool) {
 	k.process().Once(t.Context(), k.want("cp-1")) // one that nobody kills finds nothing to mend
 	m := k.memory()
 	require.True(t, m.Ready.Status, "%+v", m.Ready)
-	d := k.lab.destination(t, k.vault)
+	d := k.lab.destination()
 	contents, err := d.Contents(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, contents.Missing())

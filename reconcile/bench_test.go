@@ -2,8 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,13 +9,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/siderolabs/crypto/x509"
-	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/stretchr/testify/require"
-	"go.yaml.in/yaml/v4"
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
@@ -25,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/cputime"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
@@ -104,35 +98,12 @@ func (n *settledNodes) Member(talos.Target) backup.Node { return nil }
 
 func (n *settledNodes) Close() error { return nil }
 
-func benchCluster(name string, id string, count int) string {
-	return fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosCluster
-metadata: {name: %s}
-spec:
-  id: "%s"
-  endpoint: https://%s.example.com:6443
-  talosVersion: v1.13.6
-  kubernetesVersion: v1.36.2
-  contract: v1.13
-  controlPlane: {count: %d}
-  secrets: {file: secrets.age}
-  install: {disk: /dev/sda}
-`, name, id, name, count)
+func benchCluster(name, id string, count int) string {
+	return fleettest.Cluster(name, id, name+".example.com", count)
 }
 
-func benchMachine(cluster, name, role, address string, number int) string {
-	return fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosMachine
-metadata: {name: %s}
-spec:
-  clusterRef: {name: %s}
-  role: %s
-  endpoint: %s
-  uuid: 4c4c4544-0039-4210-8052-%012x
-  hostname: %s-%s
-  approved: true
-  approvalDecision: {at: 2026-11-29T10:00:00Z, by: alice@example.com}
-`, name, cluster, role, address, number, cluster, name)
+func benchMachine(cluster, name, address string, number int) string {
+	return fleettest.Machine(cluster, name, address, fmt.Sprintf("4c4c4544-0039-4210-8052-%012x", number), fleettest.Approved(0))
 }
 
 // settledWorld is what agents look after in a benchmark: a real repository, and machines that need nothing.
@@ -159,24 +130,23 @@ func farAway(_, number int) string {
 // newSettledWorldOf makes a cluster of each size. Where each machine is goes by its cluster's number and its own in the world, which begins at 1.
 func newSettledWorldOf(tb testing.TB, sizes []int, mark string, address func(cluster, number int) string) *settledWorld {
 	tb.Helper()
-	identities, recipients := newKeys(tb)
-	w := &settledWorld{repository: gittest.New(tb), identities: identities, bundles: map[string]*talos.Bundle{}, nodes: map[string]*settledNodes{}}
-	base := newBundle(tb)
+	key := fleettest.NewKey()
+	w := &settledWorld{repository: gittest.New(tb), identities: key.Identities, bundles: map[string]*talos.Bundle{}, nodes: map[string]*settledNodes{}}
 	files, number := gittest.Files{}, 0
 	for c, machines := range sizes {
 		cluster := fmt.Sprintf("c-%d", c)
-		bundle := likeBundle(tb, base, c)
+		bundle := fleettest.Bundle()
 		w.bundles[cluster] = bundle
 		folder := "clusters/" + cluster + "/"
 		files[folder+"cluster.yaml"] = benchCluster(cluster, schema.ClusterID(bundle.ClusterID()), 3)
-		files[folder+"secrets.age"] = sealBundle(tb, recipients, bundle)
+		files[folder+"secrets.age"] = key.EncryptBundle(bundle)
 		for m := range machines {
-			role, name := "worker", fmt.Sprintf("w-%d", m)
+			name := fmt.Sprintf("w-%d", m)
 			if m < 3 {
-				role, name = "controlplane", fmt.Sprintf("cp-%d", m)
+				name = fmt.Sprintf("cp-%d", m)
 			}
 			number++
-			files[folder+"machines/"+name+".yaml"] = benchMachine(cluster, name, role, address(c, number), number)
+			files[folder+"machines/"+name+".yaml"] = benchMachine(cluster, name, address(c, number), number)
 		}
 	}
 	w.repository.Commit(files)
@@ -191,34 +161,6 @@ func newSettledWorldOf(tb testing.TB, sizes []int, mark string, address func(clu
 		w.settle(tb, fleet, cluster, mark)
 	}
 	return w
-}
-
-// likeBundle makes the secrets of another cluster. The key of Kubernetes's service accounts stays, because making one takes a second.
-func likeBundle(tb testing.TB, base *talos.Bundle, number int) *talos.Bundle {
-	tb.Helper()
-	plain, err := base.Marshal()
-	require.NoError(tb, err)
-	var b secrets.Bundle
-	require.NoError(tb, yaml.Unmarshal(plain, &b))
-	other := func(text string) string {
-		sum := sha256.Sum256(fmt.Appendf(nil, "%d %s", number, text))
-		return base64.StdEncoding.EncodeToString(sum[:])
-	}
-	b.Cluster.ID, b.Cluster.Secret, b.TrustdInfo.Token = other(b.Cluster.ID), other(b.Cluster.Secret), other(b.TrustdInfo.Token)
-	b.Secrets.SecretboxEncryptionSecret = other(b.Secrets.SecretboxEncryptionSecret)
-	now := time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
-	made := func(ca *x509.CertificateAuthority, err error) *x509.PEMEncodedCertificateAndKey {
-		require.NoError(tb, err)
-		return &x509.PEMEncodedCertificateAndKey{Crt: ca.CrtPEM, Key: ca.KeyPEM}
-	}
-	b.Certs.OS, b.Certs.Etcd = made(secrets.NewTalosCA(now)), made(secrets.NewEtcdCA(now, config.TalosVersion1_13))
-	b.Certs.K8s = made(secrets.NewKubernetesCA(now, config.TalosVersion1_13))
-	b.Certs.K8sAggregator = made(secrets.NewAggregatorCA(now, config.TalosVersion1_13))
-	plain, err = yaml.Marshal(b)
-	require.NoError(tb, err)
-	bundle, err := talos.LoadBundle(plain)
-	require.NoError(tb, err)
-	return bundle
 }
 
 // settle renders what each machine of a cluster should run and lets it say that it does.
@@ -275,11 +217,7 @@ func (w *settledWorld) newAgent(tb testing.TB, store statefile.Store, given Conf
 	given.OpenNodes = func(bundle *talos.Bundle) Nodes { return w.nodes[bundle.ClusterID()] }
 	states := statefile.InTurn(store, statefile.AtOnce)
 	given.OpenState = func(cluster string, bundle *talos.Bundle) (StateStore, error) {
-		material := bundle.SealingMaterial()
-		sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-		if err != nil {
-			return nil, err
-		}
+		sealer := fleettest.Sealer(bundle)
 		return statefile.OpenCluster(states, statefile.Options{Name: cluster, Sealer: sealer, WriterID: writer, Clock: given.Clock})
 	}
 	a.agent = New(given)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -39,13 +40,13 @@ func TestASecretThatWasRenewedInTheBundleIsUsedWithoutARestart(t *testing.T) {
 			return inner(bundle)
 		}
 	})
-	b.until("prod", applied(b.source.revisions[0].Commit))
+	b.until("prod", applied(b.source.revisions()[0].Commit))
 	mu.Lock()
 	renewed := withToken(t, opened[0], token)
 	mu.Unlock()
 	require.True(t, renewed.Same(withToken(t, renewed, token)))
-	b.write("clusters/prod/secrets.age", sealBundle(t, b.recipients, renewed))
-	b.until("prod", applied(b.source.push(b.files)))
+	b.write("clusters/prod/secrets.age", b.key.EncryptBundle(renewed))
+	b.until("prod", applied(b.source.Push(b.files)))
 	require.Eventually(t, func() bool {
 		mu.Lock()
 		defer mu.Unlock()
@@ -54,15 +55,15 @@ func TestASecretThatWasRenewedInTheBundleIsUsedWithoutARestart(t *testing.T) {
 }
 
 func TestAPatchThatCouldNotBeOpenedIsReadOnceTheIdentityIsThere(t *testing.T) {
-	right, recipients := newKeys(t)
-	wrong, _ := newKeys(t)
-	bundle := newBundle(t)
+	key := fleettest.NewKey()
+	right, recipients, wrong := key.Identities, key.Recipients, fleettest.NewKey().Identities
+	bundle := fleettest.Bundle()
 	patch, err := sealed.Seal(recipients, []byte("machine: {sysctls: {net.core.somaxconn: \"4096\"}}\n"))
 	require.NoError(t, err)
 	files := fstest.MapFS{"patch.age": {Data: patch}}
 	write := func(name, text string) { files[name] = &fstest.MapFile{Data: []byte(text)} }
 	write("cluster.yaml", benchCluster("prod", schema.ClusterID(bundle.ClusterID()), 1))
-	write("cp-1.yaml", benchMachine("prod", "cp-1", "controlplane", "10.0.0.1", 1)+"  patches: [{file: patch.age}]\n")
+	write("cp-1.yaml", benchMachine("prod", "cp-1", "10.0.0.1", 1)+"  patches: [{file: patch.age}]\n")
 	fleet, problems := schema.Load(files, []string{"."})
 	require.Empty(t, problems)
 	desired := forecast.ClusterOf(fleet, "prod", "c1")

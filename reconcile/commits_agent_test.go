@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
@@ -61,9 +62,7 @@ func (b *signedBench) start() {
 // known makes the state of a cluster whose past is settled, so that operations are looked at.
 func (b *signedBench) known(name string, bundle *talos.Bundle) {
 	b.t.Helper()
-	material := bundle.SealingMaterial()
-	sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-	require.NoError(b.t, err)
+	sealer := fleettest.Sealer(bundle)
 	handle, err := statefile.OpenCluster(b.store, statefile.Options{Name: name, Sealer: sealer, WriterID: "before"})
 	require.NoError(b.t, err)
 	require.NoError(b.t, handle.Create(context.Background(), &statefile.State{SchemaVersion: statefile.SchemaVersion, Origin: statefile.OriginNew,
@@ -73,7 +72,7 @@ func (b *signedBench) known(name string, bundle *talos.Bundle) {
 func (b *signedBench) bundle(name string) *talos.Bundle {
 	b.t.Helper()
 	fleet, _ := schema.Load(b.files, []string{"."})
-	bundle, err := OpenBundle(fleet, fleet.Cluster(name), b.identities)
+	bundle, err := OpenBundle(fleet, fleet.Cluster(name), b.key.Identities)
 	require.NoError(b.t, err)
 	return bundle
 }
@@ -94,7 +93,7 @@ func TestAnAgentActsUponSignedCommitsAlone(t *testing.T) {
 	wholesome := string(b.files["clusters/prod/secrets.age"].Data)
 	b.write("operations/20261129-backup.yaml", text)
 	b.write("operations/20261129-backup.yaml.sig", string(b.branch.alice.sign(text, operation.Namespace("prod"))))
-	b.write("clusters/prod/secrets.age", sealBundle(t, b.recipients, newBundle(t)))
+	b.write("clusters/prod/secrets.age", b.key.EncryptBundle(fleettest.Bundle()))
 	b.machine("prod", 0, "prod-w1", "worker", true)
 	b.addCluster("evil", 7)
 	second := b.branch.push(b.commit())

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -13,9 +14,9 @@ import (
 // TestAnInstalledTalosWithDataGetsNoFirstConfig: it doesn't install itself again, and its etcd would start with what EPHEMERAL held: in a new cluster
 // that of another one was adopted.
 func TestAnInstalledTalosWithDataGetsNoFirstConfig(t *testing.T) {
-	bundle := newBundle(t)
+	bundle := fleettest.Bundle()
 	tree := fstest.MapFS{"prod/secrets.age": {}, "prod/cluster.yaml": {Data: []byte(benchCluster("prod", schema.ClusterID(bundle.ClusterID()), 1))},
-		"prod/cp-1.yaml": {Data: []byte(benchMachine("prod", "cp-1", "controlplane", "10.0.0.1", 1))}}
+		"prod/cp-1.yaml": {Data: []byte(benchMachine("prod", "cp-1", "10.0.0.1", 1))}}
 	fleet, problems := schema.Load(tree, []string{"."})
 	require.Empty(t, problems)
 	m := *fleet.MachinesOf("prod")[0]

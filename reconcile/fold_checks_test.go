@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -24,7 +25,7 @@ func (b *bench) read(name string) string { return string(b.files[name].Data) }
 // verdictOn pushes the files and returns the findings that refuse the commit for prod.
 func (b *bench) verdictOn() string {
 	b.t.Helper()
-	commit := b.source.push(b.files)
+	commit := b.source.Push(b.files)
 	revision := b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Observed == commit }).State.Revision
 	require.Equal(b.t, revision.Refused == nil, revision.Applied == commit)
 	if revision.Refused == nil {
@@ -57,8 +58,8 @@ func TestAgent_RestartsWhileBundleIsRefused(t *testing.T) {
 	b := newBench(t, "prod")
 	_, err := New(b.config()).Once(t.Context())
 	require.NoError(t, err)
-	b.write("clusters/prod/secrets.age", sealBundle(t, b.recipients, newBundle(t)))
-	b.source.push(b.files)
+	b.write("clusters/prod/secrets.age", b.key.EncryptBundle(fleettest.Bundle()))
+	b.source.Push(b.files)
 	report, err := New(b.config()).Once(t.Context())
 	require.NoError(t, err)
 	require.False(t, report.Clusters[0].Blocked, report.Clusters[0].Ready.Message)
@@ -69,7 +70,7 @@ func TestAgent_RefusesInvalidFirstRevision(t *testing.T) {
 	b := newBench(t, "prod")
 	valid := b.read(prodFile)
 	b.write(prodFile, valid+typoPatch)
-	b.source.push(b.files)
+	b.source.Push(b.files)
 	b.run(nil)
 	require.Contains(t, b.verdictOn(), "error: config: ")
 	b.write(prodFile, valid)
@@ -79,7 +80,7 @@ func TestAgent_RefusesInvalidFirstRevision(t *testing.T) {
 func TestAgent_ToleratesExistingConfigFindings(t *testing.T) {
 	b := newBench(t, "prod")
 	b.write(prodFile, b.read(prodFile)+badFilePatch)
-	b.source.push(b.files)
+	b.source.Push(b.files)
 	b.run(nil)
 	require.Empty(t, b.verdictOn(), "without a state")
 	b.machine("prod", 0, "replacement", "controlplane", true)
@@ -128,9 +129,7 @@ func TestAgent_ReportsForcePush(t *testing.T) {
 	b.run(nil)
 	require.Empty(t, b.verdictOn())
 	poll := func(err error) {
-		b.source.mu.Lock()
-		defer b.source.mu.Unlock()
-		b.source.problem = err
+		b.source.fail(err)
 	}
 	poll(&gitsource.RewoundError{Branch: "main", Seen: "0ld", Tip: "f0rced"})
 	state := b.until("prod", func(c ClusterReport) bool { return c.State.Revision.Problem != "" }).State

@@ -48,14 +48,14 @@ spec:
 			files["operations/cancel.yaml"] = &fstest.MapFile{Data: fmt.Appendf(nil, header+"  kind: cancel\n  cancel:\n    operation: remove\n    digest: %s\n", "cancel", test.cancels)}
 		}
 		source := &memorySource{}
-		on := place{applied: source.push(files)}
+		on := place{applied: source.Push(files)}
 		if op := test.stored; op.Phase != "" {
 			op.Kind, op.Action, op.Digest = "node", "remove", digest
 			on.evidence = evidenceOf(&statefile.State{Operations: []*statefile.OperationState{&op}})
 		}
 		delete(files, "clusters/prod/cp-4.yaml")
-		source.push(files)
-		got, err := newHistory(source, engine, nil, false, false).fold(t.Context(), "prod", on, source.revisions[1], folded{})
+		source.Push(files)
+		got, err := newHistory(source, engine, nil, false, false).fold(t.Context(), "prod", on, source.revisions()[1], folded{})
 		require.NoError(t, err)
 		require.Empty(t, got.good.problems)
 		require.Equal(t, test.refused, len(got.refused) > 0, "%s: %v", name, got.refused)

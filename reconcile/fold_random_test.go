@@ -114,19 +114,19 @@ func TestALateAgentFoldsARandomHistoryStepByStep(t *testing.T) {
 		history := []approvals{{count: map[string]int{"prod": 3, "test": 1}, machines: map[string]map[string]bool{
 			"prod": {"cp-1": true, "cp-2": true, "cp-3": true}, "test": {"cp-1": true}}}}
 		source := &memorySource{}
-		source.push(history[0].files())
+		source.Push(history[0].files())
 		for range 12 {
 			history = append(history, history[len(history)-1].edited(random))
-			source.push(history[len(history)-1].files())
+			source.Push(history[len(history)-1].files())
 		}
 		h := newHistory(source, engine, nil, false, false)
-		head := source.revisions[len(source.revisions)-1]
+		head := source.revisions()[len(source.revisions())-1]
 		for _, cluster := range []string{"prod", "test"} {
 			good, refusedAtHead := 0, false
 			for n := 1; n < len(history); n++ {
 				refused, over := history[good].step(cluster, history[n])
 				var named []string
-				for _, f := range h.judge(source.revisions[good], source.revisions[n]).Held {
+				for _, f := range h.judge(source.revisions()[good], source.revisions()[n]).Held {
 					if f.Cluster == cluster {
 						named = append(named, f.Name)
 					}
@@ -137,11 +137,11 @@ func TestALateAgentFoldsARandomHistoryStepByStep(t *testing.T) {
 					good = n
 				}
 			}
-			got, err := h.fold(context.Background(), cluster, place{applied: source.revisions[0].Commit}, head, folded{})
+			got, err := h.fold(context.Background(), cluster, place{applied: source.revisions()[0].Commit}, head, folded{})
 			require.NoError(t, err)
-			require.Equal(t, source.revisions[good].Commit, got.good.revision.Commit, "seed %d, %s", seed, cluster)
+			require.Equal(t, source.revisions()[good].Commit, got.good.revision.Commit, "seed %d, %s", seed, cluster)
 			require.Equal(t, refusedAtHead, len(got.refused) > 0, "seed %d, %s: %v", seed, cluster, got.refused)
-			requireTheSameInParts(t, h, cluster, source.revisions, got, random)
+			requireTheSameInParts(t, h, cluster, source.revisions(), got, random)
 			if refusedAtHead {
 				stayed++
 			}
@@ -190,23 +190,23 @@ func TestACommitThatIsRefusedIsJudgedOnce(t *testing.T) {
 	source := &memorySource{}
 	legal := approvals{count: map[string]int{"prod": 3, "test": 1}, machines: map[string]map[string]bool{
 		"prod": {"cp-1": true, "cp-2": true, "cp-3": true}, "test": {"cp-1": true}}}
-	source.push(legal.files())
+	source.Push(legal.files())
 	broken := legal.files()
 	broken["broken.yaml"] = &fstest.MapFile{Data: []byte("apiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosMashine\n")}
 	h := newHistory(source, validator, nil, false, false)
-	base := source.revisions[0].Commit
+	base := source.revisions()[0].Commit
 	const pushed = 3 * 64 // more than fleets are remembered
 	var last folded
 	for n := range pushed {
-		source.push(broken)
-		last, err = h.fold(context.Background(), "prod", place{applied: base}, source.revisions[n+1], last)
+		source.Push(broken)
+		last, err = h.fold(context.Background(), "prod", place{applied: base}, source.revisions()[n+1], last)
 		require.NoError(t, err)
 		require.NotEmpty(t, last.refused)
 	}
 	require.Equal(t, pushed, validator.steps, "for a cluster that was there all the time")
 
 	for _, cluster := range []string{"prod", "test"} {
-		got, err := h.fold(context.Background(), cluster, place{applied: base}, source.revisions[pushed], folded{})
+		got, err := h.fold(context.Background(), cluster, place{applied: base}, source.revisions()[pushed], folded{})
 		require.NoError(t, err)
 		require.Equal(t, base, got.good.revision.Commit)
 		require.Equal(t, last.refused, got.refused)

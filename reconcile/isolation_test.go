@@ -12,20 +12,20 @@ import (
 	"testing/fstest"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/validate"
 )
 
 // silentNodes don't answer; those of a cluster may take their time about it.
@@ -60,18 +60,17 @@ func (n silentNodes) Close() error { return nil }
 
 // bench is an agent over a repository in memory and machines that don't answer.
 type bench struct {
-	t          *testing.T
-	files      fstest.MapFS
-	source     *memorySource
-	store      *countedStore
-	identities *sealed.Identities
-	wrong      bool
-	recipients []sealed.Recipient
-	log        *syncBuffer
-	agent      *Agent
-	looks      sync.Map
-	delay      map[string]time.Duration
-	mu         sync.Mutex
+	t      *testing.T
+	files  fstest.MapFS
+	source *memorySource
+	store  *countedStore
+	key    fleettest.Key
+	wrong  bool
+	log    *syncBuffer
+	agent  *Agent
+	looks  sync.Map
+	delay  map[string]time.Duration
+	mu     sync.Mutex
 }
 
 // countedStore counts writes, and fails while told to.
@@ -117,15 +116,11 @@ func (s *countedStore) writes() int {
 
 func newBench(t *testing.T, clusters ...string) *bench {
 	b := &bench{t: t, files: fstest.MapFS{}, source: &memorySource{}, log: &syncBuffer{}, delay: map[string]time.Duration{}}
-	b.identities, b.recipients = newKeys(t)
-	store, err := statefile.OpenFolder(t.TempDir(), statefile.FolderOptions{})
-	require.NoError(t, err)
-	t.Cleanup(func() { store.Close() })
-	b.store = &countedStore{Store: store}
+	b.key, b.store = fleettest.NewKey(), &countedStore{Store: storetest.NewMemory()}
 	for n, name := range clusters {
 		b.addCluster(name, n)
 	}
-	b.source.push(b.files)
+	b.source.Push(b.files)
 	return b
 }
 
@@ -134,21 +129,9 @@ func (b *bench) write(name, text string) {
 }
 
 func (b *bench) addCluster(name string, n int) {
-	bundle := newBundle(b.t)
-	b.write("clusters/"+name+"/secrets.age", sealBundle(b.t, b.recipients, bundle))
-	b.write("clusters/"+name+"/cluster.yaml", fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosCluster
-metadata: {name: %s}
-spec:
-  id: "%s"
-  endpoint: https://10.%d.0.10:6443
-  talosVersion: v1.13.6
-  kubernetesVersion: v1.36.2
-  contract: v1.13
-  controlPlane: {count: 1}
-  secrets: {file: secrets.age}
-  install: {disk: /dev/sda}
-`, name, schema.ClusterID(bundle.ClusterID()), n))
+	bundle := fleettest.Bundle()
+	b.write("clusters/"+name+"/secrets.age", b.key.EncryptBundle(bundle))
+	b.write("clusters/"+name+"/cluster.yaml", fleettest.Cluster(name, fleettest.ID(bundle), fmt.Sprintf("10.%d.0.10", n), 1))
 	b.machine(name, n, name+"-cp", "controlplane", true)
 }
 
@@ -166,7 +149,7 @@ spec:
 }
 
 func (b *bench) config() Config {
-	engine, err := validate.New()
+	engine, err := validator()
 	require.NoError(b.t, err)
 	scrubber := scrub.New()
 	timing := core.DefaultTiming()
@@ -178,18 +161,12 @@ func (b *bench) config() Config {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			if b.wrong {
-				other, err := age.GenerateX25519Identity()
-				require.NoError(b.t, err)
-				return sealed.ParseIdentities("other", []byte(other.String()))
+				return fleettest.NewKey().Identities, nil
 			}
-			return b.identities, nil
+			return b.key.Identities, nil
 		},
 		OpenState: func(cluster string, bundle *talos.Bundle) (StateStore, error) {
-			material := bundle.SealingMaterial()
-			sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-			if err != nil {
-				return nil, err
-			}
+			sealer := fleettest.Sealer(bundle)
 			return statefile.OpenCluster(b.store, statefile.Options{Name: cluster, Sealer: sealer, WriterID: "agent"})
 		},
 		OpenNodes: func(bundle *talos.Bundle) Nodes { return silentNodes{looks: &b.looks} },
@@ -233,16 +210,16 @@ func reason(reason string) func(ClusterReport) bool {
 
 func TestAFindingStopsOnlyItsOwnCluster(t *testing.T) {
 	b := newBench(t, "prod", "staging")
-	first := b.source.revisions[0].Commit
+	first := b.source.revisions()[0].Commit
 	b.run(nil)
 	b.until("prod", applied(first))
 	b.until("staging", applied(first))
-	require.Eventually(t, func() bool { return b.source.marked() == first }, ample, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return b.source.Good() == first }, ample, 5*time.Millisecond)
 
 	// staging changes its count to 4, which is none of 1, 3, 5; prod gets a worker in the same commit.
 	b.write("clusters/staging/cluster.yaml", strings.Replace(string(b.files["clusters/staging/cluster.yaml"].Data), "count: 1", "count: 4", 1))
 	b.machine("prod", 0, "prod-w1", "worker", true)
-	second := b.source.push(b.files)
+	second := b.source.Push(b.files)
 	prod := b.until("prod", applied(second))
 	require.Nil(t, prod.State.Revision.Refused)
 	require.Contains(t, prod.State.Machines, "prod-w1")
@@ -251,14 +228,14 @@ func TestAFindingStopsOnlyItsOwnCluster(t *testing.T) {
 	require.Equal(t, second, staging.State.Revision.Refused.Commit)
 	require.Contains(t, strings.Join(staging.State.Revision.Refused.Findings, "\n"), "clusters/staging/cluster.yaml")
 	require.Contains(t, b.log.String(), "the newest revision is refused for this cluster")
-	require.Equal(t, first, b.source.marked(), "a revision is good once every cluster is on it")
+	require.Equal(t, first, b.source.Good(), "a revision is good once every cluster is on it")
 
 	// It is put right: staging goes on.
 	b.write("clusters/staging/cluster.yaml", strings.Replace(string(b.files["clusters/staging/cluster.yaml"].Data), "count: 4", "count: 3", 1))
-	third := b.source.push(b.files)
+	third := b.source.Push(b.files)
 	staging = b.until("staging", applied(third))
 	require.Nil(t, staging.State.Revision.Refused)
-	require.Eventually(t, func() bool { return b.source.marked() == third }, ample, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return b.source.Good() == third }, ample, 5*time.Millisecond)
 }
 
 func TestAClusterTakenOutOfGitIsLeftAloneAndSaysSo(t *testing.T) {
@@ -266,20 +243,20 @@ func TestAClusterTakenOutOfGitIsLeftAloneAndSaysSo(t *testing.T) {
 	name := "clusters/staging/cluster.yaml"
 	b.write(name, strings.Replace(string(b.files[name].Data), "metadata: {name: staging}",
 		"metadata: {name: staging, annotations: {ichor.maesh.dev/allow-delete: staging}}", 1))
-	b.source.push(b.files)
+	b.source.Push(b.files)
 	b.run(nil)
-	b.until("staging", applied(b.source.revisions[1].Commit))
+	b.until("staging", applied(b.source.revisions()[1].Commit))
 	for file := range b.files {
 		if strings.HasPrefix(file, "clusters/staging/") {
 			delete(b.files, file)
 		}
 	}
-	third := b.source.push(b.files)
+	third := b.source.Push(b.files)
 	gone := b.until("staging", func(c ClusterReport) bool { return c.State != nil && c.State.Ready.Reason == "NoCluster" })
 	require.Equal(t, third, gone.State.Revision.Applied)
 	require.Contains(t, gone.State.Machines, "staging-cp", "what is known of its machines stays")
 	require.NotContains(t, strings.Join(b.agent.Report().Problems(), "\n"), "staging")
-	require.Eventually(t, func() bool { return b.source.marked() == third }, ample, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return b.source.Good() == third }, ample, 5*time.Millisecond)
 }
 
 func TestTextsThatDifferEachTimeAreMadeStable(t *testing.T) {
@@ -289,11 +266,11 @@ func TestTextsThatDifferEachTimeAreMadeStable(t *testing.T) {
 
 func TestAFileThatBelongsToNoClusterStopsAll(t *testing.T) {
 	b := newBench(t, "prod")
-	first := b.source.revisions[0].Commit
+	first := b.source.revisions()[0].Commit
 	b.run(nil)
 	b.until("prod", applied(first))
 	b.write("stray.yaml", "apiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosMachin\nmetadata: {name: x}\n")
-	second := b.source.push(b.files)
+	second := b.source.Push(b.files)
 	prod := b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Refused != nil })
 	require.Equal(t, first, prod.State.Revision.Applied)
 	require.Equal(t, second, prod.State.Revision.Refused.Commit)
@@ -304,25 +281,21 @@ func TestTwoLegalStepsAreNotOneIllegalOne(t *testing.T) {
 	b.write("clusters/prod/cluster.yaml", strings.NewReplacer("talosVersion: v1.13.6", "talosVersion: v1.11.5",
 		"kubernetesVersion: v1.36.2", "kubernetesVersion: v1.34.3", "contract: v1.13", "contract: v1.11").
 		Replace(string(b.files["clusters/prod/cluster.yaml"].Data)))
-	b.source.revisions = nil
-	first := b.source.push(b.files)
+	b.source.Reset("")
+	first := b.source.Push(b.files)
 	b.run(nil)
 	b.until("prod", applied(first))
 	// One minor at a time: v1.11 to v1.13 in one commit is refused, over v1.12 it isn't, and the agent sees both commits at once.
-	b.source.mu.Lock()
-	b.source.problem = errors.New("unreachable")
-	b.source.mu.Unlock()
+	b.source.fail(errors.New("unreachable"))
 	for _, version := range []string{"v1.12.4", "v1.13.6"} {
 		text := string(b.files["clusters/prod/cluster.yaml"].Data)
 		at := strings.Index(text, "talosVersion: ")
 		end := at + strings.Index(text[at:], "\n")
 		b.write("clusters/prod/cluster.yaml", text[:at]+"talosVersion: "+version+text[end:])
-		b.source.push(b.files)
+		b.source.Push(b.files)
 	}
-	last := b.source.revisions[2].Commit
-	b.source.mu.Lock()
-	b.source.problem = nil
-	b.source.mu.Unlock()
+	last := b.source.revisions()[2].Commit
+	b.source.fail(nil)
 	prod := b.until("prod", func(c ClusterReport) bool {
 		return c.State != nil && (c.State.Revision.Applied == last || c.State.Revision.Refused != nil)
 	})
@@ -338,7 +311,7 @@ spec:
   clusterRef: {name: prod}
   destination: {s3: {endpoint: https://s3.example.com, region: eu-1, bucket: backups, prefix: prod}}
 `)
-	second := b.source.push(b.files)
+	second := b.source.Push(b.files)
 	b.run(nil)
 	prod := b.until("prod", applied(second))
 	require.Contains(t, strings.Join(prod.State.Revision.NotYet, "\n"), "hourly", "%+v", prod.State.Revision)
@@ -349,7 +322,7 @@ func TestEachTroubleIsOneSentenceAndPassesWithItsCause(t *testing.T) {
 	b := newBench(t, "prod")
 	b.wrong = true
 	b.run(nil)
-	first := b.source.revisions[0].Commit
+	first := b.source.revisions()[0].Commit
 
 	c := b.until("prod", func(c ClusterReport) bool {
 		return c.Ready.Reason == "WrongIdentity"
@@ -367,16 +340,12 @@ func TestEachTroubleIsOneSentenceAndPassesWithItsCause(t *testing.T) {
 	b.store.fail(nil)
 	b.until("prod", reason("OriginUnknown"))
 
-	b.source.mu.Lock()
-	b.source.problem = errors.New("the Git server at git.example.com doesn't answer; check the network")
-	b.source.mu.Unlock()
+	b.source.fail(errors.New("the Git server at git.example.com doesn't answer; check the network"))
 	b.until("prod", func(c ClusterReport) bool {
 		return c.State != nil && strings.Contains(c.State.Revision.Problem, "git.example.com doesn't answer")
 	})
 	require.Contains(t, strings.Join(b.agent.Report().Problems(), "\n"), "git.example.com doesn't answer")
-	b.source.mu.Lock()
-	b.source.problem = nil
-	b.source.mu.Unlock()
+	b.source.fail(nil)
 	b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Problem == "" })
 
 	machine := b.cluster("prod").State.Machines["prod-cp"]
@@ -396,9 +365,9 @@ func TestOneClustersTroubleDelaysNoOther(t *testing.T) {
 			return silentNodes{delay: delay, looks: &b.looks}
 		}
 	})
-	b.until("prod", applied(b.source.revisions[0].Commit))
+	b.until("prod", applied(b.source.revisions()[0].Commit))
 	b.machine("prod", 0, "prod-w1", "worker", true)
-	second := b.source.push(b.files)
+	second := b.source.Push(b.files)
 	b.until("prod", applied(second))
 	require.Equal(t, "Starting", b.cluster("staging").Ready.Reason, "staging's machines have not answered yet")
 }
@@ -427,16 +396,16 @@ func TestAPassThatFindsNothingNewWritesNothing(t *testing.T) {
 func TestTheTimeOfAnApprovalWithoutOneIsTheCommits(t *testing.T) {
 	b := newBench(t, "prod")
 	b.machine("prod", 0, "prod-w1", "worker", false)
-	b.source.push(b.files)
+	b.source.Push(b.files)
 	b.write("clusters/prod/machines/prod-w1.yaml", strings.Replace(string(b.files["clusters/prod/machines/prod-w1.yaml"].Data), "approved: false", "approved: true", 1))
-	third := b.source.push(b.files)
-	b.source.push(b.files)
+	third := b.source.Push(b.files)
+	b.source.Push(b.files)
 	b.run(nil)
-	c := b.until("prod", applied(b.source.revisions[3].Commit))
+	c := b.until("prod", applied(b.source.revisions()[3].Commit))
 	approvedIn, err := b.source.At(third)
 	require.NoError(t, err)
 	require.True(t, c.State.Machines["prod-w1"].FirstApproved.Equal(approvedIn.Committed))
-	require.True(t, c.State.Machines["prod-cp"].FirstApproved.Equal(b.source.revisions[0].Committed))
+	require.True(t, c.State.Machines["prod-cp"].FirstApproved.Equal(b.source.revisions()[0].Committed))
 }
 
 func TestAPanicInOnePassIsAFailedPassOfThatClusterAlone(t *testing.T) {
@@ -450,7 +419,7 @@ func TestAPanicInOnePassIsAFailedPassOfThatClusterAlone(t *testing.T) {
 			return inner(cluster, bundle)
 		}
 	})
-	b.until("prod", applied(b.source.revisions[0].Commit))
+	b.until("prod", applied(b.source.revisions()[0].Commit))
 	c := b.until("staging", reason("InternalError"))
 	require.Contains(t, c.Ready.Message, "a fault of this program")
 }
@@ -460,7 +429,7 @@ func TestAStateInsideOfAManagedClusterIsWarnedAboutOnce(t *testing.T) {
 	b.run(func(c *Config) { c.StateEndpoint = "10.0.0.10" })
 	b.until("prod", func(c ClusterReport) bool { return c.State != nil })
 	b.machine("prod", 0, "another", "worker", false)
-	b.until("prod", applied(b.source.push(b.files)))
+	b.until("prod", applied(b.source.Push(b.files)))
 	require.Equal(t, 1, strings.Count(b.log.String(), "the state is kept inside of a cluster that this agent manages"), "%s", b.log)
 	require.Contains(t, b.log.String(), "the endpoint of cluster prod")
 }

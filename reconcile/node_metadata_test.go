@@ -12,14 +12,14 @@ import (
 
 func TestWorkerLabelsAndTaints_ReachNode(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, "127.0.90.21", 1, 1, 50)
+	l := newSimulatedLab(t, 1, 1)
 	const file = "clusters/prod/machines/w-1.yaml"
 	original := string(l.fleet.files[file].Data)
-	api, err := OpenKubernetes(time.Now)(l.fleet.bundle, []string{l.farm.Nodes()[0].Address()})
+	api, err := OpenKubernetes(time.Now)(l.fleet.bundle, []string{l.farm[0].Address()})
 	require.NoError(t, err)
 	apply := func(agent, spec string) kube.Node {
 		l.fleet.write(file, original+spec)
-		commit := l.source.push(l.fleet.files)
+		commit := l.source.Push(l.fleet.files)
 		report := l.run(l.config(agent), func(r Report) bool { return allReady(r) && r.Clusters[0].State.Revision.Applied == commit })
 		require.True(t, allReady(report), "%+v", report.Problems())
 		nodes, err := api.Nodes(t.Context())

@@ -1,11 +1,7 @@
 package reconcile
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,44 +18,45 @@ import (
 // ordinary run there are few, whose agents die at one point in three.
 func TestAnAgentKilledAtEveryPointOfAnOperation(t *testing.T) {
 	t.Parallel()
-	l := newSignedLab(newLab(t, "127.0.78.11", 1, 1, 50))
-	require.True(t, allReady(l.run(l.config("bring-up"), allReady)))
-	met := map[string]bool{}
-	rounds, reboots := 0, 0
-	dies := crashmatrix.Of(t, "reboot, and the cancelling of one", crashmatrix.Simulated).Once(met, 3, 1, "after state Intent reboot w-1", "after Reboot w-1")
-	// An ordinary run has one that nobody can know the fate of, one that dies after its call, and one that meets what comes then.
-	more := func(before int) bool {
-		if crashmatrix.Full() {
-			return len(met) > before
+	onModel(t, 1, 1, func(t *testing.T, l *lab) {
+		l.run(l.config("bring-up"), allReady)
+		met := map[string]bool{}
+		rounds, reboots := 0, 0
+		dies := crashmatrix.Of(t, "reboot, and the cancelling of one", labWorld()).Once(met, 3, 1, "after state Intent reboot w-1", "after Reboot w-1")
+		// An ordinary run has one that nobody can know the fate of, one that dies after its call, and one that meets what comes then.
+		more := func(before int) bool {
+			if crashmatrix.Full() {
+				return len(met) > before
+			}
+			return reboots < 2
 		}
-		return reboots < 2
-	}
-	for before := -1; more(before); rounds++ {
-		require.Less(t, rounds, 12, "it never ends: %v", met)
-		before = len(met)
-		name := fmt.Sprintf("reboot-%d", rounds)
-		l.push(name, "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
-		if l.crashAtNewPoints(name, dies) {
-			reboots++
+		for before := -1; more(before); rounds++ {
+			require.Less(t, rounds, 12, "it never ends: %v", met)
+			before = len(met)
+			name := fmt.Sprintf("reboot-%d", rounds)
+			l.push(name, "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+			if l.crashAtNewPoints(name, dies) {
+				reboots++
+			}
+			require.Equal(t, reboots, l.accepted("Reboot")["w-1"], "after %s", name)
 		}
-		require.Equal(t, reboots, l.accepted("Reboot")["w-1"], "after %s", name)
-	}
-	require.Greater(t, reboots, 0)
-	for _, point := range []string{"before state OperationAccepted", "after state OperationAccepted", "before begin reboot-", "after begin reboot-",
-		"after state Intent reboot w-1", "before Reboot w-1", "after Reboot w-1", "before state Outcome reboot w-1", "after state OperationStep",
-		"before state OperationCompleted", "after state OperationCompleted"} {
-		found := false
-		for at := range met {
-			found = found || strings.Contains(at, strings.TrimPrefix(strings.TrimPrefix(point, "before "), "after ")) && strings.HasPrefix(at, strings.Fields(point)[0])
+		require.Greater(t, reboots, 0)
+		for _, point := range []string{"before state OperationAccepted", "after state OperationAccepted", "before begin reboot-", "after begin reboot-",
+			"after state Intent reboot w-1", "before Reboot w-1", "after Reboot w-1", "before state Outcome reboot w-1", "after state OperationStep",
+			"before state OperationCompleted", "after state OperationCompleted"} {
+			found := false
+			for at := range met {
+				found = found || strings.Contains(at, strings.TrimPrefix(strings.TrimPrefix(point, "before "), "after ")) && strings.HasPrefix(at, strings.Fields(point)[0])
+			}
+			require.True(t, found, "%s was not met, but %v", point, met)
 		}
-		require.True(t, found, "%s was not met, but %v", point, met)
-	}
-	l.acceptedOnce()
+		l.acceptedOnce()
+	})
 }
 
 // crashAtNewPoints runs agents, each of which dies at the first point that isn't in met yet, until the operation is over; true where it
 // rebooted its machine. Where the agent died with the intent written and nothing sent, nobody can know that, and it pauses.
-func (l *signedLab) crashAtNewPoints(name string, dies func(string) bool) bool {
+func (l *lab) crashAtNewPoints(name string, dies func(string) bool) bool {
 	l.t.Helper()
 	sent := true
 	for n := 1; ; n++ {
@@ -76,7 +73,7 @@ func (l *signedLab) crashAtNewPoints(name string, dies func(string) bool) bool {
 			}
 			if state := r.Clusters[0].State; state != nil && state.Intent == nil && !turned { // it counts as sent, and is waited for
 				turned = true
-				l.clock.ahead.Add(int64(config.Timing.Return + time.Minute))
+				l.turn(config.Timing.Return + time.Minute)
 			}
 			return inPhase(name, statefile.OperationPaused)(r)
 		}
@@ -86,7 +83,7 @@ func (l *signedLab) crashAtNewPoints(name string, dies func(string) bool) bool {
 			l.t.Logf("agent %d of %s was killed %s", n, name, at)
 			if at == "after state Intent reboot w-1" || at == "before Reboot w-1" {
 				sent = false
-				l.clock.ahead.Add(int64(config.Timing.Return + time.Minute))
+				l.turn(config.Timing.Return + time.Minute)
 			}
 		case sent:
 			return true
@@ -103,7 +100,7 @@ func anyName(dies func(string) bool, name string) func(string) bool {
 }
 
 // cancel ends a paused operation, by agents that die as well.
-func (l *signedLab) cancel(name string, dies func(string) bool) {
+func (l *lab) cancel(name string, dies func(string) bool) {
 	l.t.Helper()
 	report := l.run(l.config("cancels-"+name), inPhase(name, statefile.OperationPaused))
 	op := operationNamed(report.Clusters[0].State, name)
@@ -131,47 +128,8 @@ func over(r Report, name string) bool {
 	return false
 }
 
-// events are those of the audit, in their order.
-func (l *lab) events() []statefile.Event {
-	l.t.Helper()
-	material := l.fleet.bundle.SealingMaterial()
-	sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-	require.NoError(l.t, err)
-	bySequence := map[uint64]statefile.Event{}
-	take := func(content []byte) {
-		var e statefile.Event
-		require.NoError(l.t, json.Unmarshal(content, &e))
-		bySequence[e.Sequence] = e
-	}
-	var keys []string
-	require.NoError(l.t, l.store.List(context.Background(), "prod/audit/0", "", func(info statefile.ObjectInfo) error {
-		keys = append(keys, info.Key)
-		return nil
-	}))
-	for _, key := range append(keys, "prod/state.json") {
-		object, err := l.store.Get(context.Background(), key, "")
-		require.NoError(l.t, err)
-		record, err := statefile.DecodeRecord(sealer, key, object.Data)
-		require.NoError(l.t, err)
-		if key != "prod/state.json" {
-			take(record.Content)
-			continue
-		}
-		var state statefile.State
-		require.NoError(l.t, json.Unmarshal(record.Content, &state))
-		for _, waiting := range state.Audit.Pending {
-			take(waiting.Content)
-		}
-	}
-	var events []statefile.Event
-	for _, sequence := range slices.Sorted(maps.Keys(bySequence)) {
-		events = append(events, bySequence[sequence])
-	}
-	return events
-}
-
 // acceptedOnce is what every operation must end with: it was accepted, begun and ended once.
-func (l *signedLab) acceptedOnce() {
+func (l *lab) acceptedOnce() {
 	l.t.Helper()
 	counts := map[string]map[string]int{}
 	for _, e := range l.events() {

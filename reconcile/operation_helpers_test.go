@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 )
@@ -49,32 +50,11 @@ func signersOf(t testing.TB, lines ...string) *operation.AllowedSigners {
 	return signers
 }
 
-// operationText is the file of an operation on the cluster prod; body is its kind with what belongs to it.
 func operationText(name, id string, created time.Time, life time.Duration, body string) string {
-	return fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosOperation
-metadata:
-  name: %s
-spec:
-  clusterRef:
-    name: prod
-    id: %s
-  createdAt: %s
-  expiresAt: %s
-%s`, name, idText(id), created.UTC().Format(time.RFC3339), created.Add(life).UTC().Format(time.RFC3339), body)
+	return fleettest.Operation(name, "prod", id, created, created.Add(life), body)
 }
 
-// idText is a cluster's ID as it stands in YAML: one that may be read as a number stands in quotes.
-func idText(id string) string {
-	if strings.Trim(id, "0123456789e") == "" {
-		return `"` + id + `"`
-	}
-	return id
-}
-
-func nodeBody(machine, uuid, action string) string {
-	return fmt.Sprintf("  kind: node\n  node:\n    machineRef:\n      name: %s\n      uuid: %s\n    action: %s\n", machine, uuid, action)
-}
+var nodeBody = fleettest.NodeAction
 
 func operationNamed(s *statefile.State, name string) *statefile.OperationState {
 	if s == nil {

@@ -266,7 +266,7 @@ func (k killed) completed(t *testing.T, w *world) {
 	keys := 0
 	require.NoError(t, w.store.List(t.Context(), "prod/audit/once/", "", func(statefile.ObjectInfo) error { keys++; return nil }))
 	require.Equal(t, len(w.files), keys, "one object for each operation that was begun")
-	(&signedLab{lab: &lab{t: t, store: w.store, fleet: &fleetOnFarm{bundle: w.bundle}}}).acceptedOnce()
+	(&lab{t: t, store: w.store, fleet: &labFleet{bundle: w.bundle}}).acceptedOnce()
 }
 
 // rolledReboot is a worker on which a stored change waits for a boot.

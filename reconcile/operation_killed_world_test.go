@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -33,11 +34,8 @@ type mortals struct {
 
 func newMortals(t *testing.T) *mortals {
 	t.Helper()
-	m := &mortals{bundle: newBundle(t), alice: newSigner(t)}
-	material := m.bundle.SealingMaterial()
-	var err error
-	m.sealer, err = statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-	require.NoError(t, err)
+	m := &mortals{bundle: fleettest.Bundle(), alice: newSigner(t)}
+	m.sealer = fleettest.Sealer(m.bundle)
 	m.signers = signersOf(t, m.alice.line("alice", `namespaces="ichor-operation@prod,ichor-override@prod"`))
 	return m
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -69,9 +70,7 @@ func TestWhatIsToBeDoneRestsOnTheStateInTheStoreAndNotOnMemory(t *testing.T) {
 	f := newRestingFleet(t)
 	ctx := context.Background()
 	bundle := f.world.bundles["c-0"]
-	material := bundle.SealingMaterial()
-	sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-	require.NoError(t, err)
+	sealer := fleettest.Sealer(bundle)
 	other, err := statefile.OpenCluster(f.store, statefile.Options{Name: "c-0", Sealer: sealer, WriterID: "a restore by hand"})
 	require.NoError(t, err)
 	_, err = other.TakeOver(ctx)

@@ -1,9 +1,7 @@
 package reconcile
 
 import (
-	"flag"
 	"fmt"
-	"hash/fnv"
 	"slices"
 	"strings"
 	"testing"
@@ -16,17 +14,12 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-var (
-	restoreCrash = flag.String("restore-crash", "", "kill agents at every point of the restores whose name holds this (all: of each), until a restore meets no new one (takes many minutes)")
-	restoreSeed  = flag.Uint64("restore-seed", 1, "which points of a restore are drawn where not every one is taken")
-)
-
 // oneIn is of how many points one is drawn in CI.
 const oneIn = 12
 
 // perils is a restore whose agents are killed.
 type perils struct {
-	name, first            string
+	name                   string
 	controlPlanes, workers int
 	// full: all are wiped, for etcd has lost its quorum.
 	full bool
@@ -36,85 +29,46 @@ type perils struct {
 
 func everyPeril() []perils {
 	return []perils{
-		{name: "gentle, 3 control planes, the agent outside", first: "127.0.95.1", controlPlanes: 3, workers: 1},
-		{name: "gentle, 3 control planes, the agent on one", first: "127.0.95.11", controlPlanes: 3, hosted: true},
-		{name: "full, 3 control planes, the agent outside", first: "127.0.95.21", controlPlanes: 3, full: true},
-		{name: "full, 3 control planes, the agent on the one that has its data", first: "127.0.95.71", controlPlanes: 3, full: true, hosted: true},
-		{name: "full, 1 control plane, the agent outside", first: "127.0.95.31", controlPlanes: 1, full: true},
-		{name: "gentle, 5 control planes, the agent outside", first: "127.0.95.41", controlPlanes: 5},
-		{name: "full, 5 control planes, the agent outside", first: "127.0.95.51", controlPlanes: 5, full: true},
+		{name: "gentle, 3 control planes, the agent outside", controlPlanes: 3, workers: 1},
+		{name: "gentle, 3 control planes, the agent on one", controlPlanes: 3, hosted: true},
+		{name: "full, 3 control planes, the agent outside", controlPlanes: 3, full: true},
+		{name: "full, 3 control planes, the agent on the one that has its data", controlPlanes: 3, full: true, hosted: true},
+		{name: "full, 1 control plane, the agent outside", controlPlanes: 1, full: true},
+		{name: "gentle, 5 control planes, the agent outside", controlPlanes: 5},
+		{name: "full, 5 control planes, the agent outside", controlPlanes: 5, full: true},
 	}
 }
 
 // TestAnAgentKilledAtEveryPointOfARestore kills each agent at the first point that none was killed at before: every write of the state, of
 // the marker and of the pinned copy, and every call to a machine or to Kubernetes, before its effect and after it. A new agent goes on each
-// time. The points are not listed anywhere: they are met. Restores follow one another until one meets nothing new. CI takes a sample of the
-// points, in a gentle restore and a full one.
+// time. The points are not listed anywhere: they are met. Restores follow one another until one meets nothing new. An ordinary run makes one
+// restore of each kind and takes a sample of the points.
 func TestAnAgentKilledAtEveryPointOfARestore(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("no machine is simulated, so no point would be met")
-	}
-	if *restoreCrash == "" {
-		t.Run("a sample", sampled)
-		return
-	}
 	for _, p := range everyPeril() {
-		if *restoreCrash == "all" || strings.Contains(p.name, *restoreCrash) {
-			t.Run(p.name, func(t *testing.T) {
-				t.Parallel()
-				p.atEveryPoint(t)
-			})
-		}
+		t.Run(p.name, func(t *testing.T) {
+			t.Parallel()
+			onModel(t, p.controlPlanes, p.workers, p.atEveryPoint)
+		})
 	}
 }
 
-// sampled kills at points that the seed draws, in a gentle restore and then in a full one of the same machines.
-func sampled(t *testing.T) {
-	l := newHurriedRestoreLab(t, "127.0.95.61", 3, 0)
+func (p perils) atEveryPoint(t *testing.T, inner *lab) {
+	l := newRestoreLab(inner)
 	l.patient = true
-	l.bringUp()
-	for _, p := range []perils{{name: "gentle", controlPlanes: 3}, {name: "full", controlPlanes: 3, full: true}} {
-		met := map[string]bool{}
-		killed, _ := p.restoreOnce(l, "restore-"+p.name, met, func(point string) bool { return drawn(point, oneIn) })
-		p.metWhatMatters(t, met)
-		require.Greater(t, killed, len(met)/oneIn/3)
-		t.Logf("%s: killed at %d of %d points (seed %d)", p.name, killed, len(met), *restoreSeed)
-	}
-	l.promisesKept()
-}
-
-func (p perils) atEveryPoint(t *testing.T) {
-	l := newHurriedRestoreLab(t, p.first, p.controlPlanes, p.workers)
-	l.patient = true
-	l.bringUp()
-	count := crashmatrix.Of(t, "restore, "+p.name, crashmatrix.Simulated)
-	met, killed, died, rounds := map[string]bool{}, 0, 0, 0
-	for before := -1; len(met) > before; rounds++ {
-		require.Less(t, rounds, 12, "it never ends: %v", met)
+	met := map[string]bool{}
+	dies := crashmatrix.Of(t, "agent's restore, "+p.name, labWorld()).Once(met, oneIn, 1)
+	for round, before := 0, 0; round == 0 || crashmatrix.Full() && len(met) > before; round++ {
+		require.Less(t, round, 12, "it never ends: %v", met)
 		before = len(met)
-		points, deaths := p.restoreOnce(l, fmt.Sprintf("restore-%d", rounds), met, func(string) bool { return true })
-		killed, died = killed+points, died+deaths
-		t.Logf("restore %d: %d points met, %d agents killed so far", rounds+1, len(met), killed)
+		p.restoreOnce(l, fmt.Sprint("restore-", round), dies)
 	}
-	count.Found(len(met))
-	count.Killed(killed, died)
 	p.metWhatMatters(t, met)
 	require.Greater(t, len(met), 60)
-	l.promisesKept()
-	t.Logf("| %s | %d points | killed at %d | %d restores | %d agents killed |", p.name, len(met), killed, rounds, died)
 }
 
-// drawn says whether a point is among those that the seed draws.
-func drawn(point string, oneIn uint64) bool {
-	h := fnv.New64a()
-	fmt.Fprintf(h, "%d %s", *restoreSeed, point)
-	return h.Sum64()%oneIn == 0
-}
-
-// restoreOnce carries out one restore by agents that die, each at the first point that isn't in met yet and that is drawn, and with the machine
-// that they run on. killed is at how many new points one died, died how many did.
-func (p perils) restoreOnce(l *restoreLab, name string, met map[string]bool, drawn func(string) bool) (killed, died int) {
+// restoreOnce runs one restore with agents that die at the chosen points, and with the machine that they run on.
+func (p perils) restoreOnce(l *restoreLab, name string, dies func(string) bool) {
 	l.t.Helper()
 	l.nodeName = ""
 	m := l.moment()
@@ -134,24 +88,15 @@ func (p perils) restoreOnce(l *restoreLab, name string, met map[string]bool, dra
 	since := l.tally(mutations()...)
 	l.restores(name, m, accepting)
 	for n := 1; ; n++ {
-		require.Less(l.t, n, 400, "it never ends: %v", met)
+		require.Less(l.t, n, 400, "it never ends")
 		l.agents++
-		again := false
 		dead, at := l.runUntilKilled(l.config(fmt.Sprintf("agent-%d", l.agents)), l.untilWhole(name), func(point string) bool {
 			point = strings.ReplaceAll(point, name, "restore")
 			under := p.full && l.nodeName != "" && strings.HasPrefix(point, "after restore's Reset "+l.nodeName)
-			if met[point] {
-				again = under
-				return under
-			}
-			met[point] = true
-			return under || drawn(point)
+			return dies(point) || under
 		})
 		if !dead {
 			break
-		}
-		if died++; !again {
-			killed++
 		}
 		l.t.Logf("agent %d of %s was killed %s", n, name, at)
 		if p.full && p.hosted && since()["Reset"][l.nodeName] > 0 {
@@ -162,7 +107,6 @@ func (p perils) restoreOnce(l *restoreLab, name string, met map[string]bool, dra
 	l.cameBack(report, name, m)
 	p.tookOnce(l, since())
 	l.begunOnce(l.operation(report, name).Digest)
-	return killed, died
 }
 
 // host is the control plane that agents run on.
@@ -184,7 +128,7 @@ func (l *restoreLab) untilWhole(name string) func(Report) bool {
 			case op == nil:
 			case op.Message != said:
 				said, since = op.Message, time.Now()
-			case waitsForTime(said) && time.Since(since) > 3*time.Second:
+			case l.model == nil && waitsForTime(said) && time.Since(since) > 3*time.Second:
 				since = time.Now()
 				l.turn(recovery.DefaultTiming().Again/4 + time.Second)
 			}

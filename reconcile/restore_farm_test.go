@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"flag"
 	"fmt"
 	"testing"
 
@@ -12,119 +11,56 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-var restoreMatrix = flag.Bool("restore-matrix", false, "play every scenario of a restore on simulated machines, not only those that CI plays (takes many minutes)")
-
-// scene is one restore, or one that is refused, on machines that earlier scenes of the same stage left Ready, and that it leaves Ready.
-type scene struct {
-	name string
-	// always says that CI plays it, too.
-	always bool
-	play   func(l *restoreLab)
-}
-
-// stage is a cluster on which scenes are played one after the other.
-type stage struct {
-	name, first            string
-	controlPlanes, workers int
-	// strict: the etcds refuse what real ones refuse, five seconds a join.
-	strict bool
-	scenes []scene
-}
-
-// TestRestoresOnSimulatedMachines plays restores on machines with a real etcd each. Meanwhile what the machines took is judged
-// against what was meant, and no two etcds may live at one time. What was written before the snapshot must be there at the end, key by key and
-// on each control plane, and nothing of what came after it.
-func TestRestoresOnSimulatedMachines(t *testing.T) {
+// TestRestores checks that each control plane ends with exactly the keys from before the snapshot, that every call had an
+// intent, and that two etcd clusters never answer at one time.
+func TestRestores(t *testing.T) {
 	t.Parallel()
-	for _, s := range stages() {
-		var scenes []scene
-		for _, one := range s.scenes {
-			if one.always || *restoreMatrix {
-				scenes = append(scenes, one)
-			}
-		}
-		if len(scenes) == 0 {
-			continue
-		}
-		t.Run(s.name, func(t *testing.T) {
+	for _, test := range []struct {
+		name                   string
+		on                     func(*testing.T, int, int, func(*testing.T, *lab))
+		controlPlanes, workers int
+		play                   func(*restoreLab)
+	}{
+		{"the agent outside: the leader alone is wiped, and another agent goes on", onBoth, 3, 1, gentleWithTwoAgents},
+		{"a member that is in Git no more is refused", onModel, 3, 1, refusedForAnUnmanaged},
+		{"one that is off for good and answers is refused", onModel, 3, 1, refusedForOneThatAnswers},
+		{"the agent on a worker", onModel, 3, 1, hosted("on-a-worker", func(*restoreLab) string { return "w-1" })},
+		{"the agent on a follower", onModel, 3, 1, hosted("on-a-follower", (*restoreLab).follower)},
+		{"the agent on the leader", onModel, 3, 1, hosted("on-the-leader", func(l *restoreLab) string { return l.leader() })},
+		{"a reset that is answered OK and dropped", onModel, 3, 1, resetsOf("dropped", talossim.Fault{Method: "Reset", Kind: talossim.DropEffect, Times: 1}, 1)},
+		{"a reset that is refused for a moment", onModel, 3, 1, resetsOf("refused", refusedOnce(), 1)},
+		{"a reset whose wipe fails", onModel, 3, 1, resetsOf("failed", failed(), 2)},
+		{"a reset in the middle of which the power goes", onModel, 3, 1, goesDark},
+		{"a machine that takes long to go down", onModel, 3, 1, slowToGo},
+		{"a target that dies with the snapshot", onModel, 3, 1, targetDies},
+		{"an upload that is cut short and answered OK", onModel, 3, 1, uploadsOf("torn", talossim.EndEarly)},
+		{"an upload that is damaged", onModel, 3, 1, uploadsOf("damaged", talossim.Damage)},
+		{"a restore that always fails on the target", onModel, 3, 1, neverRestores},
+		{"a snapshot that is pruned meanwhile", onModel, 3, 1, pruned},
+		{"a bucket that is away for ten minutes", onModel, 3, 1, away},
+		{"the agent's node reboots in the middle", onModel, 3, 1, nodeRebooted},
+		{"an agent that is frozen in the wipe", onModel, 3, 1, frozen},
+		{"two restores at once", onModel, 3, 1, twoAsked},
+		{"a learner that nobody promotes", onModel, 3, 1, stuckLearner},
+		{"a control plane that never comes back", onModel, 3, 1, neverBack},
+		{"two of three have lost their data", onBoth, 3, 0, fullAfterLoss},
+		{"the agent on the one that has its data, which comes last", onModel, 3, 0, fullUnderTheAgent},
+		{"one stays away, and comes back with the old etcd", onModel, 3, 0, oneStaysAway},
+		{"one joins the old etcd again after its wipe", onModel, 3, 0, straggler},
+		{"a second restore beside what is left of the first", onModel, 3, 0, stragglersOfTheFirst},
+		{"etcd healthy, the agent on a follower", onModel, 5, 0, hosted("gentle", (*restoreLab).follower)},
+		{"three of five have lost their data", onModel, 5, 0, fullOfFive},
+		{"one control plane: wiped, restored without a revision bump, finished by hand", onModel, 1, 0, func(l *restoreLab) {
+			singleIsWiped(l)
+			singleKeepsItsRevision(l)
+			finishedByHand(l)
+		}},
+		{"the agent on the only control plane is told the command", onModel, 1, 0, singleWithTheAgentIsRefused},
+	} {
+		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			s.open(t, scenes)
+			test.on(t, test.controlPlanes, test.workers, func(_ *testing.T, l *lab) { test.play(newRestoreLab(l)) })
 		})
-	}
-}
-
-func (s stage) open(t *testing.T, scenes []scene) {
-	var l *restoreLab
-	if s.strict {
-		l = newRestoreLab(t, s.first, s.controlPlanes, s.workers)
-	} else {
-		l = newHurriedRestoreLab(t, s.first, s.controlPlanes, s.workers)
-	}
-	l.bringUp()
-	for _, one := range scenes {
-		played := t.Run(one.name, func(t *testing.T) {
-			l.on(t, func() { one.play(l) })
-		})
-		if !played {
-			return // the cluster isn't what the next scene begins with
-		}
-	}
-	t.Logf("%s: %d scenes", s.name, len(scenes))
-}
-
-// on has a lab fail another test meanwhile.
-func (l *restoreLab) on(t *testing.T, do func()) {
-	outer := l.t
-	l.t, l.alice.t = t, t
-	defer func() { l.t, l.alice.t = outer, outer }()
-	do()
-}
-
-func stages() []stage {
-	return []stage{
-		{name: "three and a worker", first: "127.0.93.1", controlPlanes: 3, workers: 1, strict: true, scenes: []scene{
-			{"the agent outside: the leader alone is wiped, and another agent goes on", true, gentleWithTwoAgents},
-			{"a member that is in Git no more is refused", false, refusedForAnUnmanaged},
-			{"one that is off for good and answers is refused", false, refusedForOneThatAnswers},
-		}},
-		{name: "a restore that goes wrong", first: "127.0.94.1", controlPlanes: 3, workers: 1, scenes: []scene{
-			{"the agent on a worker", false, hosted("on-a-worker", func(*restoreLab) string { return "w-1" })},
-			{"the agent on a follower", false, hosted("on-a-follower", (*restoreLab).follower)},
-			{"the agent on the leader", false, hosted("on-the-leader", func(l *restoreLab) string { return l.leader() })},
-			{"a reset that is answered OK and dropped", false, resetsOf("dropped", talossim.Fault{Method: "Reset", Kind: talossim.DropEffect, Times: 1}, 1)},
-			{"a reset that is refused for a moment", false, resetsOf("refused", refusedOnce(), 1)},
-			{"a reset whose wipe fails", false, resetsOf("failed", failed(), 2)},
-			{"a reset in the middle of which the power goes", false, goesDark},
-			{"a machine that takes long to go down", false, slowToGo},
-			{"a target that dies with the snapshot", false, targetDies},
-			{"an upload that is cut short and answered OK", false, uploadsOf("torn", talossim.EndEarly)},
-			{"an upload that is damaged", false, uploadsOf("damaged", talossim.Damage)},
-			{"a restore that always fails on the target", false, neverRestores},
-			{"a snapshot that is pruned meanwhile", false, pruned},
-			{"a bucket that is away for ten minutes", false, away},
-			{"the agent's node reboots in the middle", false, nodeRebooted},
-			{"an agent that is frozen in the wipe", false, frozen},
-			{"two restores at once", false, twoAsked},
-			{"a learner that nobody promotes", false, stuckLearner},
-			{"a control plane that never comes back", false, neverBack},
-		}},
-		{name: "without a quorum", first: "127.0.94.21", controlPlanes: 3, scenes: []scene{
-			{"two of three have lost their data", false, fullAfterLoss},
-			{"the agent on the one that has its data, which comes last", false, fullUnderTheAgent},
-			{"one stays away, and comes back with the old etcd", false, oneStaysAway},
-			{"one joins the old etcd again after its wipe", false, straggler},
-			{"a second restore beside what is left of the first", false, stragglersOfTheFirst},
-		}},
-		{name: "five", first: "127.0.94.41", controlPlanes: 5, scenes: []scene{
-			{"etcd healthy, the agent on a follower", false, hosted("gentle", (*restoreLab).follower)},
-			{"three of five have lost their data", false, fullOfFive},
-		}},
-		{name: "one", first: "127.0.93.11", controlPlanes: 1, scenes: []scene{
-			{"what pods keep must be given up in writing, and then it is wiped", true, singleIsWiped},
-			{"its revision is left as it is", true, singleKeepsItsRevision},
-			{"the agent on it is told the command", true, singleWithTheAgentIsRefused},
-			{"a paused restore ends once its marker is done", true, finishedByHand},
-		}},
 	}
 }
 
@@ -216,9 +152,9 @@ func refusedForAnUnmanaged(l *restoreLab) {
 	const file = "clusters/prod/machines/cp-3.yaml"
 	kept := l.fleet.files[file]
 	l.fleet.write(file, replaceOnce(l.t, string(kept.Data), "metadata: {name: cp-3}", "metadata: {name: cp-3, annotations: {ichor.maesh.dev/allow-delete: cp-3}}"))
-	l.source.push(l.fleet.files)
+	l.source.Push(l.fleet.files)
 	delete(l.fleet.files, file)
-	l.source.push(l.fleet.files)
+	l.source.Push(l.fleet.files)
 	l.restores("unmanaged", m, accepting)
 	op := l.paused("unmanaged")
 	require.Contains(l.t, op.FailureReason, ops.NothingChanged)
@@ -226,7 +162,7 @@ func refusedForAnUnmanaged(l *restoreLab) {
 	l.tookNothing(since)
 	l.cancelled(op)
 	l.fleet.files[file] = kept
-	l.source.push(l.fleet.files)
+	l.source.Push(l.fleet.files)
 	report := l.agent(allReady)
 	require.True(l.t, allReady(report), "%v", report.Problems())
 }

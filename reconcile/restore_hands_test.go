@@ -1,14 +1,12 @@
 package reconcile
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/internal/testing/talossim"
@@ -33,7 +31,7 @@ func (l *restoreLab) hooked(hook func(point string) error, stop func(Report) boo
 			}
 		}
 	}
-	report := l.runFor(tapped(l.config(fmt.Sprintf("agent-%d", l.agents)), p), aRestore, func(r Report) bool { return len(failed) > 0 || stop(r) })
+	report := l.run(tapped(l.config(fmt.Sprintf("agent-%d", l.agents)), p), func(r Report) bool { return len(failed) > 0 || stop(r) })
 	select {
 	case err := <-failed:
 		require.NoError(l.t, err)
@@ -109,17 +107,9 @@ func (l *restoreLab) loseData(name string) {
 	node.PowerOn()
 }
 
-// quorumless waits until a control plane's etcd answers nothing any more.
+// quorumless waits until a control plane's etcd stops answering.
 func (l *restoreLab) quorumless(name string) {
-	l.t.Helper()
-	l.etcd(name, func(ctx context.Context, client *clientv3.Client) {
-		require.Eventually(l.t, func() bool {
-			reading, cancel := context.WithTimeout(ctx, time.Second)
-			defer cancel()
-			_, err := client.Get(reading, "health")
-			return err != nil
-		}, ample, 100*time.Millisecond)
-	})
+	l.await(func() bool { return l.observe(name).Etcd.Members == nil })
 }
 
 // follower is a control plane that doesn't lead.
@@ -145,39 +135,12 @@ func met(l *restoreLab, did <-chan struct{}) {
 
 // startedLearner is the control plane whose member is a learner that runs; empty while there is none.
 func (l *restoreLab) startedLearner() (name string) {
-	l.etcd(l.target(), func(ctx context.Context, client *clientv3.Client) {
-		listing, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		list, err := client.MemberList(listing)
-		if err != nil {
-			return
+	for _, member := range l.observe(l.target()).Etcd.Members {
+		if member.Learner {
+			name = member.Name
 		}
-		for _, member := range list.Members {
-			if member.IsLearner {
-				name = member.Name
-			}
-		}
-	})
+	}
 	return name
-}
-
-// memberOf gives the member that a machine is in the etcd that answers on another one, and whether it has started.
-func (l *restoreLab) memberOf(on, name string) (id uint64, started bool) {
-	l.etcd(on, func(ctx context.Context, client *clientv3.Client) {
-		listing, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		list, err := client.MemberList(listing)
-		if err != nil {
-			return
-		}
-		url := "http://" + l.farm.Node(name).Address() + ":2380"
-		for _, member := range list.Members {
-			if len(member.PeerURLs) > 0 && member.PeerURLs[0] == url {
-				id, started = member.ID, member.Name != ""
-			}
-		}
-	})
-	return id, started
 }
 
 // failed is a wipe that fails, and with it the reset: the machine reboots as it was.

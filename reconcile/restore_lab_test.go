@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -16,21 +14,17 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
 
-// restoreLab is a cluster on simulated machines with a bucket, whose agents restore.
+// restoreLab is a cluster with a bucket, whose agents restore.
 type restoreLab struct {
-	*signedLab
-	vault *vault
+	*lab
 	// bucket is the vault as somebody with the bundle sees it.
-	bucket *backup.Opened
+	bucket *backup.Destination
 	// nodeName is the Node that agents run on; empty: they run elsewhere.
 	nodeName string
-	// times are turned beside the clock: for how long something has gone on.
-	times turnedTimes
 	// generations counts what was written into etcd, agents those that ran.
 	generations, agents int
 	// patient: a restore may take as long as it likes, since a test turns the clock as often as it has to.
@@ -39,90 +33,40 @@ type restoreLab struct {
 	era atomic.Int64
 }
 
-// turnedTimes are the clocks of the system, which a test may turn on.
-type turnedTimes struct {
-	statefile.Clocks
-	ahead *atomic.Int64
-}
-
-func (c turnedTimes) Now() statefile.Instant {
-	now, ahead := c.Clocks.Now(), time.Duration(c.ahead.Load())
-	return statefile.Instant{Monotonic: now.Monotonic + ahead, Boot: now.Boot + ahead, Wall: now.Wall.Add(ahead)}
-}
-
-// newRestoreLab starts machines whose etcds refuse what real ones refuse.
-func newRestoreLab(t testing.TB, first string, controlPlanes, workers int) *restoreLab {
-	t.Helper()
-	return restoreLabOn(t, newLab(t, first, controlPlanes, workers, 30))
-}
-
-// newHurriedRestoreLab starts machines whose etcds take each other in at once: for tests that restore again and again.
-func newHurriedRestoreLab(t testing.TB, first string, controlPlanes, workers int) *restoreLab {
-	t.Helper()
-	return restoreLabOn(t, newLabOn(t, talossim.Options{First: first, ControlPlanes: controlPlanes, Workers: workers, TimeScale: 50, LooseMembership: true}))
-}
-
-func restoreLabOn(t testing.TB, inner *lab) *restoreLab {
-	t.Helper()
-	l := &restoreLab{signedLab: newSignedLab(inner), times: turnedTimes{statefile.SystemClocks(), &atomic.Int64{}}}
-	l.vault = l.withBackups(t)
-	t.Cleanup(func() { l.vault.server.Stop() }) // the one that a scene started again
-	l.bucket = l.destination(t, l.vault)
-	// Half a day away: beside the first snapshot, which is due at once, none is taken but those that are asked for.
-	far := fmt.Sprintf("30 %d * * *", (time.Now().UTC().Hour()+12)%24)
-	text := string(l.fleet.files["clusters/prod/backup.yaml"].Data)
-	l.fleet.write("clusters/prod/backup.yaml", strings.Replace(text, "30 4 * * *", far, 1)+fmt.Sprintf("  schedule: %q\n", far))
-	l.source.push(l.fleet.files)
-	l.watchPromisesEvery(10 * time.Second)
-	l.watchEtcds()
+// newRestoreLab adds backups and brings the cluster up.
+func newRestoreLab(inner *lab) *restoreLab {
+	l := &restoreLab{lab: inner}
+	l.withBackups(l.t, fmt.Sprintf("  schedule: %q\n", inHalfADay()))
+	l.bucket = l.destination()
+	l.t.Cleanup(l.promisesKept)
+	if l.model == nil { // The model checks this at every tick.
+		l.watchEtcds()
+	}
+	l.agent(func(r Report) bool { return allReady(r) && backupIn(r, "hourly").Ready.Reason == "Succeeded" })
 	return l
 }
 
 func (l *restoreLab) config(writer string) Config {
-	config := l.signedLab.config(writer)
-	config.Backups = l.vault.config
-	config.Timing.Patience = 10 * time.Second
-	// Two passes, one right after the other, would leave a busy host nothing for the machines.
-	config.Timing.Busy, config.Timing.Steady = 300*time.Millisecond, 500*time.Millisecond
-	config.RecoveryTiming = recovery.DefaultTiming().Scaled(l.scale)
-	config.RecoveryTiming.Look = 300 * time.Millisecond
-	config.RecoveryTiming.Settle = 300 * time.Millisecond
-	// What is asked for again after these is asked for because a test turned the clock, never because the host is busy.
-	config.RecoveryTiming.Again, config.RecoveryTiming.Broken = recovery.DefaultTiming().Again, recovery.DefaultTiming().Broken
+	config := l.lab.config(writer)
+	if l.model == nil {
+		config.Timing.Patience = 10 * time.Second
+	}
 	if l.patient {
 		config.RecoveryTiming.Recover, config.RecoveryTiming.All = 20*time.Hour, 20*time.Hour
 	}
 	config.RecoverFlags = "--state " + l.store.Location()
 	config.NodeName = l.nodeName
-	config.Clocks = l.times
 	return config
 }
 
-// turn turns all clocks of agents on.
-func (l *restoreLab) turn(d time.Duration) {
-	l.clock.ahead.Add(int64(d))
-	l.times.ahead.Add(int64(d))
-}
-
 // later turns the clock by a little: two snapshots of one second would have one name.
-func (l *restoreLab) later() { l.clock.ahead.Add(int64(2 * time.Second)) }
+func (l *restoreLab) later() { l.turn(2 * time.Second) }
 
 // agent runs one until stop says so.
 func (l *restoreLab) agent(stop func(Report) bool) Report {
 	l.t.Helper()
 	l.agents++
-	return l.runFor(l.config(fmt.Sprintf("agent-%d", l.agents)), aRestore, stop)
-}
-
-// aRestore only ends a test that hangs. A restore is many boots, one after the other.
-const aRestore = 3 * ample
-
-// bringUp waits until the cluster is Ready and its first snapshot is stored.
-func (l *restoreLab) bringUp() {
-	l.t.Helper()
-	up := func(r Report) bool { return allReady(r) && backupIn(r, "hourly").Ready.Reason == "Succeeded" }
-	report := l.agent(up)
-	require.True(l.t, up(report), "%v", report.Problems())
+	return l.run(l.config(fmt.Sprintf("agent-%d", l.agents)), stop)
 }
 
 // etcd makes a client of one machine's etcd.
@@ -147,16 +91,6 @@ func (l *restoreLab) someEtcd() string {
 	return ""
 }
 
-func (l *restoreLab) controlPlanes() []string {
-	var names []string
-	for _, node := range l.farm.Nodes() {
-		if roleOf(node) == "controlplane" {
-			names = append(names, node.Name())
-		}
-	}
-	return names
-}
-
 // testKeys are below registryData, where no component of Kubernetes looks.
 const registryData = "/registry/of-the-test/"
 
@@ -164,25 +98,36 @@ const registryData = "/registry/of-the-test/"
 func (l *restoreLab) write() {
 	l.t.Helper()
 	l.generations++
+	keys := map[string]string{fmt.Sprint(registryData, "only-", l.generations): "x"}
+	for n := range 40 {
+		if (n+l.generations)%7 != 0 {
+			keys[fmt.Sprint(registryData, "k-", n)] = fmt.Sprint("generation ", l.generations)
+		}
+	}
+	if node, modelled := l.farm.Node(l.someEtcd()).(modelNode); modelled {
+		node.locked(func() { node.m.Etcd.Write(keys) })
+		return
+	}
 	l.etcd(l.someEtcd(), func(ctx context.Context, client *clientv3.Client) {
-		for n := range 40 {
-			key := fmt.Sprintf("%sk-%02d", registryData, n)
-			if (n+l.generations)%7 == 0 {
-				_, err := client.Delete(ctx, key)
-				require.NoError(l.t, err)
-				continue
-			}
-			_, err := client.Put(ctx, key, fmt.Sprintf("generation %d", l.generations))
+		_, err := client.Delete(ctx, registryData, clientv3.WithPrefix())
+		require.NoError(l.t, err)
+		for key, value := range keys {
+			_, err := client.Put(ctx, key, value)
 			require.NoError(l.t, err)
 		}
-		_, err := client.Put(ctx, fmt.Sprintf("%sonly-%d", registryData, l.generations), "x")
-		require.NoError(l.t, err)
 	})
 }
 
 // held is what a control plane's etcd holds of the tests' keys.
 func (l *restoreLab) held(name string) map[string]string {
 	l.t.Helper()
+	if l.model != nil {
+		l.model.Lock()
+		defer l.model.Unlock()
+		held, err := l.model.Machine(name).Etcd.Read(registryData)
+		require.NoError(l.t, err)
+		return held
+	}
 	held := map[string]string{}
 	l.etcd(name, func(ctx context.Context, client *clientv3.Client) {
 		resp, err := client.Get(ctx, registryData, clientv3.WithPrefix())
@@ -300,22 +245,10 @@ func (l *restoreLab) cameBack(report Report, name string, m kept, members ...str
 	if len(members) == 0 {
 		members = l.controlPlanes()
 	}
-	clusters := map[uint64]bool{}
+	l.oneEtcdOf(members...)
 	for _, member := range members {
 		require.Equal(l.t, m.held, l.held(member), member)
-		l.etcd(member, func(ctx context.Context, client *clientv3.Client) {
-			list, err := client.MemberList(ctx)
-			require.NoError(l.t, err)
-			var names []string
-			for _, one := range list.Members {
-				names = append(names, one.Name)
-				require.False(l.t, one.IsLearner, one.Name)
-			}
-			require.ElementsMatch(l.t, members, names)
-			clusters[list.Header.ClusterId] = true
-		})
 	}
-	require.Len(l.t, clusters, 1)
 	marker := l.marker()
 	require.Equal(l.t, recovery.PhaseDone, marker.Phase)
 	require.Equal(l.t, op.Digest, marker.Operation)

@@ -19,12 +19,8 @@ import (
 
 // editState changes the state while no agent runs, and returns it.
 func (l *restoreLab) editState(change func(*statefile.State)) *statefile.State {
-	material := l.fleet.bundle.SealingMaterial()
-	sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-	require.NoError(l.t, err)
-	handle, err := statefile.OpenCluster(l.store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: statefile.NewNonce()})
-	require.NoError(l.t, err)
-	_, err = handle.TakeOver(l.t.Context())
+	handle := l.handle(statefile.NewNonce())
+	_, err := handle.TakeOver(l.t.Context())
 	require.NoError(l.t, err)
 	require.NoError(l.t, handle.Swap(l.t.Context(), func(s *statefile.State) error { change(s); return nil }))
 	state, _ := handle.Known()
@@ -37,16 +33,14 @@ func (l *restoreLab) requirePlanned(state *statefile.State) func() {
 	fleet, _ := schema.Load(l.fleet.files, []string{"."})
 	cluster := forecast.ClusterOf(fleet, "prod", "")
 	spec := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: "hourly"}, ControlPlanes: map[string]string{}}
-	client := talos.NewClient(l.fleet.bundle, talos.ClientOptions{})
-	defer client.Close()
 	observed := map[string]talos.Observation{}
 	for _, name := range l.controlPlanes() {
 		spec.ControlPlanes[name] = l.uuid(name)
-		require.Eventually(l.t, func() bool {
-			o := client.Observe(l.t.Context(), talos.Target{Name: name, Endpoint: l.farm.Node(name).Address(), ControlPlane: true})
+		l.await(func() bool {
+			o := l.observe(name)
 			observed[name] = o
 			return o.Problem == "" && o.Etcd.Members != nil && o.Etcd.ServiceHealthy == talos.Yes
-		}, ample, 100*time.Millisecond)
+		})
 	}
 	since := l.tally(mutations()...)
 	return func() {
@@ -87,7 +81,7 @@ func finishedByHand(l *restoreLab) {
 		require.NoError(l.t, err)
 		require.NoError(l.t, file.Swap(l.t.Context(), content))
 
-		report := l.runFor(l.config("after-"+name), ample, inPhase(name, want))
+		report := l.run(l.config("after-"+name), inPhase(name, want))
 		require.Equal(l.t, want, l.operation(report, name).Phase)
 		require.Nil(l.t, report.Clusters[0].State.Lock)
 	}

@@ -1,14 +1,13 @@
 package reconcile
 
 import (
-	"context"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/talos"
 )
 
 // fullAfterLoss loses the data of two control planes of three: etcd has no quorum, and all are wiped.
@@ -91,21 +90,8 @@ func straggler(l *restoreLab) {
 	require.NoError(l.t, l.farm.Node("cp-3").LoseEtcdData())
 	remove := l.farm.Node("cp-3").Inject(talossim.Fault{Method: talossim.BeforePromotion, Kind: talossim.Hang})
 	l.farm.Node("cp-3").PowerOn()
-	l.etcd("cp-1", func(ctx context.Context, client *clientv3.Client) {
-		require.Eventually(l.t, func() bool {
-			list, err := client.MemberList(ctx)
-			if err != nil {
-				return false
-			}
-			for _, member := range list.Members {
-				if member.IsLearner && member.Name == "cp-3" {
-					return true
-				}
-			}
-			return false
-		}, ample, 100*time.Millisecond)
-	})
-	was, _ := l.memberOf("cp-1", "cp-3")
+	var was talos.EtcdMember
+	l.await(func() bool { was = l.memberOf("cp-1", "cp-3"); return was.Learner && was.Name != "" })
 	since := l.tally(mutations()...)
 	var over []func()
 	for _, cp := range []string{"cp-1", "cp-2"} {
@@ -115,8 +101,8 @@ func straggler(l *restoreLab) {
 	rejoined := false
 	report := l.agent(l.turning("straggler", "cp-3 is member", recovery.DefaultTiming().Again+time.Minute, func(r Report) bool {
 		if !rejoined && since()["Reset"]["cp-3"] > 0 && since()["Reset"]["cp-1"] > 0 && since()["Reset"]["cp-2"] > 0 {
-			is, started := l.memberOf("cp-1", "cp-3")
-			rejoined = started && is != was
+			is := l.memberOf("cp-1", "cp-3")
+			rejoined = is.Name != "" && is.ID != was.ID
 		}
 		if rejoined && remove != nil {
 			remove()

@@ -100,7 +100,7 @@ func slowToGo(l *restoreLab) {
 	passes, held := 0, true
 	report := l.agent(func(r Report) bool {
 		if len(stopped) > 0 && held {
-			if passes++; passes > 150 { // three seconds of looking at a doomed machine
+			if passes++; passes > 150 { // The agent has observed the machine many times.
 				held = false
 				require.Empty(l.t, since()["EtcdRecover"])
 				require.Empty(l.t, since()["Bootstrap"])
@@ -176,7 +176,7 @@ func neverRestores(l *restoreLab) {
 func pruned(l *restoreLab) {
 	m := l.moment()
 	l.restores("pruned", m, accepting)
-	bucket, removed := l.vault.bucket(l.t), make(chan struct{})
+	bucket, removed := l.vault.objects, make(chan struct{})
 	report := l.hooked(at("after marker made", func() error {
 		defer close(removed)
 		return bucket.Remove(context.Background(), m.snapshot.Name)
@@ -191,7 +191,7 @@ func away(l *restoreLab) {
 	since := l.tally(mutations()...)
 	l.restores("away", m, accepting)
 	l.killed("after restore's LeaveEtcd")
-	l.vault.server.Stop()
+	endOutage := l.vault.outage()
 	left := since()
 	turned, passes := 0, uint64(0)
 	report := l.agent(func(r Report) bool {
@@ -212,9 +212,7 @@ func away(l *restoreLab) {
 	})
 	require.Equal(l.t, 10, turned, "%s", l.operation(report, "away").FailureReason)
 	require.Equal(l.t, left, since(), "nothing is done without the marker")
-	server, err := l.vault.server.Restart(context.Background())
-	require.NoError(l.t, err)
-	l.vault.server = server
+	endOutage()
 	l.cameBack(l.agent(whole("away")), "away", m)
 }
 
@@ -251,7 +249,7 @@ func frozen(l *restoreLab) {
 	defer ends() // also of a test that fails
 	select {
 	case <-reached:
-	case <-time.After(ample):
+	case <-time.After(l.limit):
 		l.t.Fatal("no wipe was begun")
 	}
 	report := l.agent(l.turning("frozen", "was told to wipe", recovery.DefaultTiming().Again+time.Minute, whole("frozen")))

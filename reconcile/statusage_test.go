@@ -122,7 +122,7 @@ func TestStatus_ExpiresWhileLeaseIsHeld(t *testing.T) {
 			if fail.Load() {
 				return noIdentity()
 			}
-			return b.identities, nil
+			return b.key.Identities, nil
 		}
 		agent, stop := start(config)
 		defer stop()

@@ -247,7 +247,7 @@ func tapped(config Config, p *tap) Config {
 	config.OpenNodes = func(bundle *talos.Bundle) Nodes { return tappedNodes{tap: p, inner: openNodes(bundle)} }
 	if config.Backups != nil {
 		backups := *config.Backups
-		backups.Opener = tappedPlaces{tap: p, identities: config.Identities}
+		backups.Opener = tappedPlaces{tap: p, vault: backups.Opener.(*vault)}
 		config.Backups = &backups
 	}
 	return config

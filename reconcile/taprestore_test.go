@@ -11,7 +11,6 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -123,38 +122,24 @@ func (s tappedRestore) RestartService(ctx context.Context, id string) error {
 
 // tappedPlaces opens destinations whose writes of a restore are behind a tap.
 type tappedPlaces struct {
-	tap        *tap
-	identities func() (*sealed.Identities, error)
+	tap   *tap
+	vault *vault
 }
 
-func (p tappedPlaces) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosEtcdBackup, owner backup.Owner) (*keeper.Place, error) {
-	identities, err := p.identities()
-	if err != nil {
-		return nil, err
-	}
-	config, err := backup.BucketOf(fleet, b, identities)
-	if err != nil {
-		return nil, err
-	}
-	bucket, err := statefile.OpenBucket(ctx, config)
-	if err != nil {
-		return nil, err
-	}
-	objects := &tappedBucket{Bucket: bucket, tap: p.tap, sealer: owner.Sealer, markerKey: config.Prefix + "/" + backup.MarkerKey}
-	return &keeper.Place{Destination: backup.NewDestination(objects, config.Prefix, owner), Key: config.Bucket, Close: bucket.Close}, nil
+func (p tappedPlaces) Open(_ context.Context, _ *schema.Fleet, _ *schema.TalosEtcdBackup, owner backup.Owner) (*keeper.Place, error) {
+	return placeOn(&tappedBucket{Objects: p.vault.objects, tap: p.tap, sealer: owner.Sealer}, owner), nil
 }
 
 // tappedBucket is a bucket whose writes of a restore are behind a tap: the marker, named by what is new in it, and the pinned copy.
 type tappedBucket struct {
-	*statefile.Bucket
-	tap       *tap
-	sealer    *statefile.Sealer
-	markerKey string
-	seen      *recovery.Marker
+	backup.Objects
+	tap    *tap
+	sealer *statefile.Sealer
+	seen   *recovery.Marker
 }
 
 func (b *tappedBucket) decoded(data []byte) *recovery.Marker {
-	record, err := statefile.DecodeRecord(b.sealer, b.markerKey, data)
+	record, err := statefile.DecodeRecord(b.sealer, "prod/"+backup.MarkerKey, data)
 	if err != nil {
 		return nil
 	}
@@ -166,7 +151,7 @@ func (b *tappedBucket) Get(ctx context.Context, key, known string) (*statefile.O
 	if err := b.tap.Err(); err != nil {
 		return nil, err
 	}
-	object, err := b.Bucket.Get(ctx, key, known)
+	object, err := b.Objects.Get(ctx, key, known)
 	if err == nil && key == backup.MarkerKey {
 		b.seen = b.decoded(object.Data)
 	}
@@ -174,7 +159,7 @@ func (b *tappedBucket) Get(ctx context.Context, key, known string) (*statefile.O
 }
 
 func (b *tappedBucket) Put(ctx context.Context, key string, data []byte, condition statefile.If) (etag string, err error) {
-	put := func() error { etag, err = b.Bucket.Put(ctx, key, data, condition); return err }
+	put := func() error { etag, err = b.Objects.Put(ctx, key, data, condition); return err }
 	if key != backup.MarkerKey {
 		if err := b.tap.Err(); err != nil {
 			return "", err
@@ -192,7 +177,7 @@ func (b *tappedBucket) Put(ctx context.Context, key string, data []byte, conditi
 }
 
 func (b *tappedBucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (stat statefile.Stat, err error) {
-	upload := func() error { stat, err = b.Bucket.Upload(ctx, key, content, metadata); return err }
+	upload := func() error { stat, err = b.Objects.Upload(ctx, key, content, metadata); return err }
 	if _, snapshot := backup.ParseName(key); snapshot {
 		if err := b.tap.Err(); err != nil {
 			return stat, err
@@ -204,7 +189,7 @@ func (b *tappedBucket) Upload(ctx context.Context, key string, content *io.Secti
 }
 
 func (b *tappedBucket) Remove(ctx context.Context, key string) error {
-	remove := func() error { return b.Bucket.Remove(ctx, key) }
+	remove := func() error { return b.Objects.Remove(ctx, key) }
 	if _, snapshot := backup.ParseName(key); snapshot {
 		if err := b.tap.Err(); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -16,15 +17,15 @@ import (
 
 // TestOnlyWhatACommitTouchesIsRenderedAgain follows one revision with another, and looks at whose configs are the very same object.
 func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
-	bundle := newBundle(t)
+	bundle := fleettest.Bundle()
 	const folder = "clusters/prod/"
 	cluster := benchCluster("prod", schema.ClusterID(bundle.ClusterID()), 1) + "  patches: {worker: [{file: worker.yaml}]}\n"
 	files := map[string]string{
 		folder + "cluster.yaml":       cluster,
 		folder + "worker.yaml":        "machine: {sysctls: {vm.overcommit_memory: \"1\"}}\n",
-		folder + "machines/cp-1.yaml": benchMachine("prod", "cp-1", "controlplane", "10.0.0.1", 1),
-		folder + "machines/w-1.yaml":  benchMachine("prod", "w-1", "worker", "10.0.0.2", 2),
-		folder + "machines/w-2.yaml":  benchMachine("prod", "w-2", "worker", "10.0.0.3", 3) + "  patches: [{file: own.yaml}]\n",
+		folder + "machines/cp-1.yaml": benchMachine("prod", "cp-1", "10.0.0.1", 1),
+		folder + "machines/w-1.yaml":  benchMachine("prod", "w-1", "10.0.0.2", 2),
+		folder + "machines/w-2.yaml":  benchMachine("prod", "w-2", "10.0.0.3", 3) + "  patches: [{file: own.yaml}]\n",
 		folder + "machines/own.yaml":  "machine: {sysctls: {vm.swappiness: \"1\"}}\n",
 	}
 	comparer := func(changed map[string]string, bundle *talos.Bundle, mark string) *Comparer {
@@ -55,7 +56,7 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 		again   []string
 	}{
 		{name: "a file that no config is made of", changed: map[string]string{"README.md": "a change"}},
-		{name: "the machine", changed: map[string]string{folder + "machines/w-1.yaml": benchMachine("prod", "w-1", "worker", "10.0.0.9", 2)}, again: []string{"w-1"}},
+		{name: "the machine", changed: map[string]string{folder + "machines/w-1.yaml": benchMachine("prod", "w-1", "10.0.0.9", 2)}, again: []string{"w-1"}},
 		{name: "a patch of one machine", changed: map[string]string{folder + "machines/own.yaml": "machine: {sysctls: {vm.swappiness: \"2\"}}\n"}, again: []string{"w-2"}},
 		{name: "a patch of all workers", changed: map[string]string{folder + "worker.yaml": "machine: {sysctls: {vm.overcommit_memory: \"2\"}}\n"}, again: []string{"w-1", "w-2"}},
 		{name: "the cluster", changed: map[string]string{folder + "cluster.yaml": cluster + "  network: {cni: none}\n"}, again: all},
@@ -77,7 +78,7 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 		})
 	}
 	t.Run("the secrets", func(t *testing.T) {
-		before, after := comparer(nil, bundle, "mark"), comparer(nil, newBundle(t), "mark")
+		before, after := comparer(nil, bundle, "mark"), comparer(nil, fleettest.Bundle(), "mark")
 		was := configs(before)
 		after.follow(before)
 		for name, config := range configs(after) {
@@ -89,9 +90,9 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 // TestTheMarkOfAnotherIchorIsReadOnEveryMachine: a machine that isn't approved, or that Git doesn't have any more, is compared with nothing, and a
 // signed removal would wipe it all the same.
 func TestTheMarkOfAnotherIchorIsReadOnEveryMachine(t *testing.T) {
-	bundle := newBundle(t)
+	bundle := fleettest.Bundle()
 	tree := fstest.MapFS{"prod/secrets.age": {}}
-	for name, text := range map[string]string{"cluster.yaml": benchCluster("prod", schema.ClusterID(bundle.ClusterID()), 1), "cp-3.yaml": benchMachine("prod", "cp-3", "controlplane", "10.0.0.13", 3)} {
+	for name, text := range map[string]string{"cluster.yaml": benchCluster("prod", schema.ClusterID(bundle.ClusterID()), 1), "cp-3.yaml": benchMachine("prod", "cp-3", "10.0.0.13", 3)} {
 		tree["prod/"+name] = &fstest.MapFile{Data: []byte(text)}
 	}
 	fleet, problems := schema.Load(tree, []string{"."})

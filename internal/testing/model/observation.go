@@ -68,6 +68,9 @@ func (m *Machine) services() (services []talos.Service) {
 	running := func(id string, healthy bool, started time.Time) {
 		services = append(services, talos.Service{ID: id, State: "Running", Healthy: fact(healthy), Started: started.Add(m.ClockOffset)})
 	}
+	if !m.Cluster.scripted {
+		running("cri", true, m.Since)
+	}
 	for _, id := range slices.Sorted(maps.Keys(m.ExtraServices)) {
 		running(id, true, m.ExtraServices[id])
 	}
