@@ -10,6 +10,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
+
+	"ichor.maesh.dev/internal/talosrelease"
 )
 
 // The contracts that configs can be generated for, newest first.
@@ -80,4 +82,16 @@ func differingLines(a, b []byte) int {
 		differing += max(n, -n)
 	}
 	return differing
+}
+
+// OldestRelease returns the oldest supported Talos release, such as v1.12, that has all the
+// document kinds of a config. It does not consider fields.
+func OldestRelease(provider config.Provider) string {
+	oldest := talosrelease.Oldest
+	for _, document := range provider.Documents() {
+		if needs := talosrelease.OfKind(document.Kind()); !talosrelease.AtLeast(oldest, needs) {
+			oldest = needs
+		}
+	}
+	return oldest
 }

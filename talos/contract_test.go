@@ -32,6 +32,7 @@ func TestRender_Contract114(t *testing.T) {
 	machine.Spec.Labels, machine.Spec.Taints = map[string]string{"rack": "a"}, []string{"gpu=yes:NoSchedule"}
 	c := render(t, cluster, machine, RenderOptions{StateAnnotation: "mark"}).Config
 	require.Equal(t, "mark", StateAnnotationOf(c))
+	require.Equal(t, "v1.14", OldestRelease(c))
 	require.Subset(t, c.K8sNodeConfig().Labels(), map[string]string{"rack": "a", constants.LabelNodeRoleControlPlane: ""})
 	require.Equal(t, map[string]string{"gpu": "yes:NoSchedule", constants.LabelNodeRoleControlPlane: "NoSchedule"}, c.K8sNodeConfig().Taints())
 	require.Equal(t, `disk.dev_path == "/dev/sda"`, c.UnattendedInstallConfig().VolumeSelector().String())

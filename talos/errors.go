@@ -26,6 +26,8 @@ type CallError struct {
 	Message string
 	// NotSent says that nothing left this process.
 	NotSent bool
+
+	imageNotFound bool
 }
 
 func (e *CallError) Error() string {
@@ -38,6 +40,8 @@ func (e *CallError) GRPCStatus() *status.Status { return status.New(e.Code, e.Me
 // Is makes errors.Is(err, ErrNotSent) work, and context errors of one's own.
 func (e *CallError) Is(target error) bool {
 	switch target {
+	case ErrImageNotFound:
+		return e.imageNotFound
 	case ErrNotSent:
 		return e.NotSent
 	case context.DeadlineExceeded:
@@ -73,6 +77,25 @@ func callError(scrubber *scrub.Scrubber, target Target, doing string, err error)
 		failure.Message = nodeText(scrubber, err)
 	}
 	return failure
+}
+
+// ErrImageNotFound reports an image that the registry does not have or, from Install, one that
+// has not been pulled or has expired. Nothing was started.
+var ErrImageNotFound = errors.New("image not found")
+
+// refused is failed for an error whose text proves that nothing was started, although its code
+// does not. Classify returns OutcomeRefused for it.
+func (s *Session) refused(doing string, err error, imageNotFound bool) error {
+	return &CallError{
+		Machine: s.target.Name, Doing: doing, Code: codes.FailedPrecondition, Message: nodeText(s.scrubber, err),
+		imageNotFound: imageNotFound,
+	}
+}
+
+// answerStartsWith examines an error's text before it is redacted.
+func answerStartsWith(err error, prefixes ...string) bool {
+	text := status.Convert(err).Message()
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 // noConnection says whether gRPC itself gives up for one of these causes, in words that are its own and help nobody.

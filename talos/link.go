@@ -108,6 +108,8 @@ type link struct {
 	until   time.Time
 
 	installation atomic.Pointer[Installation]
+	// kubeletImage and proxyImage are the latest that were read.
+	kubeletImage, proxyImage atomic.Value
 }
 
 // observeLink gives a kept connection or makes one. fresh says that it was made now.

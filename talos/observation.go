@@ -76,6 +76,12 @@ type Observation struct {
 	KubeletOutdated bool
 	// Installation is read from configured machines only.
 	Installation Installation
+	// KubeletImage is in Talos's definition of the kubelet, and ProxyImage in a control plane's
+	// kube-proxy manifest. They are empty if unknown.
+	KubeletImage, ProxyImage string
+	// Preinstalled is read in maintenance mode. It is Yes if Talos is on a disk already, as with a
+	// disk image, so that a first config runs no installer; and No for an ISO or network boot.
+	Preinstalled Fact
 }
 
 // Service is one of Talos's own services (etcd, kubelet, trustd, ...).
@@ -105,7 +111,7 @@ func ServiceNamed(services []Service, id string) (Service, bool) {
 // EtcdObservation is the etcd side of a control plane.
 type EtcdObservation struct {
 	// Data is whether /var/lib/etcd holds a member. Absent (No) is believed only from a configured machine in stage
-	// booting or running whose EPHEMERAL is mounted; any other "no such file" is Unknown.
+	// booting or running whose EPHEMERAL and ETCD are mounted; any other "no such file" is Unknown.
 	Data Fact
 	// Service is the service's state as Talos names it (Waiting, Preparing, Running, Finished, Failed, ...), empty when unknown.
 	Service        string
@@ -120,6 +126,9 @@ type EtcdObservation struct {
 	Alarms []EtcdAlarm
 	// DBSize is the size of the database file in bytes, DBSizeInUse what of it is used: the rest is what a defragmentation frees.
 	DBSize, DBSizeInUse int64
+	// Version is that of the binary, such as v3.6.12, and StorageVersion that of the data, such as
+	// v3.6.0. They are empty if unknown.
+	Version, StorageVersion string
 	// RaftIndex and RaftApplied tell whether the member has caught up.
 	RaftIndex, RaftApplied uint64
 	// Members is a linearizable list; nil when etcd didn't give one within 10 s, and then MembersProblem says why.

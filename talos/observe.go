@@ -69,6 +69,7 @@ func (l *look) dependent(ctx context.Context) {
 	l.installation(ctx)
 	l.kubelet(ctx)
 	l.controlPlane(ctx)
+	l.proxy(ctx)
 	l.wg.Wait()
 }
 

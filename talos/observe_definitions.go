@@ -3,14 +3,19 @@ package talos
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
+	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
 	"github.com/cosi-project/runtime/pkg/resource"
+	machineconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+
+	"ichor.maesh.dev/internal/talosrelease"
 )
 
 // Talos accepts some settings that its controllers then reject, such as a flag that it reserves.
@@ -24,27 +29,94 @@ var componentConfigs = map[string]*resource.Metadata{
 }
 
 // podOutdated reports whether a definition was built from an earlier config. It needs RoleAdmin.
-func (s *Session) podOutdated(ctx context.Context, definition *k8s.StaticPod) (bool, error) {
-	source := componentConfigs[definition.Metadata().ID()]
-	current, err := get[resource.Resource](ctx, s.state, source.Namespace(), source.Type(), source.ID())
+func (s *Session) podOutdated(ctx context.Context, definition *k8s.StaticPod, version string, active machineconfig.Provider) (bool, error) {
+	source, pod := componentConfigs[definition.Metadata().ID()], definition.TypedSpec().Pod
+	request := &cosiv1alpha1.GetRequest{Namespace: source.Namespace(), Type: source.Type(), Id: source.ID(), Options: &cosiv1alpha1.GetOptions{}}
+	if talosrelease.AtLeast(version, "v1.14") {
+		// Pods are built from a second resource, which stays as it was if a flag is rejected.
+		request.Id = k8s.FinalPrefix + request.Id
+		if !hasArgs(pod, extraArgs(active, source.ID())) {
+			return true, nil
+		}
+	}
+	current, err := s.state.Get(ctx, request) // The spec is not decoded: it differs between releases.
 	if err != nil {
 		return false, err
 	}
-	annotations := nested(nested(definition.TypedSpec().Pod, "metadata"), "annotations")
-	return annotations[constants.AnnotationStaticPodConfigVersion] != current.Metadata().Version().String(), nil
+	annotations := nested(nested(pod, "metadata"), "annotations")
+	return annotations[constants.AnnotationStaticPodConfigVersion] != current.GetResource().GetMetadata().GetVersion(), nil
 }
 
-// kubelet checks that the kubelet's definition has the extra settings of the active config.
+func extraArgs(active machineconfig.Provider, name string) map[string][]string {
+	switch {
+	case active == nil || active.Machine() == nil:
+		return nil
+	case name == k8s.APIServerID:
+		return active.K8sAPIServerConfig().ExtraArgs()
+	case name == k8s.SchedulerID:
+		return active.K8sSchedulerConfig().ExtraArgs()
+	}
+	return active.K8sControllerManagerConfig().ExtraArgs()
+}
+
+// hasArgs reports whether a pod's command has the given flags. Talos merges some lists with its own.
+func hasArgs(pod map[string]any, args map[string][]string) bool {
+	items := func(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+	command, _ := firstContainer(pod)["command"].([]any)
+	have := map[string][]string{}
+	for _, arg := range command {
+		name, value, _ := strings.Cut(fmt.Sprint(arg), "=")
+		have[name] = append(have[name], items(value)...)
+	}
+	for name, values := range args {
+		for _, item := range items(strings.Join(values, ",")) {
+			if !slices.Contains(have["--"+name], item) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// proxy reads the kube-proxy image until it matches the active config.
+func (l *look) proxy(ctx context.Context) {
+	active := l.observation.Active
+	if !l.target.ControlPlane || active == nil || active.K8sProxyConfig() == nil || !active.K8sProxyConfig().Enabled() {
+		return
+	}
+	cache := l.cache()
+	if image := active.K8sProxyConfig().Image(); cache.proxyImage.Load() == image {
+		l.observation.ProxyImage = image
+		return
+	}
+	l.read(ctx, "reading its kube-proxy manifest", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+		admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false)
+		if err != nil {
+			return nil, err
+		}
+		image, err := admin.proxyImage(ctx)
+		if errors.Is(err, errMissing) {
+			err = nil
+		}
+		cache.proxyImage.Store(image)
+		return func(o *Observation) { o.ProxyImage = image }, err
+	})
+}
+
+// kubelet checks that the kubelet's definition has the extra settings of the active config,
+// and reads its image until that matches.
 func (l *look) kubelet(ctx context.Context) {
 	active := l.observation.Active
 	if active == nil || active.K8sKubeletConfig() == nil {
 		return
 	}
 	settings := active.K8sKubeletConfig()
-	if len(settings.ExtraArgs())+len(settings.ExtraConfig()) == 0 {
+	cache, extras := l.cache(), len(settings.ExtraArgs())+len(settings.ExtraConfig()) > 0
+	if !extras && cache.kubeletImage.Load() == settings.Image() {
+		l.observation.KubeletImage = settings.Image()
 		return
 	}
-	l.observation.KubeletOutdated = true // until the read shows otherwise
+	l.observation.KubeletOutdated = extras // until the read shows otherwise
 	l.read(ctx, "reading its kubelet's definition", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
 		admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false)
 		if err != nil {
@@ -54,7 +126,10 @@ func (l *look) kubelet(ctx context.Context) {
 		if errors.Is(err, errMissing) {
 			return func(*Observation) {}, nil
 		}
-		return func(o *Observation) { o.KubeletOutdated = kubeletOutdated(settings, spec.TypedSpec()) }, err
+		return func(o *Observation) {
+			o.KubeletOutdated, o.KubeletImage = kubeletOutdated(settings, spec.TypedSpec()), admin.fact(spec.TypedSpec().Image)
+			cache.kubeletImage.Store(o.KubeletImage)
+		}, err
 	})
 }
 

@@ -3,10 +3,15 @@ package talos
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"ichor.maesh.dev/internal/talosrelease"
 )
 
 // Installation describes what is installed on a machine. No config change alters it.
@@ -17,16 +22,28 @@ type Installation struct {
 	Schematic string
 	// StateEncrypted and EphemeralEncrypted describe the system volumes.
 	StateEncrypted, EphemeralEncrypted Fact
+	// Extensions names the system extensions, separated by commas.
+	Extensions string
+	// SDBoot is No for GRUB.
+	SecureBoot, SDBoot Fact
+	// Dedicated names those of ETCD, CRI, KUBELET and LOG that are partitions, separated by commas.
+	Dedicated string
 }
 
-// installation reads the Installation once per connection. A connection never spans two boots.
-func (l *look) installation(ctx context.Context) {
+// cache returns what was read earlier over this connection.
+func (l *look) cache() *link {
 	l.client.mu.Lock()
 	kept := l.client.links[linkKey{address: l.target.Address(), role: RoleReader}]
 	l.client.mu.Unlock()
 	if kept == nil || kept.session != l.session {
 		kept = &link{}
 	}
+	return kept
+}
+
+// installation reads the Installation once per connection. A connection never spans two boots.
+func (l *look) installation(ctx context.Context) {
+	kept := l.cache()
 	if known := kept.installation.Load(); known != nil {
 		l.observation.Installation = *known
 		return
@@ -49,9 +66,30 @@ func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
 	if err != nil {
 		return Installation{}, err
 	}
+	var names []string
 	for _, extension := range extensions {
-		if meta := extension.TypedSpec().Metadata; meta.Name == "schematic" && schematicID.MatchString(meta.Version) {
+		switch meta := extension.TypedSpec().Metadata; {
+		case meta.Name == "schematic" && schematicID.MatchString(meta.Version):
 			found.Schematic = meta.Version
+		case meta.Name != "modules.dep": // Talos generates it from the others.
+			names = append(names, s.fact(meta.Name))
+		}
+	}
+	slices.Sort(names)
+	found.Extensions = strings.Join(names, ", ")
+	security, err := get[*runtimeres.SecurityState](ctx, s.state, runtimeres.NamespaceName, runtimeres.SecurityStateType, runtimeres.SecurityStateID)
+	if err == nil {
+		found.SecureBoot, found.SDBoot = factOf(security.TypedSpec().SecureBoot, nil), factOf(security.TypedSpec().BootedWithUKI, nil)
+	} else if !errors.Is(err, errMissing) {
+		return Installation{}, err
+	}
+	for _, id := range coreconfig.PromotableSystemVolumeNames {
+		volume, err := s.volume(ctx, id)
+		if err != nil {
+			return Installation{}, err
+		}
+		if isDedicated(volume) {
+			found.Dedicated = strings.TrimPrefix(found.Dedicated+", "+id, ", ")
 		}
 	}
 	if found.StateEncrypted, err = s.encrypted(ctx, constants.StatePartitionLabel); err != nil {
@@ -61,13 +99,17 @@ func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
 	return found, err
 }
 
-func (s *Session) encrypted(ctx context.Context, volume string) (Fact, error) {
-	status, err := get[*block.VolumeStatus](ctx, s.state, block.NamespaceName, block.VolumeStatusType, volume)
-	if errors.Is(err, errMissing) {
-		return Unknown, nil
+// NeedsLegacyUpgrade reports whether the machine must use LegacyUpgrade: it predates Install, or
+// boots with GRUB and extraKernelArgs, which Install drops.
+func (o Observation) NeedsLegacyUpgrade() bool {
+	return !talosrelease.AtLeast(o.TalosVersion, "v1.13") || o.Installation.SDBoot != Yes && ReliesOnKernelArgs(o.Active)
+}
+
+// ReliesOnKernelArgs reports whether a config, which may be nil, adds to GRUB's kernel command line.
+func ReliesOnKernelArgs(provider config.Provider) bool {
+	if provider == nil || provider.Machine() == nil {
+		return false
 	}
-	if err != nil {
-		return Unknown, err
-	}
-	return factOf(status.TypedSpec().EncryptionProvider != block.EncryptionProviderNone, nil), nil
+	install := provider.Machine().Install()
+	return install != nil && len(install.ExtraKernelArgs()) > 0 && !install.GrubUseUKICmdline()
 }

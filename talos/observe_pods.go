@@ -29,6 +29,8 @@ type StaticPod struct {
 	// Waiting is the kubelet's reason why no container runs, such as CrashLoopBackOff.
 	Waiting  string
 	Restarts int
+	// Image is that of the running container; empty if none runs.
+	Image string
 }
 
 // controlPlane reads the static pods and the API server's readiness. It runs after the other
@@ -46,7 +48,7 @@ func (l *look) controlPlane(ctx context.Context) {
 			return nil, err
 		}
 		pods := expectedPods(active)
-		err = l.session.readStaticPods(ctx, admin, pods)
+		err = l.readStaticPods(ctx, admin, pods)
 		return func(o *Observation) { o.StaticPods = pods }, err
 	})
 	l.observation.APIServer = Readyz{Ready: No, Detail: "not checked, because etcd is not healthy"}
@@ -72,7 +74,8 @@ func expectedPods(active config.Provider) []StaticPod {
 }
 
 // readStaticPods fills in pods from their definitions and the status that the kubelet reports.
-func (s *Session) readStaticPods(ctx context.Context, admin *Session, pods []StaticPod) error {
+func (l *look) readStaticPods(ctx context.Context, admin *Session, pods []StaticPod) error {
+	s := l.session
 	definitions, err := list[*k8s.StaticPod](ctx, s.state, k8s.NamespaceName, k8s.StaticPodType)
 	if err != nil {
 		return err
@@ -89,10 +92,10 @@ func (s *Session) readStaticPods(ctx context.Context, admin *Session, pods []Sta
 			if pods[n], err = staticPodOf(definition, statuses); err != nil {
 				return err
 			}
-			if pods[n].Outdated, err = admin.podOutdated(ctx, definition); err != nil {
+			if pods[n].Outdated, err = admin.podOutdated(ctx, definition, l.observation.TalosVersion, l.observation.Active); err != nil {
 				return err
 			}
-			pods[n].Waiting = s.fact(pods[n].Waiting)
+			pods[n].Waiting, pods[n].Image = s.fact(pods[n].Waiting), s.fact(pods[n].Image)
 		}
 	}
 	return nil
@@ -114,6 +117,7 @@ func staticPodOf(definition *k8s.StaticPod, statuses []*k8s.StaticPodStatus) (St
 	switch state := container.State; {
 	case state.Running != nil:
 		pod.Started, pod.Ready = state.Running.StartedAt.Time, container.Ready
+		pod.Image = container.Image
 	case state.Terminated != nil:
 		pod.Started, pod.Waiting = state.Terminated.StartedAt.Time, "Terminated"
 	case state.Waiting != nil:
@@ -125,6 +129,11 @@ func staticPodOf(definition *k8s.StaticPod, statuses []*k8s.StaticPodStatus) (St
 	// Talos recreates an identical definition when etcd restarts, and the container keeps running.
 	neverChanged := meta.Version().Value() <= 1
 	pod.Current = !pod.Started.IsZero() && (neverChanged || !pod.Started.Before(meta.Updated().Truncate(time.Second)))
+	// The runtime may report a bare image ID, or the same release under another repository.
+	defined, _ := firstContainer(definition.TypedSpec().Pod)["image"].(string)
+	if release := ReleaseOf(pod.Image); pod.Image != "" && pod.Current && (release == "" || release == ReleaseOf(defined)) {
+		pod.Image = defined
+	}
 	return pod, nil
 }
 

@@ -7,15 +7,15 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/types/known/emptypb"
-
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/cluster"
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // maintenance reads what a machine in maintenance mode shows to anyone.
@@ -133,13 +133,8 @@ func (s *Session) readPersistent(ctx context.Context) (func(*Observation), error
 }
 
 func (s *Session) readVersion(ctx context.Context) (func(*Observation), error) {
-	reply, err := s.machine.Version(ctx, &emptypb.Empty{})
-	one, err := single(reply.GetMessages(), err)
-	if err != nil {
-		return nil, err
-	}
-	tag := s.fact(one.GetVersion().GetTag())
-	return func(o *Observation) { o.TalosVersion = tag }, nil
+	tag, err := s.version(ctx)
+	return func(o *Observation) { o.TalosVersion = tag }, err
 }
 
 func (s *Session) readHostname(ctx context.Context) (func(*Observation), error) {
@@ -240,7 +235,7 @@ func startedAt(events []*machineapi.ServiceEvent) time.Time {
 }
 
 func (s *Session) readEphemeral(ctx context.Context) (func(*Observation), error) {
-	mounted, err := s.ephemeralMounted(ctx)
+	mounted, err := s.mounted(ctx, constants.EphemeralPartitionLabel)
 	return func(o *Observation) { o.EphemeralMounted = factOf(mounted, nil) }, err
 }
 
@@ -267,6 +262,7 @@ func (s *Session) readEtcdStatus(ctx context.Context) (func(*Observation), error
 	return func(o *Observation) {
 		o.Etcd.MemberID, o.Etcd.Leader, o.Etcd.Learner, o.Etcd.Errors = found.MemberID, found.Leader, found.Learner, found.Errors
 		o.Etcd.DBSize, o.Etcd.DBSizeInUse, o.Etcd.Alarms = found.DBSize, found.DBSizeInUse, found.Alarms
+		o.Etcd.Version, o.Etcd.StorageVersion = found.Version, found.StorageVersion
 		o.Etcd.RaftIndex, o.Etcd.RaftApplied = found.RaftIndex, found.RaftApplied
 	}, nil
 }
@@ -317,7 +313,10 @@ func (s *Session) readDisks(ctx context.Context) (func(*Observation), error) {
 		found = append(found, s.disk(disk, volumes))
 	}
 	slices.SortFunc(found, func(a, b Disk) int { return strings.Compare(a.Path, b.Path) })
-	return func(o *Observation) { o.Disks = found }, nil
+	installed := slices.ContainsFunc(volumes, func(volume *block.DiscoveredVolume) bool {
+		return volume.TypedSpec().PartitionLabel == constants.MetaPartitionLabel
+	})
+	return func(o *Observation) { o.Disks, o.Preinstalled = found, factOf(installed, nil) }, nil
 }
 
 func (s *Session) disk(disk *block.Disk, volumes []*block.DiscoveredVolume) Disk {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -27,6 +29,8 @@ type Readyz struct {
 	Blocked bool
 	// Detail says why Ready is not Yes.
 	Detail string
+	// Version is what a ready server reports at /version, such as v1.36.2; empty if unknown.
+	Version string
 }
 
 // readyzDial bounds a connection attempt. Behind a firewall, every observation takes this long.
@@ -92,10 +96,11 @@ func (p readyzProbe) get(ctx context.Context, connection net.Conn) Readyz {
 		return Readyz{Ready: No, Detail: err.Error()}
 	}
 	transport := &http.Transport{
-		DialContext:       func(context.Context, string, string) (net.Conn, error) { return connection, nil },
-		TLSClientConfig:   p.tls,
-		DisableKeepAlives: true,
+		DialContext:     func(context.Context, string, string) (net.Conn, error) { return connection, nil },
+		TLSClientConfig: p.tls,
+		MaxConnsPerHost: 1,
 	}
+	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)
 	var untrusted *tls.CertificateVerificationError
 	switch {
@@ -108,7 +113,27 @@ func (p readyzProbe) get(ctx context.Context, connection net.Conn) Readyz {
 	if response.StatusCode != http.StatusOK {
 		return Readyz{Ready: No, Detail: fmt.Sprintf("HTTP %d from %s", response.StatusCode, p.address)}
 	}
-	return Readyz{Ready: Yes}
+	// Reading the body frees the connection for the next request.
+	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, maxProbeBody))
+	response.Body.Close()
+	request = request.Clone(ctx)
+	request.URL.Path = "/version"
+	return Readyz{Ready: Yes, Version: serverVersion(transport, request)}
+}
+
+const maxProbeBody = 4 << 10
+
+func serverVersion(transport http.RoundTripper, request *http.Request) string {
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return ""
+	}
+	defer response.Body.Close()
+	var info struct{ GitVersion string }
+	if json.NewDecoder(io.LimitReader(response.Body, maxProbeBody)).Decode(&info) != nil {
+		return ""
+	}
+	return releasePrefix.FindString(info.GitVersion)
 }
 
 // listening reports whether the node listens on a TCP port at an address other than loopback.

@@ -88,8 +88,16 @@ type RebootMode string
 
 // The reboot modes.
 const (
-	RebootDefault RebootMode = "DEFAULT" // kexec
+	RebootDefault    RebootMode = "DEFAULT"    // kexec
+	RebootPowercycle RebootMode = "POWERCYCLE" // through the firmware
 )
+
+func (m RebootMode) check() error {
+	if m != RebootDefault && m != RebootPowercycle {
+		return fmt.Errorf("mode %q is never sent; want DEFAULT or POWERCYCLE: %w", m, ErrNotSent)
+	}
+	return nil
+}
 
 // Stage is what a machine says about itself.
 type Stage struct {

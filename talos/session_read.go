@@ -8,19 +8,17 @@ import (
 	"strings"
 
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/emptypb"
-
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	configpb "github.com/siderolabs/talos/pkg/machinery/api/resource/config"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"ichor.maesh.dev/schema"
 )
@@ -65,6 +63,21 @@ func (s *Session) bootID(ctx context.Context) (string, error) {
 		return "", errors.New("its boot ID is not one")
 	}
 	return id, nil
+}
+
+// version reads the Talos version. It is empty if an old maintenance mode does not show it.
+func (s *Session) version(ctx context.Context) (string, error) {
+	reply, err := s.machine.Version(ctx, &emptypb.Empty{})
+	one, err := single(reply.GetMessages(), err)
+	if !s.maintenance || status.Code(err) != codes.Unimplemented {
+		return s.fact(one.GetVersion().GetTag()), err
+	}
+	// Before 1.13, maintenance mode has only the resource.
+	found, err := list[*runtimeres.Version](ctx, s.state, runtimeres.NamespaceName, runtimeres.VersionType)
+	if err != nil || len(found) == 0 {
+		return "", err
+	}
+	return s.fact(found[0].TypedSpec().Version), nil
 }
 
 // Stage reads what the machine says about itself.
@@ -212,11 +225,20 @@ func (s *Session) etcdStatus(ctx context.Context, into *EtcdObservation) error {
 	}
 	into.MemberID, into.Leader, into.Learner = member.GetMemberId(), member.GetLeader(), member.GetIsLearner()
 	into.DBSize, into.DBSizeInUse = member.GetDbSize(), member.GetDbSizeInUse()
+	into.Version, into.StorageVersion = withV(s.fact(member.GetProtocolVersion())), withV(s.fact(member.GetStorageVersion()))
 	into.RaftIndex, into.RaftApplied = member.GetRaftIndex(), member.GetRaftAppliedIndex()
 	for _, text := range member.GetErrors() {
 		into.Errors = append(into.Errors, sane(s.scrubber, text))
 	}
 	return nil
+}
+
+// withV adds the prefix that etcd omits from its versions.
+func withV(version string) string {
+	if version == "" {
+		return ""
+	}
+	return "v" + strings.TrimPrefix(version, "v")
 }
 
 // AlarmList reads the alarms of the machine's etcd, whichever member raised them. etcd passes the question through its log, so it
@@ -263,9 +285,13 @@ func (s *Session) etcdData(ctx context.Context, stage string) (Fact, error) {
 	if !dataStage(stage) {
 		return Unknown, nil
 	}
-	mounted, err := s.ephemeralMounted(ctx)
+	mounted, err := s.etcdMounted(ctx)
 	if err != nil || !mounted {
 		return Unknown, err
+	}
+	// The volume may have been mounted since the first check.
+	if there, err = s.exists(ctx, "/var/lib/etcd/member"); err != nil || there {
+		return factOf(there, err), err
 	}
 	after, err := s.stage(ctx)
 	if err != nil || !dataStage(after.Name) {
@@ -308,44 +334,4 @@ func (s *Session) exists(ctx context.Context, path string) (bool, error) {
 		return false, nil
 	}
 	return false, err
-}
-
-// etcdVolume is the volume that holds etcd's data, and the label of its partition where it has one of its own.
-const etcdVolume = "ETCD"
-
-// etcdApart says whether etcd's data has a partition of its own, as it may from Talos 1.14 on; before, and by default, it is a folder of EPHEMERAL.
-func (s *Session) etcdApart(ctx context.Context) (bool, error) {
-	volume, err := get[*block.VolumeStatus](ctx, s.state, block.NamespaceName, block.VolumeStatusType, etcdVolume)
-	if errors.Is(err, errMissing) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	spec := volume.TypedSpec()
-	return spec.Location != "" && (spec.Type == block.VolumeTypePartition || spec.Type == block.VolumeTypeDisk), nil
-}
-
-// ephemeralMounted says whether /var is the machine's own storage by now; before that a missing file says nothing.
-func (s *Session) ephemeralMounted(ctx context.Context) (bool, error) {
-	volume, err := get[*block.VolumeStatus](ctx, s.state, block.NamespaceName, block.VolumeStatusType, "EPHEMERAL")
-	if errors.Is(err, errMissing) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	if volume.TypedSpec().Phase != block.VolumePhaseReady {
-		return false, nil
-	}
-	mounts, err := list[*block.MountStatus](ctx, s.state, block.NamespaceName, block.MountStatusType)
-	if err != nil {
-		return false, err
-	}
-	for _, mount := range mounts {
-		if mount.TypedSpec().Spec.VolumeID == "EPHEMERAL" && !mount.TypedSpec().Detached {
-			return true, nil
-		}
-	}
-	return false, nil
 }

@@ -7,10 +7,11 @@ import (
 	"slices"
 	"time"
 
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"ichor.maesh.dev/internal/talosrelease"
 )
 
 // ApplyRequest is a config to be applied.
@@ -44,9 +45,27 @@ func (s *Session) ApplyConfig(ctx context.Context, request ApplyRequest) error {
 	if len(request.Config) == 0 {
 		return s.failed(doing, fmt.Errorf("the config is empty: %w", ErrNotSent))
 	}
+	return s.sendConfig(ctx, doing, message)
+}
+
+func (s *Session) sendConfig(ctx context.Context, doing string, message *machineapi.ApplyConfigurationRequest) error {
+	// Before 1.13, maintenance mode is a separate server. It rejects NO_REBOOT and reports no mode.
+	legacy := false
+	if s.maintenance {
+		version, err := s.version(ctx)
+		if err != nil {
+			return s.failed(doing, fmt.Errorf("cannot read its version: %w: %w", err, ErrNotSent))
+		}
+		if legacy = !talosrelease.AtLeast(version, "v1.13"); legacy {
+			message.Mode = machineapi.ApplyConfigurationRequest_AUTO
+		}
+	}
 	reply, err := s.machine.ApplyConfiguration(ctx, message)
 	answer, err := single(reply.GetMessages(), err)
-	if err == nil && answer.GetMode() != message.GetMode() {
+	if legacy && answerStartsWith(err, "failed to parse config") {
+		return s.refused(doing, err, false)
+	}
+	if err == nil && !legacy && !message.GetDryRun() && answer.GetMode() != message.GetMode() {
 		// What the machine did is then to be read from the machine.
 		err = fmt.Errorf("the machine answered with mode %s to %s", answer.GetMode(), message.GetMode())
 	}
@@ -56,9 +75,14 @@ func (s *Session) ApplyConfig(ctx context.Context, request ApplyRequest) error {
 // DryRun asks the machine whether it would take a config, without it taking it: ErrNotSent for modes other than ApplyTry and
 // ApplyStaged. Talos takes a tried config back at a dry run in any mode but ApplyTry, so a staged one may be asked about only where
 // nothing is tried. The machine's own words about the change are dropped, because they hold the whole config.
+// In maintenance mode, the only mode is ApplyNoReboot.
 func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 	const doing = "asking what it would say to the config"
 	message := &machineapi.ApplyConfigurationRequest{Data: request.Config, DryRun: true}
+	if s.maintenance && request.Mode == ApplyNoReboot {
+		message.Mode = machineapi.ApplyConfigurationRequest_NO_REBOOT
+		return s.sendConfig(ctx, doing, message)
+	}
 	switch request.Mode {
 	case ApplyStaged:
 		message.Mode = machineapi.ApplyConfigurationRequest_STAGED
@@ -70,9 +94,7 @@ func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 	if err := s.configuredOnly(); err != nil {
 		return s.failed(doing, err)
 	}
-	reply, err := s.machine.ApplyConfiguration(ctx, message)
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return s.sendConfig(ctx, doing, message)
 }
 
 // Bootstrap starts a new etcd on the machine. It is the caller's to know that this is the one bootstrap of the cluster's
@@ -101,8 +123,8 @@ func (s *Session) RemoveMember(ctx context.Context, id uint64) error {
 	return s.failed(doing, err)
 }
 
-// Reset wipes partitions, and with EPHEMERAL etcd's data wherever that is: Talos lets it have a partition of its own, which a wipe of EPHEMERAL
-// leaves there. OK proves nothing: the machine answers before it begins, and drops the request when another sequence runs.
+// Reset wipes partitions. EPHEMERAL includes the dedicated ETCD, CRI, KUBELET and LOG partitions.
+// OK proves nothing: the machine answers before it begins, and drops the request when another sequence runs.
 func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 	const doing = "resetting"
 	if err := errors.Join(request.check(), s.configuredOnly()); err != nil {
@@ -113,13 +135,11 @@ func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 	}
 	labels := request.Partitions
 	if slices.Contains(labels, "EPHEMERAL") {
-		apart, err := s.etcdApart(ctx)
-		switch {
-		case err != nil:
-			return s.failed(doing, fmt.Errorf("whether etcd's data has a partition of its own could not be read: %w: %w", err, ErrNotSent))
-		case apart: // first: Talos ends at the first that it can't wipe
-			labels = append([]string{etcdVolume}, labels...)
+		dedicated, err := s.dedicatedVolumes(ctx)
+		if err != nil {
+			return s.failed(doing, fmt.Errorf("cannot read which volumes have dedicated partitions: %w: %w", err, ErrNotSent))
 		}
+		labels = append(dedicated, labels...) // ETCD is first, because Talos stops at the first failure.
 	}
 	for _, label := range labels {
 		message.SystemPartitionsToWipe = append(message.SystemPartitionsToWipe, &machineapi.ResetPartitionSpec{Label: label, Wipe: true})
@@ -132,13 +152,14 @@ func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 // Reboot reboots the machine. OK proves nothing, as with Reset.
 func (s *Session) Reboot(ctx context.Context, mode RebootMode) error {
 	const doing = "rebooting"
-	if mode != RebootDefault {
-		return s.failed(doing, fmt.Errorf("mode %q is never sent; want DEFAULT: %w", mode, ErrNotSent))
-	}
-	if err := s.configuredOnly(); err != nil {
+	if err := errors.Join(mode.check(), s.configuredOnly()); err != nil {
 		return s.failed(doing, err)
 	}
-	reply, err := s.machine.Reboot(ctx, &machineapi.RebootRequest{Mode: machineapi.RebootRequest_DEFAULT})
+	request := &machineapi.RebootRequest{Mode: machineapi.RebootRequest_DEFAULT}
+	if mode == RebootPowercycle {
+		request.Mode = machineapi.RebootRequest_POWERCYCLE
+	}
+	reply, err := s.machine.Reboot(ctx, request)
 	_, err = single(reply.GetMessages(), err)
 	return s.failed(doing, err)
 }

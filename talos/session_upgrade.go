@@ -1,0 +1,167 @@
+package talos
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"ichor.maesh.dev/internal/talosrelease"
+)
+
+// ImageStore is a namespace of the machine's on-disk containerd.
+type ImageStore int
+
+// The image stores.
+const (
+	// SystemImages holds the installer, the kubelet and etcd.
+	SystemImages ImageStore = iota
+	// CRIImages holds the images of pods.
+	CRIImages
+)
+
+func (store ImageStore) instance() *common.ContainerdInstance {
+	instance := &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM}
+	if store == CRIImages {
+		instance.Namespace = common.ContainerdNamespace_NS_CRI
+	}
+	return instance
+}
+
+// PullImage pulls an image unless the machine has it, and returns the name to pass to Install. It
+// may be repeated. A missing image is ErrImageNotFound.
+func (s *Session) PullImage(ctx context.Context, store ImageStore, image string) (string, error) {
+	doing := "pulling " + s.scrubber.Text(image)
+	name, err := s.pull(ctx, store.instance(), image)
+	if status.Code(err) == codes.NotFound {
+		return "", s.refused(doing, err, true)
+	}
+	return name, s.failed(doing, err)
+}
+
+func (s *Session) pull(ctx context.Context, into *common.ContainerdInstance, image string) (string, error) {
+	if err := s.configuredOnly(); err != nil {
+		return "", err
+	}
+	version, err := s.version(ctx)
+	if err != nil {
+		return "", err
+	}
+	if !talosrelease.AtLeast(version, "v1.13") {
+		reply, err := s.machine.ImagePull(ctx, &machineapi.ImagePullRequest{Namespace: into.GetNamespace(), Reference: image})
+		_, err = single(reply.GetMessages(), err)
+		return image, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := machineapi.NewImageServiceClient(s.channel).Pull(ctx, &machineapi.ImageServicePullRequest{Containerd: into, ImageRef: image})
+	for err == nil {
+		var reply *machineapi.ImageServicePullResponse
+		if reply, err = stream.Recv(); reply.GetName() != "" {
+			return s.fact(reply.GetName()), nil
+		}
+	}
+	return "", err
+}
+
+// InstallResult is how an installer ended.
+type InstallResult struct {
+	ExitCode int
+	// Output is the last line that it printed, redacted.
+	Output string
+}
+
+// maxInstallOutput is how much of the installer's output is kept for redaction, in bytes.
+const maxInstallOutput = 64 << 10
+
+// Install writes the boot files of an installer in SystemImages, on Talos 1.13 and later. It does
+// not reboot. A failed installer is a nonzero ExitCode and no error.
+//
+// Unless Classify returns OutcomeRefused, the installer may have started, and it outlives the
+// call. A second install on the same boot can destroy the running version's boot entry.
+func (s *Session) Install(ctx context.Context, image string) (InstallResult, error) {
+	const doing = "installing"
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.startInstall(ctx, image)
+	var output []byte
+	for err == nil {
+		var reply *machineapi.LifecycleServiceUpgradeResponse
+		reply, err = stream.Recv()
+		if exit, ok := reply.GetProgress().GetResponse().(*machineapi.LifecycleServiceInstallProgress_ExitCode); ok {
+			return InstallResult{ExitCode: int(exit.ExitCode), Output: s.lastLine(output)}, nil
+		}
+		// A message can end in the middle of a secret, so they are redacted together.
+		output = append(output, reply.GetProgress().GetMessage()...)
+		output = output[max(0, len(output)-maxInstallOutput):]
+	}
+	switch {
+	case len(output) > 0 && Classify(err) == OutcomeRefused:
+		err = status.Error(codes.Unknown, status.Convert(err).Message())
+	case len(output) == 0 && answerStartsWith(err, fmt.Sprintf("upgrade failed: installer image %q not found", image)):
+		return InstallResult{}, s.refused(doing, err, true)
+	}
+	return InstallResult{}, s.failed(doing, err)
+}
+
+func (s *Session) lastLine(output []byte) string {
+	output = bytes.TrimSpace(output)
+	return sane(s.scrubber, string(output[bytes.LastIndexByte(output, '\n')+1:]))
+}
+
+func (s *Session) startInstall(ctx context.Context, image string) (machineapi.LifecycleService_UpgradeClient, error) {
+	if err := s.configuredOnly(); err != nil {
+		return nil, err
+	}
+	return machineapi.NewLifecycleServiceClient(s.channel).Upgrade(ctx, &machineapi.LifecycleServiceUpgradeRequest{
+		Containerd: SystemImages.instance(), Source: &machineapi.InstallArtifactsSource{ImageName: image},
+	})
+}
+
+// InstallerRunning reports whether the installer of an earlier Install still runs. It changes
+// nothing: Talos tries the installer's lock before it rejects the empty image name.
+func (s *Session) InstallerRunning(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.startInstall(ctx, "")
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	switch {
+	case status.Code(err) == codes.InvalidArgument:
+		return false, nil
+	case status.Code(err) == codes.FailedPrecondition:
+		return true, nil
+	case err == nil:
+		err = errors.New("it accepted an empty image name")
+	}
+	return false, s.failed("checking for a running installer", err)
+}
+
+// LegacyUpgrade makes the machine pull an installer, check etcd, drain, install and reboot. It
+// returns after the checks, whose failures are OutcomeRefused. As with Reboot, OK proves nothing.
+func (s *Session) LegacyUpgrade(ctx context.Context, image string, mode RebootMode) error {
+	const doing = "upgrading"
+	if err := errors.Join(mode.check(), s.configuredOnly()); err != nil {
+		return s.failed(doing, err)
+	}
+	request := &machineapi.UpgradeRequest{Image: image}
+	if mode == RebootPowercycle {
+		request.RebootMode = machineapi.UpgradeRequest_POWERCYCLE
+	}
+	reply, err := s.machine.Upgrade(ctx, request)
+	_, err = single(reply.GetMessages(), err)
+	switch {
+	case answerStartsWith(err, "error validating installer image"):
+		return s.refused(doing, err, strings.Contains(err.Error(), "not found"))
+	case answerStartsWith(err, "failed to create etcd client", "failed to acquire upgrade mutex", "error validating etcd for upgrade"):
+		return s.refused(doing, err, false)
+	}
+	return s.failed(doing, err)
+}

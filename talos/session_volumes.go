@@ -1,0 +1,75 @@
+package talos
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+)
+
+// volume reads a volume's status. It returns nil if the machine has no such volume.
+func (s *Session) volume(ctx context.Context, id string) (*block.VolumeStatusSpec, error) {
+	found, err := get[*block.VolumeStatus](ctx, s.state, block.NamespaceName, block.VolumeStatusType, id)
+	if errors.Is(err, errMissing) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return found.TypedSpec(), nil
+}
+
+// isDedicated reports whether a volume has its own block device, as it may from Talos 1.14 on.
+func isDedicated(volume *block.VolumeStatusSpec) bool {
+	return volume != nil && (volume.Type == block.VolumeTypePartition || volume.Type == block.VolumeTypeDisk)
+}
+
+// dedicatedVolumes lists those of ETCD, CRI, KUBELET and LOG that exist outside EPHEMERAL.
+func (s *Session) dedicatedVolumes(ctx context.Context) ([]string, error) {
+	var found []string
+	for _, id := range config.PromotableSystemVolumeNames {
+		volume, err := s.volume(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if isDedicated(volume) && volume.Location != "" {
+			found = append(found, id)
+		}
+	}
+	return found, nil
+}
+
+// etcdMounted reports whether etcd's directory shows what is on disk. Talos mounts a dedicated
+// ETCD partition after EPHEMERAL; in between, a member appears to have no data.
+func (s *Session) etcdMounted(ctx context.Context) (bool, error) {
+	if mounted, err := s.mounted(ctx, constants.EphemeralPartitionLabel); err != nil || !mounted {
+		return false, err
+	}
+	volume, err := s.volume(ctx, constants.EtcdDataVolumeID)
+	if err != nil || !isDedicated(volume) {
+		return err == nil, err
+	}
+	return s.mounted(ctx, constants.EtcdDataVolumeID)
+}
+
+func (s *Session) mounted(ctx context.Context, id string) (bool, error) {
+	volume, err := s.volume(ctx, id)
+	if volume == nil || volume.Phase != block.VolumePhaseReady {
+		return false, err
+	}
+	mounts, err := list[*block.MountStatus](ctx, s.state, block.NamespaceName, block.MountStatusType)
+	return slices.ContainsFunc(mounts, func(mount *block.MountStatus) bool {
+		return mount.TypedSpec().Spec.VolumeID == id && !mount.TypedSpec().Detached
+	}), err
+}
+
+func (s *Session) encrypted(ctx context.Context, id string) (Fact, error) {
+	volume, err := s.volume(ctx, id)
+	if volume == nil {
+		return Unknown, err
+	}
+	return factOf(volume.EncryptionProvider != block.EncryptionProviderNone, nil), nil
+}
