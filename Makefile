@@ -10,30 +10,32 @@ FUZZTIME ?= 30s
 # The Kubernetes whose own servers the tests of the Kubernetes side run. test/kube/servers/go.mod names it too.
 KUBERNETES := v1.36.3
 
-# $(call gotest,NAME,PACKAGES,FLAGS) runs tests, and up to four that failed once more, alone: a machine that is busy with other things starves
-# one now and then. One that fails twice fails the run, and so does a panic, a build that fails, a package whose time is over, and a process
-# that died before all of its tests had an end, which internal/testlog sees to. It also says at the end, in capitals, what passed only alone.
-gotest = $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color \
-	  --rerun-fails=1 --rerun-fails-max-failures=4 --rerun-fails-run-root-test --jsonfile bin/$(1).json --packages "$(2)" \
-	  -- -parallel 3 -timeout 90m -ldflags=-w $(3); status=$$?; \
-	go run ./internal/testlog bin/$(1).json || status=1
+# Tests allocate heavily and keep little, so fewer collections save CPU.
+GOTEST := GOGC=400 $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
+# lint runs vet, and tests need no debug information.
+TESTFLAGS := -count=1 -vet=off -ldflags=-w
+# These packages have only integration tests or test the simulator. The unit tier does not link them.
+UNIT = $$(go list ./... | grep -vE '/test/|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest')
+# The slowest packages start first.
+SLOWEST := ./cmd/ichor ./test/e2e ./reconcile ./internal/testing/talossim/... ./test/kube
 
-.PHONY: build test test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
+.PHONY: build test test-unit test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build -ldflags "-s -w -X main.version=$(VERSION)" -o bin/ ./cmd/ichor ./cmd/talossim
 
-# Two packages at a time, and few tests of each side by side: most of their time simulated machines wait. Kubernetes's servers are built in
-# what the tests leave of the processors.
-test: lint cross ## every check and every test
-	@mkdir -p bin
-	nice -n 19 $(MAKE) kube-servers > bin/kube-servers.log 2>&1 & servers=$$!; \
-	$(call gotest,test,$$(go list ./... | grep -v /test/kube | tr '\n' ' '),-p 2); \
-	wait $$servers; exit $$status
-	$(MAKE) test-kube
+test-unit: ## the unit tier: no servers, no network
+	GOGC=400 go test -short $(TESTFLAGS) $(UNIT)
 
-test-kube: kube-servers ## the Kubernetes side, against Kubernetes's own servers
-	export ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers; $(call gotest,test-kube,./test/kube/...,-count=1); exit $$status
+test-race: ## the unit tier under the race detector, which needs a C compiler
+	CGO_ENABLED=1 go test -short -race -timeout 60m $(TESTFLAGS) $(UNIT)
+
+# Integration tests mostly wait, so more of them run than there are cores.
+test: lint cross kube-servers ## lint, the unit tier and the integration tier
+	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) --jsonfile bin/test.json -- $(TESTFLAGS) -p 3 -parallel 2 -timeout 30m $(SLOWEST) ./...
+
+test-kube: kube-servers ## only the tests against Kubernetes's own servers
+	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/...
 
 # The test binary is run directly, because `go test` would not pass the typed confirmation to it.
 test-talos: build $(if $(NODES),,kube-servers) ## the acceptance run of docs/acceptance.md: on the simulator, or on NODES, which it wipes
@@ -48,8 +50,8 @@ kube-servers: ## bin/kube-servers: Kubernetes's API server, controller manager a
 
 restore-matrix: kube-servers ## every scenario of a restore on simulated machines, agents killed at every point of each kind, every size under Kubernetes's servers (hours)
 	@mkdir -p bin; rm -f bin/restore-crash.jsonl
-	ICHOR_CRASH_MATRIX=$(CURDIR)/bin/restore-crash.jsonl go test -count=1 -parallel 1 -timeout 6h -ldflags=-w -v \
-	  -run 'TestRestoresOnSimulatedMachines|TestAnAgentKilledAtEveryPointOfARestore' ./reconcile -restore-matrix -restore-crash all || failed=1; \
+	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/restore-crash.jsonl go test -count=1 -parallel 1 -timeout 6h -ldflags=-w -v \
+	  -run 'TestRestores$$|TestAnAgentKilledAtEveryPointOfARestore' ./reconcile -simulate || failed=1; \
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers go test -count=1 -parallel 1 -timeout 2h -ldflags=-w -run TestARestoreBringsBack ./test/kube -every-restore || failed=1; \
 	go run ./internal/testing/crashmatrix/table bin/restore-crash.jsonl || failed=1; test -z "$$failed"
 
@@ -65,10 +67,10 @@ demo: build ## a cluster comes up from a Git repository (STATE=s3 keeps the stat
 	go build -ldflags=-w -o bin/demo ./internal/dev/demo
 	bin/demo -bin bin $(if $(filter s3,$(STATE)),-state s3) $(if $(filter 1,$(DEMO_KEEP)),-keep)
 
-crash: ## every procedure but restores on simulated machines (make restore-matrix), with processes killed at each of its points
+crash: ## kill the agent at every point of every procedure, on the model (SIMULATE=1: on the simulator, without restores)
 	@mkdir -p bin; rm -f bin/crash.jsonl
 	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/crash.jsonl go test -count=1 -p 1 -parallel 3 -timeout 180m -ldflags=-w \
-	  -run 'Killed' -skip OfARestore ./recovery ./reconcile || failed=1; \
+	  -run Killed $(if $(SIMULATE),-skip OfARestore ./reconcile -simulate,./recovery ./reconcile) || failed=1; \
 	go run ./internal/testing/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
 
 bench: ## the table of docs/benchmarks.md and its plot (hours); it ends with the command that puts them into docs/

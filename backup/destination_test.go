@@ -17,6 +17,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -32,6 +33,7 @@ const (
 
 func startS3(t *testing.T) *s3gateway.Child {
 	t.Helper()
+	tier.Integration(t)
 	child, err := s3gateway.StartChild(t.Context(), s3gateway.Options{Dir: t.TempDir(), Access: access, Secret: secret, Buckets: []string{"backups"}})
 	require.NoError(t, err)
 	t.Cleanup(child.Stop)

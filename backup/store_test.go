@@ -20,12 +20,14 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 )
 
 // lockedBucket makes a bucket with Object Lock, and a destination in it.
 func lockedBucket(t *testing.T) (*backup.Destination, *minio.Client) {
 	t.Helper()
+	tier.Integration(t)
 	server, err := s3gateway.StartChild(t.Context(), s3gateway.Options{Dir: t.TempDir(), VersioningDir: t.TempDir(), Access: access, Secret: secret})
 	require.NoError(t, err)
 	t.Cleanup(server.Stop)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // metrics are those of backups that docs/backups.md names; package web serves them.
@@ -35,6 +37,7 @@ func TestTheAlertRulesAskForMetricsThatThereAre(t *testing.T) {
 
 // Prometheus's own reader is built for this, which takes a minute: where the whole is tested, and where it is asked for.
 func TestPrometheusReadsTheAlertRules(t *testing.T) {
+	tier.Integration(t)
 	if os.Getenv("CI") == "" && os.Getenv("ICHOR_TEST_TOOLS") == "" {
 		t.Skip("set ICHOR_TEST_TOOLS=1 to build Prometheus's reader of rules and run this")
 	}

@@ -1,16 +1,17 @@
 package statefile_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"fmt"
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 )
@@ -28,6 +29,7 @@ const (
 
 func startS3(t *testing.T, change ...func(*s3gateway.Options)) *s3gateway.Child {
 	t.Helper()
+	tier.Integration(t)
 	opts := s3gateway.Options{Dir: t.TempDir(), Access: canaryAccess, Secret: canarySecret, Buckets: []string{"state"}}
 	for _, f := range change {
 		f(&opts)

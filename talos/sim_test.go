@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -24,10 +25,11 @@ type rig struct {
 
 func newRig(t *testing.T, first string, controlPlanes, workers int) *rig {
 	t.Helper()
+	tier.Integration(t)
 	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: first, ControlPlanes: controlPlanes, Workers: workers, TimeScale: 30})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, farm.Close()) })
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
 	require.NoError(t, err)
 	client := talos.NewClient(bundle, talos.ClientOptions{Scrubber: scrub.New()})
 	t.Cleanup(func() { client.Close() })

@@ -18,6 +18,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) {
 // snapshotOfEtcd runs an etcd that nobody can reach, lets write fill it, and gives its snapshot.
 func snapshotOfEtcd(t *testing.T, write func(put, remove func(key string))) []byte {
 	t.Helper()
+	tier.Integration(t)
 	config := embed.NewConfig()
 	config.Dir, config.LogLevel, config.UnsafeNoFsync = t.TempDir(), "error", true
 	config.LogOutputs = []string{filepath.Join(t.TempDir(), "log")}

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/testing/etcdfile"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
@@ -57,6 +58,7 @@ type host struct {
 // newHost makes one, and gives a snapshot that a control plane may stream.
 func newHost(t *testing.T) (*host, []byte) {
 	t.Helper()
+	tier.Integration(t)
 	server, err := s3gateway.StartChild(t.Context(), s3gateway.Options{Dir: t.TempDir(), Access: access, Secret: secret, Buckets: []string{"backups"}})
 	require.NoError(t, err)
 	t.Cleanup(server.Stop)

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -46,6 +47,7 @@ func newAddress(t *testing.T) address {
 // serve runs an etcd over a data folder; an empty one begins anew. The result stops it.
 func (a address) serve(t *testing.T, dir string) (stop func()) {
 	t.Helper()
+	tier.Integration(t)
 	config := embed.NewConfig()
 	config.Name, config.Dir, config.LogLevel, config.UnsafeNoFsync = "cp-1", dir, "error", true
 	config.LogOutputs = []string{filepath.Join(t.TempDir(), "log")}

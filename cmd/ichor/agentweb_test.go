@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -149,9 +150,7 @@ func (b *webBench) observed() string {
 }
 
 func TestAnAgentServesWhatTheCommandPrints(t *testing.T) {
-	if testing.Short() {
-		t.Skip("an agent with its repository and state takes seconds")
-	}
+	tier.Integration(t)
 	b := newWebBench(t, "--listen", "127.0.0.1:0")
 	b.served()
 	b.eventually(func() bool { return strings.Contains(b.get("api/v1/status"), `"cp-1"`) }, "the machine is in the status")
@@ -189,9 +188,7 @@ func TestAnAgentServesWhatTheCommandPrints(t *testing.T) {
 }
 
 func TestAnAgentWhoseUsualAddressIsTakenWorksWithoutAPage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("an agent with its repository and state takes seconds")
-	}
+	tier.Integration(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:4246")
 	if err == nil {
 		defer taken.Close()

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -39,6 +40,7 @@ func needTools(t *testing.T, packages map[string]string) {
 
 // The very lines of docs/backups.md open a stored object with Debian's age, and etcd's own program reads what comes out.
 func TestAStoredObjectOpensByHandAsTheDocumentationSays(t *testing.T) {
+	tier.Integration(t)
 	needTools(t, map[string]string{"age": "age", "python3": "python3", "script": "bsdutils", "sh": "dash"})
 	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
 	s.write("passphrase.py", example(t, "passphrase.py"))

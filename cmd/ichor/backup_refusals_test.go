@@ -30,6 +30,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -48,6 +49,7 @@ type site struct {
 
 func startServer(t *testing.T, options s3gateway.Options) *s3gateway.Child {
 	t.Helper()
+	tier.Integration(t)
 	options.Dir, options.Access, options.Secret, options.Buckets = t.TempDir(), canaryAccess, canarySecret, []string{"backups"}
 	server, err := s3gateway.StartChild(t.Context(), options)
 	require.NoError(t, err)

@@ -122,7 +122,7 @@ func openBundle(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 func newBundleText() ([]byte, error) {
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -163,9 +164,7 @@ func (b *planBench) applies(name string) int {
 
 func newPlanBench(t *testing.T) *planBench {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("simulated machines with a real etcd each take seconds")
-	}
+	tier.Integration(t)
 	dir := t.TempDir()
 	b := &planBench{t: t, dir: dir, fleet: filepath.Join(dir, "fleet"), state: filepath.Join(dir, "state"), keys: filepath.Join(dir, "age.key")}
 	farm, err := talossim.Start(context.Background(), talossim.Options{Dir: filepath.Join(dir, "machines"), First: "127.0.62.1", ControlPlanes: 3,

@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/internal/testing/etcdfile"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -36,9 +37,7 @@ type restoreBench struct {
 
 func newRestoreBench(t *testing.T, first string, controlPlanes int) *restoreBench {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("simulated machines with a real etcd each take seconds")
-	}
+	tier.Integration(t)
 	dir := t.TempDir()
 	b := &restoreBench{planBench: &planBench{t: t, dir: dir, fleet: filepath.Join(dir, "fleet"), state: filepath.Join(dir, "state"), keys: filepath.Join(dir, "age.key")},
 		network: first[:strings.LastIndex(first, ".")] + ".0/24"}

@@ -81,7 +81,7 @@ func (b *opBench) pushFleet() *talos.Bundle {
 	identity, err := age.GenerateX25519Identity()
 	require.NoError(b.t, err)
 	require.NoError(b.t, os.WriteFile(b.identity, []byte(identity.String()+"\n"), 0o600))
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
 	require.NoError(b.t, err)
 	text, err := bundle.Marshal()
 	require.NoError(b.t, err)

@@ -13,13 +13,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
 )
 
 func TestSchematicPush(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts an HTTP server")
-	}
+	tier.Integration(t)
 	const valid = "customization: {}\n"
 	other := strings.Repeat("a", 64)
 	for name, c := range map[string]struct {

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -41,6 +42,7 @@ func notePeak() {
 
 // TestScripts runs every command as a person would: testdata/script/<command>_*.txtar.
 func TestScripts(t *testing.T) {
+	tier.Integration(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,

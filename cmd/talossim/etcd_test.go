@@ -13,11 +13,13 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // serveEtcd runs an etcd where a control plane's would be.
 func serveEtcd(t *testing.T, address string) {
 	t.Helper()
+	tier.Integration(t)
 
 	listener, err := net.Listen("tcp", address+":0")
 	require.NoError(t, err)

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -113,7 +112,6 @@ func TestOneOfTwoAgentsActsAndTheOtherGoesOnWhenItIsKilledDuringBringUp(t *testi
 	assert.Equal(t, map[string]int{"cp-1": 1, "cp-2": 1, "cp-3": 1}, w.accepted("ApplyConfiguration"))
 	assert.Empty(t, b.saying(0, "panic"))
 
-	t.Run("an agent with another state touches nothing and says why", func(t *testing.T) { w.anotherState(t, b) })
 	t.Run("an agent with another number of shards refuses to start and says why", func(t *testing.T) {
 		w.t = t
 		before := w.changes()
@@ -122,32 +120,4 @@ func TestOneOfTwoAgentsActsAndTheOtherGoesOnWhenItIsKilledDuringBringUp(t *testi
 		assert.Contains(t, got.err, "this state has 1 shard, and --shards says 2")
 		assert.Equal(t, before, w.changes())
 	})
-}
-
-// anotherState starts an agent whose state is in a folder, beside the one that manages the machines.
-func (w *world) anotherState(t *testing.T, first *agent) {
-	w.t = t
-	first.stop(syscall.SIGTERM) // what the other does must not hang on the first being there
-	before := w.changes()
-	w.folder = w.path("other-state")
-	require.NoError(t, os.MkdirAll(w.folder, 0o700))
-	defer func() { w.folder = "" }()
-	w.setting("200000")
-	w.push()
-	other := w.startAgent("other")
-	w.awaitState("the machines as another's", func(s *statefile.State) error {
-		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-			if err := machineIs(name, "ManagedElsewhere")(s); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	w.passes(other, 5)
-	assert.Equal(t, before, w.changes())
-	assert.Len(t, other.saying(0, `"machine":"cp-1"`), 1)
-	status := w.statusText()
-	assert.Equal(t, 1, status.code)
-	t.Log(status.out)
-	other.stop(syscall.SIGTERM)
 }

@@ -56,11 +56,17 @@ spec:
 	_, code = beside.stop(syscall.SIGTERM)
 	require.Zero(t, code)
 
+	// Forget the failed attempts, whose back-off lasts minutes.
+	handle, err := statefile.OpenCluster(w.store(), statefile.Options{Name: "prod", Sealer: w.sealer(), WriterID: "test"})
+	require.NoError(t, err)
+	_, err = handle.TakeOver(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, handle.Swap(t.Context(), func(s *statefile.State) error { s.Backups = nil; return nil }))
 	w.startAgent("one", "--backup-destination", "s3://fleet/backups/prod")
 	stored := w.awaitState("a snapshot stored", backupIs("stored", func(b *statefile.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
 	require.Len(t, stored.Backups["hourly"].Snapshots, 1)
 	w.writeFile("bundle.yaml", string(w.plain))
-	list := w.ichor("backup", "list", "--bundle", w.path("bundle.yaml"), "--from", "s3://fleet/backups/prod", "--s3-endpoint", w.endpoint,
+	list := w.ichor("backup", "list", "--bundle", w.path("bundle.yaml"), "--from", "s3://fleet/backups/prod", "--s3-endpoint", w.bucket.Endpoint,
 		"--s3-credentials", w.path("s3.yaml"), "-o", "json")
 	require.Zero(t, list.code, list.err)
 	require.True(t, json.Valid([]byte(list.out)))

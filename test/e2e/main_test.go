@@ -27,7 +27,9 @@ func buildAndRun(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
 	}
-	flag.Parse()
+	if flag.Parse(); testing.Short() {
+		return m.Run()
+	}
 	dir, err := os.MkdirTemp("", "ichor-e2e-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

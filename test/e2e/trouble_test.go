@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/statefile"
 )
@@ -289,4 +290,35 @@ func repeated(lines []line) map[string]int {
 		}
 	}
 	return counts
+}
+
+func TestAMachineWithAnotherUUIDIsNotTouched(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "127.0.88.1", 1, 1)
+	worker := w.farm.Node("w-1")
+	const wrong = "11111111-2222-4333-8444-555555555555"
+	w.change(machineFile("w-1"), "uuid: "+worker.UUID(), "uuid: "+wrong)
+	w.push()
+	a := w.startAgent("one")
+	w.awaitState("the wrong machine named", machineIs("w-1", "WrongMachine"))
+	w.awaitState("the rest at work", machineIs("cp-1", "Ready"))
+	from := len(a.lines())
+	w.passes(a, 5)
+	assert.Empty(t, a.saying(from, "has the UUID"), "said again")
+	assert.Len(t, a.saying(0, "has the UUID "+worker.UUID()), 1)
+	assert.Empty(t, acceptedCalls(worker))
+	status := w.statusText()
+	assert.Equal(t, 1, status.code)
+	assert.Contains(t, status.out, "has the UUID "+worker.UUID())
+	_, code := a.stop(syscall.SIGTERM)
+	assert.Zero(t, code)
+	once := w.once("one")
+	assert.Equal(t, 1, once.code)
+	assert.Contains(t, once.err, "has the UUID "+worker.UUID())
+	w.startAgent("one")
+
+	// A machine's UUID doesn't change in Git: the entry goes, and one for the machine that is there comes.
+	w.files[machineFile("w-1")] = nil
+	w.files[machineFile("w-2")] = fleettest.Machine("prod", "w-2", worker.Address(), worker.UUID(), fleettest.Approved(5))
+	w.awaitState("the right machine Ready", readyAt(w.push()))
 }

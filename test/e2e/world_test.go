@@ -10,15 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
-	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -47,12 +46,10 @@ type world struct {
 
 	bucket   *s3gateway.Child
 	s3Secret string
-	// endpoint is where agents find the bucket: the server itself, or what a test puts in between.
-	endpoint string
 	// folder, when it isn't empty, is a state in a folder instead of the bucket.
 	folder string
 
-	identity *age.X25519Identity
+	identity fleettest.Key
 	bundle   *talos.Bundle
 	plain    []byte
 	files    gittest.Files
@@ -65,9 +62,7 @@ type world struct {
 // newWorld starts machines from an address on, in maintenance mode, and pushes a fleet repository that names them.
 func newWorld(t *testing.T, first string, controlPlanes, workers int) *world {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("machines with a real etcd each, and a program as a child, take seconds")
-	}
+	tier.Integration(t)
 	w := &world{t: t, whole: t, dir: t.TempDir(), first: first, token: "git-" + statefile.NewNonce(), s3Secret: "s3-" + statefile.NewNonce(),
 		patch: "patch-" + statefile.NewNonce(), files: gittest.Files{}, printed: &transcript{}}
 	require.NoError(t, os.MkdirAll(w.path("tmp"), 0o700))
@@ -79,7 +74,6 @@ func newWorld(t *testing.T, first string, controlPlanes, workers int) *world {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = w.farm.Close() })
 	w.startBucket()
-	w.endpoint = w.bucket.Endpoint
 	w.repo = gittest.New(t)
 	w.git = gittest.HTTP(t, w.repo, gittest.HTTPOptions{Authorization: gittest.Basic("x-access-token", w.token)})
 	w.writeFile("token", w.token+"\n")
@@ -120,31 +114,23 @@ func (w *world) writeFile(name, text string) {
 func (w *world) makeFleet(count int) {
 	w.t.Helper()
 	var err error
-	w.identity, err = age.GenerateX25519Identity()
-	require.NoError(w.t, err)
+	w.identity = fleettest.NewKey()
 	w.writeFile("age.key", w.identity.String()+"\n")
-	w.bundle, err = talos.GenerateBundle("v1.13")
-	require.NoError(w.t, err)
+	w.bundle = fleettest.Bundle()
 	w.plain, err = w.bundle.Marshal()
 	require.NoError(w.t, err)
 	w.files[clusterDir+"/secrets.age"] = w.seal(w.plain)
 	w.files[clusterDir+"/patches/secret.age"] = w.seal([]byte("machine:\n  env:\n    PROXY_PASSWORD: " + w.patch + "\n"))
-	w.files[clusterDir+"/cluster.yaml"] = clusterYAML("prod", w.bundle, w.farm.Nodes()[0].Address(), count)
+	w.files[clusterDir+"/cluster.yaml"] = fleettest.Cluster("prod", fleettest.ID(w.bundle), w.farm.Nodes()[0].Address(), count) +
+		"  patches: {all: [{file: patches/sysctls.yaml}, {file: patches/secret.age}]}\n"
 	w.setting("65530")
 	for n, node := range w.farm.Nodes() {
-		w.files[machineFile(node.Name())] = machineYAML("prod", node.Name(), node, n)
+		w.files[machineFile(node.Name())] = fleettest.Machine("prod", node.Name(), node.Address(), node.UUID(), fleettest.Approved(n))
 	}
 	w.push()
 }
 
-func (w *world) seal(plain []byte) string {
-	w.t.Helper()
-	recipients, err := sealed.ParseRecipients("recipients.txt", []byte(w.identity.Recipient().String()))
-	require.NoError(w.t, err)
-	data, err := sealed.Seal(recipients, plain)
-	require.NoError(w.t, err)
-	return string(data)
-}
+func (w *world) seal(plain []byte) string { return w.identity.Encrypt(string(plain)) }
 
 // push commits all files as they are now.
 func (w *world) push() string { return w.repo.Commit(w.files) }
@@ -164,44 +150,12 @@ func (w *world) change(file, old, replacement string) {
 
 func machineFile(name string) string { return clusterDir + "/machines/" + name + ".yaml" }
 
-func clusterYAML(name string, bundle *talos.Bundle, address string, count int) string {
-	return fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosCluster
-metadata: {name: %s}
-spec:
-  id: "%s"
-  endpoint: https://%s:6443
-  talosVersion: v1.13.6
-  kubernetesVersion: v1.36.2
-  contract: v1.13
-  controlPlane: {count: %d}
-  secrets: {file: secrets.age}
-  install: {disk: /dev/sda}
-  patches: {all: [{file: patches/sysctls.yaml}, {file: patches/secret.age}]}
-`, name, schema.ClusterID(bundle.ClusterID()), address, count)
-}
-
-func machineYAML(cluster, name string, node *talossim.Node, n int) string {
-	return fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosMachine
-metadata: {name: %s}
-spec:
-  clusterRef: {name: %s}
-  role: %s
-  endpoint: %s
-  uuid: %s
-  hostname: %s
-  approved: true
-  approvalDecision: {at: 2026-11-29T10:%02d:00Z, by: alice@example.com}
-`, name, cluster, node.Role(), node.Address(), node.UUID(), name, n)
-}
-
 // stateArguments are the flags that say where the state is.
 func (w *world) stateArguments() []string {
 	if w.folder != "" {
 		return []string{"--state", "file://" + w.folder}
 	}
-	return []string{"--state", "s3://" + bucketName + "/state", "--state-endpoint", w.endpoint, "--state-region", s3gateway.Region,
+	return []string{"--state", "s3://" + bucketName + "/state", "--state-endpoint", w.bucket.Endpoint, "--state-region", s3gateway.Region,
 		"--state-credentials", w.path("s3.yaml")}
 }
 
@@ -242,18 +196,13 @@ func (w *world) state(ctx context.Context, store statefile.Store, cluster string
 	return handle.Load(ctx)
 }
 
-// awaitState waits until the state of prod satisfies a condition, and gives it.
+// awaitState waits until the state satisfies a condition, and returns it.
 func (w *world) awaitState(what string, condition func(*statefile.State) error) *statefile.State {
-	w.t.Helper()
-	return w.awaitStateOf("prod", what, condition)
-}
-
-func (w *world) awaitStateOf(cluster, what string, condition func(*statefile.State) error) *statefile.State {
 	w.t.Helper()
 	store := w.store()
 	var last *statefile.State
 	await(w.t, what, func(ctx context.Context) error {
-		state, err := w.state(ctx, store, cluster)
+		state, err := w.state(ctx, store, "prod")
 		if err != nil {
 			return err
 		}

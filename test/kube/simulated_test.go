@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -19,6 +20,7 @@ import (
 // startFarm starts simulated machines, configures and bootstraps them, and runs Kubernetes on them.
 func startFarm(t *testing.T, first, endpoint string, controlPlanes, workers int) (*world, *talossim.Farm) {
 	t.Helper()
+	tier.Integration(t)
 	w := withSecrets(t)
 	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: first, ControlPlanes: controlPlanes, Workers: workers, TimeScale: 20, LooseMembership: true, ForeignKubernetes: true})
 	require.NoError(t, err)

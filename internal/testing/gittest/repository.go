@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // Repository is a bare repository on disk.
@@ -25,6 +27,7 @@ type Repository struct {
 // New makes an empty bare repository whose default branch is main.
 func New(t testing.TB) *Repository {
 	t.Helper()
+	tier.Integration(t)
 	r := &Repository{Dir: filepath.Join(t.TempDir(), "fleet.git"), t: t, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	r.run(nil, "init", "--quiet", "--bare", "--initial-branch=main", r.Dir)
 	r.Git("config", "uploadpack.allowFilter", "true")

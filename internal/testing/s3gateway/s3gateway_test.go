@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -16,6 +17,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestAChildServesUntilItIsStopped(t *testing.T) {
+	tier.Integration(t)
 	child, err := s3gateway.StartChild(t.Context(), s3gateway.Options{
 		Dir: t.TempDir(), Access: "access", Secret: "secretsecret", Buckets: []string{"state"},
 	})
@@ -36,6 +38,7 @@ func TestAChildServesUntilItIsStopped(t *testing.T) {
 }
 
 func TestAChildThatCanNotStartSaysWhy(t *testing.T) {
+	tier.Integration(t)
 	_, err := s3gateway.StartChild(t.Context(), s3gateway.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
 	require.ErrorContains(t, err, "secret")
 }

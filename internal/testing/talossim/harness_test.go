@@ -28,6 +28,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // bench is a farm with the configs of one cluster for its machines.
@@ -44,6 +45,7 @@ type bench struct {
 
 func newBench(t *testing.T, opts talossim.Options) *bench {
 	t.Helper()
+	tier.Integration(t)
 	t.Parallel() // each farm has addresses of its own
 	if opts.Dir == "" {
 		opts.Dir = t.TempDir()
@@ -57,7 +59,7 @@ func newBench(t *testing.T, opts talossim.Options) *bench {
 	farm, err := talossim.Start(t.Context(), opts)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, farm.Close()) })
-	bundle, err := secrets.NewBundle(secrets.NewFixedClock(time.Now().Add(-time.Minute)), config.TalosVersionCurrent)
+	bundle, err := secrets.NewBundle(secrets.NewFixedClock(time.Now().Add(-time.Minute)), config.TalosVersion1_6) // no RSA key to generate
 	require.NoError(t, err)
 	b := &bench{t: t, farm: farm}
 	t.Cleanup(func() { b.closeFrom(0) })

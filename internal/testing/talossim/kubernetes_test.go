@@ -27,6 +27,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/kubeapi"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // kubernetes is an administrator's client of a control plane's API server.
@@ -242,6 +243,7 @@ func TestAShutdownEvictsThePodsAndTheNextBootLiftsItsCordon(t *testing.T) {
 }
 
 func TestAFarmSaysWhoseKubernetesPortIsTaken(t *testing.T) {
+	tier.Integration(t)
 	l, err := net.Listen("tcp", "127.0.76.131:6443")
 	require.NoError(t, err)
 	defer l.Close() //nolint:errcheck // only held

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // phase is what an expectation needs of the nodes. The suite takes its own machines from one to the next.
@@ -73,6 +75,7 @@ func all() []expectation {
 }
 
 func TestConformance(t *testing.T) {
+	tier.Integration(t)
 	e := newEnv(t)
 
 	for _, x := range all() {

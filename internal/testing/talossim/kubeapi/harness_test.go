@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/internal/testing/talossim/kubeapi"
 	"ichor.maesh.dev/internal/testing/talossim/member"
 	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // patience only ends a test that hangs.
@@ -43,6 +44,7 @@ type bench struct {
 
 func newBench(t *testing.T, addr string, clk clock.WithTicker) *bench {
 	t.Helper()
+	tier.Integration(t)
 	t.Parallel() // each has an address of its own
 	w := world.New(clock.RealClock{}, 1)
 	at := netip.MustParseAddr(addr)
