@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -242,6 +243,9 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 		})
 	}
 	end := func(completed bool) {
+		for _, w := range a.current() {
+			w.jobs.stop()
+		}
 		a.aborted.Store(!completed)
 		stopLeasing()
 		background.Wait()
@@ -266,7 +270,10 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 		a.waitFor(ctx, a.timing.Busy)
 		a.passAll(ctx)
 	}
-	for ends := a.clock.Now().Add(a.timing.MendCap); a.operating() && ctx.Err() == nil && a.clock.Now().Before(ends); {
+	for ends := a.clock.Now().Add(a.timing.MendCap); (a.operating() || a.upgrading()) && ctx.Err() == nil && a.clock.Now().Before(ends); {
+		if a.upgrading() {
+			a.backupsOnce(ctx)
+		}
 		a.waitFor(ctx, a.timing.Busy)
 		a.passAll(ctx)
 	}
@@ -320,6 +327,17 @@ func (a *Agent) operating() bool {
 		}
 	}
 	return false
+}
+
+// upgrading reports whether an upgrade advanced in the last pass of any cluster.
+func (a *Agent) upgrading() bool {
+	return slices.ContainsFunc(a.current(), func(w *worker) bool {
+		r := w.report()
+		if r.State == nil || r.Blocked || r.State.Upgrade == nil {
+			return false
+		}
+		return w.jobs.awaited || r.State.Lock != nil && core.OwnLock(r.State.Lock)
+	})
 }
 
 func (a *Agent) waitFor(ctx context.Context, d time.Duration) {

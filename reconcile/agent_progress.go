@@ -45,7 +45,7 @@ func (w *worker) noteFailure(why statefile.Condition) {
 func (w *worker) progress() statefile.Progress {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.agent.single && w.failure == "" && w.agent.clock.Since(w.observedAt) <= passOverdue {
+	if !w.agent.single && w.failure == "" && (w.agent.clock.Since(w.observedAt) <= passOverdue || w.installing.Load()) {
 		return statefile.Progress{Current: true}
 	}
 	return statefile.Progress{ObservedAt: w.observedAt.UTC(), Once: w.agent.single && !w.observedAt.IsZero(), Problem: w.failure}

@@ -87,6 +87,10 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 		return w.agent.timing.Busy, err
 	}
 	w.noteObserved(in.Now)
+	w.stored = w.compared
+	if err := w.startJobs(ctx, plan, in); err != nil {
+		return w.agent.timing.Busy, err
+	}
 	for _, digest := range plan.Judged {
 		w.judged[digest] = true
 	}

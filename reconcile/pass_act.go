@@ -32,7 +32,10 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 		if err != nil {
 			return false, err
 		}
-		if err := w.gate().Do(ctx, c); err != nil {
+		w.installing.Store(core.Installs(action.Kind))
+		err = w.gate().Do(ctx, c)
+		w.installing.Store(false)
+		if err != nil {
 			if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {
 				return false, w.fenced(err)
 			}
@@ -98,6 +101,13 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 	switch {
 	case action.Kind == ActBootstrap:
 		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "")
+	case action.Kind == core.ActSetImage:
+		// Editing the active config keeps other changes from skipping try mode.
+		edited, err := talos.SetImage(in.Seen[action.Machine].Active, action.Component, action.Image)
+		if err != nil {
+			return gate.Call{}, trouble("RenderFailed", "%w", err)
+		}
+		c.Config = edited.Bytes
 	case spec.Mode != "":
 		target := desired.Machine(action.Machine)
 		if target == nil {

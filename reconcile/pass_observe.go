@@ -25,6 +25,8 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags}
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
+	in.SetPrevious(w.previous(state))
+	in.SetJobResults(w.jobs.results(w.agent.clocks.Now()))
 	targets := core.Targets(desired, state)
 	if err := w.look(ctx, desired, targets, &in); err != nil {
 		return Plan{}, core.Input{}, err
@@ -46,6 +48,23 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 	return plan, in, nil
 }
 
+// previous returns the cluster at the applied commit if a newer one is selected, or nil. Without
+// that commit, as after a force-push, no upgrade starts.
+func (w *worker) previous(state *statefile.State) *core.Previous {
+	if applied := state.Revision.Applied; applied == "" || applied == w.good.revision.Commit {
+		return nil
+	}
+	revision, err := w.agent.source.At(state.Revision.Applied)
+	if err != nil {
+		return nil
+	}
+	cluster := w.agent.history.load(revision).cluster(w.name)
+	if cluster.Object == nil {
+		return nil
+	}
+	return &core.Previous{Cluster: cluster, Compared: func(name string) bool { return !w.stored[name].IsZero() }}
+}
+
 // renewComparer makes the comparer anew for another revision, and for other identities: they may open what could not be opened.
 func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
 	if w.compare != nil && w.compare.fleet == w.good.fleet && w.compare.identities == identities {
@@ -65,6 +84,7 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 		return err
 	}
 	in.Seen, in.Now = map[string]Seen{}, w.agent.clock.Now()
+	w.compare.FollowMembers(seen)
 	for name, o := range seen {
 		s := w.compare.seen(desired.Machine(name), o)
 		if s.Config.Problem != "" {

@@ -57,6 +57,12 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 		redact(&s.Rollout.Stopped, &s.Rollout.Cause)
 		redactDrain(s.Rollout.Evacuation)
 	}
+	if u := s.Upgrade; u != nil && u.Node != nil {
+		redact(&u.Node.Stopped)
+		redactDrain(u.Node.Evacuation)
+	} else if u != nil && u.Component != nil {
+		redact(&u.Component.Stopped)
+	}
 	if s.Rollback != nil {
 		redact(&s.Rollback.Cause)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -39,6 +40,8 @@ type Comparer struct {
 
 	// previous is the target of the latest rollback. Only the worker uses it.
 	previous *previousConfig
+	// join has the versions of first configs.
+	join upgrade.Versions
 }
 
 type renderKey struct {
@@ -46,6 +49,7 @@ type renderKey struct {
 	running      talos.Versions
 	talosVersion string
 	marked       bool
+	pin          talos.Versions
 }
 
 // renderResult is a config, the machine that it was rendered for, and the files that it was rendered from.
@@ -98,12 +102,20 @@ func (c *Comparer) Render(m *schema.TalosMachine, active config.Provider, marked
 	return c.render(m, renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(active), marked: marked})
 }
 
+// FollowMembers makes first configs use the lowest versions that the observed etcd members run.
+// It must not be called concurrently with other methods.
+func (c *Comparer) FollowMembers(observed map[string]talos.Observation) {
+	c.join = upgrade.JoinVersions(observed)
+}
+
 // Desired returns the config that the agent sends to an observed machine. Unlike Render, it takes
 // the Talos version that the machine reports into account.
 func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
 	key := renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(o.Active), marked: true}
 	if o.Active != nil {
 		key.talosVersion = o.TalosVersion
+	} else {
+		key.pin = c.join.Pin(c.cluster, m)
 	}
 	return c.render(m, key)
 }
@@ -120,7 +132,7 @@ func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendere
 	if was && c.stands(earlier, m) {
 		result.config, result.files = earlier.config, earlier.files
 	} else {
-		options := talos.RenderOptions{Identities: c.identities, Running: key.running, TalosVersion: key.talosVersion}
+		options := talos.RenderOptions{Identities: c.identities, Running: key.running, Pin: key.pin, TalosVersion: key.talosVersion}
 		options.Read = func(from string, ref schema.FileRef) (string, []byte, error) {
 			name, data, err := c.fleet.ReadRef(from, ref)
 			if err == nil {
@@ -159,8 +171,11 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		v.Problem = err.Error()
 		return v
 	}
-	v.Wanted = wanted.Digest
+	v.Wanted, v.NeedsTalos = wanted.Digest, talos.OldestRelease(wanted.Config)
+	v.Installer, v.Images, v.Targets = wanted.Installer, talos.ImagesOf(o.Active), wanted.Desired
 	if o.Mode == talos.ModeMaintenance {
+		v.Targets = talos.ImagesOf(wanted.Config)
+		v.Installer.Version = cmp.Or(talos.ReleaseOf(v.Targets.Installer), v.Installer.Version)
 		v.Disk, v.DiskProblem = installDisk(m, wanted.Config, o.Disks)
 		v.Problem = talos.FilesProblem(wanted.Config)
 		return v
@@ -203,6 +218,10 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.Deferred = strings.Join(slices.DeleteFunc(change.Deferred, func(field string) bool {
 		return field == effect.InstallImage && wanted.Installer.SameSchematic(o.Installation) == talos.Yes
 	}), " ")
+	if image := talos.ImagesOf(wanted.Config).Installer; image != v.Images.Installer {
+		edited, err := talos.SetImage(o.Active, talos.Talos, image)
+		v.OnlyInstaller = err == nil && edited.Digest == wanted.Digest
+	}
 	// An installer tag that an upgrade left behind does not prevent adoption.
 	if talos.VersionsOf(wanted.Config).Installer != talos.VersionsOf(o.Active).Installer {
 		wanted, err = c.Render(m, o.Active, true)

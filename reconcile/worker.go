@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ichor.maesh.dev/backup/keeper"
@@ -86,6 +87,12 @@ type worker struct {
 	observed bool
 	// compared is replaced, never changed: reports share it.
 	compared map[string]time.Time
+	// stored is compared as of the last stored decision.
+	stored map[string]time.Time
+
+	jobs jobs
+	// installing is set during an install, which delays the next observation.
+	installing atomic.Bool
 
 	mu   sync.Mutex
 	last ClusterReport
@@ -126,6 +133,7 @@ func (w *worker) run(ctx context.Context) {
 }
 
 func (w *worker) close() {
+	w.jobs.stop()
 	w.dropRestore()
 	if w.keeper != nil {
 		w.keeper.Close()
@@ -145,6 +153,9 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 	began := w.agent.clock.Now()
 	w.observed = false
 	next, err := w.pass(ctx)
+	if !w.owned {
+		w.jobs.stop()
+	}
 	if w.keeper != nil && !w.owned {
 		w.keeper.Stop() // another process is the writer, or may soon be
 	}

@@ -108,6 +108,8 @@ type OperationState struct {
 	Cancelling bool   `json:"cancelling,omitempty"`
 	// WayOut is the command with which a person ends its restore by hand, from the marker on.
 	WayOut string `json:"wayOut,omitempty"`
+	// Reinstall is set if the machine of an upgrade already showed its target.
+	Reinstall bool `json:"reinstall,omitempty"`
 }
 
 // lockHolder is the holder of the cluster lock while the operation has it.

@@ -54,6 +54,8 @@ type State struct {
 	Audit   AuditHead               `json:"audit"`
 	// SingleAgent says that the store doesn't honour conditions and the agent was started with --single-agent.
 	SingleAgent bool `json:"singleAgent,omitempty"`
+	// Upgrade is set from the commit that changes a version until every machine runs it.
+	Upgrade *Upgrade `json:"upgrade,omitempty"`
 }
 
 // Origin is how a state came to be.
@@ -148,6 +150,10 @@ type MachineState struct {
 	Node *NodeMetadata `json:"node,omitempty"`
 	// LastReconciled is when the machine was last compared with what it should be.
 	LastReconciled time.Time `json:"lastReconciled,omitzero"`
+	// Upgrade is set while the machine is to be upgraded.
+	Upgrade *UpgradeRequest `json:"upgrade,omitempty"`
+	// InstalledOn is the boot to which an install was sent, until that boot ends.
+	InstalledOn string `json:"installedOn,omitempty"`
 }
 
 // BootstrapRecord is the one bootstrap of a cluster's life.
@@ -169,6 +175,8 @@ const (
 	OutcomeOK      Outcome = "ok"
 	OutcomeRefused Outcome = "refused"
 	OutcomeUnknown Outcome = "unknown"
+	// OutcomeFailed is an install that ran and failed.
+	OutcomeFailed Outcome = "failed"
 )
 
 // Intent is a mutating call that is about to be made. It is written before the call.

@@ -9,6 +9,9 @@ import (
 
 	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/forecast"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -21,6 +24,8 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	for _, step := range f.Steps {
 		c.out.Steps = append(c.out.Steps, c.step(step, in))
 		switch {
+		case step.Event == forecast.EventSnapshot:
+			continue
 		case step.Action == nil:
 			c.out.Etcd.Joins = append(c.out.Etcd.Joins, step.Machine)
 			continue
@@ -49,6 +54,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 		c.count(m)
 	}
 	c.reboots(end)
+	c.upgradeNotes(in, f)
 	c.assumptions(in, f)
 }
 
@@ -109,7 +115,7 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		m.Diff, m.RebootBecause = c.diff(declared, seen), c.clean(view.Why)
 	}
 	for _, condition := range memory.Conditions {
-		if m.Reason == "Ready" && m.Upgrade != "" && condition.Type == "UpgradePending" {
+		if m.Reason == "Ready" && m.Upgrade != "" && (condition.Type == "UpgradePending" || condition.Type == "Ahead") {
 			m.Reason, m.Message = condition.Reason, c.clean(condition.Message)
 		}
 	}
@@ -124,6 +130,8 @@ func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigVie
 	switch {
 	case slices.Contains(did, reconcile.ActFirstConfig):
 		return OutcomeFirstConfig
+	case upgrades(did):
+		return OutcomeUpgraded
 	case slices.Contains(did, reconcile.ActStage), reason == "RebootRequired":
 		return OutcomeReboot
 	case slices.Contains(did, reconcile.ActTry), slices.Contains(did, reconcile.ActConfirm), slices.Contains(did, reconcile.ActUpdateNode):
@@ -166,6 +174,8 @@ func (c *clusterPlan) count(m Machine) {
 		counts.Reboot++
 	case OutcomeUpgrade:
 		counts.Upgrade++
+	case OutcomeUpgraded:
+		counts.Upgraded++
 	case OutcomeNever:
 		counts.Never++
 	case OutcomeWaiting:
@@ -182,11 +192,19 @@ func (c *clusterPlan) count(m Machine) {
 // step is one step in words.
 func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	step := Step{Action: string(s.Event), Machine: s.Machine, Refused: c.clean(s.Refused)}
+	if s.Event == forecast.EventSnapshot {
+		step.Sentence = fmt.Sprintf("the backup %s takes a snapshot", upgrade.BackupFor(in.Cluster).Metadata.Name)
+		return step
+	}
 	if s.Action == nil {
 		step.Sentence = s.Machine + " joins etcd: as a learner first, and then as a voter"
 		return step
 	}
 	step.Action, step.Via = string(s.Action.Kind), s.Action.Via
+	if s.Action.Image != "" {
+		step.Sentence, step.PointOfNoReturn = c.clean(upgradeSentence(s, in)), s.PointOfNoReturn
+		return step
+	}
 	sentence := c.clean(s.Action.Why)
 	switch s.Action.Kind {
 	case reconcile.ActFirstConfig:
@@ -222,7 +240,7 @@ func (c *clusterPlan) reboots(end reconcile.Input) {
 	rollout := c.after.cluster.Object.Spec.Rollout
 	drain := rollout.Drain.Limit()
 	for _, step := range c.out.Steps {
-		if kind := reconcile.ActionKind(step.Action); step.Refused == "" && (kind == reconcile.ActReboot || kind == reconcile.ActReset) {
+		if kind := reconcile.ActionKind(step.Action); step.Refused == "" && (kind == reconcile.ActReboot || kind == reconcile.ActReset || kind == core.ActLegacyUpgrade) {
 			c.out.Reboots = append(c.out.Reboots, Reboot{Machine: step.Machine, When: "now", Because: step.Sentence, Drain: drain.String(),
 				Message: c.etcdMeanwhile(end, step.Machine)})
 		}
@@ -270,7 +288,7 @@ func (c *clusterPlan) assumptions(in reconcile.Input, f reconcile.Forecast) {
 		}
 	}
 	if first > 0 && slices.ContainsFunc(c.out.Machines, func(m Machine) bool { return m.Upgrade != "" }) {
-		c.note("new machines get the versions in Git, which the others do not run yet; upgrade the control planes first")
+		c.note("new machines join with the lowest versions that the control planes run, and are then upgraded like the others")
 	}
 	if c.options.Look != nil {
 		return

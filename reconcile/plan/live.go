@@ -36,6 +36,7 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	if !known {
 		c.remember(in, seen)
 	}
+	c.after.compare.FollowMembers(seen)
 	in.Now = c.options.Now
 	in.Seen = map[string]reconcile.Seen{}
 	for name, o := range seen {

@@ -204,7 +204,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	} else {
 		started = c.imagine(&in)
 	}
-	forecast := reconcile.Foretell(in)
+	forecast := c.forecast(in)
 	c.options.Scrubber.Add(c.options.Identities.Values()...)
 	c.describe(in, forecast, started)
 	return c.dryRuns(ctx, in)
@@ -232,7 +232,7 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 			if rendered, err := c.before.compare.Render(m, nil, true); err == nil && seen.Mode == talos.ModeConfigured {
 				seen.Active, seen.Persistent = rendered.Config, rendered.Config
 				seen.TalosVersion = rendered.Installer.Version
-				seen.Installation = talos.Installation{Known: rendered.Installer.Schematic != "", Schematic: rendered.Installer.Schematic}
+				seen.Installation = talos.Installation{Known: true, Schematic: rendered.Installer.Schematic}
 			}
 			stood[strings.ToLower(m.Spec.UUID)] = seen
 			if c.after.cluster.Machine(name) == nil {

@@ -50,6 +50,7 @@ type Counts struct {
 	Nothing     int `json:"nothing"`
 	Upgrade     int `json:"upgrade"`
 	Never       int `json:"never"`
+	Upgraded    int `json:"upgraded"`
 }
 
 // Outcome is what happens to a machine.
@@ -62,6 +63,7 @@ const (
 	OutcomeLive        Outcome = "live"         // its config changes without a reboot
 	OutcomeReboot      Outcome = "reboot"       // its config changes at its next boot
 	OutcomeUpgrade     Outcome = "upgrade"      // its config changes, but some of it takes effect only at an upgrade
+	OutcomeUpgraded    Outcome = "upgraded"     // the agent upgrades its Talos or Kubernetes
 	OutcomeNever       Outcome = "never"        // its config changes, but Talos never acts on some of it
 	OutcomeWaiting     Outcome = "waiting"      // something keeps it from being changed: Reason says what
 	OutcomeUnknown     Outcome = "unknown"      // it can't be told from here
@@ -112,6 +114,8 @@ type Step struct {
 	// Sentence says it in words; Refused why the gate would not make the call.
 	Sentence string `json:"sentence"`
 	Refused  string `json:"refused"`
+	// PointOfNoReturn marks the reboot after which etcd cannot be downgraded.
+	PointOfNoReturn bool `json:"pointOfNoReturn,omitempty"`
 }
 
 // Reboot is a machine that reboots, or has to.

@@ -46,7 +46,7 @@ func (p *planner) conclude() {
 
 func (c Counts) plus(o Counts) Counts {
 	return Counts{c.FirstConfig + o.FirstConfig, c.Live + o.Live, c.Reboot + o.Reboot, c.Waiting + o.Waiting, c.Unknown + o.Unknown,
-		c.Unmanaged + o.Unmanaged, c.Nothing + o.Nothing, c.Upgrade + o.Upgrade, c.Never + o.Never}
+		c.Unmanaged + o.Unmanaged, c.Nothing + o.Nothing, c.Upgrade + o.Upgrade, c.Never + o.Never, c.Upgraded + o.Upgraded}
 }
 
 // sentence says the counts in words: "2 machines change without a reboot, 1 needs a reboot, 3 stay as they are".
@@ -67,6 +67,7 @@ func (c Counts) sentence(documents int) string {
 		parts = append(parts, fmt.Sprintf("%d%s %s", n, noun, verb))
 	}
 	add(c.FirstConfig, "gets its first config", "get their first config")
+	add(c.Upgraded, "is upgraded", "are upgraded")
 	add(c.Live, "changes without a reboot", "change without a reboot")
 	add(c.Reboot, "needs a reboot", "need a reboot")
 	add(c.Upgrade, "needs an upgrade", "need an upgrade")

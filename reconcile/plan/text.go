@@ -178,7 +178,9 @@ func (c *Cluster) notInEffect() []string {
 		who[text] = append(who[text], machine)
 	}
 	for _, m := range c.Machines {
-		add(m.Name, "(UpgradePending): no config change brings another version (%s)", m.Upgrade)
+		if m.Outcome != OutcomeUpgraded && m.Reason != "UpgradePending" && m.Reason != "Ahead" {
+			add(m.Name, "(UpgradePending): not upgraded by this change (%s)", m.Upgrade)
+		}
 		add(m.Name, "(UpgradePending): %s", m.AtUpgrade)
 		add(m.Name, "(NotInEffect): %s", m.Never)
 	}

@@ -25,6 +25,7 @@ type APIServer struct {
 	Running int
 	Started time.Time
 	Crashes bool
+	image   string
 	// Status is what Talos last fetched from the kubelet.
 	Status    talos.StaticPod
 	refreshed time.Time
@@ -42,11 +43,13 @@ func (m *Machine) StepAPIServer(now time.Time) {
 	}
 	if a.Running == 0 || a.Running != a.Revision && now.Sub(a.changed) >= podFetch+podGrace {
 		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer)
+		a.image = m.Active.Images.APIServer
+		a.Crashes = a.Crashes || m.Cluster.imageFault(a.image) == ImageNeverReady
 	}
 	if now.Sub(a.refreshed) < statusRefresh {
 		return
 	}
-	a.refreshed, a.Status = now, talos.StaticPod{Started: a.Started, Ready: true}
+	a.refreshed, a.Status = now, talos.StaticPod{Started: a.Started, Ready: true, Image: a.image}
 	if restarts := int(now.Sub(a.Started) / statusRefresh); a.Crashes && restarts > 0 {
 		a.Status = talos.StaticPod{Started: a.Started, Waiting: "CrashLoopBackOff", Restarts: restarts}
 	}
@@ -67,7 +70,11 @@ func (m *Machine) observeAPIServer(o *talos.Observation) {
 	pod.Name, pod.Revision, pod.Current = "kube-apiserver", strconv.Itoa(m.API.Revision), !pod.Started.Before(m.API.changed)
 	o.StaticPods, o.APIServer = []talos.StaticPod{pod}, talos.Readyz{Ready: talos.No, Detail: "nothing listens"}
 	if m.Serves() {
-		o.APIServer = talos.Readyz{Ready: talos.Yes}
+		o.APIServer = talos.Readyz{Ready: talos.Yes, Version: talos.ReleaseOf(m.API.image)}
+	}
+	// The other static pods restart at once.
+	for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler} {
+		o.StaticPods = append(o.StaticPods, talos.StaticPod{Name: string(c), Image: m.Active.Images.Of(c), Started: time.Unix(1, 0), Current: true, Ready: true})
 	}
 }
 

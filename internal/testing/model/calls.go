@@ -36,7 +36,11 @@ func (s *Session) ApplyConfig(ctx context.Context, request talos.ApplyRequest) e
 	if s.Maintenance() {
 		action = "first-config"
 	}
-	return s.change(ctx, Call{Method: "ApplyConfiguration", Action: action, Note: action}, func(m *Machine) (func(), error) {
+	call := Call{Method: "ApplyConfiguration", Action: action, Note: action}
+	if !s.Machine.Cluster.scripted {
+		call.Config, _ = ParseConfig(request.Config) // validate reports the error.
+	}
+	return s.change(ctx, call, func(m *Machine) (func(), error) {
 		config, err := m.validate(request)
 		return func() { m.apply(config, request) }, err
 	})

@@ -31,6 +31,8 @@ type Call struct {
 	At     time.Time
 	// Dropped means that the call succeeded without effect.
 	Dropped bool
+	// Config is the config that is applied, if any.
+	Config *Config
 }
 
 // Client is one process's access to a cluster. All hooks are optional.

@@ -33,12 +33,15 @@ type Cluster struct {
 	now      func() time.Time
 	seed     uint64
 	scripted bool
+
+	// Images lists the faulty images.
+	Images map[string]ImageFault
 }
 
 // New returns a cluster that runs at the pace of Talos, with delays derived from the seed.
 // Use it under testing/synctest and tick it every second.
 func New(name string, seed uint64) *Cluster {
-	return &Cluster{Locker: &sync.Mutex{}, Name: name, NextID: 0x100, now: time.Now, seed: seed}
+	return &Cluster{Locker: &sync.Mutex{}, Name: name, NextID: 0x100, Images: map[string]ImageFault{}, now: time.Now, seed: seed}
 }
 
 // NewScripted returns a cluster for tests that step their own clock. Delays default to zero, calls
@@ -79,6 +82,7 @@ func (c *Cluster) Tick() {
 	if !c.scripted {
 		for _, e := range c.Etcds {
 			e.elect(c)
+			e.raiseStorage(c)
 		}
 	}
 	for _, m := range c.Machines {

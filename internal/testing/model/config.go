@@ -29,6 +29,7 @@ type Config struct {
 	Bytes    []byte
 	Provider config.Provider
 	Digest   string
+	Images   talos.Images
 
 	// apiServer changes when the API server's pod must restart.
 	apiServer string
@@ -52,6 +53,8 @@ func ParseConfig(data []byte) (*Config, error) {
 		return nil, err
 	}
 	parsed := &Config{Bytes: data, Provider: provider, Digest: digest, apiServer: fmt.Sprint(provider.K8sAPIServerConfig().ExtraArgs())}
+	parsed.Images = talos.ImagesOf(provider)
+	parsed.apiServer += parsed.Images.APIServer
 	parsedConfigs.Store(key, parsed)
 	return parsed, nil
 }
@@ -98,7 +101,9 @@ func (m *Machine) apply(c *Config, request talos.ApplyRequest) {
 	case m.Stage == StageMaintenance:
 		m.Enter(StageMaintenance, m.Delay("taking", time.Second, 5*time.Second), func() {
 			m.Enter(StageInstalling, m.Delay("installing", 15*time.Second, 60*time.Second), func() {
-				m.Persistent = c
+				if m.Persistent = c; !m.Preinstalled {
+					m.next = c.Images.Installer
+				}
 				m.BootUp()
 			})
 		})
@@ -106,7 +111,8 @@ func (m *Machine) apply(c *Config, request talos.ApplyRequest) {
 		m.BeforeTry = cmp.Or(m.BeforeTry, m.Active)
 		m.Active, m.tryEnds = c, m.now().Add(cmp.Or(request.TryFor, time.Minute))
 	case request.Mode == talos.ApplyNoReboot:
-		m.Active, m.Persistent, m.BeforeTry, m.PersistentShown = c, c, nil, true
+		m.activate(c)
+		m.Persistent, m.BeforeTry, m.PersistentShown = c, nil, true
 	case request.Mode == talos.ApplyStaged:
 		m.Persistent, m.PersistentShown = c, true
 	}

@@ -17,6 +17,8 @@ type Etcd struct {
 	// snapshot's. Without Data the contents grow with the cluster's age.
 	Data     []byte
 	Revision int64
+	// Storage is the etcd release that the data needs, such as v3.6.
+	Storage string
 }
 
 // Held reports whether any machine holds data of e.

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/talos"
 )
 
 // Node is a machine's Kubernetes Node.
@@ -66,6 +68,9 @@ func (m *Machine) heartbeat() {
 		n.boot, n.BootID = m.Boot, m.BootID()
 	}
 	n.Ready, n.ReadyReason, n.Heartbeat = kube.Yes, n.NotReady, m.now().Add(m.ClockOffset)
+	if image := m.Active.Images.Kubelet; !strings.HasSuffix(image, n.KubeletVersion) && image != "" {
+		n.KubeletVersion = talos.ReleaseOf(image)
+	}
 	if n.NotReady != "" {
 		n.Ready = kube.No
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 
@@ -35,6 +36,7 @@ type Machine struct {
 	Role                     schema.Role
 	// Version and Schematic describe the installed Talos.
 	Version, Schematic string
+	installer
 
 	Powered  bool
 	offSince time.Time
@@ -171,6 +173,7 @@ func (m *Machine) advance() {
 // BootUp starts a new boot, in maintenance mode if there is no config.
 func (m *Machine) BootUp() {
 	m.Boot++
+	m.bootInstallation()
 	m.Powered, m.DownBy, m.hungAt, m.DataUnreadable = true, "", nil, false
 	m.Active, m.BeforeTry, m.PersistentShown = m.Persistent, nil, false
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
@@ -196,7 +199,7 @@ func (m *Machine) startServices() {
 	}
 	switch {
 	case !m.ControlPlane() || m.Service != "" || !m.mounted():
-	case m.Active.Has(FlagStopsEtcd):
+	case m.Active.Has(FlagStopsEtcd), m.Etcd != nil && talosrelease.Etcd(m.Version) < m.Etcd.Storage:
 		m.SetEtcdService("Waiting", "going to restart forever")
 	case m.Etcd != nil:
 		m.SetEtcdService("Running", "started")
@@ -207,7 +210,7 @@ func (m *Machine) startServices() {
 
 // stepBoot moves a machine towards StageRunning. A control plane gets there as an etcd voter.
 func (m *Machine) stepBoot() {
-	if !m.Up() || m.Active.Has(SettingStopsBoot) {
+	if !m.Up() || m.Active.Has(SettingStopsBoot) || m.Cluster.imageFault(m.Image) == ImageNeverReady {
 		return
 	}
 	m.startServices()
@@ -234,12 +237,14 @@ func (m *Machine) GoDown(stage string, done func()) {
 }
 
 func (m *Machine) away(then func()) {
+	m.stopInstaller()
 	m.Service = ""
 	m.Enter(StageAway, m.Delay("away", 10*time.Second, 70*time.Second), then)
 }
 
 // PowerOff cuts the power. An install or sequence in progress is lost.
 func (m *Machine) PowerOff() {
+	m.stopInstaller()
 	m.Powered, m.Stage, m.then, m.Service = false, StageAway, nil, ""
 	m.offSince = m.now()
 }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -25,6 +26,7 @@ func (m *Machine) Observe() talos.Observation {
 		TalosVersion: m.Version, Disks: []talos.Disk{{Path: "/dev/sda", Size: 100 << 30}}}
 	if m.Stage == StageMaintenance {
 		o.Mode, o.Fingerprint, o.Ready = talos.ModeMaintenance, m.Fingerprint(), true
+		o.Preinstalled = fact(m.Preinstalled)
 		return o
 	}
 	o.Mode, o.BootID, o.MachineType = talos.ModeConfigured, m.BootID(), string(m.Role)
@@ -33,7 +35,8 @@ func (m *Machine) Observe() talos.Observation {
 		o.Persistent, o.PersistentDigest = m.Persistent.Provider, m.Persistent.Digest
 	}
 	o.Discovery, o.EphemeralMounted = m.Cluster.discovery(), fact(m.mounted())
-	o.Services, o.Installation = m.services(), talos.Installation{Known: true, Schematic: m.Schematic}
+	o.Services, o.Installation = m.services(), talos.Installation{Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot)}
+	o.KubeletImage, o.ProxyImage = m.Active.Images.Kubelet, m.Active.Images.Proxy
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
 		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)
 	}
@@ -75,7 +78,8 @@ func (m *Machine) services() (services []talos.Service) {
 		running(id, true, m.ExtraServices[id])
 	}
 	if !m.KubeletStarted.IsZero() {
-		running("kubelet", m.elapsed("kubelet health", m.KubeletStarted, 5*time.Second) && !m.Active.Has(FlagStopsKubelet), m.KubeletStarted)
+		running("kubelet", m.elapsed("kubelet health", m.KubeletStarted, 5*time.Second) && !m.Active.Has(FlagStopsKubelet) &&
+			m.Cluster.imageFault(m.Active.Images.Kubelet) != ImageNeverReady, m.KubeletStarted)
 	}
 	if m.Service != "" {
 		services = append(services, talos.Service{ID: "etcd", State: m.Service, Message: m.ServiceMessage, Changed: m.ServiceChanged, Started: m.Since})
@@ -105,6 +109,7 @@ func (m *Machine) observeEtcd() talos.EtcdObservation {
 		return e
 	}
 	e.ServiceHealthy, e.Leader, e.DBSize, e.DBSizeInUse = talos.Yes, m.Etcd.Leader, 64<<20, 16<<20
+	e.Version, e.StorageVersion = m.EtcdVersion(), cmp.Or(m.Etcd.Storage, "v3.6")+".0"
 	e.Members, e.MembersProblem = slices.Clone(m.Etcd.Members), ""
 	for _, peer := range m.Cluster.Machines {
 		if peer.Alarm != "" && peer.Etcd == m.Etcd {

@@ -65,6 +65,7 @@ func (r *run) person() {
 		r.seeToLowering(c, state)
 		r.seeToCount(c, state)
 		r.seeToRollout(c, state)
+		r.seeToUpgrade(c, state)
 		r.seeToMachines(c, state)
 	}
 }
@@ -315,6 +316,9 @@ func (r *run) unsettledMachines(c *wantedCluster, s *statefile.State) (left []st
 		if m.Stage != model.StageRunning || m.Node == nil || m.Node.Ready != kube.Yes {
 			left = append(left, fmt.Sprintf("%s is %q", name, m.Stage))
 			continue
+		}
+		if why := c.behind(m); why != "" {
+			left = append(left, why)
 		}
 		for _, key := range slices.Sorted(maps.Keys(c.settings())) {
 			line := fmt.Sprintf("%s: %q", key, c.settings()[key])

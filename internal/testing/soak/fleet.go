@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,6 +38,9 @@ type wantedCluster struct {
 	machines     map[string]*wantedMachine
 	// backups says that snapshots of its etcd are taken.
 	backups bool
+	// versions and contract are empty for the defaults.
+	versions versions
+	contract string
 }
 
 // backupName is what each cluster's backup is called.
@@ -91,7 +95,9 @@ func (f *fleet) files() map[string]string {
 		files[folder+"secrets.age"] = c.c.keys.Sealed
 		files[folder+"all.yaml"] = c.patch()
 		files[folder+"controlplane.yaml"] = c.controlPlanePatch()
-		files[folder+"cluster.yaml"] = fleettest.Cluster(c.c.Name, c.c.keys.ID, c.endpoint, c.count) + fmt.Sprintf(`  rollout: {reboots: %s}
+		bump := strings.NewReplacer(upgradePath[0].talos, c.declared().talos, upgradePath[0].kubernetes, c.declared().kubernetes,
+			"contract: v1.13", "contract: "+cmp.Or(c.contract, "v1.13"))
+		files[folder+"cluster.yaml"] = bump.Replace(fleettest.Cluster(c.c.Name, c.c.keys.ID, c.endpoint, c.count)) + fmt.Sprintf(`  rollout: {reboots: %s}
   patches:
     all: [{file: all.yaml}]
     controlPlane: [{file: controlplane.yaml}]

@@ -102,7 +102,7 @@ func (w *World) cluster(name string) *cluster {
 
 // destructive are the actions that need the cluster lock and take something away.
 func destructive(action string) bool {
-	return slices.Contains([]string{"bootstrap", "remove-member", "reset-ephemeral", "reboot", "shutdown", "reset-machine"}, action)
+	return slices.Contains([]string{"bootstrap", "remove-member", "reset-ephemeral", "reboot", "shutdown", "reset-machine", "install", "legacy-upgrade"}, action)
 }
 
 // accepted judges a call that a machine is about to accept.
@@ -147,6 +147,10 @@ func (o *monitor) accepted(p *process, t taken) {
 			o.breach("%s was accepted for %.12s, which nobody signed who may", what, i.Operation)
 		}
 	}
+	o.upgrades(t, i, state, what)
+	if t.Action == "legacy-upgrade" {
+		t.Action = "reboot"
+	}
 	o.once(t, i, what)
 	o.quorum(t, what)
 	o.workers(t, what)
@@ -155,7 +159,7 @@ func (o *monitor) accepted(p *process, t taken) {
 // explains finds the intent of a call: the newest for this machine in this boot that has this action.
 func (o *monitor) explains(t taken, state *statefile.State) *meant {
 	fits := func(i *meant) bool {
-		if i.cluster != t.Machine.Cluster.Name || i.Action != t.Action {
+		if i.cluster != t.Machine.Cluster.Name || i.Action != t.Action && (i.Action != "set-image" || t.Action != "config-confirm") {
 			return false
 		}
 		if t.Action == "delete-node" {
@@ -195,7 +199,7 @@ func (o *monitor) once(t taken, i *meant, what string) {
 		}
 	case "reboot", "shutdown", "reset-ephemeral", "reset-machine":
 		// What another operation or another change asks for is another matter than what the first one asked for.
-		key := strings.Join([]string{t.Action, t.Machine.UUID, t.Machine.BootID(), i.Operation, i.Digest}, " ")
+		key := strings.Join([]string{t.Action, t.Machine.UUID, t.Machine.BootID(), i.Operation, i.Digest, i.Facts["image"]}, " ")
 		before := o.onBoot[key]
 		again := t.Action == "reset-machine" && len(before) == 1 && time.Since(before[0]) >= 10*time.Minute
 		if len(before) > 0 && !again {

@@ -28,8 +28,8 @@ type scenario struct {
 	fewestServing int
 }
 
-// play brings a cluster up and runs the script on it.
-func play(t *testing.T, controlPlanes, workers int, script func(*scenario)) {
+// play brings a cluster up and runs the script on it. setup runs before the first commit.
+func play(t *testing.T, controlPlanes, workers int, script func(*scenario), setup ...func(*scenario)) {
 	t.Helper()
 	keys := sharedKeys(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -46,6 +46,9 @@ func play(t *testing.T, controlPlanes, workers int, script func(*scenario)) {
 		r.fleet.clusters = []*wantedCluster{s.cluster}
 		r.hosts = []*host{{w: r.w, name: "agent", number: 1, links: map[string]*link{}}}
 		r.w.hosts = r.hosts
+		for _, f := range setup {
+			f(s)
+		}
 		var world sync.WaitGroup
 		world.Go(func() { r.w.run(r.stopping) })
 		r.push("the fleet")

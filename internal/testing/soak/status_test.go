@@ -72,7 +72,7 @@ func TestStatus_TalosVersionComesFromNode(t *testing.T) {
 		})
 		require.Empty(s.t, s.conditions())
 		require.Empty(s.t, s.calls("reboot"))
-	})
+	}, manualReboots)
 }
 
 func TestStatus_SchematicNeedsUpgrade(t *testing.T) {
@@ -83,7 +83,7 @@ func TestStatus_SchematicNeedsUpgrade(t *testing.T) {
 
 		s.locked(func() { s.machine("cp-1").Schematic = id })
 		require.Empty(s.t, s.conditions())
-	})
+	}, manualReboots)
 }
 
 func TestStatus_ManifestChangeIsNotInEffect(t *testing.T) {

@@ -3,6 +3,7 @@ package converge
 import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/talos"
 )
 
@@ -30,14 +31,23 @@ func EnrollMachines(d *steps.Decision) []core.Action {
 		}
 		if seen.Mode == talos.ModeMaintenance {
 			action, v := firstConfig(d.In, d.Next, m, seen)
+			if action != nil {
+				if objection := upgrade.CheckJoin(d, m, seen); !objection.None() {
+					action, v = nil, objection
+				}
+			}
 			d.Verdicts[name] = v
 			if action != nil {
 				first = append(first, *action)
 			}
 			continue
 		}
+		memory := d.Next.Machines[name]
+		installed := !memory.Managed && memory.ConfigSentTo != ""
 		if v := Adopt(d.In, d.Next, m, seen); !v.None() {
 			d.Verdicts[name] = v
+		} else if installed {
+			upgrade.RequestTalos(d, name) // It may have joined with an older version.
 		}
 	}
 	return first
@@ -65,7 +75,12 @@ func NextAction(d *steps.Decision) {
 			action = nil
 		}
 	}
-	if action == nil || d.Next.Rollout != nil {
+	var upgrading upgrade.Result
+	if action == nil {
+		upgrading = upgrade.Next(d)
+		action = upgrading.Action
+	}
+	if l := d.Next.Lock; (action == nil || d.Next.Rollout != nil) && (!upgrading.Active || l != nil && l.Holder == core.LockRollout) {
 		roll, says := rollout(d)
 		d.Report(says)
 		if action == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -25,6 +26,11 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	s.Intent = &intent
 	if a.Lock != "" && s.Lock == nil {
 		s.Lock = &statefile.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
+	}
+	if upgrade.Owns(intent) {
+		countOperationCall(s, a)
+		upgrade.RecordIntent(s, intent)
+		return
 	}
 	if a.Operation != "" {
 		countOperationCall(s, a)

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -47,7 +48,7 @@ func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.
 		memory.ConfigSentFor, memory.ConfigSentTo = "", ""
 		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
 			core.SetCondition(memory, statefile.Condition{Type: conditionRefused, Status: true, Reason: conditionRefused, Since: in.Timestamp(),
-				Message: fmt.Sprintf("%s refused its config: %s; correct it in Git", intent.Machine, intent.Message)})
+				Message: fmt.Sprintf("%s refused its config: %s; %s", intent.Machine, intent.Message, upgrade.FirstConfigRemedy(seen))})
 			return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
 		}
 		memory.ConfigDigest = ""

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -73,6 +74,8 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 		return fmt.Sprintf("the cluster lock is held by %s (%s)", next.Lock.Holder, next.Lock.Reason)
 	case in.QueuedOperation() != "":
 		return fmt.Sprintf("the operation %s comes first", in.QueuedOperation())
+	case upgrade.TooOldForConfig(seen):
+		return fmt.Sprintf("it has documents that need Talos %s, and %s runs %s", seen.Config.NeedsTalos, name, seen.TalosVersion)
 	case seen.Stage != "running" && seen.Stage != "booting":
 		return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	case !core.IsControlPlane(m):

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // ActionKind identifies a mutating call. It is stored in an intent's Action field.
@@ -49,12 +50,24 @@ const (
 	ActUncordon ActionKind = "uncordon"
 	// ActUpdateNode sets the labels and taints that a worker may not set itself. It is idempotent.
 	ActUpdateNode ActionKind = "update-node"
+	// ActInstall writes a Talos installation for the next boot. ActLegacyUpgrade also reboots.
+	ActInstall       ActionKind = "install"
+	ActLegacyUpgrade ActionKind = "legacy-upgrade"
+	// ActSetImage changes one image in the active and the stored config.
+	ActSetImage ActionKind = "set-image"
+	// ActPull is a job that pulls an image.
+	ActPull ActionKind = "pull"
+	// ActAwaitInstaller is a job that succeeds once no installer runs.
+	ActAwaitInstaller ActionKind = "await-installer"
 )
 
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
-	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode
+	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPull || k == ActAwaitInstaller
 }
+
+// Installs reports whether a call runs the Talos installer.
+func Installs(k ActionKind) bool { return k == ActInstall || k == ActLegacyUpgrade }
 
 // Action is a call decided from one observation of the machines. It records the facts it depends
 // on, and the gate sends it only if they still hold.
@@ -92,6 +105,11 @@ type Action struct {
 	Node, NodeUID, Owner, Drain string
 	// Set and Remove are labels and taints, as in kube.Node.Metadata.
 	Set, Remove []string
+	// Component and Image are what an upgrade changes.
+	Component talos.Component
+	Image     string
+	// Pulled is the image's name in the node's store.
+	Pulled string
 }
 
 // Recipient returns the machine that receives the call.
@@ -151,6 +169,8 @@ type Plan struct {
 	Backups []BackupOrder
 	// Restore is the next step of a restore, once Next is stored.
 	Restore *RestoreOrder
+	// Jobs are idempotent calls to run in the background once Next is stored.
+	Jobs []Action
 }
 
 // Beginning is an operation whose audit/once object must be created.

@@ -51,6 +51,7 @@ func SilentMoment(op *statefile.OperationState) string { return "silence " + op.
 func StepMoment(op *statefile.OperationState) string   { return "step " + op.Digest }
 func CallMoment(intent statefile.Intent) string        { return "call " + intent.Nonce }
 func RolloutMoment(r *statefile.RolloutState) string   { return "rollout " + r.Machine }
+func UpgradeMoment(machine string) string              { return "upgrade " + machine }
 func UnhealthyMoment(machine string) string            { return "unhealthy " + machine }
 func quietMoment(machine string) string                { return "quiet " + machine }
 func DrainMoment(machine string, e *statefile.Evacuation) string {
@@ -92,6 +93,14 @@ func moments(s *statefile.State) map[timeMark]bool {
 		add(RolloutMoment(r), r.Since)
 		if r.Evacuation != nil {
 			add(DrainMoment(r.Machine, r.Evacuation), r.Evacuation.Since)
+		}
+	}
+	if u := s.Upgrade; u != nil && u.Component != nil {
+		add(UpgradeMoment(u.Component.Machine), u.Component.Since)
+	} else if u != nil && u.Node != nil {
+		add(UpgradeMoment(u.Node.Machine), u.Node.Since)
+		if e := u.Node.Evacuation; e != nil {
+			add(DrainMoment(u.Node.Machine, e), e.Since)
 		}
 	}
 	return all

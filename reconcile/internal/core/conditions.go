@@ -47,3 +47,6 @@ func DropCondition(m *statefile.MachineState, kind string) {
 func Verdictf(reason, format string, args ...any) Verdict {
 	return Verdict{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
+
+// ConditionUpgradePending marks a machine that is behind the versions in Git.
+const ConditionUpgradePending = "UpgradePending"

@@ -67,6 +67,14 @@ type ConfigView struct {
 	Upgrade string
 	// Disk is the install disk. DiskProblem is set if it is missing or not empty.
 	Disk, DiskProblem string
+	// Installer is the installation that Git declares.
+	Installer talos.Installer
+	// Images are those in the active config, and Targets those that Git declares.
+	Images, Targets talos.Images
+	// OnlyInstaller is set if the active and the desired config differ in the installer alone.
+	OnlyInstaller bool
+	// NeedsTalos is the oldest release that has every document kind of the desired config.
+	NeedsTalos string
 }
 
 // Listing is the content of a cluster's backup destinations.
@@ -113,7 +121,23 @@ type Input struct {
 	LocalAddresses []string
 	RecoverFlags   string
 	aside          AsideWorkers
+	previous       *Previous
+	jobResult      func(Action) JobResult
+	jobs           []Action
 }
+
+// Previous is a cluster as of the commit before the one that is being applied.
+type Previous struct {
+	Cluster Cluster
+	// Compared reports whether a machine's stored conditions are known to reflect that commit.
+	Compared func(machine string) bool
+}
+
+// SetPrevious marks the first decision on a new commit.
+func (in *Input) SetPrevious(p *Previous) { in.previous = p }
+
+// Previous returns nil unless this is the first decision on a new commit.
+func (in *Input) Previous() *Previous { return in.previous }
 
 // RequestKubernetes asks for the decision to be repeated with Input.Kubernetes set.
 func (in *Input) RequestKubernetes() { in.wantKubernetes = true }

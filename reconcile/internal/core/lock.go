@@ -6,14 +6,18 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-const LockBootstrap = "bootstrap"
+// The holders of the cluster lock, besides operations.
+const (
+	LockBootstrap = "bootstrap"
+	LockJoins     = "joins"
+	LockRollout   = "rollout"
+	LockUpgrade   = "upgrade"
+)
 
 // OwnLock reports whether the lock belongs to one of the agent's procedures.
 func OwnLock(l *statefile.Lock) bool {
-	return slices.Contains([]string{LockRollout, LockJoins, LockBootstrap}, l.Holder) || IsOperationLock(l)
+	return slices.Contains([]string{LockRollout, LockJoins, LockBootstrap, LockUpgrade}, l.Holder) || IsOperationLock(l)
 }
-
-const LockRollout = "rollout"
 
 // ReleaseLock releases the cluster lock if holder has it.
 func ReleaseLock(next *statefile.State, holder string) {
@@ -21,5 +25,3 @@ func ReleaseLock(next *statefile.State, holder string) {
 		next.Lock = nil
 	}
 }
-
-const LockJoins = "joins"

@@ -34,6 +34,12 @@ func CloneState(s *statefile.State) *statefile.State {
 	if c.Rollout != nil {
 		c.Rollout.Evacuation = clonePointer(s.Rollout.Evacuation)
 	}
+	if c.Upgrade = clonePointer(s.Upgrade); c.Upgrade != nil {
+		u := c.Upgrade
+		if u.Node, u.Component = clonePointer(u.Node), clonePointer(u.Component); u.Node != nil {
+			u.Node.Evacuation = clonePointer(u.Node.Evacuation)
+		}
+	}
 	c.Cordons = slices.Clone(s.Cordons)
 	c.Operations = cloneOperations(s.Operations)
 	c.Revision.Refused = clonePointer(s.Revision.Refused)
@@ -56,7 +62,7 @@ func MachineKey(name string) string { return "machine/" + name }
 
 // Idle reports whether a plan changes nothing.
 func Idle(p Plan, state *statefile.State) bool {
-	return len(p.Actions) == 0 && len(p.Begin) == 0 && len(p.Backups) == 0 && p.Restore == nil && p.Resolved == nil && !p.Busy && SameState(state, p.Next)
+	return len(p.Actions) == 0 && len(p.Jobs) == 0 && len(p.Begin) == 0 && len(p.Backups) == 0 && p.Restore == nil && p.Resolved == nil && !p.Busy && SameState(state, p.Next)
 }
 
 // SameState reports whether two states are equal for a decision. It ignores fields that every write

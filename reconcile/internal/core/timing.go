@@ -52,6 +52,8 @@ type Timing struct {
 	Reread time.Duration
 	// Timeouts for observing one machine, for a mutating call and for a defragmentation.
 	Observe, Call, Defragment time.Duration
+	// Install bounds an install or an image pull. Zero means the default.
+	Install time.Duration
 }
 
 // DefaultTiming returns the durations that agents use.
@@ -80,6 +82,7 @@ func DefaultTiming() Timing {
 		Reread:          time.Minute,
 		Observe:         25 * time.Second,
 		Call:            20 * time.Second,
+		Install:         10 * time.Minute,
 		Defragment:      10 * time.Minute,
 	}
 }
@@ -106,9 +109,12 @@ func (t Timing) Scaled(n float64) Timing {
 		{&t.LearnerGrace, 4 * time.Minute}, {&t.NamelessGrace, time.Minute}, {&t.MendCap, 4 * time.Minute}, {&t.ComeBack, 2 * time.Minute},
 		{&t.Return, 4 * time.Minute}, {&t.Silent, 5 * time.Second}, {&t.Wiped, 10 * time.Second}, {&t.Patience, 30 * time.Second}, {&t.ServiceQuiet, time.Second},
 		{&t.TryTimeout, 30 * time.Second}, {&t.ControlPlaneTry, 45 * time.Second}, {&t.Quiet, time.Second}, {&t.BootstrapQuiet, 5 * time.Second},
-		{&t.Retry, 0}, {&t.Busy, 0}, {&t.Steady, 0}, {&t.Held, 0}, {&t.Inbox, 0}, {&t.InboxList, 0}, {&t.Reread, 0},
+		{&t.Install, time.Minute}, {&t.Retry, 0}, {&t.Busy, 0}, {&t.Steady, 0}, {&t.Held, 0}, {&t.Inbox, 0}, {&t.InboxList, 0}, {&t.Reread, 0},
 	} {
 		*s.duration = max(time.Duration(float64(*s.duration)/n), min(*s.duration, s.least))
 	}
 	return t
 }
+
+// InstallTimeout returns t.Install or its default.
+func InstallTimeout(t Timing) time.Duration { return cmp.Or(t.Install, DefaultTiming().Install) }

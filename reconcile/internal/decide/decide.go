@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/talos"
 )
 
@@ -17,12 +18,14 @@ func Decide(in core.Input) core.Plan {
 	d := steps.NewDecision(&in)
 	decide(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
+	d.Plan.Jobs = d.In.RequestedJobs()
 	writeStatus(d)
 	return d.Plan
 }
 
 // decide fills in the plan. A step that blocks records why, and the later steps are skipped.
 func decide(d *steps.Decision) {
+	upgrade.TrackRequests(d)
 	recordObservations(d)
 	converge.FollowRollback(d)
 	converge.AdoptEtcd(d.In, d.Next, d.Etcd)

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -17,8 +18,12 @@ func settleIntent(d *steps.Decision) bool {
 	intent := *d.Next.Intent
 	result, say := Resolve(d.In, d.Next, d.Etcd)
 	if result == steps.ResolveWait {
-		d.Cluster = core.Verdict{Reason: "InProgress", Message: say}
 		d.Plan.Busy = true
+		if upgrade.Owns(intent) && d.Next.Upgrade != nil {
+			upgrade.ReportIntent(d, intent)
+			return false
+		}
+		d.Cluster = core.Verdict{Reason: "InProgress", Message: say}
 		if op := core.OperationOf(d.Next, intent.Operation); op != nil {
 			d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is being worked on, as %s asks: %s", intent.Machine, op.Name, op.Message)
 		}
@@ -41,6 +46,9 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.R
 	var result steps.Resolution
 	var say string
 	switch kind := core.ActionKind(intent.Action); {
+	case upgrade.Owns(intent):
+		outcome := upgrade.Resolve(&steps.Decision{In: in, Next: next, Etcd: etcd}, intent)
+		result, say = outcome.Result, outcome.Message
 	case intent.Operation != "" && kind != core.ActBootstrap:
 		result, say = ops.ResolveOperation(in, next, intent, etcd)
 	case converge.OwnResolvers[kind] == nil:

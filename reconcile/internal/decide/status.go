@@ -73,6 +73,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 		return core.Verdictf("Transitioning", "%s; not Ready: %s%s", transition, strings.Join(notReady, ", "), statusSuffix(d))
 	case transition != "":
 		return core.Verdict{Reason: "Transitioning", Message: transition + statusSuffix(d)}
+	case !d.Upgrade.None():
+		return core.Verdict{Reason: d.Upgrade.Reason, Message: d.Upgrade.Message + statusSuffix(d)}
 	case ready < total:
 		return core.Verdictf("MachinesNotReady", "%d of %d machines are Ready; not: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case bootstrapped && !etcdOK:

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -17,7 +18,7 @@ import (
 // Conditions that a machine can have while it is Ready. Their messages do not name the machine, so
 // that status can group them.
 const (
-	conditionUpgradePending    = "UpgradePending"
+	conditionAhead             = "Ahead"
 	conditionNotInEffect       = "NotInEffect"
 	conditionReadyzUnreachable = "ReadyzUnreachable"
 )
@@ -38,15 +39,16 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		return
 	}
 	applied := trackDeferred(d, memory, seen)
-	upgrade, blocked := "", ""
-	if seen.Config.Upgrade != "" {
-		upgrade = fmt.Sprintf("an upgrade is needed (%s); run 'talosctl upgrade' or 'talosctl upgrade-k8s', or revert the commit", seen.Config.Upgrade)
+	pending, newer := upgrade.Conditions(d, m.Metadata.Name, seen)
+	blocked := ""
+	if pending != "" {
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == effect.InstallImage })
 	}
 	if seen.APIServer.Blocked {
 		blocked = "the agent cannot connect to the API server's port, so it checks only that the pod stays up; allow the agent through the firewall to check /readyz"
 	}
-	set(conditionUpgradePending, upgrade, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
+	set(conditionAhead, newer)
+	set(core.ConditionUpgradePending, pending, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
 	set(conditionNotInEffect, acknowledgeable(effect.Explain(effect.Never, applied)))
 	set(conditionReadyzUnreachable, blocked)
 }
@@ -102,7 +104,7 @@ func circumstances(d *steps.Decision, field string, seen core.Seen) string {
 
 // outstanding lists the conditions under which a Ready machine does not run all that Git declares.
 func outstanding(memory *statefile.MachineState) (kinds []string) {
-	for _, kind := range []string{conditionUpgradePending, conditionNotInEffect} {
+	for _, kind := range []string{core.ConditionUpgradePending, conditionAhead, conditionNotInEffect} {
 		if core.FindCondition(memory, kind) != nil {
 			kinds = append(kinds, kind)
 		}

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
@@ -34,6 +35,8 @@ type Step struct {
 	Event   Event
 	// Refused is why the gate would not make the call.
 	Refused string
+	// PointOfNoReturn marks the reboot after which etcd cannot be downgraded.
+	PointOfNoReturn bool
 }
 
 // Event is what a machine does by itself.
@@ -41,6 +44,9 @@ type Event string
 
 // EventJoin is a control plane joining etcd, first as a learner and then as a voter.
 const EventJoin Event = "join"
+
+// EventSnapshot is the snapshot before an upgrade. Its step has no machine.
+const EventSnapshot Event = "snapshot"
 
 // String formats the step on one line.
 func (s Step) String() string {
@@ -72,9 +78,10 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 	if in.NodeName == "" && in.LocalAddresses == nil {
 		in.NodeName = in.Hostname(in.State.AgentOn) // The order depends on where the agent runs.
 	}
+	in.SetJobResults(func(core.Action) core.JobResult { return core.JobResult{Done: true} })
 	f := &forecaster{in: in, world: newClusterModel(&in)}
 	// Each machine needs several passes. The constant covers joins, repairs and work in progress.
-	limit := 200 + 20*len(in.Cluster.Machines)
+	limit := 200 + 40*len(in.Cluster.Machines)
 	jumps := 0
 	for pass := 0; pass < limit; pass++ {
 		plan := f.decide()
@@ -84,10 +91,12 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 		}
 		if pass == 0 {
 			f.result.First = plan
+			f.in.SetPrevious(nil)
 		}
 		changed := !core.SameState(f.in.State, plan.Next)
 		f.in.State = plan.Next
 		acted, refused := f.act(plan)
+		acted = f.storeSnapshots(plan) || acted
 		joined := f.world.live(&f.result)
 		f.in.Seen = f.world.observe()
 		if f.part == nil && (acted || jumps == 0) {
@@ -172,7 +181,9 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 			next.Intent = nil // The response is sufficient proof.
 		}
 		f.world.apply(action)
-		f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine})
+		boots := action.Image != "" && (action.Kind == core.ActReboot || action.Kind == core.ActLegacyUpgrade)
+		f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine,
+			PointOfNoReturn: boots && upgrade.IsPointOfNoReturn(&f.in, f.in.Cluster.Machine(action.Machine))})
 		acted = true
 		if action.Kind != core.ActFirstConfig {
 			break

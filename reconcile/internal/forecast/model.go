@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -67,6 +68,9 @@ func newClusterModel(in *core.Input) *clusterModel {
 	for n := range in.State.Cordons {
 		stands(in.State.Cordons[n].Machine, &in.State.Cordons[n].Evacuation)
 	}
+	if n := upgrade.NodeOf(in.State); n != nil {
+		stands(n.Machine, n.Evacuation)
+	}
 	if r := in.State.Rollout; r != nil {
 		stands(r.Machine, r.Evacuation)
 	}
@@ -85,6 +89,7 @@ func (w *clusterModel) kubernetes() *core.KubernetesView {
 		}
 		node := kube.Node{Name: cmp.Or(s.Hostname, name), UID: "forecast-" + name, SystemUUID: s.UUID, BootID: s.BootID, CordonedBy: w.cordons[name]}
 		node.Unschedulable, node.Metadata = node.CordonedBy != "", w.metadata[name]
+		node.KubeletVersion = talos.ReleaseOf(s.Config.Images.Kubelet)
 		if core.RunsReady(s) {
 			node.Ready = kube.Yes
 		}
@@ -112,6 +117,11 @@ func (w *clusterModel) apply(a core.Action) {
 		return
 	}
 	s := w.seen[a.Machine]
+	if a.Image != "" {
+		w.applyUpgrade(&s, a)
+		w.seen[a.Machine] = s
+		return
+	}
 	c := &s.Config
 	switch a.Kind {
 	case core.ActFirstConfig:
@@ -158,7 +168,8 @@ func (w *clusterModel) configure(s *core.Seen, a core.Action) {
 	if !slices.Contains(s.Addresses, m.Spec.Host()) {
 		s.Addresses = append(slices.Clone(s.Addresses), m.Spec.Host())
 	}
-	s.TalosVersion = cmp.Or(s.TalosVersion, w.in.Cluster.Object.Spec.TalosVersion)
+	s.TalosVersion = cmp.Or(s.Config.Installer.Version, s.TalosVersion, w.in.Cluster.Object.Spec.Target(m.Spec).Version)
+	s.Installation = talos.Installation{Known: true, Schematic: s.Config.Installer.Schematic}
 	s.EphemeralMounted = talos.Yes
 	s.Config.Persistent, s.Config.Owner = a.Digest, w.in.Mark
 	if core.IsControlPlane(m) {

@@ -44,6 +44,8 @@ type callSpec struct {
 	// Mode is set for a call that sends a config, and Partitions for a reset.
 	Mode       talos.ApplyMode
 	Partitions []Wipe
+	// onNode is set for an idempotent call that needs a Talos session.
+	onNode bool
 }
 
 // delivery is a call that has passed the gate.
@@ -102,7 +104,7 @@ var CallSpecs = map[core.ActionKind]callSpec{
 	},
 	core.ActReboot: {
 		lock: lockRequired, Quorum: stopsMember, facts: noFacts, timeout: callTimeout,
-		send: func(ctx context.Context, d delivery) error { return d.session.Reboot(ctx, talos.RebootDefault) },
+		send: func(ctx context.Context, d delivery) error { return d.session.Reboot(ctx, rebootMode(d)) },
 	},
 	core.ActShutdown: {
 		lock: lockRequired, Quorum: stopsMember, facts: noFacts, timeout: callTimeout,
@@ -120,6 +122,26 @@ var CallSpecs = map[core.ActionKind]callSpec{
 	core.ActForfeit: {
 		lock: lockRequired, Quorum: pausesMember, facts: []string{"leads"}, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.ForfeitLeadership(ctx) },
+	},
+	core.ActInstall: { // The member stops only at the reboot, but that must be possible.
+		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: core.InstallTimeout,
+		send: withUpgrader(sendInstall),
+	},
+	core.ActLegacyUpgrade: {
+		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: core.InstallTimeout,
+		send: withUpgrader(sendLegacyUpgrade),
+	},
+	core.ActSetImage: {
+		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		Mode: talos.ApplyNoReboot, send: sendConfig,
+	},
+	core.ActPull: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		onNode: true, send: withUpgrader(sendPull),
+	},
+	core.ActAwaitInstaller: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: callTimeout,
+		onNode: true, send: withUpgrader(sendAwaitInstaller),
 	},
 	core.ActDeleteNode: {
 		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"node"}, timeout: callTimeout,

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 )
 
 func TestCallSpecs_DeclareEveryKind(t *testing.T) {
@@ -21,7 +22,7 @@ func TestCallSpecs_DeclareEveryKind(t *testing.T) {
 		spec := CallSpecs[core.ActionKind(kind[1])]
 		require.Empty(t, spec.missing(), "%s", kind[1])
 		k := core.ActionKind(kind[1])
-		require.True(t, core.Idempotent(k) || converge.OwnResolvers[k] != nil || ops.SignedResolvers[k] != nil, "%s has no resolver", k)
+		require.True(t, core.Idempotent(k) || converge.OwnResolvers[k] != nil || ops.SignedResolvers[k] != nil || upgrade.Resolvers[k] != nil, "%s has no resolver", k)
 		require.Subset(t, readableFacts, spec.facts, "%s", kind[1])
 	}
 }

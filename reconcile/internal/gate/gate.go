@@ -62,6 +62,8 @@ type Call struct {
 	Worker bool
 	// Base is the state that the decision used. The call fails if the state has changed.
 	Base *statefile.State
+	// Output receives a job's result.
+	Output *string
 }
 
 // ErrUntouched marks a failure that affects one machine and precedes the intent.
@@ -73,6 +75,9 @@ func (g *Gate) Do(ctx context.Context, c Call) error {
 	spec := CallSpecs[c.Action.Kind]
 	if part := spec.missing(); part != "" {
 		return fmt.Errorf("%s on %s is %w: the call declares no %s", c.Action.Kind, c.Action.Machine, ErrRefused, part)
+	}
+	if spec.onNode {
+		return g.doOnNode(ctx, c, spec)
 	}
 	if core.Idempotent(c.Action.Kind) {
 		return g.doIdempotent(ctx, c, spec)
@@ -128,7 +133,7 @@ func (g *Gate) send(ctx context.Context, d delivery, a Attempt) error {
 			}
 		},
 		MaxAge: freshIntent, SendTimeout: d.spec.timeout(g.Timing), RecordTimeout: FreshLease, WithdrawTimeout: time.Second,
-		Classify: intent.Classify, Clocks: g.Clocks, Scrubber: g.Scrubber,
+		Classify: classify, Clocks: g.Clocks, Scrubber: g.Scrubber,
 	}.Do(ctx)
 }
 

@@ -62,7 +62,7 @@ type Attempt struct {
 // values and the remedy.
 func Refuse(a Attempt) error {
 	for _, check := range []func(Attempt) string{
-		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseQuorum,
+		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseSecondInstall, refuseQuorum,
 	} {
 		if why := check(a); why != "" {
 			return fmt.Errorf("%s on %s is %w: %s", a.Action.Kind, a.Action.Machine, ErrRefused, why)
@@ -212,7 +212,7 @@ func refuseQuorum(a Attempt) string {
 	if a.Etcd.Split != "" {
 		return a.Etcd.Split + "; look at both, and restore one from a backup"
 	}
-	if a.Action.Kind == core.ActReboot && a.Action.Lock != core.LockJoins && a.Etcd.Stopped[a.Action.Machine] {
+	if (a.Action.Kind == core.ActReboot || core.Installs(a.Action.Kind)) && a.Action.Lock != core.LockJoins && a.Etcd.Stopped[a.Action.Machine] {
 		return "" // No quorum depends on it.
 	}
 	if !a.Etcd.Known {
@@ -248,7 +248,7 @@ func refuseQuorum(a Attempt) string {
 // refuseMissing requires all members to be healthy before a signed operation or a rollout reboot
 // acts on one. A member that is being removed is exempt.
 func refuseMissing(a Attempt) string {
-	if a.Action.Operation == "" && a.Action.Lock != core.LockRollout || !a.Etcd.Holds(a.Action.Machine) {
+	if a.Action.Operation == "" && a.Action.Lock != core.LockRollout && a.Action.Lock != core.LockUpgrade || !a.Etcd.Holds(a.Action.Machine) {
 		return ""
 	}
 	joined := a.Etcd.Joined

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/talos"
 )
 
@@ -30,7 +31,7 @@ func refuseAdopt(s Situation) (refuse, wait string) {
 		return fmt.Sprintf("the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
 	case seen.Config.Problem != "":
 		return fmt.Sprintf("the config that Git wants of %s can't be made: %s", name, seen.Config.Problem), ""
-	case memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner):
+	case memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner) && !upgrade.NeedsRequest(s.Decision, name):
 		return fmt.Sprintf("%s is Ichor's to change already; there is nothing to adopt, so cancel this operation", name), ""
 	}
 	return "", ""
@@ -42,6 +43,7 @@ func nextAdopt(s Situation) move {
 	seen, _ := s.In.Observed(name)
 	memory := s.Next.Machines[name]
 	if memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner) {
+		upgrade.Request(s.Decision, name)
 		return move{Step: stepAdopt, Done: s.adopted(name, seen)}
 	}
 	if refuse, wait := refuseAdopt(s); refuse != "" {
@@ -50,6 +52,7 @@ func nextAdopt(s Situation) move {
 		return move{Step: stepAdopt, Wait: wait}
 	}
 	memory.Managed, memory.ConfigDigest, memory.PersistentDigest = true, seen.Config.Active, seen.Config.Persistent
+	upgrade.Request(s.Decision, name)
 	if seen.Config.Owner != s.In.Mark {
 		memory.TakenFrom = seen.Config.Owner
 	}
@@ -74,7 +77,9 @@ func describeAdopt(d *description) {
 	d.step("from then on Ichor changes %s: its config becomes what Git says, live where Talos can, staged for a reboot where it can't", name)
 	d.warn("'ichor plan --live' shows the changes; what stands in the machine's config and not in Git goes")
 	d.warn("if %s is managed by another Ichor, this one takes it over; stop the other one first", name)
-	if d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Managed && d.lastSeen(name) != "ManagedElsewhere" {
+	if d.state == nil || d.state.Machines[name] == nil || core.FindCondition(d.state.Machines[name], core.ConditionUpgradePending) != nil {
+		d.warn("if %s is behind the versions in Git, this starts its Talos upgrade and the cluster's Kubernetes upgrade", name)
+	} else if d.state.Machines[name].Managed && d.lastSeen(name) != "ManagedElsewhere" {
 		d.block("%s is managed by this Ichor already, so nothing would change", name)
 	}
 }

@@ -40,6 +40,7 @@ func procedures() map[operationKey]Procedure {
 		node(schema.ActionReboot):           {check: refuseReboot, next: nextReboot, describe: onNode(describeReboot), lock: true},
 		node(schema.ActionRemove):           {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove), lock: true},
 		node(schema.ActionRestartService):   {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService), lock: true},
+		node(schema.ActionUpgrade):          {check: checkUpgrade, next: nextUpgrade, describe: onNode(describeUpgrade), lock: true},
 		node(schema.ActionShutdown):         {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown), lock: true},
 	}
 }

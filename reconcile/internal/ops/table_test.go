@@ -13,9 +13,6 @@ import (
 func TestProcedures_MatchSchema(t *testing.T) {
 	var want []operationKey
 	for _, typ := range schema.OperationTypes() {
-		if typ.Action == schema.ActionUpgrade {
-			continue // The agent refuses it as NotYet.
-		}
 		if typ.Target != schema.TargetOperation {
 			want = append(want, keyOf(typ))
 		}

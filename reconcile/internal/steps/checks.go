@@ -83,8 +83,8 @@ func (d *Decision) repairedByReboot(name string) bool {
 	return staged && stored == d.Next.Machines[name].PersistentDigest && core.NeedsRepair(d.In, d.Next, name)
 }
 
-// mayRebootToRepair is CheckReboot for such a machine. A running etcd member keeps its protection.
-func (d *Decision) mayRebootToRepair(m *schema.TalosMachine) (refuse, wait string) {
+// CheckRepair is CheckReboot for such a machine. A running etcd member keeps its protection.
+func (d *Decision) CheckRepair(m *schema.TalosMachine) (refuse, wait string) {
 	if name := m.Metadata.Name; core.IsControlPlane(m) && !d.Etcd.Stopped[name] {
 		return d.CheckControlPlane(name)
 	}
@@ -101,7 +101,7 @@ func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, 
 	case seen.BootID == "":
 		return fmt.Sprintf("the boot ID of %s could not be read, so whether it rebooted could not be told: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
 	case d.repairedByReboot(name):
-		return d.mayRebootToRepair(m)
+		return d.CheckRepair(m)
 	case !core.RunsReady(seen):
 		return fmt.Sprintf("%s is not Ready: %s", name, core.Unhealthy(d.In, d.Next, name)), ""
 	}

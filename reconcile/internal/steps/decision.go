@@ -34,6 +34,8 @@ type Decision struct {
 	// OperationAct is an operation's next call. Verifications counts the files verified.
 	OperationAct  *core.Action
 	Verifications int
+	// Upgrade is the cluster's status while an upgrade is due.
+	Upgrade core.Verdict
 }
 
 // prepare creates records for the machines in Git and drops obsolete ones.

@@ -86,6 +86,11 @@ func rename(s *statefile.State, old, name string) {
 	if s.Rollout != nil {
 		to(&s.Rollout.Machine)
 	}
+	if u := s.Upgrade; u != nil && u.Node != nil {
+		to(&u.Node.Machine)
+	} else if u != nil && u.Component != nil {
+		to(&u.Component.Machine)
+	}
 	if s.Rollback != nil {
 		to(&s.Rollback.Machine)
 	}

@@ -1,0 +1,70 @@
+package soak
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// versions are the Talos and Kubernetes versions of a cluster in Git.
+type versions struct{ talos, kubernetes string }
+
+// upgradePath starts at the versions of fleettest.Cluster.
+var upgradePath = []versions{{"v1.13.6", "v1.36.2"}, {"v1.14.1", "v1.36.3"}, {"v1.14.1", "v1.37.0"}}
+
+// declared returns the versions in Git.
+func (c *wantedCluster) declared() versions { return cmp.Or(c.versions, upgradePath[0]) }
+
+func (r *run) pushUpgrade() bool { return r.moveVersions(1) }
+
+func (r *run) pushRevert() bool { return r.moveVersions(-1) }
+
+func (r *run) moveVersions(by int) bool {
+	c := r.aCluster()
+	n := slices.Index(upgradePath, c.declared()) + by
+	if n < 0 || n >= len(upgradePath) {
+		return false
+	}
+	c.versions = upgradePath[n]
+	r.w.befell(map[int]string{1: "version raised", -1: "version reverted"}[by])
+	r.push(fmt.Sprintf("%s is at %v", c.c.Name, c.versions))
+	return true
+}
+
+// signUpgrade signs the upgrade of a machine to the version in Git.
+func (r *run) signUpgrade(c *wantedCluster, name, more string) string {
+	image := schema.ClusterSpec{TalosVersion: c.declared().talos}.Target(schema.MachineSpec{}).Image
+	op := r.sign(c.c, nodeBody(c.machines[name].m, schema.ActionUpgrade, "    image: "+image+"\n"+more), more != "", 2*time.Hour)
+	r.push(fmt.Sprintf("%s: upgrade %s of %s", op, name, c.c.Name))
+	return op
+}
+
+// seeToUpgrade retries a stopped Talos upgrade, as the status advises.
+func (r *run) seeToUpgrade(c *wantedCluster, state *statefile.State) {
+	if state.Upgrade == nil || state.Upgrade.Node == nil {
+		return
+	}
+	n := state.Upgrade.Node
+	key := fmt.Sprint("upgrade ", n.Machine, n.Since, time.Now().Truncate(time.Hour))
+	if n.Stopped != "" && c.machines[n.Machine] != nil && !r.resumed[key] {
+		r.resumed[key] = true
+		r.signUpgrade(c, n.Machine, "")
+	}
+}
+
+// behind returns a message if a machine runs an older version than Git declares.
+func (c *wantedCluster) behind(m *model.Machine) string {
+	kubelet := talos.ReleaseOf(m.Active.Images.Kubelet)
+	if want := c.declared(); semver.Compare(m.Version, want.talos) < 0 || semver.Compare(kubelet, want.kubernetes) < 0 {
+		return fmt.Sprintf("%s runs Talos %s and kubelet %s", m.Name, m.Version, kubelet)
+	}
+	return ""
+}

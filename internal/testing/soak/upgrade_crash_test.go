@@ -1,0 +1,87 @@
+package soak
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// killAtEffect kills the process after its nth state write or mutating call.
+func killAtEffect(p *process, n int) {
+	effect := regexp.MustCompile(`^after (put prod/state.json|Install|Upgrade|Reboot|EtcdForfeit|Apply|Cordon|Evict|Uncordon)`)
+	var count func(string)
+	count = func(point string) {
+		if effect.MatchString(point) {
+			if n--; n == 0 {
+				p.kill(point)
+				return
+			}
+		}
+		p.after(1, count)
+	}
+	p.after(1, count)
+}
+
+// Each case has every kind of step once. ICHOR_CRASH_FULL adds a whole cluster.
+func TestUpgrade_AgentKilled(t *testing.T) {
+	type size struct{ controlPlanes, workers int }
+	type crashCase struct {
+		size
+		from, to versions
+		signed   bool
+		installs int
+	}
+	cases := map[string]crashCase{
+		"legacy":        {size{1, 0}, versions{"v1.12.6", "v1.35.2"}, versions{"v1.13.6", "v1.35.2"}, false, 1},
+		"both":          {size{1, 0}, upgradePath[0], upgradePath[2], false, 1},
+		"signed leader": {size{3, 1}, upgradePath[0], versions{"v1.13.7", "v1.36.2"}, true, 1},
+	}
+	if os.Getenv("ICHOR_CRASH_FULL") != "" {
+		cases["cluster"] = crashCase{size{3, 2}, upgradePath[0], upgradePath[2], false, 5}
+	}
+	for name, c := range cases {
+		for n, killed := 1, true; killed; n++ {
+			killed = false
+			t.Run(fmt.Sprintf("%s/%d", name, n), func(t *testing.T) {
+				play(t, c.controlPlanes, c.workers, func(s *scenario) {
+					first := s.hosts[0].process
+					killAtEffect(first, n)
+					if s.cluster.versions = c.to; c.signed {
+						manualReboots(s)
+						s.signUpgrade(s.cluster, "cp-1", "")
+					} else {
+						s.push("the upgrade")
+					}
+					s.await("the end", func(state *statefile.State) bool {
+						return state.Ready.Status && state.Lock == nil || state.Ready.Reason == "UpgradeStopped"
+					})
+					if state := s.state(); !state.Ready.Status {
+						// Only an unsent reboot needs the operator: nothing proves that it will not happen.
+						require.Contains(s.t, state.Ready.Message, "still shows the boot")
+						if c.signed {
+							s.control(s.cluster, state.Operations[0], true, "")
+						} else {
+							s.seeToUpgrade(s.cluster, state)
+						}
+					}
+					if c.signed {
+						s.awaitOperation("op-1", statefile.OperationCompleted)
+						require.Equal(s.t, "v1.13.7 v1.13.6 v1.13.6 v1.13.6", s.each(talosOf))
+						require.Empty(s.t, s.each(cordonOf))
+					} else {
+						s.awaitUpgraded()
+					}
+					require.Len(s.t, append(s.calls("install"), s.calls("legacy-upgrade")...), c.installs)
+					require.Equal(s.t, c.controlPlanes-1, s.fewestServing)
+					killed = first.isDead()
+					require.True(s.t, killed || n > 10, "the crash points were not reached")
+				}, startingAt(c.from.talos, c.from.kubernetes))
+			})
+		}
+	}
+}

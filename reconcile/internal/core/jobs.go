@@ -1,0 +1,30 @@
+package core
+
+// A job is a slow, idempotent call, such as an image pull. The agent runs it in the background and
+// keeps its result only in memory, so the next agent repeats it.
+
+// JobResult is the latest result of a job. It is zero until the first attempt has ended.
+type JobResult struct {
+	Done bool
+	// Failure is set if the last attempt failed. The job is retried while decisions request it.
+	Failure string
+	// Output is what the call returned, such as the name of a pulled image.
+	Output string
+}
+
+// SetJobResults provides the results that Job returns.
+func (in *Input) SetJobResults(result func(Action) JobResult) { in.jobResult = result }
+
+// Job returns the result of a job, and requests the job unless it is done.
+func (in *Input) Job(job Action) (result JobResult) {
+	if in.jobResult != nil {
+		result = in.jobResult(job)
+	}
+	if !result.Done {
+		in.jobs = append(in.jobs, job)
+	}
+	return result
+}
+
+// RequestedJobs returns the jobs that Job has requested.
+func (in *Input) RequestedJobs() []Action { return in.jobs }

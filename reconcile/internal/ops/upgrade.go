@@ -1,0 +1,63 @@
+package ops
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/schema"
+)
+
+const stepPrepare = "prepare"
+
+func checkUpgrade(s Situation) (refuse, wait string) {
+	m, refuse := s.target(s.Spec.Node.MachineRef)
+	if refuse != "" {
+		return refuse, ""
+	}
+	return upgrade.CheckSigned(s.Decision, m, s.Spec.Node)
+}
+
+// nextUpgrade drives the state machine of package upgrade. If the operation pauses, the agent
+// uncordons or finishes the machine as it does for an upgrade from Git.
+func nextUpgrade(s Situation) move {
+	m, refuse := s.target(s.Spec.Node.MachineRef)
+	if refuse != "" {
+		return move{Pause: refuse}
+	}
+	name := m.Metadata.Name
+	r := upgrade.AdvanceSigned(s.Decision, m, s.Op, s.Spec.Node)
+	upgrade.Report(s.Decision, r)
+	switch n := upgrade.NodeOf(s.Next); {
+	case r.None():
+		return move{Done: fmt.Sprintf("%s runs %s and is Ready", name, s.Spec.Node.Image)}
+	case r.Failed():
+		return move{Pause: r.Message}
+	case !r.Active:
+		held, _ := s.held(name, r.Message, "")
+		return held
+	case n == nil || n.Operation != s.Op.Digest:
+		return move{Step: stepPrepare, Wait: r.Message}
+	default:
+		return move{Step: n.Phase, act: r.Action, Wait: r.Message}
+	}
+}
+
+func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
+	name := node.MachineRef.Name
+	d.step("%s pulls %s", name, node.Image)
+	if m != nil && core.IsControlPlane(m) {
+		d.away(name, "away", "until it is back")
+		if b := upgrade.BackupFor(d.cluster); b != nil {
+			d.step("the backup %s takes a snapshot", b.Metadata.Name)
+		} else {
+			d.warn("the cluster has no active backup, so no snapshot is taken first")
+		}
+	}
+	d.evacuates(name)
+	d.step("%s runs the installer and reboots", name)
+	d.step("it has 20 minutes to be Ready with the new version, and is then uncordoned")
+	if node.AllowDowngrade {
+		d.warn("a downgrade is refused if the older Talos cannot run the current config, Kubernetes version or etcd data")
+	}
+}

@@ -1,0 +1,6 @@
+// Package upgrade decides Talos and Kubernetes upgrades. It does no I/O.
+//
+// A commit that changes a target records a request (request.go). Next then works through the
+// requests: Talos one machine at a time (talos.go, node.go), and Kubernetes one component on one
+// machine at a time (kubernetes.go). Progress is always read from the nodes.
+package upgrade

@@ -1,0 +1,118 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// etcd37Needs is the oldest etcd that can share a cluster with etcd 3.7.
+const etcd37Needs = "v3.6.11"
+
+// objection returns why a machine must not get its target installation, however long it waits.
+func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.Verdict {
+	name, from, target := m.Metadata.Name, seen.TalosVersion, seen.Config.Installer
+	distance := minor(target.Version) - minor(from)
+	switch kubernetes := unsupportedKubernetes(target.Version, seen.Config.Images); {
+	case !talosrelease.AtLeast(from, talosrelease.Oldest) || !talosrelease.AtLeast(target.Version, talosrelease.Oldest):
+		return core.Verdictf("UpgradeRefused", "%s runs Talos %s, and Ichor changes only versions from %s on; use 'talosctl upgrade'", name, from, talosrelease.Oldest)
+	case distance > 1 || distance < -1:
+		return core.Verdictf("VersionGap", "%s runs Talos %s and Git declares %s; set talosVersion to a v1.%d release first",
+			name, from, target.Version, minor(from)+cmp.Compare(distance, 0))
+	case kubernetes != "":
+		return core.Verdictf("VersionGap", "%s runs Kubernetes %s, which Talos %s does not support; first move to a Kubernetes version that both Talos versions support",
+			name, kubernetes, target.Version)
+	case distance < 0 && !talosrelease.AtLeast(target.Version, talos.OldestRelease(seen.Active)):
+		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s; remove them first", name, talos.OldestRelease(seen.Active))
+	case !target.Declared && (seen.Installation.Extensions != "" || target.SameSchematic(seen.Installation) == talos.No):
+		return core.Verdictf("WouldLoseExtensions", "%s has extensions or other customizations (%s) that the default installer lacks; set spec.install.schematic or spec.install.image",
+			name, cmp.Or(seen.Installation.Extensions, "schematic "+seen.Installation.Schematic))
+	case seen.Installation.SecureBoot == talos.Yes && target.Schematic != "" && !strings.Contains(target.Image, "installer-secureboot/"):
+		return core.Verdictf("WouldLoseSecureBoot", "%s uses Secure Boot, and %s is not a Secure Boot installer; set spec.install.image to one, such as %s-secureboot",
+			name, target.Image, schema.FactoryInstaller)
+	case core.IsControlPlane(m):
+		if why := EtcdObjection(d.In, name, etcdOf(seen, from), etcdOf(seen, target.Version)); why != "" {
+			return core.Verdict{Reason: "UpgradeRefused", Message: why}
+		}
+	}
+	return core.Verdict{}
+}
+
+// etcdOf returns the etcd release that a control plane runs with a Talos version.
+func etcdOf(seen core.Seen, version string) string {
+	return cmp.Or(semver.MajorMinor(talos.ReleaseOf(seen.Config.Images.Etcd)), talosrelease.Etcd(version))
+}
+
+// EtcdObjection returns why a member must not move between two etcd releases, or "".
+func EtcdObjection(in *core.Input, name, from, to string) string {
+	switch storage := storageVersion(in); {
+	case from == to:
+		return ""
+	case minor(to) > minor(from)+1:
+		return fmt.Sprintf("etcd on %s cannot skip a release between %s and %s", name, from, to)
+	case minor(to) < minor(from) && storage == "":
+		return fmt.Sprintf("no member reports the storage version, so etcd %s may be unable to read the data of %s", to, name)
+	case minor(to) < minor(storage):
+		return fmt.Sprintf("etcd %s cannot read storage version %s; reinstall the old version and recover the snapshot from before the upgrade", to, storage)
+	case to != "v3.7":
+		return ""
+	}
+	for _, member := range core.ControlPlaneNames(in) {
+		seen, _ := in.Observed(member)
+		if version := seen.Etcd.Version; version != "" && semver.Compare(version, etcd37Needs) < 0 {
+			return fmt.Sprintf("etcd 3.7 needs every member at %s or later, and %s runs %s; upgrade to the latest Talos 1.13 first", etcd37Needs, member, version)
+		}
+	}
+	seen, _ := in.Observed(name)
+	if flag := experimentalFlag(seen); flag != "" {
+		return fmt.Sprintf("etcd 3.7 does not accept --%s; remove it from cluster.etcd.extraArgs of %s first", flag, name)
+	}
+	return ""
+}
+
+// storageVersion returns the newest storage version that a member reports, or "".
+func storageVersion(in *core.Input) (newest string) {
+	for _, name := range core.ControlPlaneNames(in) {
+		seen, _ := in.Observed(name)
+		if version := semver.MajorMinor(seen.Etcd.StorageVersion); minor(version) > minor(newest) {
+			newest = version
+		}
+	}
+	return newest
+}
+
+func experimentalFlag(seen core.Seen) string {
+	if seen.Active == nil || seen.Active.Cluster() == nil {
+		return ""
+	}
+	for _, flag := range slices.Sorted(maps.Keys(seen.Active.Cluster().Etcd().ExtraArgs())) {
+		if strings.HasPrefix(flag, "experimental-") {
+			return flag
+		}
+	}
+	return ""
+}
+
+// IsPointOfNoReturn reports whether m is the last member to move to a newer etcd release. etcd then
+// raises its storage version, which the older release cannot read.
+func IsPointOfNoReturn(in *core.Input, m *schema.TalosMachine) bool {
+	seen, _ := in.Observed(m.Metadata.Name)
+	to := minor(etcdOf(seen, seen.Config.Installer.Version))
+	if !core.IsControlPlane(m) || to <= minor(etcdOf(seen, seen.TalosVersion)) {
+		return false
+	}
+	return !slices.ContainsFunc(core.ControlPlaneNames(in), func(name string) bool {
+		other, _ := in.Observed(name)
+		return name != m.Metadata.Name && other.Etcd.MemberID != 0 && minor(etcdOf(other, other.TalosVersion)) < to
+	})
+}

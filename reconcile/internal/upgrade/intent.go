@@ -1,0 +1,153 @@
+package upgrade
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Owns reports whether an intent belongs to an upgrade, signed or not.
+func Owns(intent statefile.Intent) bool { return intent.Facts["image"] != "" }
+
+// RecordIntent makes the changes that are stored together with an upgrade's intent.
+func RecordIntent(s *statefile.State, intent statefile.Intent) {
+	n := NodeOf(s)
+	switch kind := core.ActionKind(intent.Action); kind {
+	case core.ActForfeit:
+		n.Forfeited = true
+	case core.ActInstall, core.ActLegacyUpgrade:
+		s.Machines[n.Machine].InstalledOn = intent.BootID
+		n.Installs++
+		n.Phase, n.Since, n.BootID = phaseInstalling, intent.At, intent.BootID
+		if kind == core.ActLegacyUpgrade {
+			n.Phase = phaseReboot
+		}
+	case core.ActReboot:
+		n.Phase, n.Since = phaseReboot, intent.At
+	}
+}
+
+// Resolvers find the outcome of an upgrade's calls. A refused call does not reach them.
+var Resolvers = map[core.ActionKind]func(*steps.Decision, statefile.Intent) steps.Outcome{
+	core.ActForfeit:       resolveForfeit,
+	core.ActInstall:       resolveInstall,
+	core.ActLegacyUpgrade: resolveReboot,
+	core.ActReboot:        resolveReboot,
+	core.ActSetImage:      resolveSetImage,
+}
+
+// Resolve finds the outcome of an upgrade's intent and updates the next state.
+func Resolve(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	resolver := Resolvers[core.ActionKind(intent.Action)]
+	switch {
+	case resolver == nil:
+		return steps.Waiting("another version of Ichor must finish it")
+	case d.Next.Upgrade == nil || machineOf(d.Next.Upgrade) != intent.Machine || d.Next.Machines[intent.Machine] == nil:
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its upgrade has ended"}
+	case intent.Outcome == statefile.OutcomeRefused:
+		return resolveRefusal(d, intent)
+	}
+	return resolver(d, intent)
+}
+
+// ReportIntent keeps the upgrade's progress in the status while its intent is pending.
+func ReportIntent(d *steps.Decision, intent statefile.Intent) {
+	activity := "waiting for the " + intent.Action + " call to"
+	if n := NodeOf(d.Next); n != nil && n.Phase == phaseReboot {
+		activity = "rebooting"
+	}
+	Report(d, working("%s %s", activity, intent.Machine))
+}
+
+// resolveRefusal returns to the phase before a call that provably did not begin.
+func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	outcome := steps.RefusedByMachine(intent)
+	refused := outcome.Failure != "" // Otherwise the agent withdrew it.
+	if refused && d.In.IntentAge(intent) < 4*d.In.Timing.Retry {
+		return steps.Waiting(outcome.Failure)
+	}
+	if c := d.Next.Upgrade.Component; c != nil {
+		if refused {
+			if c.Failures++; c.Failures >= maxFailures {
+				c.Stopped = outcome.Failure + "; revert or correct the commit"
+			}
+		}
+		return outcome
+	}
+	n := node{Decision: d, NodeUpgrade: NodeOf(d.Next)}
+	switch core.ActionKind(intent.Action) {
+	case core.ActInstall, core.ActLegacyUpgrade:
+		d.Next.Machines[n.Machine].InstalledOn = ""
+		n.Installs--
+		n.setPhase(phaseInstall)
+	case core.ActReboot:
+		n.setPhase(phaseInstalled)
+	default:
+		return outcome // The upgrade succeeds without the other calls.
+	}
+	if refused {
+		if n.Failures++; n.Failures >= maxFailures {
+			n.stopForRetry(core.Verdict{Reason: "InstallFailed", Message: outcome.Failure})
+		}
+	}
+	return outcome
+}
+
+func resolveForfeit(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	switch seen, _ := d.In.Observed(intent.Machine); {
+	case seen.Etcd.Leader != 0 && !leads(seen):
+		return steps.Outcome{Result: steps.ResolveDone, Message: "another member leads"}
+	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "no other member leads; etcd elects one at the reboot"}
+	}
+	return steps.Waiting("moving etcd leadership away from " + intent.Machine)
+}
+
+func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	n := node{Decision: d, NodeUpgrade: NodeOf(d.Next)}
+	switch intent.Outcome {
+	case statefile.OutcomeOK:
+		n.Confirmed = true
+		n.setPhase(phaseInstalled)
+		return steps.Outcome{Result: steps.ResolveDone, Message: "the installer exited with code 0"}
+	case statefile.OutcomeFailed:
+		n.stopForRetry(core.Verdictf("InstallFailed", "the install of %s on %s failed: %s", n.Image, n.Machine, intent.Message))
+		return steps.Outcome{Result: steps.ResolveDone, Message: intent.Message}
+	}
+	return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its result is not known; it is not sent to this boot again"}
+}
+
+func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	if intent.Action == string(core.ActLegacyUpgrade) && intent.Outcome == statefile.OutcomeOK {
+		NodeOf(d.Next).Confirmed = true
+	}
+	if seen, _ := d.In.Observed(intent.Machine); seen.Mode == talos.ModeMaintenance {
+		return steps.Outcome{Result: steps.ResolveDone, Message: "it is in maintenance mode"}
+	}
+	if outcome := steps.ResolveReboot(d.In, intent); outcome.Result != steps.ResolveWait {
+		return outcome
+	}
+	return steps.Waiting("rebooting " + intent.Machine)
+}
+
+func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	component := talos.Talos
+	if c := d.Next.Upgrade.Component; c != nil {
+		component = talos.Component(c.Component)
+	}
+	switch seen, _ := d.In.Observed(intent.Machine); {
+	case seen.Config.Images.Of(component) == intent.Facts["image"] && unsettled(intent.Machine, seen) == "":
+		memory := d.Next.Machines[intent.Machine]
+		memory.ConfigDigest, memory.PersistentDigest = seen.Config.Active, seen.Config.Active
+		if component != talos.Talos && component != talos.Proxy { // Neither restarts anything.
+			core.RestartQuietPeriod(d.In, intent.Machine, memory)
+		}
+		return steps.Outcome{Result: steps.ResolveDone, Message: "its config has the image"}
+	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its config does not show the image"}
+	}
+	return steps.Waiting(fmt.Sprintf("setting the %s image on %s", component, intent.Machine))
+}

@@ -1,0 +1,262 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/effect"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The phases of one machine's Talos upgrade. The values are stored.
+const (
+	phaseDrain      = "drain"
+	phaseInstall    = "install"    // Drained. Nothing is installed yet.
+	phaseInstalling = "installing" // The install was sent, and its end is not known.
+	phaseInstalled  = "installed"  // The installer has ended.
+	phaseReboot     = "reboot"
+	phaseUncordon   = "uncordon"
+)
+
+// cordonOwner is the same for signed upgrades, so that a retry inherits the cordon.
+const cordonOwner = "upgrade"
+
+// maxInstalls permits one more install, on a new boot, after one with an unknown outcome.
+const maxInstalls = 2
+
+// node is the state machine that upgrades Talos on one machine.
+type node struct {
+	*steps.Decision
+	*statefile.NodeUpgrade
+	// signed is nil unless an operation drives the upgrade.
+	signed *schema.NodeOperation
+}
+
+func newNode(d *steps.Decision, m *schema.TalosMachine) node {
+	seen, _ := d.In.Observed(m.Metadata.Name)
+	target := seen.Config.Installer
+	d.Next.Upgrade.Node = &statefile.NodeUpgrade{
+		Machine: m.Metadata.Name, Image: target.Image, Version: target.Version, Schematic: target.Schematic,
+		Reinstall: shows(seen, target), Phase: phaseDrain, Since: d.In.Timestamp(),
+	}
+	return node{Decision: d, NodeUpgrade: d.Next.Upgrade.Node}
+}
+
+// advance returns the next step, or the zero Result once the machine is finished or abandoned.
+func (n node) advance() Result {
+	m := n.In.Cluster.Machine(n.Machine)
+	switch {
+	case m == nil || !n.Excluded(m).None():
+		return n.end()
+	case n.Stopped != "":
+		return n.watchStopped()
+	}
+	switch n.Phase {
+	case phaseDrain, phaseInstall:
+		return n.prepare()
+	case phaseInstalling, phaseInstalled:
+		return n.reboot()
+	case phaseReboot:
+		return n.verify()
+	}
+	return n.finish()
+}
+
+func (n node) seen() core.Seen {
+	seen, _ := n.In.Observed(n.Machine)
+	return seen
+}
+
+func (n node) setPhase(phase string) { n.Phase, n.Since = phase, n.In.Timestamp() }
+
+func (n node) enter(phase string) Result {
+	n.setPhase(phase)
+	return n.advance()
+}
+
+func (n node) after(limit time.Duration) bool {
+	return n.In.Elapsed(core.UpgradeMoment(n.Machine), n.Since) >= limit
+}
+
+func (n node) call(kind core.ActionKind, format string, args ...any) *core.Action {
+	a := action(n.Decision, kind, n.Machine, talos.Talos, n.Image)
+	a.Why = fmt.Sprintf(format, args...)
+	return a
+}
+
+func (n node) disrupt(from steps.Stage) steps.Step {
+	m := n.In.Cluster.Machine(n.Machine)
+	x := steps.Disruption{
+		Machine: n.Machine, Owner: cordonOwner, Record: &n.Evacuation, Boot: n.BootID, Drain: steps.DrainIfPossible(m, n.seen()),
+		Check: func() (string, string) { return checkMachine(n.Decision, m, n.signed) },
+	}
+	if n.signed != nil && n.signed.SkipDrain {
+		x.Drain = steps.WithoutDrain("the operation sets skipDrain")
+	}
+	return steps.Disrupt(n.Decision, x, from)
+}
+
+// retargeted reports whether Git now declares another installer for the machine.
+func (n node) retargeted() bool {
+	image := n.seen().Config.Installer.Image
+	return image != "" && image != n.Image
+}
+
+// wanted reports whether the install is still permitted. It is checked until the install is sent.
+func (n node) wanted() bool {
+	seen := n.seen()
+	switch {
+	case !compared(seen):
+		return true // checkMachine waits.
+	case n.retargeted() || !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None():
+		return false
+	case n.signed != nil:
+		return n.signed.Image == n.Image
+	}
+	request := n.Next.Machines[n.Machine].Upgrade
+	return request != nil && needsInstall(seen, request) && n.Next.Revision.Refused == nil &&
+		n.In.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsManual
+}
+
+// prepare drains the machine. That precedes the install, so that a stuck drain leaves the next
+// boot unchanged.
+func (n node) prepare() Result {
+	if !n.wanted() {
+		return n.end()
+	}
+	step := n.disrupt(steps.StageCheck)
+	steps.ReclaimCordon(n.Next, n.Evacuation)
+	switch {
+	case step.Stage == steps.StageCheck && n.after(n.In.Timing.Patience):
+		return n.end() // The cause may need the lock.
+	case step.Stage == steps.StageCheck:
+		return working("waiting: %s", cmp.Or(step.Stuck, step.Wait))
+	case step.Stuck != "":
+		n.Failures++
+		n.DrainSettings = steps.DrainSettings(n.In)
+		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", step.Stuck, n.Failures, maxFailures, steps.SkipDrainHint(schema.ActionUpgrade, n.Machine)))
+	case step.Stage != steps.StageCall:
+		return stepResult(step, "draining "+n.Machine)
+	case n.Phase != phaseInstall:
+		n.setPhase(phaseInstall)
+	}
+	return n.install()
+}
+
+func stepResult(step steps.Step, activity string) Result {
+	r := working("%s", activity)
+	if step.Act != nil && step.Act.Kind == core.ActEvict {
+		step.Wait = step.Act.Why
+	}
+	if r.Action = step.Act; step.Wait != "" {
+		r.Message += " (" + step.Wait + ")"
+	}
+	return r
+}
+
+func (n node) install() Result {
+	seen := n.seen()
+	name, pulled := pull(n.Decision, change{n.Machine, talos.Talos, n.Image}, n.Failures)
+	switch {
+	case pulled.Failed():
+		return n.stopForRetry(pulled.Verdict)
+	case n.after(n.In.Timing.Return):
+		return n.stopForRetry(core.Verdictf("InstallFailed", "the install on %s did not start within %s; the agent's log has the cause", n.Machine, n.In.Timing.Return))
+	case !pulled.None():
+		return pulled
+	case leads(seen) && len(n.Etcd.Members) > 1 && !n.Forfeited:
+		forfeit := n.call(core.ActForfeit, "moving etcd leadership away from %s", n.Machine)
+		forfeit.Facts["leads"] = "yes"
+		return sending(forfeit)
+	case n.Next.Machines[n.Machine].InstalledOn == seen.BootID:
+		// A second install on one boot can destroy the boot entry of the running version.
+		n.BootID = seen.BootID
+		return n.enter(phaseInstalled)
+	case seen.NeedsLegacyUpgrade():
+		return sending(withConfig(n.call(core.ActLegacyUpgrade, "installing Talos %s on %s and rebooting it", n.Version, n.Machine), seen))
+	}
+	install := withConfig(n.call(core.ActInstall, "installing Talos %s on %s", n.Version, n.Machine), seen)
+	install.Pulled = name
+	return sending(install)
+}
+
+// reboot ends the boot on which an install was sent. From here on, a revert does not stop the machine.
+func (n node) reboot() Result {
+	if boot := n.seen().BootID; boot != "" && boot != n.BootID {
+		return n.enter(phaseReboot)
+	}
+	if n.Phase == phaseInstalling {
+		// The installer outlives its stream, and the request may arrive until its deadline.
+		expired := n.In.ElapsedAtLeast(core.UpgradeMoment(n.Machine), n.Since) >= core.InstallTimeout(n.In.Timing)
+		if !expired || !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
+			r := working("waiting for the installer on %s, whose result was lost", n.Machine)
+			r.Active = !expired || !n.after(core.InstallTimeout(n.In.Timing)+n.In.Timing.ComeBack)
+			return r
+		}
+		n.setPhase(phaseInstalled)
+	}
+	if why := cmp.Or(checkMachine(n.Decision, n.In.Cluster.Machine(n.Machine), n.signed)); why != "" {
+		r := working("waiting to reboot %s: %s", n.Machine, why)
+		r.Active = !n.after(n.In.Timing.Patience)
+		return r
+	}
+	return sending(n.call(core.ActReboot, "rebooting %s", n.Machine))
+}
+
+// arrived reports whether the machine runs the new installation.
+func (n node) arrived() bool {
+	return shows(n.seen(), talos.Installer{Version: n.Version, Schematic: n.Schematic}) && (n.Confirmed || !n.Reinstall)
+}
+
+// verify waits for the machine and reads what it has booted.
+func (n node) verify() Result {
+	seen, step := n.seen(), n.disrupt(steps.StageReturn)
+	booted := seen.BootID != "" && seen.BootID != n.BootID && seen.TalosVersion != "" && seen.Installation.Known
+	switch returned := step.Stage > steps.StageReturn; {
+	case seen.Mode == talos.ModeMaintenance:
+		return n.stop(core.Verdictf("NeedsApproval", "%s came back from its upgrade in maintenance mode; check its console and boot media, then renew spec.approvalDecision.at", n.Machine))
+	case returned && n.arrived():
+		return n.enter(phaseUncordon)
+	case booted && !n.arrived() && (n.Confirmed || n.Installs >= maxInstalls):
+		return n.stopForRetry(core.Verdictf("RolledBack", "%s booted its previous installation (Talos %s) instead of %s; check its console, and detach any boot media", n.Machine, seen.TalosVersion, n.Image))
+	case booted && !n.arrived() && (returned || n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)):
+		return n.enter(phaseDrain)
+	case n.after(n.In.Timing.Return) && !step.NeedKubernetes:
+		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console", n.Machine, n.In.Timing.Return, step.Wait))
+	}
+	return stepResult(steps.Step{Progress: steps.Progress{Wait: step.Wait}}, "waiting for "+n.Machine)
+}
+
+// finish uncordons the machine and updates install.image. If either takes too long, the removal of
+// leftover cordons and the config rollout do it later.
+func (n node) finish() Result {
+	if seen := n.seen(); !n.after(n.In.Timing.Patience) {
+		if step := n.disrupt(steps.StageUncordon); !step.Done() {
+			return stepResult(step, "uncordoning "+n.Machine)
+		}
+		if image := seen.Config.Images.Installer; image != "" && image != n.Image && !n.retargeted() && unsettled(n.Machine, seen) == "" {
+			return sending(withConfig(n.call(core.ActSetImage, "updating install.image on %s", n.Machine), seen))
+		}
+	}
+	memory := n.Next.Machines[n.Machine]
+	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c statefile.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
+	if !n.retargeted() {
+		n.Next.Upgrade.Done++
+		memory.Upgrade = nil
+	} else if memory.Upgrade != nil {
+		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
+	}
+	return n.end()
+}
+
+func (n node) end() Result {
+	steps.ReleaseCordon(n.Next, n.Machine, n.Evacuation)
+	n.Next.Upgrade.Node = nil
+	return Result{}
+}

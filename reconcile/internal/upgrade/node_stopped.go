@@ -1,0 +1,65 @@
+package upgrade
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+)
+
+// stop ends the rollout at this machine.
+func (n node) stop(v core.Verdict) Result {
+	n.Reason, n.Stopped, n.Since = v.Reason, v.Message, n.In.Timestamp()
+	return Result{Verdict: v}
+}
+
+func (n node) stopForRetry(v core.Verdict) Result {
+	v.Message += fmt.Sprintf("; revert or correct the commit, or retry with 'ichor run-op node upgrade %s'", n.Machine)
+	return n.stop(v)
+}
+
+// watchStopped waits for the machine to reach its target or for the target to change. It uncordons
+// a machine that is healthy on its previous installation.
+func (n node) watchStopped() Result {
+	stopped := Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
+	healthy := core.Unhealthy(n.In, n.Next, n.Machine) == ""
+	switch {
+	case n.signed != nil:
+		return stopped
+	case n.retargeted():
+		return n.end()
+	case n.arrived():
+		if n.disrupt(steps.StageReturn).Stage == steps.StageReturn {
+			return stopped
+		}
+		n.Reason, n.Stopped = "", ""
+		return n.enter(phaseUncordon)
+	case healthy && n.Reinstall && n.Next.Machines[n.Machine].Upgrade == nil:
+		return n.end() // A signed reinstall failed, and the machine matches Git.
+	case n.Phase == phaseDrain && n.DrainSettings != steps.DrainSettings(n.In):
+		return n.end()
+	case n.Phase == phaseDrain && n.Failures < maxFailures && n.after(n.In.Timing.ComeBack):
+		return n.retryDrain()
+	}
+	// A reboot that has not happened may still happen.
+	if pending := n.Phase == phaseReboot && n.seen().BootID == n.BootID; healthy && !pending {
+		steps.ReleaseCordon(n.Next, n.Machine, n.Evacuation)
+		n.Evacuation = nil
+	}
+	return stopped
+}
+
+// retryDrain starts over under the usual preconditions, and keeps the count of failures.
+func (n node) retryDrain() Result {
+	n.end()
+	n.Evacuation = nil
+	r := start(n.Decision)
+	switch next := NodeOf(n.Next); {
+	case next != nil:
+		next.Failures = n.Failures
+	case n.Next.Upgrade != nil && n.Next.Upgrade.Component == nil:
+		n.Next.Upgrade.Node = n.NodeUpgrade
+		r = Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
+	}
+	return r
+}

@@ -1,0 +1,157 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// pullAhead is how many steps of the queue have their images pulled in advance.
+const pullAhead = 8
+
+// postponed returns the policy under which no step starts now, or "".
+func postponed(d *steps.Decision, reboots bool) string {
+	if d.Next.Revision.Refused != nil {
+		// That commit may have been meant to stop the upgrade.
+		return "it waits, because the newest commit is refused"
+	}
+	switch d.In.Cluster.Object.Spec.Rollout.RebootPolicy() {
+	case schema.RebootsManual:
+		if reboots {
+			return "reboots are manual, so run 'ichor run-op node upgrade MACHINE'"
+		}
+	case schema.RebootsWindow:
+		if open, next := d.In.WindowOpen(d.Next); !open {
+			return fmt.Sprintf("it waits for a maintenance window (%s)", next)
+		}
+	}
+	return ""
+}
+
+func lockHeldByOther(d *steps.Decision) string {
+	if l := d.Next.Lock; l != nil && l.Holder != core.LockUpgrade {
+		return fmt.Sprintf("the cluster lock is held by %s (%s)", l.Holder, l.Reason)
+	}
+	return ""
+}
+
+// clusterBusy returns why the cluster is not ready for the next step, or "".
+func clusterBusy(d *steps.Decision) string {
+	healthy, why := d.Etcd.Healthy(d.Wanted)
+	switch r := d.Next.Rollout; {
+	case d.In.QueuedOperation() != "":
+		return fmt.Sprintf("the operation %s comes first", d.In.QueuedOperation())
+	case d.Next.Rollback != nil, r != nil && r.Stopped == "":
+		return "a config change is rolling out"
+	case !healthy:
+		return "etcd is not healthy: " + why + core.DeadMemberHint(d.In, d.Etcd)
+	}
+	return lockHeldByOther(d)
+}
+
+// unsettled returns a message if the machine would boot with a config other than its active one.
+func unsettled(name string, seen core.Seen) string {
+	if c := seen.Config; c.Persistent != "" && c.Persistent != c.Active {
+		return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor run-op node reboot %s' first", name, name)
+	}
+	return ""
+}
+
+// action returns a call to the observed boot of a machine. The image fact marks it as an upgrade's.
+func action(d *steps.Decision, kind core.ActionKind, name string, c talos.Component, image string) *core.Action {
+	seen, _ := d.In.Observed(name)
+	return &core.Action{
+		Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
+		Component: c, Image: image, Facts: map[string]string{"image": image},
+	}
+}
+
+// withConfig makes the gate check that the machine's configs have not changed.
+func withConfig(a *core.Action, seen core.Seen) *core.Action {
+	a.Facts["active"], a.Facts["persistent"] = seen.Config.Active, seen.Config.Persistent
+	return a
+}
+
+// change is one step of a queue. The image is empty if the machine does not respond.
+type change struct {
+	machine   string
+	component talos.Component
+	image     string
+}
+
+// pullImages pulls ahead. It waits for the first step's pull and, before the stage has changed
+// anything, for one pull of each other image, so that a missing one stops nothing halfway.
+func pullImages(d *steps.Decision, queue []change) (r Result) {
+	images := map[string]bool{"": true}
+	for n, c := range queue {
+		required := n == 0 || !images[c.image] && d.Next.Upgrade.Done == 0
+		images[c.image] = true
+		if c.image == "" || !required && n >= pullAhead {
+			continue
+		}
+		if _, one := pull(d, c, 0); required && (r.None() || one.Failed() && !r.Failed()) {
+			r = one
+		}
+	}
+	return r
+}
+
+// pull returns the stored name and the zero Result once the machine has the image. Each retry pulls again.
+func pull(d *steps.Decision, c change, retry int) (string, Result) {
+	job := action(d, core.ActPull, c.machine, c.component, c.image)
+	job.Attempt += retry
+	switch result := d.In.Job(*job); {
+	case result.Done:
+		return result.Output, Result{}
+	case result.Failure != "":
+		return "", Result{Verdict: core.Verdictf("ImagePullFailed", "%s cannot pull %s: %s; check the version and the registry", c.machine, c.image, result.Failure)}
+	}
+	return "", working("pulling %s on %s", c.image, c.machine)
+}
+
+// BackupFor returns the backup that takes the snapshots before an upgrade, or nil.
+func BackupFor(c core.Cluster) *schema.TalosEtcdBackup {
+	for _, b := range c.Backups {
+		if !b.Spec.Suspend {
+			return b
+		}
+	}
+	return nil
+}
+
+// snapshot returns the zero Result once a snapshot is stored for the occasion, or if the cluster
+// has no backup.
+func snapshot(d *steps.Decision, occasion string) Result {
+	u, b := d.Next.Upgrade, BackupFor(d.In.Cluster)
+	key := fmt.Sprintf("%s%d:%s", statefile.UpgradeSnapshotPrefix, u.Since.UnixMilli(), occasion)
+	if b == nil || u.Snapshot == key {
+		return Result{}
+	}
+	name := b.Metadata.Name
+	memory := cmp.Or(d.In.State.Backups[name], &statefile.BackupState{})
+	failed := func(why string) Result {
+		return Result{Verdict: core.Verdictf("SnapshotFailed", "the backup %s cannot take the snapshot before the upgrade: %s; repair the backup, or suspend it", name, why)}
+	}
+	if hold := steps.BackupHold(d.In.Cluster, d.Next, *d.In); hold.Reason != "" {
+		return failed(hold.Message)
+	}
+	switch r := memory.Request; {
+	case r != nil && r.Done.IsZero():
+		if r.Started.IsZero() && d.In.Now.Sub(r.At) >= d.In.Timing.ComeBack {
+			return failed(memory.Ready.Message)
+		}
+	case r != nil && r.Digest == key && r.Stored():
+		u.Snapshot = key
+		return Result{}
+	case r != nil && r.Digest == key && d.In.Now.Sub(r.Done).Abs() < d.In.Timing.ComeBack:
+		return failed(r.Outcome)
+	case len(d.Plan.Backups) == 0:
+		d.Plan.Backups = []core.BackupOrder{{Backup: name, Digest: key, At: d.In.Timestamp()}}
+	}
+	return working("taking a snapshot (backup %s)", name)
+}

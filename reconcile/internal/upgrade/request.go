@@ -1,0 +1,142 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// A difference between Git and a node is not enough to start an upgrade. It may predate adoption
+// or this version of Ichor, or be an operator's manual rollback.
+
+// TrackRequests records the requests of a new commit and drops those that are fulfilled. It must
+// run before the machines' conditions are updated.
+func TrackRequests(d *steps.Decision) {
+	if previous := d.In.Previous(); previous != nil {
+		requestChanges(d, previous)
+	}
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		memory := d.Next.Machines[name]
+		if memory.Upgrade == nil && memory.InstalledOn == "" {
+			continue
+		}
+		seen, _ := d.In.Observed(name)
+		if seen.BootID != "" && seen.BootID != memory.InstalledOn {
+			memory.InstalledOn = ""
+		}
+		inProgress := NodeOf(d.Next) != nil && NodeOf(d.Next).Machine == name
+		if memory.Removed || !inProgress && compared(seen) && !needsInstall(seen, memory.Upgrade) {
+			memory.Upgrade = nil
+		}
+	}
+}
+
+func requestChanges(d *steps.Decision, previous *core.Previous) {
+	before, after := previous.Cluster.Object.Spec, d.In.Cluster.Object.Spec
+	specs := map[string]schema.MachineSpec{} // by UUID, because the commit may rename machines
+	for _, m := range previous.Cluster.Machines {
+		specs[m.Spec.UUID] = m.Spec
+	}
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		memory := d.Next.Machines[name]
+		spec, existed := specs[m.Spec.UUID]
+		if !existed || !enrolled(memory) {
+			continue
+		}
+		if from := before.Target(spec).Image; from != after.Target(m.Spec).Image {
+			restart(d)
+			memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{From: from})
+		}
+		if before.KubernetesVersion != after.KubernetesVersion {
+			restart(d).Kubernetes = true
+		}
+		// A patch can change an image too. That shows as a difference that is new with this commit.
+		if previous.Compared(name) && core.FindCondition(memory, core.ConditionUpgradePending) == nil {
+			Request(d, name)
+		}
+	}
+}
+
+// enrolled includes a machine that is still installing its first config.
+func enrolled(memory *statefile.MachineState) bool {
+	return (memory.Managed || memory.ConfigSentTo != "") && !memory.Removed
+}
+
+// Request permits the upgrades that a machine needs to match Git.
+func Request(d *steps.Decision, name string) {
+	seen, _ := d.In.Observed(name)
+	if needsInstall(seen, nil) {
+		RequestTalos(d, name)
+	}
+	if hasComponent(seen, behind) {
+		current(d).Kubernetes = true
+	}
+}
+
+// RequestTalos permits a Talos upgrade, unless the machine is known to need none.
+func RequestTalos(d *steps.Decision, name string) {
+	if seen, _ := d.In.Observed(name); seen.Config.Installer.Image != "" && (!compared(seen) || needsInstall(seen, nil)) {
+		current(d)
+		memory := d.Next.Machines[name]
+		memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{})
+	}
+}
+
+// NeedsRequest reports whether a machine is behind Git and nothing permits its upgrade.
+func NeedsRequest(d *steps.Decision, name string) bool {
+	seen, _ := d.In.Observed(name)
+	return needsInstall(seen, nil) && d.Next.Machines[name].Upgrade == nil ||
+		hasComponent(seen, behind) && (d.Next.Upgrade == nil || !d.Next.Upgrade.Kubernetes)
+}
+
+// current returns the cluster's upgrade, which it creates if there is none.
+func current(d *steps.Decision) *statefile.Upgrade {
+	if d.Next.Upgrade == nil {
+		d.Next.Upgrade = &statefile.Upgrade{Since: d.In.Timestamp()}
+	}
+	return d.Next.Upgrade
+}
+
+// restart gives a new target its own count and its own snapshots.
+func restart(d *steps.Decision) *statefile.Upgrade {
+	u := current(d)
+	u.Since, u.Done = d.In.Timestamp(), 0
+	return u
+}
+
+// NodeOf returns the Talos upgrade of a machine that is in progress or stopped, or nil.
+func NodeOf(s *statefile.State) *statefile.NodeUpgrade {
+	if s.Upgrade == nil {
+		return nil
+	}
+	return s.Upgrade.Node
+}
+
+// Conditions returns the messages of a machine's UpgradePending and Ahead conditions. They do not
+// name the machine, so that the status can group them.
+func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer string) {
+	if isAhead(seen) || hasComponent(seen, ahead) {
+		newer = fmt.Sprintf("a newer version runs than Git declares (%s); Ichor does not downgrade on its own, so raise the version in Git", seen.Config.Upgrade)
+		if isAhead(seen) {
+			newer += ", or run 'ichor run-op node upgrade MACHINE --allow-downgrade'"
+		}
+	}
+	install := needsInstall(seen, d.Next.Machines[name].Upgrade)
+	if !install && !hasComponent(seen, behind) {
+		if newer == "" && seen.Config.Upgrade != "" {
+			pending = fmt.Sprintf("an image differs from Git (%s), and Ichor cannot tell which is newer; change it with talosctl, or revert the commit", seen.Config.Upgrade)
+		}
+		return pending, newer
+	}
+	next := cmp.Or(postponed(d, install), "it is queued")
+	if NeedsRequest(d, name) {
+		next = "no new commit requested it, so it starts with the next version change or with 'ichor run-op adopt MACHINE'"
+	}
+	return fmt.Sprintf("an upgrade is needed (%s); %s", cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image), next), newer
+}

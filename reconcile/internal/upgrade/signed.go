@@ -1,0 +1,89 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// CheckSigned returns why a signed upgrade cannot start.
+func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) (refuse, wait string) {
+	name := m.Metadata.Name
+	switch n := NodeOf(d.Next); {
+	case d.Next.Upgrade != nil && d.Next.Upgrade.Component != nil:
+		return "", "it waits for the Kubernetes upgrade of " + d.Next.Upgrade.Component.Machine
+	case n == nil || n.Machine == name:
+	case n.Stopped != "":
+		return fmt.Sprintf("the upgrade is stopped at %s; retry or pause that machine first, or revert the commit", n.Machine), ""
+	default:
+		return "", "it waits for the upgrade of " + n.Machine
+	}
+	if refuse, wait = checkMachine(d, m, spec); refuse != "" {
+		return refuse, ""
+	}
+	switch seen, _ := d.In.Observed(name); {
+	case spec.Image != seen.Config.Installer.Image:
+		return fmt.Sprintf("the operation names %s, and Git declares %s for %s; sign a new one, and if a patch sets the image, move it to spec.install.image",
+			spec.Image, seen.Config.Installer.Image, name), ""
+	case isAhead(seen) && !spec.AllowDowngrade:
+		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion), ""
+	default:
+		return objection(d, m, seen).Message, wait
+	}
+}
+
+// AdvanceSigned takes the next step of a signed upgrade, which holds the cluster lock. It returns
+// the zero Result once the machine runs the new installation.
+func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) Result {
+	u := current(d)
+	if u.Node == nil || u.Node.Operation != op.Digest {
+		if r := startSigned(d, m, op, spec); !r.None() || u.Node == nil || u.Node.Operation != op.Digest {
+			return r
+		}
+	}
+	n := node{Decision: d, NodeUpgrade: u.Node, signed: spec}
+	r := n.advance()
+	if r.None() && n.Phase != phaseUncordon {
+		return waiting(cmp.Or(cmp.Or(CheckSigned(d, m, spec)), "the upgrade was interrupted"))
+	}
+	return r
+}
+
+func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) Result {
+	u, name := d.Next.Upgrade, m.Metadata.Name
+	seen, _ := d.In.Observed(name)
+	installed := op.Sent[string(core.ActInstall)]+op.Sent[string(core.ActLegacyUpgrade)] > 0
+	if installed && !op.Reinstall && spec.Image == seen.Config.Installer.Image && shows(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == "" {
+		return Result{} // The machine arrived while the operation was paused.
+	}
+	enterStage(u, stageTalos, max(1, len(talosQueue(d))))
+	if why := cmp.Or(CheckSigned(d, m, spec)); why != "" {
+		return waiting(why)
+	}
+	if n := u.Node; n != nil && n.Stopped == "" {
+		if n.Image != spec.Image {
+			return waiting(fmt.Sprintf("%s is still being upgraded to %s", name, n.Image))
+		}
+		n.Operation = op.Digest
+		return Result{}
+	}
+	if _, r := pull(d, change{name, talos.Talos, spec.Image}, op.Pause); !r.None() {
+		return r
+	}
+	if core.IsControlPlane(m) && d.Etcd.Known {
+		if r := snapshot(d, fmt.Sprintf("%.12s-%d", op.Digest, op.Pause)); !r.None() {
+			return r
+		}
+	}
+	if n := u.Node; n != nil {
+		steps.ReleaseCordon(d.Next, name, n.Evacuation)
+	}
+	n := newNode(d, m)
+	n.Operation, op.Reinstall = op.Digest, n.Reinstall
+	return Result{}
+}

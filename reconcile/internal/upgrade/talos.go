@@ -1,0 +1,128 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// The order of a Talos upgrade.
+const (
+	followerTurn = iota
+	leaderTurn   // late, so that etcd holds one election
+	agentControlPlaneTurn
+	cordonedTurn // already unavailable, so the other workers may be waiting for it
+	workerTurn
+	agentWorkerTurn
+	failingWorkerTurn
+)
+
+// talosQueue returns the machines that wait for a Talos upgrade, in order.
+func talosQueue(d *steps.Decision) (queue []*schema.TalosMachine) {
+	turns := map[*schema.TalosMachine]int{}
+	for _, m := range d.In.Cluster.Machines {
+		memory := d.Next.Machines[m.Metadata.Name]
+		if memory.Upgrade == nil || !d.Excluded(m).None() {
+			continue
+		}
+		if seen, _ := d.In.Observed(m.Metadata.Name); needsInstall(seen, memory.Upgrade) || !compared(seen) && (memory.Upgrade.From != "" || d.Next.Upgrade.Stage != "") {
+			queue, turns[m] = append(queue, m), turnOf(d, m, seen)
+		}
+	}
+	slices.SortStableFunc(queue, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
+	return queue
+}
+
+func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
+	switch controlPlane, agent := core.IsControlPlane(m), m.Metadata.Name == d.Next.AgentOn; {
+	case controlPlane && agent:
+		return agentControlPlaneTurn
+	case leads(seen):
+		return leaderTurn
+	case controlPlane:
+		return followerTurn
+	case !core.RunsReady(seen):
+		return failingWorkerTurn
+	case seen.Unschedulable == talos.Yes:
+		return cordonedTurn
+	case agent:
+		return agentWorkerTurn
+	}
+	return workerTurn
+}
+
+func leads(seen core.Seen) bool {
+	return seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader
+}
+
+// startTalos starts the upgrade of the first machine. An objection to any machine holds them all.
+func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
+	var pulls []change
+	for _, m := range queue {
+		if seen, _ := d.In.Observed(m.Metadata.Name); compared(seen) && d.Eligible(m.Metadata.Name) {
+			if v := objection(d, m, seen); !v.None() {
+				return Result{Verdict: v}
+			}
+			pulls = append(pulls, change{m.Metadata.Name, talos.Talos, seen.Config.Installer.Image})
+		}
+	}
+	if postponed(d, true) != "" {
+		return Result{}
+	}
+	m := queue[0]
+	pulled := pullImages(d, pulls)
+	if pulled.Failed() {
+		return pulled
+	}
+	if why := cmp.Or(clusterBusy(d), cmp.Or(checkMachine(d, m, nil))); why != "" {
+		return waiting(why)
+	}
+	if !pulled.None() {
+		return pulled
+	}
+	if occasion := snapshotOccasion(d, m); occasion != "" {
+		if r := snapshot(d, occasion); !r.None() {
+			return r
+		}
+	}
+	return newNode(d, m).advance()
+}
+
+func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {
+	switch {
+	case IsPointOfNoReturn(d.In, m):
+		return "etcd"
+	case d.Next.Upgrade.Done == 0:
+		return stageTalos
+	}
+	return ""
+}
+
+// checkMachine returns why a machine must not go down for its upgrade now. A signed upgrade also
+// accepts a failing machine, since the upgrade may be what repairs it.
+func checkMachine(d *steps.Decision, m *schema.TalosMachine, signed *schema.NodeOperation) (refuse, wait string) {
+	name := m.Metadata.Name
+	seen, refuse := d.CheckManaged(m)
+	switch {
+	case refuse != "":
+		return refuse, ""
+	case !compared(seen) || seen.BootID == "":
+		return fmt.Sprintf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting")), ""
+	case unsettled(name, seen) != "":
+		return unsettled(name, seen), ""
+	case !core.RunsReady(seen) && signed != nil:
+		return d.CheckRepair(m)
+	case !core.RunsReady(seen):
+		return fmt.Sprintf("%s is not Ready: %s; to upgrade it anyway, run 'ichor run-op node upgrade %s'", name, core.Unhealthy(d.In, d.Next, name), name), ""
+	case core.IsControlPlane(m):
+		return d.CheckControlPlane(name)
+	case signed != nil:
+		return d.CheckCapacity(name, schema.ActionUpgrade, signed.SkipDrain), ""
+	}
+	return d.CheckCapacity(name, schema.ActionUpgrade, false), steps.TooManyWorkersDown(d.In, d.Next, name, true)
+}

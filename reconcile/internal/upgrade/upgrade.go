@@ -1,0 +1,147 @@
+package upgrade
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Values of statefile.Upgrade.Stage.
+const (
+	stageTalos      = "Talos"
+	stageKubernetes = "Kubernetes"
+)
+
+// maxFailures limits failed drains and refused calls on one machine.
+const maxFailures = 3
+
+// Result is what an upgrade does in one decision. The zero value means that nothing is due.
+type Result struct {
+	core.Verdict
+	Action *core.Action
+	// Active is set while the upgrade advances. Config changes roll out only while it does not.
+	Active bool
+}
+
+// Failed reports whether the upgrade needs an operator's attention.
+func (r Result) Failed() bool { return !r.None() && r.Reason != "Upgrading" }
+
+func waiting(why string) Result {
+	return Result{Verdict: core.Verdictf("Upgrading", "waiting: %s", why)}
+}
+
+func working(format string, args ...any) Result {
+	return Result{Verdict: core.Verdictf("Upgrading", format, args...), Active: true}
+}
+
+func sending(action *core.Action) Result {
+	r := working("%s", action.Why)
+	r.Action = action
+	return r
+}
+
+// Next advances the upgrades that Git has requested.
+func Next(d *steps.Decision) Result {
+	u := d.Next.Upgrade
+	if u == nil {
+		return Result{}
+	}
+	if n := u.Node; n != nil && n.Operation != "" {
+		if op := core.OperationOf(d.Next, n.Operation); op != nil && op.Phase == statefile.OperationRunning {
+			return Result{}
+		}
+		n.Operation = ""
+	}
+	r := resume(d)
+	if r.None() {
+		core.ReleaseLock(d.Next, core.LockUpgrade)
+		r = start(d)
+	}
+	switch {
+	case !r.Active:
+		core.ReleaseLock(d.Next, core.LockUpgrade)
+	case r.Action != nil && lockHeldByOther(d) != "":
+		r = waiting(lockHeldByOther(d))
+	case r.Action != nil:
+		r.Action.Lock = core.LockUpgrade
+		if d.Next.Lock == nil {
+			d.Next.Lock = &statefile.Lock{Holder: core.LockUpgrade, Reason: "the upgrade of " + r.Action.Machine, Since: d.In.Timestamp()}
+		}
+	}
+	Report(d, r)
+	return r
+}
+
+// resume continues with the current machine, even outside a window.
+func resume(d *steps.Decision) Result {
+	switch u := d.Next.Upgrade; {
+	case u.Node != nil:
+		return node{Decision: d, NodeUpgrade: u.Node}.advance()
+	case u.Component != nil:
+		return advanceComponent(d, u.Component)
+	}
+	return Result{}
+}
+
+// start selects the next machine. Talos goes first, unless it needs the newer Kubernetes.
+func start(d *steps.Decision) Result {
+	u, machines := d.Next.Upgrade, talosQueue(d)
+	var changes []change
+	if u.Kubernetes {
+		changes, u.Kubernetes = kubernetesQueue(d)
+	}
+	tooOld := func(m *schema.TalosMachine) bool {
+		seen, _ := d.In.Observed(m.Metadata.Name)
+		return compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != ""
+	}
+	switch {
+	case len(changes) > 0 && (len(machines) == 0 || slices.ContainsFunc(machines, tooOld)):
+		enterStage(u, stageKubernetes, len(changes))
+		return startKubernetes(d, changes)
+	case len(machines) > 0:
+		enterStage(u, stageTalos, len(machines))
+		return startTalos(d, machines)
+	}
+	// A paused machine keeps its request.
+	requested := func(m *schema.TalosMachine) bool { return d.Next.Machines[m.Metadata.Name].Upgrade != nil }
+	if !u.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) {
+		d.Next.Upgrade = nil
+	}
+	return Result{}
+}
+
+func enterStage(u *statefile.Upgrade, stage string, left int) {
+	if u.Stage != stage {
+		u.Stage, u.Done = stage, 0
+	}
+	u.Left = left
+}
+
+// Report puts a result into the status of the cluster and of the current machine.
+func Report(d *steps.Decision, r Result) {
+	u := d.Next.Upgrade
+	if r.None() || u == nil {
+		return
+	}
+	if name := machineOf(u); name != "" {
+		d.Verdicts[name] = r.Verdict
+	}
+	unit := ""
+	if u.Stage == stageKubernetes {
+		unit = " components"
+	}
+	d.Upgrade = core.Verdictf(r.Reason, "%s: %d of %d%s upgraded; %s", u.Stage, u.Done, u.Done+u.Left, unit, r.Message)
+}
+
+func machineOf(u *statefile.Upgrade) string {
+	switch {
+	case u.Node != nil:
+		return u.Node.Machine
+	case u.Component != nil:
+		return u.Component.Machine
+	}
+	return ""
+}

@@ -1,0 +1,89 @@
+package upgrade
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Results of compareComponent.
+const (
+	behind = -1
+	ahead  = 1
+)
+
+// components are in the order that Kubernetes's version skew policy requires.
+var components = []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy, talos.Kubelet}
+
+// compared reports whether both the installation of a machine and its target are known.
+func compared(seen core.Seen) bool {
+	return seen.Mode == talos.ModeConfigured && seen.Config.Active != "" && seen.Config.Installer.Image != "" &&
+		seen.TalosVersion != "" && seen.Installation.Known
+}
+
+// shows reports whether the node reports what the installer installs.
+func shows(seen core.Seen, installer talos.Installer) bool {
+	return seen.TalosVersion == installer.Version && (installer.Schematic == "" || installer.SameSchematic(seen.Installation) == talos.Yes)
+}
+
+func isAhead(seen core.Seen) bool {
+	return seen.Config.Installer.Version != "" && semver.Compare(seen.TalosVersion, seen.Config.Installer.Version) > 0
+}
+
+// needsInstall reports whether a machine is known to be behind its target. request may be nil.
+func needsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
+	target := seen.Config.Installer
+	switch {
+	case target.Image == "" || seen.TalosVersion == "" || isAhead(seen):
+		return false
+	case seen.TalosVersion != target.Version || target.SameSchematic(seen.Installation) == talos.No:
+		return true
+	}
+	return target.Schematic == "" && request != nil && request.From != "" && talos.WithRelease(request.From, target.Version) != target.Image
+}
+
+// compareComponent compares the release in the active config with Git's. It returns 0 if either is
+// not known.
+func compareComponent(seen core.Seen, c talos.Component) int {
+	from, to := seen.Config.Images.Of(c), seen.Config.Targets.Of(c)
+	if from == to {
+		return 0
+	}
+	if from, to = talos.ReleaseOf(from), talos.ReleaseOf(to); from == "" || to == "" {
+		return 0
+	}
+	return semver.Compare(from, to)
+}
+
+func hasComponent(seen core.Seen, order int) bool {
+	return slices.ContainsFunc(components, func(c talos.Component) bool { return compareComponent(seen, c) == order })
+}
+
+// minor returns 13 for v1.13.6, and 0 for an invalid version.
+func minor(version string) int {
+	_, text, _ := strings.Cut(semver.MajorMinor(version), ".")
+	n, _ := strconv.Atoi(text)
+	return n
+}
+
+// unsupportedKubernetes returns a release among the images that a Talos version does not support, or "".
+func unsupportedKubernetes(version string, images talos.Images) string {
+	for _, c := range []talos.Component{talos.APIServer, talos.Kubelet} {
+		if release := talos.ReleaseOf(images.Of(c)); release != "" && talosrelease.CheckKubernetes(version, release) != nil {
+			return release
+		}
+	}
+	return ""
+}
+
+// UpToDate reports whether a machine runs the Talos and Kubernetes versions in Git.
+func UpToDate(seen core.Seen) bool {
+	return shows(seen, seen.Config.Installer) && !hasComponent(seen, behind) && !hasComponent(seen, ahead)
+}

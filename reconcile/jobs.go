@@ -1,0 +1,118 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/statefile"
+)
+
+// jobResultLife is well below the hour after which Talos deletes an unused image.
+const jobResultLife = 30 * time.Minute
+
+// jobs runs a cluster's background calls and keeps their results.
+type jobs struct {
+	group sync.WaitGroup
+	// awaited is set while the last decision lacked a result.
+	awaited bool
+
+	mu    sync.Mutex
+	byKey map[jobKey]*job
+}
+
+type jobKey struct {
+	kind                 ActionKind
+	machine, boot, image string
+	attempt              int
+}
+
+func jobKeyOf(a Action) jobKey { return jobKey{a.Kind, a.Machine, a.Boot, a.Image, a.Attempt} }
+
+type job struct {
+	result core.JobResult
+	ended  statefile.Instant
+	// cancel is set while the job runs.
+	cancel context.CancelFunc
+}
+
+// results returns the results as of now, so that they do not change during a decision.
+func (j *jobs) results(now statefile.Instant) func(Action) core.JobResult {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	results := make(map[jobKey]core.JobResult, len(j.byKey))
+	for key, one := range j.byKey {
+		if one.cancel == nil && now.Passed(one.ended) >= jobResultLife {
+			delete(j.byKey, key)
+		} else {
+			results[key] = one.result
+		}
+	}
+	return func(a Action) core.JobResult { return results[jobKeyOf(a)] }
+}
+
+// stop cancels all jobs and forgets their results.
+func (j *jobs) stop() {
+	j.mu.Lock()
+	for _, one := range j.byKey {
+		if one.cancel != nil {
+			one.cancel()
+		}
+	}
+	j.byKey, j.awaited = nil, false
+	j.mu.Unlock()
+	j.group.Wait()
+}
+
+// startJobs starts the jobs of a stored plan, except those that run or failed a moment ago.
+func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error {
+	j := &w.jobs
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.awaited = false
+	for _, action := range plan.Jobs {
+		one := cmp.Or(j.byKey[jobKeyOf(action)], &job{})
+		failed := one.result.Failure != ""
+		j.awaited = j.awaited || !failed
+		if one.cancel != nil || one.result.Done || failed && w.agent.clocks.Now().Passed(one.ended) < 12*w.agent.timing.Retry {
+			continue
+		}
+		call, err := w.call(in.Cluster, action, in, plan.Next)
+		if err != nil {
+			return err
+		}
+		if j.byKey == nil {
+			j.byKey = map[jobKey]*job{}
+		}
+		running, cancel := context.WithCancel(ctx)
+		j.byKey[jobKeyOf(action)], one.cancel = one, cancel
+		g := w.gate()
+		j.group.Go(func() {
+			defer cancel()
+			result := runJob(running, g, call)
+			j.mu.Lock()
+			defer j.mu.Unlock()
+			*one = job{result: result, ended: g.Clocks.Now()}
+			if result.Done {
+				w.poke()
+			}
+		})
+	}
+	return nil
+}
+
+func runJob(ctx context.Context, g *Gate, call gate.Call) (result core.JobResult) {
+	defer g.Scrubber.Recover(func(text string) { result.Failure = text })
+	call.Output = &result.Output
+	switch err := g.Do(ctx, call); {
+	case err == nil:
+		result.Done = true
+	case !errors.Is(err, gate.ErrRefused): // A refusal says nothing about the job.
+		result.Failure = g.Scrubber.Text(err.Error())
+	}
+	return result
+}

@@ -1,0 +1,74 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// upgradeSentence describes a call of an upgrade.
+func upgradeSentence(s reconcile.Step, in reconcile.Input) string {
+	a, seen := s.Action, in.Seen[s.Machine]
+	var text string
+	switch a.Kind {
+	case core.ActInstall:
+		return fmt.Sprintf("%s installs %s", s.Machine, a.Image)
+	case core.ActForfeit:
+		return s.Machine + " hands over etcd leadership"
+	case core.ActSetImage:
+		if a.Component == talos.Talos {
+			return s.Machine + " records the new installer in its config"
+		}
+		return fmt.Sprintf("%s on %s moves from %s to %s", a.Component, s.Machine, talos.ReleaseOf(seen.Config.Images.Of(a.Component)), talos.ReleaseOf(a.Image))
+	case core.ActLegacyUpgrade:
+		text = fmt.Sprintf("%s installs %s and reboots", s.Machine, a.Image)
+	default:
+		text = fmt.Sprintf("%s reboots into Talos %s", s.Machine, seen.Config.Installer.Version)
+	}
+	if s.PointOfNoReturn {
+		text += "; POINT OF NO RETURN: the previous etcd can no longer read the data"
+	}
+	return text
+}
+
+// upgrades reports whether the calls to a machine include an upgrade.
+func upgrades(did []reconcile.ActionKind) bool {
+	return slices.ContainsFunc(did, core.Installs) || slices.Contains(did, core.ActSetImage)
+}
+
+// forecast follows the agent's decisions. An upgrade is planned as if its window were open, since
+// its steps are what a reviewer needs to see.
+func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
+	if c.hasBase {
+		(*core.Input)(&in).SetPrevious(&core.Previous{Cluster: c.before.cluster, Compared: func(string) bool { return c.options.Look == nil || c.options.Look.State != nil }})
+	}
+	f := reconcile.Foretell(in)
+	if object := *in.Cluster.Object; f.End.Next.Upgrade != nil && object.Spec.Rollout.RebootPolicy() == schema.RebootsWindow {
+		object.Spec.Rollout.Reboots = schema.RebootsAutomatic
+		in.Cluster.Object = &object
+		f = reconcile.Foretell(in)
+		c.note("each upgrade step and each reboot starts only during a maintenance window")
+	}
+	return f
+}
+
+// upgradeNotes adds what a revert of the change cannot undo.
+func (c *clusterPlan) upgradeNotes(in reconcile.Input, f reconcile.Forecast) {
+	for _, s := range f.Steps {
+		if s.Action == nil || s.Action.Image == "" {
+			continue
+		}
+		c.note("reverting this change stops the upgrade, but downgrades nothing that has finished")
+		if upgrade.BackupFor(in.Cluster) == nil {
+			c.note("the cluster has no active backup, so no snapshot is taken before the upgrade")
+		}
+		if s.PointOfNoReturn {
+			c.note("the last control plane (%s) is etcd's point of no return; after it, going back means reinstalling and recovering a snapshot", s.Machine)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package statefile
+
+import "time"
+
+// UpgradeRequest permits the agent to move a machine to the Talos installation in Git.
+type UpgradeRequest struct {
+	// From is the installer that Git declared before. A node cannot show which custom image it runs.
+	From string `json:"from,omitempty"`
+}
+
+// Upgrade is the progress of a Talos or Kubernetes upgrade.
+type Upgrade struct {
+	// Since is when the target last changed.
+	Since time.Time `json:"since"`
+	// Kubernetes permits the agent to raise Kubernetes to the version in Git.
+	Kubernetes bool `json:"kubernetes,omitempty"`
+	// Stage is "Talos" or "Kubernetes". Done and Left count its machines or components.
+	Stage string `json:"stage,omitempty"`
+	Done  int    `json:"done,omitempty"`
+	Left  int    `json:"left,omitempty"`
+	// Snapshot is the last BackupRequest.Digest of this upgrade that succeeded.
+	Snapshot string `json:"snapshot,omitempty"`
+	// At most one of Node and Component is set.
+	Node      *NodeUpgrade      `json:"node,omitempty"`
+	Component *ComponentUpgrade `json:"component,omitempty"`
+}
+
+// UpgradeSnapshotPrefix starts the BackupRequest.Digest of a snapshot that precedes an upgrade.
+const UpgradeSnapshotPrefix = "upgrade:"
+
+// NodeUpgrade is the Talos upgrade of one machine.
+type NodeUpgrade struct {
+	Machine string `json:"machine"`
+	// Image is the installer. The node must show Version and, if set, Schematic afterwards.
+	Image     string `json:"image"`
+	Version   string `json:"version"`
+	Schematic string `json:"schematic,omitempty"`
+	// Reinstall is set if the node showed both already, so that they prove nothing.
+	Reinstall bool `json:"reinstall,omitempty"`
+	// Operation is the digest of the signed operation that drives the upgrade, if any.
+	Operation string    `json:"operation,omitempty"`
+	Phase     string    `json:"phase"`
+	Since     time.Time `json:"since"`
+	// BootID is the boot that the upgrade is to end.
+	BootID     string      `json:"bootID,omitempty"`
+	Evacuation *Evacuation `json:"evacuation,omitempty"`
+	Forfeited  bool        `json:"forfeited,omitempty"`
+	// Installs counts the installs that may have started. Confirmed means that the last succeeded.
+	Installs  int  `json:"installs,omitempty"`
+	Confirmed bool `json:"confirmed,omitempty"`
+	// Failures counts failed drains and refused calls.
+	Failures int `json:"failures,omitempty"`
+	// DrainSettings are those with which the drain failed.
+	DrainSettings string `json:"drainSettings,omitempty"`
+	// Reason and Stopped are set once the upgrade has failed.
+	Reason  string `json:"reason,omitempty"`
+	Stopped string `json:"stopped,omitempty"`
+}
+
+// ComponentUpgrade changes the image of one Kubernetes component on one machine.
+type ComponentUpgrade struct {
+	Machine   string `json:"machine"`
+	Component string `json:"component"`
+	// From and To are images. They are equal while the step is being reverted.
+	From  string    `json:"from"`
+	To    string    `json:"to"`
+	Since time.Time `json:"since"`
+	// Failures counts refused calls.
+	Failures int    `json:"failures,omitempty"`
+	Stopped  string `json:"stopped,omitempty"`
+}
