@@ -13,7 +13,7 @@ KUBERNETES := v1.36.3
 # Tests allocate heavily and keep little, so fewer collections save CPU.
 GOTEST := GOGC=400 $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
 # lint runs vet, and tests need no debug information.
-TESTFLAGS := -count=1 -vet=off -ldflags=-w
+TESTFLAGS := -count=1 -vet=off -ldflags=-s
 # These packages have only integration tests or test the simulator. The unit tier does not link them.
 UNIT = $$(go list ./... | grep -vE '/test/|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest')
 # The slowest packages start first.

@@ -150,7 +150,7 @@ func files(f *schema.Fleet) []string {
 
 // Talos's own code takes the config of every machine, patches and all, with secrets made for the test.
 func TestEveryMachineOfAnExampleRenders(t *testing.T) {
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
 	require.NoError(t, err)
 	for _, name := range repositories(t) {
 		fleet, _ := schema.Load(os.DirFS(name), []string{"."})

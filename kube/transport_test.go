@@ -18,6 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestAnotherServerAnswersWhenOneIsGone(t *testing.T) {
@@ -66,6 +68,7 @@ func hangingListener(t *testing.T) (address string, taken *atomic.Int32) {
 }
 
 func TestAServerThatNeverAnswersLeavesTimeForTheNext(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	cluster := newFakeCluster(t)
 	cluster.addNode("w1", "u1")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/forecast"
 )
@@ -18,6 +19,7 @@ import (
 // and with all of them at every step. All is equal but since when something is said of a machine: in some passes little is decided, and then
 // less is said of those that are looked at.
 func TestAForecastInPartsIsTheOneThatLooksAtAllMachines(t *testing.T) {
+	tier.Integration(t)
 	fewer := 0
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
@@ -69,6 +71,7 @@ func changedAtRandom(t *testing.T, random *rand.Rand) core.Input {
 
 // TestLooksOfAForecastGrowLessThanWithTheSquareOfTheMachines counts how many machines the decisions look at, for a change to each of them.
 func TestLooksOfAForecastGrowLessThanWithTheSquareOfTheMachines(t *testing.T) {
+	tier.Integration(t)
 	for _, reboots := range []bool{false, true} {
 		few, fewCost := forecast.Run(changedCluster(100, reboots), true)
 		many, manyCost := forecast.Run(changedCluster(400, reboots), true)

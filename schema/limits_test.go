@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // billionLaughs is nine levels of nine aliases each.
@@ -25,6 +27,7 @@ func billionLaughs(field string) string {
 
 // What is hostile to a parser must be a clear problem, quickly, and in little memory.
 func TestHostileFilesAreRefusedQuicklyAndInLittleMemory(t *testing.T) {
+	tier.Integration(t)
 	inline := clusterYAML + "  patches:\n    all:\n    - inline:\n"
 	indented := func(text string) string {
 		return "        " + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n        ") + "\n"
@@ -123,6 +126,7 @@ func mergeBomb(levels int) string {
 }
 
 func TestManyFilesAreBoundedTogether(t *testing.T) {
+	tier.Integration(t)
 	files := fstest.MapFS{}
 	large := []byte("# " + strings.Repeat("x", MaxFileSize-3) + "\n")
 	for i := range MaxTotalSize/MaxFileSize + 1 {
@@ -133,6 +137,7 @@ func TestManyFilesAreBoundedTogether(t *testing.T) {
 }
 
 func TestManyAliasesInManyDocumentsAreBoundedTogether(t *testing.T) {
+	tier.Integration(t)
 	files := fstest.MapFS{"cluster.yaml": {Data: []byte(clusterYAML)}}
 	bomb := edited(machineYAML, "name: cp-1", "name: cp-1\n  labels: &l {a: b}") + "  patches:\n  - inline: {a: &a [1,2,3,4,5,6,7,8,9], b: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a], c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b], d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c], e: [*d,*d,*d,*d,*d]}\n"
 	for i := range 150 {
@@ -170,6 +175,7 @@ func TestManyProblemsStopAll(t *testing.T) {
 }
 
 func TestAHundredThousandSmallFilesAreRead(t *testing.T) {
+	tier.Integration(t)
 	files := fstest.MapFS{"cluster.yaml": {Data: []byte(clusterYAML)}, "secrets.age": {}}
 	for i := range 100_000 {
 		files[fmt.Sprintf("f%06d.yaml", i)] = &fstest.MapFile{Data: []byte("# nothing\n")}

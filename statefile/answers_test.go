@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // forever repeats a text without end.
@@ -29,6 +31,7 @@ func (f *forever) Read(p []byte) (int, error) {
 }
 
 func TestAServerInTheBucketsPlaceFillsNoMemory(t *testing.T) {
+	tier.Integration(t)
 	const begin = `<?xml version="1.0"?><ListBucketResult>`
 	for name, text := range map[string]string{
 		"a listing without end":         "<Contents><Key>etcd-20261130T030000Z.snapshot.age</Key><Size>1</Size></Contents>",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 )
@@ -139,6 +140,7 @@ func TestAStateWithNothingWhereAnEntryShouldBeIsNoState(t *testing.T) {
 }
 
 func TestAStateThatWouldGrowInMemoryIsReadWithItsSealOnly(t *testing.T) {
+	tier.Integration(t)
 	for name, part := range map[string]string{
 		"empty operations": `"operations":[` + strings.TrimSuffix(strings.Repeat("{},", 100_000), ",") + `]`,
 		"empty findings":   `"ready":{"status":false,"reason":""},"revision":{"notYet":[` + strings.TrimSuffix(strings.Repeat(`"",`, 1_100_000), ",") + `]}`,

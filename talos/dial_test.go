@@ -91,7 +91,7 @@ func TestACallThroughAnotherNodeIsNotSent(t *testing.T) {
 }
 
 func TestAnotherClustersMachineIsNotTalkedTo(t *testing.T) {
-	other, err := GenerateBundle("v1.13")
+	other, err := GenerateBundle("v1.6") // no RSA key to generate
 	require.NoError(t, err)
 	roots, err := other.osRoots()
 	require.NoError(t, err)

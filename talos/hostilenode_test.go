@@ -7,18 +7,18 @@ import (
 	"testing"
 
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
-	"github.com/siderolabs/talos/pkg/machinery/api/common"
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/resources/network"
-
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // allocated is how many bytes run asks for; the node that a test talks to is in this process too, and counts.
@@ -47,6 +47,7 @@ func (e *endless) List(_ *cosiv1alpha1.ListRequest, stream grpc.ServerStreamingS
 // What is small on the wire and large in memory is refused before it is decoded: a machine that was broken into must not take the agent of
 // all clusters down.
 func TestAReplyThatWouldGrowInMemoryIsRefused(t *testing.T) {
+	tier.Integration(t)
 	const little = 200 << 20
 	many := 4_000_000 // empty parts, of two bytes each
 	n := configuredNode(t)

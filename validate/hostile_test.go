@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
 )
 
@@ -64,6 +65,7 @@ func nested(depth int, list string) string {
 }
 
 func TestAHostileRuleEndsInAFindingAndTakesNeitherTimeNorMemory(t *testing.T) {
+	tier.Integration(t)
 	var text strings.Builder
 	text.WriteString("cluster a\n")
 	for i := range 200 {

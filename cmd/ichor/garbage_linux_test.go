@@ -16,6 +16,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 const garbageMachine = `apiVersion: ichor.maesh.dev/v1alpha1
@@ -38,6 +40,7 @@ const (
 // Whatever stands in a repository, the command ends with findings that have a place, or takes what is legitimate, in
 // little time and memory. Time is what the processor worked, which doesn't depend on what else runs.
 func TestGarbageIsAnsweredQuicklyAndInLittleMemory(t *testing.T) {
+	tier.Integration(t)
 	inline := ciCluster + "  patches:\n    all:\n    - inline:\n"
 	for name, c := range map[string]struct {
 		text string

@@ -56,7 +56,7 @@ func newStateBench(t *testing.T) *stateBench {
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	}
-	code, _, errText := b.run("secrets", "generate", "--out", filepath.Join(b.fleet, "clusters/prod/secrets.age"))
+	code, _, errText := b.run("secrets", "generate", "--contract", "v1.6", "--out", filepath.Join(b.fleet, "clusters/prod/secrets.age"))
 	require.Zero(t, code, errText)
 	identities, err := sealed.LoadIdentities(b.identity)
 	require.NoError(t, err)

@@ -161,7 +161,7 @@ func (b *between) Put(ctx context.Context, key string, data []byte, cond statefi
 
 // TestWhatAnAgentHadBegunIsWaitedOut: nothing but its age says that a call of another process can't arrive any more.
 func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
 	require.NoError(t, err)
 	owner, err := backup.NewOwner("id of prod", "secret", "encryption")
 	require.NoError(t, err)

@@ -5,9 +5,12 @@ package cputime
 import (
 	"testing"
 	"time"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestWorkCountsAndWaitingDoesNot(t *testing.T) {
+	tier.Integration(t)
 	result := testing.Benchmark(func(b *testing.B) {
 		defer Of(b)()
 		for b.Loop() {

@@ -2,7 +2,7 @@
 // something was killed, and what came of it.
 //
 // The points are never listed by hand: a test meets them, by standing between the process and the world. Run by `make crash` each test
-// kills at all of them and its row goes into the table of docs/reliability.md. In an ordinary run a test takes a sample, drawn by lot with
+// kills at all of them and its row goes into the table that the command prints. In an ordinary run a test takes a sample, drawn by lot with
 // the seed that it names, and logs "n of N".
 package crashmatrix
 

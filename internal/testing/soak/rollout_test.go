@@ -165,8 +165,12 @@ func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
 
 // TestRollback_AgentKilled kills the agent after each state write of a failing change in turn.
 func TestRollback_AgentKilled(t *testing.T) {
+	stride := 1
+	if testing.Short() {
+		stride = 4
+	}
 	for _, bad := range []badChange{badChanges[0], badChanges[2]} {
-		for write, killed := 1, true; killed; write++ {
+		for write, killed := 1, true; killed; write += stride {
 			killed = false
 			t.Run(fmt.Sprintf("%s/%d", bad.component, write), func(t *testing.T) {
 				play(t, 3, 0, func(s *scenario) {

@@ -118,6 +118,9 @@ func happened(t *testing.T, r *Result) (list []happening) {
 func TestRandomHistories(t *testing.T) {
 	keys := sharedKeys(t)
 	began, sum, options := time.Now(), newSummary(), asked(t)
+	if testing.Short() {
+		*seeds = min(*seeds, 2)
+	}
 	for n := range *seeds {
 		seed := *first + uint64(n)
 		result := history(t, seed, keys, options)

@@ -1,8 +1,13 @@
 package talossim_test
 
 import (
+	"context"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 
 	"ichor.maesh.dev/internal/testing/talossim"
 )
@@ -34,13 +39,21 @@ func TestThreeControlPlanesAndAWorkerComeUp(t *testing.T) {
 	t.Logf("ready after %s", time.Since(started))
 }
 
-func TestAHurriedFarmComesUpInSeconds(t *testing.T) {
+// LooseMembership speeds up joins because etcd no longer requires stable connections to all voters.
+func TestLooseMembership_SkipsEtcdsHealthCheck(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.20.141", ControlPlanes: 3, Workers: 1, TimeScale: 100, LooseMembership: true})
 	nodes := b.farm.Nodes()
-	started := time.Now()
 	b.configure(nodes...)
 	b.bootstrap(nodes[0])
 	b.voters(nodes[0], 3)
 	b.ready(nodes...)
-	t.Logf("ready after %s", time.Since(started))
+
+	require.NoError(t, nodes[2].PowerOff())
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + nodes[0].Address() + ":2379"}, Logger: zap.NewNop()})
+	require.NoError(t, err)
+	defer etcd.Close()
+	b.eventually("a quorum of two", func(ctx context.Context) error { _, err := etcd.Put(ctx, "key", "value"); return err })
+	added, err := etcd.MemberAdd(t.Context(), []string{"http://" + nodes[3].Address() + ":2380"})
+	require.NoError(t, err, "a strict etcd adds no voter while another is down")
+	require.Len(t, added.Members, 4)
 }

@@ -2,7 +2,6 @@ package apid_test
 
 import (
 	"bytes"
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -51,8 +50,19 @@ func TestTheJournalFileHoldsWhatMemoryHolds(t *testing.T) {
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
 }
 
-func TestACallOutsideAHandlerTakesCorrectionsInSilence(t *testing.T) {
-	apid.CallFrom(context.Background()).SetAccepted(true, "nobody listens")
+func TestCallFrom_CorrectsOnlyTheCallOfItsContext(t *testing.T) {
+	a := newAuthority(t)
+	journal := apid.NewJournal("cp-1", clocktesting.NewFakeClock(time.Now()))
+	n := startNodeWith(t, a, "127.0.30.229", journal)
+	require.NoError(t, n.dial(t, a, a.client(t, role.Admin)).ResetGeneric(within(t, soon), &machine.ResetRequest{}))
+	call, before := <-n.machine.calls, journal.Entries()
+	require.Len(t, journal.Accepted("Reset"), 1)
+
+	apid.CallFrom(t.Context()).SetAccepted(false, "no call in this context")
+	require.Equal(t, before, journal.Entries())
+
+	apid.CallFrom(apid.WithCall(t.Context(), call)).SetAccepted(false, "locked")
+	require.Empty(t, journal.Accepted("Reset"))
 }
 
 func FuzzDecodeJournal(f *testing.F) {
