@@ -25,8 +25,15 @@ type rig struct {
 
 func newRig(t *testing.T, first string, controlPlanes, workers int) *rig {
 	t.Helper()
+	return startRig(t, talossim.Options{First: first, ControlPlanes: controlPlanes, Workers: workers, TimeScale: 30})
+}
+
+func startRig(t *testing.T, options talossim.Options) *rig {
+	t.Helper()
 	tier.Integration(t)
-	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: first, ControlPlanes: controlPlanes, Workers: workers, TimeScale: 30})
+	t.Parallel()
+	options.Dir = t.TempDir()
+	farm, err := talossim.Start(t.Context(), options)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, farm.Close()) })
 	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
@@ -36,8 +43,8 @@ func newRig(t *testing.T, first string, controlPlanes, workers int) *rig {
 	return &rig{t: t, farm: farm, bundle: bundle, client: client, cluster: &schema.TalosCluster{
 		Metadata: schema.ObjectMeta{Name: "sim"},
 		Spec: schema.ClusterSpec{
-			Endpoint: "https://" + first + ":6443", TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2",
-			ControlPlane: schema.ControlPlaneSpec{Count: controlPlanes}, Install: schema.InstallSpec{Disk: "/dev/sda"},
+			Endpoint: "https://" + options.First + ":6443", TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2",
+			ControlPlane: schema.ControlPlaneSpec{Count: options.ControlPlanes}, Install: schema.InstallSpec{Disk: "/dev/sda"},
 		},
 	}}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // socketName is the unix socket in DIR through which `talossim ctl` speaks to `talossim up`.
@@ -21,6 +24,7 @@ const socketName = "ctl.sock"
 type switchboard interface {
 	// Do does an action to a machine; delay is that of "slow".
 	Do(ctx context.Context, machine, action string, delay time.Duration) error
+	SetImage(suffix string, image world.Image) error
 }
 
 // control serves a switchboard on the socket in dir until the context ends. Only this user may reach it.
@@ -62,6 +66,8 @@ func control(ctx context.Context, dir string, board switchboard) (stop func(), e
 		w.WriteHeader(http.StatusNoContent)
 	})
 
+	mux.HandleFunc("POST /images", serveImage(board))
+
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 
 	go server.Serve(listener) //nolint:errcheck // ends with Close
@@ -71,16 +77,19 @@ func control(ctx context.Context, dir string, board switchboard) (stop func(), e
 
 // ask asks the talossim that runs on dir to do something to a machine.
 func ask(ctx context.Context, dir, machine, action string, delay time.Duration) error {
+	return post(ctx, dir, "/machines/"+url.PathEscape(machine)+"/"+url.PathEscape(action)+"?delay="+url.QueryEscape(delay.String()), nil)
+}
+
+// post sends a request to the talossim that runs on dir.
+func post(ctx context.Context, dir, target string, body []byte) error {
 	path := filepath.Join(dir, socketName)
 	client := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", path)
 	}}}
 
-	target := "http://talossim/machines/" + url.PathEscape(machine) + "/" + url.PathEscape(action) + "?delay=" + url.QueryEscape(delay.String())
-
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://talossim"+target, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("asking for %s of %s: %w", action, machine, err)
+		return fmt.Errorf("building the request: %w", err)
 	}
 
 	resp, err := client.Do(req)
@@ -96,7 +105,7 @@ func ask(ctx context.Context, dir, machine, action string, delay time.Duration) 
 
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 4096))
 	if err != nil {
-		return fmt.Errorf("reading the answer about %s: %w", machine, err)
+		return fmt.Errorf("reading the answer: %w", err)
 	}
 
 	return errors.New(string(text[:max(0, len(text)-1)]))

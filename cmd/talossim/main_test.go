@@ -99,7 +99,8 @@ func folder(t *testing.T) string {
 
 func TestUpShowsTheMachinesAndCtlReachesThem(t *testing.T) {
 	dir := filepath.Join(folder(t), "farm")
-	p := start(t, "up", "--dir", dir, "--control-planes", "1", "--workers", "1", "--first", "127.0.30.141", "--time-scale", "50")
+	p := start(t, "up", "--dir", dir, "--control-planes", "1", "--workers", "1", "--first", "127.0.30.141", "--time-scale", "50",
+		"--talos-version", "v1.12.11")
 
 	p.shows("Time scale 50")
 	p.shows("cp-1 waits in maintenance mode; its certificate's fingerprint is ")
@@ -108,6 +109,7 @@ func TestUpShowsTheMachinesAndCtlReachesThem(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, specs, 2)
 	require.Contains(t, p.out.String(), specs[0].UUID)
+	require.Equal(t, "v1.12.11", specs[0].TalosVersion)
 
 	t.Run("another one on the same folder is refused", func(t *testing.T) {
 		require.ErrorContains(t, execute(t.Context(), io.Discard, "up", "--dir", dir), "another talossim runs on "+dir)

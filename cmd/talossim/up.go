@@ -19,6 +19,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/talossim/machined"
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // consolePeriod is how often up looks whether a machine waits in maintenance mode.
@@ -65,6 +67,7 @@ own times: 1 is Talos's pace, 20 is pleasant.`,
 	cmd.Flags().StringVar(&options.First, "first", "127.0.10.1", "loopback address of the first machine; the next ones follow")
 	cmd.Flags().Float64Var(&options.TimeScale, "time-scale", 1, "what Talos's own times are divided by")
 	cmd.Flags().StringVar(&platform, "platform", string(talossim.Metal), "metal or container")
+	cmd.Flags().StringVar(&options.TalosVersion, "talos-version", "", "Talos version that the machines boot before they are installed (default "+machined.Version+")")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "log what the machines do to stderr")
 	cmd.MarkFlagRequired("dir") //nolint:errcheck // the flag exists
 
@@ -184,6 +187,8 @@ func maintenanceFingerprint(ctx context.Context, endpoint string) string {
 	return x509.SPKIFingerprint(certs[0]).String()
 }
 
+var errStarting = errors.New("the machines aren't there yet; ask again in a moment")
+
 // board is the switchboard of a farm.
 type board struct {
 	mu   sync.Mutex
@@ -197,6 +202,17 @@ func (b *board) set(farm *talossim.Farm) {
 	b.farm = farm
 }
 
+// SetImage changes an image in the simulated registry.
+func (b *board) SetImage(suffix string, image world.Image) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.farm == nil {
+		return errStarting
+	}
+	b.farm.SetImage(suffix, image)
+	return nil
+}
+
 // Do does an action to a machine.
 func (b *board) Do(_ context.Context, machine, action string, delay time.Duration) error {
 	b.mu.Lock()
@@ -204,7 +220,7 @@ func (b *board) Do(_ context.Context, machine, action string, delay time.Duratio
 	b.mu.Unlock()
 
 	if farm == nil {
-		return errors.New("the machines aren't there yet; ask again in a moment")
+		return errStarting
 	}
 
 	node := farm.Node(machine)

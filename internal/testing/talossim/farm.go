@@ -1,6 +1,7 @@
 package talossim
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/google/uuid"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/talossim/kubeapi"
 	"ichor.maesh.dev/internal/testing/talossim/machined"
@@ -130,6 +132,9 @@ func (f *Farm) Journal(name string) []apid.Entry {
 // World is what the machines share: the network, discovery, Kubernetes objects.
 func (f *Farm) World() *world.World { return f.world }
 
+// SetImage describes the images whose names end with suffix. The zero Image restores the default.
+func (f *Farm) SetImage(suffix string, image world.Image) { f.world.Registry.Set(suffix, image) }
+
 // Close cuts the power of every machine and frees their addresses. What stood on their disks stays.
 func (f *Farm) Close() error {
 	f.cancel()
@@ -201,6 +206,7 @@ func (o *Options) defaulted() ([]NodeSpec, error) {
 			specs[i].Address = next.String()
 		}
 		next = next.Next()
+		specs[i].TalosVersion = cmp.Or(specs[i].TalosVersion, o.TalosVersion, before[specs[i].Name].TalosVersion, machined.Version)
 		if err := specs[i].fill(before[specs[i].Name]); err != nil {
 			return nil, err
 		}
@@ -226,6 +232,10 @@ func (s *NodeSpec) fill(before NodeSpec) error {
 	}
 	if s.UUID == "" {
 		s.UUID = uuid.NewString()
+	}
+	if !world.Simulated(s.TalosVersion) {
+		return fmt.Errorf("cannot simulate Talos %q; give a full version of %s to %s, such as %s",
+			s.TalosVersion, talosrelease.Oldest, talosrelease.Newest, machined.Version)
 	}
 	if s.Role == "" {
 		s.Role = ControlPlane

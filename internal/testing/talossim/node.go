@@ -58,6 +58,9 @@ const BeforeStopping = machined.BeforeStopping
 // BeforeWipe is such a point too: a machine that resets is about to wipe. With the kind Fail its wipe fails, and it reboots as it was.
 const BeforeWipe = machined.BeforeWipe
 
+// DuringInstall is such a point too: an upgrade's installer runs and has written nothing yet.
+const DuringInstall = machined.DuringInstall
+
 // Node is one machine: its hardware, its power switch and its cable. Its methods may be called from any goroutine.
 type Node struct {
 	farm    *Farm
@@ -169,6 +172,14 @@ func (n *Node) Upgrade(image string) error {
 	return n.PowerCycle()
 }
 
+// TalosVersion returns the version that the machine runs, or "" between boots.
+func (n *Node) TalosVersion() string {
+	if m := n.current(); m != nil {
+		return m.TalosVersion()
+	}
+	return ""
+}
+
 // Boots counts the boots since the farm was started.
 func (n *Node) Boots() int {
 	n.mu.Lock()
@@ -214,6 +225,9 @@ func (n *Node) LoseEtcdData() error {
 		return fmt.Errorf("%s is on", n.spec.Name)
 	}
 	data := filepath.Join(n.Dir(), "EPHEMERAL", "lib", "etcd")
+	if n.store.Has(constants.EtcdDataVolumeID) {
+		data = n.store.Path(constants.EtcdDataVolumeID, "member")
+	}
 	if _, err := os.Stat(data); err != nil {
 		return fmt.Errorf("taking etcd's data from %s: %w", n.spec.Name, err)
 	}
@@ -341,6 +355,7 @@ func (n *Node) run(ctx context.Context) {
 func (n *Node) hardware() machined.Config {
 	cfg := machined.Config{
 		Name: n.spec.Name, Address: n.addr, UUID: n.spec.UUID, Container: n.farm.opts.Platform == Container,
+		MediumVersion: n.spec.TalosVersion, GRUB: n.spec.GRUB, SecureBoot: n.spec.SecureBoot,
 		HostBootID: n.farm.hostBootID, Store: n.store, World: n.farm.world, Front: n.front, Journal: n.journal, Faults: n.faults,
 		LooseMembership: n.farm.opts.LooseMembership, ForeignKubernetes: n.farm.opts.ForeignKubernetes, Pace: n.farm.pace, Log: n.farm.opts.Logger,
 	}

@@ -50,6 +50,8 @@ type Options struct {
 	// ForeignKubernetes leaves port 6443 of the control planes, and what kubelets report, to somebody else, who follows
 	// [world.Kubernetes] and [Node.KubeletUp]: tests that run Kubernetes' own servers. The machines show what that API says.
 	ForeignKubernetes bool
+	// TalosVersion is the default of NodeSpec.TalosVersion. Default v1.13.6.
+	TalosVersion string
 	// Platform is Metal unless given.
 	Platform Platform
 	// Clock turns every wait of the machines (not etcd's own). Default the real one.
@@ -75,6 +77,12 @@ type NodeSpec struct {
 	// Installed is a machine whose disk already holds Talos (META present) at its first start: a config starts it without
 	// an installation.
 	Installed bool `json:"installed,omitempty"`
+	// TalosVersion is that of the ISO or, with Installed, of the disk image.
+	TalosVersion string `json:"talosVersion,omitempty"`
+	// GRUB selects that bootloader instead of systemd-boot.
+	GRUB bool `json:"grub,omitempty"`
+	// SecureBoot is firmware that boots only installers with "secureboot" in their names.
+	SecureBoot bool `json:"secureBoot,omitempty"`
 }
 
 // DiskSpec describes a disk.

@@ -106,6 +106,8 @@ func namedSummary(req any) map[string]any {
 		return map[string]any{"path": r.RootPath}
 	case *machine.LifecycleServiceUpgradeRequest:
 		return map[string]any{"image": r.GetSource().GetImageName()}
+	case *machine.ImagePullRequest:
+		return map[string]any{"image": r.GetReference()}
 	case *machine.ImageServicePullRequest:
 		return map[string]any{"image": r.GetImageRef()}
 	case *cosi.GetRequest:

@@ -21,6 +21,7 @@ const disruptedFor = 2 * time.Minute
 
 // present fills in what is counted when it is asked for.
 func (s *Server) present(ctx context.Context, o object) error {
+	markRolledOut(o)
 	if budget, ok := o.(*policyv1.PodDisruptionBudget); ok {
 		return s.count(ctx, budget)
 	}

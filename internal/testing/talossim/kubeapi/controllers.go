@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 )
 
 // every runs f once a period until it returns true or the context ends.
@@ -136,4 +138,18 @@ func (s *Server) callUnknown(ctx context.Context, name string) bool {
 		}
 	}
 	return true
+}
+
+// markRolledOut stands in for the workload controllers. It creates no pods.
+func markRolledOut(o object) {
+	switch o := o.(type) {
+	case *appsv1.DaemonSet:
+		o.Status.ObservedGeneration = o.Generation
+	case *appsv1.Deployment:
+		n := ptr.Deref(o.Spec.Replicas, 1)
+		o.Status = appsv1.DeploymentStatus{
+			ObservedGeneration: o.Generation, Replicas: n, UpdatedReplicas: n, ReadyReplicas: n, AvailableReplicas: n,
+			Conditions: []appsv1.DeploymentCondition{{Type: appsv1.DeploymentAvailable, Status: corev1.ConditionTrue}},
+		}
+	}
 }

@@ -13,6 +13,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/version"
 )
 
@@ -118,6 +119,9 @@ func (s *Server) do(ctx context.Context, r *http.Request, req *request, body []b
 		o, err := s.update(ctx, req, body, dry)
 		return o, http.StatusOK, err
 	case "patch":
+		if contentKind(r.Header.Get("Content-Type")) == string(types.ApplyYAMLPatchType) {
+			return s.apply(ctx, req, r.URL.Query(), body, dry)
+		}
 		o, err := s.patch(ctx, req, r.Header.Get("Content-Type"), body, dry)
 		return o, http.StatusOK, err
 	case "delete":

@@ -188,7 +188,7 @@ func TestPatchesOfThreeKindsAreTaken(t *testing.T) {
 		{"a patch that names an old revision is refused", types.MergePatchType, `{"metadata":{"resourceVersion":"1"}}`, apierrors.IsConflict},
 		{"a step that finds something else is refused", types.JSONPatchType, `[{"op":"test","path":"/metadata/name","value":"w-9"}]`, apierrors.IsInvalid},
 		{"what isn't JSON is refused", types.MergePatchType, `{`, apierrors.IsBadRequest},
-		{"apply isn't known", types.ApplyYAMLPatchType, `{}`, apierrors.IsUnsupportedMediaType},
+		{"apply in CBOR isn't known", types.ApplyCBORPatchType, `{}`, apierrors.IsUnsupportedMediaType},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			force := true

@@ -39,7 +39,6 @@ func (r *resource) mark(o object, revision int64) {
 func (r *resource) encode(o object) ([]byte, error) {
 	copied := o.DeepCopyObject().(object)
 	copied.SetResourceVersion("")
-	copied.SetManagedFields(nil)
 	copied.GetObjectKind().SetGroupVersionKind(r.groupVersionKind())
 	data, err := json.Marshal(copied)
 	if err != nil {

@@ -77,6 +77,18 @@ func resources() []*resource {
 			prefix: registry + "replicasets/", status: true, blind: true, empty: func() object { return &appsv1.ReplicaSet{} },
 		},
 		{
+			group: appsv1.GroupName, version: "v1", kind: "Deployment", plural: "deployments", namespaced: true,
+			prefix: registry + "deployments/", status: true, blind: true, empty: func() object { return &appsv1.Deployment{} },
+		},
+		{
+			version: "v1", kind: "ConfigMap", plural: "configmaps", namespaced: true, prefix: registry + "configmaps/", blind: true,
+			empty: func() object { return &corev1.ConfigMap{} },
+		},
+		{
+			version: "v1", kind: "Secret", plural: "secrets", namespaced: true, prefix: registry + "secrets/", blind: true,
+			empty: func() object { return &corev1.Secret{} },
+		},
+		{
 			group: storagev1.GroupName, version: "v1", kind: "VolumeAttachment", plural: "volumeattachments", prefix: registry + "volumeattachments/",
 			empty: func() object { return &storagev1.VolumeAttachment{} },
 		},

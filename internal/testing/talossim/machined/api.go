@@ -29,8 +29,10 @@ func (m *Machine) register(s *grpc.Server) {
 	a := &api{m: m}
 	machine.RegisterMachineServiceServer(s, a)
 	clusterapi.RegisterClusterServiceServer(s, a)
-	machine.RegisterImageServiceServer(s, &imageAPI{m: m})
-	machine.RegisterLifecycleServiceServer(s, &lifecycleAPI{m: m})
+	if m.atLeast("v1.13") {
+		machine.RegisterImageServiceServer(s, &imageAPI{m: m})
+		machine.RegisterLifecycleServiceServer(s, &lifecycleAPI{m: m})
+	}
 	storageapi.RegisterStorageServiceServer(s, &storageAPI{m: m})
 	timeapi.RegisterTimeServiceServer(s, &timeAPI{m: m})
 	filtered := state.WrapCore(state.Filter(m.st, accessPolicy(m.st)))
@@ -77,7 +79,7 @@ func (a *api) Shutdown(ctx context.Context, in *machine.ShutdownRequest) (*machi
 	return &machine.ShutdownResponse{Messages: []*machine.Shutdown{{ActorId: actor}}}, nil
 }
 
-// Rollback flips the boot entry, which here has no other system behind it, and reboots. Its reply names no actor.
+// Rollback flips the boot entry, if there are two, and reboots. Its reply names no actor.
 func (a *api) Rollback(ctx context.Context, _ *machine.RollbackRequest) (*machine.RollbackResponse, error) {
 	if err := a.m.notInContainer(); err != nil {
 		return nil, err
@@ -86,6 +88,9 @@ func (a *api) Rollback(ctx context.Context, _ *machine.RollbackRequest) (*machin
 		return nil, status.Error(codes.FailedPrecondition, "system disk not found")
 	}
 	if !a.m.cfg.Faults.dropped(ctx) {
+		if err := a.m.cfg.Store.rollBack(); err != nil {
+			return nil, err
+		}
 		a.m.start(ctx, "", seqReboot, true, func() []phase { return a.m.rebootPhases(machine.RebootRequest_POWERCYCLE) })
 	}
 	return &machine.RollbackResponse{Messages: []*machine.Rollback{{}}}, nil

@@ -30,7 +30,7 @@ const (
 )
 
 // startAPIServer opens the machine's port 6443 with what its config says.
-func (m *Machine) startAPIServer(p config.Provider) (*kubeapi.Server, error) {
+func (m *Machine) startAPIServer(p config.Provider, version string) (*kubeapi.Server, error) {
 	cert, err := m.apiServerCertificate(p)
 	if err != nil {
 		return nil, err
@@ -39,11 +39,10 @@ func (m *Machine) startAPIServer(p config.Provider) (*kubeapi.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	image := p.K8sAPIServerConfig().Image()
 	server, err := kubeapi.Start(kubeapi.Config{
 		Address: m.cfg.Address, Link: m.cfg.World.Network.Link(m.cfg.Address).Wrap,
 		Certificate: cert, ClientCAs: pool(kubernetesCAs(p)), Etcd: etcd,
-		Version: image[strings.LastIndex(image, ":")+1:],
+		Version: version,
 		Clock:   m.pace.Clock, RequestTimeout: max(m.pace.Of(apiRequestTimeout), workFloor),
 		MonitorPeriod: max(m.pace.Of(nodeMonitorPeriod), monitorFloor), NodeGrace: max(m.pace.Of(nodeGrace), graceFloor),
 		Log: m.log,

@@ -2,6 +2,7 @@ package machined
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,7 +13,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configdiff"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -58,6 +58,9 @@ func (a *api) ApplyConfiguration(ctx context.Context, in *machine.ApplyConfigura
 		return nil, status.Error(codes.FailedPrecondition,
 			"configuration was already applied and node is rebooting, cannot apply more configuration changes until next reboot")
 	}
+	if m.legacyMaintenance() {
+		return m.applyInLegacyMaintenance(ctx, in)
+	}
 	maintenance := !m.conf.configured()
 	if !maintenance && !apid.IsAdmin(ctx) {
 		return nil, apid.NotAuthorized()
@@ -88,12 +91,30 @@ func (a *api) ApplyConfiguration(ctx context.Context, in *machine.ApplyConfigura
 	return applied(mode, details+reason, warnings), nil
 }
 
+// applyInLegacyMaintenance has its own modes and error codes, and its reply names no mode.
+func (m *Machine) applyInLegacyMaintenance(ctx context.Context, in *machine.ApplyConfigurationRequest) (*machine.ApplyConfigurationResponse, error) {
+	if mode := in.GetMode(); mode == machine.ApplyConfigurationRequest_NO_REBOOT || mode == machine.ApplyConfigurationRequest_STAGED {
+		return nil, status.Errorf(codes.Unimplemented, "mode %s is not supported in maintenance mode", mode)
+	}
+	if _, err := m.parseConfig(in.GetData()); err != nil {
+		return nil, fmt.Errorf("failed to parse config: %w", err)
+	}
+	p, warnings, err := m.checkConfig(ctx, in.GetData(), true)
+	if err == nil && !in.GetDryRun() && !m.cfg.Faults.dropped(ctx) {
+		_, err = m.applyConfig(ctx, machine.ApplyConfigurationRequest_NO_REBOOT, "", p, in)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return applied(0, "", warnings), nil
+}
+
 func applied(mode machine.ApplyConfigurationRequest_Mode, details string, warnings []string) *machine.ApplyConfigurationResponse {
 	return &machine.ApplyConfigurationResponse{Messages: []*machine.ApplyConfiguration{{Mode: mode, ModeDetails: details, Warnings: warnings}}}
 }
 
 func (m *Machine) checkConfig(ctx context.Context, data []byte, maintenance bool) (config.Provider, []string, error) {
-	p, err := configloader.NewFromBytes(data)
+	p, err := m.parseConfig(data)
 	if err != nil {
 		return nil, nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -103,6 +124,7 @@ func (m *Machine) checkConfig(ctx context.Context, data []byte, maintenance bool
 	}
 	mode := runtimeMode{container: m.cfg.Container, installed: m.cfg.Store.Installed()}
 	warnings, err := p.Validate(mode, validation.WithLocal())
+	err = errors.Join(err, m.checkKubernetes(m.release.Version, p))
 	if err != nil {
 		return nil, nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -118,19 +140,24 @@ func (m *Machine) resolveMode(asked machine.ApplyConfigurationRequest_Mode, p co
 	mode machine.ApplyConfigurationRequest_Mode, details, reason string, err error,
 ) {
 	mode, details = asked, "Applied configuration with a reboot"
+	if m.atLeast("v1.14") && !maintenance && mode == machine.ApplyConfigurationRequest_REBOOT {
+		return mode, "", "", status.Error(codes.Unimplemented, "the reboot mode is not supported")
+	}
+	// 1.14 accepts every change, including those that it reads only at boot.
+	checked := !maintenance && !m.atLeast("v1.14")
 	if maintenance && mode == machine.ApplyConfigurationRequest_REBOOT {
 		mode = machine.ApplyConfigurationRequest_NO_REBOOT
 	}
 	switch mode {
 	case machine.ApplyConfigurationRequest_TRY, machine.ApplyConfigurationRequest_NO_REBOOT:
-		if err := canApplyImmediate(m.conf.current(), p); err != nil && !maintenance {
+		if err := canApplyImmediate(m.conf.current(), p); err != nil && checked {
 			return mode, "", "", status.Error(codes.InvalidArgument, err.Error())
 		}
 		details = "Applied configuration without a reboot"
 	case machine.ApplyConfigurationRequest_STAGED:
 		details = "Staged configuration to be applied after the next reboot"
 	case machine.ApplyConfigurationRequest_AUTO:
-		if err := canApplyImmediate(m.conf.current(), p); err != nil && !maintenance {
+		if err := canApplyImmediate(m.conf.current(), p); err != nil && checked {
 			return machine.ApplyConfigurationRequest_REBOOT, details, ": " + err.Error(), nil
 		}
 		return machine.ApplyConfigurationRequest_NO_REBOOT, "Applied configuration without a reboot", "", nil

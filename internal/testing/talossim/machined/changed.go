@@ -28,6 +28,7 @@ func (m *Machine) configChanged(old, now config.Provider) {
 	m.publishSecrets(now)
 	m.publishEndpoint(now)
 	m.kube.publishComponents(now)
+	m.publishManifests(now)
 	kubeletChanged := m.publishKubelet(now)
 	m.front.refresh()
 	if old != nil && old.RawV1Alpha1() != nil && (kubeletChanged || !bytes.Equal(kubeletInputs(old), kubeletInputs(now))) {

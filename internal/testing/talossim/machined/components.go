@@ -30,8 +30,11 @@ func (k *kubeControl) publishComponents(p config.Provider) {
 		}
 		spec := podSpec{name: name, image: image, args: flagset.Format(extra)}
 		spec.version = podVersion{config: m.resourceVersion(r), secrets: secrets}
-		spec.crashes = flagset.CheckKubernetes(name, spec.args) != nil
+		spec.crashes = flagset.CheckKubernetes(name, spec.args) != nil || !m.imageRuns(image)
 		spec.refused = flagset.OverridesReserved(name, extra)
+		if m.atLeast("v1.14") && !spec.refused {
+			spec.version.config = m.publishFinal(r)
+		}
 		if name == k8s.APIServerID {
 			// Talos versions these files together, so a scheduler change restarts the API server too.
 			spec.version.configFiles = k.configFiles.of(p.K8sAdmissionControlPluginConfigs(), p.K8sAuditPolicyConfig().Configuration(),
@@ -66,6 +69,15 @@ func (k *kubeControl) publishComponents(p config.Provider) {
 	define(api, k8s.APIServerID, true, as.Image, ac.ExtraArgs())
 
 	m.pods.configure(specs)
+}
+
+// publishFinal publishes the copy of a component's config from which 1.14 builds the pod, and
+// returns its version.
+func (m *Machine) publishFinal(r resource.Resource) string {
+	final, source := r.DeepCopy(), r.Metadata()
+	*final.Metadata() = resource.NewMetadata(source.Namespace(), source.Type(), k8s.FinalPrefix+source.ID(), resource.VersionUndefined)
+	m.put(final)
+	return m.resourceVersion(final)
 }
 
 // publishKubelet publishes the kubelet's spec and reports whether it has changed.

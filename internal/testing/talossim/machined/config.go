@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"k8s.io/utils/clock"
@@ -52,7 +51,7 @@ func (c *configs) machineType() machine.Type {
 
 // load takes the config that STATE held at boot. Talos shows no stored config then, only the active one, until one is applied.
 func (c *configs) load(data []byte) error {
-	p, err := configloader.NewFromBytes(data)
+	p, err := c.m.parseConfig(data)
 	if err != nil {
 		return err
 	}

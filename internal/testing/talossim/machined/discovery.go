@@ -36,7 +36,7 @@ func (m *Machine) affiliate() cluster.AffiliateSpec {
 	t := m.conf.machineType()
 	spec := cluster.AffiliateSpec{
 		NodeID: m.nodeID(), Addresses: []netip.Addr{m.cfg.Address}, Hostname: m.hostname(), Nodename: m.hostname(),
-		OperatingSystem: "Talos (" + m.release.version + ")", MachineType: t,
+		OperatingSystem: "Talos (" + m.release.Version + ")", MachineType: t,
 	}
 	if t.IsControlPlane() {
 		spec.ControlPlane = &cluster.ControlPlane{APIServerPort: m.conf.current().K8sAPIServerConfig().APIPort()}

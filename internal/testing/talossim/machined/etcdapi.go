@@ -231,7 +231,8 @@ func (a *api) EtcdStatus(ctx context.Context, _ *emptypb.Empty) (*machine.EtcdSt
 		if err != nil {
 			return fmt.Errorf("failed to query etcd status: %w", err)
 		}
-		st.StorageVersion, st.ProtocolVersion, st.MemberId = resp.StorageVersion, resp.Version, resp.Header.MemberId
+		version := a.m.etcdVersion(ctx, c)
+		st.StorageVersion, st.ProtocolVersion, st.MemberId = version.Storage, version.Binary, resp.Header.MemberId
 		st.DbSize, st.DbSizeInUse, st.Leader = resp.DbSize, resp.DbSizeInUse, resp.Leader
 		st.RaftIndex, st.RaftTerm, st.RaftAppliedIndex = resp.RaftIndex, resp.RaftTerm, resp.RaftAppliedIndex
 		st.Errors, st.IsLearner = resp.Errors, resp.IsLearner

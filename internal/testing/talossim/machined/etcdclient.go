@@ -82,5 +82,8 @@ func (m *Machine) leaveCluster(ctx context.Context) error {
 	if err := m.volumes.removeAll(etcdDataPath); err != nil {
 		return fmt.Errorf("failed to remove %s: %w", etcdDataPath, err)
 	}
+	if m.atLeast("v1.14") { // It keeps the directory, which may be a mount point.
+		return m.volumes.mkdir(etcdDataPath)
+	}
 	return nil
 }

@@ -101,6 +101,7 @@ type etcdService struct {
 
 	// Set by the pre stage for the run that follows it.
 	quota          int64
+	binary         string
 	initialCluster string
 	learner        uint64
 	stopPromotion  context.CancelFunc
@@ -115,7 +116,7 @@ func (m *Machine) etcdDef(e *etcdService) serviceDef {
 			m.timeSynced(), m.networkReady(),
 			{"etcd spec", func() bool { return m.hostname() != "" }},
 		},
-		configure: e.configure, pre: e.pre, run: e.run, after: e.after,
+		configure: e.configure, pre: e.pre, check: e.announceVersion, run: e.run, after: e.after,
 		health: m.etcdHealth, healthDelay: 5 * time.Second, healthEvery: 20 * time.Second, healthTimeout: 15 * time.Second,
 		onHealth: m.etcdHealthChanged,
 	}
@@ -127,7 +128,9 @@ func (m *Machine) etcdHealth(ctx context.Context) error {
 		return err
 	}
 	defer c.Close() //nolint:errcheck // only read from
-	_, err = c.Get(ctx, "health")
+	if _, err = c.Get(ctx, "health"); err == nil {
+		m.etcdVersion(ctx, c)
+	}
 	return err
 }
 
@@ -148,6 +151,7 @@ func (m *Machine) etcdHealthChanged(healthy bool) {
 // configure validates all extra arguments, and applies the quota. Others, such as listeners, could
 // reach beyond the simulated machine.
 func (e *etcdService) configure() error {
+	e.binary = e.m.etcdBinary()
 	settings, err := flagset.ParseEtcd(flagset.Format(e.m.conf.current().Cluster().Etcd().ExtraArgs()))
 	if err == nil {
 		e.quota = settings.QuotaBackendBytes
@@ -213,7 +217,7 @@ func (e *etcdService) restore() error {
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("error deleting snapshot: %w", m.volumes.inside(err))
 	}
-	return nil
+	return m.volumes.inside(m.unlabelRestored())
 }
 
 // trailerFits says whether a snapshot ends with the SHA-256 of what is before it. A file that can't be read is for etcd to judge.

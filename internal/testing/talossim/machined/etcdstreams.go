@@ -1,6 +1,7 @@
 package machined
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -25,7 +26,14 @@ func (a *api) EtcdSnapshot(_ *machine.EtcdSnapshotRequest, srv grpc.ServerStream
 			return fmt.Errorf("failed reading etcd snapshot: %w", err)
 		}
 		defer rd.Close() //nolint:errcheck // only read from
-		return sendChunks(rd, srv)
+		if a.m.etcdVersion(srv.Context(), c).Storage != storage37 {
+			return sendChunks(rd, srv)
+		}
+		labeled, err := a.m.labelSnapshot(rd)
+		if err != nil {
+			return fmt.Errorf("failed reading etcd snapshot: %w", err)
+		}
+		return sendChunks(bytes.NewReader(labeled), srv)
 	})
 }
 

@@ -64,6 +64,9 @@ const BeforeStopping = "sequence/before-stopping"
 // with it the sequence: the machine reboots as it was.
 const BeforeWipe = "sequence/before-wipe"
 
+// DuringInstall is a point at which an upgrade's installer runs and has written nothing yet. With the kind Fail it exits with code 1.
+const DuringInstall = "installer/running"
+
 // Fault is something that goes wrong with calls of a method.
 type Fault struct {
 	// Method is the bare name (Bootstrap) or the full one.

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block/blockhelpers"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
@@ -36,6 +37,7 @@ func (m *Machine) hardware(context.Context) {
 	m.put(platform)
 
 	security := runtime.NewSecurityStateSpec(runtime.NamespaceName)
+	security.TypedSpec().SecureBoot, security.TypedSpec().BootedWithUKI = m.cfg.SecureBoot, !m.cfg.GRUB && !m.cfg.Container
 	m.put(security)
 
 	if !m.cfg.Container {
@@ -188,6 +190,9 @@ func (m *Machine) publishHostname() {
 
 // installDisk finds the disk that the config wants Talos on.
 func (m *Machine) installDisk(ctx context.Context) (string, error) {
+	if install := m.conf.current().UnattendedInstallConfig(); install != nil {
+		return m.matchDisk(ctx, new(install.VolumeSelector()))
+	}
 	install := m.conf.current().Machine().Install()
 	if install == nil {
 		return "", errors.New("no install configuration")
@@ -197,14 +202,7 @@ func (m *Machine) installDisk(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("the install disk selector: %w", err)
 	}
 	if match != nil {
-		disks, err := blockhelpers.MatchDisks(ctx, m.st, match)
-		if err != nil {
-			return "", fmt.Errorf("matching the install disk: %w", err)
-		}
-		if len(disks) == 0 {
-			return "", fmt.Errorf("no disks matched the expression: %s", match)
-		}
-		return disks[0].TypedSpec().DevPath, nil
+		return m.matchDisk(ctx, match)
 	}
 	for _, d := range m.cfg.Disks {
 		if d.DevPath == install.Disk() {
@@ -212,4 +210,15 @@ func (m *Machine) installDisk(ctx context.Context) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("the install disk %s isn't there", install.Disk())
+}
+
+func (m *Machine) matchDisk(ctx context.Context, match *cel.Expression) (string, error) {
+	disks, err := blockhelpers.MatchDisks(ctx, m.st, match)
+	if err != nil {
+		return "", fmt.Errorf("matching the install disk: %w", err)
+	}
+	if len(disks) == 0 {
+		return "", fmt.Errorf("no disks matched the expression: %s", match)
+	}
+	return disks[0].TypedSpec().DevPath, nil
 }

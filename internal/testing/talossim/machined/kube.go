@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -26,6 +27,8 @@ type kubeControl struct {
 
 	// Only publishComponents uses these, one config change at a time.
 	secrets, configFiles versionCounter
+	// manifestsDue is set until the manifests of the active config have been applied.
+	manifestsDue atomic.Bool
 
 	mu         sync.Mutex
 	over       bool // the boot ends: nothing is served any more
@@ -66,8 +69,9 @@ func (k *kubeControl) serve(p config.Provider, wanted bool) {
 	if k.over || k.serving || m.pace.Clock.Now().Before(k.again) {
 		return
 	}
+	version := m.recordStart(k8s.APIServerID, m.pods.pod(k8s.APIServerID).spec.image)
 	if !m.cfg.ForeignKubernetes {
-		server, err := m.startAPIServer(p)
+		server, err := m.startAPIServer(p, version)
 		if err != nil {
 			m.log.Error("the Kubernetes API doesn't start", "err", err)
 			k.again = m.pace.Clock.Now().Add(apiServerAgain)

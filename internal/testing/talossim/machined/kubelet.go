@@ -14,6 +14,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // The kubelet's times (Kubernetes: pkg/kubelet/apis/config/v1beta1/defaults.go), and what they aren't shortened below.
@@ -51,6 +53,8 @@ type kubelet struct {
 	ending     map[types.UID]time.Time
 
 	inOrder atomic.Bool
+	// version is that of the image that the service last started with.
+	version atomic.Value
 }
 
 // KubeletUp says whether the kubelet runs and has found everything in order.
@@ -96,7 +100,7 @@ func (k *kubelet) follow() {
 	case k.up.IsZero():
 		k.up, k.registered, k.reported, k.settled, k.lease = now, false, time.Time{}, false, nil
 	}
-	k.inOrder.Store(!k.up.IsZero() && now.Sub(k.up) >= k.m.pace.Of(nodeReadyDelay))
+	k.inOrder.Store(!k.up.IsZero() && now.Sub(k.up) >= k.m.pace.Of(nodeReadyDelay) && k.m.release.Fault != world.NeverReady)
 }
 
 // round is everything that there is to do at the API, once.
@@ -137,7 +141,7 @@ func (k *kubelet) work(ctx context.Context, c *kubeClient, p config.Provider) er
 	}
 	if k.reports() {
 		k.registered = true
-		if node, err = k.maintain(ctx, c, p, node); err != nil {
+		if node, err = k.maintain(ctx, c, node); err != nil {
 			return err
 		}
 	}
@@ -150,11 +154,11 @@ func (k *kubelet) work(ctx context.Context, c *kubeClient, p config.Provider) er
 }
 
 // maintain is a running kubelet's share: status and lease.
-func (k *kubelet) maintain(ctx context.Context, c *kubeClient, p config.Provider, node *corev1.Node) (*corev1.Node, error) {
+func (k *kubelet) maintain(ctx context.Context, c *kubeClient, node *corev1.Node) (*corev1.Node, error) {
 	if err := k.beat(ctx, c, node); err != nil {
 		return nil, err
 	}
-	return k.report(ctx, c, p, node)
+	return k.report(ctx, c, node)
 }
 
 // beat renews the node's lease, or makes it.
@@ -192,11 +196,11 @@ func (k *kubelet) newLease(node *corev1.Node) *coordinationv1.Lease {
 }
 
 // report writes the node's status at the kubelet's start, when it changes, and now and then.
-func (k *kubelet) report(ctx context.Context, c *kubeClient, p config.Provider, node *corev1.Node) (*corev1.Node, error) {
+func (k *kubelet) report(ctx context.Context, c *kubeClient, node *corev1.Node) (*corev1.Node, error) {
 	m := k.m
 	now := m.pace.Clock.Now()
 	ready := k.inOrder.Load()
-	next := k.withStatus(p, node, ready)
+	next := k.withStatus(node, ready)
 	again := now.Sub(k.reported) >= max(m.pace.Of(reportPeriod), reportFloor)
 	if !again && isReady(node) == ready && node.Status.NodeInfo == next.Status.NodeInfo {
 		k.settled = ready

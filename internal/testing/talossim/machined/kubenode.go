@@ -24,17 +24,17 @@ func (k *kubelet) newNode(p config.Provider) *corev1.Node {
 		Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: runtime.GOARCH},
 	}}
 	node.Spec.Taints = registrationTaints(p)
-	return k.withStatus(p, node, false)
+	return k.withStatus(node, false)
 }
 
 // withStatus is the node with what the kubelet reports about it.
-func (k *kubelet) withStatus(p config.Provider, node *corev1.Node, ready bool) *corev1.Node {
+func (k *kubelet) withStatus(node *corev1.Node, ready bool) *corev1.Node {
 	m := k.m
 	next := node.DeepCopy()
-	image := p.K8sKubeletConfig().Image()
+	version, _ := k.version.Load().(string)
 	next.Status.NodeInfo = corev1.NodeSystemInfo{
-		BootID: m.bootID, SystemUUID: m.cfg.UUID, MachineID: strings.ReplaceAll(m.cfg.UUID, "-", ""), OSImage: "Talos (" + m.release.version + ")",
-		KubeletVersion: image[strings.LastIndex(image, ":")+1:], OperatingSystem: "linux", Architecture: runtime.GOARCH,
+		BootID: m.bootID, SystemUUID: m.cfg.UUID, MachineID: strings.ReplaceAll(m.cfg.UUID, "-", ""), OSImage: "Talos (" + m.release.Version + ")",
+		KubeletVersion: version, OperatingSystem: "linux", Architecture: runtime.GOARCH,
 	}
 	next.Status.Addresses = []corev1.NodeAddress{
 		{Type: corev1.NodeInternalIP, Address: m.cfg.Address.String()}, {Type: corev1.NodeHostName, Address: m.hostname()},

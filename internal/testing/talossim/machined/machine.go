@@ -13,6 +13,7 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/google/uuid"
+	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
@@ -43,6 +44,9 @@ type Config struct {
 	World      *world.World
 	Front      Front
 	Journal    *apid.Journal
+	// MediumVersion is the Talos version of the ISO or disk image; empty means [Version].
+	MediumVersion    string
+	GRUB, SecureBoot bool
 	// Faults may be nil.
 	Faults *Faults
 	// LooseMembership switches etcd's strict checks of member changes off.
@@ -95,7 +99,7 @@ type Machine struct {
 	log      *slog.Logger
 	bootID   string
 	bootTime time.Time
-	release  release
+	release  world.Image
 
 	ctx    context.Context // the boot
 	cancel context.CancelFunc
@@ -116,6 +120,9 @@ type Machine struct {
 	listener *bufconn.Listener
 	server   *grpc.Server
 	apply    applyState
+	images   imageStore
+	// installer is held while LifecycleService runs one.
+	installer sync.Mutex
 
 	outcome chan Outcome
 	fatal   sync.Once
@@ -126,7 +133,7 @@ func New(cfg Config) *Machine {
 	m := &Machine{
 		cfg: cfg, pace: cfg.Pace, log: cfg.Log.With("machine", cfg.Name), bootID: uuid.NewString(), bootTime: cfg.Pace.Clock.Now(),
 		outcome: make(chan Outcome, 1), listener: bufconn.Listen(1 << 20),
-		events: newEventLog(cfg.Pace.Clock), lock: newSequenceLock(cfg.Pace), release: releaseOf(cfg.Store.image()),
+		events: newEventLog(cfg.Pace.Clock), lock: newSequenceLock(cfg.Pace), release: bootedRelease(cfg),
 	}
 	if cfg.Container {
 		m.bootID = cfg.HostBootID
@@ -134,7 +141,7 @@ func New(cfg Config) *Machine {
 	m.conf = &configs{m: m, complete: make(chan struct{})}
 	m.services = &services{m: m, running: map[string]*service{}, changed: make(chan struct{})}
 	m.front = &frontControl{m: m, wake: make(chan struct{}, 1)}
-	m.volumes = &volumes{m: m}
+	m.volumes = &volumes{m: m, mounted: map[string]bool{}}
 	m.etcd = &etcdSlot{}
 	m.status = &statusControl{m: m, wake: make(chan struct{}, 1)}
 	m.kube = &kubeControl{m: m}
@@ -185,6 +192,9 @@ func (m *Machine) Run(ctx context.Context) (Outcome, error) {
 		m.cfg.Front.Cut() // in case the front was being opened at that moment
 	}
 	m.cfg.World.Trustd.Serve(m.cfg.Address, nil)
+	for _, component := range []string{k8s.KubeletID, k8s.APIServerID} {
+		m.cfg.World.Versions.Record(world.Start{Machine: m.cfg.Name, Component: component})
+	}
 	return outcome, nil
 }
 
@@ -207,7 +217,11 @@ func (m *Machine) end(o Outcome) error {
 }
 
 func (m *Machine) main(ctx context.Context) {
-	if m.pace.Sleep(ctx, kernelTime) != nil {
+	if m.pace.Sleep(ctx, kernelTime) != nil || m.release.Fault == world.Hangs {
+		return
+	}
+	if m.release.Fault == world.FallsBack {
+		m.failed(seqInitialize, errors.New("the image has a fatal boot error"))
 		return
 	}
 	m.cfg.World.Network.Switch(m.cfg.Address, true)
@@ -218,6 +232,7 @@ func (m *Machine) main(ctx context.Context) {
 	m.spawn(m.discover)
 	m.spawn(m.kube.run)
 	m.spawn(m.kubelet.run)
+	m.spawn(m.createManifests)
 	m.spawn(m.electControllerManager)
 	for _, s := range []struct {
 		name   string
@@ -251,6 +266,9 @@ func (m *Machine) failed(name string, err error) {
 	}
 	m.fatal.Do(func() {
 		m.log.Error("a sequence failed, the machine goes down", "sequence", name, "err", err)
+		if err := m.cfg.Store.fallBack(); err != nil {
+			m.log.Error("cannot revert the boot entry", "err", err)
+		}
 		_ = m.pace.Sleep(m.ctx, 2*time.Second) // the volume cleanup
 		m.cfg.Faults.halt(m.ctx, BeforeGoingDown)
 		m.cfg.Front.Cut()

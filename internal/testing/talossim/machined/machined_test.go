@@ -187,14 +187,14 @@ func TestADiskRemembersByPartition(t *testing.T) {
 func TestErrorsNameThePathsOfTheMachine(t *testing.T) {
 	s, err := OpenStore(t.TempDir())
 	require.NoError(t, err)
-	v := &volumes{m: &Machine{cfg: Config{Store: s}}, ephemeral: true}
+	v := &volumes{m: &Machine{cfg: Config{Store: s}}, mounted: map[string]bool{ephemeralLabel: true}}
 	_, err = os.Stat(v.path("/var/lib/etcd.snapshot"))
 	require.EqualError(t, v.inside(err), "stat /var/lib/etcd.snapshot: no such file or directory")
 	_, _, err = v.stat("lstat", "/var/lib/etcd/member")
 	require.EqualError(t, err, "lstat /var/lib/etcd/member: no such file or directory")
 	require.Empty(t, v.path("/var/../../../etc/passwd"), "no path leads out of the machine")
 	require.True(t, strings.HasPrefix(v.path("/var/lib/../lib/etcd"), s.Path(ephemeralLabel)))
-	v.ephemeral = false
+	v.mounted[ephemeralLabel] = false
 	_, _, err = v.stat("stat", "/var/lib")
 	require.True(t, errors.Is(err, os.ErrNotExist), "nothing is mounted")
 }

@@ -31,9 +31,12 @@ import (
 
 // Version names the platform from the start; features are known only once the machine is configured.
 func (a *api) Version(context.Context, *emptypb.Empty) (*machine.VersionResponse, error) {
+	if a.m.legacyMaintenance() {
+		return nil, status.Error(codes.Unimplemented, "API is not implemented in maintenance mode")
+	}
 	v := &machine.Version{
 		Version: &machine.VersionInfo{
-			Tag: a.m.release.version, Sha: "simulated", Built: "", GoVersion: runtime.Version(), Os: "linux", Arch: runtime.GOARCH,
+			Tag: a.m.release.Version, Sha: "simulated", Built: "", GoVersion: runtime.Version(), Os: "linux", Arch: runtime.GOARCH,
 		},
 		Platform: &machine.PlatformInfo{Name: a.m.platform(), Mode: a.m.platform()},
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	clusterapi "github.com/siderolabs/talos/pkg/machinery/api/cluster"
-	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	storageapi "github.com/siderolabs/talos/pkg/machinery/api/storage"
 	timeapi "github.com/siderolabs/talos/pkg/machinery/api/time"
 	"google.golang.org/grpc"
@@ -116,9 +115,4 @@ func (a *api) HealthCheck(in *clusterapi.HealthCheckRequest, srv grpc.ServerStre
 		}
 	}
 	return nil
-}
-
-type imageAPI struct {
-	machine.UnimplementedImageServiceServer
-	m *Machine
 }

@@ -1,46 +1,95 @@
 package machined
 
 import (
-	"regexp"
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
-// Version is the Talos release that is simulated, and that of the boot medium.
+// Version is the default Talos version of a boot medium.
 const Version = "v1.13.6"
 
-var (
-	imageVersion   = regexp.MustCompile(`:(v\d+\.\d+\.\d+[^@/]*)(@|$)`)
-	imageSchematic = regexp.MustCompile(`/([0-9a-f]{64})([:@]|$)`)
-)
-
-// release identifies the system that a boot runs.
-type release struct {
-	version string
-	// schematic is empty unless the system came from an Image Factory.
-	schematic string
+// bootedRelease returns the system that a boot runs: the default entry's, or the medium's.
+func bootedRelease(cfg Config) world.Image {
+	name := cfg.Store.image()
+	if name == "" {
+		return world.Image{Version: cmp.Or(cfg.MediumVersion, Version)}
+	}
+	release := cfg.World.Registry.Get(name)
+	if cfg.SecureBoot && !strings.Contains(name, "secureboot") {
+		release.Fault = world.Hangs
+	}
+	return release
 }
 
-// releaseOf returns what an installer image installs. Without a version tag, that is [Version].
-func releaseOf(image string) release {
-	r := release{version: Version}
-	if match := imageVersion.FindStringSubmatch(image); match != nil {
-		r.version = match[1]
-	}
-	if match := imageSchematic.FindStringSubmatch(image); match != nil {
-		r.schematic = match[1]
-	}
-	return r
+// TalosVersion returns the version that this boot runs.
+func (m *Machine) TalosVersion() string { return m.release.Version }
+
+func (m *Machine) atLeast(release string) bool {
+	return talosrelease.AtLeast(m.release.Version, release)
 }
+
+// legacyMaintenance reports whether the separate maintenance server of 1.11 and 1.12 answers.
+func (m *Machine) legacyMaintenance() bool { return !m.atLeast("v1.13") && !m.conf.configured() }
 
 func (m *Machine) publishRelease() {
 	version := runtime.NewVersion()
-	version.TypedSpec().Name, version.TypedSpec().Version = "Talos", m.release.version
+	version.TypedSpec().Name, version.TypedSpec().Version = "Talos", m.release.Version
 	m.put(version)
-	if m.release.schematic != "" {
-		// Talos identifies extensions by position, not by name.
-		extension := runtime.NewExtensionStatus(runtime.NamespaceName, "0")
-		extension.TypedSpec().Metadata.Name, extension.TypedSpec().Metadata.Version = "schematic", m.release.schematic
+	// Talos identifies extensions by position, not by name.
+	publish := func(position int, name, version string) {
+		extension := runtime.NewExtensionStatus(runtime.NamespaceName, strconv.Itoa(position))
+		extension.TypedSpec().Metadata.Name, extension.TypedSpec().Metadata.Version = name, version
 		m.put(extension)
 	}
+	for n, name := range m.release.Extensions {
+		publish(n, name, m.release.Version)
+	}
+	if m.release.Schematic != "" {
+		publish(len(m.release.Extensions), "schematic", m.release.Schematic)
+	}
+}
+
+// parseConfig loads a config as this release would.
+func (m *Machine) parseConfig(data []byte) (config.Provider, error) {
+	p, err := configloader.NewFromBytes(data)
+	if err != nil {
+		return nil, err
+	}
+	return p, checkKinds(m.release.Version, p)
+}
+
+// checkKinds rejects the documents of later releases.
+func checkKinds(version string, p config.Provider) error {
+	for _, document := range p.Documents() {
+		if !talosrelease.AtLeast(version, talosrelease.OfKind(document.Kind())) {
+			return fmt.Errorf("%q %q: not registered", document.Kind(), document.APIVersion())
+		}
+	}
+	return nil
+}
+
+// checkKubernetes rejects Kubernetes images that a Talos version does not support.
+func (m *Machine) checkKubernetes(version string, p config.Provider) error {
+	if p.Machine() == nil {
+		return nil
+	}
+	images := []string{p.K8sKubeletConfig().Image()}
+	if p.Machine().Type().IsControlPlane() {
+		images = append(images, p.K8sAPIServerConfig().Image(), p.K8sControllerManagerConfig().Image(), p.K8sSchedulerConfig().Image())
+	}
+	for _, image := range images {
+		if err := talosrelease.CheckKubernetes(version, m.image(image).Version); err != nil {
+			return fmt.Errorf("image %s is not valid: %w", image, err)
+		}
+	}
+	return nil
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	machineconfig "github.com/siderolabs/talos/pkg/machinery/config/machine"
+
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // The times of phases that in Talos depend on the machine; those that Talos itself fixes stand where they are used.
@@ -104,10 +106,19 @@ func (m *Machine) install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := m.cfg.Store.SetImage(m.conf.current().Machine().Install().Image()); err != nil {
+	var image string
+	if p := m.conf.current(); p.UnattendedInstallConfig() != nil {
+		image = p.UnattendedInstallConfig().InstallerImage()
+	} else {
+		image = p.Machine().Install().Image()
+	}
+	if image != "" && m.image(image).Fault == world.Missing {
+		return fmt.Errorf("error pulling image: %s: not found", image)
+	}
+	if err := m.runInstaller(ctx, image); err != nil {
 		return err
 	}
-	if err := m.pace.Sleep(ctx, installTime); err != nil {
+	if err := m.cfg.Store.SetImage(image); err != nil {
 		return err
 	}
 	if err := m.cfg.Store.Install(disk); err != nil {
@@ -136,6 +147,9 @@ func (m *Machine) bootPhases() []phase {
 		}
 		return m.volumes.mountEphemeral()
 	}))
+	if !m.cfg.Container && m.atLeast("v1.14") {
+		phases = append(phases, one("promotableVolumes", "mountPromotableSystemPartitions", m.volumes.mountDedicated))
+	}
 	if !m.cfg.Container {
 		phases = append(phases, m.takes("udevSetup", "writeUdevRules", phaseTime), m.takes("userDisks", "mountUserDisks", phaseTime))
 	}

@@ -41,6 +41,8 @@ type serviceDef struct {
 	configure func() error
 	// pre is the pre stage; its failure is final.
 	pre func(context.Context) error
+	// check follows the pre stage. If it fails, the process crash-loops.
+	check func() error
 	// run runs until its context ends; nil is a service that only lasts.
 	run func(context.Context) error
 	// after is called when run has ended.
@@ -232,6 +234,9 @@ func (s *service) live(ctx context.Context) {
 	if s.m.pace.Sleep(ctx, phaseTime) != nil {
 		s.update(stateFinished, "Service finished successfully")
 		return
+	}
+	if rejected == nil && s.def.check != nil {
+		rejected = s.def.check()
 	}
 	if rejected != nil {
 		s.crashLoop(ctx, rejected)

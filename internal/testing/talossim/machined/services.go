@@ -184,7 +184,12 @@ func (m *Machine) serviceDef(id string) serviceDef {
 		def.deps = []string{"cri"}
 		def.waits = []condition{m.ephemeralMounted(), m.timeSynced(), m.networkReady(), {"nodename", func() bool { return m.hostname() != "" }}}
 		def.configure = func() error {
-			return flagset.CheckKubernetes(id, flagset.Format(m.conf.current().K8sKubeletConfig().ExtraArgs()))
+			settings := m.conf.current().K8sKubeletConfig()
+			if !m.imageRuns(settings.Image()) {
+				return fmt.Errorf("image %s does not run", settings.Image())
+			}
+			m.kubelet.version.Store(m.recordStart(id, settings.Image()))
+			return flagset.CheckKubernetes(id, flagset.Format(settings.ExtraArgs()))
 		}
 		def.pre = func(ctx context.Context) error { return m.pace.Sleep(ctx, time.Second) } // the image
 		return def

@@ -26,6 +26,8 @@ type statusControl struct {
 
 	mu    sync.Mutex
 	stage runtime.MachineStage
+
+	booted sync.Once
 }
 
 func (s *statusControl) poke() {
@@ -135,6 +137,13 @@ func (s *statusControl) show(ctx context.Context) {
 	stage := s.stage
 	s.mu.Unlock()
 	unmet := s.unmet(ctx, stage)
+	if stage == runtime.MachineStageRunning && len(unmet) == 0 && ctx.Err() == nil {
+		s.booted.Do(func() {
+			if err := s.m.cfg.Store.dropFallback(); err != nil {
+				s.m.log.Error("cannot drop the fallback mark", "err", err)
+			}
+		})
+	}
 	r := runtime.NewMachineStatus()
 	r.TypedSpec().Stage, r.TypedSpec().Status.Ready, r.TypedSpec().Status.UnmetConditions = stage, len(unmet) == 0, unmet
 	if old, ok := get(ctx, s.m.st, runtime.NewMachineStatus()); ok && sameStatus(old.TypedSpec(), r.TypedSpec()) {

@@ -30,6 +30,8 @@ type Store struct {
 	dir string
 
 	mu sync.Mutex
+	// changing serializes changeDisks.
+	changing sync.Mutex
 }
 
 // OpenStore opens a machine's disk, making an empty one.
@@ -62,7 +64,9 @@ func (s *Store) provision(label string) error {
 // Wipe removes partitions with what is on them; none named means all.
 func (s *Store) Wipe(labels ...string) error {
 	if len(labels) == 0 {
-		labels = []string{metaLabel, stateLabel, ephemeralLabel}
+		for _, p := range systemPartitions() {
+			labels = append(labels, p.label)
+		}
 		if err := s.changeDisks(func(d *diskState) { d.Wiped, d.SystemDisk = append(d.Wiped, d.SystemDisk), "" }); err != nil {
 			return err
 		}
@@ -89,23 +93,10 @@ func (s *Store) Install(disk string) error {
 	})
 }
 
-// SetImage records the installer image of the system on the disk. The next boot runs it.
-func (s *Store) SetImage(image string) error {
-	return s.changeDisks(func(d *diskState) { d.Image = image })
-}
-
-// image returns the installer image of the system on the disk, or "" if there is none.
-func (s *Store) image() string {
-	if !s.Installed() {
-		return ""
-	}
-	return s.disks().Image
-}
-
 // diskState is what is known about the disks beyond the partitions' folders.
 type diskState struct {
+	bootEntries
 	SystemDisk string   `json:"systemDisk,omitempty"`
-	Image      string   `json:"image,omitempty"`
 	Wiped      []string `json:"wiped,omitempty"`
 	Encrypted  []string `json:"encrypted,omitempty"`
 	Ever       bool     `json:"everInstalled,omitempty"`
@@ -118,6 +109,8 @@ func (s *Store) disks() diskState {
 }
 
 func (s *Store) changeDisks(f func(*diskState)) error {
+	s.changing.Lock()
+	defer s.changing.Unlock()
 	d := s.disks()
 	f(&d)
 	return s.writeJSON(filepath.Join(s.dir, diskFile), d)

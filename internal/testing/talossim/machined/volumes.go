@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
@@ -16,22 +18,26 @@ import (
 type volumes struct {
 	m *Machine
 
-	mu        sync.Mutex
-	state     bool // mounted
-	ephemeral bool
+	mu      sync.Mutex
+	mounted map[string]bool
 }
 
-// systemPartitions are Talos's partitions in the order of the table.
-func systemPartitions() []struct {
+type systemPartition struct {
 	label string
 	index int
 	size  uint64
-} {
-	return []struct {
-		label string
-		index int
-		size  uint64
-	}{{metaLabel, 4, 1 << 20}, {stateLabel, 5, 100 << 20}, {ephemeralLabel, 6, 10 << 30}}
+	// target is the mount point.
+	target string
+}
+
+// systemPartitions are Talos's partitions in the order of the table. Those after EPHEMERAL are
+// directories unless the config dedicates a partition to them.
+func systemPartitions() []systemPartition {
+	return []systemPartition{
+		{metaLabel, 4, 1 << 20, ""}, {stateLabel, 5, 100 << 20, "/system/state"}, {ephemeralLabel, 6, 10 << 30, "/var"},
+		{"ETCD", 7, 1 << 30, etcdDataPath}, {"CRI", 8, 1 << 30, "/var/lib/containerd"},
+		{"KUBELET", 9, 1 << 30, "/var/lib/kubelet"}, {"LOG", 10, 1 << 30, "/var/log"},
+	}
 }
 
 // locate publishes what is on the system disk, and makes STATE where it is due: with a config at hand and Talos installed.
@@ -56,10 +62,10 @@ func (v *volumes) publish() {
 		m.put(sd)
 	}
 	v.mu.Lock()
-	mounted := map[string]bool{metaLabel: false, stateLabel: v.state, ephemeralLabel: v.ephemeral}
+	mounted := maps.Clone(v.mounted)
 	v.mu.Unlock()
 	for _, p := range systemPartitions() {
-		if m.cfg.Container && p.label == metaLabel {
+		if m.cfg.Container && p.label == metaLabel || p.optional() && !v.dedicated(p.label) {
 			continue
 		}
 		r := block.NewVolumeStatus(block.NamespaceName, p.label)
@@ -84,7 +90,7 @@ func (v *volumes) publish() {
 			}
 		}
 		m.put(r)
-		v.publishMount(p.label, spec, mounted[p.label])
+		v.publishMount(p.label, p.target, spec, mounted[p.label])
 	}
 	v.publishDirectories(mounted[ephemeralLabel])
 	v.publishDiscovered(disk)
@@ -100,13 +106,12 @@ func partitionPath(disk string, index int) string {
 	return fmt.Sprintf("%s%d", disk, index)
 }
 
-func (v *volumes) publishMount(label string, spec *block.VolumeStatusSpec, mounted bool) {
+func (v *volumes) publishMount(label, target string, spec *block.VolumeStatusSpec, mounted bool) {
 	r := block.NewMountStatus(block.NamespaceName, label)
 	if !mounted {
 		v.m.drop(r)
 		return
 	}
-	target := map[string]string{stateLabel: "/system/state", ephemeralLabel: "/var"}[label]
 	ms := r.TypedSpec()
 	ms.Spec.VolumeID, ms.Spec.Requesters = label, []string{"sequencer"}
 	ms.Source, ms.Target, ms.Filesystem = spec.Location, target, spec.Filesystem
@@ -115,7 +120,11 @@ func (v *volumes) publishMount(label string, spec *block.VolumeStatusSpec, mount
 
 // publishDirectories shows the volumes that are directories under EPHEMERAL: they have no location of their own.
 func (v *volumes) publishDirectories(mounted bool) {
-	for _, id := range []string{"/var/lib", "/var/log", "/var/lib/kubelet", "ETCD"} {
+	ids := []string{"/var/lib", "/var/log", "/var/lib/kubelet", "ETCD"}
+	if v.m.atLeast("v1.14") {
+		ids = []string{"/var/lib", "ETCD", "CRI", "KUBELET", "LOG"}
+	}
+	for _, id := range slices.DeleteFunc(ids, v.dedicated) {
 		r := block.NewVolumeStatus(block.NamespaceName, id)
 		r.TypedSpec().Type, r.TypedSpec().Phase = block.VolumeTypeDirectory, block.VolumePhaseWaiting
 		if mounted {
@@ -194,7 +203,7 @@ func (v *volumes) putPartition(d Disk, index int, p Partition) {
 
 func (v *volumes) mountState() {
 	v.mu.Lock()
-	v.state = true
+	v.mounted[stateLabel] = true
 	v.mu.Unlock()
 	v.m.establishIdentity()
 }
@@ -207,7 +216,7 @@ func (v *volumes) mountEphemeral() error {
 		return fmt.Errorf("mounting EPHEMERAL: %w", err)
 	}
 	v.mu.Lock()
-	v.ephemeral = true
+	v.mounted[ephemeralLabel] = true
 	v.mu.Unlock()
 	v.locate()
 	return nil
@@ -215,7 +224,7 @@ func (v *volumes) mountEphemeral() error {
 
 func (v *volumes) unmountEphemeral() {
 	v.mu.Lock()
-	v.ephemeral = false
+	v.mounted = map[string]bool{stateLabel: v.mounted[stateLabel]}
 	v.mu.Unlock()
 	v.publish()
 }
@@ -223,7 +232,7 @@ func (v *volumes) unmountEphemeral() {
 func (v *volumes) ephemeralMounted() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.ephemeral
+	return v.mounted[ephemeralLabel]
 }
 
 // path is where a path of the machine lies; "" where nothing is mounted that could hold it.
@@ -231,15 +240,9 @@ func (v *volumes) path(p string) string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	p = path.Clean("/" + p)
-	for _, mount := range []struct {
-		at, label string
-		mounted   bool
-	}{{"/var", ephemeralLabel, v.ephemeral}, {"/system/state", stateLabel, v.state}} {
-		if p == mount.at || strings.HasPrefix(p, mount.at+"/") {
-			if !mount.mounted {
-				return ""
-			}
-			return v.m.cfg.Store.Path(mount.label, strings.TrimPrefix(p, mount.at))
+	for _, mount := range slices.Backward(systemPartitions()) {
+		if v.mounted[mount.label] && (p == mount.target || strings.HasPrefix(p, mount.target+"/")) {
+			return v.m.cfg.Store.Path(mount.label, strings.TrimPrefix(p, mount.target))
 		}
 	}
 	return ""
@@ -298,6 +301,9 @@ func (v *volumes) inside(err error) error {
 	if err == nil {
 		return nil
 	}
-	text := strings.ReplaceAll(err.Error(), v.m.cfg.Store.Path(ephemeralLabel), "/var")
-	return errors.New(strings.ReplaceAll(text, v.m.cfg.Store.Path(stateLabel), "/system/state"))
+	text := err.Error()
+	for _, p := range systemPartitions() {
+		text = strings.ReplaceAll(text, v.m.cfg.Store.Path(p.label), p.target)
+	}
+	return errors.New(text)
 }

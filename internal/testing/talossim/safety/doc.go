@@ -9,6 +9,8 @@
 //     shutdown, until the lock is free). A restore may wipe several at once, for it gives their etcd up.
 //   - Control planes that are disrupted or removed leave the others a quorum, but for the wipes of a restore.
 //   - A reset names what it wipes, and no boot of a machine is wiped twice.
+//   - No boot of a machine runs two installers.
+//   - No kubelet runs a newer minor version than an API server of its cluster.
 //   - One machine recovers in a restore, with the snapshot that it was given in that boot; another only once that one was wiped again.
 //
 // [Check] is pure, for the end of a test; [Watch] looks again and again and tells the first broken promise at once. How many members

@@ -28,13 +28,13 @@ func methods() map[string][]string {
 		"bootstrap": {"Bootstrap"}, "remove-member": {"EtcdRemoveMemberByID"}, "reset-ephemeral": {"Reset"}, "reset": {"Reset"}, "reset-machine": {"Reset"}, "reboot": {"Reboot"},
 		"shutdown": {"Shutdown"}, "leave": {"EtcdLeaveCluster"}, "forfeit": {"EtcdForfeitLeadership"}, "forfeit-leadership": {"EtcdForfeitLeadership"},
 		"defragment": {"EtcdDefragment"}, "restart-service": {"ServiceRestart"}, "restart-kubelet": {"ServiceRestart"}, "upload": {"EtcdRecover"},
-		"recover": {"Bootstrap"},
+		"recover": {"Bootstrap"}, "install": {"Install"}, "upgrade": {"Upgrade"}, "legacy-upgrade": {"Upgrade"}, "set-image": {"ApplyConfiguration"},
 	}
 }
 
 // locked are the calls that need the cluster lock.
 func locked() []string {
-	return []string{"Bootstrap", "EtcdRemoveMemberByID", "EtcdLeaveCluster", "Reset", "Reboot", "Shutdown"}
+	return []string{"Bootstrap", "EtcdRemoveMemberByID", "EtcdLeaveCluster", "Reset", "Reboot", "Shutdown", "Install", "Upgrade"}
 }
 
 // writers judges whether intents come from the cluster's writer: each takes over with the next epoch.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
+	"ichor.maesh.dev/internal/testing/talossim/world"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -20,6 +20,8 @@ type History struct {
 	Events []statefile.Event
 	// ControlPlanes are the names of the machines that run etcd.
 	ControlPlanes []string
+	// Starts are the starts of kubelets and API servers, in order.
+	Starts []world.Start
 	// Foreign says that a call is not the agents' but the test's own. Nil: all are theirs.
 	Foreign func(machine string, call apid.Entry) bool
 }
@@ -27,7 +29,7 @@ type History struct {
 // Of is what was called on a farm whose machines are named as the cluster names them. The events are to be read after it: an intent
 // stands in the audit before its call is made.
 func Of(farm *talossim.Farm) History {
-	h := History{Calls: map[string][]apid.Entry{}}
+	h := History{Calls: map[string][]apid.Entry{}, Starts: farm.World().Versions.Starts()}
 	for _, node := range farm.Nodes() {
 		h.Calls[node.Name()] = node.Journal()
 		if node.Role() == talossim.ControlPlane {
@@ -58,6 +60,8 @@ func Check(h History) []string {
 	broken = append(broken, meant(calls, intents)...)
 	broken = append(broken, h.disruptions(calls)...)
 	broken = append(broken, resets(calls)...)
+	broken = append(broken, repeatedInstalls(calls)...)
+	broken = append(broken, kubeletsAhead(h.Starts)...)
 	return append(broken, recoveries(calls)...)
 }
 
@@ -67,8 +71,8 @@ func (h History) taken() []taken {
 	for machine, entries := range h.Calls {
 		for _, e := range entries {
 			// What a front passed on stands in the journal of the machine that did it.
-			if e.Accepted && len(e.Forwarded) == 0 && (h.Foreign == nil || !h.Foreign(machine, e)) {
-				calls = append(calls, taken{machine: machine, method: e.Method[strings.LastIndexByte(e.Method, '/')+1:], Entry: e})
+			if e.Accepted && !isPull(e) && len(e.Forwarded) == 0 && (h.Foreign == nil || !h.Foreign(machine, e)) {
+				calls = append(calls, taken{machine: machine, method: methodOf(e), Entry: e})
 			}
 		}
 	}

@@ -13,6 +13,8 @@ type World struct {
 	Discovery  *Discovery
 	Kubernetes *Kubernetes
 	Trustd     *Trustd
+	Registry   Registry
+	Versions   Versions
 	// MemberChange is held by a machine while it changes the members of etcd, where etcd's own checks are off.
 	MemberChange sync.Mutex
 }

@@ -1,0 +1,100 @@
+package world
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/talosrelease"
+)
+
+// ImageFault is a way for an image to go wrong.
+type ImageFault string
+
+// The faults. Missing and NeverReady apply to Kubernetes images too.
+const (
+	// Missing is not in the registry.
+	Missing ImageFault = "missing"
+	// Expired is garbage-collected just before each boot's first attempt to install it.
+	Expired ImageFault = "expired"
+	// FailsInstall exits with code 1 and changes nothing.
+	FailsInstall ImageFault = "fails-install"
+	// FallsBack has a fatal boot error, after which Talos boots the previous entry.
+	FallsBack ImageFault = "falls-back"
+	// Hangs never brings up the network.
+	Hangs ImageFault = "hangs"
+	// NeverReady starts and does not become Ready.
+	NeverReady ImageFault = "never-ready"
+)
+
+// ImageFaults lists the faults.
+func ImageFaults() []ImageFault {
+	return []ImageFault{Missing, Expired, FailsInstall, FallsBack, Hangs, NeverReady}
+}
+
+// Image describes a container image. Empty fields are derived from its name.
+type Image struct {
+	Fault ImageFault `json:"fault,omitempty"`
+	// PullTime is divided by the time scale.
+	PullTime time.Duration `json:"pullTime,omitempty"`
+	Version  string        `json:"version,omitempty"`
+	// Schematic and Extensions are what a machine reports after installing it.
+	Schematic  string   `json:"schematic,omitempty"`
+	Extensions []string `json:"extensions,omitempty"`
+}
+
+const defaultPullTime = 2 * time.Second
+
+var (
+	imageVersion   = regexp.MustCompile(`:v?(\d+\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?)[^/]*$`)
+	imageSchematic = regexp.MustCompile(`/([0-9a-f]{64})([:@]|$)`)
+)
+
+// Registry stands in for all image registries. It has every image whose tag is a version, except
+// installers that are not supported or not published.
+type Registry struct {
+	mu     sync.Mutex
+	images map[string]Image
+}
+
+// Set describes the images whose names end with suffix, such as ":v1.14.1". The longest suffix wins.
+func (r *Registry) Set(suffix string, image Image) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.images == nil {
+		r.images = map[string]Image{}
+	}
+	r.images[suffix] = image
+}
+
+// Get describes an image.
+func (r *Registry) Get(name string) Image {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var image Image
+	for start, found := 0, false; start < len(name) && !found; start++ {
+		image, found = r.images[name[start:]]
+	}
+	if match := imageVersion.FindStringSubmatch(name); match != nil {
+		image.Version = cmp.Or(image.Version, "v"+match[1])
+	}
+	if match := imageSchematic.FindStringSubmatch(name); match != nil {
+		image.Schematic = cmp.Or(image.Schematic, match[1])
+	}
+	image.PullTime = cmp.Or(image.PullTime, defaultPullTime)
+	if image.Version == "" || strings.Contains(name, "installer") && !Simulated(image.Version) ||
+		strings.HasPrefix(name, "ghcr.io/siderolabs/installer:") && talosrelease.AtLeast(image.Version, "v1.14") {
+		image.Fault = Missing
+	}
+	return image
+}
+
+// Simulated reports whether machines can run a Talos version.
+func Simulated(version string) bool {
+	return semver.Canonical(version) == version && talosrelease.AtLeast(version, talosrelease.Oldest) &&
+		talosrelease.AtLeast(talosrelease.Newest, semver.MajorMinor(version))
+}
