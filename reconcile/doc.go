@@ -7,6 +7,7 @@
 //	core      the input and result of a decision, and views of etcd and health
 //	status    the status that commands and the web API show
 //	steps     checks and sequences that rollouts and operations share
+//	upgrade   Talos and Kubernetes upgrades
 //	converge  what the agent does on its own to match Git
 //	ops       signed operations, one file per kind
 //	decide    one decision from start to end

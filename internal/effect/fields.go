@@ -21,7 +21,7 @@ import (
 const InstallImage = "machine.install.image"
 
 const (
-	byUpgrade   = "takes effect at the next upgrade ('talosctl upgrade')"
+	byUpgrade   = "takes effect at the next upgrade ('ichor run-op node upgrade')"
 	byReinstall = "does not affect what is already on disk (wipe the volume or reinstall the machine)"
 	bySync      = "does not reach existing Kubernetes objects (run 'talosctl upgrade-k8s --to' with the current version, or use kubectl)"
 )

@@ -93,6 +93,9 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 	was, known := started[name]
 	m.Upgrade = c.clean(view.Upgrade)
 	deferred := strings.Fields(view.Deferred)
+	if slices.ContainsFunc(did, core.Installs) {
+		deferred = slices.DeleteFunc(deferred, func(field string) bool { return field == effect.InstallImage })
+	}
 	m.AtUpgrade, m.Never = effect.Explain(effect.AtUpgrade, deferred), effect.Explain(effect.Never, deferred)
 	switch m.Outcome = outcome(did, m.Reason, view); {
 	case m.Outcome == OutcomeLive && m.AtUpgrade != "":

@@ -208,12 +208,6 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 		{"a new address is the same machine", func(r *repository) {
 			r.edit("clusters/prod/machines/w-1.yaml", "10.0.0.21", "10.0.0.99")
 		}, "w-1", "live Ready", 2, "10.0.0.99"},
-		{"a version is not brought by a config change", func(r *repository) {
-			r.edit("clusters/prod/cluster.yaml", "v1.36.2", "v1.36.3")
-		}, "cp-1", "waiting UpgradePending", 0, "cp-1, cp-2, cp-3 (UpgradePending)"},
-		{"a schematic needs an upgrade", func(r *repository) {
-			r.edit("clusters/prod/cluster.yaml", "install: {", "install: {image: factory.example.com/installer/"+strings.Repeat("ab", 32)+", ")
-		}, "w-1", "upgrade UpgradePending", 10, "5 machines need an upgrade"},
 		{"etcd settings need a reboot", func(r *repository) {
 			r.spec("  patches: {controlPlane: [{inline: {cluster: {etcd: {extraArgs: {log-level: warn}}}}}]}\n")
 		}, "cp-1", "reboot Ready", 15, "3 machines need a reboot"},

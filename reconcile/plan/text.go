@@ -115,7 +115,7 @@ func (c *Cluster) lines() []string {
 	for _, m := range c.Machines {
 		switch m.Outcome {
 		case OutcomeWaiting:
-			if m.Message != "" && m.Reason != "Ready" && m.Reason != "UpgradePending" {
+			if m.Message != "" && m.Reason != "Ready" && m.Reason != "UpgradePending" && m.Reason != "Ahead" {
 				add("%s (%s): %s", m.Name, m.Reason, m.Message)
 			}
 		case OutcomeUnknown, OutcomeUnmanaged:
@@ -178,8 +178,8 @@ func (c *Cluster) notInEffect() []string {
 		who[text] = append(who[text], machine)
 	}
 	for _, m := range c.Machines {
-		if m.Outcome != OutcomeUpgraded && m.Reason != "UpgradePending" && m.Reason != "Ahead" {
-			add(m.Name, "(UpgradePending): not upgraded by this change (%s)", m.Upgrade)
+		if m.Reason == "UpgradePending" || m.Reason == "Ahead" {
+			add(m.Name, "("+m.Reason+"): %s", m.Message)
 		}
 		add(m.Name, "(UpgradePending): %s", m.AtUpgrade)
 		add(m.Name, "(NotInEffect): %s", m.Never)

@@ -57,8 +57,11 @@ func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 	return f
 }
 
-// upgradeNotes adds what a revert of the change cannot undo.
+// upgradeNotes adds why an upgrade stops, and what a revert cannot undo.
 func (c *clusterPlan) upgradeNotes(in reconcile.Input, f reconcile.Forecast) {
+	if end := f.End.Next; end.Upgrade != nil && !end.Ready.Status {
+		c.note("the upgrade does not finish (%s): %s", end.Ready.Reason, end.Ready.Message)
+	}
 	for _, s := range f.Steps {
 		if s.Action == nil || s.Action.Image == "" {
 			continue

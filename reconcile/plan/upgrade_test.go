@@ -1,0 +1,54 @@
+package plan_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPlan_Upgrades(t *testing.T) {
+	const file = "clusters/prod/cluster.yaml"
+	image := "install: {image: factory.example.com/installer/" + strings.Repeat("ab", 32) + ", "
+	fleet := newRepository(t)
+	for name, c := range map[string]struct {
+		rollout  string
+		from, to string
+		reverse  bool
+		reboots  string
+		text     []string
+	}{
+		"Talos minor": {from: "talosVersion: v1.13.6", to: "talosVersion: v1.14.1", reboots: "cp-1 cp-2 cp-3 w-1 w-2",
+			text: []string{"5 machines are upgraded", "cp-2 reboots into Talos v1.14.1\n", "cp-3 reboots into Talos v1.14.1; POINT OF NO RETURN", "no active backup"}},
+		"Kubernetes": {from: "v1.36.2", to: "v1.36.3",
+			text: []string{"1. kube-apiserver on cp-1 moves from v1.36.2 to v1.36.3", "17. kubelet on w-2"}},
+		"schematic":         {from: "install: {", to: image, reboots: "cp-1 cp-2 cp-3 w-1 w-2", text: []string{"w-2 installs factory.example.com"}},
+		"removed schematic": {from: "install: {", to: image, reverse: true, text: []string{"does not finish (WouldLoseExtensions)"}},
+		"revert":            {from: "v1.13.6", to: "v1.13.7", reverse: true, text: []string{"cp-1, cp-2, cp-3, w-1, w-2 (Ahead)"}},
+		"manual":            {rollout: "reboots: manual", from: "v1.13.6", to: "v1.13.7", text: []string{"(UpgradePending)", "run-op node upgrade"}},
+		"closed window": {rollout: "reboots: window, windows: [{schedule: '0 2 * * *', duration: 2h}]", from: "v1.13.6", to: "v1.13.7",
+			reboots: "cp-1 cp-2 cp-3 w-1 w-2", text: []string{"only during a maintenance window"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			base := fleet.copy()
+			base.t = t
+			base.spec("  contract: v1.13\n  rollout: {" + c.rollout + "}\n")
+			change := base.copy()
+			if change.edit(file, c.from, c.to); c.reverse {
+				base, change = change, base
+			}
+			report := change.planned(base, base.identities)
+			var text strings.Builder
+			require.NoError(t, report.WriteText(&text))
+			t.Log(text.String())
+			var reboots []string
+			for _, r := range report.Clusters[0].Reboots {
+				reboots = append(reboots, r.Machine)
+			}
+			require.Equal(t, c.reboots, strings.Join(reboots, " "))
+			for _, want := range c.text {
+				require.Contains(t, text.String(), want)
+			}
+		})
+	}
+}
