@@ -157,7 +157,11 @@ func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error
 		return a.agentSigner(ctx, public, text)
 	}
 	signer, err := operation.KeySigner(text, func() ([]byte, error) {
-		return a.askPassphrase(ctx, fmt.Sprintf("passphrase of %s: ", a.clean(f.key)))
+		passphrase, err := a.askPassphrase(ctx, fmt.Sprintf("passphrase of %s: ", a.clean(f.key)))
+		if errors.Is(err, errNoTerminal) {
+			err = fmt.Errorf("%w; add the key to the SSH agent with ssh-add, and give its public key with --key", err)
+		}
+		return passphrase, err
 	})
 	if err != nil {
 		return nil, cannot(fmt.Errorf("--key %s: %w", f.key, err), "")

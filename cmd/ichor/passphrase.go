@@ -7,14 +7,28 @@ import (
 	"os"
 	"runtime"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"ichor.maesh.dev/internal/sealed"
 )
+
+var errNoTerminal = errors.New("there is no terminal to ask on")
+
+// keyTerminal returns the prompts for protected age keys. The agent has none: it must restart
+// without a person.
+func (a *app) keyTerminal(cmd *cobra.Command) *sealed.Terminal {
+	if cmd.Name() == "agent" {
+		return nil
+	}
+	return &sealed.Terminal{Messages: a.err, Ask: func(prompt string) ([]byte, error) { return a.askPassphrase(cmd.Context(), prompt) }}
+}
 
 // askPassphrase asks on the terminal itself, whatever standard input and output are, and shows nothing of the answer.
 func (a *app) askPassphrase(ctx context.Context, prompt string) ([]byte, error) {
 	in, out, err := openTerminal()
 	if err != nil {
-		return nil, errors.New("there is no terminal to ask on; add the key to the SSH agent with ssh-add, and give its public key with --key")
+		return nil, errNoTerminal
 	}
 	defer in.Close()
 	defer out.Close()

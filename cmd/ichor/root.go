@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/validate"
 )
 
@@ -86,6 +87,7 @@ Each flag has a twin in the environment: --age-identity is ICHOR_AGE_IDENTITY. W
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			sealed.UseTerminal(a.keyTerminal(cmd))
 			return flagsFromEnvironment(cmd, a.getenv)
 		},
 	}

@@ -14,6 +14,8 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"filippo.io/age/armor"
+	"filippo.io/age/plugin"
+	"golang.org/x/crypto/ssh"
 )
 
 // Limits of what is read: no sealed file of a fleet repository comes near them.
@@ -54,7 +56,7 @@ func LoadIdentities(files ...string) (*Identities, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading the age identity: %w", err)
 		}
-		found, err := parseIdentities(file, data)
+		found, err := terminal.Load().load(file, data)
 		if err != nil {
 			return nil, err
 		}
@@ -65,7 +67,7 @@ func LoadIdentities(files ...string) (*Identities, error) {
 
 // ParseIdentities reads age identities from data; name stands in errors for where it came from.
 func ParseIdentities(name string, data []byte) (*Identities, error) {
-	found, err := parseIdentities(name, data)
+	found, err := parseIdentities(name, data, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +91,13 @@ func readBounded(file string, limit int64) ([]byte, error) {
 }
 
 // parseIdentities never puts the parser's own words into an error where they could quote a key.
-func parseIdentities(name string, data []byte) ([]age.Identity, error) {
+func parseIdentities(name string, data []byte, t *Terminal) ([]age.Identity, error) {
+	if IsSealed(data) && t != nil {
+		var err error
+		if data, err = t.unlockFile(name, data); err != nil {
+			return nil, err
+		}
+	}
 	if IsSealed(data) {
 		return nil, fmt.Errorf("%s is protected by a passphrase, which can't be asked for here; give an identity that isn't (age -d %s > FILE)", name, name)
 	}
@@ -98,7 +106,10 @@ func parseIdentities(name string, data []byte) ([]age.Identity, error) {
 		if err == nil {
 			return []age.Identity{identity}, nil
 		}
-		if strings.Contains(err.Error(), "passphrase") {
+		if locked, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
+			if t != nil {
+				return t.sshIdentity(name, data, locked.PublicKey)
+			}
 			return nil, fmt.Errorf("%s is an SSH key protected by a passphrase, which can't be asked for here; give one that isn't, or an age identity", name)
 		}
 		return nil, fmt.Errorf("%s is not an SSH private key that age understands (ed25519 or RSA)", name)
@@ -108,6 +119,13 @@ func parseIdentities(name string, data []byte) ([]age.Identity, error) {
 	for number := 1; lines.Scan(); number++ {
 		line := strings.TrimSpace(lines.Text())
 		if line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		if identity, err := plugin.NewIdentity(line, t.pluginUI()); err == nil {
+			if t == nil {
+				return nil, fmt.Errorf("%s: line %d needs age-plugin-%s, and only interactive commands run plugins; give the agent its own key from age-keygen", name, number, identity.Name())
+			}
+			identities = append(identities, &interactive{identity: identity})
 			continue
 		}
 		parsed, err := age.ParseIdentities(strings.NewReader(line))
@@ -164,6 +182,9 @@ func (i *Identities) decrypt(data []byte) ([]byte, error) {
 	}
 	opened, err := age.Decrypt(source, i.identities...)
 	if err != nil {
+		if errors.Is(err, errLocked) {
+			return nil, err
+		}
 		var noMatch *age.NoIdentityMatchError
 		if errors.As(err, &noMatch) {
 			return nil, ErrOtherRecipients

@@ -11,6 +11,8 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"filippo.io/age/armor"
+	"filippo.io/age/plugin"
+	"filippo.io/age/tag"
 )
 
 // Recipient is one to whom a file is sealed, and the line that names it.
@@ -58,10 +60,16 @@ func parseRecipient(line string) (age.Recipient, error) {
 		return recipient, nil
 	}
 	recipients, err := age.ParseRecipients(strings.NewReader(line))
-	if err != nil || len(recipients) != 1 {
-		return nil, errors.New("not an age recipient; want age1... or an SSH public key")
+	if err == nil && len(recipients) == 1 {
+		return recipients[0], nil
 	}
-	return recipients[0], nil
+	if recipient, err := tag.ParseRecipient(line); err == nil {
+		return recipient, nil
+	}
+	if recipient, err := plugin.NewRecipient(line, terminal.Load().pluginUI()); err == nil {
+		return recipient, nil
+	}
+	return nil, errors.New("not an age recipient; want age1... or an SSH public key")
 }
 
 // Seal gives data sealed to recipients as an armored age file.
