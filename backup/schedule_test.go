@@ -54,7 +54,7 @@ func TestASuccessIsStaleAfterTwoAndAHalfIntervals(t *testing.T) {
 }
 
 func TestASchedulePutsNoZoneOrShorthandThrough(t *testing.T) {
-	for _, text := range []string{"", "* * * *", "* * * * * *", "@hourly", "@every 1h", "TZ=Asia/Tokyo * * * * *", "60 * * * *"} {
+	for _, text := range []string{"", "* * * *", "* * * * * *", "@reboot", "@every 1h", "TZ=Asia/Tokyo * * * * *", "60 * * * *"} {
 		_, err := ParseSchedule(text)
 		require.Error(t, err, text)
 	}

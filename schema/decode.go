@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"strconv"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v4"
@@ -26,6 +27,9 @@ type decoder struct {
 	problems []located
 	dropped  int
 	refs     []reference
+	literals []Literal
+	// freePath is the path to the current value inside a free-form field.
+	freePath []string
 	// over is set when a bound is passed: nothing more is read then. lost is set when files may be named in what can't be read.
 	over, lost bool
 }
@@ -241,7 +245,11 @@ func (d *decoder) mapping(n *yaml.Node, into reflect.Value, form field, at strin
 		return
 	}
 	if into.Type().Elem().Kind() == reflect.Interface {
+		first := len(d.literals)
 		into.Set(reflect.ValueOf(d.freeMapping(entries, at, depth)))
+		for i := first; i < len(d.literals); i++ {
+			d.literals[i].Field = at
+		}
 		return
 	}
 	texts := reflect.MakeMapWithSize(into.Type(), len(entries))
@@ -280,7 +288,11 @@ func (d *decoder) scalar(n *yaml.Node, into reflect.Value, form field, at string
 	switch into.Interface().(type) {
 	case time.Time:
 		var read time.Time
-		if read, err = parseTime(n.Value); err == nil {
+		text := n.Value
+		if !d.signed() {
+			text = strings.Replace(text, " ", "T", 1) // as `date --rfc-3339` prints it
+		}
+		if read, err = parseTime(text); err == nil {
 			into.Set(reflect.ValueOf(read))
 		}
 	case Duration:
@@ -302,19 +314,24 @@ func (d *decoder) scalar(n *yaml.Node, into reflect.Value, form field, at string
 	}
 }
 
+// signed reports whether the document is an operation, whose values must have their exact YAML
+// type so that every reader agrees on what was signed.
+func (d *decoder) signed() bool { return d.root == reflect.TypeFor[TalosOperation]() }
+
 func (d *decoder) plainScalar(n *yaml.Node, into reflect.Value, form *format, at string) {
+	quoted := n.ShortTag() == "!!str" && !d.signed()
 	switch into.Kind() {
 	case reflect.Bool:
-		if n.ShortTag() != "!!bool" {
+		if n.ShortTag() != "!!bool" && !(quoted && (n.Value == "true" || n.Value == "false")) {
 			d.problem(d.position(n), "%s must be true or false, not %s%s", at, described(n), meantTruth(n))
 			return
 		}
 		into.SetBool(n.Value[0] == 't' || n.Value[0] == 'T')
 	case reflect.Int:
 		number, err := strconv.Atoi(n.Value)
-		if n.ShortTag() != "!!int" || err != nil || strconv.Itoa(number) != n.Value {
+		if n.ShortTag() != "!!int" && !quoted || err != nil || strconv.Itoa(number) != n.Value {
 			hint := ""
-			if n.ShortTag() == "!!str" && err == nil {
+			if n.ShortTag() == "!!str" && err == nil && d.signed() {
 				hint = "; write it without quotes"
 			}
 			d.problem(d.position(n), "%s must be a whole number, not %s%s", at, described(n), hint)
@@ -335,7 +352,7 @@ func (d *decoder) plainScalar(n *yaml.Node, into reflect.Value, form *format, at
 }
 
 func (d *decoder) text(n *yaml.Node, into reflect.Value, form *format, at string) {
-	if tag := n.ShortTag(); tag != "!!str" && tag != "!!timestamp" {
+	if tag := n.ShortTag(); tag != "!!str" && tag != "!!timestamp" && form != d.layouts.formats["contract"] {
 		hint := "put it in quotes"
 		if form != nil && form.test(n.Value) != nil {
 			hint = "it must be " + form.want // quotes alone would not mend it

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -13,8 +12,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/robfig/cron/v3"
 )
 
 // format is what a scalar field must look like. The field's "is" tag names it; decoding and the JSON Schema both read
@@ -70,7 +67,7 @@ const (
 	labelPattern   = `[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?`
 	dnsPattern     = labelPattern + `(\.` + labelPattern + `)*`
 	uuidPattern    = `[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{12}`
-	versionPattern = `v(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})(-(alpha|beta|rc)\.[0-9]{1,4})?`
+	versionPattern = `(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})(-(alpha|beta|rc)\.[0-9]{1,4})?`
 	imagePattern   = `[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[a-z0-9]+([._-]+[a-z0-9]+)*)+`
 	// labelValue is the part of a Kubernetes label or qualified name after the slash.
 	labelValuePattern = `[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?`
@@ -106,7 +103,8 @@ func nameFormats() map[string]*format {
 			pattern: `^(` + labelValuePattern + `)?$`},
 		"taint": {want: "key=value:Effect with NoSchedule, PreferNoSchedule or NoExecute, as in \"dedicated=gpu:NoSchedule\"",
 			pattern: `^` + labelKeyPattern + `(=(` + labelValuePattern + `)?)?:(NoSchedule|PreferNoSchedule|NoExecute)$`, longest: 400},
-		"dnsName": {want: "a DNS name in lower case, as in \"cp-1\" or \"cp-1.example.com\"", pattern: `^` + dnsPattern + `$`, longest: 253},
+		"dnsName": {want: "a DNS name in lower case, as in \"cp-1\" or \"cp-1.example.com\"", pattern: `^` + dnsPattern + `\.?$`, longest: 253,
+			normal: withoutRootDot},
 		"clusterID": {want: "16 lower-case hex digits, as \"ichor secrets generate\" prints them: they follow from the secrets bundle",
 			pattern: `^[0-9a-f]{16}$`},
 		"uuid": {want: "a UUID, as in 4c4c4544-0039-3510-8052-b4c04f4e3732", pattern: `^` + uuidPattern + `$`,
@@ -114,8 +112,8 @@ func nameFormats() map[string]*format {
 		"sha256": {want: "a SHA-256 as 64 lower-case hex digits", pattern: `^[0-9a-f]{64}$`},
 		"fingerprint": {want: "base64 of a SHA-256 (44 characters), as the machine's console shows it",
 			pattern: `^[A-Za-z0-9+/]{43}=$`, check: digestBase64},
-		"version":  {want: "a full version with its v, as in v1.13.6", pattern: `^` + versionPattern + `$`},
-		"contract": {want: "major and minor of a Talos version, as in v1.13", pattern: `^v1\.[1-9][0-9]{0,2}$`},
+		"version":  {want: "a full version: vMAJOR.MINOR.PATCH", pattern: `^v?` + versionPattern + `$`, normal: withV},
+		"contract": {want: "major and minor of a Talos version, as in v1.13", pattern: `^v?1\.[1-9][0-9]{0,2}$`, normal: withV},
 		"line":     {want: "one line of at most 1024 characters", pattern: `^[^\x00-\x1f\x7f]*$`, longest: 1024},
 		"snapshot": {want: "a snapshot's name, as in etcd-20261129T100000Z.snapshot.age",
 			pattern: `^etcd-[0-9]{8}T[0-9]{6}Z\.snapshot\.age$`, check: snapshotTime},
@@ -124,8 +122,8 @@ func nameFormats() map[string]*format {
 		"objectName": {want: "the name of a Kubernetes object", pattern: `^[A-Za-z0-9][-A-Za-z0-9_.:]*$`, longest: 253},
 		"cephCheck":  {want: "a Ceph health check code, as in RECENT_CRASH", pattern: `^[A-Z][A-Z0-9_]{0,127}$`},
 		"expression": {want: "a CEL expression", pattern: `\S`, longest: 16384},
-		"cron": {want: `five cron fields in UTC, as in "0 2 * * SAT"`, pattern: `^[^\s@=]+( +[^\s=]+){4}$`, longest: 256,
-			check: cronFires},
+		"cron": {want: `five cron fields in UTC, as in "0 2 * * SAT", or a macro such as "@daily"`, longest: 256,
+			pattern: `^([^\s@=]+( +[^\s=]+){4}|@(hourly|daily|midnight|weekly|monthly|yearly|annually))$`, check: cronFires, normal: expandMacro},
 	}
 }
 
@@ -136,19 +134,20 @@ func placeFormats() map[string]*format {
 		"s3Endpoint": {want: "an http or https URL without a path, as in https://s3.example.com", pattern: `^https?://[^/?#@\s]+/?$`, longest: 300,
 			check: func(s string) error { return plainURL(s) }},
 		"machineEndpoint": {want: "an IP address or DNS name, with a port or without, as in 10.0.0.11 or [fd00::11]:50000",
-			pattern: `^[0-9A-Za-z.:\[\]-]+$`, longest: 300, check: hostAndPort},
+			pattern: `^[0-9A-Za-z.:\[\]-]+$`, longest: 300, check: hostAndPort, normal: withoutRootDot},
 		"image": {want: "an image without tag or digest, as in factory.talos.dev/metal-installer/<schematic>: the tag is talosVersion",
 			pattern: `^` + imagePattern + `$`, longest: 300},
 		"taggedImage": {want: "an installer image with a version as its tag, as in ghcr.io/siderolabs/installer:v1.13.6",
-			pattern: `^` + imagePattern + `:` + versionPattern + `$`, longest: 400},
+			pattern: `^` + imagePattern + `:v` + versionPattern + `$`, longest: 400},
 		"device": {want: `a device, as in /dev/sda`, pattern: `^/dev/[A-Za-z0-9][-A-Za-z0-9_.:+@/]*$`, longest: 300, check: cleanPath},
 		"cidr":   {want: "a network, as in 10.244.0.0/16", pattern: `^[0-9A-Fa-f.:]+/[0-9]{1,3}$`, check: network},
 		"path":   {want: "a path relative to the file it stands in, with forward slashes, as in patches/time.yaml", pattern: `^[^/\\\x00-\x1f\x7f][^\\\x00-\x1f\x7f]*$`, longest: 1024},
 		"region": {want: "a region's name, as in eu-1", pattern: `^[A-Za-z0-9][-A-Za-z0-9]{0,62}$`},
 		"bucket": {want: "a bucket's name: 3 to 63 lower-case letters, digits, \"-\" and \".\"",
 			pattern: `^[a-z0-9][-a-z0-9.]{1,61}[a-z0-9]$`},
-		"prefix": {want: "folders divided by single slashes, with none at either end, as in backups/prod",
-			pattern: `^[-A-Za-z0-9_.=]+(/[-A-Za-z0-9_.=]+)*$`, longest: 512, check: cleanPrefix},
+		"prefix": {want: "folders divided by single slashes, with none at the start, as in backups/prod",
+			pattern: `^[-A-Za-z0-9_.=]+(/[-A-Za-z0-9_.=]+)*/?$`, longest: 512, check: cleanPrefix,
+			normal: func(s string) string { return strings.TrimSuffix(s, "/") }},
 	}
 }
 
@@ -216,30 +215,6 @@ func snapshotTime(s string) error {
 	return nil
 }
 
-// ParseCron reads a schedule of five fields in UTC. Names for schedules and time zones, which the parser would take, are refused.
-func ParseCron(text string) (cron.Schedule, error) {
-	if strings.ContainsAny(text, "=@") {
-		return nil, errors.New("it names a schedule or a time zone")
-	}
-	schedule, err := cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow).Parse("TZ=UTC " + text)
-	if err != nil {
-		return nil, errors.New(strings.TrimSuffix(err.Error(), ": "+text))
-	}
-	return schedule, nil
-}
-
-// cronFires refuses a schedule that doesn't parse or that no day ever meets.
-func cronFires(s string) error {
-	schedule, err := ParseCron(s)
-	if err != nil {
-		return fmt.Errorf("it doesn't parse: %w", err)
-	}
-	if schedule.Next(time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)).IsZero() {
-		return fmt.Errorf("no day ever meets it")
-	}
-	return nil
-}
-
 // plainURL checks the host and port of a URL whose form the pattern has already held.
 func plainURL(s string) error {
 	u, err := url.Parse(s)
@@ -255,7 +230,17 @@ func plainURL(s string) error {
 	return port(u.Port())
 }
 
+func withV(version string) string { return "v" + strings.TrimPrefix(version, "v") }
+
+// withoutRootDot removes the final dot of a DNS name, which a port may follow. Certificates and
+// Kubernetes names do not have it.
+func withoutRootDot(s string) string {
+	host, _ := splitEndpoint(s)
+	return strings.Replace(s, host, strings.TrimSuffix(host, "."), 1)
+}
+
 func hostAndPort(s string) error {
+	s = withoutRootDot(s)
 	if _, err := netip.ParseAddr(s); err == nil {
 		return host(s)
 	}
@@ -287,6 +272,8 @@ func host(s string) error {
 	switch {
 	case s == "":
 		return fmt.Errorf("its host is missing")
+	case last == "":
+		return fmt.Errorf("write its host without the final dot, as %s", shown(strings.TrimRight(s, ".")))
 	case strings.Trim(last, "0123456789") == "":
 		return fmt.Errorf("it is not an IP address; each of its four numbers is at most 255")
 	case len(s) > 253 || !isDNSName(strings.ToLower(s)):

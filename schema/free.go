@@ -1,18 +1,37 @@
 package schema
 
 import (
+	"fmt"
 	"math"
 	"reflect"
+	"slices"
 
 	"go.yaml.in/yaml/v4"
 )
+
+// Literal is an unquoted number or boolean in a free-form field that loses its spelling when it is
+// decoded, such as 007 or 1.10. Decoding it as written instead would change the configs of running
+// machines, so validation reports it where Talos expects a string.
+type Literal struct {
+	Position
+	// Field is the free-form field, and Keys lead to the value inside it. Lists add no key.
+	Field string
+	Keys  []string
+	// Written and Read are the value before and after decoding.
+	Written, Read string
+}
+
+// maxLiterals limits the literals recorded for one document.
+const maxLiterals = 1000
 
 // freeMapping reads what has no fields of its own here: an inline patch, a disk selector. It gives what JSON can hold:
 // map[string]any, []any, string, bool, int64, uint64 and float64, and nil.
 func (d *decoder) freeMapping(entries []entry, at string, depth int) map[string]any {
 	made := make(map[string]any, len(entries))
 	for _, e := range entries {
+		d.freePath = append(d.freePath, e.name)
 		made[e.name] = d.free(e.value, join(at, e.name), depth+1)
+		d.freePath = d.freePath[:len(d.freePath)-1]
 		if d.over {
 			break
 		}
@@ -59,6 +78,9 @@ func (d *decoder) freeScalar(n *yaml.Node, at string) any {
 		if err := n.Decode(&made); err != nil {
 			d.problem(d.position(n), "%s can't be read as a number or truth value; put it in quotes", cut(at))
 			return nil
+		}
+		if read := fmt.Sprint(made); read != n.Value && len(d.literals) < maxLiterals {
+			d.literals = append(d.literals, Literal{Position: d.position(n), Keys: slices.Clone(d.freePath), Written: cut(n.Value), Read: read})
 		}
 		return d.jsonNumber(n, made, at)
 	default: // a text; a date is one too

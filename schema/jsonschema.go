@@ -138,6 +138,9 @@ func (m *schemaMaker) refine(s *jsonschema.Schema, t reflect.Type) {
 			value = property.AdditionalProperties
 		}
 		apply(value, f.form)
+		if m.types[KindOperation] == nil {
+			m.allowSpellings(value, f.form)
+		}
 		if f.keys != nil {
 			property.PropertyNames = &jsonschema.Schema{Pattern: f.keys.pattern}
 		}
@@ -163,6 +166,28 @@ func apply(s *jsonschema.Schema, f *format) {
 	if s.Type == "integer" && f.ints == nil {
 		s.Minimum = json.Number(fmt.Sprint(f.least))
 	}
+}
+
+// allowSpellings adds the alternative spellings that decoding accepts outside operations.
+func (m *schemaMaker) allowSpellings(s *jsonschema.Schema, f *format) {
+	var other *jsonschema.Schema
+	switch {
+	case s.Format == "date-time":
+		s.Format, s.Pattern = "", strings.Replace(s.Pattern, "T", "[T ]", 1)
+		return
+	case s.Type == "boolean":
+		other = &jsonschema.Schema{Enum: []any{"true", "false"}}
+	case s.Type == "integer":
+		other = &jsonschema.Schema{Type: "string", Pattern: `^(0|[1-9][0-9]*)$`}
+		for _, value := range s.Enum {
+			s.Enum = append(s.Enum, fmt.Sprint(value))
+		}
+	case f == m.layouts.formats["contract"]:
+		other = &jsonschema.Schema{Type: "number", ExclusiveMinimum: "1", ExclusiveMaximum: "2"}
+	default:
+		return
+	}
+	s.Type, s.AnyOf = "", []*jsonschema.Schema{{Type: s.Type}, other}
 }
 
 // fixed says that a field has one value.

@@ -51,6 +51,8 @@ type loading struct {
 	size, marks, values int
 	stopped             bool
 	troubles            []trouble
+	// foreign counts the troubles that may turn out to be patches, or be merged.
+	foreign int
 	// kinds are the files that hold one of our documents, and where the first of them stands.
 	kinds map[string]Position
 	refs  []reference
@@ -74,7 +76,12 @@ func newLoad(tree fs.FS) *loading {
 	return &loading{fleet: &Fleet{Tree: tree, seats: map[string][]string{}}, kinds: map[string]Position{}}
 }
 
-func (l *loading) add(t trouble) { l.troubles = append(l.troubles, t) }
+func (l *loading) add(t trouble) {
+	l.troubles = append(l.troubles, t)
+	if t.foreign {
+		l.foreign++
+	}
+}
 
 // file takes in what came of a file.
 func (l *loading) file(read fileRead) {
@@ -134,7 +141,7 @@ func (l *loading) document(doc documentRead) {
 	switch l.values += doc.values; {
 	case l.values > MaxTotalValues:
 		l.stop(doc.at, totalMessage())
-	case len(l.troubles) > maxTotalProblems:
+	case len(l.troubles)-l.foreign > maxTotalProblems:
 		l.stop(doc.at, fmt.Sprintf("there are more than %d problems; what comes after this document was not read", maxTotalProblems))
 	}
 }
@@ -196,7 +203,7 @@ func (l *loading) finish() (*Fleet, []Problem) {
 		b.Cluster = l.fleet.owner(b.File, identity{kind: b.Kind, name: b.Name, clusterRef: b.Cluster})
 	}
 	unread := l.unreadFiles(referred)
-	var problems []Problem
+	var kept []trouble
 	for _, t := range l.troubles {
 		if t.foreign && referred[t.at.File] && l.kinds[t.at.File] == (Position{}) {
 			continue
@@ -204,6 +211,10 @@ func (l *loading) finish() (*Fleet, []Problem) {
 		if t.foreign && !t.unread && l.explained(t, unread) {
 			continue
 		}
+		kept = append(kept, t)
+	}
+	var problems []Problem
+	for _, t := range l.mergeForeign(kept, referred) {
 		problems = append(problems, l.problems(t)...)
 	}
 	sort.SliceStable(problems, func(i, j int) bool { return problems[i].before(problems[j].Position) })

@@ -176,7 +176,7 @@ func (r *fileReader) document(doc document, data []byte) documentRead {
 			}
 		}
 	}
-	read.source = Source{Position: doc.at, Fields: d.fields, Texts: d.texts}
+	read.source = Source{Position: doc.at, Fields: d.fields, Texts: d.texts, Literals: d.literals}
 	read.refs, read.problems, read.dropped, read.lost = d.refs, d.problems, d.dropped, d.lost
 	read.values = MaxValues - r.budget.document
 	return read

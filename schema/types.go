@@ -64,6 +64,8 @@ type Source struct {
 	Fields map[string]Position
 	// Texts say where each character of an expression stands, by the same paths.
 	Texts map[string]Text
+	// Literals are the values whose spelling decoding changed.
+	Literals []Literal
 }
 
 // At gives the position of a field by its path, or of the nearest field around it, or of the object.

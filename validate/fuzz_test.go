@@ -10,7 +10,7 @@ import (
 
 // FuzzCron holds that what passes for a schedule in a rule comes round later, or never, and that a window that is always open is open when the next opens.
 func FuzzCron(f *testing.F) {
-	for _, text := range []string{"0 2 * * SAT", "*/5 * * * *", "0 0 30 2 *", "0 0 29 2 *", "@daily", "TZ=UTC 0 0 * * *", "0 0 * * 7", "1-0 * * * *", "*/0 * * * *", "* * * *", "? ? ? ? ?"} {
+	for _, text := range []string{"0 2 * * SAT", "*/5 * * * *", "0 0 30 2 *", "0 0 29 2 *", "@daily", "TZ=UTC 0 0 * * *", "0 0 * * 7", "0 0 * * 2,mon-7/2", "1-0 * * * *", "*/0 * * * *", "* * * *", "? ? ? ? ?"} {
 		f.Add(text, int64(4*time.Hour))
 	}
 	f.Fuzz(func(t *testing.T, text string, duration int64) {

@@ -206,7 +206,7 @@ func TestEnvironment(t *testing.T) {
 		"semver('v1.13.6').isLessThan(semver('v1.13.10')) && semver('v1.14.0').isGreaterThan(semver('v1.13.9')) && semver('v1.0.0') == semver('1.0.0')",
 		"semver('v1.13.6').minor() == 13 && semver('v1.13.6').major() == 1 && semver('v1.13.6').patch() == 6 && semver('v2.0.0').compareTo(semver('v10.0.0')) == -1",
 		"semver('v1.13.0-alpha.1').isLessThan(semver('v1.13.0'))",
-		"isCron('0 2 * * SAT') && isCron('*/5 1-3,7 * JAN *') && !isCron('0 2 * *') && !isCron('@hourly') && !isCron('CRON_TZ=UTC 0 2 * * *') && !isCron('TZ=') && !isCron('60 * * * *') && !isCron('')",
+		"isCron('0 2 * * SAT') && isCron('*/5 1-3,7 * JAN *') && !isCron('0 2 * *') && isCron('@hourly') && !isCron('@every 1h') && !isCron('CRON_TZ=UTC 0 2 * * *') && !isCron('TZ=') && !isCron('60 * * * *') && !isCron('')",
 		"nextCron('0 2 * * SAT', timestamp('2026-11-29T10:00:00Z')) == timestamp('2026-12-05T02:00:00Z')",
 		"isCIDR('10.0.0.0/8') && !isCIDR('10.0.0.0') && cidr('10.0.0.0/8').containsIP('10.1.2.3') && !cidr('10.0.0.0/8').containsIP('11.1.2.3') && isIP('fd00::1')",
 		"cidr('10.0.0.0/8').containsCIDR('10.96.0.0/12')",
