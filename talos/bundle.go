@@ -39,6 +39,9 @@ func (b *Bundle) GoString() string { return "(secrets bundle)" }
 
 // LoadBundle reads a secrets bundle. Errors name the field and never quote the text.
 func LoadBundle(data []byte) (*Bundle, error) {
+	if documents, _ := yamlDocuments(data); hasSOPSMetadata(documents) {
+		return nil, errSOPSBundle
+	}
 	if len(data) > maxBundle {
 		return nil, fmt.Errorf("the secrets bundle has more than %d bytes, which none has", maxBundle)
 	}
@@ -164,8 +167,8 @@ func parseContract(contract string) (*config.VersionContract, error) {
 
 // ImportBundle takes the secrets from the text of a control plane's machine config or of a secrets bundle.
 func ImportBundle(data []byte) (*Bundle, error) {
-	if bundle, err := LoadBundle(data); err == nil {
-		return bundle, nil
+	if bundle, err := LoadBundle(data); err == nil || errors.Is(err, errSOPSBundle) {
+		return bundle, err
 	}
 	provider, err := configloader.NewFromBytes(data)
 	if err != nil || provider.RawV1Alpha1() == nil || provider.RawV1Alpha1().MachineConfig == nil || provider.RawV1Alpha1().ClusterConfig == nil {

@@ -37,6 +37,8 @@ type Checker struct {
 	rendered int
 	// parsed are the cluster's patches, which most renderings share.
 	parsed map[string]*loadedPatch
+	// linted caches the Lint of each patch.
+	linted sync.Map
 }
 
 // checked is what came of one rendering.
@@ -105,6 +107,7 @@ func (c *Checker) rendering(known map[string]*checked, key string, machine *sche
 			rendered, err := r.settle()
 			if err == nil {
 				found.inspection = r.inspect(rendered.Config)
+				found.inspection.Settings = r.settings(rendered)
 			}
 			return rendered, err
 		})

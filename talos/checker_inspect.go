@@ -26,6 +26,8 @@ type Inspection struct {
 	Restricted []*RenderError
 	// Encryption is the encryption provider of each system volume, or "none".
 	Encryption map[string]string
+	// Settings is nil if the config could not be rendered.
+	Settings *Settings
 }
 
 // inspect examines a config that r rendered.
@@ -98,8 +100,7 @@ func (r *renderer) restrictedEntries(node coreconfig.K8sNodeConfig) []*RenderErr
 // blameEntry returns an error about an entry of machine.<field>, at the last patch that sets it.
 func (r *renderer) blameEntry(field, name, why string) *RenderError {
 	err := fmt.Errorf("machine.%s entry %q %s", field, r.hidden.words(name), why)
-	patches, _ := r.patches() // they were loaded for the rendering
-	for _, patch := range slices.Backward(patches) {
+	for _, patch := range slices.Backward(r.applied) {
 		if entry, key := patch.nodeEntry(field, name); entry != nil {
 			err = patch.problem(spotOf(entry), fmt.Errorf("KubeNodeConfig %s entry %q %s", key, r.hidden.words(name), why))
 			break

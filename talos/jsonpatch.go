@@ -3,21 +3,25 @@ package talos
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"go.yaml.in/yaml/v4"
 )
 
 // listProblem refuses a patch whose document is a list: a JSON patch, or several documents written as one list.
-func listProblem(patch *loadedPatch, root *yaml.Node) error {
+func listProblem(provider config.Provider, patch *loadedPatch, root *yaml.Node) error {
 	for _, item := range root.Content {
 		if lookUp(item, []string{"op"}) != nil {
 			if patch.sealed {
 				return patch.words(nil, "JSON patches (RFC 6902) are not applied; write a strategic-merge patch")
 			}
-			return jsonPatchProblem(root)
+			return jsonPatchProblem(provider, root)
 		}
 	}
 	return errors.New("a patch is one mapping, or several documents with --- between them, and this is a list")
@@ -25,7 +29,8 @@ func listProblem(patch *loadedPatch, root *yaml.Node) error {
 
 // jsonPatchProblem refuses a JSON patch (RFC 6902) and shows the strategic-merge patch that does the same, as far as
 // there is one. Talos refuses JSON patches on configs of several documents, which all configs since contract v1.12 are.
-func jsonPatchProblem(root *yaml.Node) error {
+func jsonPatchProblem(provider config.Provider, root *yaml.Node) error {
+	expected := applyOperations(provider, root)
 	var merged *yaml.Node
 	for _, operation := range root.Content {
 		step, ok := strategicForm(operation)
@@ -33,7 +38,7 @@ func jsonPatchProblem(root *yaml.Node) error {
 			merged = nil
 			break
 		}
-		merged = mergeNodes(merged, step)
+		merged = mergeNodes(merged, cloneNode(step))
 	}
 	if merged == nil {
 		return errors.New("JSON patches (RFC 6902) are not applied, because Talos refuses them on configs of several documents; write the fields as they stand in the config (strategic merge), and '$patch: delete' in the place of what is to go")
@@ -44,8 +49,9 @@ func jsonPatchProblem(root *yaml.Node) error {
 		}
 	}
 	text, err := yaml.Marshal(merged)
-	if err != nil {
-		return errors.New("JSON patches (RFC 6902) are not applied; write a strategic-merge patch")
+	if err != nil || expected == nil || !reflect.DeepEqual(expected, applyStrategic(provider, text)) {
+		return errors.New("JSON patches (RFC 6902) are not applied, and this one has no direct strategic-merge form; " +
+			"write one by hand, and check the result with 'ichor plan'")
 	}
 	return fmt.Errorf("JSON patches (RFC 6902) are not applied, because Talos refuses them on configs of several documents; write instead: %s", oneLine(text))
 }
@@ -92,7 +98,7 @@ func strategicForm(operation *yaml.Node) (*yaml.Node, bool) {
 	}
 	keys := strings.Split(where.Value, "/")[1:]
 	for n := len(keys) - 1; n >= 0; n-- {
-		key := strings.ReplaceAll(strings.ReplaceAll(keys[n], "~1", "/"), "~0", "~")
+		key := pointerEscapes.Replace(keys[n])
 		switch {
 		case key == "-" && n == len(keys)-1:
 			value = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{value}}
@@ -137,4 +143,70 @@ func mergeNodes(into, from *yaml.Node) *yaml.Node {
 		}
 	}
 	return into
+}
+
+// cloneNode copies a tree, because concurrent renderings share the nodes of a patch.
+func cloneNode(node *yaml.Node) *yaml.Node {
+	clone := *node
+	clone.Content = nil
+	for _, child := range node.Content {
+		clone.Content = append(clone.Content, cloneNode(child))
+	}
+	return &clone
+}
+
+var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
+
+// applyOperations returns the v1alpha1 fields after a JSON patch, or nil if it fails. It supports
+// what strategicForm does, and creates missing parents.
+func applyOperations(provider config.Provider, root *yaml.Node) map[string]any {
+	var operations []struct {
+		Op, Path string
+		Value    any
+	}
+	fields, err := fieldsOf(provider)
+	if err != nil || root.Decode(&operations) != nil {
+		return nil
+	}
+	for _, operation := range operations {
+		pointer, appends := strings.CutSuffix(operation.Path, "/-")
+		keys := strings.Split(strings.TrimPrefix(pointer, "/"), "/")
+		parent, last := fields, pointerEscapes.Replace(keys[len(keys)-1])
+		for _, key := range keys[:len(keys)-1] {
+			if key = pointerEscapes.Replace(key); nested(parent, key) == nil {
+				parent[key] = map[string]any{}
+			}
+			parent = nested(parent, key)
+		}
+		switch list, _ := parent[last].([]any); {
+		case operation.Op == "remove":
+			delete(parent, last)
+		case appends:
+			parent[last] = append(list, operation.Value)
+		default:
+			parent[last] = operation.Value
+		}
+	}
+	text, err := yaml.Marshal(fields)
+	if err != nil {
+		return nil
+	}
+	return fieldsOrNil(configloader.NewFromBytes(text))
+}
+
+// applyStrategic returns the v1alpha1 fields after a strategic-merge patch, or nil if it fails.
+func applyStrategic(provider config.Provider, patch []byte) map[string]any {
+	loaded, err := configloader.NewFromBytes(patch, configloader.WithAllowPatchDelete())
+	if err != nil {
+		return nil
+	}
+	return fieldsOrNil(configpatcher.StrategicMerge(provider, configpatcher.NewStrategicMergePatch(loaded)))
+}
+
+func fieldsOrNil(provider config.Provider, err error) map[string]any {
+	if err != nil {
+		return nil
+	}
+	fields, _ := fieldsOf(provider)
+	return fields
 }

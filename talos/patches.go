@@ -7,6 +7,7 @@ import (
 	"io"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -69,14 +70,34 @@ type loadedPatch struct {
 	nodes  []*yaml.Node
 }
 
-// patches loads the patches of the machine in their order: all, role, machine.
+// patches loads the patches of the machine.
 func (r *renderer) patches() ([]*loadedPatch, error) {
+	var all []*loadedPatch
+	for _, ref := range r.patchRefs() {
+		loaded, err := r.loadOnce(ref.source, ref.field, ref.Patch)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, loaded)
+	}
+	return all, nil
+}
+
+// patchRef is a patch and the field that declares it.
+type patchRef struct {
+	schema.Patch
+	source schema.Source
+	field  string
+}
+
+// patchRefs lists the patches of the machine in order: all, role, machine.
+func (r *renderer) patchRefs() []patchRef {
 	patches := r.cluster.Spec.Patches
 	role, roleField := patches.Worker, "spec.patches.worker"
 	if r.machine.Spec.Role == schema.RoleControlPlane {
 		role, roleField = patches.ControlPlane, "spec.patches.controlPlane"
 	}
-	var all []*loadedPatch
+	var all []patchRef
 	for _, group := range []struct {
 		source  schema.Source
 		field   string
@@ -87,14 +108,10 @@ func (r *renderer) patches() ([]*loadedPatch, error) {
 		{r.machine.Source, "spec.patches", r.machine.Spec.Patches},
 	} {
 		for n, one := range group.patches {
-			loaded, err := r.loadOnce(group.source, fmt.Sprintf("%s[%d]", group.field, n), one)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, loaded)
+			all = append(all, patchRef{one, group.source, fmt.Sprintf("%s[%d]", group.field, n)})
 		}
 	}
-	return all, nil
+	return all
 }
 
 // lay lays patches over the config.
@@ -163,13 +180,12 @@ func parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 		last := bytes.Count(bytes.TrimRight(patch.text, "\n"), []byte("\n")) + 1
 		return nil, patch.problem(spot{line: min(lineIn(said.Error()), last)}, patch.words(said, "the patch is not YAML"))
 	}
+	if hasSOPSMetadata(patch.nodes) {
+		return nil, patch.problem(patch.fieldSpot("sops"), errSOPSPatch)
+	}
 	for _, document := range patch.nodes {
-		root := content(document)
-		if root == nil {
+		if root := content(document); root == nil || root.Kind == yaml.SequenceNode {
 			continue
-		}
-		if root.Kind == yaml.SequenceNode {
-			return nil, patch.problem(spotOf(root), listProblem(patch, root))
 		}
 		if err := ownedProblem(patch, document); err != nil {
 			return nil, err
@@ -211,12 +227,20 @@ func (p *loadedPatch) words(err error, instead string) error {
 }
 
 func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.Provider, error) {
+	for _, document := range patch.nodes {
+		if root := content(document); root != nil && root.Kind == yaml.SequenceNode {
+			return nil, patch.problem(spotOf(root), listProblem(provider, patch, root))
+		}
+	}
 	// Read anew for each rendering: merging may keep parts of the patch in its result.
 	loaded, err := configloader.NewFromBytes(patch.text, configloader.WithAllowPatchDelete())
 	if errors.Is(err, configloader.ErrNoConfig) {
 		return provider, nil // an empty file, or comments only
 	}
 	if err != nil {
+		if escaped := patch.find(func(keys []string, _ string) bool { return slices.Contains(keys, "$$patch") }); escaped != nil {
+			return nil, patch.problem(spotOf(escaped), errors.New(doubledDollar))
+		}
 		where, said := loaderProblem(patch, err)
 		return nil, patch.problem(where, patch.words(fmt.Errorf("the patch is no Talos config: %s", said),
 			"the patch is no Talos config: an unknown or misspelt field, or a wrong type"))

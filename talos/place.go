@@ -156,6 +156,18 @@ func (p *loadedPatch) problem(where spot, err error) error {
 	return &RenderError{Position: position, Message: err.Error(), Err: err}
 }
 
+// position returns the position of a spot without parsing any file: for an inline patch, that of
+// the patch.
+func (p *loadedPatch) position(where spot) schema.Position {
+	switch {
+	case p.inline != nil:
+		return p.inline.at
+	case p.sealed:
+		return schema.Position{File: p.name}
+	}
+	return schema.Position{File: p.name, Line: where.line, Column: where.column}
+}
+
 // fieldSpot gives the place of a field by its path, or of the nearest field around it that the patch has.
 func (p *loadedPatch) fieldSpot(field string) spot {
 	steps := strings.Split(strings.Trim(field, "'."), ".")

@@ -125,6 +125,8 @@ type renderer struct {
 	bundle  *Bundle
 	options RenderOptions
 	hidden  hiddenPaths
+	// applied are the patches of the rendering.
+	applied []*loadedPatch
 	// shared keeps the cluster's patches for several renderings; nil for one alone.
 	shared *Checker
 }
@@ -157,6 +159,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.applied = patches
 	if r.shared != nil {
 		r.shared.count()
 	}

@@ -24,6 +24,8 @@ func (r *renderer) validate(provider config.Provider, mode validation.RuntimeMod
 		problems = slices.DeleteFunc(problems, func(problem string) bool {
 			return strings.HasPrefix(problem, "etcd encryption config is required")
 		})
+		// The replacements for these fields do not exist yet.
+		warnings = slices.DeleteFunc(warnings, func(warning string) bool { return strings.Contains(warning, " is deprecated; use ") })
 	}
 	main := (&draft{provider.Documents()}).main()
 	if mode.RequiresInstall() && main.MachineConfig.MachineInstall == nil && provider.UnattendedInstallConfig() == nil {

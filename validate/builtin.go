@@ -50,6 +50,18 @@ var rulesInWords = []struct{ name, text string }{
 		"# This is no CEL rule: it checks the rendered configs.\n"},
 	{RuleVolumeEncryption, "# The encryption provider of STATE and EPHEMERAL does not change on an approved machine.\n" +
 		"# This is no CEL rule: it compares the rendered configs with those of the base.\n"},
+	{ruleUnquotedValue, "# No string in an inline patch or disk selector is changed by being read as a number or boolean.\n" +
+		"# This is no CEL rule: it checks the patches.\n"},
+	{ruleUnfilledVariable, "# No patch contains a variable or template that another tool was meant to fill in.\n" +
+		"# This is no CEL rule: it checks the patches.\n"},
+	{ruleDocumentVersion, "# Each document kind in a patch exists in the machine's Talos version.\n" +
+		"# This is no CEL rule: it checks the patches.\n"},
+	{ruleTalosWarning, "# Talos's validator has no warning.\n" +
+		"# This is no CEL rule: it checks the rendered configs.\n"},
+	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n" +
+		"# This is no CEL rule: it checks the rendered configs.\n"},
+	{ruleCredentials, "# The credentials of each backup parse.\n" +
+		"# This is no CEL rule: it decrypts them with --age-identity.\n"},
 	{RuleBothSides, "# An object that the branch and its base both changed since they parted, each in its own way, has no one meaning.\n" +
 		"# This is no CEL rule: it is asked while the change is laid over the base.\n"},
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // RenderChange is RenderConfigs for a change; old may be nil. It also checks RuleVolumeEncryption,
-// and reports findings of RuleMachineFiles and RuleNodeRestriction that old already has as warnings.
+// and reports findings that old already has as warnings, except those of RuleConfig.
 func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, history History) (Rendering, error) {
 	after, err := renderConfigs(proposed, identities)
 	if err != nil {
@@ -65,10 +65,11 @@ func ChangedClusters(old, proposed *schema.Fleet) map[string]bool {
 	return changed
 }
 
-// NewConfigFindings returns the findings of RenderConfigs for one cluster whose cause old does not
+// NewConfigFindings returns the errors of RenderConfigs for one cluster whose cause old does not
 // have. If old is nil, nothing shows what the machines already run, so only RuleConfig is reported.
 func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *sealed.Identities) ([]Finding, error) {
 	after, err := RenderConfigs(onlyCluster(proposed, cluster), identities)
+	after.Findings = slices.DeleteFunc(after.Findings, func(f Finding) bool { return f.Severity == Warning })
 	if err != nil || len(after.Findings) == 0 {
 		return nil, err
 	}
@@ -84,9 +85,13 @@ func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *
 
 // reports returns whether these configs have a finding with the same cause.
 func (c *configs) reports(f Finding) bool {
-	return slices.ContainsFunc(c.rendering().Findings, func(known Finding) bool {
-		return known.Rule == f.Rule && known.Cluster == f.Cluster && known.cause == f.cause
-	})
+	if c.causes == nil {
+		c.causes = map[[3]string]bool{}
+		for _, known := range c.rendering().Findings {
+			c.causes[[3]string{known.Rule, known.Cluster, known.cause}] = true
+		}
+	}
+	return c.causes[[3]string{f.Rule, f.Cluster, f.cause}]
 }
 
 // onlyCluster returns a fleet with one cluster and its machines.

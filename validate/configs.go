@@ -53,7 +53,7 @@ func renderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (*configs
 }
 
 func (c *configs) rendering() Rendering {
-	result := gather(c.fleet, c.tries)
+	result := c.gather()
 	for _, cluster := range c.clusters {
 		result.Distinct += cluster.distinct()
 		result.Findings = append(result.Findings, cluster.findings...)
@@ -71,6 +71,8 @@ type configs struct {
 	standIn    *talos.Bundle
 	tries      []renderTry
 	clusters   []*clusterConfigs
+	// causes caches what reports looks up.
+	causes map[[3]string]bool
 }
 
 // clusterConfigs renders the configs of one cluster.
@@ -93,6 +95,8 @@ type renderTry struct {
 	rendered bool
 	failed   *talos.RenderError
 	talos.Inspection
+	lint    talos.Lint
+	cluster *schema.TalosCluster
 }
 
 // errUnread marks the failure to read a file, which the rule file-exists reports.
@@ -140,11 +144,11 @@ func (c *configs) renderAll() {
 func (c *configs) try(cluster *clusterConfigs, machine *schema.TalosMachine) renderTry {
 	cluster.once.Do(func() { cluster.open(c) })
 	inspection, err := cluster.checker.Inspect(machine)
-	var failed *talos.RenderError
-	if err == nil || errors.Is(err, errUnread) || !errors.As(err, &failed) {
-		return renderTry{rendered: err == nil, Inspection: inspection}
+	try := renderTry{rendered: err == nil, Inspection: inspection, lint: cluster.checker.Lint(machine), cluster: cluster.spec}
+	if !errors.Is(err, errUnread) {
+		try.failed, _ = errors.AsType[*talos.RenderError](err)
 	}
-	return renderTry{failed: failed}
+	return try
 }
 
 // open takes the cluster's own secrets if they can be opened, and begins.
@@ -219,20 +223,31 @@ func (k *clusterConfigs) distinct() int {
 const maxNamed = 3
 
 // gather makes one finding of what several machines have in common: a patch for all of them fails on each.
-func gather(fleet *schema.Fleet, tries []renderTry) Rendering {
+func (c *configs) gather() Rendering {
 	result := Rendering{}
 	var groups findingGroups
-	for n, try := range tries {
+	var rendered []renderedMachine
+	for n, try := range c.tries {
 		add := func(rule string, failures ...*talos.RenderError) {
 			for _, failed := range failures {
-				groups.add(fleet.Machines[n], rule, Error, failed.Position, strings.TrimPrefix(failed.Message, failed.Machine+": "))
+				if rule == ruleUnfilledVariable && try.failed != nil && strings.HasSuffix(try.failed.Message, failed.Message) {
+					continue
+				}
+				groups.add(c.fleet.Machines[n], rule, Error, failed.Position, strings.TrimPrefix(failed.Message, failed.Machine+": "))
 			}
 		}
+		add(ruleUnquotedValue, try.lint.Retyped...)
+		add(ruleUnfilledVariable, try.lint.Variables...)
+		add(ruleDocumentVersion, try.lint.Kinds...)
+		add(RuleSecret, try.lint.Secrets...)
 		switch {
 		case try.rendered:
 			result.Rendered++
 			add(RuleMachineFiles, try.Files...)
 			add(RuleNodeRestriction, try.Restricted...)
+			machine := renderedMachine{try.Settings, try.cluster, c.fleet.Machines[n], &groups}
+			machine.check()
+			rendered = append(rendered, machine)
 		case try.failed == nil:
 		case errors.Is(try.failed, sealed.ErrNoIdentity), errors.Is(try.failed, sealed.ErrOtherRecipients):
 			result.Sealed++
@@ -241,6 +256,7 @@ func gather(fleet *schema.Fleet, tries []renderTry) Rendering {
 			add(RuleConfig, try.failed)
 		}
 	}
+	checkNodeNames(rendered)
 	result.Findings = groups.findings()
 	return result
 }
@@ -265,7 +281,7 @@ func (g *findingGroups) add(m *schema.TalosMachine, rule string, severity Severi
 func (g *findingGroups) findings() []Finding {
 	var findings []Finding
 	for _, f := range g.order {
-		machines := slices.Sorted(slices.Values(g.machines[f]))
+		machines := slices.Compact(slices.Sorted(slices.Values(g.machines[f])))
 		f.Name, f.Message = machines[0], someOf(machines)+": "+f.cause
 		if f.Rule == RuleConfig {
 			f.Message = "no config can be made for " + f.Message

@@ -84,7 +84,7 @@ func sections(t *testing.T) map[string]string {
 
 // withoutCEL are the rules that are not written in CEL.
 func withoutCEL() []string {
-	return []string{RuleSchema, RuleBothSides, RuleConfig, RuleSecret, RuleOperationTimes, RuleSignature}
+	return []string{RuleSchema, RuleBothSides, RuleConfig, RuleSecret, ruleCredentials, RuleOperationTimes, RuleSignature}
 }
 
 func TestEachRuleHasItsSection(t *testing.T) {
@@ -101,8 +101,11 @@ func TestEachRuleHasItsSection(t *testing.T) {
 	for _, name := range withoutCEL() {
 		severities[name] = map[Severity]bool{Error: true}
 	}
-	for _, name := range []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption} {
+	for _, name := range []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, ruleUnquotedValue, ruleUnfilledVariable, ruleDocumentVersion} {
 		severities[name] = map[Severity]bool{Error: true, Warning: true}
+	}
+	for _, name := range []string{ruleTalosWarning, ruleEndpointPort} {
+		severities[name] = map[Severity]bool{Warning: true}
 	}
 	for name, of := range severities {
 		text := found[name]

@@ -133,6 +133,7 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change) (validate.Render
 	if err != nil {
 		return configs, cannot(err, "this is a fault of ichor itself; please report it")
 	}
+	configs.Findings = append(configs.Findings, validate.CheckCredentials(fleet, identities)...)
 	if configs.Sealed > 0 {
 		fmt.Fprintf(a.err, "not rendered, because patches of theirs are sealed and could not be opened: %s; --age-identity FILE opens them\n", counted(configs.Sealed, "config"))
 	}

@@ -93,7 +93,8 @@ func (t *text) around(offset int) *document {
 		return true
 	}
 	d.bundle = has("trustdinfo") || has("bootstraptoken")
-	d.kubeconfig = has("clusters", "users", "contexts") || has("client-key-data")
+	d.kubeconfig = hasKey(lower, "client-key-data", false) ||
+		hasKey(lower, "clusters", false) && hasKey(lower, "users", false) && hasKey(lower, "contexts", false) && hasKey(lower, "user", false)
 	d.talosconfig = !d.kubeconfig && has("contexts", "ca", "crt", "key")
 	d.machineConfig = hasKey(lower, "machine", false) || hasKey(lower, "cluster", false)
 	d.encryption = has("kubeetcdencryptionconfig")

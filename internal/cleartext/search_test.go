@@ -330,3 +330,17 @@ func FuzzSearch(f *testing.F) {
 		}
 	})
 }
+
+func TestSearch_IgnoresProseAndCode(t *testing.T) {
+	for _, text := range []string{
+		"Our clusters have few users, in two contexts.\n\npassword: ask the person on call\n",
+		"Remove client-key-data first.\npassword: ask\n",
+		"interface Config { clusters: C[]; contexts: X[]; users: U[]; user: U; password: string; token: options.bearerToken }",
+		"clusters: []\ncontexts: []\nusers:\n- user:\n    password: ${PASSWORD}\n",
+		"Credentials{AccessKeyID: awsKeyID, SecretAccessKey: awsSecretKey}",
+		"client(aws_secret_access_key=S3_SECRET, region=region)",
+		"secretAccessKey: SecretKeySelector\n",
+	} {
+		require.Empty(t, cleartext.Search([]byte(text)), text)
+	}
+}

@@ -43,7 +43,14 @@ var (
 	keyPlain  = regexp.MustCompile(`^[A-Za-z0-9/+=_-]{8,256}$`)
 	onlyWords = regexp.MustCompile(`^[a-z_-]+$`)
 	bearer    = regexp.MustCompile(`^[A-Za-z0-9._~+/=:-]{16,}$`)
+
+	// reference matches what code and templates put where a secret would be: a variable, a nested
+	// key, a type, or an identifier such as awsSecretKey or S3_SECRET.
+	reference = regexp.MustCompile(`^(?:\$[{(].*|\$[A-Z_]+|\{\{.*|<.*>|ENC\[.*|[A-Za-z]+:|(?i:str|string|null);?|` +
+		`[A-Za-z3_.]{1,24}(?:` + referenceWords + `|[_.](?i:` + referenceWords + `));?)$`)
 )
+
+const referenceWords = `Key|Secret|Token|Credentials|Ref|Reference|Selector|String|Str|Name|Env|Var`
 
 // published are values that Talos's and Kubernetes's own documentation shows.
 var published = []string{
@@ -85,7 +92,7 @@ func (t *text) value(end int) (string, bool) {
 		length = len(rest)
 	}
 	value := string(rest[:length])
-	if value == "" || slices.Contains(published, value) || isPlaceholder(value) {
+	if value == "" || slices.Contains(published, value) || isPlaceholder(value) || reference.MatchString(value) {
 		return "", false
 	}
 	return value, true

@@ -1,0 +1,21 @@
+package cleartext
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+var secretName = regexp.MustCompile(`(?i)(token|secret|passw(or)?d|passphrase|_pass|_psk|(auth|api|access|secret|private|setup|license)_?key)$`)
+
+// IsSecretVariable reports whether an environment variable holds a credential: its name says so,
+// or its value is a URL with a password.
+func IsSecretVariable(name, value string) bool {
+	const shortest = 8
+	if u, err := url.Parse(value); err == nil && u.User != nil {
+		value, _ = u.User.Password()
+	} else if !secretName.MatchString(name) || strings.HasPrefix(value, "/") || strings.HasPrefix(value, "file:") {
+		return false
+	}
+	return len(value) >= shortest && !isPlaceholder(value) && !reference.MatchString(value)
+}

@@ -1,0 +1,109 @@
+package talos
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/schema"
+)
+
+// Settings are the values of a rendered config that validation rules check.
+type Settings struct {
+	// Hostname is the static hostname that a patch gives a machine without spec.hostname.
+	Hostname         string
+	RegisterWithFQDN bool
+	// Endpoint is the URL of the Kubernetes API. APIPort is the port of a control plane's own server.
+	Endpoint                   string
+	APIPort                    int
+	VirtualIPs                 []string
+	PodSubnets, ServiceSubnets []string
+	TalosVersion               string
+	Images                     Images
+	// Patched holds the position of each hostname, endpoint, subnet and image that a patch sets.
+	Patched map[string]schema.Position
+	// Warnings are from Talos's validator.
+	Warnings []*RenderError
+
+	hidden hiddenPaths
+}
+
+// Redact hides the parts of a setting that come from an encrypted patch.
+func (s *Settings) Redact(value string) string {
+	if slices.ContainsFunc(s.hidden.all, func(hidden string) bool { return strings.Contains(hidden, strings.ToLower(value)) }) {
+		return "(hidden)"
+	}
+	return s.hidden.words(value)
+}
+
+var settingKeys = []string{"hostname", "endpoint", "podSubnets", "serviceSubnets", "image"}
+
+func (r *renderer) settings(rendered *Rendered) *Settings {
+	provider := rendered.Config
+	s := &Settings{TalosVersion: rendered.Installer.Version, Images: rendered.Desired, Patched: map[string]schema.Position{}, hidden: r.hidden}
+	if r.machine.Spec.Hostname == "" {
+		s.Hostname = rendered.hostname
+	}
+	if node := provider.K8sNodeConfig(); node != nil {
+		s.RegisterWithFQDN = node.RegisterWithFQDN()
+	}
+	if cluster := provider.K8sClusterConfig(); cluster != nil && cluster.ClusterEndpoint() != nil {
+		s.Endpoint = cluster.ClusterEndpoint().String()
+	}
+	if server := provider.K8sAPIServerConfig(); server != nil && r.machine.Spec.Role == schema.RoleControlPlane {
+		s.APIPort, s.VirtualIPs = server.APIPort(), virtualIPs(provider)
+	}
+	if network := provider.K8sNetworkConfig(); network != nil {
+		for _, subnet := range network.PodCIDRs() {
+			s.PodSubnets = append(s.PodSubnets, subnet.String())
+		}
+		for _, subnet := range network.ServiceCIDRs() {
+			s.ServiceSubnets = append(s.ServiceSubnets, subnet.String())
+		}
+	}
+	for _, patch := range r.applied {
+		for _, document := range patch.nodes {
+			eachScalar(document, nil, func(keys []string, value *yaml.Node) {
+				if len(keys) > 0 && slices.Contains(settingKeys, keys[len(keys)-1]) {
+					s.Patched[value.Value] = patch.position(spotOf(value))
+				}
+			})
+		}
+	}
+	for _, warning := range rendered.Warnings {
+		s.Warnings = append(s.Warnings, &RenderError{Position: r.warningPosition(warning), Message: warning})
+	}
+	return s
+}
+
+// warningPosition finds the field or document that a warning names.
+func (r *renderer) warningPosition(warning string) schema.Position {
+	first, _, _ := strings.Cut(warning, " ")
+	for _, patch := range slices.Backward(r.applied) {
+		for _, document := range patch.nodes {
+			root := content(document)
+			if key, _ := locate(root, strings.Split(strings.Trim(first, "."), ".")); key != nil {
+				return patch.position(spotOf(key))
+			}
+			if id := yamlID(root); id != "" && strings.Contains(warning, id) {
+				return patch.position(spotOf(root))
+			}
+		}
+	}
+	return positionOf(r.cluster.Source, "spec.patches")
+}
+
+func virtualIPs(provider config.Provider) []string {
+	var addresses []string
+	for _, vip := range provider.NetworkVirtualIPConfigs() {
+		addresses = append(addresses, vip.VIP().String())
+	}
+	for _, device := range provider.Machine().Network().Devices() {
+		if vip := device.VIPConfig(); vip != nil {
+			addresses = append(addresses, vip.IP())
+		}
+	}
+	return addresses
+}

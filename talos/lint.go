@@ -1,0 +1,167 @@
+package talos
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/cleartext"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/schema"
+)
+
+// Lint lists the mistakes in patches that do not prevent rendering.
+type Lint struct {
+	// Variables are templates that another tool was meant to fill in.
+	Variables []*RenderError
+	// Secrets are credentials in the environment variables of an unencrypted patch.
+	Secrets []*RenderError
+	// Kinds are documents that the machine's Talos version does not have.
+	Kinds []*RenderError
+	// Retyped are strings that were decoded as numbers or booleans.
+	Retyped []*RenderError
+}
+
+// maxLint limits the mistakes of one kind that are reported for a patch.
+const maxLint = 20
+
+// Lint checks each patch of a machine on its own, so it works even if another cannot be decrypted.
+func (c *Checker) Lint(machine *schema.TalosMachine) Lint {
+	r := &renderer{cluster: c.cluster, machine: machine, bundle: c.bundle, options: c.options, shared: c}
+	all := Lint{Retyped: retyped(machine.Source, "spec.install.diskSelector", func([]string) bool { return true })}
+	type key struct {
+		at             schema.Position
+		field, version string
+	}
+	version := r.target().Version
+	for _, ref := range r.patchRefs() {
+		k := key{ref.source.Position, ref.field, version}
+		if ref.File != "" {
+			k = key{field: path.Join(path.Dir(ref.source.File), ref.File), version: version}
+		}
+		known, ok := c.linted.Load(k)
+		if !ok {
+			known = r.lint(ref)
+			c.linted.Store(k, known)
+		}
+		one := known.(Lint)
+		all = Lint{append(all.Variables, one.Variables...), append(all.Secrets, one.Secrets...),
+			append(all.Kinds, one.Kinds...), append(all.Retyped, one.Retyped...)}
+	}
+	return all
+}
+
+func (r *renderer) lint(ref patchRef) (found Lint) {
+	patch, err := r.loadOnce(ref.source, ref.field, ref.Patch)
+	if err != nil {
+		return found // Rendering reports it.
+	}
+	report := func(list *[]*RenderError, node *yaml.Node, message string) {
+		if len(*list) < maxLint {
+			placed, _ := errors.AsType[*RenderError](patch.problem(spotOf(node), errors.New(message)))
+			*list = append(*list, placed)
+		}
+	}
+	for _, document := range patch.nodes {
+		root := content(document)
+		if root == nil || root.Kind != yaml.MappingNode {
+			continue
+		}
+		kind := kindOf(root)
+		// checkKinds rejects the kinds of the newest release, which no older fleet can have.
+		if needs := talosrelease.OfKind(kind); needs != talosrelease.Oldest && needs != talosrelease.Newest && !talosrelease.AtLeast(r.target().Version, needs) {
+			report(&found.Kinds, root, fmt.Sprintf("%s needs Talos %s or later; upgrade first, or remove the document", kind, needs))
+		}
+		found.Retyped = append(found.Retyped, retyped(ref.source, ref.field+".inline", func(keys []string) bool {
+			return isStringField(documentType(root), keys)
+		})...)
+		eachScalar(root, nil, func(keys []string, value *yaml.Node) {
+			if why := templateProblem(kind, keys, value, patch.sealed); why != "" {
+				report(&found.Variables, value, why)
+			} else if name, text := environmentVariable(keys, value.Value); name != "" && !patch.sealed && cleartext.IsSecretVariable(name, text) {
+				report(&found.Secrets, value, fmt.Sprintf("the variable %.60q holds a secret in plain text; move it to a patch file "+
+					"encrypted with 'ichor secrets seal', and replace the secret if it was pushed", name))
+			}
+		})
+	}
+	return found
+}
+
+// eachScalar visits the values below a node with the keys that lead to them. An aliased value is
+// visited once, at its anchor.
+func eachScalar(node *yaml.Node, keys []string, visit func(keys []string, value *yaml.Node)) {
+	if node.Kind == yaml.ScalarNode {
+		visit(keys, node)
+	}
+	for n, child := range node.Content {
+		if node.Kind != yaml.MappingNode {
+			eachScalar(child, keys, visit)
+		} else if n%2 == 1 && len(keys) < maxNesting {
+			eachScalar(child, append(keys, node.Content[n-1].Value), visit)
+		}
+	}
+}
+
+// environmentVariable returns the variable that a value of a config sets, if any.
+func environmentVariable(keys []string, value string) (name, text string) {
+	switch last := len(keys) - 1; {
+	case slices.Equal(keys, []string{"environment"}):
+		name, text, _ = strings.Cut(value, "=")
+	case slices.Equal(keys[:last], []string{"machine", "env"}), slices.Equal(keys[:last], []string{"variables"}):
+		name, text = keys[last], value
+	}
+	return name, text
+}
+
+var (
+	template = regexp.MustCompile(`\$\{[A-Za-z_]\w*(:?[-=?+][^}]*)?\}|\{\{-?\s*[.$A-Za-z_][^{}]*\}\}|^\$[A-Z][A-Z0-9_]{2,}$|^ENC\[AES256_GCM`)
+	// talosVariables are expanded by Talos itself, in the talos.config kernel argument.
+	talosVariables = regexp.MustCompile(`(?i)\$\{(uuid|serial|mac|hostname|code)\}`)
+	// embedded are the keys and kinds that hold text for other programs, which have their own variables.
+	embedded = []string{"content", "contents", "manifest", "pod", "pods", "udev", "UdevRulesConfig", "ContainerConfig"}
+)
+
+const doubledDollar = "write $patch instead of $$patch: Ichor does not substitute variables, so $ needs no escaping"
+
+// templateProblem describes the unfilled template in a value or its keys, or returns "".
+func templateProblem(kind string, keys []string, value *yaml.Node, encrypted bool) string {
+	isEmbedded := func(key string) bool { return slices.Contains(embedded, key) }
+	if isEmbedded(kind) || slices.ContainsFunc(keys, isEmbedded) || strings.Contains(value.LineComment, "ichor:literal") {
+		return ""
+	}
+	if slices.Contains(keys, "$$patch") {
+		return doubledDollar
+	}
+	text, field := value.Value, strings.Join(keys, ".")
+	if strings.HasPrefix(text, "talos.config=") {
+		text = talosVariables.ReplaceAllString(text, "")
+	}
+	match := cmp.Or(template.FindString(text), template.FindString(field))
+	const advice = ", which Ichor does not fill in; write the value, in an encrypted patch if it is secret"
+	switch {
+	case match == "":
+		return ""
+	case encrypted:
+		return "the patch contains a variable" + advice
+	}
+	return fmt.Sprintf("%.100s contains %.60q%s", printable.Text(field), match, advice)
+}
+
+// find returns the first value of the patch that matches, or nil.
+func (p *loadedPatch) find(matches func(keys []string, value string) bool) (found *yaml.Node) {
+	for _, document := range p.nodes {
+		eachScalar(document, nil, func(keys []string, value *yaml.Node) {
+			if found == nil && matches(keys, value.Value) {
+				found = value
+			}
+		})
+	}
+	return found
+}

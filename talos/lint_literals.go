@@ -1,0 +1,37 @@
+package talos
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/schema"
+)
+
+// retyped reports the literals of a free-form field that Talos uses as strings.
+func retyped(source schema.Source, field string, isString func(keys []string) bool) []*RenderError {
+	var found []*RenderError
+	for _, l := range source.Literals {
+		if l.Field == field && isString(l.Keys) {
+			found = append(found, &RenderError{Position: l.Position, Message: fmt.Sprintf("%.100s is written as %s, which YAML reads as %s; put it in quotes: %q",
+				printable.Text(strings.Join(l.Keys, ".")), l.Written, l.Read, l.Written)})
+		}
+	}
+	return found
+}
+
+// isStringField reports whether the keys lead to a string in a document type, which may be nil.
+func isStringField(t reflect.Type, keys []string) bool {
+	switch {
+	case t == nil:
+		return false
+	case t.Kind() == reflect.Pointer, t.Kind() == reflect.Slice:
+		return isStringField(t.Elem(), keys)
+	case len(keys) == 0:
+		return t.Kind() == reflect.String || t.Name() == "ArgValue" // one or more strings
+	case t.Kind() == reflect.Map:
+		return isStringField(t.Elem(), keys[1:])
+	}
+	return t.Kind() == reflect.Struct && isStringField(yamlFields(t)[keys[0]], keys[1:])
+}

@@ -1,0 +1,150 @@
+package validate
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// Rules about patches and rendered configs.
+const (
+	ruleUnquotedValue    = "unquoted-value"
+	ruleUnfilledVariable = "unfilled-variable"
+	ruleDocumentVersion  = "document-version"
+	ruleTalosWarning     = "talos-warning"
+	ruleEndpointPort     = "endpoint-port"
+)
+
+// renderedMachine applies the rules to what patches make of a spec. The CEL rules of the same
+// names check the spec itself.
+type renderedMachine struct {
+	*talos.Settings
+	cluster *schema.TalosCluster
+	machine *schema.TalosMachine
+	groups  *findingGroups
+}
+
+func (r renderedMachine) check() {
+	for _, warning := range r.Warnings {
+		r.groups.add(r.machine, ruleTalosWarning, Warning, warning.Position, warning.Message)
+	}
+	r.checkEndpointPort()
+	if len(r.Patched) > 0 {
+		r.checkNetworks()
+		r.checkVersions()
+	}
+}
+
+// report adds a finding if a patch sets one of the values.
+func (r renderedMachine) report(rule string, severity Severity, values []string, format string, args ...any) {
+	for _, value := range values {
+		if at, patched := r.Patched[value]; patched {
+			for n := range args {
+				args[n] = r.Redact(fmt.Sprint(args[n]))
+			}
+			r.groups.add(r.machine, rule, severity, at, fmt.Sprintf(format, args...))
+			return
+		}
+	}
+}
+
+func (r renderedMachine) checkNetworks() {
+	all := slices.Concat(r.PodSubnets, r.ServiceSubnets)
+	if pair := overlapping(all); pair != nil {
+		r.report("networks", Error, pair, "the networks %s and %s overlap; give pods and services separate networks", pair[0], pair[1])
+	}
+	for _, subnets := range [][]string{r.PodSubnets, r.ServiceSubnets} {
+		if len(subnets) > 2 || len(subnets) == 2 && strings.Contains(subnets[0], ":") == strings.Contains(subnets[1], ":") {
+			r.report("networks", Error, subnets, "Kubernetes accepts one IPv4 and one IPv6 network, but the patch sets %s", strings.Join(subnets, ", "))
+		}
+	}
+	const inside = " is in the pod or service network %s; change one of them"
+	if network := networkOf(hostOf(r.machine.Spec.Endpoint), all); network != "" {
+		r.report("address-in-network", Warning, []string{network}, "the machine's address"+inside, network)
+	}
+	if network := networkOf(hostOf(r.Endpoint), all); network != "" {
+		r.report("address-in-network", Warning, []string{network, r.Endpoint}, "the cluster's endpoint"+inside, network)
+	}
+}
+
+func (r renderedMachine) checkVersions() {
+	spec, version, installer := r.cluster.Spec, r.TalosVersion, []string{r.Images.Installer}
+	const advice = "; declare versions in the spec, not in a patch"
+	overridden := version != spec.Target(r.machine.Spec).Version
+	if overridden {
+		if !strings.HasPrefix(version, "v1.") || minorVersion(version) > minorVersion(talosrelease.Newest) {
+			r.report("talos-version", Error, installer, "the patch installs Talos %s, which this ichor does not support"+advice, version)
+			return
+		}
+		if !talosrelease.AtLeast(version, spec.ContractVersion()) {
+			r.report("contract-version", Error, installer, "the patch installs Talos %s, which is older than the contract %s"+advice, version, spec.ContractVersion())
+		}
+		if skew := minorVersion(version) - minorVersion(spec.TalosVersion); max(skew, -skew) > 1 {
+			r.report("talos-skew", Error, installer, "the patch installs Talos %s, more than one minor version from talosVersion"+advice, version)
+		}
+	}
+	for _, component := range []talos.Component{talos.Kubelet, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy} {
+		image := r.Images.Of(component)
+		if release := talos.ReleaseOf(image); release != "" && (overridden || release != spec.KubernetesVersion) &&
+			talosrelease.CheckKubernetes(version, strings.TrimPrefix(release, "v")) != nil {
+			r.report("kubernetes-version", Error, []string{image, r.Images.Installer}, "Talos v1.%v does not support %s %s"+advice, minorVersion(version), component, release)
+			return
+		}
+	}
+}
+
+func minorVersion(version string) (minor int) {
+	_, _ = fmt.Sscanf(version, "v1.%d", &minor)
+	return minor
+}
+
+// checkEndpointPort finds a forgotten port on an address that no load balancer serves.
+func (r renderedMachine) checkEndpointPort() {
+	if r.APIPort == 0 || r.APIPort == 443 {
+		return
+	}
+	endpoint, err := url.Parse(r.Endpoint)
+	if err != nil || cmp.Or(endpoint.Port(), "443") != "443" {
+		return
+	}
+	if host := hostOf(r.Endpoint); host == hostOf(r.machine.Spec.Endpoint) || slices.Contains(r.VirtualIPs, host) {
+		r.groups.add(r.machine, ruleEndpointPort, Warning, cmp.Or(r.Patched[r.Endpoint], r.cluster.Source.At("spec.endpoint")),
+			fmt.Sprintf("the cluster's endpoint uses port 443 of a control plane, whose API server listens on %d; write https://%s:%[1]d",
+				r.APIPort, r.Redact(strings.TrimSuffix(endpoint.Host, ":443"))))
+	}
+}
+
+// nodeName returns the name of the machine's Kubernetes Node, or "" if the config does not fix it.
+func (r renderedMachine) nodeName() string {
+	name := strings.ToLower(cmp.Or(r.machine.Spec.Hostname, r.Hostname))
+	if !r.RegisterWithFQDN {
+		name, _, _ = strings.Cut(name, ".")
+	}
+	return name
+}
+
+// checkNodeNames reports machines that would register as the same Node.
+func checkNodeNames(machines []renderedMachine) {
+	byName := map[key][]renderedMachine{}
+	for _, r := range machines {
+		if name := r.nodeName(); name != "" {
+			k := key{r.cluster.Metadata.Name, name}
+			byName[k] = append(byName[k], r)
+		}
+	}
+	for _, r := range machines {
+		same, declared := byName[key{r.cluster.Metadata.Name, r.nodeName()}], r.machine.Spec.Hostname
+		// The CEL rule reports equal values of spec.hostname.
+		if len(same) > 1 && (declared == "" || slices.ContainsFunc(same, func(other renderedMachine) bool { return other.machine.Spec.Hostname != declared })) {
+			last := same[len(same)-1]
+			r.groups.add(r.machine, "unique-hostname", Error, cmp.Or(last.Patched[last.Hostname], last.machine.Source.At("spec.hostname")),
+				fmt.Sprintf("they would share the Kubernetes Node %q; give each its own hostname (only the first label counts, unless registerWithFQDN is set)", last.Redact(r.Redact(r.nodeName()))))
+		}
+	}
+}
