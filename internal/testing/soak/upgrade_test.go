@@ -399,3 +399,21 @@ func TestUpgrade_RevertUndoesOnlyTheFailedComponent(t *testing.T) {
 		})
 	}
 }
+
+func TestUpgrade_StartsNoMachineWithoutCurrentGit(t *testing.T) {
+	for name, interrupt := range map[string]func(s *scenario, before string){
+		"force-push":  func(s *scenario, before string) { s.w.git.Reset(before) },
+		"unreachable": func(s *scenario, _ string) { s.gitAway() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				before := s.w.git.Tip()
+				s.bump("v1.13.7", "v1.36.2")
+				s.awaitCluster("installing .* cp-1")
+				interrupt(s, before)
+				time.Sleep(10 * time.Minute)
+				require.Equal(s.t, []string{"cp-1"}, s.calls("install"))
+			})
+		})
+	}
+}

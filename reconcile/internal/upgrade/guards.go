@@ -34,7 +34,7 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 			name, kubernetes, target.Version)
 	case distance < 0 && !talosrelease.AtLeast(target.Version, talos.OldestRelease(seen.Active)):
 		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s; remove them first", name, talos.OldestRelease(seen.Active))
-	case !target.Declared && (seen.Installation.Extensions != "" || target.SameSchematic(seen.Installation) == talos.No):
+	case isPlain(target) && (seen.Installation.Extensions != "" || target.SameSchematic(seen.Installation) == talos.No):
 		return core.Verdictf("WouldLoseExtensions", "%s has extensions or other customizations (%s) that the default installer lacks; set spec.install.schematic or spec.install.image",
 			name, cmp.Or(seen.Installation.Extensions, "schematic "+seen.Installation.Schematic))
 	case seen.Installation.SecureBoot == talos.Yes && target.Schematic != "" && !strings.Contains(target.Image, "installer-secureboot/"):
@@ -46,6 +46,12 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 		}
 	}
 	return core.Verdict{}
+}
+
+// isPlain reports whether an installer has no extensions without anyone having chosen that. Naming
+// the empty schematic is a choice; naming the stock installer, as generated configs do, is not.
+func isPlain(target talos.Installer) bool {
+	return !target.Declared || strings.HasPrefix(target.Image, schema.LegacyInstaller+":")
 }
 
 // etcdOf returns the etcd release that a control plane runs with a Talos version.

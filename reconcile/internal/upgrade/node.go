@@ -176,6 +176,9 @@ func (n node) install() Result {
 		return sending(forfeit)
 	case n.Next.Machines[n.Machine].InstalledOn == seen.BootID:
 		// A second install on one boot can destroy the boot entry of the running version.
+		if !seen.NeedsLegacyUpgrade() && !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
+			return working("waiting for the previous installer on %s", n.Machine)
+		}
 		n.BootID = seen.BootID
 		return n.enter(phaseInstalled)
 	case seen.NeedsLegacyUpgrade():

@@ -44,6 +44,8 @@ func lockHeldByOther(d *steps.Decision) string {
 func clusterBusy(d *steps.Decision) string {
 	healthy, why := d.Etcd.Healthy(d.Wanted)
 	switch r := d.Next.Rollout; {
+	case d.Next.Revision.Problem != "":
+		return "Git cannot be read, so a revert would go unnoticed"
 	case d.In.QueuedOperation() != "":
 		return fmt.Sprintf("the operation %s comes first", d.In.QueuedOperation())
 	case d.Next.Rollback != nil, r != nil && r.Stopped == "":
