@@ -125,6 +125,9 @@ func (m *Machine) checkConfig(ctx context.Context, data []byte, maintenance bool
 	mode := runtimeMode{container: m.cfg.Container, installed: m.cfg.Store.Installed()}
 	warnings, err := p.Validate(mode, validation.WithLocal())
 	err = errors.Join(err, m.checkKubernetes(m.release.Version, p))
+	if p.Machine() != nil && mode.RequiresInstall() && !m.atLeast("v1.14") && p.RawV1Alpha1().MachineConfig.MachineInstall == nil {
+		err = errors.Join(err, fmt.Errorf("install instructions are required in %q mode", mode))
+	}
 	if err != nil {
 		return nil, nil, status.Error(codes.InvalidArgument, err.Error())
 	}

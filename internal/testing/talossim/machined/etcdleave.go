@@ -32,7 +32,7 @@ func (m *Machine) localMemberID(ctx context.Context) (uint64, error) {
 // removeOwnMember retries for five minutes while the cluster isn't healthy enough, and where the answer was lost: an etcd that is told to
 // remove itself ends a second later, which on a busy host may be before it has answered.
 func (m *Machine) removeOwnMember(ctx context.Context, id uint64) error {
-	ctx, cancel := m.pace.Within(ctx, 5*time.Minute)
+	ctx, cancel := m.pace.after(ctx, max(m.pace.Of(5*time.Minute), joinFloor))
 	defer cancel()
 	var last error
 	m.pace.ask(ctx, 10*time.Second, func() bool {
@@ -42,12 +42,17 @@ func (m *Machine) removeOwnMember(ctx context.Context, id uint64) error {
 			return true
 		}
 		defer c.Close() //nolint:errcheck // the call's own error counts
-		_, last = c.MemberRemove(ctx, id)
+		attempt, cancel := m.pace.Within(ctx, 30*time.Second)
+		defer cancel()
+		_, last = c.MemberRemove(attempt, id)
 		if last != nil {
 			last = fmt.Errorf("failed to remove member %d: %w", id, last)
 		}
 		if errors.Is(last, rpctypes.ErrMemberNotFound) {
 			last = nil
+		}
+		if last != nil && attempt.Err() != nil {
+			return false
 		}
 		return !errors.Is(last, rpctypes.ErrUnhealthy) && !errors.Is(last, rpctypes.ErrStopped) && status.Code(last) != codes.Unavailable
 	})

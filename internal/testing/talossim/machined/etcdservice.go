@@ -308,11 +308,8 @@ func (m *Machine) addSelf(joining, attempt context.Context) (*clientv3.MemberLis
 }
 
 // changeMembers says whether the members of etcd may be changed now. raft drops a change that is proposed while another isn't applied
-// yet, and its caller waits in vain; etcd's checks, with which that is rare, may be off.
+// yet, and its caller waits in vain. Simulated machines boot in step, which would make that common.
 func (m *Machine) changeMembers() (done func(), err error) {
-	if !m.cfg.LooseMembership {
-		return func() {}, nil
-	}
 	if !m.cfg.World.MemberChange.TryLock() {
 		return nil, errors.New("another machine changes the members")
 	}

@@ -15,7 +15,7 @@ type World struct {
 	Trustd     *Trustd
 	Registry   Registry
 	Versions   Versions
-	// MemberChange is held by a machine while it changes the members of etcd, where etcd's own checks are off.
+	// MemberChange is held by a machine while it changes the members of etcd.
 	MemberChange sync.Mutex
 }
 
