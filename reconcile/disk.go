@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
+	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -18,7 +20,7 @@ import (
 // installDisk finds the disk that a first install would take on the machine, as Talos itself would, and says why it is refused:
 // it isn't there, it can't be written, or it holds something and install.wipe isn't true.
 func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.Disk) (path, problem string) {
-	if wanted.Machine() == nil || wanted.Machine().Install() == nil {
+	if wanted.Machine() == nil || wanted.Machine().Install() == nil && wanted.UnattendedInstallConfig() == nil {
 		return "", ""
 	}
 	found, problem := matchingDisks(wanted, disks)
@@ -50,7 +52,7 @@ func earlierTalos(disks []talos.Disk) (on, left string) {
 			switch label, holds := core.PartitionOf(content); {
 			case label == "META":
 				on = disk.Path
-			case holds && (label == "EPHEMERAL" || label == "ETCD"):
+			case holds && (label == "EPHEMERAL" || slices.Contains(coreconfig.PromotableSystemVolumeNames, label)):
 				left = label
 			}
 		}
@@ -64,8 +66,7 @@ func earlierTalos(disks []talos.Disk) (on, left string) {
 // matchingDisks gives the disk named by the config, or all that its selector matches: Talos takes the first of these, in an
 // order that is not promised, so each of them has to be fit.
 func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, string) {
-	install := wanted.Machine().Install()
-	selector, err := install.DiskMatchExpression()
+	path, selector, err := diskChoice(wanted)
 	if err != nil {
 		return nil, "its install.diskSelector can't be used: " + err.Error()
 	}
@@ -74,7 +75,7 @@ func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, st
 	for _, disk := range disks {
 		all = append(all, disk.Path)
 		if selector == nil {
-			if disk.Path == install.Disk() || slices.Contains(disk.Symlinks, install.Disk()) {
+			if disk.Path == path || slices.Contains(disk.Symlinks, path) {
 				found = append(found, disk)
 			}
 			continue
@@ -91,10 +92,21 @@ func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, st
 		return found, ""
 	}
 	what := "install.diskSelector matches none of its disks"
-	if selector == nil {
-		what = fmt.Sprintf("its install disk %s is not there", cmp.Or(install.Disk(), "(none named)"))
+	if wanted.UnattendedInstallConfig() != nil {
+		what = fmt.Sprintf("none of its disks matches %s", selector)
+	} else if selector == nil {
+		what = fmt.Sprintf("its install disk %s is not there", cmp.Or(path, "(none named)"))
 	}
 	return nil, fmt.Sprintf("%s; it has %s", what, cmp.Or(strings.Join(all, ", "), "no disk that could be read"))
+}
+
+// diskChoice returns the install disk's path or selector, from either form of the config.
+func diskChoice(wanted config.Provider) (path string, selector *cel.Expression, err error) {
+	if install := wanted.UnattendedInstallConfig(); install != nil {
+		return "", new(install.VolumeSelector()), nil
+	}
+	selector, err = wanted.Machine().Install().DiskMatchExpression()
+	return wanted.Machine().Install().Disk(), selector, err
 }
 
 func diskSpec(d talos.Disk) *blockpb.DiskSpec {

@@ -49,10 +49,15 @@ var simulatedLabs atomic.Int32
 
 // newSimulatedLab starts machines with a real etcd each.
 func newSimulatedLab(t testing.TB, controlPlanes, workers int) *lab {
+	return newSimulatedLabOn(t, "", controlPlanes, workers)
+}
+
+// newSimulatedLabOn boots the machines from the ISO of a Talos version.
+func newSimulatedLabOn(t testing.TB, version string, controlPlanes, workers int) *lab {
 	tier.Integration(t)
 	n := simulatedLabs.Add(1) // Labs use the networks 127.50.N.0, which no other package does.
 	simulator, err := talossim.Start(context.Background(), talossim.Options{Dir: t.TempDir(), First: fmt.Sprintf("127.50.%d.1", n%256),
-		ControlPlanes: controlPlanes, Workers: workers, TimeScale: simulatorScale})
+		ControlPlanes: controlPlanes, Workers: workers, TalosVersion: version, TimeScale: simulatorScale})
 	require.NoError(t, err)
 	t.Cleanup(func() { simulator.Close() })
 	var machines farm

@@ -2,6 +2,7 @@ package effect
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
@@ -37,13 +38,18 @@ func volumes(c config.Provider) map[string]volume {
 // BreaksBoot returns why the machine would fail its next boot with the desired config, or "".
 // Talos leaves a mounted volume alone when its encryption changes, and then cannot open it.
 func BreaksBoot(active, desired config.Provider, on talos.Installation) string {
-	for _, system := range []struct {
+	type systemVolume struct {
 		name      string
 		encrypted talos.Fact
-	}{
+	}
+	systems := []systemVolume{
 		{constants.StatePartitionLabel, on.StateEncrypted},
 		{constants.EphemeralPartitionLabel, on.EphemeralEncrypted},
-	} {
+	}
+	for name := range strings.FieldsSeq(strings.ReplaceAll(on.Dedicated, ",", "")) {
+		systems = append(systems, systemVolume{name: name})
+	}
+	for _, system := range systems {
 		is := system.encrypted == talos.Yes || system.encrypted == talos.Unknown && encrypts(active, system.name)
 		if encrypts(desired, system.name) != is {
 			return fmt.Sprintf("encryption of the installed %s volume cannot be turned on or off without reinstalling the machine, and the next boot would fail", system.name)
