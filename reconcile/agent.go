@@ -270,7 +270,7 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 		a.waitFor(ctx, a.timing.Busy)
 		a.passAll(ctx)
 	}
-	for ends := a.clock.Now().Add(a.timing.MendCap); (a.operating() || a.upgrading()) && ctx.Err() == nil && a.clock.Now().Before(ends); {
+	for ends := a.clock.Now().Add(a.timing.MendCap); (a.operating() || a.upgrading() || a.holdingGate()) && ctx.Err() == nil && a.clock.Now().Before(ends); {
 		if a.upgrading() {
 			a.backupsOnce(ctx)
 		}

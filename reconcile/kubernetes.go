@@ -3,7 +3,6 @@ package reconcile
 import (
 	"context"
 	"crypto/tls"
-	"net"
 	"slices"
 	"time"
 
@@ -33,27 +32,12 @@ func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (Kuberne
 // kubernetesLook bounds one look at the Kubernetes API.
 const kubernetesLook = 20 * time.Second
 
-// kubernetesServers are the addresses at which the Kubernetes API of a cluster is asked for, in that order: each control plane, and the
-// cluster's endpoint last, since a virtual address goes away with the machine that holds it.
-func kubernetesServers(c Cluster) []string {
-	var servers []string
-	for _, m := range c.Machines {
-		if core.IsControlPlane(m) && m.Spec.Approved {
-			servers = append(servers, net.JoinHostPort(m.Spec.Host(), "6443"))
-		}
-	}
-	if c.Object.Spec.Endpoint != "" {
-		servers = append(servers, c.Object.Spec.Endpoint)
-	}
-	return servers
-}
-
 // kubernetes gives the way to the cluster's Kubernetes API, made anew when its addresses changed; nil and why where there is none.
 func (w *worker) kubernetes(desired Cluster) (Kubernetes, string) {
 	if w.agent.config.OpenKubernetes == nil {
 		return nil, gate.ErrNoKubernetes.Error()
 	}
-	servers := kubernetesServers(desired)
+	servers := core.KubernetesServers(desired)
 	if w.kube.api == nil || !slices.Equal(w.kube.servers, servers) || w.kube.bundle != w.bundle {
 		api, err := w.agent.config.OpenKubernetes(w.bundle, servers)
 		if err != nil {

@@ -36,6 +36,10 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		in.Kubernetes = w.lookAtKubernetes(ctx, desired, &in)
 		plan = decide.Decide(in)
 	}
+	if plan.NeedGates {
+		in.Gates.View = w.observeGates(ctx, desired, plan.Next)
+		plan = decide.Decide(in)
+	}
 	if plan.NeedBackups {
 		listing := w.listBackups(ctx, desired)
 		in.Backups = &listing

@@ -66,6 +66,11 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	if s.Rollback != nil {
 		redact(&s.Rollback.Cause)
 	}
+	for _, w := range s.GateWaits {
+		for n := range w.Gates {
+			redact(&w.Gates[n].Message)
+		}
+	}
 	for n := range s.Cordons {
 		redactDrain(&s.Cordons[n].Evacuation)
 	}

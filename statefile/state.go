@@ -38,6 +38,9 @@ type State struct {
 	Rollback *Rollback `json:"rollback,omitempty"`
 	// Cordons are those of rollouts that ended before they could be lifted.
 	Cordons []LeftCordon `json:"cordons,omitempty"`
+	// GateWaits are the waits for health gates. Evictions are the Longhorn Nodes to restore.
+	GateWaits []*GateWait       `json:"gateWaits,omitempty"`
+	Evictions []ReplicaEviction `json:"evictions,omitempty"`
 	// Operations are the signed operations in the order in which they were first seen, those that are over too until 30 days after
 	// they expired. RefusedMore counts the refusals that there was no room for.
 	Operations  []*OperationState `json:"operations,omitempty"`

@@ -18,6 +18,8 @@ type Upgrade struct {
 	Stage string `json:"stage,omitempty"`
 	Done  int    `json:"done,omitempty"`
 	Left  int    `json:"left,omitempty"`
+	// Reason is "Upgrading" or why the upgrade has stopped. It is empty while it is postponed.
+	Reason string `json:"reason,omitempty"`
 	// Snapshot is the last BackupRequest.Digest of this upgrade that succeeded.
 	Snapshot string `json:"snapshot,omitempty"`
 	// At most one of Node and Component is set.

@@ -62,6 +62,8 @@ var rulesInWords = []struct{ name, text string }{
 		"# This is no CEL rule: it checks the rendered configs.\n"},
 	{ruleCredentials, "# The credentials of each backup parse.\n" +
 		"# This is no CEL rule: it decrypts them with --age-identity.\n"},
+	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n" +
+		"# This is no CEL rule: it compiles spec.rollout.gates.\n"},
 	{RuleBothSides, "# An object that the branch and its base both changed since they parted, each in its own way, has no one meaning.\n" +
 		"# This is no CEL rule: it is asked while the change is laid over the base.\n"},
 }

@@ -99,7 +99,8 @@ func (c *compiler) program(r *rule, part, source string, want *types.Type) (*pro
 		location := checked.NativeRep().SourceInfo().GetStartLocation(id)
 		return nil, wrong(offsetOf(source, location.Line(), location.Column()), "%s has a regular expression of more than %d steps; write a smaller one", part, maxRegexProgram)
 	}
-	if got := checked.OutputType(); !got.IsExactType(want) {
+	// The fields of a gate's object have no types until it is evaluated.
+	if got := checked.OutputType(); !got.IsExactType(want) && (r.Scope != scopeGate || got.Kind() != types.DynKind) {
 		return nil, wrong(0, "%s gives a %s and must give a %s", part, got, want)
 	}
 	if estimate, err := env.EstimateCost(checked, unknownSizes{}); err != nil {

@@ -86,6 +86,9 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 		findings = append(findings, e.loosened(w, policies, findings)...)
 	}
 	findings = append(findings, e.introduced(w, policies, findings)...)
+	if !slices.Contains(o.skip, RuleGate) {
+		findings = append(findings, checkGates(proposed)...)
+	}
 	Sort(findings)
 	return findings
 }

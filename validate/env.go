@@ -46,23 +46,26 @@ func scopes() map[string]scopeInfo {
 	}
 }
 
-// newEnvs gives the CEL environment of each scope.
-func newEnvs(set *typeSet) (map[string]*cel.Env, error) {
-	known, err := knownReleases()
-	if err != nil {
-		return nil, err
-	}
-	base, err := cel.NewEnv(
-		cel.Types(set.all()...),
+// languageOptions are the CEL features that rules and health gates share.
+func languageOptions() []cel.EnvOption {
+	return []cel.EnvOption{
 		cel.OptionalTypes(),
 		cel.DefaultUTCTimeZone(true),
 		cel.ExtendedValidations(),
 		cel.ASTValidators(cel.ValidateComprehensionNestingLimit(5)),
 		cel.EagerlyValidateDeclarations(true),
 		ext.Strings(), ext.Lists(), ext.Sets(), ext.Bindings(), ext.Math(), ext.TwoVarComprehensions(), ext.Network(),
-		cel.Lib(&library{set: set, releases: known}),
-		cel.Variable("fleet", fleetType()),
-	)
+	}
+}
+
+// newEnvs gives the CEL environment of each scope.
+func newEnvs(set *typeSet) (map[string]*cel.Env, error) {
+	known, err := knownReleases()
+	if err != nil {
+		return nil, err
+	}
+	options := append([]cel.EnvOption{cel.Types(set.all()...)}, languageOptions()...)
+	base, err := cel.NewEnv(append(options, cel.Lib(&library{set: set, releases: known}), cel.Variable("fleet", fleetType()))...)
 	if err != nil {
 		return nil, fmt.Errorf("make the environment of the rules: %w", err)
 	}

@@ -196,6 +196,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 		clients = append(clients, client)
 		return plan.TalosNodes(client)
 	}}
+	look.Kubernetes = reconcile.OpenKubernetes(a.clock.Now)
 	if f.state.url == "" {
 		return closeClients, look, nil
 	}

@@ -43,6 +43,8 @@ type Options struct {
 // Look is how the machines of a cluster are looked at, and what is remembered of them. Nothing is written.
 type Look struct {
 	Nodes func(bundle *talos.Bundle) Nodes
+	// Kubernetes opens the Kubernetes API, as reconcile.OpenKubernetes does. It may be nil.
+	Kubernetes func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error)
 	// State gives what is remembered of a cluster, nil when there is nothing; nil where no state was given. Mark is the state's.
 	State func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error)
 	Mark  string
@@ -207,6 +209,9 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	forecast := c.forecast(in)
 	c.options.Scrubber.Add(c.options.Identities.Values()...)
 	c.describe(in, forecast, started)
+	if err := c.gates(ctx); err != nil {
+		return err
+	}
 	return c.dryRuns(ctx, in)
 }
 

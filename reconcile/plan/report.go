@@ -36,6 +36,7 @@ type Cluster struct {
 	Etcd       Etcd        `json:"etcd"`
 	Backups    []Document  `json:"backups"`
 	Operations []Operation `json:"operations"`
+	Gates      []Gate      `json:"gates,omitempty"`
 	Notes      []string    `json:"notes"`
 }
 

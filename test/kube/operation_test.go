@@ -137,8 +137,8 @@ spec:
 	return files
 }
 
-// startAgent starts an agent over the machines of startFarm.
-func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, controlPlanes int) *agent {
+// startAgent starts an agent over the machines of startFarm. spec is appended to the cluster's YAML.
+func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, controlPlanes int, spec ...string) *agent {
 	t.Helper()
 	identity, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
@@ -161,8 +161,10 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	timing.Quiet = timing.Scaled(20).Quiet // at the speed of the machines
 	a := &agent{t: t, w: w, store: store, signer: signer, clock: turnedClock{ahead: &atomic.Int64{}}}
 	scrubber := scrub.New()
+	files := fleetOf(t, w, farm, endpoint, controlPlanes, recipients)
+	files["cluster.yaml"].Data = append(files["cluster.yaml"].Data, strings.Join(spec, "")...)
 	a.agent = reconcile.New(reconcile.Config{
-		Source: oneRevision{&gitsource.Revision{Commit: fmt.Sprintf("%040x", 1), TreeHash: "1", Tree: fleetOf(t, w, farm, endpoint, controlPlanes, recipients),
+		Source: oneRevision{&gitsource.Revision{Commit: fmt.Sprintf("%040x", 1), TreeHash: "1", Tree: files,
 			Committed: time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)}},
 		Validator: engine, PollInterval: time.Second, Leases: []reconcile.ShardLease{onlyAgent{}}, Mark: statefile.LocationHash(store),
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, Timing: timing, Clock: a.clock, Clocks: turnedTimes{statefile.SystemClocks(), a.clock.ahead},

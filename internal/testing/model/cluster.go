@@ -27,6 +27,7 @@ type Cluster struct {
 	// KubernetesDown is the error that the Kubernetes API returns, or "".
 	KubernetesDown string
 	DaemonSets     DaemonSets
+	Storage        Storage
 	// Journal lists the mutating calls that succeeded.
 	Journal []Call
 
@@ -90,6 +91,7 @@ func (c *Cluster) Tick() {
 		m.StepAPIServer(c.now())
 	}
 	c.Heartbeats()
+	c.Storage.tick(c)
 }
 
 // Draw returns a number that depends only on its arguments, and not on earlier draws.

@@ -31,6 +31,8 @@ type wantedCluster struct {
 	// lower is the count that it is to have again, which was raised for a restore; 0: it wasn't.
 	lower   int
 	reboots string
+	// rollout holds further fields of spec.rollout.
+	rollout string
 	// live and reboot are the values of a setting that takes effect live and of one that needs a boot; 0: it isn't there. spoiled is a setting
 	// that machines refuse, or that locks the agents out.
 	live, reboot int
@@ -101,7 +103,7 @@ func (f *fleet) files() map[string]string {
   patches:
     all: [{file: all.yaml}]
     controlPlane: [{file: controlplane.yaml}]
-`, c.reboots)
+`, strings.TrimSuffix(c.reboots+", "+c.rollout, ", "))
 		if c.backups {
 			files[folder+"backup.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosEtcdBackup

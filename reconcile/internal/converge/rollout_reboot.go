@@ -46,7 +46,11 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
 			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; " + why}
 			continue
 		}
-		if why := outOfTurn(f.In, f.Next, f.Wanted, staged[0], m); why != "" {
+		why := outOfTurn(f.In, f.Next, f.Wanted, staged[0], m)
+		if why == "" {
+			why = f.awaitGates(name)
+		}
+		if why != "" {
 			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; it waits: " + why}
 			continue
 		}
@@ -57,6 +61,11 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
 		return action
 	}
 	return nil
+}
+
+// awaitGates returns what the health gates wait for, or "". It precedes taking the lock.
+func (f *roller) awaitGates(name string) string {
+	return steps.AwaitGates(f.Decision, name, CordonForRollout, steps.GateRequest{}).Wait
 }
 
 // mayNotRebootYet returns why a machine with a staged config must wait, or "".
@@ -127,7 +136,11 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 				name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.SkipDrainHint(schema.ActionReboot, name))
 			return nil, false
 		}
-		if why := f.mayNotRebootYet(m); why != "" {
+		why := f.mayNotRebootYet(m)
+		if why == "" && compared && state == configStaged {
+			why = f.awaitGates(name)
+		}
+		if why != "" {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s has a config change that needs a reboot; %s", name, why)
 		} else if compared && state == configStaged {
 			r.Evacuation, r.Cause, r.DrainSettings = nil, "", ""
@@ -185,7 +198,7 @@ func (f *roller) drain(m *schema.TalosMachine, seen core.Seen, compared bool) *c
 	step := f.disrupt(m, steps.StageCheck, compared)
 	steps.ReclaimCordon(f.Next, r.Evacuation)
 	switch why, checking := cmp.Or(step.Stuck, step.Wait), step.Stage == steps.StageCheck; {
-	case checking && step.Stuck == "" && r.Evacuation == nil:
+	case checking && step.Stuck == "" && r.Evacuation == nil, step.Stage == steps.StageGates:
 		// Nothing was changed yet, and the cause may be an operation that needs the lock.
 		f.verdicts[name] = core.Verdictf("RebootRequired", "%s is to be rebooted for a changed config; it waits: %s", name, why)
 		endRollout(f.Next)

@@ -5,6 +5,7 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -50,6 +51,8 @@ const (
 	ActUncordon ActionKind = "uncordon"
 	// ActUpdateNode sets the labels and taints that a worker may not set itself. It is idempotent.
 	ActUpdateNode ActionKind = "update-node"
+	// ActPatchStorage requests or undoes the eviction of a Longhorn Node. It is idempotent.
+	ActPatchStorage ActionKind = "patch-storage"
 	// ActInstall writes a Talos installation for the next boot. ActLegacyUpgrade also reboots.
 	ActInstall       ActionKind = "install"
 	ActLegacyUpgrade ActionKind = "legacy-upgrade"
@@ -63,7 +66,7 @@ const (
 
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
-	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPull || k == ActAwaitInstaller
+	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller
 }
 
 // Installs reports whether a call runs the Talos installer.
@@ -105,6 +108,8 @@ type Action struct {
 	Node, NodeUID, Owner, Drain string
 	// Set and Remove are labels and taints, as in kube.Node.Metadata.
 	Set, Remove []string
+	// Patch is the change of an ActPatchStorage.
+	Patch *kube.SpecPatch
 	// Component and Image are what an upgrade changes.
 	Component talos.Component
 	Image     string
@@ -152,8 +157,8 @@ func (a Action) String() string {
 type Plan struct {
 	Next    *statefile.State
 	Actions []Action
-	// NeedBackups and NeedKubernetes request another decision with that part of Input set.
-	NeedBackups, NeedKubernetes bool
+	// NeedBackups, NeedKubernetes and NeedGates request another decision with that part of Input set.
+	NeedBackups, NeedKubernetes, NeedGates bool
 	// Busy requests an early next pass. Held is set if a machine exceeds the control plane limit.
 	Busy, Held bool
 	// Resolved is the intent whose outcome this decision determined.

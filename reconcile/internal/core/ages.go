@@ -103,6 +103,7 @@ func moments(s *statefile.State) map[timeMark]bool {
 			add(DrainMoment(u.Node.Machine, e), e.Since)
 		}
 	}
+	gateMoments(s, add)
 	return all
 }
 

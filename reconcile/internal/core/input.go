@@ -97,6 +97,7 @@ type Input struct {
 	// Kubernetes is nil if the Kubernetes API was not queried in this pass.
 	Kubernetes     *KubernetesView
 	wantKubernetes bool
+	Gates          Gates
 	// Operations is nil if the decision should ignore signed operations.
 	Operations *Operations
 	// turn names the operation that comes before any other change.

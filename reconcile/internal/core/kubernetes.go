@@ -1,6 +1,7 @@
 package core
 
 import (
+	"net"
 	"time"
 
 	"ichor.maesh.dev/kube"
@@ -68,4 +69,19 @@ func NodeOf(in *Input, machine string) (kube.Node, bool) {
 	}
 	node, known := in.Kubernetes.Nodes[machine]
 	return node, known
+}
+
+// KubernetesServers returns the API addresses to try, in order. The endpoint is last, because a
+// virtual IP goes down with its machine.
+func KubernetesServers(c Cluster) []string {
+	var servers []string
+	for _, m := range c.Machines {
+		if IsControlPlane(m) && m.Spec.Approved {
+			servers = append(servers, net.JoinHostPort(m.Spec.Host(), "6443"))
+		}
+	}
+	if c.Object.Spec.Endpoint != "" {
+		servers = append(servers, c.Object.Spec.Endpoint)
+	}
+	return servers
 }

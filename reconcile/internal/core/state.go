@@ -41,6 +41,7 @@ func CloneState(s *statefile.State) *statefile.State {
 		}
 	}
 	c.Cordons = slices.Clone(s.Cordons)
+	c.GateWaits, c.Evictions = cloneGateWaits(s.GateWaits), slices.Clone(s.Evictions)
 	c.Operations = cloneOperations(s.Operations)
 	c.Revision.Refused = clonePointer(s.Revision.Refused)
 	return &c

@@ -17,6 +17,7 @@ import (
 func Decide(in core.Input) core.Plan {
 	d := steps.NewDecision(&in)
 	decide(d)
+	steps.EndGateWaits(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
 	writeStatus(d)
@@ -71,6 +72,7 @@ func decide(d *steps.Decision) {
 	if len(d.Plan.Actions) == 0 {
 		converge.UpdateNodes(d)
 	}
+	steps.SyncEvictions(d)
 }
 
 // foreignLock blocks all actions while a manual restore or a newer version holds the cluster lock.

@@ -47,11 +47,14 @@ func writeStatus(d *steps.Decision) {
 			setReady(d, &memory.Ready, false, converge.Unmanaged(name, memory))
 		}
 	}
+	if u := d.Next.Upgrade; u != nil && (d.Next.Intent == nil || !d.Upgrade.None()) {
+		u.Reason = d.Upgrade.Reason
+	}
 	d.Plan.Held = len(d.Held) > 0
 	setReady(d, &d.Next.Ready, false, clusterStatus(d, ready, total, notReady))
 	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
 	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
-	if !d.Next.Ready.Status && !awaitsRemoval && d.Next.Ready.Reason != "Paused" && d.Next.Ready.Reason != "OperationPaused" && d.Next.Ready.Reason != "ClockSkew" {
+	if !d.Next.Ready.Status && !awaitsRemoval && d.Next.Ready.Reason != "Paused" && d.Next.Ready.Reason != "OperationPaused" && d.Next.Ready.Reason != "ClockSkew" && d.Next.Ready.Reason != "GateBlocked" {
 		d.Plan.Busy = true
 	}
 	d.Plan.Next = d.Next
@@ -62,6 +65,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	sort.Strings(notReady)
 	transition := describeTransition(d)
+	gates := steps.GateVerdict(d.Next)
 	switch {
 	case !d.Cluster.None():
 		return d.Cluster
@@ -69,6 +73,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; set spec.approved: true on one TalosMachine of role controlplane"}
 	case d.Etcd.Split != "":
 		return core.Verdict{Reason: "EtcdSplit", Message: d.Etcd.Split + "; nothing is done: look at both, and restore one from a backup"}
+	case !gates.None():
+		return gates
 	case transition != "" && ready < total:
 		return core.Verdictf("Transitioning", "%s; not Ready: %s%s", transition, strings.Join(notReady, ", "), statusSuffix(d))
 	case transition != "":

@@ -75,6 +75,7 @@ func Foretell(in core.Input) Forecast {
 // cost is the number of machines summed over all decisions.
 func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 	in.Timing.Quiet = 0 // Nothing crashes in a forecast.
+	in.Gates.AssumeOpen = true
 	if in.NodeName == "" && in.LocalAddresses == nil {
 		in.NodeName = in.Hostname(in.State.AgentOn) // The order depends on where the agent runs.
 	}

@@ -159,6 +159,10 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendUncordon,
 	},
+	core.ActPatchStorage: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendPatchStorage,
+	},
 	core.ActUpdateNode: {
 		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendUpdateNode,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/healthgate"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 )
@@ -58,6 +59,18 @@ func sendUpdateNode(ctx context.Context, d delivery) error {
 		return errors.New("this Kubernetes client cannot set labels and taints")
 	}
 	return updater.UpdateNode(ctx, d.node(), d.Action.Set, d.Action.Remove)
+}
+
+func sendPatchStorage(ctx context.Context, d delivery) error {
+	api, ok := d.gate.Kubernetes.(healthgate.API)
+	if !ok {
+		return healthgate.ErrUnsupported
+	}
+	err := api.PatchSpec(ctx, *d.Action.Patch)
+	if errors.Is(err, kube.ErrChanged) {
+		return nil // Longhorn updates its Nodes often. The next pass tries again.
+	}
+	return err
 }
 
 func sendDeleteNode(ctx context.Context, d delivery) error {

@@ -58,6 +58,9 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		}
 		return nil
 	}
+	if atGates(op) {
+		return nil
+	}
 	switch op.Phase {
 	case statefile.OperationPending, statefile.OperationPaused:
 		return nil

@@ -171,6 +171,7 @@ func (d *description) removed(name string) bool {
 
 // evacuates describes the drain before a reboot or shutdown.
 func (d *description) evacuates(name string) {
+	d.gates(name)
 	switch {
 	case d.spec.Node.SkipDrain:
 		d.step("%s is not drained (skipDrain)", name)

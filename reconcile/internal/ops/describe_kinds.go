@@ -102,6 +102,8 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 		d.turn(op)
 	case op.Phase == statefile.OperationShutDown:
 		d.block("%s rests while %s is off, and completes by itself when that is back; there is nothing left to cancel", op.Name, op.Target)
+	case atGates(op):
+		d.step("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op))
 	case op.Phase == statefile.OperationRunning:
 		d.block("%s is running (%s), and only what is pending or paused can be cancelled", op.Name, cmp.Or(op.Step, "it starts"))
 	case op.Phase == statefile.OperationPending:

@@ -19,7 +19,7 @@ func (s Situation) disruption(check func(Situation) (refuse, wait string)) steps
 	node := s.Spec.Node
 	x := steps.Disruption{
 		Machine: node.MachineRef.Name, Owner: cordonOwner(s.Op), Record: &s.Op.Evacuation, Boot: s.Op.BootID,
-		Check: func() (string, string) { return check(s) }, Drain: steps.Drain,
+		Check: func() (string, string) { return check(s) }, Drain: steps.Drain, Gates: s.gateRequest(),
 	}
 	switch {
 	case node.SkipDrain:
@@ -38,6 +38,8 @@ func (s Situation) prepare(step steps.Step) move {
 	case step.Stage == steps.StageCheck:
 		held, _ := s.held(name, step.Stuck, step.Wait)
 		return held
+	case step.Stage == steps.StageGates:
+		return move{Step: stepGates, Wait: step.Wait, Pause: step.Stuck}
 	case step.Stuck == "":
 		return move{Step: stepDrain, act: step.Act, Wait: step.Wait}
 	case action == schema.ActionRemove:

@@ -33,7 +33,7 @@ func blocksOthers(op *statefile.OperationState) bool {
 	case schema.OperationEtcdBackup, schema.OperationAdopt:
 		return false
 	}
-	return !op.Unchanged
+	return !op.Unchanged && !atGates(op)
 }
 
 // operationArgs returns the arguments that identify an operation to run-op resume and cancel.

@@ -478,6 +478,7 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 	}
 	if !node.Gone {
 		d.warn("everything on the system disk of %s is lost: its config, pods, images, local and hostPath volumes", name)
+		d.gates(name)
 		d.drains(name)
 	}
 	if controlPlane && !neverJoined {

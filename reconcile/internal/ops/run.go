@@ -196,6 +196,9 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 	}
 	proc, _ := procedureFor(spec)
 	if proc.lock && op.Phase == statefile.OperationRunning && !takeLock(d, op) {
+		if atGates(op) {
+			d.In.QueueOperation(op.Name)
+		}
 		return
 	}
 	ApplyMove(d, op, proc, proc.next(newSituation(d, op, spec)))
@@ -308,6 +311,9 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 			"resume this operation", m.act.Kind, m.act.Machine, since.Round(time.Second)))
 	}
 	enterStep(d, op, m.Step)
+	if m.Step == stepGates {
+		core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
+	}
 	switch {
 	case m.act != nil:
 		act := *m.act

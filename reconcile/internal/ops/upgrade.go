@@ -33,6 +33,8 @@ func nextUpgrade(s Situation) move {
 		return move{Done: fmt.Sprintf("%s runs %s and is Ready", name, s.Spec.Node.Image)}
 	case r.Failed():
 		return move{Pause: r.Message}
+	case r.AtGates:
+		return move{Step: stepGates, Wait: r.Message}
 	case !r.Active:
 		held, _ := s.held(name, r.Message, "")
 		return held

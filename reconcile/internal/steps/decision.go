@@ -34,6 +34,8 @@ type Decision struct {
 	// OperationAct is an operation's next call. Verifications counts the files verified.
 	OperationAct  *core.Action
 	Verifications int
+	// awaited holds the waits for health gates that this decision has continued.
+	awaited []*statefile.GateWait
 	// Upgrade is the cluster's status while an upgrade is due.
 	Upgrade core.Verdict
 }

@@ -17,6 +17,7 @@ type Stage int
 // The stages, in order.
 const (
 	StageCheck Stage = iota
+	StageGates       // The caller waits without the cluster lock.
 	StageDrain
 	StageCall // The caller sends its call, and continues from StageReturn.
 	StageReturn
@@ -83,6 +84,8 @@ type Disruption struct {
 	Record **statefile.Evacuation
 	// Check is repeated until the call is sent. A refusal becomes Step.Stuck.
 	Check func() (refuse, wait string)
+	// Gates are checked until the drain starts. The zero value is a reboot without an operation.
+	Gates GateRequest
 	// Drain is nil for a machine that no longer runs.
 	Drain DrainFunc
 	// Boot is the boot ID that the call ends.
@@ -97,13 +100,17 @@ type Step struct {
 	Progress
 }
 
-// Disrupt runs the sequence from the given stage: check, drain, call, wait, uncordon.
+// Disrupt runs the sequence from the given stage: check, gates, drain, call, wait, uncordon.
 func Disrupt(d *Decision, x Disruption, from Stage) Step {
 	for stage := from; ; stage++ {
 		var p Progress
 		switch stage {
 		case StageCheck:
 			p.Stuck, p.Wait = x.Check()
+		case StageGates:
+			if x.Drain != nil && *x.Record == nil {
+				p = AwaitGates(d, x.Machine, x.Owner, x.Gates)
+			}
 		case StageDrain:
 			if x.Drain != nil {
 				p = x.Drain(d.In, x.Machine, x.Owner, x.Record)

@@ -94,6 +94,12 @@ func rename(s *statefile.State, old, name string) {
 	if s.Rollback != nil {
 		to(&s.Rollback.Machine)
 	}
+	for _, w := range s.GateWaits {
+		to(&w.Machine)
+	}
+	for n := range s.Evictions {
+		to(&s.Evictions[n].Machine)
+	}
 	for n := range s.Cordons {
 		to(&s.Cordons[n].Machine)
 	}

@@ -104,6 +104,11 @@ func startKubernetes(d *steps.Decision, queue []change) Result {
 	if !pulled.None() {
 		return pulled
 	}
+	if u.Done == 0 || next.component == talos.Kubelet {
+		if r := awaitGates(d, next.machine, steps.GateRequest{Purpose: steps.ForComponent}); !r.None() {
+			return r
+		}
+	}
 	if u.Done == 0 && next.component == talos.APIServer {
 		if r := snapshot(d, stageKubernetes); !r.None() {
 			return r

@@ -94,6 +94,7 @@ func (n node) disrupt(from steps.Stage) steps.Step {
 	m := n.In.Cluster.Machine(n.Machine)
 	x := steps.Disruption{
 		Machine: n.Machine, Owner: cordonOwner, Record: &n.Evacuation, Boot: n.BootID, Drain: steps.DrainIfPossible(m, n.seen()),
+		Gates: steps.GateRequest{Operation: n.Operation, Skip: n.signed != nil && n.signed.SkipGates},
 		Check: func() (string, string) { return checkMachine(n.Decision, m, n.signed) },
 	}
 	if n.signed != nil && n.signed.SkipDrain {
@@ -133,7 +134,7 @@ func (n node) prepare() Result {
 	step := n.disrupt(steps.StageCheck)
 	steps.ReclaimCordon(n.Next, n.Evacuation)
 	switch {
-	case step.Stage == steps.StageCheck && n.after(n.In.Timing.Patience):
+	case step.Stage == steps.StageGates, step.Stage == steps.StageCheck && n.after(n.In.Timing.Patience):
 		return n.end() // The cause may need the lock.
 	case step.Stage == steps.StageCheck:
 		return working("waiting: %s", cmp.Or(step.Stuck, step.Wait))

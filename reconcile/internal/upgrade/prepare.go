@@ -56,6 +56,20 @@ func clusterBusy(d *steps.Decision) string {
 	return lockHeldByOther(d)
 }
 
+// awaitGates returns the zero Result once the health gates have passed. Config changes go ahead
+// only if that takes long.
+func awaitGates(d *steps.Decision, name string, request steps.GateRequest) Result {
+	switch p := steps.AwaitGates(d, name, cordonOwner, request); {
+	case p.Stuck != "":
+		return Result{Verdict: core.Verdict{Reason: "GateBlocked", Message: p.Stuck}}
+	case p.Wait != "":
+		r := waiting(p.Wait)
+		r.AtGates, r.Active = true, !steps.GatesDelayed(d)
+		return r
+	}
+	return Result{}
+}
+
 // unsettled returns a message if the machine would boot with a config other than its active one.
 func unsettled(name string, seen core.Seen) string {
 	if c := seen.Config; c.Persistent != "" && c.Persistent != c.Active {

@@ -75,6 +75,9 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if _, r := pull(d, change{name, talos.Talos, spec.Image}, op.Pause); !r.None() {
 		return r
 	}
+	if r := awaitGates(d, name, steps.GateRequest{Operation: op.Digest, Skip: spec.SkipGates}); !r.None() {
+		return r
+	}
 	if core.IsControlPlane(m) && d.Etcd.Known {
 		if r := snapshot(d, fmt.Sprintf("%.12s-%d", op.Digest, op.Pause)); !r.None() {
 			return r

@@ -85,6 +85,9 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
 	if !pulled.None() {
 		return pulled
 	}
+	if r := awaitGates(d, m.Metadata.Name, steps.GateRequest{}); !r.None() {
+		return r
+	}
 	if occasion := snapshotOccasion(d, m); occasion != "" {
 		if r := snapshot(d, occasion); !r.None() {
 			return r

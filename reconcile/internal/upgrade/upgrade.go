@@ -24,6 +24,8 @@ type Result struct {
 	Action *core.Action
 	// Active is set while the upgrade advances. Config changes roll out only while it does not.
 	Active bool
+	// AtGates is set while it waits for the health gates.
+	AtGates bool
 }
 
 // Failed reports whether the upgrade needs an operator's attention.

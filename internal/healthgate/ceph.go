@@ -1,0 +1,88 @@
+package healthgate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/schema"
+)
+
+type cephCluster struct {
+	Status struct {
+		Ceph struct {
+			Health      string         `json:"health"`
+			LastChecked string         `json:"lastChecked"`
+			Details     map[string]any `json:"details"`
+		} `json:"ceph"`
+	} `json:"status"`
+}
+
+func (o observer) ceph(ctx context.Context, spec schema.RookCephSpec, osds bool) Result {
+	namespace := spec.NamespaceOrDefault()
+	clusters, err := list[cephCluster](ctx, o, kube.Query{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Namespace: namespace})
+	if err == nil && osds {
+		err = o.readOSDs(ctx, namespace)
+	}
+	switch {
+	case err != nil:
+		return failed(err)
+	case len(clusters) != 1:
+		return failed(fmt.Errorf("the namespace %s has %d CephClusters instead of one", namespace, len(clusters)))
+	}
+	status := clusters[0].Status.Ceph
+	checked, err := time.Parse(time.RFC3339, status.LastChecked)
+	if err != nil || checked.IsZero() {
+		return closed("Rook has not reported Ceph's health")
+	}
+	checks := slices.Collect(maps.Keys(status.Details))
+	blocks := func(check string) bool { return !slices.Contains(spec.Ignore, check) }
+	r := closed("Ceph reports %s (%s)", cmp.Or(status.Health, "no health"), cmp.Or(summarize(checks), "no details"))
+	if status.Health == "HEALTH_OK" || status.Health == "HEALTH_WARN" && len(checks) > 0 && !slices.ContainsFunc(checks, blocks) {
+		r = Result{Open: true}
+	}
+	r.Checked = checked.UTC()
+	return r
+}
+
+// readOSDs reads Deployments too, because an OSD that is scaled down still has its data.
+func (o observer) readOSDs(ctx context.Context, namespace string) error {
+	osd := map[string]string{"app": "rook-ceph-osd"}
+	deployments, err := list[appsv1.Deployment](ctx, o, kube.Query{APIVersion: "apps/v1", Kind: "Deployment", Namespace: namespace, Labels: osd})
+	if err != nil {
+		return err
+	}
+	add := func(host string, object metav1.ObjectMeta) {
+		if host != "" {
+			o.OSDs[host] = append(o.OSDs[host], "osd."+printable.Text(object.Labels["ceph-osd-id"]))
+		}
+	}
+	for _, d := range deployments {
+		add(d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname], d.ObjectMeta)
+	}
+	pods, err := list[corev1.Pod](ctx, o, kube.Query{APIVersion: "v1", Kind: "Pod", Namespace: namespace, Labels: osd})
+	for _, pod := range pods {
+		add(pod.Spec.NodeName, pod.ObjectMeta)
+	}
+	return err
+}
+
+// OSDsOn returns the sorted names of the OSDs on a node.
+func (v *View) OSDsOn(node kube.Node) (names []string) {
+	for host, osds := range v.OSDs {
+		if host == node.Name || slices.Contains(node.Metadata, corev1.LabelHostname+"="+host) {
+			names = append(names, osds...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

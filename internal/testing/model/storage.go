@@ -1,0 +1,144 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+
+	"ichor.maesh.dev/kube"
+)
+
+// RebuildTime is how long storage takes to recover after a machine returns, or to move a replica.
+const RebuildTime = 4 * time.Minute
+
+// Storage models Longhorn with one volume, and Rook-Ceph, on the same machines.
+type Storage struct {
+	Nodes map[string]*StorageNode
+	// MostDegraded is the highest number of replicas that were out of sync at once.
+	MostDegraded int
+	// RookStopped keeps Ceph's last status from being updated.
+	RookStopped bool
+	// Objects holds further objects as YAML, by kind.
+	Objects map[string]string
+	// Reads counts list requests.
+	Reads int
+
+	degraded    int
+	cephHealth  string
+	cephChecked time.Time
+}
+
+// StorageNode is a Longhorn Node.
+type StorageNode struct {
+	AllowScheduling, EvictionRequested, HasReplica bool
+
+	version           int
+	syncedAt, movedAt time.Time
+}
+
+func (s *Storage) tick(c *Cluster) {
+	if s.Nodes == nil {
+		return
+	}
+	now := c.now()
+	s.degraded = 0
+	for _, m := range c.Machines {
+		n := s.Nodes[m.Name]
+		if n == nil || !n.HasReplica {
+			continue
+		}
+		if !m.Powered || m.Stage != StageRunning {
+			n.syncedAt = now.Add(RebuildTime)
+		}
+		if now.Before(n.syncedAt) {
+			s.degraded++
+		}
+		to := c.find(func(m *Machine) bool {
+			other := s.Nodes[m.Name]
+			return other != nil && other.AllowScheduling && !other.HasReplica && m.Powered
+		})
+		if !n.EvictionRequested || to == nil {
+			n.movedAt = now.Add(RebuildTime)
+		} else if now.After(n.movedAt) {
+			n.HasReplica, s.Nodes[to.Name].HasReplica = false, true
+		}
+	}
+	s.MostDegraded = max(s.MostDegraded, s.degraded)
+	if !s.RookStopped && now.Sub(s.cephChecked) >= time.Minute {
+		s.cephHealth, s.cephChecked = s.health("HEALTH_OK", "HEALTH_WARN"), now
+	}
+}
+
+func (s *Storage) health(good, bad string) string {
+	if s.degraded > 0 {
+		return bad
+	}
+	return good
+}
+
+// documents returns the objects of a kind as YAML.
+func (s *Storage) documents(kind string) (documents []string) {
+	switch {
+	case s.Objects[kind] != "":
+		return []string{s.Objects[kind]}
+	case kind == "Volume":
+		return []string{fmt.Sprintf("{metadata: {name: data}, status: {state: attached, robustness: %s}}", s.health("healthy", "degraded"))}
+	case kind == "CephCluster":
+		return []string{fmt.Sprintf("status: {ceph: {health: %q, lastChecked: %q}}", s.cephHealth, s.cephChecked.Format(time.RFC3339))}
+	case kind != "Node":
+		return nil
+	}
+	for name, n := range s.Nodes {
+		replicas := ""
+		if n.HasReplica {
+			replicas = "data-r: 1"
+		}
+		documents = append(documents, fmt.Sprintf(`
+metadata: {name: %s, uid: longhorn-%[1]s, resourceVersion: "%d"}
+spec: {allowScheduling: %t, evictionRequested: %t, disks: {main: {}}}
+status: {diskStatus: {main: {scheduledReplica: {%s}}}}`, name, n.version, n.AllowScheduling, n.EvictionRequested, replicas))
+	}
+	return documents
+}
+
+// Objects selects by kind alone.
+func (k Kubernetes) Objects(ctx context.Context, q kube.Query) (objects []unstructured.Unstructured, err error) {
+	err = k.call(ctx, "Objects", func() error {
+		k.Cluster.Storage.Reads++
+		for _, document := range k.Cluster.Storage.documents(q.Kind) {
+			var object unstructured.Unstructured
+			if err := yaml.Unmarshal([]byte(document), &object.Object); err != nil {
+				return err
+			}
+			objects = append(objects, object)
+		}
+		return nil
+	})
+	return objects, err
+}
+
+// PatchSpec patches a Longhorn Node, with the check of Longhorn's webhook.
+func (k Kubernetes) PatchSpec(ctx context.Context, p kube.SpecPatch) error {
+	return k.around(ctx, nil, Call{Method: "PatchSpec"}, func(ctx context.Context) error {
+		return k.call(ctx, "PatchSpec", func() error {
+			allow, evict := p.Spec["allowScheduling"] == true, p.Spec["evictionRequested"] == true
+			n := k.Cluster.Storage.Nodes[p.Object.Name]
+			switch {
+			case n == nil:
+				return kube.ErrNotFound
+			case strconv.Itoa(n.version) != p.ResourceVersion:
+				return kube.ErrChanged
+			case allow && evict:
+				return errors.New("an eviction requires that scheduling is disabled")
+			}
+			n.AllowScheduling, n.EvictionRequested = allow, evict
+			n.version++
+			return nil
+		})
+	})
+}

@@ -1,0 +1,49 @@
+package ops
+
+import (
+	"ichor.maesh.dev/internal/healthgate"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// stepGates is the wait for the health gates. In it, an operation does not hold the cluster lock,
+// so it holds up nothing and can be cancelled.
+const stepGates = "gates"
+
+func atGates(op *statefile.OperationState) bool {
+	return op.Phase == statefile.OperationRunning && op.Step == stepGates
+}
+
+// gateRequest describes a node operation to the health gates.
+func (s Situation) gateRequest() steps.GateRequest {
+	r := steps.GateRequest{Operation: s.Op.Digest, Skip: s.Spec.Node.SkipGates}
+	switch s.Spec.Node.Action {
+	case schema.ActionShutdown:
+		r.Purpose = steps.ForShutdown
+	case schema.ActionRemove:
+		r.Purpose = steps.ForRemoval
+	}
+	return r
+}
+
+// gates describes the health gates and storage checks before a drain.
+func (d *description) gates(name string) {
+	spec, removal := d.cluster.Object.Spec.Rollout, d.spec.Node.Action == schema.ActionRemove
+	names := healthgate.Names(spec)
+	if names == "" {
+		return
+	}
+	if d.spec.Node.SkipGates {
+		d.warn("these health gates are skipped, and no storage is evacuated: %s", names)
+		return
+	}
+	d.step("it waits for the health gates (%s), and pauses if one times out", names)
+	if healthgate.Evicts(spec, removal) {
+		d.step("Longhorn moves its replicas off %s, within %s", name, core.FormatDuration(spec.Storage.Limit()))
+	}
+	if removal && spec.Storage != nil && spec.Storage.RookCeph != nil {
+		d.warn("the removal pauses if %s has Ceph OSDs; remove them with Rook first", name)
+	}
+}

@@ -1,0 +1,181 @@
+package steps
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/healthgate"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Purpose is why a machine is disrupted.
+type Purpose int
+
+// The purposes.
+const (
+	ForReboot Purpose = iota // Includes Talos upgrades. It may repair the machine.
+	ForShutdown
+	ForRemoval
+	ForComponent // A Kubernetes component restarts, and the machine stays up.
+)
+
+// GateRequest describes a disruption to the health gates.
+type GateRequest struct {
+	Purpose Purpose
+	// Operation is the digest of the signed operation, if any, and Skip is its skipGates.
+	Operation string
+	Skip      bool
+}
+
+// AwaitGates is done once the health gates and storage permit the disruption of a machine. It must
+// be called in every decision of the wait, and the caller must wait without the cluster lock.
+// Stuck is set only for an operation. Rollouts keep waiting after a timeout.
+func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
+	spec := d.In.Cluster.Object.Spec.Rollout
+	gates := healthgate.Of(spec)
+	if len(gates) == 0 || r.Skip || d.In.Gates.AssumeOpen || r.Purpose == ForReboot && urgentRepair(d, machine) {
+		return Progress{}
+	}
+	owner = cmp.Or(r.Operation, owner)
+	repair := r.Purpose == ForReboot && core.NeedsRepair(d.In, d.Next, machine)
+	for _, other := range d.Next.GateWaits {
+		if !repair && other.Machine != machine && (other.Evicting || other.Owner == owner && slices.Contains(d.awaited, other)) {
+			return Progress{Wait: other.Machine + " passes the health gates first"}
+		}
+	}
+	w := gateWait{d, d.continueWait(machine, owner)}
+	if d.In.RequestKubernetes(); !d.gatesObserved() || d.In.Kubernetes == nil {
+		return Progress{Wait: "checking the health gates"}
+	}
+	if osds := d.In.Gates.View.OSDsOn(w.node()); r.Purpose == ForRemoval && len(osds) > 0 {
+		return Progress{Stuck: fmt.Sprintf("%s still has Ceph OSDs (%s); remove them with Rook, then resume this operation", machine, strings.Join(osds, ", "))}
+	}
+	var statuses []statefile.GateStatus
+	for _, gate := range gates {
+		statuses = append(statuses, w.track(gate, d.In.Gates.View.Results[gate.Name]))
+	}
+	if r.Purpose != ForComponent && !repair && healthgate.Evicts(spec, r.Purpose == ForRemoval) {
+		statuses = w.evict(*spec.Storage, statuses)
+	} else {
+		w.Evicting = false
+	}
+	w.Gates = statuses
+	switch worst := worstGate(statuses); {
+	case worst.Blocked && repair:
+		return Progress{}
+	case worst.Blocked && r.Operation != "":
+		return Progress{Stuck: worst.Message + "; fix the cause and resume this operation, or cancel it and sign another with --skip-gates"}
+	case worst.Message == "" && d.In.Kubernetes.Problem != "":
+		return Progress{Wait: d.In.Kubernetes.Problem} // The machine's Node is not known.
+	default:
+		return Progress{Wait: worst.Message}
+	}
+}
+
+// urgentRepair reports whether a reboot bypasses the gates, which the failure that it repairs may
+// have closed. A failing worker that still runs pods may also serve storage, and all workers may
+// share its failure, so it waits until a gate times out.
+func urgentRepair(d *Decision, machine string) bool {
+	if b := d.Next.Rollback; b != nil && b.Machine == machine {
+		return true
+	}
+	return core.NeedsRepair(d.In, d.Next, machine) && (d.Next.Machines[machine].Role == string(schema.RoleControlPlane) || !acceptsPods(d.In, machine))
+}
+
+// gatesObserved reports whether the input has a view of the gates, and requests one if not.
+func (d *Decision) gatesObserved() bool {
+	d.Plan.NeedGates = d.In.Gates.View == nil
+	return !d.Plan.NeedGates
+}
+
+// gateWait updates one wait in the next state.
+type gateWait struct {
+	*Decision
+	*statefile.GateWait
+}
+
+func (w gateWait) age(of time.Time) time.Duration {
+	return w.In.Elapsed(core.GateMoment(w.GateWait), of)
+}
+
+// node returns the machine's Node. Storage may outlive it, so the hostname stands in.
+func (w gateWait) node() kube.Node {
+	node, _ := core.NodeOf(w.In, w.Machine)
+	node.Name = cmp.Or(node.Name, w.In.Hostname(w.Machine))
+	return node
+}
+
+// status returns the last status of a gate.
+func (w gateWait) status(name string) statefile.GateStatus {
+	for _, g := range w.Gates {
+		if g.Name == name {
+			return g
+		}
+	}
+	return statefile.GateStatus{Name: name}
+}
+
+// track returns the status of a gate after a new result. The timeout runs until the gate has
+// passed, so a flapping gate times out too.
+func (w gateWait) track(gate healthgate.Gate, result healthgate.Result) statefile.GateStatus {
+	g, now := w.status(gate.Name), w.In.Timestamp()
+	if !result.Checked.IsZero() && !w.fresh(&g, result.Checked) && result.Open {
+		result = healthgate.Result{Message: "Rook has not checked Ceph's health since " + result.Checked.Format(time.RFC3339)}
+	}
+	state := "is closed"
+	switch g.Error = result.Error; {
+	case result.Open:
+		g.OpenSince = cmp.Or(g.OpenSince, now)
+		if w.In.ElapsedAtLeast(core.GateMoment(w.GateWait), g.OpenSince) >= gate.Hold {
+			g.Message, g.Since, g.Blocked = "", time.Time{}, false
+			return g
+		}
+		state, result.Message = "is open", "it must stay open for "+core.FormatDuration(gate.Hold)
+	case result.Error:
+		state, g.OpenSince = "cannot be evaluated", time.Time{}
+	default:
+		g.OpenSince = time.Time{}
+	}
+	g.Since = cmp.Or(g.Since, now)
+	// A gate that has opened in time may finish its hold.
+	if g.Blocked = w.age(g.Since) >= gate.Timeout && (g.Blocked || !result.Open); g.Blocked {
+		state = "has not passed within " + core.FormatDuration(gate.Timeout)
+	}
+	w.Plan.Busy = w.Plan.Busy || result.Open || !g.Blocked
+	g.Message = fmt.Sprintf("gate %s %s: %s", gate.Name, state, result.Message)
+	return g
+}
+
+// fresh reports whether Rook's lastChecked has advanced during this wait, and recently. It never
+// compares Rook's clock with the agent's, and records few advances to save state writes.
+func (w gateWait) fresh(g *statefile.GateStatus, checked time.Time) bool {
+	limit := w.In.Timing.ComeBack
+	switch {
+	case g.Checked.IsZero() || checked.Before(g.Checked):
+		g.Checked, g.Advanced = checked, time.Time{}
+	case checked.After(g.Checked) && (g.Advanced.IsZero() || w.age(g.Advanced) >= limit/2):
+		g.Checked, g.Advanced = checked, w.In.Timestamp()
+	}
+	return !g.Advanced.IsZero() && w.age(g.Advanced) < limit
+}
+
+// worstGate returns the gate that most needs attention, or the zero value if all have passed.
+func worstGate(gates []statefile.GateStatus) statefile.GateStatus {
+	for _, matches := range []func(statefile.GateStatus) bool{
+		func(g statefile.GateStatus) bool { return g.Blocked },
+		func(g statefile.GateStatus) bool { return g.Error },
+		func(g statefile.GateStatus) bool { return g.Message != "" && g.OpenSince.IsZero() },
+		func(g statefile.GateStatus) bool { return g.Message != "" },
+	} {
+		if n := slices.IndexFunc(gates, matches); n >= 0 {
+			return gates[n]
+		}
+	}
+	return statefile.GateStatus{}
+}

@@ -1,0 +1,127 @@
+package kubetest
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/types"
+
+	"ichor.maesh.dev/internal/healthgate"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/kube/harness"
+)
+
+// applyObject applies YAML at an API path. It retries until a new kind is served.
+func (w *world) applyObject(t *testing.T, at, format string, args ...any) {
+	t.Helper()
+	harness.Eventually(t, "applying "+at, func() error {
+		return w.api.CoreV1().RESTClient().Patch(types.ApplyPatchType).AbsPath(at).Param("fieldManager", "test").Param("force", "true").
+			Body(fmt.Appendf(nil, format, args...)).Do(t.Context()).Error()
+	})
+}
+
+// customResource defines a kind with a status subresource and creates one object. It returns a
+// function that sets the status.
+func (w *world) customResource(t *testing.T, group, version, kind, name, spec string) func(status string) {
+	t.Helper()
+	resource := strings.ToLower(kind) + "s"
+	w.applyObject(t, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"+resource+"."+group, `
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: %[1]s.%[2]s}
+spec:
+  group: %[2]s
+  scope: Namespaced
+  names: {plural: %[1]s, kind: %[3]s}
+  versions:
+  - {name: %[4]s, served: true, storage: true, subresources: {status: {}}, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}
+`, resource, group, kind, version)
+	at := path.Join("/apis", group, version, "namespaces/default", resource, name)
+	head := fmt.Sprintf("apiVersion: %s/%s\nkind: %s\nmetadata: {name: %s}\n", group, version, kind, name)
+	w.applyObject(t, at, "%sspec: {%s}", head, spec)
+	return func(status string) { w.applyObject(t, at+"/status", "%sstatus: {%s}", head, status) }
+}
+
+// TestGates takes a signed reboot through a declared gate, Longhorn and Ceph.
+func TestGates(t *testing.T) {
+	t.Parallel()
+	const endpoint = "127.0.75.219"
+	w, farm := startFarm(t, "127.0.75.210", endpoint, 1, 1)
+	setDatabase := w.customResource(t, "example.com", "v1", "Database", "pg", "instances: 2")
+	setVolume := w.customResource(t, "longhorn.io", "v1beta2", "Volume", "data", "")
+	setNode := w.customResource(t, "longhorn.io", "v1beta2", "Node", "w-1", "allowScheduling: true, evictionRequested: false, disks: {main: {path: /var/mnt}}")
+	setCeph := w.customResource(t, "ceph.rook.io", "v1", "CephCluster", "main", "")
+	setVolume("state: attached, robustness: degraded")
+	setNode("diskStatus: {main: {scheduledReplica: {data-r-1: 1073741824}}}")
+	setCeph("ceph: {health: HEALTH_OK, lastChecked: '2026-01-01T00:00:00Z'}")
+	longhornNode := func() healthgate.LonghornNode {
+		return healthgate.Observe(t.Context(), w.client(t), healthgate.Request{LonghornNamespaces: []string{"default"}}).LonghornNodes["default"]["w-1"]
+	}
+	t.Run("selection", func(t *testing.T) { gateSelection(t, w) })
+
+	a := startAgent(t, w, farm, endpoint, 1, `  rollout:
+    gates: [{name: db, resource: {apiVersion: example.com/v1, kind: Database}, expr: self.status.ready + 1 > self.spec.instances, for: 1s}]
+    storage: {longhorn: {namespace: default, evict: always}, rookCeph: {namespace: default}}
+`)
+	harness.Eventually(t, "the cluster is Ready", func() error {
+		if report := a.agent.Report(); len(report.Clusters) == 0 || !report.Clusters[0].Ready.Status {
+			return errors.New(strings.Join(report.Problems(), "; "))
+		}
+		return nil
+	})
+	worker, before := farm.Node("w-1"), longhornNode()
+	waitsFor := func(text string) {
+		t.Helper()
+		a.until("reboot", text, func(op *statefile.OperationState) bool { return strings.Contains(op.Message, text) })
+		require.Empty(t, worker.Accepted("Reboot"))
+	}
+	awaitEviction := func(requested bool) {
+		t.Helper()
+		harness.Eventually(t, "Longhorn's Node is patched", func() error {
+			if spec := longhornNode().Spec; spec.EvictionRequested != requested || spec.AllowScheduling == requested {
+				return fmt.Errorf("%+v", spec)
+			}
+			return nil
+		})
+	}
+	a.signs("reboot", "  kind: node\n  node:\n    machineRef:\n      name: w-1\n      uuid: "+worker.UUID()+"\n    action: reboot\n    skipDrain: true\n")
+	waitsFor("fails on Database default/pg: no such key: status")
+	setDatabase("ready: 1")
+	waitsFor("false for Database default/pg")
+	setDatabase("ready: 2")
+	waitsFor("data (degraded)")
+	setVolume("state: attached, robustness: healthy")
+	waitsFor("Rook has not checked")
+	setCeph("ceph: {health: HEALTH_OK, lastChecked: '2026-01-01T00:01:00Z'}")
+	waitsFor("must stay open for 30s")
+	a.clock.ahead.Add(int64(30 * time.Second))
+	waitsFor("w-1 still holds data-r-1")
+	awaitEviction(true)
+	setNode("diskStatus: {main: {storageScheduled: 0}}")
+	a.until("reboot", "it completes", inPhase(statefile.OperationCompleted))
+	awaitEviction(false)
+	require.Len(t, worker.Accepted("Reboot"), 1)
+	require.ErrorIs(t, w.client(t).PatchSpec(t.Context(), *before.Patch(false, true)), kube.ErrChanged, "a late patch has no effect")
+	require.Equal(t, before.Spec, longhornNode().Spec)
+}
+
+func gateSelection(t *testing.T, w *world) {
+	for want, resource := range map[string]schema.GateResource{
+		"false for Namespace default$":       {APIVersion: "v1", Kind: "Namespace", Name: "default"},
+		"false for Namespace kube-system$":   {APIVersion: "v1", Kind: "Namespace", Selector: map[string]string{"kubernetes.io/metadata.name": "kube-system"}},
+		"no Database matches":                {APIVersion: "example.com/v1", Kind: "Database", Namespace: "kube-system"},
+		"not namespaced":                     {APIVersion: "v1", Kind: "Node", Namespace: "default"},
+		"no kind Database in example.com/v2": {APIVersion: "example.com/v2", Kind: "Database"},
+		"no kind Scale in apps/v1":           {APIVersion: "apps/v1", Kind: "Scale"},
+	} {
+		spec := schema.RolloutSpec{Gates: []schema.HealthGate{{Name: "g", Resource: resource, Expr: "self.kind == ''"}}}
+		require.Regexp(t, want, healthgate.Observe(t.Context(), w.client(t), healthgate.Request{Spec: spec}).Results["g"].Message)
+	}
+}
