@@ -1,9 +1,12 @@
 package talos_test
 
 import (
+	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -106,9 +109,24 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 	}, o.Installation)
 	require.Equal(t, "powercycle", n.Accepted("Reboot")[0].Request["mode"])
 
+	stream, err := r.session(n).EtcdSnapshot(r.soon())
+	require.NoError(t, err)
+	defer stream.Close()
+	snapshot, err := io.ReadAll(stream)
+	require.NoError(t, err)
+	crashes := func(o talos.Observation) bool { return strings.Contains(o.Etcd.ServiceMessage, "exit code 1") }
 	r.install(n, "v1.13.6")
 	r.reboot(n)
-	r.seen(n, "cannot start etcd 3.6", func(o talos.Observation) bool { return strings.Contains(o.Etcd.ServiceMessage, "exit code 1") })
+	o = r.seen(n, "cannot start etcd 3.6", crashes)
+	err = r.session(n).LegacyUpgrade(r.soon(), installer+":v1.14.1", talos.RebootDefault)
+	require.ErrorContains(t, err, "error validating etcd")
+	require.Equal(t, talos.OutcomeRefused, talos.Classify(err))
+
+	require.NoError(t, r.session(n).Reset(r.soon(), talos.ResetRequest{Partitions: []string{"EPHEMERAL"}, Reboot: true}))
+	r.awaitEmptyEtcd(n, o.BootID)
+	require.NoError(t, r.session(n).UploadSnapshot(r.soon(), bytes.NewReader(snapshot)))
+	require.NoError(t, r.session(n).RecoverEtcd(r.soon()))
+	r.seen(n, "cannot start from a 3.7 snapshot", crashes)
 }
 
 func TestInstall_FaultyImages(t *testing.T) {
@@ -143,6 +161,18 @@ func TestInstall_FaultyImages(t *testing.T) {
 		return o.TalosVersion == "v1.13.9" && o.APIServer.Ready == talos.Yes && o.NodeReady == talos.No
 	})
 	require.False(t, n.KubeletUp())
+
+	r.farm.SetImage(":v1.13.8", world.Image{PullTime: 1000 * time.Hour})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_, err = r.session(n).PullImage(ctx, talos.SystemImages, installer+":v1.13.8")
+	require.Equal(t, talos.OutcomeUnknown, talos.Classify(err))
+
+	r.farm.SetImage(":v1.13.8", world.Image{Fault: world.Hangs})
+	r.install(n, "v1.13.8")
+	r.reboot(n)
+	r.seen(n, "boots the image", func(talos.Observation) bool { return n.TalosVersion() == "v1.13.8" })
+	require.Never(t, func() bool { return r.client.Observe(t.Context(), r.target(n)).Mode != talos.ModeUnknown }, time.Second, 100*time.Millisecond)
 }
 
 func TestInstall_OutlivesItsStream(t *testing.T) {
