@@ -28,7 +28,7 @@ var updateMistakes = flag.Bool("update-mistakes", false, "write what ichor says 
 // what `ichor validate --base main` says with what the file shows. To be read as a newcomer does: is the message alone enough
 // to mend it? See testdata/mistakes/README.md.
 func TestEachMistakeIsAnsweredAsItsFileShows(whole *testing.T) {
-	tier.Integration(t)
+	tier.Integration(whole)
 	files, err := filepath.Glob("testdata/mistakes/*.txtar")
 	require.NoError(whole, err)
 	require.GreaterOrEqual(whole, len(files), 40)
