@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/reconcile/internal/ops"
@@ -346,17 +347,21 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	if before != nil {
 		known.LastRestore, m.Driver.Epoch = max(known.LastRestore, before.Snapshot.Highest()), before.Driver.Epoch
 	}
-	ops.AvoidTarget(m, recovery.LastTarget(before, r.state.LastRestore))
+	ops.AvoidTarget(m, recovery.LastTarget(before, r.state.LastRestore), r.order.Releases)
 	if err := r.place.Pin(ctx, w.agent.backups.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
 		return err
 	}
-	if r.ready, err = w.readyFor(ctx, r.place, m.Pinned, spec.Snapshot.SHA256, listed.Size, func(own int64) (int64, error) {
+	r.ready, err = w.readyFor(ctx, r.place, m.Pinned, spec.Snapshot.SHA256, listed.Size, func(own int64) (int64, error) {
 		if spec.RevisionBump != nil && !*spec.RevisionBump {
 			return 0, nil
 		}
 		known.Snapshot = own
 		return revision.Target(known.Known)
-	}); err != nil {
+	})
+	if err == nil {
+		err = r.order.Releases.Check(restorecheck.SnapshotOf(r.ready.Before, &listed), spec.AcceptOlder)
+	}
+	if err != nil {
 		if (restoreFence{w, r.order.Digest}).lease() != nil {
 			return err // whoever holds the cluster now may rest on the same copy
 		}

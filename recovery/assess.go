@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/talos"
 )
 
@@ -39,15 +40,20 @@ type Plan struct {
 	Blockers, Waits []string
 	// EtcdAnswers is set if a blocker is an etcd that still answers, and so could be restored live.
 	EtcdAnswers bool
+	// Releases are what the snapshot must be checked against.
+	Releases restorecheck.Nodes
 }
 
 // Assess says what a recovery would do, or why it can't begin.
 func Assess(a Assessment) Plan {
-	p := Plan{Machines: slices.Clone(a.Machines)}
+	p := Plan{Machines: slices.Clone(a.Machines), Releases: restorecheck.Nodes{}}
+	for _, m := range a.Machines {
+		p.Releases[m.Name] = a.Seen[m.Name].Releases
+	}
 	slices.SortFunc(p.Machines, func(a, b Machine) int { return strings.Compare(a.Name, b.Name) })
 	for n := range p.Machines {
 		p.assess(&p.Machines[n], a)
-		if p.Target == "" && (p.Machines[n].Name != a.LastTarget || n == len(p.Machines)-1) {
+		if (p.Target == "" || p.Target == a.LastTarget) && p.Releases.CanRecover(p.Machines[n].Name) {
 			p.Target = p.Machines[n].Name
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/talos"
 )
 
@@ -194,5 +195,15 @@ func TestOneMachineUnderTwoNamesIsRefusedBeforeAnythingIsBegun(t *testing.T) {
 				Seen: map[string]Seen{"cp-1": seen, "cp-2": seen}, Wipe: []string{"cp-1", "cp-2"}})
 			require.Equal(t, []string{"cp-1 (10.0.0.11) and cp-2 (10.0.1.11) are one machine, with the UUID " + someUUID + ": correct the address of one of them, or leave it out"}, p.Blockers)
 		})
+	}
+}
+
+func TestAssess_RecoversOnOldestEtcd(t *testing.T) {
+	a := Assessment{Seen: map[string]Seen{}}
+	for name, etcd := range map[string]string{"cp-1": "v3.7", "cp-2": "v3.6", "cp-3": "v3.7"} {
+		a.Machines, a.Seen[name] = append(a.Machines, Machine{Name: name}), Seen{Releases: restorecheck.Node{Etcd: etcd}}
+	}
+	for _, a.LastTarget = range []string{"", "cp-1", "cp-2"} {
+		require.Equal(t, "cp-2", Assess(a).Target)
 	}
 }

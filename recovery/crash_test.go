@@ -51,7 +51,8 @@ func scenarios() []scenario {
 			scenario{size: size, gentle: true, target: "cp-1"}, scenario{size: size, gentle: true, target: "cp-1", own: "cp-1"},
 			scenario{size: size, gentle: true, cancel: true, target: "cp-1", own: "cp-1"})
 	}
-	return all
+	// The agent's machine has a newer etcd than the target.
+	return append(all, scenario{size: 3, gentle: true, target: "cp-2", own: "cp-1"})
 }
 
 // stage makes the machines of a scenario. Where all are wiped, etcd has lost its majority: more members are gone than are there.

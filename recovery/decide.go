@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -51,6 +52,8 @@ type Seen struct {
 	Owner string
 	// APIServer says whether a kube-apiserver runs on it. It is asked only of machines that left etcd.
 	APIServer talos.Fact
+	// Releases are what it runs after the recovery.
+	Releases restorecheck.Node
 }
 
 // callAges is how long ago a call was begun, and how long ago its outcome was written; without one that is the same.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
@@ -31,6 +32,8 @@ type MarkerFile interface {
 type Config struct {
 	Bytes  []byte
 	Digest string
+	// Releases are what the machine runs once it has the config.
+	Releases restorecheck.Node
 }
 
 // Run is one process that drives a recovery.
@@ -481,11 +484,11 @@ func lookAt(ctx context.Context, nodes Nodes, machines []Machine, target func(Ma
 				if config != nil {
 					var rendered Config
 					rendered, seen.ConfigProblem = config(m.Name, seen.Observation)
-					seen.ConfigDigest = rendered.Digest
+					seen.ConfigDigest, seen.Releases = rendered.Digest, rendered.Releases
 				}
 			}
 			if seen.Active != nil {
-				seen.Owner = talos.StateAnnotationOf(seen.Active)
+				seen.Owner, seen.Releases = talos.StateAnnotationOf(seen.Active), restorecheck.Configured(seen.Observation)
 			}
 			mu.Lock()
 			defer mu.Unlock()

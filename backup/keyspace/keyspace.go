@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"hash/maphash"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
 	"go.etcd.io/bbolt"
+	"golang.org/x/mod/semver"
 )
 
 const (
@@ -24,7 +26,11 @@ const (
 	// mostNodes and longestNode bound what is kept of a database that holds anything.
 	mostNodes, longestNode = 5_000, 253
 	nodePrefix             = "/registry/minions/"
+	apiServerPrefix        = "/registry/pods/kube-system/kube-apiserver-"
 )
+
+// apiServerImage finds the release in a pod that is encoded as protobuf or JSON.
+var apiServerImage = regexp.MustCompile(`kube-apiserver[a-z0-9-]*:(v1\.[1-9]\d{0,2})\.`)
 
 // Counts is what a key space holds.
 type Counts struct {
@@ -33,6 +39,8 @@ type Counts struct {
 	Resources map[string]int64 `json:"resources,omitempty"`
 	// Nodes are the names of its Kubernetes Nodes, sorted: the first [mostNodes] that were met.
 	Nodes []string `json:"nodes,omitempty"`
+	// Kubernetes is the oldest release, such as v1.36, among the API servers' pods, or "".
+	Kubernetes string `json:"kubernetes,omitempty"`
 }
 
 // Count is [CountUpTo] for all there is.
@@ -102,8 +110,18 @@ func countShare(bucket *bbolt.Bucket, seed maphash.Seed, shares, share uint64, u
 		if node, is := bytes.CutPrefix(key, []byte(nodePrefix)); is && len(node) <= longestNode && len(counts.Nodes) < mostNodes {
 			counts.Nodes = append(counts.Nodes, string(node))
 		}
+		if bytes.HasPrefix(key, []byte(apiServerPrefix)) {
+			counts.addAPIServer(v)
+		}
 	}
 	return nil
+}
+
+func (c *Counts) addAPIServer(pod []byte) {
+	match := apiServerImage.FindSubmatch(pod)
+	if match != nil && (c.Kubernetes == "" || semver.Compare(string(match[1]), c.Kubernetes) < 0) {
+		c.Kubernetes = string(match[1])
+	}
 }
 
 // keyOf reads the key out of an entry without copying the value: etcd writes it first, as field 1 of a protocol buffer (mvccpb.KeyValue).

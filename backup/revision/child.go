@@ -59,25 +59,26 @@ func do(todo order) (Contents, error) {
 	if err != nil {
 		return Contents{}, err
 	}
-	before, compacted, err := countFile(todo.From, todo.UpTo)
+	before, err := countFile(todo.From, todo.UpTo)
 	if err != nil {
 		return Contents{}, err
 	}
 	if copied == nil {
-		return Contents{Counts: before, Size: size, Compacted: compacted}, nil
+		before.Size = size
+		return before, nil
 	}
 	if err := raise(todo.To, todo.Target); err != nil {
 		return Contents{}, err
 	}
-	after, compacted, err := countFile(todo.To, 0)
+	after, err := countFile(todo.To, 0)
 	if err != nil {
 		return Contents{}, fmt.Errorf("after its revision was raised: %w", err)
 	}
 	if after.Keys != before.Keys || after.Revision != todo.Target {
 		return Contents{}, fmt.Errorf("raising its revision left %d keys of %d, at revision %d: its list of free pages lies", after.Keys, before.Keys, after.Revision)
 	}
-	size, err = seal(copied)
-	return Contents{Counts: after, Size: size, Compacted: compacted}, err
+	after.Size, err = seal(copied)
+	return after, err
 }
 
 // readChecked reads a snapshot, checks its trailer, and writes the database without it to copied where that is given. It gives the
@@ -113,26 +114,27 @@ func readChecked(path string, copied *os.File) (int64, error) {
 	return info.Size(), nil
 }
 
-func countFile(path string, upTo int64) (counts keyspace.Counts, compacted int64, err error) {
+func countFile(path string, upTo int64) (contents Contents, err error) {
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
-		return counts, 0, fmt.Errorf("opening its database: %w", err)
+		return contents, fmt.Errorf("opening its database: %w", err)
 	}
 	if upTo == 0 {
 		upTo = math.MaxInt64
 	}
-	counts, err = keyspace.CountUpTo(db, upTo)
+	contents.Counts, err = keyspace.CountUpTo(db, upTo)
 	if err == nil {
 		err = db.View(func(tx *bbolt.Tx) error {
 			if meta := tx.Bucket(schema.Meta.Name()); meta != nil {
+				contents.StorageVersion = fmt.Sprintf("%.32s", meta.Get(schema.MetaStorageVersionName))
 				if at := meta.Get(schema.FinishedCompactKeyName); len(at) > 0 {
-					compacted = mvcc.BytesToRev(at).Main
+					contents.Compacted = mvcc.BytesToRev(at).Main
 				}
 			}
 			return nil
 		})
 	}
-	return counts, compacted, errors.Join(err, db.Close())
+	return contents, errors.Join(err, db.Close())
 }
 
 // raise sets the newest revision of a database and marks it to be compacted, as etcdutl does.

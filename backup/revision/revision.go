@@ -23,6 +23,8 @@ type Contents struct {
 	Size int64 `json:"size"`
 	// Compacted is the revision up to which etcd has forgotten what was overwritten or deleted since; zero where it never did.
 	Compacted int64 `json:"compacted,omitempty"`
+	// StorageVersion is the oldest etcd that can read it, such as 3.6.0. etcd 3.5 records none.
+	StorageVersion string `json:"storageVersion,omitempty"`
 }
 
 // BadError: the snapshot is no good, and why. Any other error says that nobody knows.

@@ -76,6 +76,7 @@ A control plane that holds etcd data is refused unless --wipe names it. Killed o
 		"network (CIDR) in which a machine in maintenance mode gets its config without a fingerprint (may be repeated)")
 	flags.BoolVar(&f.options.BumpRevision, "revision-bump", true, "raise etcd's revision, so that clients that live through this are told to read everything anew")
 	flags.Int64Var(&f.options.MinRevision, "min-revision", 0, "with --recover-cluster: start etcd above this revision, if no state or backup records it")
+	flags.BoolVar(&f.options.AcceptOlder, "accept-older", false, "allow a snapshot from more than one Kubernetes minor version ago")
 	flags.BoolVar(&f.options.DryRun, "dry-run", false, "print the plan and change nothing; exits 1 if the restore is blocked")
 	flags.BoolVar(&f.options.StartOver, "start-over", false, "give up the recovery that is under way, and begin a new one")
 	flags.StringVar(&f.options.SpoolDir, "spool", "", "a private folder with room for three times the snapshot (default: in the user's cache folder)")

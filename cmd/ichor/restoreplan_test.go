@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -55,6 +56,23 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		require.NoError(t, err)
 		require.False(t, contents.Marker || contents.MarkerEnded)
 		requireCopy(t, destination, false, backup.PinnedName(contents.Snapshots[0].SHA256), "")
+	})
+	t.Run("versions are checked before any config is sent", func(t *testing.T) {
+		from := func(file string, more ...string) (int, string) {
+			code, _, said := b.runUntil(nil, slices.Concat(b.typed(pageCommands(t)[1]), []string{"--work", work, "--file", file}, more)...)
+			return code, said
+		}
+		code, said := from("../../backup/revision/testdata/etcd-3.7.snapshot", "--confirm", "prod")
+		require.Equal(t, 1, code, said)
+		require.Contains(t, said, "storage version v3.7, which cp-1 (etcd v3.6) cannot read")
+
+		old := filepath.Join(t.TempDir(), "old")
+		require.NoError(t, os.WriteFile(old, model.NewSnapshot(map[string]string{"/registry/pods/kube-system/kube-apiserver-cp-1": "kube-apiserver:v1.31.0"}, 5), 0o600))
+		_, said = from(old, "--confirm", "prod")
+		require.Contains(t, said, "the snapshot is from Kubernetes v1.31")
+		code, said = from(old, "--dry-run", "--accept-older")
+		require.Zero(t, code, said)
+		require.Zero(t, b.accepted("cp-1", "ApplyConfiguration"))
 	})
 	t.Run("above a restore from another destination", func(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(b.fleet, "clusters/prod/backup.yaml"))

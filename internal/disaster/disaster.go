@@ -39,6 +39,8 @@ type Options struct {
 	StartOver, BumpRevision, DryRun bool
 	MinRevision                     int64
 	SpoolDir, WorkDir               string
+	// AcceptOlder permits a snapshot from more than one Kubernetes minor version ago.
+	AcceptOlder bool
 	// OpenState is nil if the state is lost.
 	OpenState func(context.Context) (statefile.Store, error)
 	// RetryCommand and ResumeCommand are quoted in hints.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -137,6 +138,6 @@ func firstConfigs(comparer *reconcile.Comparer, machines map[string]*schema.Talo
 		if err != nil {
 			return recovery.Config{}, fmt.Sprintf("the config of %s can't be rendered: %s", name, err)
 		}
-		return recovery.Config{Bytes: rendered.Bytes, Digest: rendered.Digest}, ""
+		return recovery.Config{Bytes: rendered.Bytes, Digest: rendered.Digest, Releases: restorecheck.Installed(seen, rendered)}, ""
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/snapshots"
 	"ichor.maesh.dev/recovery"
 )
@@ -93,6 +94,7 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 	if found.Problem != "" {
 		r.source.Noticef("  the last run stopped: %s", found.Problem)
 	}
+	target := found.Target
 	if err := r.adjust(found); err != nil {
 		return nil, err
 	}
@@ -115,7 +117,23 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 	if err != nil {
 		return nil, err
 	}
+	if ready != nil && found.Recovered == nil {
+		if err := r.recheckEtcd(ctx, found, ready, found.Target != target); err != nil {
+			_ = ready.Close()
+			return nil, failure.Refuse(err, "to use another snapshot, add --start-over")
+		}
+	}
 	return &Proposal{Action: Resume, Marker: found, Snapshot: ready, spool: spool}, nil
+}
+
+// recheckEtcd repeats the etcd version check, because machines may have been reinstalled since the
+// recovery began. With retarget, it also chooses the machine that recovers.
+func (r *Recovery) recheckEtcd(ctx context.Context, m *recovery.Marker, ready *snapshots.Prepared, retarget bool) error {
+	plan := recovery.Assess(recovery.Assessment{Machines: m.Machines, Seen: recovery.LookAt(ctx, r.nodes, m.Machines, r.config)})
+	if retarget {
+		m.Target = plan.Target
+	}
+	return plan.Releases.Check(restorecheck.Snapshot{Storage: ready.Before.StorageVersion}, false)
 }
 
 // adjust applies changed addresses, Wipe and Without to the marker.
@@ -177,6 +195,10 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 	})
 	if err != nil {
 		return nil, err
+	}
+	if err := plan.Releases.Check(restorecheck.SnapshotOf(ready.Before, ready.Listed), r.AcceptOlder); err != nil {
+		_ = ready.Close()
+		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "'ichor backup list' shows the versions of each snapshot")
 	}
 	m := &recovery.Marker{
 		Cluster:  recovery.Cluster{Name: r.Name, ID: r.source.Owner.ClusterID},

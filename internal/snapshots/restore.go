@@ -50,6 +50,8 @@ func corrupt(err error) bool {
 type Prepared struct {
 	*revision.Prepared
 	Name, Digest string
+	// Listed is its entry in the index, or nil.
+	Listed *backup.Snapshot
 }
 
 // Prepare fetches, decrypts and verifies a snapshot, and raises its revision to what choose returns.
@@ -76,7 +78,7 @@ func (s *Source) Prepare(ctx context.Context, name string, spool *backup.Spool, 
 	if err != nil {
 		return nil, s.Fail(fmt.Errorf("%s: %w", r.Name, err))
 	}
-	return &Prepared{ready, r.Name, r.SHA256()}, nil
+	return &Prepared{ready, r.Name, r.SHA256(), r.Listed}, nil
 }
 
 // unencrypted reports whether a file lacks the age header, like a snapshot from talosctl or etcdctl.

@@ -175,7 +175,7 @@ func (p *preparer) verifySnapshot(ctx context.Context, destination *backup.Opene
 	var bad *revision.BadError
 	switch {
 	case err == nil:
-		p.known.Opened, p.known.NotOpened = &contents.Counts, ""
+		p.known.Opened, p.known.StorageVersion, p.known.NotOpened = &contents.Counts, contents.StorageVersion, ""
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -49,6 +50,8 @@ type RestoreOrder struct {
 	// until the others have left it, and is "" if all are wiped.
 	Machines       []recovery.Machine
 	Target, Holder string
+	// Releases are what the snapshot must be checked against.
+	Releases restorecheck.Nodes
 	// Workers are the other machines, whose kubelets keep running during the restore.
 	Workers []recovery.Machine
 	// Own is the control plane that the agent runs on, or "".

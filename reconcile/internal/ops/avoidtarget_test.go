@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/recovery"
 )
 
@@ -17,10 +18,13 @@ func TestTheTargetOfTheLastRestoreIsAvoided(t *testing.T) {
 		"one is wiped, and the agent must live": {"cp-1", "cp-2", "cp-1", "cp-1", "cp-1"},
 	} {
 		m := &recovery.Marker{Machines: []recovery.Machine{{Name: "cp-1"}, {Name: "cp-2"}, {Name: "cp-3"}}, Target: test.target, Holder: test.holder, Own: test.own}
-		AvoidTarget(m, test.last)
+		AvoidTarget(m, test.last, nil)
 		require.Equal(t, test.want, m.Target, name)
 	}
 	two := &recovery.Marker{Machines: []recovery.Machine{{Name: "cp-1"}, {Name: "cp-2"}}, Target: "cp-1", Holder: "cp-2"}
-	AvoidTarget(two, "cp-1")
+	AvoidTarget(two, "cp-1", nil)
 	require.Equal(t, "cp-1", two.Target, "there is no other")
+	two.Holder = ""
+	AvoidTarget(two, "cp-1", restorecheck.Nodes{"cp-1": {Etcd: "v3.6"}, "cp-2": {Etcd: "v3.7"}})
+	require.Equal(t, "cp-1", two.Target, "the other has a newer etcd")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/recovery"
@@ -29,6 +30,7 @@ type way struct {
 	Machines       []recovery.Machine
 	Target, Holder string
 	own            string
+	releases       restorecheck.Nodes
 }
 
 // RunRestore advances a restore. No other reconciliation runs meanwhile.
@@ -87,6 +89,9 @@ func (s Situation) RefuseRestore() string {
 	case len(way.Machines) == 1:
 		return NothingChanged + fmt.Sprintf("this agent runs on %s, and there is no other control plane that could recover before that one is wiped under it; stop it, and from "+
 			"another machine: %s", way.own, s.wayOut(true))
+	case way.Target == way.own:
+		return NothingChanged + fmt.Sprintf("only %s has the oldest etcd, so it must be wiped and recover first, but this agent runs on it; stop the agent, and from another machine: %s",
+			way.own, s.wayOut(true))
 	case s.livesAlone(way.own):
 		return NothingChanged + fmt.Sprintf("this agent runs on %s, which would keep its old etcd until the others have recovered, and as far as is known that etcd lives without "+
 			"them: there would be two; stop the agent, and from another machine: %s", way.own, s.wayOut(true))
@@ -161,6 +166,7 @@ func (s Situation) Way() (w way, why string) {
 	if own := core.OwnMachine(s.In); slices.ContainsFunc(w.Machines, func(m recovery.Machine) bool { return m.Name == own }) {
 		w.own = own
 	}
+	w.releases = s.releases(w.Machines)
 	s.choose(&w)
 	return w, ""
 }
@@ -195,22 +201,33 @@ func (s Situation) unsettled() string {
 	return ""
 }
 
+func (s Situation) releases(machines []recovery.Machine) restorecheck.Nodes {
+	nodes := restorecheck.Nodes{}
+	for _, m := range machines {
+		node := restorecheck.Configured(s.In.Seen[m.Name].Observation)
+		node.MayUpgrade = node.MayUpgrade || s.In.Record(m.Name).InstalledOn != ""
+		nodes[m.Name] = node
+	}
+	return nodes
+}
+
 // choose picks the target and holder. If etcd is healthy with two or more members, only the holder
 // is wiped and the agent's machine recovers, so that the agent survives. If all are wiped, another
-// machine recovers and the agent's goes last.
+// machine recovers and the agent's goes last. In either case the target has the oldest etcd.
 func (s Situation) choose(w *way) {
-	defer func() {
-		if other := slices.IndexFunc(w.Machines, func(m recovery.Machine) bool { return m.Name != w.own }); w.Holder == "" && other >= 0 {
-			w.Target = w.Machines[other].Name
-		}
-	}()
-	w.Target = cmp.Or(w.own, w.Machines[0].Name)
+	w.Target = w.own
+	if n := slices.IndexFunc(w.Machines, func(m recovery.Machine) bool { return m.Name != w.own && w.releases.CanRecover(m.Name) }); n >= 0 {
+		w.Target = w.Machines[n].Name
+	}
 	healthy, _ := s.Etcd.Healthy(s.Wanted)
 	if !healthy || len(w.Machines) < 2 || len(w.Machines) != len(s.Wanted) || len(s.Etcd.Members) != len(w.Machines) {
 		return
 	}
+	if w.own != "" && w.releases.CanRecover(w.own) {
+		w.Target = w.own
+	}
 	for _, m := range w.Machines {
-		if m.Name == w.Target {
+		if m.Name == w.Target || m.Name == w.own {
 			continue
 		}
 		if seen, _ := s.In.Observed(m.Name); w.Holder == "" || leads(seen) {
@@ -305,6 +322,7 @@ func NextRestore(s Situation) move {
 			}
 			way, _ := s.Way()
 			order.Machines, order.Target, order.Holder, order.Own, order.Workers = way.Machines, way.Target, way.Holder, way.own, s.workers()
+			order.Releases = way.releases
 		}
 	}
 	if view == nil {
@@ -365,6 +383,9 @@ func RecoverCommand(in *core.Input, spec *schema.RestoreOperation, anew bool) st
 	text := fmt.Sprintf("ichor restore --recover-cluster --cluster %s --backup %s --snapshot %s", in.Cluster.Name(), spec.BackupRef.Name, spec.Snapshot.Name)
 	for _, name := range slices.Sorted(maps.Keys(spec.Without)) {
 		text += " --without " + name
+	}
+	if spec.AcceptOlder {
+		text += " --accept-older"
 	}
 	if anew {
 		for _, name := range slices.Sorted(maps.Keys(spec.ControlPlanes)) {

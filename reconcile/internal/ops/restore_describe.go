@@ -10,7 +10,9 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
+	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -35,6 +37,8 @@ type RestoreKnown struct {
 	// Opened summarizes the snapshot's content; if nil, NotOpened explains why.
 	Opened    *keyspace.Counts
 	NotOpened string
+	// StorageVersion is etcd's, if the snapshot was opened.
+	StorageVersion string
 	// Seen holds the control planes; if nil, NotAsked explains why. Mark is as in core.Input.
 	Seen     map[string]core.Seen
 	NotAsked string
@@ -61,6 +65,9 @@ func describeRestore(d *description) {
 	if forecast != nil && forecast.Refuse != "" {
 		d.block("%s", forecast.Refuse)
 	}
+	if forecast != nil {
+		d.checkVersions(restore, forecast.releases)
+	}
 	if !restore.BumpsRevision() {
 		d.warn("revisionBump: false winds etcd's revision back: controllers and pods that watch the API and live through this may be wrong without an error, for as long as they run; " +
 			"kubelets, kube-proxy, cilium and flannel are begun anew, all others are yours to restart")
@@ -80,6 +87,16 @@ func describeRestore(d *description) {
 		}
 		in := d.restoreInput()
 		d.plan.WayOut = RecoverCommand(&in, &restore, false)
+	}
+}
+
+func (d *description) checkVersions(restore schema.RestoreOperation, nodes restorecheck.Nodes) {
+	contents := revision.Contents{StorageVersion: d.known.StorageVersion}
+	if d.known.Opened != nil {
+		contents.Counts = *d.known.Opened
+	}
+	if err := nodes.Check(restorecheck.SnapshotOf(contents, d.known.Snapshot), restore.AcceptOlder); err != nil {
+		d.block("%s", err)
 	}
 }
 

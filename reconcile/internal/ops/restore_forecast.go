@@ -3,6 +3,7 @@ package ops
 import (
 	"strings"
 
+	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/recovery"
@@ -18,7 +19,8 @@ type restoreForecast struct {
 	// Machines are the control planes to restore. Wiped are those that lose EPHEMERAL.
 	Machines, Wiped []string
 	// Refuse is why the restore would not start, or "".
-	Refuse string
+	Refuse   string
+	releases restorecheck.Nodes
 }
 
 // ForecastRestore predicts how a restore would start. It needs the input's Cluster, State, Seen,
@@ -34,7 +36,8 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 		return forecast
 	}
 	chosen := &recovery.Marker{Machines: way.Machines, Target: way.Target, Holder: way.Holder, Own: way.own}
-	AvoidTarget(chosen, recovery.LastTarget(previous, in.State.LastRestore))
+	AvoidTarget(chosen, recovery.LastTarget(previous, in.State.LastRestore), way.releases)
+	forecast.releases = way.releases
 	forecast.Target, forecast.Holder = chosen.Target, chosen.Holder
 	for _, m := range way.Machines {
 		forecast.Machines = append(forecast.Machines, m.Name)
@@ -67,12 +70,12 @@ func SeenForRestore(observed map[string]talos.Observation) map[string]core.Seen 
 // AvoidTarget picks a target other than the last restore's. The same target would get the same
 // member and cluster IDs, and so admit a stale member that is powered on again. If only the holder
 // is wiped, the agent's machine stays the target, because rebooting it would stop the agent.
-func AvoidTarget(m *recovery.Marker, last string) {
+func AvoidTarget(m *recovery.Marker, last string, releases restorecheck.Nodes) {
 	if m.Target != last || m.Holder != "" && m.Own == last {
 		return
 	}
 	for _, other := range m.Machines {
-		if other.Name != last && other.Name != m.Own && other.Name != m.Holder {
+		if other.Name != last && other.Name != m.Own && other.Name != m.Holder && releases.CanRecover(other.Name) {
 			m.Target = other.Name
 			return
 		}
