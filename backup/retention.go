@@ -24,6 +24,10 @@ type Guard struct {
 	Named map[string]string
 }
 
+// preUpgradeLife is how long a pre-upgrade snapshot is kept. It is measured against the newest
+// snapshot, since pruning follows a backup.
+const preUpgradeLife = 7 * 24 * time.Hour
+
 // Prune says which snapshots to delete, oldest first, and why others that the retention alone would let go stay. It looks only at what is
 // listed in the index, in any order; other objects are never touched.
 func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []string) {
@@ -40,6 +44,8 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 			kept = append(kept, fmt.Sprintf("%s stays: %s is to restore it", s.Name, g.Named[s.Name]))
 		case s.Name == newest, s.PreRestore && s.Name > newest:
 			kept = append(kept, fmt.Sprintf("%s stays: it is the newest", s.Name))
+		case s.PreUpgrade && newestFirst[0].Time.Sub(s.Time) < preUpgradeLife:
+			kept = append(kept, fmt.Sprintf("%s stays until %s: it precedes an upgrade", s.Name, s.Time.Add(preUpgradeLife).UTC().Format(time.RFC3339)))
 		case s.Name == drilled:
 			kept = append(kept, fmt.Sprintf("%s stays: it is the newest that a drill has proved", s.Name))
 		case s.Time.Before(g.Past) && !provedSince(newestFirst, g.Past):

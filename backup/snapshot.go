@@ -26,6 +26,8 @@ type Snapshot struct {
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	// PreRestore marks the safety snapshot of the data that a restore was about to replace. It is never a default.
 	PreRestore bool `json:"preRestore,omitempty"`
+	// PreUpgrade marks a snapshot taken before an upgrade. Retention keeps it for seven days.
+	PreUpgrade bool `json:"preUpgrade,omitempty"`
 	// Deleting says that retention has let it go, and its object may be gone.
 	Deleting bool `json:"deleting,omitempty"`
 	// Drill is the newest drill of it.

@@ -67,6 +67,7 @@ type StoredSnapshot struct {
 	TalosVersion      string    `json:"talosVersion,omitempty"`
 	KubernetesVersion string    `json:"kubernetesVersion,omitempty"`
 	PreRestore        bool      `json:"preRestore,omitempty"`
+	PreUpgrade        bool      `json:"preUpgrade,omitempty"`
 }
 
 // BackupRequest is a snapshot that was asked for. It is acted on once.

@@ -88,3 +88,25 @@ func TestKeeper_RetriesWhenCredentialsChange(t *testing.T) {
 	k.keeper.Once(t.Context(), k.want)
 	require.True(t, k.memory().Ready.Status, k.memory().Ready.Message)
 }
+
+func TestKeeper_KeepsPreUpgradeSnapshotForSevenDays(t *testing.T) {
+	h, data := newHost(t)
+	k := h.keep(t, "prod", streaming{data})
+	k.want.Backups[0].Spec.Retention = &schema.Retention{KeepLast: new(1)}
+	k.keeper.Once(t.Context(), k.want)
+	h.clock.Step(time.Minute)
+	require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
+		s.Backups["hourly"].Request = &statefile.BackupRequest{Digest: statefile.UpgradeSnapshotPrefix + "1:Talos"}
+		return nil
+	}))
+	k.keeper.Once(t.Context(), k.want)
+	name := backup.ObjectName(h.clock.Now())
+	for day := 1; day <= 7; day++ {
+		h.clock.Step(24 * time.Hour)
+		k.keeper.Once(t.Context(), k.want)
+		contents, err := h.destination(t, k).Contents(t.Context())
+		require.NoError(t, err)
+		_, err = contents.Find(name)
+		require.Equal(t, day < 7, err == nil, "day %d", day)
+	}
+}

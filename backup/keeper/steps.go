@@ -248,6 +248,7 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, began time.Time
 			snapshot.PreRestore = slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
 				return op.Digest == m.Attempt.Request && op.Kind == string(schema.OperationEtcdRestore)
 			})
+			snapshot.PreUpgrade = strings.HasPrefix(m.Attempt.Request, statefile.UpgradeSnapshotPrefix)
 			m.Attempt.Snapshot, m.Attempt.Destination = stored(snapshot), place.Location()
 		}
 	})

@@ -67,6 +67,7 @@ type listedSnapshot struct {
 	KubernetesVersion string              `json:"kubernetesVersion,omitempty"`
 	Drill             *backup.DrillResult `json:"drill,omitempty"`
 	PreRestore        bool                `json:"preRestore,omitempty"`
+	PreUpgrade        bool                `json:"preUpgrade,omitempty"`
 	// State is "listed", "missing", "deleting", "unlisted" or "foreign".
 	State string `json:"state"`
 }
@@ -135,7 +136,7 @@ func listedOf(contents backup.Contents, now time.Time) []listedSnapshot {
 	list := []listedSnapshot{}
 	for _, s := range contents.Snapshots {
 		one := listedSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, SealedSize: s.SealedSize, SHA256: s.SHA256, Revision: s.Revision, Member: s.Member,
-			TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, Drill: s.Drill, PreRestore: s.PreRestore, State: "listed"}
+			TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, Drill: s.Drill, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, State: "listed"}
 		switch {
 		case s.Deleting:
 			one.State = "deleting"
@@ -168,7 +169,7 @@ func (a *app) printBackups(answer backupList) error {
 			size, revision = bytesize.Text(s.Size), fmt.Sprint(s.Revision)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, shortAge(time.Duration(s.AgeSeconds)*time.Second), size, revision,
-			dash(a.clean(s.TalosVersion)), dash(a.clean(s.KubernetesVersion)), drilledText(s.Drill), s.State+preRestoreLabel(s.PreRestore))
+			dash(a.clean(s.TalosVersion)), dash(a.clean(s.KubernetesVersion)), drilledText(s.Drill), s.State+snapshotLabel(s.PreRestore, s.PreUpgrade))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -179,9 +180,12 @@ func (a *app) printBackups(answer backupList) error {
 	return nil
 }
 
-func preRestoreLabel(is bool) string {
-	if is {
+func snapshotLabel(preRestore, preUpgrade bool) string {
+	switch {
+	case preRestore:
 		return " (pre-restore)"
+	case preUpgrade:
+		return " (pre-upgrade)"
 	}
 	return ""
 }

@@ -103,6 +103,21 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		require.Contains(t, declined("--min-revision", "7000000000"), "raised to 8000000000")
 		require.Contains(t, declined("--min-revision", "7", "--revision-bump=false"), "cannot be combined")
 	})
+	t.Run("a pre-upgrade snapshot is labelled", func(t *testing.T) {
+		other, err := backup.OpenDestination(t.Context(), statefile.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "second"}, owner)
+		require.NoError(t, err)
+		defer func() { _ = other.Close() }()
+		spool, err := backup.OpenSpool(t.TempDir())
+		require.NoError(t, err)
+		taken, err := backup.Take(t.Context(), []backup.Node{&madeUpMember{dir: t.TempDir(), keys: 5, valueSize: 5}}, spool, owner.Passphrase, testclock.NewFakeClock(time.Now()))
+		require.NoError(t, err)
+		defer func() { _ = taken.Close() }()
+		snapshot := other.Describe(taken, "", "")
+		snapshot.PreUpgrade = true
+		require.NoError(t, other.Store(t.Context(), snapshot, taken))
+		_, listed, _ := b.run(append(b.typed(pageCommands(t)[0]), "--backup", "second")...)
+		require.Regexp(t, snapshot.Name+`.* \(pre-upgrade\)`, listed)
+	})
 	t.Run("a pre-restore snapshot is used only by name", func(t *testing.T) {
 		spool, err := backup.OpenSpool(t.TempDir())
 		require.NoError(t, err)
