@@ -34,7 +34,6 @@ func TestTheTestsThatTheThreatsPageNamesExist(t *testing.T) {
 	}
 }
 
-// Each fuzzer stands on the reliability page, with what it came to or among those that have not run for long.
 func TestEachFuzzerStandsOnTheReliabilityPage(t *testing.T) {
 	page, err := os.ReadFile("reliability.md")
 	require.NoError(t, err)

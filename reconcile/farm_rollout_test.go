@@ -10,6 +10,7 @@ import (
 // TestALiveChangeReachesEveryMachine changes a setting in Git on machines that booted from their disks, as installed
 // machines do: each is tried once and confirmed once, and keeps the change over a power cycle.
 func TestALiveChangeReachesEveryMachine(t *testing.T) {
+	t.Parallel()
 	onBoth(t, 1, 1, func(t *testing.T, l *lab) {
 		t.Cleanup(l.promisesKept)
 		report := l.run(l.config("agent-1"), allReady)

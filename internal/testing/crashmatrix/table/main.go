@@ -1,4 +1,4 @@
-// Command table prints the rows that `make crash` collected as the table of docs/reliability.md.
+// Command table prints the rows that `make crash` collected as a table.
 //
 //	go run ./internal/testing/crashmatrix/table bin/crash.jsonl
 package main
