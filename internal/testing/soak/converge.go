@@ -27,7 +27,7 @@ func (r *run) converge(patience time.Duration) []string {
 	var left []string
 	quiet, moved := 0, time.Now()
 	for ends := time.Now().Add(patience); time.Now().Before(ends) && time.Since(moved) < standstill; {
-		time.Sleep(20*time.Second + 11*time.Microsecond)
+		r.sleep(20*time.Second + 11*time.Microsecond)
 		before := left
 		left = r.unsettled()
 		if written := r.w.monitor.lastWrite(); written.After(moved) {

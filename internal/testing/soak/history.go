@@ -449,7 +449,7 @@ func (r *run) gitRewound() bool {
 	r.w.say("the branch is rewound to %.16s", to)
 	r.w.befell("git rewound")
 	r.w.git.Reset(to)
-	time.Sleep(time.Duration(20+r.lot.IntN(90)) * time.Second)
+	r.sleep(time.Duration(20+r.lot.IntN(90)) * time.Second)
 	r.w.git.Reset(tip)
 	r.w.say("the branch is back at %.16s", tip)
 	return true

@@ -111,7 +111,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	steps := 12 + r.lot.IntN(20)
 	for n := 0; n < steps && !r.told(); n++ {
 		r.lot = lotOf(seed, n+1)
-		time.Sleep(time.Duration(2+r.lot.IntN(60))*time.Second + time.Duration(r.lot.IntN(1e9)))
+		r.sleep(time.Duration(2+r.lot.IntN(60))*time.Second + time.Duration(r.lot.IntN(1e9)))
 		if options.Only == nil || slices.Contains(options.Only, n+1) {
 			r.w.say("event %d", n+1)
 			r.step()
@@ -233,13 +233,21 @@ func (r *run) end() {
 	r.supervised.Wait()
 }
 
+// sleep lets the world run. Between two sleeps a history has its instant to itself and may read the
+// world without the lock. Taking the lock on both sides orders those reads with other goroutines' writes.
+func (r *run) sleep(d time.Duration) {
+	r.locked(func() {})
+	time.Sleep(d)
+	r.locked(func() {})
+}
+
 // until waits until a condition holds, for a while at most.
 func (r *run) until(most time.Duration, holds func() bool) bool {
 	for ends := time.Now().Add(most); time.Now().Before(ends); {
 		if holds() {
 			return true
 		}
-		time.Sleep(10*time.Second + 7*time.Microsecond)
+		r.sleep(10*time.Second + 7*time.Microsecond)
 	}
 	return false
 }

@@ -1,4 +1,4 @@
-package reconcile
+package steps
 
 import (
 	"testing"
@@ -7,21 +7,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 func TestBackupsStandStillWhereTheyAreNotOurs(t *testing.T) {
 	done := time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
-	cluster := Cluster{Object: &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}}}
+	cluster := core.Cluster{Object: &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}}}
 	state := func(reason string) *statefile.State {
 		return &statefile.State{Bootstrap: &statefile.BootstrapRecord{Done: done}, Machines: map[string]*statefile.MachineState{
 			"cp-1": {Ready: statefile.Condition{Status: true, Reason: "Ready"}}, "cp-2": {Ready: statefile.Condition{Reason: reason}}}}
 	}
-	in := core.Input{Cluster: cluster, Now: done.Add(steps.FirstBackupPatience), State: &statefile.State{}}
-	held := steps.BackupHold(cluster, state("ManagedElsewhere"), in)
+	in := core.Input{Cluster: cluster, Now: done.Add(FirstBackupPatience), State: &statefile.State{}}
+	held := BackupHold(cluster, state("ManagedElsewhere"), in)
 	require.Equal(t, "ManagedElsewhere", held.Reason)
 	require.Contains(t, held.Message, "cp-2 bears the mark of another Ichor's state")
-	require.Empty(t, steps.BackupHold(cluster, state("Unreachable"), in).Reason)
+	require.Empty(t, BackupHold(cluster, state("Unreachable"), in).Reason)
 }
