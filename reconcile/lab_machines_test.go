@@ -49,23 +49,22 @@ var simulatedLabs atomic.Int32
 
 // newSimulatedLab starts machines with a real etcd each.
 func newSimulatedLab(t testing.TB, controlPlanes, workers int) *lab {
-	return newSimulatedLabOn(t, "", controlPlanes, workers)
+	return newSimulatedLabWith(t, talossim.Options{ControlPlanes: controlPlanes, Workers: workers})
 }
 
-// newSimulatedLabOn boots the machines from the ISO of a Talos version.
-func newSimulatedLabOn(t testing.TB, version string, controlPlanes, workers int) *lab {
+func newSimulatedLabWith(t testing.TB, options talossim.Options) *lab {
 	tier.Integration(t)
 	n := simulatedLabs.Add(1) // Labs use the networks 127.50.N.0, which no other package does.
-	simulator, err := talossim.Start(context.Background(), talossim.Options{Dir: t.TempDir(), First: fmt.Sprintf("127.50.%d.1", n%256),
-		ControlPlanes: controlPlanes, Workers: workers, TalosVersion: version, TimeScale: simulatorScale})
+	options.Dir, options.First, options.TimeScale = t.TempDir(), fmt.Sprintf("127.50.%d.1", n%256), cmp.Or(options.TimeScale, simulatorScale)
+	simulator, err := talossim.Start(context.Background(), options)
 	require.NoError(t, err)
 	t.Cleanup(func() { simulator.Close() })
 	var machines farm
 	for _, node := range simulator.Nodes() {
 		machines = append(machines, node)
 	}
-	l := newLab(t, machines, controlPlanes)
-	l.poll, l.limit = 50*time.Millisecond, 2*ample
+	l := newLab(t, machines, options.ControlPlanes)
+	l.simulator, l.poll, l.limit = simulator, 50*time.Millisecond, 2*ample
 	return l
 }
 

@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/talossim/safety"
 	"ichor.maesh.dev/operation"
@@ -39,8 +40,9 @@ var simulate = flag.Bool("simulate", false, "run every scenario on the simulator
 type lab struct {
 	t    testing.TB
 	farm farm
-	// model is nil on the simulator.
-	model *model.Cluster
+	// Either simulator or model is set.
+	simulator *talossim.Farm
+	model     *model.Cluster
 	// poll is how often conditions are checked. limit only ends a test that hangs.
 	poll, limit time.Duration
 
@@ -272,6 +274,9 @@ func (l *lab) promisesKept() {
 	h := safety.History{Calls: map[string][]apid.Entry{}, ControlPlanes: l.controlPlanes()}
 	for _, node := range l.farm {
 		h.Calls[node.Name()] = node.Journal()
+	}
+	if l.simulator != nil {
+		h.Starts = l.simulator.World().Versions.Starts()
 	}
 	h.Events = l.events()
 	require.NotEmpty(l.t, h.Events)

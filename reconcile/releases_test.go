@@ -20,7 +20,7 @@ import (
 // newReleaseLab starts simulated machines of a Talos version, and declares it with its own contract.
 func newReleaseLab(t *testing.T, version string, controlPlanes, workers int, more string) *lab {
 	const file = "clusters/prod/cluster.yaml"
-	l := newSimulatedLabOn(t, version, controlPlanes, workers)
+	l := newSimulatedLabWith(t, talossim.Options{TalosVersion: version, ControlPlanes: controlPlanes, Workers: workers})
 	versions := strings.NewReplacer("v1.13.6", version, "v1.13", semver.MajorMinor(version), "v1.36.2", "v1.34.1")
 	l.fleet.write(file, versions.Replace(string(l.fleet.files[file].Data))+more)
 	l.amend()

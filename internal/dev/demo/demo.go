@@ -78,6 +78,7 @@ func (d *demo) scenes() []scene {
 		{"A reboot of a control plane is signed, pushed and followed to its end", d.signReboot},
 		{"A reboot under a stranger's key is pushed, and refused without touching anything", d.refuseForgery},
 		{"An entry is deleted, and a snapshot restored into the living cluster brings it back", d.restoreLive},
+		{"A version bump is pushed, and Talos is upgraded one machine at a time", d.upgrade},
 		{"The agent stops, and leaves nothing half done", d.stopAgent},
 	}
 }
