@@ -19,7 +19,7 @@ func TestAnAgentKilledAtEveryPointOfABringUp(t *testing.T) {
 	t.Parallel()
 	met := map[string]bool{}
 	must := []string{"before Bootstrap cp-1", "after Bootstrap cp-1", "after state Intent bootstrap cp-1", "after ApplyConfig cp-3", "before state created", "after state created"}
-	dies := crashmatrix.Of(t, "bring-up", labWorld()).Once(met, 3, 1, must...)
+	dies := crashmatrix.Of(t, "agent's bring-up", labWorld()).Once(met, 3, 1, must...)
 	for round := 1; ; round++ {
 		require.Less(t, round, 10, "it never ends: %v", met)
 		before := len(met)

@@ -177,7 +177,7 @@ func (l *lab) killedAtEachPoint(procedure, name string, phase statefile.Operatio
 	for _, point := range unknowable {
 		seen[point] = true
 	}
-	dies := crashmatrix.Of(l.t, procedure, labWorld()).Once(seen, 4, 1, must...)
+	dies := crashmatrix.Of(l.t, "agent's "+procedure, labWorld()).Once(seen, 4, 1, must...)
 	for n := 1; ; n++ {
 		require.Less(l.t, n, 200, "it never ends: %v", seen)
 		config := l.config(fmt.Sprintf("%s-agent-%d", name, n))
