@@ -64,3 +64,11 @@ func TestPrometheusReadsTheAlertRules(t *testing.T) {
 		}
 	}
 }
+
+func TestUpgradeAlerts(t *testing.T) {
+	if _, err := exec.LookPath("promtool"); err != nil || testing.Short() {
+		t.Skip("needs promtool, and does not run with -short")
+	}
+	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml").CombinedOutput()
+	require.NoError(t, err, string(out))
+}

@@ -47,7 +47,7 @@ groups:
       summary: The last whole pass over {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago.
       description: A pass hangs, or ends early each time. The agent's log says where.
   - alert: IchorClusterNotReady
-    expr: max by (cluster) (ichor_cluster_ready) == 0
+    expr: max by (cluster) (ichor_cluster_ready) == 0 unless on (cluster) ichor_upgrade_in_progress == 1
     for: 20m
     labels: {severity: warning}
     annotations:
@@ -68,12 +68,41 @@ groups:
       summary: A call to a machine of {{ $labels.cluster }} has not come to an end.
       description: Nothing else is done to the cluster meanwhile. The status page names the machine.
   - alert: IchorMachineNotReady
-    expr: max by (cluster, machine) (ichor_machine_ready) == 0
+    expr: max by (cluster, machine) (ichor_machine_ready) == 0 unless on (cluster, machine) ichor_upgrade_machine_pending
     for: 30m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.machine }} of {{ $labels.cluster }} is not Ready."
       description: The status page says why, and what to do.
+- name: ichor-upgrades
+  rules:
+  - alert: IchorUpgradeStopped
+    expr: max by (cluster) (ichor_upgrade_stopped) == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The upgrade of {{ $labels.cluster }} has stopped.
+      description: No further machine is upgraded. `ichor status` shows the cause and the remedy.
+  - alert: IchorUpgradeStalled
+    expr: max by (cluster) (ichor_upgrade_in_progress) == 1 unless on (cluster) changes(ichor_upgrade_steps{state="done"}[10m]) > 0
+    for: 3h
+    labels: {severity: warning}
+    annotations:
+      summary: The upgrade of {{ $labels.cluster }} has made no progress for three hours.
+      description: Run `ichor status` to see what it waits for.
+  - alert: IchorGateError
+    expr: max by (cluster, gate) (ichor_gate_error) == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The health gate {{ $labels.gate }} of {{ $labels.cluster }} cannot be evaluated.
+      description: The gate stays closed. `ichor status` shows the error, and `ichor plan --live` tests a correction.
+  - alert: IchorGateBlocked
+    expr: max by (cluster, gate) (ichor_gate_blocked) == 1
+    labels: {severity: warning}
+    annotations:
+      summary: The health gate {{ $labels.gate }} of {{ $labels.cluster }} has timed out.
+      description: An upgrade, rollout or operation waits for it. `ichor status` names the objects.
 - name: ichor-backups
   rules:
   - alert: IchorBackupNotReady

@@ -34,8 +34,9 @@ func (l metricsLog) Println(v ...any) {
 
 // collector makes metrics of a report.
 type collector struct {
-	server *Server
-	all    []*prometheus.Desc
+	server  *Server
+	all     []*prometheus.Desc
+	rollout rolloutMetrics
 
 	build, ready                                                    *prometheus.Desc
 	gitReachable, gitPoll, gitPolls, gitFetches, gitClones          *prometheus.Desc
@@ -86,6 +87,7 @@ func newCollector(server *Server) *collector {
 	c.machineReady = desc("machine_ready", "1 when the machine is as Git wants it and ready.", "cluster", "machine")
 	c.machineCondition = desc("machine_condition", "1 while a condition other than Ready applies to the machine; absent otherwise.", "cluster", "machine", "condition")
 	c.machineReconciled = desc("machine_last_reconciled_timestamp_seconds", "When the machine was last compared with what Git wants.", "cluster", "machine")
+	c.rollout = newRolloutMetrics(desc)
 	return c
 }
 
@@ -149,6 +151,8 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 	out.truth(c.pending, r.State.Intent != nil, r.Name)
 	out.truth(c.locked, r.State.Lock != nil, r.Name)
 	c.operationsOf(out, r)
+	c.rollout.upgrade(out, r.Name, r.State)
+	c.rollout.gates(out, r.Name, r.State)
 	for name, b := range r.State.Backups {
 		c.backup(out, b, r.Name, name)
 	}

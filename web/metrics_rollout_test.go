@@ -1,0 +1,35 @@
+package web
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+)
+
+func TestMetrics_UpgradesAndGates(t *testing.T) {
+	b := newBench(t, nil)
+	expect := func(lines ...string) {
+		t.Helper()
+		for _, line := range lines {
+			require.Contains(t, b.get("/metrics").Body.String(), "\nichor_"+line+"\n")
+		}
+	}
+	expect(`upgrade_in_progress{cluster="prod"} 0`, `upgrade_stopped{cluster="prod"} 0`)
+
+	state := b.agent.report.Clusters[0].State
+	state.Upgrade = &statefile.Upgrade{Stage: "Talos", Done: 2, Left: 3, Reason: "Upgrading"}
+	state.Machines["w-1"].Ready.Reason = "ChangePending"
+	state.GateWaits = []*statefile.GateWait{
+		{Gates: []statefile.GateStatus{{Name: "db", Message: "fails", Error: true, Blocked: true}}},
+		{Gates: []statefile.GateStatus{{Name: "db"}, {Name: "web"}}},
+	}
+	expect(`upgrade_in_progress{cluster="prod"} 1`, `upgrade_stopped{cluster="prod"} 0`,
+		`upgrade_steps{cluster="prod",stage="Talos",state="done"} 2`, `upgrade_machine_pending{cluster="prod",machine="w-1"} 1`,
+		`gate_error{cluster="prod",gate="db"} 1`, `gate_blocked{cluster="prod",gate="db"} 1`, `gate_waiting{cluster="prod",gate="web"} 0`)
+
+	state.Upgrade.Reason = "ImagePullFailed"
+	expect(`upgrade_in_progress{cluster="prod"} 0`, `upgrade_stopped{cluster="prod"} 1`)
+	require.NotContains(t, b.get("/metrics").Body.String(), "upgrade_machine_pending")
+}
