@@ -49,6 +49,27 @@ func OpenBucket(ctx context.Context, config S3Config) (*Bucket, error) {
 	return &Bucket{Store: store, s3: store.(*s3Store), part: partSize}, nil
 }
 
+// ProbeConditions returns [ErrNoConditions] if the bucket ignores or rejects conditional writes, and
+// [ErrPermission] if it cannot be written. The first call creates and deletes the object key.
+func (b *Bucket) ProbeConditions(ctx context.Context, key string) error {
+	if b.s3.conditional.Load() == nil {
+		p := &probe{store: b.s3, key: key, result: &ProbeResult{}}
+		err := p.conditions(ctx)
+		if p.refusal != nil {
+			return p.refusal
+		}
+		_ = b.Delete(ctx, key) // The permission to delete is optional.
+		if err != nil {
+			return err
+		}
+		b.s3.conditional.Store(&p.result.Conditional)
+	}
+	if !*b.s3.conditional.Load() {
+		return ErrNoConditions
+	}
+	return nil
+}
+
 // Stat is what the store says of an object.
 type Stat struct {
 	Size     int64
@@ -108,7 +129,11 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 	if content.Size() <= b.part {
 		send = b.uploadOne
 	}
-	err := send(ctx, key, content, all)
+	// Check first, because the store may ignore the condition.
+	_, err := b.Stat(ctx, key)
+	if err != nil {
+		err = send(ctx, key, content, all)
+	}
 	if err != nil && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
 		return Stat{}, err
 	}
@@ -128,10 +153,13 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 // uploadOne sends the object in one conditional request. It may be sent again: it is the same object, and only where there is none.
 func (b *Bucket) uploadOne(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) error {
 	opts := minio.PutObjectOptions{ContentType: "application/octet-stream", UserMetadata: metadata, DisableMultipart: true, DisableContentSha256: true}
-	opts.SetMatchETagExcept("*")
-	return b.attempt(ctx, "uploading", key, func(ctx context.Context) error {
-		_, err := b.s3.core.PutObject(ctx, b.s3.bucket, b.s3.prefix+key, io.NewSectionReader(content, 0, content.Size()), content.Size(), "",
-			metadata[digestMetadata], opts)
+	sums, err := checksumsOf(io.NewSectionReader(content, 0, content.Size()))
+	if err != nil {
+		return err
+	}
+	return b.create(ctx, key, opts, func(ctx context.Context, opts minio.PutObjectOptions) error {
+		_, err := b.s3.core.PutObject(ctx, b.s3.bucket, b.s3.prefix+key, io.NewSectionReader(content, 0, content.Size()), content.Size(),
+			sums.md5, sums.sha256, opts)
 		return err
 	})
 }
@@ -158,14 +186,14 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 	var parts []minio.CompletePart
 	for offset := int64(0); offset < content.Size(); offset += b.part {
 		part := io.NewSectionReader(content, offset, min(b.part, content.Size()-offset))
-		sum := sha256.New()
-		if _, err := io.Copy(sum, part); err != nil {
-			return fmt.Errorf("reading what is to be uploaded: %w", err)
+		sums, err := checksumsOf(part)
+		if err != nil {
+			return err
 		}
 		number := len(parts) + 1
-		err := b.attempt(ctx, "uploading", key, func(ctx context.Context) error {
+		err = b.attempt(ctx, "uploading", key, func(ctx context.Context) error {
 			done, err := b.s3.core.PutObjectPart(ctx, b.s3.bucket, name, id, number, io.NewSectionReader(part, 0, part.Size()), part.Size(),
-				minio.PutObjectPartOptions{Sha256Hex: hex.EncodeToString(sum.Sum(nil))})
+				minio.PutObjectPartOptions{Md5Base64: sums.md5, Sha256Hex: sums.sha256})
 			if err == nil {
 				parts = append(parts, minio.CompletePart{PartNumber: number, ETag: done.ETag})
 			}
@@ -175,12 +203,26 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 			return err
 		}
 	}
-	opts := minio.PutObjectOptions{}
-	opts.SetMatchETagExcept("*")
-	return b.attempt(ctx, "uploading", key, func(ctx context.Context) error {
+	return b.create(ctx, key, minio.PutObjectOptions{}, func(ctx context.Context, opts minio.PutObjectOptions) error {
 		_, err := b.s3.core.CompleteMultipartUpload(ctx, b.s3.bucket, name, id, parts, opts)
 		return err
 	})
+}
+
+// create sends the request that makes an object appear, with If-None-Match unless the store rejects it.
+func (b *Bucket) create(ctx context.Context, key string, opts minio.PutObjectOptions, call func(context.Context, minio.PutObjectOptions) error) error {
+	send := func(opts minio.PutObjectOptions) error {
+		return b.attempt(ctx, "uploading", key, func(ctx context.Context) error { return call(ctx, opts) })
+	}
+	ifAbsent := opts
+	ifAbsent.SetMatchETagExcept("*")
+	err := send(ifAbsent)
+	// A server that rejects a large request early may close the connection before its response is read.
+	if errors.Is(err, ErrNoConditions) ||
+		errors.Is(err, ErrUnacknowledged) && errors.Is(b.ProbeConditions(ctx, "probe-"+NewNonce()+".json"), ErrNoConditions) {
+		return send(opts)
+	}
+	return err
 }
 
 // attempt makes one request of an upload, again while the store is unavailable or gives no answer.
@@ -192,7 +234,7 @@ func (b *Bucket) attempt(ctx context.Context, verb, key string, call func(contex
 		var connected atomic.Bool
 		limited, cancel, late := oneCall(httptrace.WithClientTrace(ctx,
 			&httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}), partTimeout)
-		err := late(call(limited))
+		err := late(retryThrottled(limited, call))
 		cancel()
 		if err == nil {
 			return nil

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/minio/minio-go/v7"
 )
 
 // errEnough ends a listing early.
@@ -14,23 +16,13 @@ var errEnough = errors.New("enough")
 // Clusters names the clusters that have a state in the store, sorted. It reads no state, and skips what else is in their folders, which
 // may be many audit events.
 func Clusters(ctx context.Context, store Store) ([]string, error) {
+	dirs, err := topDirectories(ctx, store)
+	if err != nil {
+		return nil, fmt.Errorf("listing the clusters of the state: %w", err)
+	}
+	slices.Sort(dirs) // "a-2/" comes before "a/"
 	var names []string
-	after := ""
-	for {
-		first, err := firstKey(ctx, store, "", after)
-		if err != nil {
-			return nil, fmt.Errorf("listing the clusters of the state: %w", err)
-		}
-		if first == "" {
-			slices.Sort(names) // "a-2/" comes before "a/"
-			return names, nil
-		}
-		after = first
-		name, _, folder := strings.Cut(first, "/")
-		if !folder {
-			continue
-		}
-		after = name + "0" // the character after the slash: past everything in the folder
+	for _, name := range slices.Compact(dirs) {
 		if !clusterName.MatchString(name) || name == leasesFolder {
 			continue
 		}
@@ -42,6 +34,51 @@ func Clusters(ctx context.Context, store Store) ([]string, error) {
 			names = append(names, name)
 		}
 	}
+	return names, nil
+}
+
+// topDirectories returns the first segments of the keys that have several.
+func topDirectories(ctx context.Context, store Store) (dirs []string, err error) {
+	switch s := store.(type) {
+	case *inTurn:
+		return topDirectories(ctx, s.Store)
+	case *emulated:
+		return topDirectories(ctx, s.Store)
+	case *s3Store:
+		return s.topDirectories(ctx)
+	}
+	for after := ""; ; {
+		if after, err = firstKey(ctx, store, "", after); err != nil || after == "" {
+			return dirs, err
+		}
+		if name, _, found := strings.Cut(after, "/"); found {
+			dirs, after = append(dirs, name), name+"0" // "0" follows "/", so this skips the directory.
+		}
+	}
+}
+
+// maxDirectories bounds the memory that a faulty server can fill.
+const maxDirectories = 100_000
+
+// topDirectories lists with a delimiter. Skipping ahead by key would miss directories on SeaweedFS,
+// which orders "a/" before "a-2/".
+func (s *s3Store) topDirectories(ctx context.Context) (dirs []string, err error) {
+	err = s.read(ctx, "listing", "", func(ctx context.Context) error {
+		dirs = nil
+		for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix, MaxKeys: listPageSize}) {
+			if object.Err != nil {
+				return object.Err
+			}
+			if name, _, found := strings.Cut(strings.TrimPrefix(object.Key, s.prefix), "/"); found && CheckKey(name) == nil {
+				dirs = append(dirs, name)
+			}
+			if len(dirs) > maxDirectories {
+				return fmt.Errorf("it lists more than %d directories", maxDirectories)
+			}
+		}
+		return ctx.Err()
+	})
+	return dirs, err
 }
 
 // firstKey is the first key with a prefix after another, or empty.

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// ErrNoConditions: the store ignores If-Match or If-None-Match, so two agents could overwrite each other's work.
+// ErrNoConditions: the store ignores or rejects If-Match or If-None-Match, so two agents could overwrite each other's work.
 var ErrNoConditions = errors.New("the store does not honour conditional writes")
 
 const probeKey = leasesFolder + "/probe.json"
@@ -40,6 +40,10 @@ type probe struct {
 	result *ProbeResult
 	// refusal is the first refusal, in the store's words.
 	refusal error
+	// unconditional wraps ErrNoConditions if a condition was ignored or rejected.
+	unconditional error
+	// etags are the versions that swap tried to replace.
+	etags []string
 }
 
 // Probe proves that a store honours conditions, by creating twice, by swapping with a stale ETag and by swapping what isn't
@@ -53,7 +57,7 @@ func Probe(ctx context.Context, store Store) (*ProbeResult, error) {
 // ProbeKey is [Probe] for another store: with the object key, and with what it is for errors.
 func ProbeKey(ctx context.Context, store Store, key, what string) (*ProbeResult, error) {
 	p := &probe{store: store, key: key, result: &ProbeResult{}}
-	for _, step := range []func(context.Context) error{p.list, p.write, p.read, p.remove} {
+	for _, step := range []func(context.Context) error{p.list, p.conditions, p.read, p.remove} {
 		if err := step(ctx); err != nil {
 			return p.result, fmt.Errorf("trying %s: %w", what, err)
 		}
@@ -68,7 +72,23 @@ func ProbeKey(ctx context.Context, store Store, key, what string) (*ProbeResult,
 		return p.result, fmt.Errorf("%s refuses to %s; give these credentials the right to read, write and list: %w",
 			what, strings.Join(needed, " and to "), p.refusal)
 	}
+	if p.unconditional != nil {
+		return p.result, fmt.Errorf("trying %s: %w", what, p.unconditional)
+	}
 	return p.result, nil
+}
+
+// conditions is write, but lets the probe continue on a store that only takes plain writes.
+func (p *probe) conditions(ctx context.Context) error {
+	err := p.write(ctx)
+	if !errors.Is(err, ErrNoConditions) {
+		return err
+	}
+	p.unconditional = err
+	if _, _, err := p.put(ctx, p.key, If{}); !p.refused(err, "write") {
+		return err
+	}
+	return nil
 }
 
 // refused notes a missing permission and says whether that was it.
@@ -126,6 +146,9 @@ func (p *probe) write(ctx context.Context) error {
 			return err
 		}
 	}
+	if len(slices.Compact(p.etags)) == 1 {
+		return fmt.Errorf("the store does not replace %s although If-Match has its current ETag; check whether a proxy caches objects or rewrites ETags", p.key)
+	}
 	return fmt.Errorf("%s was written by others %d times meanwhile: %w", p.key, probeTries, ErrUnavailable)
 }
 
@@ -143,6 +166,7 @@ func (p *probe) swap(ctx context.Context) (done bool, err error) {
 	if err != nil {
 		return true, err
 	}
+	p.etags = append(p.etags, before.ETag)
 	data, etag, err := p.put(ctx, p.key, IfMatch(before.ETag))
 	if errors.Is(err, ErrConflict) {
 		return false, nil

@@ -2,11 +2,13 @@ package statefile_test
 
 import (
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/s3quirks"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -36,10 +38,17 @@ func TestEachRequestIsCountedByWhatItAsksAndOfWhichBucket(t *testing.T) {
 
 	openBucket(t, server) // whom nobody counts
 	require.Equal(t, []statefile.RequestCount{
-		{"backups", "CompleteMultipartUpload", 1}, {"backups", "CreateMultipartUpload", 1}, {"backups", "GetObject", 1}, {"backups", "HeadObject", 2},
+		{"backups", "CompleteMultipartUpload", 1}, {"backups", "CreateMultipartUpload", 1}, {"backups", "GetObject", 1}, {"backups", "HeadObject", 3},
 		{"backups", "ListObjectsV2", 1}, {"backups", "UploadPart", 2},
 		{"state", "DeleteObject", 1}, {"state", "GetObject", 1}, {"state", "PutObject", 1},
 	}, requests.Counts())
+	// The object appears only after Upload has checked for it.
+	backups = openBucket(t, server, counted(statefile.BucketOfBackups), withQuirk(t, func(r *http.Request) *s3quirks.Refusal {
+		if r.Method == http.MethodHead {
+			return &s3quirks.Refusal{Status: http.StatusNotFound}
+		}
+		return nil
+	}))
 	_, err = backups.Upload(t.Context(), "large", section(randomBytes(6<<20-1)), nil)
 	require.ErrorIs(t, err, statefile.ErrConflict)
 	require.True(t, strings.HasPrefix(requests.Counts()[0].Operation, "Abort"), "what was sent in vain is given up")

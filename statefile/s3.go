@@ -1,18 +1,14 @@
 package statefile
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"os"
 	"slices"
@@ -40,7 +36,7 @@ type S3Config struct {
 	Bucket string
 	// Prefix is put before every key; with or without slashes around it.
 	Prefix string
-	// Credentials are used as they are; nil: the AWS_* environment, else the instance's.
+	// Credentials are used as they are; nil: the AWS SDK's default chain.
 	Credentials *S3Credentials
 	// CA is PEM: certificate authorities that are trusted besides the system's.
 	CA []byte
@@ -63,6 +59,9 @@ type s3Store struct {
 	timeout  time.Duration
 	dates    *dates
 	close    func()
+	etagForm atomic.Int32
+	// conditional caches the result of [Bucket.ProbeConditions].
+	conditional atomic.Pointer[bool]
 }
 
 // OpenS3 opens a store over a bucket; it sends nothing yet.
@@ -99,13 +98,13 @@ func openS3(config S3Config, transport http.RoundTripper) (*s3Store, error) {
 		}
 		prefix += "/"
 	}
-	keys, err := newS3Keys(config.Credentials, endpoint)
+	keys, err := newS3Keys(config.Credentials, endpoint, config.Region)
 	if err != nil {
 		return nil, err
 	}
 	clock := &dates{through: config.Requests.through(answers{transport}, config.Use)}
 	client, err := minio.New(endpoint.Host, &minio.Options{
-		Creds: keys.minio, Secure: endpoint.Scheme == "https", Transport: clock,
+		Creds: keys.minio, Secure: endpoint.Scheme == "https", Transport: quirkTransport{clock, keys},
 		Region: s3Region(config.Region, endpoint), BucketLookup: lookup,
 		// A write is sent once: a second try could succeed where the first one had, and look like someone else's.
 		MaxRetries: 1,
@@ -170,6 +169,8 @@ func (s *s3Store) getOnce(ctx context.Context, key, known string) (*Object, erro
 		return nil, ErrTooLarge
 	case info.Size >= 0 && int64(len(data)) != info.Size:
 		return nil, fmt.Errorf("%d bytes came of %d: %w", len(data), info.Size, io.ErrUnexpectedEOF)
+	case info.ETag == "" && len(data) == 0 && s.unlisted(ctx, key): // SeaweedFS answers so for a directory.
+		return nil, ErrNotFound
 	case info.ETag == "":
 		return nil, errNoETag
 	case known != "" && info.ETag == known:
@@ -178,47 +179,17 @@ func (s *s3Store) getOnce(ctx context.Context, key, known string) (*Object, erro
 	return &Object{Key: key, Data: data, ETag: info.ETag, Modified: info.LastModified}, nil
 }
 
-func (s *s3Store) Put(ctx context.Context, key string, data []byte, cond If) (string, error) {
-	if err := CheckKey(key); err != nil {
-		return "", err
-	}
-	if len(data) > MaxObject {
-		return "", fmt.Errorf("writing %s: %w", s.name(key), ErrTooLarge)
-	}
-	if err := ctx.Err(); err != nil {
-		return "", fmt.Errorf("writing %s was not begun: %w", s.name(key), err)
-	}
-	if _, err := s.creds.get(ctx); err != nil {
-		return "", s.wrap("writing", key, err)
-	}
-	ctx, cancel, late := oneCall(ctx, s.timeout)
-	defer cancel()
-	// Without a connection nothing was sent; with one, anything may have been.
-	var connected atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
-	// The core's put is one request, never split into parts: the client drops the condition when it completes a split upload.
-	// The content's own hash is signed, not that of chunks, which some servers store along with the content.
-	sum := sha256.Sum256(data)
-	opts := minio.PutObjectOptions{ContentType: "application/json", DisableMultipart: true, DisableContentSha256: true}
-	switch {
-	case cond.absent:
-		opts.SetMatchETagExcept("*")
-	case cond.etag != "":
-		opts.SetMatchETag(cond.etag)
-	}
-	info, err := s.core.PutObject(ctx, s.bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)), "", hex.EncodeToString(sum[:]), opts)
-	switch {
-	case err != nil:
-		return "", s.wrap("writing", key, classifyWrite(late(err), connected.Load()))
-	case info.ETag == "":
-		return "", fmt.Errorf("writing %s: %w: %w", s.name(key), errNoETag, ErrUnacknowledged)
-	}
-	return info.ETag, nil
+// unlisted reports whether a listing confirms that there is no such object.
+func (s *s3Store) unlisted(ctx context.Context, key string) bool {
+	page, _, _, err := s.listPage(ctx, key, "")
+	return err == nil && !slices.ContainsFunc(page, func(o ObjectInfo) bool { return o.Key == key })
 }
 
 func (s *s3Store) Delete(ctx context.Context, key string) error {
 	return s.read(ctx, "deleting", key, func(ctx context.Context) error {
-		err := s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+		err := retryThrottled(ctx, func(ctx context.Context) error {
+			return s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+		})
 		if errors.Is(classifyRead(err), ErrNotFound) {
 			return nil
 		}
@@ -257,6 +228,9 @@ func (s *s3Store) listPage(ctx context.Context, prefix, after string) (page []Ob
 	opts := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true, MaxKeys: listPageSize}
 	if after != "" {
 		opts.StartAfter = s.prefix + after
+	}
+	if prefix != "" && strings.HasPrefix(after, prefix+"/") { // SeaweedFS would list only that directory.
+		opts.Prefix = s.prefix + prefix[:len(prefix)-1]
 	}
 	seen := 0
 	for object := range s.client.ListObjects(ctx, s.bucket, opts) {
@@ -345,9 +319,11 @@ func (s *s3Store) name(key string) string { return "s3://" + s.bucket + "/" + s.
 // wrap says what was being done, without any of the credentials, whatever the server put into its answer.
 func (s *s3Store) wrap(verb, key string, err error) error {
 	text := fmt.Sprintf("%s %s: %v", verb, s.name(key), err)
-	var access *accessError
-	if right := rights[verb]; right != "" && errors.As(err, &access) {
-		text += "; these keys need the right " + right
+	if access, ok := errors.AsType[*accessError](err); ok {
+		text += access.advice(verb)
+		if access.message != "" { // Redact first: truncation could split a key.
+			text += fmt.Sprintf("; the server said: %.500s", s.creds.redact(access.message))
+		}
 	}
 	return &storeError{text: s.creds.redact(text), cause: err}
 }

@@ -78,6 +78,7 @@ func startMiddlebox(t *testing.T, server *s3gateway.Child) *middlebox {
 		case refuse503, effectThen503:
 			w.WriteHeader(http.StatusServiceUnavailable)
 		case refuse429:
+			w.Header().Set("Retry-After", "0")
 			w.WriteHeader(http.StatusTooManyRequests)
 		case hangUp, effectThenHangUp:
 			panic(http.ErrAbortHandler)
@@ -132,7 +133,6 @@ func TestAWriteIsSentOnceWhateverBecomesOfIt(t *testing.T) {
 		{"it is done and answered with 503", effectThen503, statefile.ErrUnacknowledged, nil, true},
 		{"it is done and the connection breaks", effectThenHangUp, statefile.ErrUnacknowledged, nil, true},
 		{"the connection breaks", hangUp, statefile.ErrUnacknowledged, nil, false},
-		{"there are too many requests", refuse429, statefile.ErrUnavailable, statefile.ErrUnacknowledged, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			store := openS3(t, server, through(box))
@@ -335,6 +335,10 @@ func clearAWS(t *testing.T) {
 			t.Setenv(name, "")
 		}
 	}
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_CONFIG_FILE", os.DevNull)
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 }
 
 func TestKeysComeFromTheEnvironmentWhenNoneAreGiven(t *testing.T) {

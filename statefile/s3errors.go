@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -111,7 +112,7 @@ func classifyWrite(err error, connected bool) error {
 		return fmt.Errorf("%w (the store answered %d %s)", ErrConflict, status, response.Code)
 	case status == http.StatusTooManyRequests:
 		return fmt.Errorf("nothing was written: %w: it answered %d %s", ErrUnavailable, status, response.Code)
-	case status == http.StatusNotImplemented:
+	case status == http.StatusNotImplemented, status == http.StatusBadRequest && response.Code == "NotImplemented":
 		return fmt.Errorf("%w (it answered %d %s)", ErrNoConditions, status, response.Code)
 	case status >= 500, status < 300:
 		// A gateway before the store may say so after the store did its work.
@@ -176,13 +177,14 @@ func denied(response *minio.ErrorResponse) error {
 	case badToken(response):
 		return fmt.Errorf("%w: the session token has expired or is wrong (%s)", ErrPermission, response.Code)
 	}
-	return &accessError{response.StatusCode, response.Code}
+	return &accessError{response.StatusCode, response.Code, response.Message}
 }
 
 // accessError: the keys are good, and have no right to this.
 type accessError struct {
-	status int
-	code   string
+	status  int
+	code    string
+	message string
 }
 
 func (e *accessError) Error() string {
@@ -190,6 +192,19 @@ func (e *accessError) Error() string {
 }
 
 func (e *accessError) Unwrap() error { return ErrPermission }
+
+// advice returns the likely remedy, to be appended to the error.
+func (e *accessError) advice(verb string) string {
+	switch {
+	case e.code == "InvalidObjectState":
+		return "; the object is archived: restore it from its storage class first"
+	case strings.HasPrefix(e.code, "KMS"), strings.Contains(e.message, "kms:"):
+		return "; these keys need kms:Decrypt and, to write, kms:GenerateDataKey on the bucket's KMS key"
+	case rights[verb] != "" && (e.code == "AccessDenied" || e.message == ""):
+		return "; these keys need the right " + rights[verb]
+	}
+	return ""
+}
 
 // rights names S3's right that is needed to do what a text of this package calls by these verbs.
 var rights = map[string]string{"listing": "s3:ListBucket", "reading": "s3:GetObject", "looking at": "s3:GetObject", "downloading": "s3:GetObject",

@@ -5,20 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"sigs.k8s.io/yaml"
 )
-
-// instanceTimeout bounds the question for an instance's credentials, which hangs where there is nobody to answer.
-const instanceTimeout = 5 * time.Second
 
 // S3Credentials opens a bucket. It never prints its values.
 type S3Credentials struct {
@@ -75,12 +70,10 @@ type s3Keys struct {
 	seen map[string]bool // every value that was ever used, for redacting
 }
 
-// newS3Keys takes the given credentials, else those of the AWS_* environment, else the instance's.
-func newS3Keys(given *S3Credentials, endpoint *url.URL) (*s3Keys, error) {
+// newS3Keys takes the given credentials, else those of the AWS_* environment, else the rest of AWS's chain.
+func newS3Keys(given *S3Credentials, endpoint *url.URL, region string) (*s3Keys, error) {
 	keys := &s3Keys{seen: map[string]bool{}}
 	access, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
-	shared := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
-	profile := os.Getenv("AWS_PROFILE")
 	switch {
 	case given != nil && given.Reload != nil:
 		keys.minio = credentials.New(&reloadingKeys{reload: given.Reload, last: given})
@@ -90,12 +83,12 @@ func newS3Keys(given *S3Credentials, endpoint *url.URL) (*s3Keys, error) {
 		keys.minio = credentials.NewStaticV4(access, secret, os.Getenv("AWS_SESSION_TOKEN"))
 	case access != "" || secret != "":
 		return nil, errors.New("of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY only one is set; set both")
-	case shared != "" || profile != "":
-		keys.minio = credentials.NewFileAWSCredentials(shared, profile)
-	case isAWS(endpoint) || instanceNamed():
-		keys.minio = credentials.New(&credentials.IAM{Client: &http.Client{Timeout: instanceTimeout}})
 	default:
-		return nil, errors.New("there are no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give a credentials file")
+		chain := &awsChain{region: region, onAWS: isAWS(endpoint)}
+		if err := chain.load(); err != nil {
+			return nil, err
+		}
+		keys.minio = credentials.New(chain)
 	}
 	return keys, nil
 }
@@ -120,26 +113,15 @@ func (k *reloadingKeys) RetrieveWithCredContext(*credentials.CredContext) (crede
 	return k.Retrieve()
 }
 
-// instanceNamed says whether the environment names where an instance's credentials come from.
-func instanceNamed() bool {
-	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
-		if os.Getenv(name) != "" {
-			return true
-		}
-	}
-	return false
-}
-
 // get fetches the keys if they are not there yet or have expired. The client does the same before each request, but would go on
 // as nobody without any.
 func (k *s3Keys) get(ctx context.Context) (credentials.Value, error) {
-	value, err := k.minio.GetWithContext(&credentials.CredContext{Client: &http.Client{Timeout: instanceTimeout}, Context: ctx})
+	value, err := k.minio.GetWithContext(&credentials.CredContext{Context: ctx})
 	if err != nil {
-		return credentials.Value{}, fmt.Errorf("%w: there are no S3 credentials in the environment, and the instance gave none; set AWS_ACCESS_KEY_ID and "+
-			"AWS_SECRET_ACCESS_KEY, or give a credentials file: %w", ErrUnavailable, err)
+		return credentials.Value{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	if value.AccessKeyID == "" || value.SecretAccessKey == "" {
-		return credentials.Value{}, errors.New("there are no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give a credentials file")
+		return credentials.Value{}, errNoKeys
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -71,8 +71,8 @@ func (i If) ETag() string { return i.etag }
 // Store is a flat set of objects with conditional writes. Keys are relative to the store's root, with slashes, and pass
 // [CheckKey].
 //
-// Every call has a deadline of its own within that of its context. Reads may be repeated within it; a write is sent once. A
-// read that comes up short is an error, never a shorter object. Deleting has no condition, because servers ignore it: no
+// Every call has a deadline of its own within that of its context. Reads may be repeated within it; a write only if it had no effect.
+// A read that comes up short is an error, never a shorter object. Deleting has no condition, because servers ignore it: no
 // safety may rest on it.
 type Store interface {
 	// Get reads a whole object. If known is its ETag still, it returns [ErrUnchanged], which costs little.

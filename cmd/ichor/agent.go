@@ -30,18 +30,20 @@ import (
 
 // agentFlags are the agent's command line.
 type agentFlags struct {
-	state       stateFlags
-	git         gitsource.Config
-	interval    time.Duration
-	once        bool
-	shards      int
-	single      bool
-	trusted     []string
-	logFormat   string
-	logLevel    string
-	timeScale   float64
-	allowRewind bool
-	spool       string
+	state    stateFlags
+	git      gitsource.Config
+	interval time.Duration
+	once     bool
+	shards   int
+	single   bool
+	// unconditional is set if the state backend was found to lack conditional writes.
+	unconditional bool
+	trusted       []string
+	logFormat     string
+	logLevel      string
+	timeScale     float64
+	allowRewind   bool
+	spool         string
 	// backups are the destinations for which the agent's own keys serve.
 	backups []string
 	signers signerFlags
@@ -136,6 +138,9 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	}
 	if err := f.awaitStore(ctx, a, store, log, scrubber, page.waiting); err != nil || ctx.Err() != nil {
 		return err
+	}
+	if f.unconditional {
+		store = statefile.EmulateConditions(store)
 	}
 	f.git.AllowRewind = f.allowRewind
 	f.hideGitSecrets(scrubber)
@@ -341,6 +346,7 @@ func (f *agentFlags) prove(ctx context.Context, store statefile.Store, log *slog
 		}
 		return nil
 	case errors.Is(err, statefile.ErrNoConditions) && f.single:
+		f.unconditional = true
 		log.Warn("the store does not honour conditional writes; no other agent may run on this state (--single-agent)")
 		return nil
 	case errors.Is(err, statefile.ErrNoConditions):

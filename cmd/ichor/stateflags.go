@@ -97,6 +97,9 @@ func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent b
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}
+	if !agent { // The state may be that of a --single-agent.
+		store = statefile.OptionalConditions(store)
+	}
 	return store, nil
 }
 
