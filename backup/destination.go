@@ -51,6 +51,8 @@ type Destination struct {
 	clusterID  string
 	passphrase Passphrase
 	sealer     *statefile.Sealer
+	// indexStore writes the index. A lost update only leaves a snapshot unlisted, so conditions are optional.
+	indexStore statefile.Store
 	// owners remembers whose an object that isn't listed is, by its name and time.
 	owners sync.Map
 	// digests remembers the SHA-256 of objects whose ETag isn't the one in the index, by name and ETag.
@@ -68,7 +70,7 @@ type Owner struct {
 // NewDestination makes a destination; it sends nothing. Prefix is the one that objects are below: the seal of the index covers it.
 func NewDestination(objects Objects, prefix string, owner Owner) *Destination {
 	return &Destination{objects: objects, prefix: strings.Trim(prefix, "/"), clusterID: owner.ClusterID, passphrase: owner.Passphrase,
-		sealer: owner.Sealer}
+		sealer: owner.Sealer, indexStore: statefile.OptionalConditions(objects)}
 }
 
 // Location identifies the destination, without credentials. Messages use [DisplayLocation] of it.
@@ -94,16 +96,25 @@ func (d *Destination) sealedKey(key string) string {
 }
 
 // Probe tries the destination with a throw-away object and says which permissions are missing, of "read", "write", "list" and "delete".
-// Only a missing right to delete is no error: then nothing is pruned.
+// Only a missing right to delete is no error: then nothing is pruned. Conditional writes are not required.
 func (d *Destination) Probe(ctx context.Context) (*statefile.ProbeResult, error) {
 	result, err := statefile.ProbeKey(ctx, d.objects, probeKey, "the backup destination "+DisplayLocation(d.Location()))
-	if err == nil {
+	if err == nil || errors.Is(err, statefile.ErrNoConditions) {
 		err = d.objects.Delete(ctx, probeKey)
 		if errors.Is(err, statefile.ErrPermission) {
 			err = nil
 		}
 	}
 	return result, err
+}
+
+// ReadOnly reports whether the bucket refuses a temporary object.
+func (d *Destination) ReadOnly(ctx context.Context) (bool, error) {
+	_, err := needsLog(ctx, d.objects)
+	if errors.Is(err, statefile.ErrPermission) {
+		return true, nil
+	}
+	return false, err
 }
 
 // Contents is what a destination holds.

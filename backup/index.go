@@ -160,7 +160,7 @@ func (d *Destination) writeIndex(ctx context.Context, have *indexAt, content []b
 	if err != nil {
 		return false, err
 	}
-	_, err = d.objects.Put(ctx, indexKey, data, condition)
+	_, err = d.indexStore.Put(ctx, indexKey, data, condition)
 	if err == nil {
 		return true, nil
 	}

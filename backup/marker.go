@@ -14,26 +14,29 @@ import (
 const MarkerDone = "done"
 
 // Marker is the handle on a restore's marker: one sealed object, swapped by whoever drives the restore, and kept for ever. It is for one
-// goroutine.
+// goroutine. In a bucket without conditional writes, the object points to a log.
 type Marker struct {
 	store  statefile.Store
 	sealer *statefile.Sealer
-	// sealedKey is the key that the seal covers.
-	sealedKey string
+	// prefix is authenticated with each key.
+	prefix string
 
 	read   bool
 	record *statefile.Record // nil: there is none
 	etag   string
+	// logged is set if the marker is a log, and written is this handle's last entry since it read that.
+	logged  bool
+	written logEntry
 }
 
 // Marker gives the handle on the marker beside the snapshots. It sends nothing.
 func (d *Destination) Marker() *Marker {
-	return &Marker{store: d.objects, sealer: d.sealer, sealedKey: d.sealedKey(MarkerKey)}
+	return &Marker{store: d.objects, sealer: d.sealer, prefix: d.sealedKey("")}
 }
 
 // NewMarker gives the handle on a marker that stands alone in a store, where a cluster has no bucket. It sends nothing.
 func NewMarker(store statefile.Store, sealer *statefile.Sealer) *Marker {
-	return &Marker{store: store, sealer: sealer, sealedKey: MarkerKey}
+	return &Marker{store: store, sealer: sealer}
 }
 
 // Location says where the marker is, without credentials.
@@ -42,21 +45,41 @@ func (m *Marker) Location() string { return m.store.Location() + "/" + MarkerKey
 // Read gives the marker's content, nil where there is none. Errors: [*statefile.StateForgedError], [statefile.ErrNewerSchema], those of the
 // store.
 func (m *Marker) Read(ctx context.Context) (json.RawMessage, error) {
-	m.read = false
-	object, err := m.store.Get(ctx, MarkerKey, "")
-	if errors.Is(err, statefile.ErrNotFound) {
-		m.read, m.record, m.etag = true, nil, ""
+	m.read, m.written = false, logEntry{}
+	if err := m.load(ctx); err != nil {
+		return nil, fmt.Errorf("reading the restore's marker: %w", err)
+	}
+	if m.read = true; m.record == nil {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the restore's marker: %w", err)
+	return m.record.Content, nil
+}
+
+func (m *Marker) load(ctx context.Context) (err error) {
+	m.record, m.etag, err = m.readRecord(ctx, MarkerKey)
+	if m.logged = err == nil && m.record != nil && string(m.record.Content) == logPointer; m.logged {
+		m.record, err = m.readLog(ctx)
 	}
-	record, err := statefile.DecodeRecord(m.sealer, m.sealedKey, object.Data)
-	if err != nil {
-		return nil, fmt.Errorf("reading the restore's marker: %w", err)
+	return err
+}
+
+// readRecord returns nil if the object does not exist.
+func (m *Marker) readRecord(ctx context.Context, key string) (record *statefile.Record, etag string, err error) {
+	object, err := m.store.Get(ctx, key, "")
+	if errors.Is(err, statefile.ErrNotFound) {
+		return nil, "", nil
 	}
-	m.read, m.record, m.etag = true, record, object.ETag
-	return record.Content, nil
+	if err != nil {
+		return nil, "", err
+	}
+	record, err = statefile.DecodeRecord(m.sealer, m.prefix+key, object.Data)
+	return record, object.ETag, err
+}
+
+func (m *Marker) encode(key string, generation uint64, content json.RawMessage) (*statefile.Record, []byte, error) {
+	record := &statefile.Record{Key: m.prefix + key, Generation: generation, Nonce: statefile.NewNonce(), Content: content, Checked: true}
+	data, err := statefile.EncodeRecord(m.sealer, record.Key, generation, record.Nonce, content)
+	return record, data, err
 }
 
 // Swap replaces what [Marker.Read] or Swap last showed; a marker that wasn't there then is made. A nil error means that this content is, or
@@ -67,30 +90,41 @@ func (m *Marker) Swap(ctx context.Context, content json.RawMessage) error {
 		return errors.New("the restore's marker is swapped without having been read")
 	}
 	m.read = false
+	if err := m.swap(ctx, content); err != nil {
+		return fmt.Errorf("writing the restore's marker: %w", err)
+	}
+	return nil
+}
+
+func (m *Marker) swap(ctx context.Context, content json.RawMessage) (err error) {
 	generation, condition := uint64(1), statefile.IfAbsent()
 	if m.record != nil {
 		generation, condition = m.record.Generation+1, statefile.IfMatch(m.etag)
 	}
-	nonce := statefile.NewNonce()
-	data, err := statefile.EncodeRecord(m.sealer, m.sealedKey, generation, nonce, content)
+	useLog := m.logged
+	if !useLog {
+		if useLog, err = needsLog(ctx, m.store); err != nil {
+			return err
+		}
+	}
+	if useLog {
+		return m.appendLog(ctx, generation, content)
+	}
+	record, data, err := m.encode(MarkerKey, generation, content)
 	if err != nil {
 		return err
 	}
 	etag, err := m.store.Put(ctx, MarkerKey, data, condition)
-	if err == nil {
-		m.read, m.etag = true, etag
-		m.record = &statefile.Record{Key: m.sealedKey, Generation: generation, Nonce: nonce, Content: content, Checked: true}
-		return nil
+	switch {
+	case err == nil:
+		m.read, m.record, m.etag = true, record, etag
+	case errors.Is(err, statefile.ErrConflict), errors.Is(err, statefile.ErrUnacknowledged):
+		// Only the nonce proves that this write took effect.
+		if m.load(ctx) == nil && sameRecord(m.record, record) && bytes.Equal(m.record.Content, content) {
+			m.read, err = true, nil
+		}
 	}
-	if !errors.Is(err, statefile.ErrConflict) && !errors.Is(err, statefile.ErrUnacknowledged) {
-		return fmt.Errorf("writing the restore's marker: %w", err)
-	}
-	// Only a record with this very write's nonce is it.
-	if now, readErr := m.Read(ctx); readErr == nil && now != nil && m.record.Nonce == nonce && bytes.Equal(now, content) {
-		return nil
-	}
-	m.read = false
-	return fmt.Errorf("writing the restore's marker: %w", err)
+	return err
 }
 
 // ended says whether a marker's content is of a restore that has ended.

@@ -41,8 +41,6 @@ func ofStore(err error) *problem {
 		return &problem{"ClockBehind", fmt.Errorf("store: %w", err)}
 	case errors.Is(err, statefile.ErrPermission):
 		return &problem{"DestinationUnusable", fmt.Errorf("store: %w; correct the credentials, or give them the right to read, write and list there", err)}
-	case errors.Is(err, statefile.ErrNoConditions):
-		return &problem{"DestinationUnusable", fmt.Errorf("store: %w; use a store with conditional writes", err)}
 	case errors.Is(err, statefile.ErrUnavailable), errors.Is(err, statefile.ErrUnacknowledged):
 		return &problem{"Failed", fmt.Errorf("store: %w; see whether it is up and can be reached from here, it is tried again by itself", err)}
 	}
