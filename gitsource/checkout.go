@@ -10,11 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-git/go-git/v5"
 	"github.com/go-git/go-git/v5/config"
 	"github.com/go-git/go-git/v5/plumbing"
-	"github.com/go-git/go-git/v5/plumbing/object"
-	"github.com/go-git/go-git/v5/storage/filesystem"
 
 	"ichor.maesh.dev/internal/printable"
 )
@@ -25,44 +22,68 @@ var ErrNoCheckout = errors.New("it is in no Git checkout")
 // Checkout is a repository that someone has checked out on this machine. It is only read.
 type Checkout struct {
 	// Dir is the folder at the top of the checkout.
-	Dir     string
-	git     *git.Repository
-	store   *store
-	maxBlob int64
+	Dir        string
+	repository repository
+	store      *store
+	maxBlob    int64
+}
+
+// repository answers the questions about a checkout that its objects do not.
+type repository interface {
+	resolve(name string) (plumbing.Hash, error)
+	mergeBase(a, b string) (plumbing.Hash, error)
+	// shallowCommits returns the commits whose parents were not fetched.
+	shallowCommits() []plumbing.Hash
+	// upstream returns the current branch's remote. It and remoteURL return "" if there is none.
+	upstream() string
+	remoteURL(name string) string
+	author(ctx context.Context) Author
+	trackedFiles() ([]string, error)
+}
+
+var errUnrelated = errors.New("they have no common ancestor")
+
+func newCheckout(top string, r repository, objects *store) *Checkout {
+	objects.commits, objects.dirs = map[plumbing.Hash]*commit{}, map[plumbing.Hash]*dir{}
+	return &Checkout{Dir: top, repository: r, store: objects, maxBlob: Config{}.withDefaults().MaxBlob}
 }
 
 // OpenCheckout finds the checkout that a folder is in. [ErrNoCheckout] when it is in none.
+// It uses the user's git, and go-git if that is missing or refuses, as for another user's directory.
 func OpenCheckout(folder string) (*Checkout, error) {
 	folder, err := filepath.Abs(folder)
 	if err != nil {
 		return nil, fmt.Errorf("find the checkout of %s: %w", folder, err)
 	}
-	repository, err := git.PlainOpenWithOptions(folder, &git.PlainOpenOptions{DetectDotGit: true, EnableDotGitCommonDir: true})
-	if errors.Is(err, git.ErrRepositoryNotExists) {
-		return nil, fmt.Errorf("%s: %w", folder, ErrNoCheckout)
+	c, gitErr := openWithGit(folder)
+	if gitErr == nil {
+		return c, nil
 	}
-	if err != nil {
-		return nil, fmt.Errorf("open the checkout of %s: %w", folder, err)
+	c, err = openWithGoGit(folder)
+	switch {
+	case errors.Is(err, ErrNoCheckout):
+		return nil, fmt.Errorf("%s: %w", folder, err)
+	case err != nil:
+		return nil, fmt.Errorf("open the checkout of %s: %w; without git: %w", folder, gitErr, err)
 	}
-	worktree, err := repository.Worktree()
-	if err != nil {
-		return nil, fmt.Errorf("open the checkout of %s: %w", folder, err)
+	return c, nil
+}
+
+// AllowFetch lets git download the objects that a partial clone lacks when they are read.
+// By default, reading a checkout does not use the network.
+func (c *Checkout) AllowFetch() {
+	if c.store.git != nil {
+		c.store.git.allowFetch()
 	}
-	storage, ok := repository.Storer.(*filesystem.Storage)
-	if !ok {
-		return nil, fmt.Errorf("open the checkout of %s: its storage is a %T", folder, repository.Storer)
-	}
-	s := &store{folder: folder, storage: storage, commits: map[plumbing.Hash]*commit{}, dirs: map[plumbing.Hash]*dir{}}
-	return &Checkout{Dir: worktree.Filesystem.Root(), git: repository, store: s, maxBlob: Config{}.withDefaults().MaxBlob}, nil
 }
 
 // Revision gives what a name means to Git: a branch, a tag, a commit, HEAD~2, origin/main.
 func (c *Checkout) Revision(name string) (*Revision, error) {
-	hash, err := c.git.ResolveRevision(plumbing.Revision(name))
+	hash, err := c.repository.resolve(name)
 	if err != nil {
 		return nil, fmt.Errorf("the checkout has no revision %s: %w", printable.Text(name), err)
 	}
-	found, err := c.store.commit(*hash)
+	found, err := c.store.commit(hash)
 	if err != nil {
 		return nil, fmt.Errorf("read revision %s: %w", printable.Text(name), err)
 	}
@@ -88,22 +109,11 @@ func (c *Checkout) Parted(a, b *Revision) (*Revision, error) {
 		}
 		return fmt.Errorf("find where %.12s and %.12s parted: %w", a.Commit, b.Commit, err)
 	}
-	first, err := object.GetCommit(c.git.Storer, plumbing.NewHash(a.Commit))
+	base, err := c.repository.mergeBase(a.Commit, b.Commit)
 	if err != nil {
 		return nil, failed(err)
 	}
-	second, err := object.GetCommit(c.git.Storer, plumbing.NewHash(b.Commit))
-	if err != nil {
-		return nil, failed(err)
-	}
-	ancestors, err := first.MergeBase(second)
-	if err != nil {
-		return nil, failed(err)
-	}
-	if len(ancestors) == 0 {
-		return nil, failed(errors.New("they have no common ancestor"))
-	}
-	found, err := c.store.commit(ancestors[0].Hash)
+	found, err := c.store.commit(base)
 	if err != nil {
 		return nil, failed(err)
 	}
@@ -112,42 +122,27 @@ func (c *Checkout) Parted(a, b *Revision) (*Revision, error) {
 
 // Shallow says whether the history ends early because it was not fetched whole.
 func (c *Checkout) Shallow() bool {
-	shallow, err := c.git.Storer.Shallow()
-	return err == nil && len(shallow) > 0
+	return len(c.repository.shallowCommits()) > 0
 }
 
 // RemoteURL gives the URL of a remote as the checkout's configuration has it, for who pushes without the user's git. An empty name
 // is the remote of the branch that is checked out, else origin.
 func (c *Checkout) RemoteURL(name string) (string, error) {
-	settings, err := c.git.ConfigScoped(config.LocalScope)
-	if err != nil {
-		return "", fmt.Errorf("read the configuration of %s: %w", c.Dir, err)
-	}
 	if name == "" {
-		name = "origin"
-		if head, err := c.git.Reference(plumbing.HEAD, false); err == nil {
-			if branch := settings.Branches[head.Target().Short()]; branch != nil && settings.Remotes[branch.Remote] != nil {
-				name = branch.Remote
-			}
+		if name = c.repository.upstream(); c.repository.remoteURL(name) == "" {
+			name = "origin"
 		}
 	}
-	remote := settings.Remotes[name]
-	if remote == nil || len(remote.URLs) == 0 {
+	url := c.repository.remoteURL(name)
+	if url == "" {
 		return "", fmt.Errorf("the checkout %s has no remote %s, so there is nowhere to push to; add it with 'git remote add origin URL'", c.Dir, printable.Text(name))
 	}
-	return remote.URLs[0], nil
+	return url, nil
 }
 
 // Author is who the configuration of Git says commits are of, in the checkout and for the user. Empty where it says nothing.
 func (c *Checkout) Author(ctx context.Context) Author {
-	if author := authorByGit(ctx, "-C", c.Dir, "config"); author != (Author{}) {
-		return author
-	}
-	settings, err := c.git.ConfigScoped(config.SystemScope)
-	if err != nil {
-		return Author{}
-	}
-	return Author{Name: settings.User.Name, Email: settings.User.Email}
+	return c.repository.author(ctx)
 }
 
 // UserAuthor is Author where there is no checkout.
@@ -177,8 +172,9 @@ func authorByGit(ctx context.Context, arguments ...string) Author {
 // Ancestors yields the first-parent ancestors of a revision that the checkout has, newest first.
 func (c *Checkout) Ancestors(revision *Revision) iter.Seq[*Revision] {
 	return func(yield func(*Revision) bool) {
+		shallow := c.repository.shallowCommits()
 		at, err := c.store.commit(plumbing.NewHash(revision.Commit))
-		for err == nil && len(at.parents) > 0 && c.store.has(at.parents[0]) {
+		for err == nil && len(at.parents) > 0 && !slices.Contains(shallow, at.hash) && c.store.has(at.parents[0]) {
 			if at, err = c.store.commit(at.parents[0]); err != nil || !yield(c.revision(at)) {
 				return
 			}

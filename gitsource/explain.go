@@ -334,6 +334,9 @@ func (p *poll) explainAnswer(err error) (Reason, string) {
 		if code == 429 {
 			return ReasonServer, fmt.Sprintf("%s answered that it is asked too often (429); poll less often by --interval", shown)
 		}
+		if reason := p.creds.scrub(status.Reason); code < 500 && reason != "" {
+			return ReasonServer, fmt.Sprintf("%s rejected the request (HTTP %d): %s", shown, code, reason)
+		}
 		return ReasonServer, fmt.Sprintf("%s answered with an error of its own (HTTP %d); look at the server's log, it is tried again at the next poll", shown, code)
 	case errors.As(err, &unexpected) || errors.Is(err, pktline.ErrInvalidPktLen):
 		return ReasonNotFound, fmt.Sprintf("what answers at %s doesn't speak Git's protocol with SHA-1 names; mend the URL (a repository of SHA-256 names can't be read)", shown)

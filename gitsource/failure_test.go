@@ -182,6 +182,9 @@ func TestServersThatAnswerBadlyAreOneSentence(t *testing.T) {
 		"an error of its own": {func(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, r.Header.Get("Authorization"), http.StatusBadGateway)
 		}, gitsource.ReasonServer, "HTTP 502"},
+		"a rejected request": {func(w http.ResponseWriter, r *http.Request) {
+			http.Error(w, "upgrade your client, "+r.Header.Get("Authorization"), http.StatusBadRequest)
+		}, gitsource.ReasonServer, "(HTTP 400): upgrade your client"},
 		"too many requests": {func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusTooManyRequests)
 		}, gitsource.ReasonServer, "asked too often"},

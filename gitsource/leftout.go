@@ -14,13 +14,13 @@ import (
 // LeftOut says which of the files of a checkout Git leaves out: those that a .gitignore on the way to them, or
 // .git/info/exclude, names and that were not added all the same. Names are relative to the top, with slashes.
 func (c *Checkout) LeftOut(names []string) (map[string]bool, error) {
-	index, err := c.git.Storer.Index()
+	tracked, err := c.repository.trackedFiles()
 	if err != nil {
 		return nil, fmt.Errorf("read the index of the checkout %s: %w", c.Dir, err)
 	}
 	added := map[string]bool{}
-	for _, entry := range index.Entries {
-		added[entry.Name] = true
+	for _, name := range tracked {
+		added[name] = true
 	}
 	top, err := os.OpenRoot(c.Dir)
 	if err != nil {

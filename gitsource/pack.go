@@ -44,9 +44,6 @@ func (e *brokenPackError) Unwrap() error { return e.cause }
 // receivePack asks for want and stores what comes in the repository folder: the whole pack with its index, or nothing.
 func receivePack(ctx context.Context, from session, refs *packp.AdvRefs, want plumbing.Hash, haves []plumbing.Hash, repository string, limit int64) (err error) {
 	request := packp.NewUploadPackRequestFromCapabilities(refs.Capabilities)
-	// go-git's decoder does not understand these two.
-	request.Capabilities.Delete(capability.MultiACK)
-	request.Capabilities.Delete(capability.MultiACKDetailed)
 	request.Capabilities.Delete(capability.ThinPack)
 	if refs.Capabilities.Supports(capability.NoProgress) {
 		if err := request.Capabilities.Set(capability.NoProgress); err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/go-git/go-git/v5/plumbing"
+	"github.com/go-git/go-git/v5/plumbing/format/packfile"
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp"
 
 	"ichor.maesh.dev/internal/wholefile"
@@ -226,7 +227,11 @@ func (p *poll) obtain(ctx context.Context, tip plumbing.Hash) error {
 	if err != nil || len(haves) == 0 { // the clone is broken, or lacks what it had
 		return p.clone(ctx, tip)
 	}
-	return p.receive(ctx, tip, haves, s.clonePath())
+	err = p.receive(ctx, tip, haves, s.clonePath())
+	if errors.Is(err, packfile.ErrReferenceDeltaNotFound) || errors.Is(err, plumbing.ErrObjectNotFound) {
+		return p.clone(ctx, tip) // The server sent a thin pack, although none was requested.
+	}
+	return err
 }
 
 // receive downloads a pack into a repository, and looks at the clone anew.

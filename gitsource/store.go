@@ -59,6 +59,8 @@ type commit struct {
 // store reads objects from the clone. It stays the same while the clone under it grows or is replaced, so a Revision outlives both.
 type store struct {
 	folder string
+	// git replaces storage for a checkout that is read with the user's git.
+	git *catFile
 
 	mu sync.Mutex
 	// storage is nil while there is no clone.
@@ -116,7 +118,7 @@ func (s *store) closeLocked() {
 func (s *store) usable() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.storage != nil && !s.broken
+	return (s.storage != nil || s.git != nil) && !s.broken
 }
 
 func (s *store) has(hash plumbing.Hash) bool {
@@ -126,6 +128,10 @@ func (s *store) has(hash plumbing.Hash) bool {
 }
 
 func (s *store) hasLocked(hash plumbing.Hash) (has bool) {
+	if s.git != nil {
+		_, err := s.git.size(hash)
+		return err == nil
+	}
 	if s.storage == nil {
 		return false
 	}
@@ -160,6 +166,9 @@ func (s *store) readRaw(hash plumbing.Hash, kind plumbing.ObjectType, limit int6
 			err = fmt.Errorf("%v", reason)
 		}
 	}()
+	if s.git != nil {
+		return s.git.read(hash, kind, limit)
+	}
 	if s.storage == nil {
 		return nil, errors.New("there is no clone")
 	}
@@ -207,6 +216,9 @@ func (s *store) size(hash plumbing.Hash) (size int64, err error) {
 			err = &brokenCacheError{hash: hash.String(), cause: err}
 		}
 	}()
+	if s.git != nil {
+		return s.git.size(hash)
+	}
 	if s.storage == nil {
 		return 0, errors.New("there is no clone")
 	}

@@ -36,7 +36,11 @@ func (s *Source) connect(ctx, beginning context.Context, creds credentials) (ses
 		return opened(s.connectSSH(beginning, creds, uploadPack))
 	default:
 		client, endpoint, auth := s.connectHTTP(creds)
-		return client.NewUploadPackSession(endpoint, auth)
+		session, err := client.NewUploadPackSession(endpoint, auth)
+		if err != nil {
+			return nil, err
+		}
+		return multiACKSession{session}, nil
 	}
 }
 
@@ -115,6 +119,7 @@ func (t boundedTransport) RoundTrip(request *http.Request) (*http.Response, erro
 		response.Body = boundedBody{io.LimitReader(response.Body, maxErrorBody), response.Body}
 	case request.Method == http.MethodGet:
 		response.Body = boundedBody{io.LimitReader(response.Body, maxRefs), response.Body}
+		keepAdvertisement(request, response)
 	}
 	return response, nil
 }

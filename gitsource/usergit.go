@@ -1,24 +1,17 @@
 package gitsource
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
 
 	"ichor.maesh.dev/internal/printable"
 )
-
-// userGitTimeout bounds one run of the user's git, which may fetch, or ask for a passphrase.
-const userGitTimeout = 10 * time.Minute
 
 // ErrNoGit says that the program git isn't there.
 var ErrNoGit = errNoGit
@@ -27,17 +20,13 @@ var ErrNoGit = errNoGit
 // signing. Objects go into the checkout's store, and where the server's branch stands is noted as after any push; files, index and
 // branches stay as they are.
 type userGit struct {
+	gitCommand
 	checkout *Checkout
-	git      string
 	// remote is the remote's name in the checkout, url its URL without anything secret.
 	remote, url string
 	// signs says that the user signs commits, partial that the checkout leaves out objects until they are asked for.
 	signs, partial bool
-	// hooks is an empty folder: the user's hooks look at the checkout, which isn't what is pushed.
-	hooks string
-	// prompts lets git ask on the terminal.
-	prompts bool
-	store   *store
+	store          *store
 	// seen is where branches stood when they were last asked for.
 	seen map[string]plumbing.Hash
 }
@@ -55,20 +44,19 @@ type RemoteOptions struct {
 // Remote gives the checkout's remote, which is read and written by the user's own git. [ErrNoGit] where that isn't installed. Unless
 // it is to be read only, it fails at once where git can't tell whose commits they are.
 func (c *Checkout) Remote(ctx context.Context, options RemoteOptions) (*Remote, error) {
-	git, err := exec.LookPath("git")
-	if err != nil {
+	if _, err := exec.LookPath("git"); err != nil {
 		return nil, ErrNoGit
 	}
-	u := &userGit{checkout: c, git: git, remote: options.Name, prompts: options.Prompts, seen: map[string]plumbing.Hash{}}
-	if u.hooks, err = os.MkdirTemp("", "ichor-no-hooks-"); err != nil {
-		return nil, fmt.Errorf("make a folder without hooks: %w", err)
+	c, err := openWithGit(c.Dir) // go-git may have opened it, and would miss newly fetched packs.
+	if err != nil {
+		return nil, err
 	}
+	u := &userGit{gitCommand: gitCommand{dir: c.Dir, prompts: options.Prompts}, checkout: c, store: c.store, remote: options.Name, seen: map[string]plumbing.Hash{}}
 	err = u.find(ctx)
 	if err == nil && !options.ReadOnly {
 		err = u.known(ctx)
 	}
 	if err != nil {
-		_ = os.RemoveAll(u.hooks)
 		return nil, err
 	}
 	return &Remote{road: u, pushed: map[string]bool{}}, nil
@@ -76,6 +64,9 @@ func (c *Checkout) Remote(ctx context.Context, options RemoteOptions) (*Remote, 
 
 // find learns what the checkout's configuration says.
 func (u *userGit) find(ctx context.Context) error {
+	if format, _ := u.run(ctx, nil, "rev-parse", "--show-object-format"); format == "sha256" {
+		return fmt.Errorf("the checkout %s uses SHA-256 object names, and the agent fetches only SHA-1 repositories", u.dir)
+	}
 	if u.remote == "" {
 		if err := u.findRemote(ctx); err != nil {
 			return err
@@ -93,7 +84,6 @@ func (u *userGit) find(ctx context.Context) error {
 	u.signs = signs == "true"
 	promised, err := u.run(ctx, nil, "config", "--type=bool", "--default=false", "--get", "remote."+u.remote+".promisor")
 	u.partial = err == nil && promised == "true"
-	u.reopen()
 	return nil
 }
 
@@ -117,11 +107,9 @@ func (u *userGit) known(ctx context.Context) error {
 }
 
 func (u *userGit) findRemote(ctx context.Context) error {
-	if branch, err := u.run(ctx, nil, "symbolic-ref", "--quiet", "--short", "HEAD"); err == nil {
-		if name, err := u.run(ctx, nil, "config", "--get", "branch."+branch+".remote"); err == nil && name != "" && name != "." {
-			u.remote = name
-			return nil
-		}
+	if name := u.checkout.repository.upstream(); name != "" && name != "." {
+		u.remote = name
+		return nil
 	}
 	names, err := u.run(ctx, nil, "remote")
 	if err != nil {
@@ -143,16 +131,7 @@ func (u *userGit) findRemote(ctx context.Context) error {
 
 func (u *userGit) shown() string   { return u.url }
 func (u *userGit) objects() *store { return u.store }
-func (u *userGit) close() error    { return os.RemoveAll(u.hooks) }
-
-// reopen looks at the checkout's objects anew: a fetch brings packs that an older look doesn't know.
-func (u *userGit) reopen() {
-	if opened, err := OpenCheckout(u.checkout.Dir); err == nil {
-		u.store = opened.store
-		return
-	}
-	u.store = u.checkout.store
-}
+func (u *userGit) close() error    { return nil }
 
 func (u *userGit) defaultBranch(ctx context.Context) (string, error) {
 	out, err := u.run(ctx, nil, "ls-remote", "--symref", "--", u.remote, "HEAD")
@@ -192,7 +171,7 @@ func (u *userGit) tip(ctx context.Context, branch string, fresh bool) (plumbing.
 		if err != nil {
 			return plumbing.ZeroHash, u.failed("fetching from", err)
 		}
-		if u.reopen(); u.store.has(hash) {
+		if u.store.has(hash) {
 			return hash, u.complete(ctx, hash)
 		}
 		fresh = true // it has moved in between
@@ -223,7 +202,6 @@ func (u *userGit) complete(ctx context.Context, commit plumbing.Hash) error {
 	if err != nil {
 		return u.failed("fetching from", err)
 	}
-	u.reopen()
 	return nil
 }
 
@@ -242,7 +220,9 @@ func (u *userGit) look(ctx context.Context, ref string) (plumbing.Hash, error) {
 }
 
 func (u *userGit) write(kind plumbing.ObjectType, data []byte) (plumbing.Hash, error) {
-	return writeObject(u.store.storage, kind, data)
+	// --literally keeps the unusual modes that old trees may have.
+	out, err := u.run(context.Background(), data, "hash-object", "-w", "--literally", "-t", kind.String(), "--stdin")
+	return plumbing.NewHash(out), err
 }
 
 func (u *userGit) commit(ctx context.Context, tree, parent plumbing.Hash, addition Addition) (plumbing.Hash, error) {
@@ -296,77 +276,4 @@ func (u *userGit) failed(doing string, err error) error {
 		hint = "; see that 'git push' works here"
 	}
 	return fmt.Errorf("%s %s with git failed: %w%s", doing, u.url, err, hint)
-}
-
-// userinfo is what may stand before the host in a URL.
-var userinfo = regexp.MustCompile(`([a-zA-Z][a-zA-Z0-9+.-]*://)[^/\s'"]*@`)
-
-// withoutSecrets takes user and password out of every URL in a text, and everything that would act on a terminal.
-func withoutSecrets(text string) string {
-	return printable.Text(userinfo.ReplaceAllString(strings.TrimSpace(text), "$1"))
-}
-
-// ownVariables are those by which git tells its children where they are: set by a hook or a wrapper, they would lead elsewhere.
-var ownVariables = []string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY", "GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_COMMON_DIR",
-	"GIT_NAMESPACE", "GIT_PREFIX", "GIT_QUARANTINE_PATH", "GIT_SHALLOW_FILE"}
-
-// run runs the user's git in the checkout, and gives what it printed without the line's end.
-func (u *userGit) run(ctx context.Context, input []byte, arguments ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, userGitTimeout)
-	defer cancel()
-	command := exec.CommandContext(ctx, u.git, append([]string{"-C", u.checkout.Dir, "-c", "core.hooksPath=" + u.hooks, "-c", "gc.auto=0",
-		"-c", "maintenance.auto=false", "-c", "advice.pushUpdateRejected=false"}, arguments...)...)
-	for _, variable := range os.Environ() {
-		name, _, _ := strings.Cut(variable, "=")
-		if !slices.Contains(ownVariables, name) && name != "LC_ALL" && name != "LANGUAGE" {
-			command.Env = append(command.Env, variable)
-		}
-	}
-	command.Env = append(command.Env, "LC_ALL=C")
-	if !u.prompts {
-		command.Env = append(command.Env, "GIT_TERMINAL_PROMPT=0")
-	}
-	command.WaitDelay = 5 * time.Second
-	command.Stdin = bytes.NewReader(input)
-	var out bytes.Buffer
-	said := &tail{}
-	command.Stdout, command.Stderr = &out, said
-	verb := arguments[0]
-	if verb == "-c" { // a setting comes first
-		verb = arguments[2]
-	}
-	// A Ctrl-C is the caller's to handle: git ends with the context, and leaves nothing half done.
-	if err := command.Run(); err != nil {
-		if cause := context.Cause(ctx); cause != nil {
-			return "", fmt.Errorf("git %s was stopped: %w", verb, cause)
-		}
-		text := withoutSecrets(said.String())
-		if text == "" {
-			text = err.Error()
-		}
-		return "", errors.New("git " + verb + ": " + clipTo(text, 600))
-	}
-	return strings.TrimRight(out.String(), "\n"), nil
-}
-
-func clipTo(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:most], "") + "..."
-}
-
-// tail keeps the last 4 KiB of what is written to it.
-type tail struct{ data []byte }
-
-func (t *tail) Write(p []byte) (int, error) {
-	t.data = append(t.data, p...)
-	if extra := len(t.data) - 4096; extra > 0 {
-		t.data = t.data[extra:]
-	}
-	return len(p), nil
-}
-
-func (t *tail) String() string {
-	return strings.Join(strings.FieldsFunc(string(t.data), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

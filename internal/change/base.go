@@ -32,6 +32,7 @@ func findBase(name string, repo *Repository, getenv func(string) string) (*Base,
 		}
 		return nil, failure.New(errors.New("--base needs a Git checkout, and there is none"), "check the repository out with git")
 	}
+	repo.Checkout.AllowFetch()
 	head, err := repo.Checkout.Revision("HEAD")
 	if err != nil {
 		return nil, failure.New(err, "commit something first, or leave --base out")
@@ -46,12 +47,12 @@ func findBase(name string, repo *Repository, getenv func(string) string) (*Base,
 			return base, nil
 		}
 		if base.Fork, err = repo.Checkout.Parted(head, tip); err != nil {
-			return nil, failure.New(err, c.fetchHint(repo.Checkout.Shallow()))
+			return nil, failure.New(err, c.fetchHint(repo.Checkout))
 		}
 		return base, nil
 	}
 	last := candidates[len(candidates)-1]
-	return nil, failure.New(fmt.Errorf("the base can't be read%s: %w", last.origin(), err), last.fetchHint(repo.Checkout.Shallow()))
+	return nil, failure.New(fmt.Errorf("the base can't be read%s: %w", last.origin(), err), last.fetchHint(repo.Checkout))
 }
 
 // load returns the fleets at the tip and the merge base, and the problems at the tip.

@@ -2,7 +2,6 @@ package change
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -21,32 +20,6 @@ func (c candidate) origin() string {
 		return ""
 	}
 	return ", guessed from " + c.source
-}
-
-// fetchHint returns the command that fetches the missing base.
-func (c candidate) fetchHint(shallow bool) string {
-	deepen := ""
-	if shallow {
-		deepen = "--unshallow "
-	}
-	switch {
-	case c.branch != "":
-		return fmt.Sprintf("run `git fetch %sorigin +refs/heads/%s:refs/remotes/origin/%s`%s", deepen, c.branch, c.branch, fetchDepthHint(shallow))
-	case c.pushed:
-		return "run `git fetch --depth=1 origin " + c.revision + "`; if the server doesn't have it any more (after a forced push), say with --base what is to be compared"
-	case shallow && c.source != "":
-		return "run `git fetch --unshallow origin " + c.revision + "`" + fetchDepthHint(shallow)
-	case shallow:
-		return "run `git fetch --unshallow origin`" + fetchDepthHint(shallow)
-	}
-	return "run `git fetch origin`, and check the name"
-}
-
-func fetchDepthHint(shallow bool) string {
-	if !shallow {
-		return ""
-	}
-	return ", or have CI check out the whole history (fetch-depth: 0 on GitHub and Gitea, GIT_DEPTH: 0 on GitLab)"
 }
 
 // ciVariables reads the environment of a CI system.
