@@ -59,7 +59,7 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 var (
-	errNoSignature = errors.New("no signature: X-Hub-Signature-256 (GitHub), X-Gitlab-Token (GitLab) or X-Gitea-Signature (Gitea) is needed; " +
+	errNoSignature = errors.New("no signature: X-Hub-Signature-256 (GitHub), X-Hub-Signature (Bitbucket), X-Gitlab-Token (GitLab) or X-Gitea-Signature (Gitea) is needed; " +
 		"give the webhook the secret of --hook-secret-file")
 	errWrongSignature = errors.New("the signature or token is not of this agent's secret; give the webhook the secret of --hook-secret-file")
 )
@@ -74,6 +74,9 @@ func (h *hook) verify(w http.ResponseWriter, r *http.Request, known []string) er
 		return errWrongSignature
 	}
 	signature, found := strings.CutPrefix(r.Header.Get("X-Hub-Signature-256"), "sha256=")
+	if !found { // Bitbucket. GitHub puts SHA-1 in this header, which is not accepted.
+		signature, found = strings.CutPrefix(r.Header.Get("X-Hub-Signature"), "sha256=")
+	}
 	if !found {
 		signature = r.Header.Get("X-Gitea-Signature")
 	}

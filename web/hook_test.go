@@ -53,6 +53,8 @@ func TestAWebhookIsBelievedForItsSecretOnly(t *testing.T) {
 		"GitHub, empty":                            {body, []string{"X-Hub-Signature-256", "sha256="}, http.StatusUnauthorized},
 		"GitHub, cut":                              {body, []string{"X-Hub-Signature-256", "sha256=" + documented[:62]}, http.StatusUnauthorized},
 		"GitHub, no hexadecimal":                   {body, []string{"X-Hub-Signature-256", "sha256=" + strings.Repeat("zz", 32)}, http.StatusUnauthorized},
+		"Bitbucket":                                {body, []string{"X-Hub-Signature", "sha256=" + documented}, http.StatusAccepted},
+		"Bitbucket, another body":                  {"", []string{"X-Hub-Signature", "sha256=" + documented}, http.StatusUnauthorized},
 		"GitLab":                                   {body, []string{"X-Gitlab-Token", secret}, http.StatusAccepted},
 		"GitLab, the second secret":                {body, []string{"X-Gitlab-Token", "another-" + secret}, http.StatusAccepted},
 		"GitLab, another secret":                   {body, []string{"X-Gitlab-Token", secret + "!"}, http.StatusUnauthorized},
