@@ -28,6 +28,8 @@ type StateFence struct {
 	ID string
 	// Revision is the highest that the recovery raises etcd to. Take records it in the state.
 	Revision int64
+	// Replaces is another recovery from which Take may take the lock.
+	Replaces string
 }
 
 // Standing says whose recovery the state's lock names, empty where none, and which call of an agent stands in the state without an end,
@@ -64,7 +66,7 @@ func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentit
 			"cluster had", identity.Name)}
 	}
 	return f.State.Swap(ctx, func(s *statefile.State) error {
-		if s.Lock != nil && strings.HasPrefix(s.Lock.Holder, lockPrefix) && s.Lock.Holder != f.ID {
+		if s.Lock != nil && strings.HasPrefix(s.Lock.Holder, lockPrefix) && s.Lock.Holder != f.ID && s.Lock.Holder != f.Replaces {
 			return &FenceError{fmt.Sprintf("the cluster's lock is held by another recovery (%s, since %s)", s.Lock.Holder, s.Lock.Since.Format(time.RFC3339))}
 		}
 		if s.Lock == nil || s.Lock.Holder != f.ID {

@@ -80,7 +80,7 @@ A control plane that holds etcd data is refused unless --wipe names it. Killed o
 	flags.BoolVar(&f.options.DryRun, "dry-run", false, "print the plan and change nothing; exits 1 if the restore is blocked")
 	flags.BoolVar(&f.options.StartOver, "start-over", false, "give up the recovery that is under way, and begin a new one")
 	flags.StringVar(&f.options.SpoolDir, "spool", "", "a private folder with room for three times the snapshot (default: in the user's cache folder)")
-	flags.StringVar(&f.options.WorkDir, "work", "", "where the recovery's marker is kept when the snapshot is a file (default: in the user's cache folder)")
+	flags.StringVar(&f.options.WorkDir, "work", "", "where the recovery's marker is kept when the snapshot is a file or the bucket is read-only (default: in the user's cache folder)")
 	flags.StringVar(&f.confirm, "confirm", "", "the cluster's name, which is asked for otherwise")
 	flags.Float64Var(&f.timeScale, "time-scale", 1, "how many times as fast the time of the machines runs; for simulated ones only")
 	live = a.addLive(cmd)

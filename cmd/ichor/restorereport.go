@@ -40,7 +40,7 @@ func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 			fmt.Fprintf(w, "  the newer %s is a pre-restore snapshot, which is restored only by name\n", s.Name)
 		}
 	}
-	if r.source.File == "" {
+	if r.source.File == "" && !r.ReadOnly() {
 		plan.Lines = append(plan.Lines, "a snapshot of the recovered etcd is stored")
 	}
 	for _, line := range plan.Lines {

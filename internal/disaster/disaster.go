@@ -70,6 +70,8 @@ type Recovery struct {
 	store statefile.Store
 	state *statefile.Cluster
 	mark  string
+	// restoredAt is when the last restore had ended as of Prepare.
+	restoredAt time.Time
 }
 
 // Open selects the machines and opens the stores. It changes nothing.
@@ -130,6 +132,9 @@ func (r *Recovery) Close() {
 	if r.marker != nil {
 		_ = r.marker.close()
 	}
+	if r.ReadOnly() {
+		_ = r.marker.work.Close()
+	}
 	if r.store != nil {
 		_ = r.store.Close()
 	}
@@ -164,13 +169,16 @@ func (r *Recovery) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// markerStore holds the marker: beside the snapshots, or in WorkDir if the snapshot is a file.
+// markerStore holds the marker: beside the snapshots, or in WorkDir for a file or a read-only bucket.
 type markerStore struct {
 	*backup.Marker
 	close func() error
 	// destination is nil for a file. snapshots are those that it lists, newest first.
 	destination *backup.Opened
 	snapshots   []backup.Snapshot
+	// work holds the marker if the bucket is read-only. shared is then the bucket's own marker, if any.
+	work   statefile.Store
+	shared *recovery.Marker
 }
 
 func (r *Recovery) openMarker(ctx context.Context) (*markerStore, error) {

@@ -20,7 +20,13 @@ func (r *Recovery) pin(ctx context.Context, m *recovery.Marker, ready *snapshots
 		return nil
 	}
 	pinned := backup.PinnedName(ready.Digest)
-	if err := r.marker.destination.Pin(ctx, spool, ready.Name, ready.Digest, pinned); err != nil {
+	var err error
+	if r.ReadOnly() {
+		err = r.pinLocally(ctx, ready, pinned)
+	} else {
+		err = r.marker.destination.Pin(ctx, spool, ready.Name, ready.Digest, pinned)
+	}
+	if err != nil {
 		return r.source.Fail(fmt.Errorf("the snapshot's copy, which the recovery would rest on, can't be made, and nothing was sent to any machine: %w", err))
 	}
 	m.Pinned = pinned
@@ -53,6 +59,9 @@ func (r *Recovery) prepareAgain(ctx context.Context, found *recovery.Marker, spo
 }
 
 func (r *Recovery) openPinned(ctx context.Context, found *recovery.Marker, spool *backup.Spool, raised func(int64) (int64, error)) (*snapshots.Prepared, error) {
+	if r.ReadOnly() {
+		return r.openLocalPin(ctx, found, spool, raised)
+	}
 	plain, err := r.marker.destination.Open(ctx, found.Pinned, found.Snapshot.SHA256)
 	if err == nil {
 		defer func() { _ = plain.Close() }()
@@ -70,7 +79,7 @@ func (r *Recovery) openPinned(ctx context.Context, found *recovery.Marker, spool
 
 // agentUnpins reports whether an agent knows the copy and its bucket, and so deletes it after a day.
 func (r *Recovery) agentUnpins(m *recovery.Marker) bool {
-	return m.Operation != "" || r.state != nil && r.source.From == "" && r.source.Backup != ""
+	return m.Operation != "" || r.state != nil && !r.ReadOnly() && r.source.From == "" && r.source.Backup != ""
 }
 
 // record returns the state's record of a finished recovery, or nil if it was cancelled.
@@ -96,7 +105,11 @@ func (r *Recovery) deletePin(ctx context.Context, pinned string) {
 	if pinned == "" || r.marker.destination == nil {
 		return
 	}
-	if err := r.marker.destination.Unpin(ctx, pinned); err != nil {
+	remove := r.marker.destination.Unpin
+	if r.ReadOnly() {
+		remove = r.marker.work.Delete
+	}
+	if err := remove(ctx, pinned); err != nil {
 		r.source.Noticef("warning: %s", err)
 	}
 }

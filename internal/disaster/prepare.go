@@ -10,7 +10,6 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/snapshots"
@@ -55,10 +54,17 @@ func (p *Proposal) Close() {
 	}
 }
 
-// Prepare plans a new recovery, or the rest of the one in progress. It changes nothing.
+// Prepare plans a new recovery, or the rest of the one in progress. It changes nothing, but
+// except in a dry run it probes the bucket with a temporary object.
 func (r *Recovery) Prepare(ctx context.Context) (*Proposal, error) {
-	found, err := access.ReadMarker(ctx, r.marker.Marker)
+	if last := r.lastRestore(ctx); last != nil {
+		r.restoredAt = last.At
+	}
+	found, err := r.findMarker(ctx)
 	switch {
+	case errors.Is(err, errReadOnlyMarker):
+		return nil, failure.Refuse(err, "use keys that can write; if the bucket is a replica and nothing runs that restore any more, "+
+			"download a snapshot with 'ichor backup get' and recover from it with --file")
 	case errors.Is(err, recovery.ErrOtherRestore):
 		return nil, failure.Refuse(err, "let the agent finish it, or follow what its status says")
 	case err != nil:
@@ -101,6 +107,9 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 	state, err := r.loadState(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if r.superseded(found, state) {
+		return nil, failure.Refuse(fmt.Errorf("another restore has replaced the recovery in %s", r.WorkDir), "add --start-over if the cluster must be recovered again")
 	}
 	if err := found.RaiseAbove(max(state.RaisedRevision, r.MinRevision)); err != nil {
 		return nil, failure.New(err, "")
@@ -173,7 +182,11 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 	if err != nil {
 		return nil, err
 	}
-	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.Wipe, Mark: r.mark, LastTarget: recovery.LastTarget(before, state.LastRestore)}
+	last := before
+	if shared := r.marker.shared; shared != nil && (last == nil || shared.Began.After(last.Began)) {
+		last = shared
+	}
+	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.Wipe, Mark: r.mark, LastTarget: recovery.LastTarget(last, state.LastRestore)}
 	plan, err := r.assess(ctx, assessment)
 	if err != nil {
 		return nil, err

@@ -26,8 +26,10 @@ func (r *Recovery) revisions(ctx context.Context, state *statefile.State, before
 	if state.SchemaVersion == 0 && r.MinRevision == 0 {
 		warn("the state", errors.New("there is none"))
 	}
-	if before != nil {
-		known.LastRestore = max(known.LastRestore, before.Snapshot.Highest())
+	for _, m := range []*recovery.Marker{before, r.marker.shared} {
+		if m != nil {
+			known.LastRestore = max(known.LastRestore, m.Snapshot.Highest())
+		}
 	}
 	for _, s := range r.marker.snapshots {
 		known.NewestListed = max(known.NewestListed, s.Revision)
@@ -48,7 +50,7 @@ func (r *Recovery) revisions(ctx context.Context, state *statefile.State, before
 	return known
 }
 
-// addLocalMarker adds the marker that a recovery with --file left on this machine.
+// addLocalMarker adds the marker that a recovery from a file or a read-only bucket left on this machine.
 func (r *Recovery) addLocalMarker(ctx context.Context, known *recovery.Revisions) error {
 	if _, err := os.Stat(filepath.Join(r.WorkDir, backup.MarkerKey)); errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -25,6 +25,10 @@ func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, erro
 	if err := r.pin(ctx, m, p.Snapshot, p.spool); err != nil {
 		return nil, err
 	}
+	// The marker does not show a restore that kept its own elsewhere.
+	if last := r.lastRestore(ctx); last != nil && !last.At.Equal(r.restoredAt) {
+		return nil, failure.Refuse(errors.New("another restore has finished since this one was planned; nothing was sent to any machine"), "check the cluster before recovering it again")
+	}
 	fence, err := r.takeFence(ctx, m)
 	if err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func (r *Recovery) stateError(err error) error {
 	if errors.As(err, &fenced) {
 		return failure.Refuse(err, "")
 	}
-	return failure.New(fmt.Errorf("the state of %s: %w", r.Name, err), "where it is lost, leave --state out and stop every agent first")
+	return failure.New(fmt.Errorf("the state of %s: %w", r.Name, err), "if it is lost or read-only, leave --state out and stop every agent first")
 }
 
 // checkClusterName refuses a mistyped cluster name, which would take a lock that no agent checks.
@@ -73,6 +73,10 @@ func (r *Recovery) fence(id string) *recovery.StateFence {
 // takeFence takes the cluster lock, if there is a state, and waits until an agent's last call can no
 // longer arrive.
 func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.Fence, error) {
+	suffix, err := r.ownSuffix(ctx)
+	if err != nil {
+		return nil, failure.New(err, "give another directory with --work")
+	}
 	if r.state == nil {
 		if m.ID == "" {
 			m.ID = recovery.NewID()
@@ -83,16 +87,29 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 	if err != nil {
 		return nil, r.stateError(err)
 	}
+	replaced := ""
+	if id != "" && id != m.ID && workSuffix(id) != suffix {
+		if !r.StartOver {
+			return nil, failure.Refuse(fmt.Errorf("the cluster lock is held by a recovery (%s) whose marker is elsewhere; nothing was sent to any machine", id),
+				"resume it where it was started, with the same --work, or add --start-over to replace it")
+		}
+		replaced, id = id, ""
+	}
 	if m.ID == "" {
 		if m.ID = id; id == "" { // An existing lock is from a run that died before writing the marker.
-			m.ID = recovery.NewID()
+			m.ID = recovery.NewID() + suffix
 		}
 	}
 	fence := r.fence(m.ID)
-	fence.Revision = m.Snapshot.Highest()
+	fence.Revision, fence.Replaces = m.Snapshot.Highest(), replaced
 	identity := statefile.ClusterIdentity{Name: r.Name, ID: r.source.Owner.ClusterID, BundleFingerprint: r.source.Bundle.Fingerprint(), CAs: r.source.Bundle.CAs()}
 	if err := fence.Take(ctx, identity, r.Clock.Now().UTC()); err != nil {
 		return nil, r.stateError(err)
+	}
+	if replaced != "" { // Its last call may still arrive.
+		if err := r.sleep(ctx, r.Timing.Settle); err != nil {
+			return nil, err
+		}
 	}
 	_, intent, err := recovery.Standing(ctx, r.state) // An agent could start a call until the lock was taken.
 	if err != nil {
