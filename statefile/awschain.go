@@ -56,8 +56,12 @@ func (c *awsChain) load() error {
 	switch {
 	case instanceRole && (!c.onAWS || c.provider != nil): // A reload must not change identity because a file is empty.
 		return errNoKeys
-	case instanceRole, aws.IsCredentialsProvider(config.Credentials, (*endpointcreds.Provider)(nil)):
+	case instanceRole:
 		source = "the instance"
+	case aws.IsCredentialsProvider(config.Credentials, (*endpointcreds.Provider)(nil)):
+		if source = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"; os.Getenv(source) == "" {
+			source = "AWS_CONTAINER_CREDENTIALS_FULL_URI"
+		}
 	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
 		source = "the web identity"
 	}

@@ -382,7 +382,7 @@ func TestKeysComeFromTheInstanceWhenTheEnvironmentNamesIt(t *testing.T) {
 	instance.Close()
 	store = openS3(t, server, func(config *statefile.S3Config) { config.Credentials = nil })
 	_, err = store.Put(t.Context(), "a.json", []byte("x"), statefile.If{})
-	require.ErrorContains(t, err, "the instance gave none; set AWS_ACCESS_KEY_ID")
+	require.ErrorContains(t, err, "AWS_CONTAINER_CREDENTIALS_FULL_URI gave none; set AWS_ACCESS_KEY_ID")
 	require.NotErrorIs(t, err, statefile.ErrUnacknowledged)
 }
 
