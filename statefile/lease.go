@@ -37,6 +37,8 @@ type LeaseOptions struct {
 	Clocks Clocks
 	// Clock is what Run waits by; nil is the system's.
 	Clock clock.WithTicker
+	// ObserveOnly follows the lease without ever taking it, for a shard that other agents serve.
+	ObserveOnly bool
 }
 
 // Lease is one agent's view of the lease of a shard. It is safe for concurrent use.
@@ -74,6 +76,8 @@ type LeaseStatus struct {
 	Problem string
 	// Err is the error that Problem describes.
 	Err error `json:"-"`
+	// ObserveOnly is copied from the options.
+	ObserveOnly bool `json:"-"`
 }
 
 // leaseRecord is the content of leases/<shard>.json. It isn't sealed: a lease belongs to no cluster.
@@ -124,7 +128,7 @@ func (l *Lease) age() (time.Duration, bool) {
 func (l *Lease) Status() LeaseStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var status LeaseStatus
+	status := LeaseStatus{ObserveOnly: l.opts.ObserveOnly}
 	if l.problem != nil {
 		status.Problem, status.Err = l.problem.Error(), l.problem
 	}
@@ -154,7 +158,7 @@ func (l *Lease) Tick(ctx context.Context) (time.Duration, error) {
 	if _, held := l.age(); held && err != nil {
 		next = leaseRetry // a store that was away for a moment must not cost the lease
 	}
-	if !l.mine && l.record != nil && l.record.Holder != "" {
+	if !l.mine && !l.opts.ObserveOnly && l.record != nil && l.record.Holder != "" {
 		next = min(next, LeaseTTL-waited(l.opts.Clocks.Now(), l.firstSeen))
 	}
 	spent := l.opts.Clocks.Now().Monotonic - start.Monotonic
@@ -171,7 +175,7 @@ func (l *Lease) tick(ctx context.Context, start Instant) error {
 		return l.renew(ctx, start)
 	}
 	changed, err := l.look(ctx)
-	if err != nil {
+	if err != nil || l.opts.ObserveOnly {
 		return err
 	}
 	switch {

@@ -62,7 +62,7 @@ func (s *Server) checks(report *reconcile.Report) []check {
 		switch {
 		case lease.Problem != "":
 			state.problem = lease.Problem
-		case !lease.Held && lease.Holder == "":
+		case !lease.Held && lease.Holder == "" && !lease.ObserveOnly:
 			leases.problem = "whose the lease of shard " + strconv.Itoa(n) + " is isn't known yet"
 		}
 	}

@@ -53,6 +53,8 @@ type agentFlags struct {
 	existing []string
 	node     string
 	web      webFlags
+	// served are the shards whose leases this agent may take; empty means all.
+	served []int
 }
 
 func (a *app) agentCommand() *cobra.Command {
@@ -81,6 +83,7 @@ repository or the state can't be used. It stops on SIGTERM and Ctrl-C, once no c
 	flags := cmd.Flags()
 	flags.BoolVar(&f.once, "once", false, "make one pass over every cluster, say what is wrong, and end")
 	flags.IntVar(&f.shards, "shards", 1, "into how many shards the clusters are spread; the same for all agents of a state")
+	flags.IntSliceVar(&f.served, "shard", nil, "serve only this shard, counted from 0 (may be repeated; default: all)")
 	flags.BoolVar(&f.single, "single-agent", false, "use a store that doesn't honour conditions; no other agent may ever run on this state")
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,
 		"network (CIDR) in which a machine in maintenance mode gets its config without a fingerprint (may be repeated)")
@@ -179,7 +182,19 @@ func (f *agentFlags) check() ([]netip.Prefix, error) {
 	if f.shards < 1 || f.shards > statefile.MaxShards {
 		return nil, cannot(fmt.Errorf("--shards %d is not possible", f.shards), fmt.Sprintf("give a number from 1 to %d", statefile.MaxShards))
 	}
-	return networks, nil
+	return networks, f.checkServedShards()
+}
+
+func (f *agentFlags) checkServedShards() error {
+	if f.once && len(f.served) > 0 {
+		return usageError(errors.New("--shard cannot be used with --once"), "omit --shard; a single pass covers every cluster")
+	}
+	for _, shard := range f.served {
+		if shard < 0 || shard >= f.shards {
+			return usageError(fmt.Errorf("--shard %d is out of range", shard), fmt.Sprintf("use 0 to %d, or correct --shards", f.shards-1))
+		}
+	}
+	return nil
 }
 
 // config is what the agent works with, but for its source.
@@ -241,7 +256,8 @@ func (f *agentFlags) work(ctx context.Context, a *app, config *reconcile.Config,
 	}
 	writer := statefile.NewNonce()
 	for shard := range f.shards {
-		lease, err := statefile.NewLease(store, statefile.LeaseOptions{Shard: shard, Holder: writer, Clock: a.clock})
+		lease, err := statefile.NewLease(store, statefile.LeaseOptions{Shard: shard, Holder: writer, Clock: a.clock,
+			ObserveOnly: len(f.served) > 0 && !slices.Contains(f.served, shard)})
 		if err != nil {
 			return cannot(config.Scrubber.Error(err), "")
 		}
