@@ -1,0 +1,68 @@
+name: release
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
+permissions:
+  contents: read
+defaults:
+  run:
+    shell: bash
+env:
+  VERSION: ${{ github.ref_name }}
+jobs:
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        fetch-depth: 0
+        persist-credentials: false
+    - uses: actions/setup-go@v6
+      with:
+        go-version: stable
+        cache: false
+    - name: Build and test the artifacts
+      run: make test-dist
+    - uses: actions/upload-artifact@v4
+      with:
+        name: dist
+        path: dist
+        if-no-files-found: error
+
+  # A separate job keeps write access away from the build and its tests.
+  publish:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    permissions:
+      contents: write
+      packages: write
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        persist-credentials: false
+    - uses: actions/setup-go@v6
+      with:
+        go-version: stable
+        cache: false
+    - uses: actions/download-artifact@v4
+      with:
+        name: dist
+        path: dist
+    - name: Publish
+      env:
+        GH_TOKEN: ${{ github.token }}
+      run: |
+        repository="ghcr.io/${GITHUB_REPOSITORY,,}"
+        docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+        image=$(make --silent push IMAGE="$repository")
+
+        sed -i "s|repository: \"\"|repository: $repository|" deploy/helm/ichor/values.yaml
+        helm package deploy/helm/ichor --version "${VERSION#v}" --app-version "$VERSION" --destination dist
+        (cd dist && sha256sum ichor-*.tgz >> SHA256SUMS && sha256sum --check SHA256SUMS)
+
+        prerelease=false
+        if [[ $VERSION == *-* ]]; then prerelease=true; fi
+        gh release create "$VERSION" dist/ichor* dist/SHA256SUMS --verify-tag --prerelease="$prerelease" \
+          --generate-notes --notes "Image: \`$image\`"
