@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"ichor.maesh.dev/internal/scaffold"
@@ -90,6 +89,9 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 			return nil, err
 		default:
 			written = append(written, name)
+			if file.name != "README.md" {
+				fmt.Fprintf(a.err, "%s needs the CI variable ICHOR_CI_IMAGE (NAME@sha256:DIGEST) or ICHOR_CI_SOURCE (URL#COMMIT)\n", file.name)
+			}
 		}
 	}
 	return written, nil
@@ -130,13 +132,9 @@ func commonFiles(f *initFlags, keys *initKeys) ([]initFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	release := readVersion().Version
-	if !regexp.MustCompile(`^v\d+\.\d+\.\d+(-[0-9A-Za-z.]+)?$`).MatchString(release) {
-		release = "latest"
-	}
 	files := []initFile{{"README.md", readme}}
 	for _, system := range systems {
-		workflow, err := system.Workflow(release)
+		workflow, err := system.Workflow(scaffold.Origin{})
 		if err != nil {
 			return nil, err
 		}

@@ -70,9 +70,16 @@ func (c CI) File() string {
 	return ".github/workflows/ichor.yaml"
 }
 
-// Workflow gives the workflow that runs ichor validate and ichor plan, with that version of ichor.
-func (c CI) Workflow(version string) ([]byte, error) {
-	return renderBetween("[[", "]]", string(c)+".yaml.tmpl", map[string]string{"Version": version}) // {{ is GitHub's own
+// Workflow returns the workflow that installs ichor from origin, and runs validate and plan.
+func (c CI) Workflow(origin Origin) ([]byte, error) {
+	install, err := renderBetween("[[", "]]", "install.sh.tmpl", map[string]string{"Image": pinnedImage, "Source": pinnedSource})
+	if err != nil {
+		return nil, err
+	}
+	// GitHub's own syntax uses braces.
+	return renderBetween("[[", "]]", string(c)+".yaml.tmpl", map[string]any{
+		"Image": origin.Image, "Source": origin.Source, "Install": strings.Split(strings.TrimSpace(string(install)), "\n"),
+	})
 }
 
 // Readme gives README.md of a repository whose first cluster has that name. Identity is how the file with the age identity is

@@ -8,7 +8,6 @@ import (
 
 	"github.com/rhysd/actionlint"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/mod/modfile"
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/internal/scaffold"
@@ -16,9 +15,9 @@ import (
 
 func workflow(t *testing.T, system scaffold.CI) []byte {
 	t.Helper()
-	text, err := system.Workflow("v1.2.3")
+	text, err := system.Workflow(scaffold.Origin{Image: "ichor" + digest})
 	require.NoError(t, err)
-	require.Contains(t, string(text), "go mod download ichor.maesh.dev@v1.2.3\n")
+	require.Contains(t, string(text), "ICHOR_CI_IMAGE: ichor"+digest+"\n")
 	require.NotContains(t, string(text), "[[ ", "nothing of the template is left")
 	return text
 }
@@ -96,16 +95,29 @@ func TestTheGitLabFileIsOneThatGitLabTakes(t *testing.T) {
 	require.Equal(t, "always", file.Ichor.Artifacts.When, "a report is wanted most when the job failed")
 }
 
-// The workflows build the downloaded module, which cannot refer to a local directory.
-func TestGoCanInstallTheCommandThatTheWorkflowsInstall(t *testing.T) {
-	data, err := os.ReadFile("../../go.mod")
+func requireLintClean(t *testing.T, text []byte) {
+	t.Helper()
+	linter, err := actionlint.NewLinter(io.Discard, &actionlint.LinterOptions{})
 	require.NoError(t, err)
-	module, err := modfile.Parse("go.mod", data, nil)
+	found, err := linter.Lint("workflow.yaml", text, nil)
 	require.NoError(t, err)
-	require.Equal(t, "ichor.maesh.dev", module.Module.Mod.Path)
-	for _, replace := range module.Replace {
-		require.NotEmpty(t, replace.New.Version, replace.Old.Path)
+	require.Empty(t, found)
+}
+
+func TestGitHubWorkflowOrigins(t *testing.T) {
+	for origin, want := range map[scaffold.Origin]string{
+		{}:                                 "ICHOR_CI_SOURCE: ${{ vars.ICHOR_CI_SOURCE }}",
+		{Source: "file:///ichor" + commit}: `ICHOR_CI_SOURCE: "file:///ichor` + commit,
+	} {
+		text, err := scaffold.GitHub.Workflow(origin)
+		require.NoError(t, err)
+		require.Contains(t, string(text), want)
+		requireLintClean(t, text)
 	}
-	require.Empty(t, module.Exclude)
-	require.FileExists(t, "../../cmd/ichor/main.go")
+}
+
+func TestReleaseWorkflowLints(t *testing.T) {
+	text, err := os.ReadFile("../../.github/workflows/release.yaml")
+	require.NoError(t, err)
+	requireLintClean(t, text)
 }
