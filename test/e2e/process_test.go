@@ -52,7 +52,7 @@ func (w *world) ichorIn(dir string, args ...string) result {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, args...)
+	cmd := exec.CommandContext(ctx, w.program, args...)
 	cmd.Dir, cmd.Env = dir, w.environment()
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -100,9 +100,15 @@ type agent struct {
 // startAgent starts an agent that runs until it is stopped, at the end of the test at the latest.
 func (w *world) startAgent(name string, extra ...string) *agent {
 	w.t.Helper()
+	return w.startProcess(name, append(w.agentArguments(name), extra...), w.environment())
+}
+
+// startProcess starts an agent with exactly these arguments and variables.
+func (w *world) startProcess(name string, args, env []string) *agent {
+	w.t.Helper()
 	a := &agent{t: w.t, name: name, log: &transcript{}, exited: make(chan struct{})}
-	a.cmd = exec.Command(program, append(w.agentArguments(name), extra...)...)
-	a.cmd.Dir, a.cmd.Env = w.dir, w.environment()
+	a.cmd = exec.Command(w.program, args...)
+	a.cmd.Dir, a.cmd.Env = w.dir, env
 	a.cmd.Stdout, a.cmd.Stderr = a.log, a.log
 	// A group of its own: Ctrl-C on the tests doesn't reach it.
 	a.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

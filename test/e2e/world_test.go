@@ -37,6 +37,8 @@ type world struct {
 	t, whole *testing.T
 	dir      string
 	farm     *talossim.Farm
+	// program is the ichor binary under test.
+	program string
 	// first is the address of the first machine.
 	first string
 
@@ -63,7 +65,7 @@ type world struct {
 func newWorld(t *testing.T, first string, controlPlanes, workers int) *world {
 	t.Helper()
 	tier.Integration(t)
-	w := &world{t: t, whole: t, dir: t.TempDir(), first: first, token: "git-" + statefile.NewNonce(), s3Secret: "s3-" + statefile.NewNonce(),
+	w := &world{t: t, whole: t, program: program, dir: t.TempDir(), first: first, token: "git-" + statefile.NewNonce(), s3Secret: "s3-" + statefile.NewNonce(),
 		patch: "patch-" + statefile.NewNonce(), files: gittest.Files{}, printed: &transcript{}}
 	require.NoError(t, os.MkdirAll(w.path("tmp"), 0o700))
 	ctx, cancel := context.WithCancel(context.Background())
