@@ -203,7 +203,7 @@ func (a *Agent) greet() {
 		a.greetSigners()
 	}
 	if a.config.Signers == nil {
-		a.log.Info("operations are refused: nobody said who may sign them (--allowed-signers)")
+		a.log.Warn("operations are refused: nobody said who may sign them (--allowed-signers)")
 	}
 }
 

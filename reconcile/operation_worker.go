@@ -263,7 +263,7 @@ func (w *worker) sayOperations(next *statefile.State) {
 			if op.Step != "" {
 				args = append(args, "step", op.Step)
 			}
-			if op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused {
+			if op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused || op.Phase == statefile.OperationSkipped {
 				w.log.Warn("operation", append(args, "reason", cmp.Or(op.Refusal, op.FailureReason))...)
 				return
 			}

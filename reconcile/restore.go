@@ -448,7 +448,7 @@ func (w *worker) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
 	defer cancel()
 	at, err := api.Revision(ctx)
 	if err != nil {
-		w.log.Info("the Kubernetes API doesn't say which revision it has reached", "problem", w.agent.scrubber.Text(err.Error()))
+		w.log.Warn("the Kubernetes API doesn't say which revision it has reached", "problem", w.agent.scrubber.Text(err.Error()))
 		return 0
 	}
 	return at

@@ -262,7 +262,7 @@ func levelOf(c statefile.Condition) slog.Level {
 		return slog.LevelError
 	case "Ready", "NotApproved", "NotLookedAt", "Paused", "Waiting", "InProgress", "Configuring", "Booting", "WaitingForBootstrap",
 		"NotBootstrapped", "Bootstrapping", "Joining", "Transitioning", "ChangePending", "RollingOut", "Operating", "Locked",
-		"Restoring", "Removing", "Removed", "Stabilizing", "NodeUpdatePending":
+		"Restoring", "Removing", "Removed", "Stabilizing", "Upgrading", "UpgradePending", "Starting", "Standby", "NodeUpdatePending":
 		return slog.LevelInfo
 	case "MachinesNotReady":
 		return slog.LevelInfo // each machine is logged at its own level

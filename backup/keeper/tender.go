@@ -229,6 +229,17 @@ func (t *tender) judge(s *statefile.State, m *statefile.BackupState) statefile.C
 	return judge(situation{Order: order, Hold: t.keeper.wanted().Hold, Memory: *m, Now: t.now(s), Latest: s.Latest, Clock: stamp(t.clock().Now()), Seen: seen})
 }
 
+// logLevel returns the level for a backup's status. An unlisted reason is a problem.
+func logLevel(reason string) slog.Level {
+	switch reason {
+	case "", "Succeeded", "Pending", "Suspended", "RestoreInProgress":
+		return slog.LevelInfo
+	case "Stale", "IndexForged", "DrillFailed":
+		return slog.LevelError
+	}
+	return slog.LevelWarn
+}
+
 // tell logs the verdict when it changed.
 func (t *tender) tell() {
 	s := t.known()
@@ -238,7 +249,7 @@ func (t *tender) tell() {
 	c := s.Backups[t.name].Ready
 	if text := c.Reason + c.Message; text != t.told {
 		t.told = text
-		t.log.Info("backup", "ready", c.Status, "reason", c.Reason, "message", c.Message)
+		t.log.Log(context.Background(), logLevel(c.Reason), "backup", "ready", c.Status, "reason", c.Reason, "message", c.Message)
 	}
 }
 

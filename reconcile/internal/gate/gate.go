@@ -258,7 +258,11 @@ func (g *Gate) writeIntent(ctx context.Context, c Call, a Attempt, nonce string)
 }
 
 func (g *Gate) writeOutcome(ctx context.Context, action core.Action, nonce string, outcome statefile.Outcome, message string) error {
-	g.Log.Info("answered", "action", action.Kind, "machine", action.Machine, "outcome", outcome, "message", message)
+	level := slog.LevelInfo
+	if outcome != statefile.OutcomeOK {
+		level = slog.LevelWarn
+	}
+	g.Log.Log(ctx, level, "answered", "action", action.Kind, "machine", action.Machine, "outcome", outcome, "message", message)
 	return g.State.Swap(ctx, func(s *statefile.State) error {
 		if s.Intent == nil || s.Intent.Nonce != nonce {
 			return core.ErrStale
