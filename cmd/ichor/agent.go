@@ -57,8 +57,9 @@ type agentFlags struct {
 	served []int
 }
 
-func (a *app) agentCommand() *cobra.Command {
-	f := &agentFlags{}
+func (a *app) agentCommand() *cobra.Command { return a.newAgentCommand(&agentFlags{}) }
+
+func (a *app) newAgentCommand(f *agentFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "agent --repo URL --state URL --age-identity FILE",
 		Short: "Bring the clusters of a repository to what it says, and keep them there",

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -25,6 +26,8 @@ type discoverFlags struct {
 	cluster, role, output string
 	timeout               time.Duration
 	parallel              int
+	// names maps addresses to the names given as NAME=ADDRESS.
+	names map[string]string
 }
 
 // discoveredMachine is what `ichor discover -o json` prints of a machine. Its form is stable.
@@ -88,6 +91,9 @@ func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) 
 	case f.timeout <= 0:
 		return usageError(fmt.Errorf("--timeout %s is not possible", f.timeout), "give a time, as in 2s")
 	}
+	if err := f.takeNames(args); err != nil {
+		return err
+	}
 	list, err := addresses.Expand(args)
 	if err != nil {
 		return usageError(err, "")
@@ -102,6 +108,21 @@ func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) 
 	if len(found) == 0 {
 		return answerNo(fmt.Errorf("no machine waits in maintenance mode at %s", addressCount(len(list))),
 			"a machine does after it booted from Talos's image and before it has a config; check that port 50000 is open to here, or give it longer with --timeout")
+	}
+	return nil
+}
+
+// takeNames replaces each NAME=ADDRESS argument with its address, and records the name.
+func (f *discoverFlags) takeNames(args []string) error {
+	f.names = map[string]string{}
+	for n, arg := range args {
+		if name, address, named := strings.Cut(arg, "="); named {
+			list, err := addresses.Expand([]string{address})
+			if err != nil || len(list) != 1 || name == "" {
+				return usageError(fmt.Errorf("%q does not name one machine", arg), "use NAME=ADDRESS, as in w-2=10.0.0.22")
+			}
+			f.names[list[0].Text], args[n] = name, address
+		}
 	}
 	return nil
 }
@@ -238,8 +259,9 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		return encoder.Encode(found)
 	}
 	for i, m := range found {
+		name := cmp.Or(f.names[m.Endpoint], "m-"+m.UUID[len(m.UUID)-12:])
 		document := scaffold.Machine{
-			Name: "m-" + m.UUID[len(m.UUID)-12:], Cluster: f.cluster, Role: schema.Role(f.role),
+			Name: name, Hostname: name, Cluster: f.cluster, Role: schema.Role(f.role),
 			Endpoint: m.Endpoint, UUID: m.UUID, Fingerprint: m.Fingerprint, Notes: notes(m),
 		}
 		if f.role == "" {

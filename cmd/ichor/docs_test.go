@@ -73,7 +73,7 @@ func shellWords(line string) []string {
 		}
 	}
 	end := slices.IndexFunc(words, func(w string) bool {
-		return strings.HasPrefix(w, "#") || slices.Contains([]string{"|", ">", "&&", ";"}, w)
+		return strings.HasPrefix(w, "#") || strings.HasPrefix(w, "2>") || slices.Contains([]string{"|", ">", "&&", ";"}, w)
 	})
 	if end >= 0 {
 		words = words[:end]

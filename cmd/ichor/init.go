@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -29,6 +31,10 @@ const (
 
 // initFlags are the command line of init.
 type initFlags struct {
+	backup  initBackupFlags
+	setup   initSetup
+	vipLink string
+
 	cluster, endpoint               string
 	talosVersion, kubernetesVersion string
 	controlPlanes, workers          []string
@@ -72,6 +78,9 @@ A machine is NAME=ADDRESS,UUID. With NAME=ADDRESS alone, the machine, which must
 	flags := cmd.Flags()
 	flags.StringVar(&f.cluster, "cluster", "", "name of the cluster")
 	flags.StringVar(&f.endpoint, "endpoint", "", "URL of its Kubernetes API: a virtual IP, load balancer or DNS name (default: the only control plane)")
+	flags.StringVar(&f.vipLink, "vip-link", "", "network interface on which the control planes share the --endpoint address as a virtual IP")
+	f.backup.add(flags)
+	f.setup.add(cmd)
 	flags.StringVar(&f.talosVersion, "talos-version", defaultTalosVersion, "version of Talos")
 	flags.StringVar(&f.kubernetesVersion, "kubernetes-version", defaultKubernetesVersion, "version of Kubernetes")
 	flags.StringArrayVar(&f.controlPlanes, "control-plane", nil, "a control plane, as NAME=ADDRESS[,UUID] (may be repeated)")
@@ -104,12 +113,18 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 	if err != nil {
 		return err
 	}
+	if err := a.prepareSetup(ctx, f, dir, keys); err != nil {
+		return err
+	}
 	machines, err := a.initMachines(ctx, f)
 	if err != nil {
 		return err
 	}
 	files, err := a.initFiles(f, keys, machines)
 	if err != nil {
+		return err
+	}
+	if err := a.addBackup(f, keys, files); err != nil {
 		return err
 	}
 	written, err := a.writeFleet(ctx, f, dir, keys, files)
@@ -119,7 +134,10 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 	for _, name := range written {
 		fmt.Fprintln(a.out, a.clean(name))
 	}
-	a.initNext(f, dir, keys, len(machines))
+	if err := a.finishSetup(ctx, f, written); err != nil {
+		return err
+	}
+	a.initNext(f, dir, keys, machines)
 	return nil
 }
 
@@ -171,6 +189,9 @@ func (f *initFlags) workflows() ([]scaffold.CI, error) {
 type initMachine struct {
 	name, endpoint, uuid string
 	role                 schema.Role
+
+	// fingerprint is empty if the machine was not contacted.
+	fingerprint string
 }
 
 func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, error) {
@@ -198,6 +219,7 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 			return nil, cannot(fmt.Errorf("the UUID of %s can't be asked of %s: %s", machines[i].name, machines[i].endpoint, probeFailure(found)),
 				fmt.Sprintf("boot it into maintenance mode, or give its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))
 		}
+		machines[i].fingerprint = found.Fingerprint
 		machines[i].uuid = found.UUID
 	}
 	if f.endpoint == "" && len(f.controlPlanes) == 1 && f.count == 1 {
@@ -324,8 +346,12 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		recipients = append(recipients, recipient.Text)
 	}
 	files["recipients.txt"] = scaffold.Recipients(recipients)
+	vip, err := f.virtualIP(machines)
+	if err != nil {
+		return nil, err
+	}
 	files["cluster.yaml"], err = scaffold.Cluster{
-		Name: f.cluster, ID: schema.ClusterID(bundle.ClusterID()), Endpoint: f.endpoint,
+		Name: f.cluster, ID: schema.ClusterID(bundle.ClusterID()), Endpoint: f.endpoint, VIP: vip, VIPLink: f.vipLink,
 		TalosVersion: f.talosVersion, KubernetesVersion: f.kubernetesVersion, Contract: contract,
 		ControlPlanes: f.count, Schedulable: f.schedulable, InstallImage: f.installImage, InstallDisk: f.installDisk,
 	}.YAML()
@@ -333,7 +359,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		return nil, cannot(err, "")
 	}
 	for _, m := range machines {
-		document := scaffold.Machine{Name: m.name, Cluster: f.cluster, Role: m.role, Endpoint: m.endpoint, UUID: m.uuid, Hostname: m.name}
+		document := scaffold.Machine{Name: m.name, Cluster: f.cluster, Role: m.role, Endpoint: m.endpoint, UUID: m.uuid, Fingerprint: m.fingerprint, Hostname: m.name}
 		if f.approve {
 			document.Approval = &schema.ApprovalDecision{At: a.clock.Now().UTC().Truncate(time.Second), By: f.approvedBy}
 		}
@@ -357,19 +383,49 @@ func contractOf(version string) (string, error) {
 	return match[1], nil
 }
 
-// initNext says what comes next, to a person.
-func (a *app) initNext(f *initFlags, dir string, keys *initKeys, machines int) {
-	say := func(format string, values ...any) { fmt.Fprintf(a.err, format+"\n", values...) }
+// virtualIP returns the address that the control planes share, or "" without --vip-link.
+func (f *initFlags) virtualIP(machines []initMachine) (string, error) {
+	if f.vipLink == "" {
+		return "", nil
+	}
+	endpoint, err := url.Parse(f.endpoint)
+	if err != nil || net.ParseIP(endpoint.Hostname()) == nil || slices.ContainsFunc(machines, func(m initMachine) bool {
+		return schema.MachineSpec{Endpoint: m.endpoint}.Host() == endpoint.Hostname()
+	}) {
+		return "", usageError(errors.New("--vip-link needs an --endpoint with an IP address that no machine has"), "use a free address in the control planes' subnet")
+	}
+	return endpoint.Hostname(), nil
+}
+
+// initNext prints the remaining steps.
+func (a *app) initNext(f *initFlags, dir string, keys *initKeys, machines []initMachine) {
+	line := func(format string, values ...any) { fmt.Fprintf(a.err, format+"\n", values...) }
 	if keys.out != "" {
-		say("\nKeep %s safe, with a copy elsewhere, and out of the repository: it alone opens the sealed secrets.", a.clean(keys.out))
+		line("\nKeep %s safe, and store a copy offline: it decrypts the cluster's secrets and backups.", a.clean(keys.out))
 	}
-	say("\nNext:")
+	line("\nNext, in %s:", a.clean(dir))
 	switch {
-	case machines == 0:
-		say("  ichor discover ADDRESS     prints a file for each machine that waits in maintenance mode; put them into clusters/%s/machines", f.cluster)
-	case !f.approve:
-		say("  in the files of the machines that Ichor may install: set approved: true, and put in the fingerprint that you compared with\n  the machine's console (ichor discover ADDRESS prints it)")
+	case len(machines) == 0:
+		line("  ichor discover ADDRESS    # save the output in clusters/%s/machines, then run 'ichor approve'", f.cluster)
+	case f.approve:
+		for _, m := range machines {
+			if m.fingerprint == "" {
+				line("  ichor approve %s    # it has no fingerprint yet; not needed with --trust-maintenance-network", m.name)
+			} else {
+				line("  check that the console of %s shows %s", m.name, a.clean(m.fingerprint))
+			}
+		}
+	case f.setup.commit:
+		line("  ichor approve --all --push")
+	default:
+		line("  ichor approve --all")
 	}
-	say("  ichor validate %s", a.clean(dir))
-	say("  commit and push it, and start ichor agent with --repo, --state and --age-identity (see README.md there)")
+	if !f.setup.commit || f.approve || len(machines) == 0 {
+		line("  commit and push the files")
+	}
+	flags := " --repo URL --state URL --age-identity FILE"
+	if f.setup.save {
+		flags = ""
+	}
+	line("  ichor check%s\n  ichor agent%[1]s", flags)
 }

@@ -147,7 +147,7 @@ func (a *app) signer(ctx context.Context, f *opSignFlags) (ssh.Signer, error) {
 
 func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error) {
 	if f.key == "" {
-		return a.agentSigner(ctx, nil, nil)
+		return a.defaultSigner(ctx)
 	}
 	text, err := readAtMost(f.key, maxOperation)
 	if err != nil {
@@ -155,6 +155,9 @@ func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error
 	}
 	if public, _, _, _, err := ssh.ParseAuthorizedKey(text); err == nil {
 		return a.agentSigner(ctx, public, text)
+	}
+	if signer := a.unlockedSigner(ctx, text); signer != nil {
+		return signer, nil
 	}
 	signer, err := operation.KeySigner(text, func() ([]byte, error) {
 		passphrase, err := a.askPassphrase(ctx, fmt.Sprintf("passphrase of %s: ", a.clean(f.key)))

@@ -80,7 +80,7 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 	write := map[string]func(*plan.Report, io.Writer) error{"text": (*plan.Report).WriteText, "markdown": (*plan.Report).WriteMarkdown,
 		"json": (*plan.Report).WriteJSON}[f.output]
 	// One that the environment gives is for the commands that need it.
-	if f.state.url != "" && !f.live && a.getenv(environmentName("state")) == "" {
+	if f.state.url != "" && !f.live && !a.isDefault("state") {
 		return usageError(errors.New("--state is read only with --live"), "give --live too")
 	}
 	scrubber := scrub.New()

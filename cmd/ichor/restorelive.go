@@ -12,26 +12,37 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
+const (
+	recoverOnlyFlags = "Flags for --recover-cluster:"
+	liveOnlyFlags    = "Flags for --live:"
+)
+
+// recoverOnly lists the flags that --live rejects.
+var recoverOnly = []string{"wipe", "control-plane", "trust-maintenance-network", "start-over", "min-revision", "work", "file", "bundle", "from", "s3-endpoint", "s3-region", "s3-ca", "s3-addressing"}
+
 // liveRestore is `ichor restore --live`: run-op etcd-restore under the name that a person looks for, which is followed to its end. Its flags
 // are those of run-op; where restore has one of the same name, that one's value is taken over.
 type liveRestore struct {
-	cmd    *cobra.Command
-	flags  *runOpFlags
-	getenv func(string) string
+	cmd       *cobra.Command
+	flags     *runOpFlags
+	isDefault func(flag string) bool
 }
 
 // addLive adds to restore the flags that --live takes and --recover-cluster doesn't.
 func (a *app) addLive(restore *cobra.Command) *liveRestore {
-	l := &liveRestore{cmd: &cobra.Command{}, flags: &runOpFlags{}, getenv: a.getenv}
+	l := &liveRestore{cmd: &cobra.Command{}, flags: &runOpFlags{}, isDefault: a.isDefault}
 	l.flags.add(l.cmd)
 	l.flags.addOptions(l.cmd, schema.OperationEtcdRestore.Type(""))
 	l.cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		if restore.Flags().Lookup(flag.Name) == nil {
 			added := *flag
-			added.Usage = "with --live: " + flag.Usage
 			restore.Flags().AddFlag(&added)
+			_ = restore.Flags().SetAnnotation(flag.Name, groupNote, []string{liveOnlyFlags})
 		}
 	})
+	for _, name := range recoverOnly {
+		_ = restore.Flags().SetAnnotation(name, groupNote, []string{recoverOnlyFlags})
+	}
 	return l
 }
 
@@ -51,7 +62,7 @@ func (l *liveRestore) refuseLive(restore *cobra.Command) error {
 func (l *liveRestore) refuse(restore *cobra.Command, belongs func(name string) bool, to string) error {
 	var wrong string
 	restore.Flags().Visit(func(flag *pflag.Flag) {
-		if wrong == "" && belongs(flag.Name) && l.getenv(environmentName(flag.Name)) == "" {
+		if wrong == "" && belongs(flag.Name) && !l.isDefault(flag.Name) {
 			wrong = flag.Name
 		}
 	})
@@ -63,8 +74,7 @@ func (l *liveRestore) refuse(restore *cobra.Command, belongs func(name string) b
 
 // run takes the flags over and runs the operation.
 func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRestore) error {
-	recovers := []string{"wipe", "control-plane", "trust-maintenance-network", "start-over", "min-revision", "work", "file", "bundle", "from", "s3-endpoint", "s3-region", "s3-ca", "s3-addressing"}
-	if err := l.refuse(restore, func(name string) bool { return slices.Contains(recovers, name) }, "--recover-cluster, for a cluster that is gone"); err != nil {
+	if err := l.refuse(restore, func(name string) bool { return slices.Contains(recoverOnly, name) }, "--recover-cluster, for a cluster that is gone"); err != nil {
 		return err
 	}
 	var failed error

@@ -20,6 +20,8 @@ type app struct {
 	releaseSignals func()
 	// rules compiles the built-in rules; validate.New unless it is given.
 	rules func() (*validate.Engine, error)
+	// configured lists the flags that the config file set.
+	configured []string
 }
 
 // engine gives the built-in rules, ready to be asked.
@@ -88,7 +90,10 @@ Each flag has a twin in the environment: --age-identity is ICHOR_AGE_IDENTITY. W
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			sealed.UseTerminal(a.keyTerminal(cmd))
-			return flagsFromEnvironment(cmd, a.getenv)
+			if err := flagsFromEnvironment(cmd, a.getenv); err != nil {
+				return err
+			}
+			return a.flagsFromConfig(cmd)
 		},
 	}
 	root.Flags().Bool("version", false, "print the version, as 'ichor version' does")
@@ -103,6 +108,8 @@ Each flag has a twin in the environment: --age-identity is ICHOR_AGE_IDENTITY. W
 	})
 	root.AddCommand(a.commands()...)
 	hinted(root)
+	groupHelp(root)
+	aliasFleetFlag(root)
 	return root
 }
 
@@ -134,16 +141,22 @@ func hinted(cmd *cobra.Command) {
 	}
 }
 
-// commands lists every command; each is made in the file of its name.
+// commands lists every command.
 func (a *app) commands() []*cobra.Command {
 	return []*cobra.Command{
 		a.agentCommand(),
+		a.approveCommand(),
 		a.auditCommand(),
 		a.backupCommand(),
+		a.checkCommand(),
+		a.configCommand(),
 		a.discoverCommand(),
+		a.etcdCommand(),
 		a.initCommand(),
 		a.kubeconfigCommand(),
+		a.nodeCommand(),
 		a.opCommand(),
+		a.operationsCommand(),
 		a.planCommand(),
 		a.policyCommand(),
 		a.restoreCommand(),

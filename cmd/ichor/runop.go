@@ -45,6 +45,11 @@ func (a *app) backupNowCommand() *cobra.Command {
 
 // operationCommand builds the command that submits one type of operation.
 func (a *app) operationCommand(name string, t schema.OperationType) *cobra.Command {
+	cmd, _ := a.newOperationCommand(name, t)
+	return cmd
+}
+
+func (a *app) newOperationCommand(name string, t schema.OperationType) (*cobra.Command, *runOpFlags) {
 	f := &runOpFlags{request: runop.Request{Kind: t.Kind, Action: t.Action}}
 	cmd := &cobra.Command{Use: name, Short: t.Short, Long: t.Long, Args: cobra.NoArgs}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -63,7 +68,7 @@ func (a *app) operationCommand(name string, t schema.OperationType) *cobra.Comma
 	}
 	f.add(cmd)
 	f.addOptions(cmd, t)
-	return cmd
+	return cmd, f
 }
 
 // runOpFlags are the command line of every run-op.

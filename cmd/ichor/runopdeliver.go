@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/internal/submit"
+	"ichor.maesh.dev/internal/worktree"
 	"ichor.maesh.dev/operation"
 )
 
@@ -53,12 +54,12 @@ func (r *runOpRun) deliver(ctx context.Context, signature []byte) error {
 		fmt.Fprintf(r.out, "%s and its signature are in the inbox of %s\n", receipt.Path, r.Draft.Target.Cluster.Name())
 		r.printNext()
 	case submit.Git:
-		r.printPush(receipt)
+		r.afterPush(ctx, receipt)
 	}
 	return nil
 }
 
-func (r *runOpRun) printPush(receipt submit.Receipt) {
+func (r *runOpRun) afterPush(ctx context.Context, receipt submit.Receipt) {
 	where := fmt.Sprintf("branch %s of %s", r.Branch, r.workspace.Server())
 	if receipt.Commit == "" {
 		fmt.Fprintf(r.out, "%s holds %s already\n", r.clean(where), r.clean(receipt.Path))
@@ -69,6 +70,10 @@ func (r *runOpRun) printPush(receipt submit.Receipt) {
 		fmt.Fprintf(r.out, "merge it into %s, unchanged, before %s: the agent watches that branch\n",
 			r.clean(r.workspace.Watched), r.Draft.Operation.Spec.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z"))
 		return
+	}
+	// Without the new commit, the user's next push would be rejected.
+	if dir := r.workspace.Dir(); dir != "" && receipt.Commit != "" && !(worktree.Tree{Dir: dir}).FastForward(ctx, r.Branch, receipt.Commit) {
+		fmt.Fprintf(r.out, "run 'git pull --rebase' on %s before your next push\n", r.clean(r.Branch))
 	}
 	r.printNext()
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,10 @@ func TestMain(m *testing.M) {
 	s3gateway.RunIfChild()
 	drill.RunIfChild()
 	revision.RunIfChild()
+	// Commands that tests start inherit this environment, and must not find the developer's config.
+	if strings.Contains(filepath.Base(os.Args[0]), ".test") {
+		_ = os.Setenv("ICHOR_CONFIG", "none")
+	}
 	testscript.Main(m, map[string]func(){
 		"ichor": func() {
 			code := run()
@@ -48,7 +53,7 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"machines": machines, "ready": ready, "dated": dated, "steps": steps,
-			"bucket": bucket, "snapshot": snapshot, "openbundle": openBundle, "flip": flip},
+			"bucket": bucket, "snapshot": snapshot, "openbundle": openBundle, "flip": flip, "excerpt": excerpt},
 	})
 }
 

@@ -19,6 +19,8 @@ type stateFlags struct {
 	identities                                         []string
 	// requests counts what is asked of the bucket; nil: nobody does.
 	requests *statefile.Requests
+	// raw disables the fallback for servers without conditional writes, so that a probe detects them.
+	raw bool
 }
 
 func (f *stateFlags) add(cmd *cobra.Command) {
@@ -97,7 +99,7 @@ func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent b
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}
-	if !agent { // The state may be that of a --single-agent.
+	if !agent && !f.raw { // The state may be that of a --single-agent.
 		store = statefile.OptionalConditions(store)
 	}
 	return store, nil

@@ -26,6 +26,7 @@ type statusFlags struct {
 	follow bool
 	fleet  string
 	maxAge time.Duration
+	wait   time.Duration
 }
 
 func (a *app) statusCommand() *cobra.Command {
@@ -48,6 +49,12 @@ A status that no agent has confirmed for a minute is Unknown, and the command ex
 			if f.maxAge < 0 {
 				return usageError(fmt.Errorf("--max-age %s is negative", f.maxAge), "give a duration such as 5m")
 			}
+			if f.wait < 0 || f.wait > 0 && f.follow {
+				return usageError(errors.New("--wait needs a positive duration and excludes --follow"), "use --wait 15m")
+			}
+			if f.wait > 0 {
+				return a.waitForStatus(cmd.Context(), f, args)
+			}
 			if f.follow {
 				return a.followStatus(cmd.Context(), f, args)
 			}
@@ -58,6 +65,7 @@ A status that no agent has confirmed for a minute is Unknown, and the command ex
 	flags := cmd.Flags()
 	addOutput(flags, &f.output, "table", "json", "yaml")
 	flags.BoolVarP(&f.follow, "follow", "f", false, "print again whenever something changes, until Ctrl-C")
+	flags.DurationVar(&f.wait, "wait", 0, "wait up to this long for the clusters to be Ready and each backup to have a snapshot")
 	flags.DurationVar(&f.maxAge, "max-age", 0, "report Unknown if the status is older than this (default 1m; no limit after 'agent --once')")
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository, for the secrets bundle that the seal is checked with")
 	return cmd

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/submit"
@@ -21,6 +22,21 @@ func (f *workspaceFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.Offline, "offline", false, "don't ask the Git server: read the fleet as the checkout has it")
 	flags.StringSliceVar(&f.Paths, "path", nil, "folder of the repository that holds documents (may be repeated; default: all of it)")
 	addGitCredentials(flags, &f.Git)
+}
+
+// aliasFleetFlag makes --fleet select the checkout in the commands that call it -C or --repo.
+func aliasFleetFlag(cmd *cobra.Command) {
+	if flags := cmd.Flags(); flags.ShorthandLookup("C") != nil && flags.Lookup("fleet") == nil {
+		flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+			if name == "fleet" {
+				return "repo"
+			}
+			return pflag.NormalizedName(name)
+		})
+	}
+	for _, child := range cmd.Commands() {
+		aliasFleetFlag(child)
+	}
 }
 
 // openWorkspace reads the fleet and prints any warnings.

@@ -27,10 +27,15 @@ type Cluster struct {
 	Schedulable bool
 	// InstallImage may be empty: Talos's own installer. InstallDisk is that of every machine that names none.
 	InstallImage, InstallDisk string
+	// VIP, if set, is an address that the control planes share on the interface VIPLink.
+	VIP, VIPLink string
 }
 
 // YAML gives cluster.yaml.
 func (c Cluster) YAML() ([]byte, error) { return render("cluster.yaml.tmpl", c) }
+
+// UnapprovedComment follows "approved: false" in a generated machine.
+const UnapprovedComment = " # set by 'ichor approve'"
 
 // Machine is what a TalosMachine document says.
 type Machine struct {
@@ -118,7 +123,7 @@ func Recipients(recipients []string) []byte {
 func render(name string, values any) ([]byte, error) { return renderBetween("{{", "}}", name, values) }
 
 func renderBetween(left, right, name string, values any) ([]byte, error) {
-	parsed, err := template.New(name).Delims(left, right).Funcs(template.FuncMap{"scalar": scalar, "note": note, "time": timestamp}).ParseFS(files, "templates/"+name)
+	parsed, err := template.New(name).Delims(left, right).Funcs(template.FuncMap{"scalar": Scalar, "note": note, "time": timestamp}).ParseFS(files, "templates/"+name)
 	if err != nil {
 		return nil, fmt.Errorf("reading the template %s: %w", name, err)
 	}
@@ -129,8 +134,8 @@ func renderBetween(left, right, name string, values any) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// scalar gives a YAML scalar that reads as exactly that string: plain where that is certain, quoted otherwise.
-func scalar(value any) string {
+// Scalar returns a YAML scalar that reads as exactly that string: plain where that is certain, quoted otherwise.
+func Scalar(value any) string {
 	text := fmt.Sprint(value)
 	if !strings.ContainsAny(text, "#\n") && strings.TrimSpace(text) == text && printable.Text(text) == text {
 		var read map[string]any

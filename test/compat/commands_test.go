@@ -61,6 +61,8 @@ func describePrograms(t *testing.T, bin string) (text string) {
 	return text
 }
 
+var commandHelp = regexp.MustCompile(`(?m)^\w+ Commands:\n((?:  .*\n)+)`)
+
 var flagHelp = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \S+)?  .*?( \(default [^()]+\))?$`)
 
 func describeCommand(t *testing.T, bin, command string) string {
@@ -76,10 +78,10 @@ func describeCommand(t *testing.T, bin, command string) string {
 		}
 	}
 	text += "\n"
-	_, children, _ := strings.Cut(help, "\nAvailable Commands:\n")
-	children, _, _ = strings.Cut(children, "\n\n")
-	for line := range strings.Lines(children) {
-		text += describeCommand(t, bin, command+" "+strings.Fields(line)[0])
+	for _, group := range commandHelp.FindAllStringSubmatch(help, -1) {
+		for line := range strings.Lines(group[1]) {
+			text += describeCommand(t, bin, command+" "+strings.Fields(line)[0])
+		}
 	}
 	return text
 }

@@ -31,6 +31,7 @@ const takeEnv = "ICHOR_BENCH_TAKE"
 const raiseEnv = "ICHOR_BENCH_RAISE"
 
 func TestMain(m *testing.M) {
+	_ = os.Setenv("ICHOR_CONFIG", "none")
 	revision.RunIfChild()
 	if order := os.Getenv(raiseEnv); order != "" {
 		from, to, _ := strings.Cut(order, "\n")

@@ -41,6 +41,7 @@ func (d *demo) environment() string {
 	for pair := range slices.Chunk(d.stateArguments(), 2) {
 		set("ICHOR_"+strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(pair[0], "--"), "-", "_")), pair[1])
 	}
+	set("ICHOR_CONFIG", "none")
 	set("ICHOR_AGE_IDENTITY", d.path("age.key"))
 	set("ICHOR_KEY", d.path(operatorKey))
 	set("ICHOR_ALLOWED_SIGNERS", d.path(signersFile))

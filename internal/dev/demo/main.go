@@ -30,6 +30,7 @@ func main() {
 			_ = os.Unsetenv(name)
 		}
 	}
+	_ = os.Setenv("ICHOR_CONFIG", "none")
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -1,0 +1,213 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/approval"
+	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/worktree"
+	"ichor.maesh.dev/schema"
+)
+
+type approveFlags struct {
+	fleet, cluster, by string
+	fingerprints       []string
+	all, yes, push     bool
+}
+
+func (a *app) approveCommand() *cobra.Command {
+	f := &approveFlags{}
+	cmd := &cobra.Command{
+		Use:   "approve MACHINE... | --all",
+		Short: "Approve machines for installation",
+		Long: `Shows the fingerprint and disks of each machine and asks for confirmation. It then sets
+spec.fingerprint, spec.approved and spec.approvalDecision, and changes no other line.
+
+The machines must be in maintenance mode. Compare each fingerprint with the machine's console: an
+approved machine receives the cluster's secrets. Approve a machine again if it was wiped, or if it
+rebooted before it was installed.`,
+		Example: "  ichor approve cp-1 cp-2 cp-3\n  ichor approve --all --push",
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.runApprove(cmd.Context(), f, args) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.StringVar(&f.cluster, "cluster", "", "select machines of this cluster only")
+	flags.BoolVar(&f.all, "all", false, "approve all unapproved machines")
+	flags.StringVar(&f.by, "approved-by", "", "approver to record (default: your Git email address)")
+	flags.StringArrayVar(&f.fingerprints, "fingerprint", nil, "expected fingerprint, as MACHINE=FINGERPRINT; replaces the prompt if given for every machine")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "trust the reported fingerprints without asking")
+	flags.BoolVar(&f.push, "push", false, "commit the edited files and push the current branch")
+	return cmd
+}
+
+func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) error {
+	if f.all == (len(names) > 0) {
+		return usageError(errors.New("specify either machine names or --all"), "see 'ichor approve --help'")
+	}
+	tree := worktree.Tree{Dir: f.fleet, Prompts: a.interactive}
+	if f.push {
+		if err := tree.CanCommit(ctx); err != nil {
+			return fmt.Errorf("--push: %w", err)
+		}
+	}
+	fleet, problems := loadTree(f.fleet)
+	if len(problems) > 0 {
+		return cannot(fmt.Errorf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].Message), "run 'ichor validate' and correct the errors")
+	}
+	if len(fleet.Clusters) == 0 {
+		return cannot(fmt.Errorf("no cluster found in %q", f.fleet), "run this in a checkout of the fleet repository, or set --fleet")
+	}
+	candidates, err := a.inspectMachines(ctx, fleet, f.cluster, names)
+	if err != nil {
+		return err
+	}
+	if len(candidates) == 0 {
+		fmt.Fprintln(a.out, "No unapproved machines; nothing was changed or pushed.")
+		return nil
+	}
+	rules, err := a.engine()
+	if err != nil {
+		return err
+	}
+	edits, err := approval.Plan(fleet, rules, candidates, schema.ApprovalDecision{At: a.clock.Now(), By: cmp.Or(f.by, a.userName(ctx, f.fleet))})
+	if err != nil {
+		return err
+	}
+	var approved []string
+	for _, c := range candidates {
+		a.printCandidate(c)
+		approved = append(approved, c.Machine.Metadata.Name)
+	}
+	if err := a.confirmApproval(ctx, f, candidates); err != nil {
+		return err
+	}
+	files, err := applyEdits(f.fleet, edits)
+	if err != nil {
+		return err
+	}
+	list := strings.Join(approved, ", ")
+	fmt.Fprintf(a.out, "Approved %s.\n", list)
+	if !f.push {
+		fmt.Fprintf(a.out, "Commit and push %s.\n", a.clean(strings.Join(files, " ")))
+		return nil
+	}
+	if err := tree.Commit(ctx, "Approve "+list, files); err != nil {
+		return cannot(err, "the files are edited; commit and push them")
+	}
+	branch, err := tree.Push(ctx)
+	if err != nil {
+		return cannot(err, "the approval is committed; resolve the error and run 'git push'")
+	}
+	fmt.Fprintf(a.out, "Pushed branch %s.\n", a.clean(branch))
+	return nil
+}
+
+func (a *app) inspectMachines(ctx context.Context, fleet *schema.Fleet, cluster string, names []string) ([]approval.Candidate, error) {
+	machines, err := approval.Select(fleet, cluster, names)
+	if err != nil {
+		return nil, err
+	}
+	candidates := make([]approval.Candidate, len(machines))
+	for n, m := range machines {
+		seen := retryOnce(func() probe { return a.observeMaintenance(ctx, m.Spec.Endpoint) })
+		if candidates[n], err = approval.Inspect(fleet, m, seen.Observation); err != nil {
+			return nil, err
+		}
+	}
+	return candidates, nil
+}
+
+func (a *app) printCandidate(c approval.Candidate) {
+	row := func(label, value string) { fmt.Fprintf(a.out, "  %-12s %s\n", label+":", a.clean(value)) }
+	spec := c.Machine.Spec
+	fmt.Fprintf(a.out, "%s (%s of %s) at %s\n", c.Machine.Metadata.Name, spec.Role, spec.ClusterRef.Name, a.clean(spec.Endpoint))
+	row("UUID", spec.UUID)
+	row("Fingerprint", c.Fingerprint)
+	for _, disk := range c.Disks {
+		parts := []string{disk.Path, bytesize.Text(disk.Size), disk.Model, disk.Serial, cmp.Or(strings.Join(disk.Contents, ", "), "empty")}
+		text := strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ", ")
+		if disk.Path == c.InstallDisk {
+			text += " (install disk)"
+		}
+		row("Disk", text)
+	}
+	if spec.Fingerprint != "" && spec.Fingerprint != c.Fingerprint {
+		row("Warning", "the fingerprint has changed; this is expected only after a reboot")
+	}
+	if spec.Install != nil && spec.Install.Wipe {
+		row("Warning", "spec.install.wipe is set: data on the install disk will be erased")
+	}
+	if c.DiskProblem != "" {
+		row("Warning", c.DiskProblem+"; correct spec.install in "+c.Machine.Source.File)
+	}
+	fmt.Fprintln(a.out)
+}
+
+func (a *app) confirmApproval(ctx context.Context, f *approveFlags, candidates []approval.Candidate) error {
+	verified := map[int]bool{}
+	for _, given := range f.fingerprints {
+		name, want, _ := strings.Cut(given, "=")
+		n := slices.IndexFunc(candidates, func(c approval.Candidate) bool { return c.Machine.Metadata.Name == name })
+		if n < 0 {
+			return usageError(fmt.Errorf("--fingerprint %s names no selected machine", given), "use MACHINE=FINGERPRINT")
+		}
+		if got := candidates[n].Fingerprint; got != want {
+			return answerNo(fmt.Errorf("%s has fingerprint %s, not %s; nothing was approved", name, got, want), "check the machine's console and address")
+		}
+		verified[n] = true
+	}
+	if f.yes || len(verified) == len(candidates) {
+		return nil
+	}
+	if !a.interactive {
+		return cannot(errors.New("cannot confirm without a terminal; nothing was approved"), "pass --fingerprint for each machine, or --yes")
+	}
+	fmt.Fprintf(a.err, "Compare each fingerprint with the machine's console. Approve %s? [y/N] ", plural.Of(len(candidates), "machine", "machines"))
+	if answer, _ := a.readLine(ctx); !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
+		return answerNo(errors.New("nothing was approved"), "")
+	}
+	return nil
+}
+
+// applyEdits writes the edits, unless a file changed while the user was being asked.
+func applyEdits(dir string, edits []approval.Edit) (files []string, err error) {
+	for _, edit := range edits {
+		if data, err := os.ReadFile(filepath.Join(dir, edit.File)); err != nil || !bytes.Equal(data, edit.Before) {
+			return nil, cannot(fmt.Errorf("%s has changed; nothing was approved", edit.File), "run the command again")
+		}
+	}
+	for _, edit := range edits {
+		name := filepath.Join(dir, edit.File)
+		info, err := os.Stat(name)
+		if err == nil {
+			err = wholefile.Save(name, edit.After, info.Mode().Perm(), true)
+		}
+		if err != nil {
+			return nil, cannot(err, "'git diff' shows which machines were approved")
+		}
+		files = append(files, edit.File)
+	}
+	return files, nil
+}
+
+// userName returns the user's Git email address or login name. It is not authenticated.
+func (a *app) userName(ctx context.Context, dir string) string {
+	var configured string
+	if checkout, err := gitsource.OpenCheckout(dir); err == nil {
+		configured = checkout.Author(ctx).Email
+	}
+	return cmp.Or(a.getenv("GIT_AUTHOR_EMAIL"), configured, whoIsHere())
+}

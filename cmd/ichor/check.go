@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/preflight"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// checkedFlags matches the flags that check shares with the agent.
+var checkedFlags = regexp.MustCompile(`^(repo|branch|path|git-(.*-file|bearer|username|ca)|ssh-.*|known-hosts|state.*|age-identity|` +
+	`.*-signers|single-agent|backup-destination|trust-maintenance-network)$`)
+
+type checkFlags struct {
+	agent                       agentFlags
+	fleet, cluster, key, output string
+	timeout                     time.Duration
+}
+
+func (a *app) checkCommand() *cobra.Command {
+	f := &checkFlags{}
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Test Git, buckets, identity, signers, clock and nodes",
+		Long: `Tests what the agent depends on, and prints one line per check with a fix for each problem. Run it
+on the agent's host, with the same settings as the agent.
+
+It writes a probe object to each bucket and does not change any machine. Exits 1 if a check fails.`,
+		Example: "  ichor check\n  ichor check --cluster prod -o json",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runCheck(cmd.Context(), f) },
+	}
+	flags := cmd.Flags()
+	a.newAgentCommand(&f.agent).Flags().VisitAll(func(flag *pflag.Flag) {
+		if checkedFlags.MatchString(flag.Name) {
+			flags.AddFlag(flag)
+		}
+	})
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout to read if the repository is unreachable")
+	flags.StringVar(&f.cluster, "cluster", "", "check this cluster only")
+	flags.StringVar(&f.key, "key", "", "SSH key that you sign with (default: your default SSH key)")
+	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "time limit for each check")
+	addOutput(flags, &f.output, "text", "json")
+	return cmd
+}
+
+func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
+	if err := checkOutput(f.output, "text", "json"); err != nil {
+		return err
+	}
+	if f.timeout <= 0 {
+		return usageError(errors.New("--timeout must be positive"), "use a duration such as 30s")
+	}
+	env, err := a.checkEnvironment(f)
+	if err != nil {
+		return err
+	}
+	git := f.agent.git
+	// A running agent holds the lock on its own cache.
+	if git.Cache, err = os.MkdirTemp("", "ichor-check-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(git.Cache)
+	source, openErr := gitsource.Open(git, a.clock)
+	if openErr == nil {
+		defer source.Close()
+	}
+	env.Revision = func(ctx context.Context) (*gitsource.Revision, error) {
+		if git.URL == "" {
+			return nil, cannot(errors.New("no repository is set"), "pass --repo, or run 'ichor config set agent.repo URL'")
+		}
+		if openErr != nil {
+			return nil, openErr
+		}
+		return source.Poll(ctx)
+	}
+	var results []preflight.Result
+	preflight.Run(ctx, env, func(r preflight.Result) {
+		results = append(results, r)
+		if r.Fix != "" {
+			r.Message += " → " + r.Fix
+		}
+		if f.output == "text" && ctx.Err() == nil {
+			fmt.Fprintf(a.out, "%-4s  %-8s  %s\n", strings.ToUpper(string(r.Status)), r.Check, a.clean(r.Message))
+		}
+	})
+	if err = ctx.Err(); err == nil && f.output == "json" {
+		err = json.NewEncoder(a.out).Encode(results)
+	}
+	if err == nil && slices.ContainsFunc(results, func(r preflight.Result) bool { return r.Status == preflight.Fail }) {
+		return errNo
+	}
+	return err
+}
+
+func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err error) {
+	settings, scrubber := &f.agent, scrub.New()
+	settings.hideGitSecrets(scrubber)
+	settings.state.raw = true
+	places := keeper.Places{Identities: settings.identities(), Scrubber: scrubber}
+	env = preflight.Environment{
+		Paths: settings.git.Paths, Cluster: f.cluster, SingleAgent: settings.single,
+		Timeout: f.timeout, Clock: a.clock, Scrubber: scrubber, SigningKey: publicKeyOf(cmp.Or(f.key, a.defaultSSHKey())),
+		OpenState: func(ctx context.Context) (statefile.Store, error) { return settings.state.open(ctx, scrubber, false) },
+		Backups: func(stateLocation string) keeper.Opener {
+			places.StateLocation = stateLocation
+			return &places
+		},
+		Identities: func() (*sealed.Identities, error) {
+			if err := refuseInFleet(settings.git.URL, settings.state.identities...); err != nil {
+				return nil, err
+			}
+			return places.Identities()
+		},
+		Signers: func() (*operation.AllowedSigners, error) {
+			if err := refuseInFleet(settings.git.URL, settings.signers.allowed, settings.signers.revoked); err != nil {
+				return nil, err
+			}
+			return settings.signers.load()
+		},
+		Observe: func(ctx context.Context, bundle *talos.Bundle, target talos.Target) talos.Observation {
+			client := talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber})
+			defer client.Close()
+			return client.Observe(ctx, target)
+		},
+	}
+	if _, err := gitsource.OpenCheckout(f.fleet); err == nil {
+		env.Checkout = os.DirFS(f.fleet)
+	}
+	if places.Own, err = keeper.ParseOwn(settings.backups); err != nil {
+		return env, fmt.Errorf("--backup-destination: %w", err)
+	}
+	if settings.state.credentials != "" {
+		if places.Keys, err = settings.state.keys(scrubber); err != nil {
+			places.Own = nil // The state check reports the error. Do not fall back to other credentials.
+		}
+	}
+	if env.Trusted, err = parseNetworks(settings.trusted); err != nil {
+		return env, err
+	}
+	env.Rules, err = a.engine()
+	return env, err
+}
+
+// refuseInFleet rejects files in a checkout of the repository: push access must not grant trust.
+func refuseInFleet(repo string, files ...string) error {
+	for _, file := range files {
+		checkout, err := gitsource.OpenCheckout(filepath.Dir(resolved(file)))
+		if err != nil || file == "" || repo == "" {
+			continue
+		}
+		if remote, _ := checkout.RemoteURL(""); remote == repo || checkout.Dir == strings.TrimPrefix(repo, "file://") {
+			return cannot(fmt.Errorf("%s is inside the fleet repository", file), "move it out of the checkout")
+		}
+	}
+	return nil
+}

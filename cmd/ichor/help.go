@@ -1,0 +1,98 @@
+package main
+
+import (
+	"cmp"
+	"iter"
+	"path"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// helpGroup is a heading and the names, separated by spaces, that are listed under it.
+type helpGroup struct{ title, patterns string }
+
+var commandGroups = []helpGroup{
+	{"Setup Commands:", "init import discover approve check config agent"},
+	{"Repository Commands:", "validate plan render secrets policy schema schematic"},
+	{"Cluster Commands:", "status node etcd operation kubeconfig talosconfig"},
+	{"Backup Commands:", "backup restore"},
+	{"Advanced Commands:", "run-op op state audit"},
+}
+
+var flagGroups = []helpGroup{
+	{"Backup Flags:", "backup-* from s3-*"},
+	{"Delivery Flags:", "no-push print via-state expires reason agent agent-token-file"},
+	{"Signing Flags:", "key certificate *-signers verify-commits git-keyring"},
+	{"Git Flags:", "repo branch remote watched offline path interval allow-rewind"},
+	{"Git Credential Flags:", "git-* ssh-* known-hosts"},
+	{"State Flags:", "state state-*"},
+	{"Web Flags:", "listen listen-* token-file tls-* client-ca host hook-secret-file"},
+	{"Logging Flags:", "log-*"},
+}
+
+const (
+	generalFlags = "Flags:"
+	// groupNote is the annotation that overrides a flag's heading.
+	groupNote = "group"
+)
+
+func groupOf(groups []helpGroup, name string) string {
+	for _, group := range groups {
+		for pattern := range strings.FieldsSeq(group.patterns) {
+			if matches, _ := path.Match(pattern, name); matches {
+				return group.title
+			}
+		}
+	}
+	return ""
+}
+
+// groupHelp lists commands and flags under headings.
+func groupHelp(root *cobra.Command) {
+	for _, group := range commandGroups {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+	}
+	for _, cmd := range root.Commands() {
+		cmd.GroupID = groupOf(commandGroups, cmd.Name())
+	}
+	// A custom template would use reflection, which disables the linker's removal of unused methods.
+	standard := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		if cmd.HasSubCommands() {
+			return standard(cmd)
+		}
+		cmd.Printf("Usage:\n  %s\n", cmd.UseLine())
+		if cmd.HasExample() {
+			cmd.Printf("\nExamples:\n%s\n", cmd.Example)
+		}
+		for title, flags := range groupedFlags(cmd) {
+			cmd.Printf("\n%s\n%s", title, flags.FlagUsages())
+		}
+		return nil
+	})
+}
+
+// groupedFlags yields a command's flags by heading, general flags first.
+func groupedFlags(cmd *cobra.Command) iter.Seq2[string, *pflag.FlagSet] {
+	sets := map[string]*pflag.FlagSet{}
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		title := cmp.Or(cmp.Or(flag.Annotations[groupNote]...), groupOf(flagGroups, flag.Name), generalFlags)
+		if sets[title] == nil {
+			sets[title] = pflag.NewFlagSet(title, pflag.ContinueOnError)
+		}
+		sets[title].AddFlag(flag)
+	})
+	titles := []string{generalFlags, recoverOnlyFlags, liveOnlyFlags}
+	for _, group := range flagGroups {
+		titles = append(titles, group.title)
+	}
+	return func(yield func(string, *pflag.FlagSet) bool) {
+		for _, title := range titles {
+			if flags := sets[title]; flags != nil && !yield(title, flags) {
+				return
+			}
+		}
+	}
+}

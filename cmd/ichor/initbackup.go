@@ -1,0 +1,90 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/scaffold"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/statefile"
+)
+
+// initBackupFlags describe the backup that init writes.
+type initBackupFlags struct{ url, schedule, endpoint, region, credentials string }
+
+func (f *initBackupFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.url, "backup-to", "", "write an etcd backup that stores snapshots in s3://BUCKET[/PREFIX]")
+	flags.StringVar(&f.schedule, "backup-schedule", "0 * * * *", "cron schedule of the backup")
+	flags.StringVar(&f.endpoint, "backup-endpoint", "", "S3 server of the backup (default: --state-endpoint)")
+	flags.StringVar(&f.region, "backup-region", "", "region of the backup's bucket (default: --state-region)")
+	flags.StringVar(&f.credentials, "backup-credentials", "", "file with accessKeyID and secretAccessKey to encrypt into the repository (default: AWS_* variables)")
+}
+
+// addBackup adds backup.yaml and its encrypted credentials to the cluster's files.
+func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) error {
+	b, state := f.backup, f.setup.state
+	if b.url == "" {
+		if b.endpoint+b.region+b.credentials != "" {
+			return usageError(errors.New("the --backup-* flags need a destination"), "pass --backup-to s3://BUCKET/PREFIX")
+		}
+		return nil
+	}
+	where, err := statefile.ParseStoreURL(b.url)
+	if err != nil || where.Bucket == "" {
+		return usageError(errors.New("--backup-to is not an S3 URL"), "use s3://BUCKET/PREFIX")
+	}
+	document := scaffold.Backup{Cluster: f.cluster, Schedule: b.schedule, Endpoint: cmp.Or(b.endpoint, state.endpoint),
+		Region: cmp.Or(b.region, state.region), Bucket: where.Bucket, Prefix: cmp.Or(where.Prefix, f.cluster)}
+	var ca string
+	if document.Endpoint == state.endpoint {
+		if keeper.Within("s3://"+document.Bucket+"/"+document.Prefix, state.url) {
+			return usageError(errors.New("--backup-to is inside --state"), "use another bucket or prefix")
+		}
+		document.Addressing, ca = state.addressing, state.ca
+	}
+	if files["backup.yaml"], err = document.YAML(); err != nil {
+		return err
+	}
+	credentials, err := a.backupCredentials(b.credentials, ca)
+	if err != nil {
+		return err
+	}
+	files[scaffold.BackupCredentials], err = sealed.Seal(keys.recipients, credentials)
+	return err
+}
+
+func (a *app) backupCredentials(file, caFile string) (data []byte, err error) {
+	keys := &statefile.S3Credentials{AccessKeyID: a.getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: a.getenv("AWS_SECRET_ACCESS_KEY")}
+	switch {
+	case file != "":
+		if data, err = os.ReadFile(file); err == nil {
+			keys, err = statefile.ParseS3Credentials(data)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--backup-credentials: %w", err)
+		}
+	case keys.AccessKeyID == "" || keys.SecretAccessKey == "":
+		return nil, usageError(errors.New("the backup has no S3 keys"), "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --backup-credentials FILE")
+	default:
+		keys.SessionToken = a.getenv("AWS_SESSION_TOKEN")
+	}
+	if keys.SessionToken != "" {
+		return nil, usageError(errors.New("the S3 keys are temporary, so backups would stop when they expire"), "pass permanent keys with --backup-credentials FILE")
+	}
+	if len(keys.CA) == 0 && caFile != "" {
+		if keys.CA, err = os.ReadFile(caFile); err != nil {
+			return nil, fmt.Errorf("--state-ca: %w", err)
+		}
+	}
+	fields := map[string]string{"accessKeyID": keys.AccessKeyID, "secretAccessKey": keys.SecretAccessKey}
+	if len(keys.CA) > 0 {
+		fields["ca.crt"] = string(keys.CA)
+	}
+	return json.Marshal(fields)
+}

@@ -1,0 +1,185 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"golang.org/x/crypto/ssh"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/userconfig"
+	"ichor.maesh.dev/internal/worktree"
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/statefile"
+)
+
+// initSetup is the part of init that commits the files and saves the user's defaults.
+type initSetup struct {
+	commit, save bool
+	state        stateFlags
+	key          string
+	flags        *pflag.FlagSet
+
+	// prepareSetup sets these.
+	tree       worktree.Tree
+	config     *userconfig.File
+	signerLine string
+}
+
+func (s *initSetup) add(cmd *cobra.Command) {
+	s.flags = cmd.Flags()
+	s.flags.BoolVar(&s.commit, "commit", false, "commit the new files")
+	s.flags.BoolVar(&s.save, "save-config", false, "save the Git remote, Git and state flags and new identity as your defaults, and allow --key to sign")
+	s.flags.StringVar(&s.key, "key", "", "SSH key that may sign the cluster's operations (default: your default SSH key)")
+	s.state.addPlace(cmd)
+	addGitCredentials(s.flags, &gitsource.Config{})
+}
+
+// prepareSetup finds errors before init writes anything.
+func (a *app) prepareSetup(ctx context.Context, f *initFlags, dir string, keys *initKeys) (err error) {
+	s := &f.setup
+	s.tree = worktree.Tree{Dir: repositoryAround(dir)}
+	if s.commit {
+		if err := s.tree.CanCommit(ctx); err != nil {
+			return fmt.Errorf("--commit: %w", err)
+		}
+	}
+	if !s.save {
+		if s.state.url != "" && !a.isDefault("state") {
+			return usageError(errors.New("--state has no effect without --save-config"), "pass --save-config")
+		}
+		return nil
+	}
+	if s.config, err = userconfig.Load(a.getenv); err != nil {
+		return err
+	}
+	if s.config.Path == "" {
+		return userconfig.ErrNoPath
+	}
+	values, err := a.initDefaults(s, dir, keys)
+	if err != nil {
+		return err
+	}
+	s.key = cmp.Or(s.key, a.defaultSSHKey())
+	signers := cmp.Or(cmp.Or(s.config.Get("allowed-signers")...), strings.TrimSuffix(s.config.Path, ".yaml")+".allowed_signers")
+	if public := publicKeyOf(s.key); public != nil {
+		principal := notPrincipal.ReplaceAllString(a.userName(ctx, s.tree.Dir), "_")
+		s.signerLine = fmt.Sprintf(`%s namespaces="ichor-*@%s" %s`, principal, f.cluster, ssh.MarshalAuthorizedKey(public))
+		if _, err := operation.ParseAllowedSigners(s.key, []byte(s.signerLine)); err != nil {
+			return usageError(err, "select another key with --key")
+		}
+		values["key"], values["allowed-signers"] = []string{s.key}, []string{signers}
+	} else if s.key != "" {
+		return usageError(fmt.Errorf("%s is not an SSH key", s.key), "select another key with --key")
+	}
+	for _, file := range []string{s.config.Path, signers} {
+		if within(s.tree.Dir, file) {
+			return usageError(fmt.Errorf("%s is inside the fleet repository", file), "keep it elsewhere: push access must not grant trust")
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if err := s.config.Set(key, values[key]...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var (
+	notPrincipal = regexp.MustCompile(`[^\w@.+-]`)
+	sshRemote    = regexp.MustCompile(`^(ssh://|[^/\\:]+@[^/\\]+:)`)
+)
+
+// initDefaults returns the config values for the repository, the state and the identity.
+func (a *app) initDefaults(s *initSetup, dir string, keys *initKeys) (map[string][]string, error) {
+	var remote string
+	checkout, err := gitsource.OpenCheckout(s.tree.Dir)
+	if err == nil {
+		remote, err = checkout.RemoteURL("")
+	}
+	if err != nil {
+		return nil, cannot(fmt.Errorf("--save-config: %w", err), "run this in a clone of the fleet repository")
+	}
+	if _, err := statefile.ParseStoreURL(s.state.url); err != nil {
+		return nil, usageError(errors.New("--save-config needs a valid --state"), "use s3://BUCKET/PREFIX or file:///PATH")
+	}
+	if s.config.Differs("state", s.state.url) || s.config.Differs("agent.repo", remote) {
+		return nil, cannot(fmt.Errorf("%s belongs to another fleet", s.config.Path), "set ICHOR_CONFIG to a new file for this one")
+	}
+	values := map[string][]string{"agent.repo": {remote}}
+	if sshRemote.MatchString(remote) {
+		for key, file := range map[string]string{"agent.ssh-key": a.defaultSSHKey(), "agent.known-hosts": a.sshFile("known_hosts")} {
+			if file != "" && s.config.Get(key) == nil {
+				values[key] = []string{file}
+			}
+		}
+	}
+	for _, key := range userconfig.Keys() {
+		if flag := s.flags.Lookup(userconfig.Flag(key)); flag != nil && flag.Changed {
+			values[key] = []string{flag.Value.String()}
+		}
+	}
+	if keys.out != "" {
+		values["age-identity"] = append(s.config.Get("age-identity"), keys.out)
+	}
+	// A fleet that already covers the whole repository must not be narrowed to the new directory.
+	paths := s.config.Get("path")
+	if sub, err := filepath.Rel(resolved(s.tree.Dir), resolved(dir)); err == nil && (paths != nil || sub != "." && s.config.Get("agent.repo") == nil) {
+		values["path"] = slices.Compact(slices.Sorted(slices.Values(append(paths, filepath.ToSlash(sub)))))
+	}
+	return values, nil
+}
+
+// finishSetup runs after the repository's files are written.
+func (a *app) finishSetup(ctx context.Context, f *initFlags, written []string) error {
+	s := &f.setup
+	if s.save {
+		if err := s.write(); err != nil {
+			return cannot(err, "the repository is written; set your defaults with 'ichor config set'")
+		}
+		fmt.Fprintf(a.err, "\nSaved your defaults in %s.\n", a.clean(s.config.Path))
+		if s.signerLine == "" {
+			fmt.Fprintln(a.err, "No SSH key found: signed operations are refused until you set allowed-signers.")
+		} else {
+			fmt.Fprintf(a.err, "Allowed %s to sign operations for %s.\n", a.clean(s.key), f.cluster)
+		}
+	}
+	if s.commit {
+		files := slices.DeleteFunc(slices.Clone(written), func(file string) bool { return !within(s.tree.Dir, file) })
+		if err := s.tree.Commit(ctx, "Add cluster "+f.cluster, files); err != nil {
+			return cannot(err, "the files are written; commit them")
+		}
+		fmt.Fprintf(a.err, "Committed %d files.\n", len(files))
+	}
+	return nil
+}
+
+func (s *initSetup) write() error {
+	if err := s.config.Save(); err != nil {
+		return err
+	}
+	if where, _ := statefile.ParseStoreURL(s.state.url); where.Folder != "" {
+		if err := os.MkdirAll(where.Folder, 0o700); err != nil {
+			return err
+		}
+	}
+	if s.signerLine == "" {
+		return nil
+	}
+	file, err := os.OpenFile(s.config.Get("allowed-signers")[0], os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString("\n" + s.signerLine) // The last line may lack its newline.
+	return errors.Join(err, file.Close())
+}

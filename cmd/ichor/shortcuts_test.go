@@ -1,0 +1,59 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestShortcuts_MatchRunOp(t *testing.T) {
+	b := newOpBench(t)
+	times := regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:]+Z|\d{8}-`)
+	for short, long := range map[string]string{
+		"node reboot w-1 --skip-drain":        "reboot w-1 --skip-drain",
+		"node shutdown w-1":                   "shutdown w-1",
+		"node remove w-1":                     "remove w-1",
+		"node reset w-1":                      "remove w-1 --then reboot",
+		"node restart-service w-1 cri":        "restart-service w-1 --service cri",
+		"etcd defrag -n cp-1 --allow-leader":  "etcd-defrag cp-1 --allow-leader",
+		"etcd forfeit-leadership --node cp-1": "etcd-forfeit-leadership cp-1",
+	} {
+		wantCode, want, _ := b.run(strings.Fields("run-op node " + long + " --dry-run --offline")...)
+		code, got, stderr := b.run(strings.Fields(short + " --dry-run --offline")...)
+		require.Contains(t, got, "kind: node/", stderr)
+		require.Equal(t, times.ReplaceAllString(want, ""), times.ReplaceAllString(got, ""), short)
+		require.Equal(t, wantCode, code, short)
+	}
+}
+
+func TestSigning_UsesDefaultKeyAndAdvancesCheckout(t *testing.T) {
+	b := newOpBench(t)
+	home := t.TempDir()
+	b.environment["HOME"] = home
+	require.NoError(t, os.Mkdir(filepath.Join(home, ".ssh"), 0o700))
+	require.NoError(t, os.Rename(b.key, filepath.Join(home, ".ssh", "id_ed25519")))
+	code, out, stderr := b.run("node", "reboot", "w-1", "--yes", "--allowed-signers", b.sig)
+	require.Equal(t, exitOK, code, stderr)
+	require.NotContains(t, out, "git pull")
+	b.command("git", "-C", b.fleet, "commit", "--allow-empty", "-m", "next")
+	b.command("git", "-C", b.fleet, "push")
+
+	name := strings.Fields(out)[0]
+	for _, args := range [][]string{{"operation", "list"}, {"operation", "get", name}} {
+		code, out, stderr = b.run(args...)
+		require.Equal(t, exitOK, code, stderr)
+		require.Contains(t, out, name)
+	}
+
+	b.command("git", "-C", b.fleet, "commit", "--allow-empty", "-m", "unpushed")
+	_, out, stderr = b.run("node", "shutdown", "w-1", "--yes")
+	require.Contains(t, out, "git pull --rebase", stderr)
+}
+
+func TestFleetFlag_IsAnAliasOfRepo(t *testing.T) {
+	require.Equal(t, "dir", parsed(t, "node reboot w-1 --fleet dir").Flag("repo").Value.String())
+}

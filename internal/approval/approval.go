@@ -1,0 +1,140 @@
+// Package approval computes the edits that approve machines. It does not print, prompt, write files
+// or use the network: callers observe the machines, get consent and store the result.
+package approval
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
+)
+
+// Select returns the named machines, or all unapproved ones if there are no names. The cluster is
+// optional.
+func Select(fleet *schema.Fleet, cluster string, names []string) ([]*schema.TalosMachine, error) {
+	machines := fleet.Machines
+	if cluster != "" {
+		if fleet.Cluster(cluster) == nil {
+			return nil, failure.New(fmt.Errorf("cluster %q not found", cluster), "")
+		}
+		machines = fleet.MachinesOf(cluster)
+	}
+	if len(names) == 0 {
+		return slices.DeleteFunc(slices.Clone(machines), func(m *schema.TalosMachine) bool { return m.Spec.Approved }), nil
+	}
+	var selected []*schema.TalosMachine
+	for _, name := range names {
+		found := slices.DeleteFunc(slices.Clone(machines), func(m *schema.TalosMachine) bool { return m.Metadata.Name != name })
+		switch {
+		case len(found) == 0:
+			return nil, failure.New(fmt.Errorf("machine %q not found", name), "'ichor discover NAME=ADDRESS' prints the file for a new machine")
+		case len(found) > 1:
+			return nil, failure.New(fmt.Errorf("%d machines are named %s", len(found), name), "select one with --cluster")
+		case !slices.Contains(selected, found[0]):
+			selected = append(selected, found[0])
+		}
+	}
+	return selected, nil
+}
+
+// Candidate is what a person reviews before approving a machine.
+type Candidate struct {
+	Machine     *schema.TalosMachine
+	Fingerprint string
+	Disks       []talos.Disk
+	// InstallDisk is empty if a selector chooses the disk or Talos is already installed.
+	InstallDisk string
+	// DiskProblem predicts why the agent would refuse InstallDisk.
+	DiskProblem string
+}
+
+// Inspect requires an observation to show the declared machine in maintenance mode.
+func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation) (Candidate, error) {
+	var problem, hint string
+	switch {
+	case seen.Mode == talos.ModeConfigured || seen.ClientCertificateRequired:
+		problem, hint = "is already configured", "reset it to maintenance mode, or use 'ichor import' for a running cluster"
+	case seen.Mode != talos.ModeMaintenance || seen.UUID == "" || seen.Fingerprint == "":
+		problem, hint = "did not answer: "+cmp.Or(seen.DialProblem, seen.Problem), "boot it from a Talos image, and check spec.endpoint and access to port 50000"
+	case !strings.EqualFold(seen.UUID, m.Spec.UUID):
+		problem, hint = fmt.Sprintf("has UUID %s, but spec.uuid is %s", seen.UUID, m.Spec.UUID), "correct spec.endpoint in "+m.Source.File
+	}
+	if problem != "" {
+		return Candidate{}, failure.Refuse(fmt.Errorf("%s at %s %s", m.Metadata.Name, m.Spec.Endpoint, problem), hint)
+	}
+	c := Candidate{Machine: m, Fingerprint: seen.Fingerprint, Disks: seen.Disks}
+	if cluster := fleet.Cluster(m.Spec.ClusterRef.Name); cluster != nil && seen.Preinstalled != talos.Yes {
+		c.InstallDisk, c.DiskProblem = installDisk(cluster, m, seen.Disks)
+	}
+	return c, nil
+}
+
+// installDisk is advisory. The agent checks the rendered config, which needs the cluster's secrets.
+func installDisk(cluster *schema.TalosCluster, m *schema.TalosMachine, disks []talos.Disk) (path, problem string) {
+	install := cmp.Or(m.Spec.Install, &schema.MachineInstall{})
+	path = cmp.Or(install.Disk, cluster.Spec.Install.Disk)
+	if path == "" || install.DiskSelector != nil {
+		return "", ""
+	}
+	n := slices.IndexFunc(disks, func(d talos.Disk) bool { return d.Path == path || slices.Contains(d.Symlinks, path) })
+	switch {
+	case n < 0:
+		return path, "install disk " + path + " does not exist"
+	case disks[n].ReadOnly:
+		problem = "install disk " + path + " is read-only"
+	case len(disks[n].Contents) > 0 && !install.Wipe:
+		problem = "install disk " + path + " is not empty, and spec.install.wipe is not set"
+	}
+	return disks[n].Path, problem
+}
+
+// Edit is a change to one file. Callers must not apply it unless the file still equals Before.
+type Edit struct {
+	File          string
+	Before, After []byte
+}
+
+// Plan returns the edits that approve the candidates. It fails if an edited file would break a rule.
+func Plan(fleet *schema.Fleet, rules *validate.Engine, candidates []Candidate, decision schema.ApprovalDecision) ([]Edit, error) {
+	if decision.By == "" || printable.Text(decision.By) != decision.By {
+		return nil, errors.New("the approver's name must be one line of text")
+	}
+	decision.At = decision.At.UTC().Truncate(time.Second)
+	next := *fleet
+	next.Machines = slices.Clone(fleet.Machines)
+	var edits []Edit
+	index := func(file string) int { return slices.IndexFunc(edits, func(e Edit) bool { return e.File == file }) }
+	for _, c := range candidates {
+		m := *c.Machine
+		m.Spec.Fingerprint, m.Spec.Approved, m.Spec.ApprovalDecision = c.Fingerprint, true, &decision
+		next.Machines[slices.Index(fleet.Machines, c.Machine)] = &m
+		if index(m.Source.File) < 0 {
+			data, err := fs.ReadFile(fleet.Tree, m.Source.File)
+			if err != nil {
+				return nil, err
+			}
+			edits = append(edits, Edit{File: m.Source.File, Before: data, After: data})
+		}
+		edit := &edits[index(m.Source.File)]
+		var err error
+		if edit.After, err = rewrite(edit.After, &m); err != nil {
+			return nil, failure.New(fmt.Errorf("%s:%d: cannot edit %s: %w", m.Source.File, m.Source.Line, m.Metadata.Name, err),
+				"set spec.fingerprint, spec.approved and spec.approvalDecision by hand")
+		}
+	}
+	for _, finding := range rules.Check(fleet, &next) {
+		if finding.Severity == validate.Error && index(finding.File) >= 0 {
+			return nil, failure.Refuse(fmt.Errorf("%s: %s", finding.File, finding.Message), "")
+		}
+	}
+	return edits, nil
+}

@@ -1,0 +1,69 @@
+package userconfig
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// AgentPrefix marks the keys that only the agent and its checks use. Other commands have flags of
+// the same names with other meanings.
+const AgentPrefix = "agent."
+
+type kind struct{ path, list bool }
+
+// keys omits flags that select a target or skip a confirmation: those must be given each time.
+var keys = map[string]kind{
+	"age-identity":      {path: true, list: true},
+	"allowed-signers":   {path: true},
+	"revoked-signers":   {path: true},
+	"key":               {path: true},
+	"certificate":       {path: true},
+	"path":              {list: true},
+	"watched":           {},
+	"state":             {},
+	"state-endpoint":    {},
+	"state-region":      {},
+	"state-addressing":  {},
+	"state-credentials": {path: true},
+	"state-ca":          {path: true},
+
+	"agent.repo":                      {},
+	"agent.branch":                    {},
+	"agent.interval":                  {},
+	"agent.cache":                     {path: true},
+	"agent.git-token-file":            {path: true},
+	"agent.git-bearer":                {},
+	"agent.git-username":              {},
+	"agent.git-password-file":         {path: true},
+	"agent.git-ca":                    {path: true},
+	"agent.ssh-key":                   {path: true},
+	"agent.ssh-passphrase-file":       {path: true},
+	"agent.known-hosts":               {path: true},
+	"agent.verify-commits":            {},
+	"agent.git-keyring":               {path: true},
+	"agent.trust-maintenance-network": {list: true},
+	"agent.backup-destination":        {list: true},
+	"agent.single-agent":              {},
+	"agent.listen":                    {},
+	"agent.log-format":                {},
+	"agent.log-level":                 {},
+}
+
+// Keys returns the valid keys in order.
+func Keys() []string { return slices.Sorted(maps.Keys(keys)) }
+
+// Flag returns the name of the flag that a key sets.
+func Flag(key string) string { return strings.TrimPrefix(key, AgentPrefix) }
+
+func checkKey(key string, values int) error {
+	kind, known := keys[key]
+	switch {
+	case !known:
+		return fmt.Errorf("unknown key %q; 'ichor config --help' lists the keys", key)
+	case values > 1 && !kind.list:
+		return fmt.Errorf("%s takes one value", key)
+	}
+	return nil
+}

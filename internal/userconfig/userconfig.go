@@ -1,0 +1,205 @@
+// Package userconfig reads and writes the per-user file of flag defaults.
+//
+// The file names keys and signers, so neither its location nor the paths in it may depend on the
+// working directory, which is usually a checkout that other people can push to.
+package userconfig
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/wholefile"
+)
+
+// Home returns the user's home directory, or "" if it is unknown.
+func Home(getenv func(string) string) string {
+	if runtime.GOOS == "windows" {
+		return join(getenv("USERPROFILE"))
+	}
+	return join(getenv("HOME"))
+}
+
+// join returns "" unless dir is absolute.
+func join(dir string, names ...string) string {
+	if !filepath.IsAbs(dir) {
+		return ""
+	}
+	return filepath.Join(dir, filepath.Join(names...))
+}
+
+// configDir is [os.UserConfigDir] for a given environment.
+func configDir(getenv func(string) string) string {
+	switch runtime.GOOS {
+	case "windows":
+		return getenv("AppData")
+	case "darwin":
+		return join(Home(getenv), "Library", "Application Support")
+	}
+	return cmp.Or(join(getenv("XDG_CONFIG_HOME")), join(Home(getenv), ".config"))
+}
+
+// File is a config file. Edits keep its comments and order.
+type File struct {
+	// Path is empty if the file is disabled or the user has no config directory.
+	Path     string
+	home     string
+	document yaml.Node
+}
+
+// Load reads the file that ICHOR_CONFIG names, or the default one. A missing file is empty.
+func Load(getenv func(string) string) (*File, error) {
+	f := &File{Path: cmp.Or(getenv("ICHOR_CONFIG"), join(configDir(getenv), "ichor", "config.yaml")), home: Home(getenv)}
+	if f.Path == "" || f.Path == "none" {
+		f.Path = ""
+		return f, f.parse(nil)
+	}
+	if !filepath.IsAbs(f.Path) {
+		return nil, fmt.Errorf("ICHOR_CONFIG must be an absolute path or none, not %q", f.Path)
+	}
+	// A service account may be unable to enter its home directory.
+	if _, err := os.Stat(f.Path); err != nil && (getenv("ICHOR_CONFIG") == "" || errors.Is(err, fs.ErrNotExist)) {
+		return f, f.parse(nil)
+	}
+	data, err := os.ReadFile(f.Path)
+	if err != nil {
+		return nil, err
+	}
+	return f, f.parse(data)
+}
+
+func (f *File) parse(data []byte) error {
+	if err := yaml.NewDecoder(bytes.NewReader(data)).Decode(&f.document); err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("%s: %w", f.Path, err)
+	}
+	if len(f.document.Content) == 0 || f.root().ShortTag() == "!!null" {
+		f.document = yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{{Kind: yaml.MappingNode}}}
+	}
+	if f.root().Kind != yaml.MappingNode {
+		return fmt.Errorf("%s:%d: expected lines of the form KEY: VALUE", f.Path, f.root().Line)
+	}
+	for pair := range slices.Chunk(f.root().Content, 2) {
+		key, values := pair[0], items(pair[1])
+		err := checkKey(key.Value, len(values))
+		switch {
+		case err != nil:
+		case f.root().Content[f.index(key.Value)] != key:
+			err = fmt.Errorf("%s is set twice", key.Value)
+		case slices.ContainsFunc(values, func(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode || n.Value == "" || n.ShortTag() == "!!null" }):
+			err = fmt.Errorf("%s needs a value", key.Value)
+		}
+		if err != nil {
+			return fmt.Errorf("%s:%d: %w", f.Path, key.Line, err)
+		}
+	}
+	return nil
+}
+
+func (f *File) root() *yaml.Node { return f.document.Content[0] }
+
+func (f *File) index(key string) int {
+	for n, node := range f.root().Content {
+		if n%2 == 0 && node.Value == key {
+			return n
+		}
+	}
+	return -1
+}
+
+func items(node *yaml.Node) []*yaml.Node {
+	if node.Kind == yaml.SequenceNode {
+		return node.Content
+	}
+	return []*yaml.Node{node}
+}
+
+// Get returns the values of a key. It resolves relative paths against the file's directory.
+func (f *File) Get(key string) (values []string) {
+	if n := f.index(key); n >= 0 {
+		for _, item := range items(f.root().Content[n+1]) {
+			values = append(values, f.resolve(key, item.Value, filepath.Dir(f.Path)))
+		}
+	}
+	return values
+}
+
+func (f *File) resolve(key, value, dir string) string {
+	if !keys[key].path || filepath.IsAbs(value) {
+		return value
+	}
+	if rest, ok := strings.CutPrefix(value, "~/"); ok && f.home != "" {
+		return filepath.Join(f.home, rest)
+	}
+	return filepath.Join(dir, value)
+}
+
+// Differs reports whether a key is set to another value.
+func (f *File) Differs(key, value string) bool {
+	values := f.Get(key)
+	return len(values) > 0 && values[0] != value
+}
+
+var urlCredentials = regexp.MustCompile(`(?i)^https?://[^/]*@`)
+
+// Set replaces the values of a key, or removes it if there are none. It makes paths absolute.
+func (f *File) Set(key string, values ...string) error {
+	dir, err := os.Getwd()
+	if err = cmp.Or(err, checkKey(key, len(values))); err != nil {
+		return err
+	}
+	node := &yaml.Node{Kind: yaml.SequenceNode}
+	for _, value := range values {
+		if value == "" {
+			return fmt.Errorf("%s needs a value", key)
+		}
+		if urlCredentials.MatchString(value) {
+			return fmt.Errorf("the URL for %s contains credentials; put them in a token or password file", key)
+		}
+		node.Content = append(node.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: f.resolve(key, value, dir)})
+	}
+	if len(values) == 1 {
+		node = node.Content[0]
+	}
+	root := f.root()
+	root.Style = 0 // An emptied file reads as {}.
+	switch n := f.index(key); {
+	case n >= 0 && len(values) == 0:
+		root.Content = slices.Delete(root.Content, n, n+2)
+	case n >= 0:
+		node.LineComment = root.Content[n+1].LineComment
+		root.Content[n+1] = node
+	case len(values) > 0:
+		root.Content = append(root.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, node)
+	}
+	return nil
+}
+
+// ErrNoPath means that there is nowhere to save the file.
+var ErrNoPath = errors.New("no config file is in use; set ICHOR_CONFIG to an absolute path")
+
+// Save writes the file atomically.
+func (f *File) Save() error {
+	if f.Path == "" {
+		return ErrNoPath
+	}
+	data, err := yaml.Marshal(&f.document)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(f.Path), 0o700); err != nil {
+		return err
+	}
+	target, _ := filepath.EvalSymlinks(f.Path) // Keep a link into a dotfiles directory.
+	return wholefile.Save(cmp.Or(target, f.Path), data, 0o600, true)
+}

@@ -1,0 +1,93 @@
+// Package worktree changes a user's checkout by running git, so that their identity, signing and
+// credential settings apply.
+package worktree
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Tree is a directory in a checkout.
+type Tree struct {
+	Dir string
+	// Prompts lets git ask for credentials.
+	Prompts bool
+}
+
+// CanCommit checks that the directory is in a checkout and that git knows the author.
+func (t Tree) CanCommit(ctx context.Context) error {
+	if _, err := t.git(ctx, "rev-parse", "--show-toplevel"); err != nil {
+		return err
+	}
+	if _, err := t.git(ctx, "var", "GIT_AUTHOR_IDENT"); err != nil {
+		return errors.New("user.name and user.email are not set in the Git configuration")
+	}
+	return nil
+}
+
+// Commit commits the files. Other staged changes stay staged.
+func (t Tree) Commit(ctx context.Context, message string, files []string) error {
+	if _, err := t.git(ctx, append([]string{"add", "--"}, files...)...); err != nil {
+		return err
+	}
+	_, err := t.git(ctx, append([]string{"commit", "--only", "--message", message, "--"}, files...)...)
+	return err
+}
+
+// Push pushes the current branch to the branch of the same name, which it returns.
+func (t Tree) Push(ctx context.Context) (string, error) {
+	branch, err := t.git(ctx, "symbolic-ref", "--short", "HEAD")
+	if err != nil {
+		return "", err
+	}
+	remote, err := t.git(ctx, "config", "--default=origin", "--get", "branch."+branch+".remote")
+	if err != nil {
+		return "", err
+	}
+	_, err = t.git(ctx, "push", "--set-upstream", "--", remote, "HEAD:refs/heads/"+branch)
+	return branch, err
+}
+
+// FastForward advances a clean checkout of branch from the commit's parent to the commit, without
+// running hooks. It leaves any other checkout unchanged and returns false.
+func (t Tree) FastForward(ctx context.Context, branch, commit string) bool {
+	prints := func(want string, args ...string) bool {
+		got, err := t.git(ctx, args...)
+		return err == nil && got == want
+	}
+	head, _ := t.git(ctx, "rev-parse", "HEAD")
+	return prints("refs/heads/"+branch, "symbolic-ref", "HEAD") &&
+		prints(head, "rev-parse", commit+"^") &&
+		prints("", "--no-optional-locks", "status", "--porcelain", "--untracked-files=no") &&
+		prints("", "-c", "core.hooksPath="+os.DevNull, "-c", "maintenance.auto=false", "merge", "--quiet", "--ff-only", "--no-overwrite-ignore", commit)
+}
+
+var (
+	userinfo = regexp.MustCompile(`://[^/\s]*@`)
+	// A calling hook sets these, and they would select another repository.
+	repositoryVariable = regexp.MustCompile(`^GIT_(DIR|WORK_TREE|INDEX_FILE|OBJECT_DIRECTORY|COMMON_DIR|NAMESPACE)=`)
+)
+
+func (t Tree) git(ctx context.Context, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", t.Dir}, args...)...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), repositoryVariable.MatchString)
+	if !t.Prompts {
+		cmd.Env = append(cmd.Env, "GIT_TERMINAL_PROMPT=0")
+	}
+	var stderr strings.Builder
+	cmd.Stderr, cmd.WaitDelay = &stderr, 5*time.Second
+	out, err := cmd.Output()
+	if err != nil {
+		message := strings.Join(strings.Fields(cmp.Or(stderr.String(), err.Error())), " ")
+		return "", fmt.Errorf("git %s: %s", args[0], userinfo.ReplaceAllString(message, "://"))
+	}
+	return strings.TrimSpace(string(out)), nil
+}
