@@ -232,7 +232,7 @@ func (t *tender) judge(s *statefile.State, m *statefile.BackupState) statefile.C
 // logLevel returns the level for a backup's status. An unlisted reason is a problem.
 func logLevel(reason string) slog.Level {
 	switch reason {
-	case "", "Succeeded", "Pending", "Suspended", "RestoreInProgress":
+	case "", "Succeeded", "Pending", "WaitingForBootstrap", "WaitingForEtcd", "Paused", "Suspended", "RestoreInProgress":
 		return slog.LevelInfo
 	case "Stale", "IndexForged", "DrillFailed":
 		return slog.LevelError

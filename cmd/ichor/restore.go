@@ -103,7 +103,7 @@ func commandLine(cmd *cobra.Command, without ...string) string {
 	parts := []string{"ichor restore", "--recover-cluster"}
 	without = append(without, "recover-cluster", "start-over") // the first is there already, and the second would give up what goes on
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if slices.Contains(without, flag.Name) {
+		if slices.Contains(without, flag.Name) || slices.Contains(flag.Annotations[groupNote], liveOnlyFlags) {
 			return
 		}
 		values := []string{flag.Value.String()}

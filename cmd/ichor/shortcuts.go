@@ -45,8 +45,8 @@ func (a *app) nodeActionWith(use, action string, fill func(*runop.Request, []str
 func (a *app) nodeResetCommand() *cobra.Command {
 	cmd := a.nodeActionWith("reset NODE", schema.ActionRemove, func(r *runop.Request, _ []string) { r.Then = "reboot" }, "then", "gone")
 	cmd.Short = "Remove and wipe a machine, and reboot it into maintenance mode"
-	cmd.Long = `Same as 'ichor node remove --then reboot'. You must type the machine's name. To install the machine
-again afterwards, run 'ichor approve'.`
+	cmd.Long = `Same as 'ichor node remove --then reboot'. You must type the machine's name. Afterwards, delete its
+YAML and push. Once 'ichor status' no longer lists it, you can discover and approve it again.`
 	return cmd
 }
 

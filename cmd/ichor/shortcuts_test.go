@@ -57,3 +57,9 @@ func TestSigning_UsesDefaultKeyAndAdvancesCheckout(t *testing.T) {
 func TestFleetFlag_IsAnAliasOfRepo(t *testing.T) {
 	require.Equal(t, "dir", parsed(t, "node reboot w-1 --fleet dir").Flag("repo").Value.String())
 }
+
+// The config file can set these flags, but --recover-cluster rejects them on the command line.
+func TestRetryCommand_OmitsLiveFlags(t *testing.T) {
+	cmd := parsed(t, "restore --recover-cluster --cluster prod --key id --allowed-signers signers")
+	require.Equal(t, "ichor restore --recover-cluster --cluster prod", commandLine(cmd))
+}
