@@ -45,8 +45,9 @@ const defaultPort = "6443"
 
 // Client calls the Kubernetes API of one cluster. It may be used by several goroutines.
 type Client struct {
-	api     kubernetes.Interface
-	timeout time.Duration
+	api       kubernetes.Interface
+	timeout   time.Duration
+	transport *failover
 }
 
 // New makes a client. It calls nobody.
@@ -73,8 +74,9 @@ func New(options Options) (*Client, error) {
 		}
 		servers = append(servers, address)
 	}
+	transport := newFailover(servers, authorities, options.Certificate, timeout)
 	web := &http.Client{
-		Transport: newFailover(servers, authorities, options.Certificate, timeout),
+		Transport: transport,
 		// Nothing in the Kubernetes API redirects; whoever does would be sent the next request.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -88,7 +90,7 @@ func New(options Options) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("making a client of the Kubernetes API: %w", err)
 	}
-	return &Client{api: api, timeout: timeout}, nil
+	return &Client{api: api, timeout: timeout, transport: transport}, nil
 }
 
 // hostPort gives the address of an API server from one of the forms of Options.Servers.

@@ -333,7 +333,7 @@ func (a *Agent) operating() bool {
 func (a *Agent) upgrading() bool {
 	return slices.ContainsFunc(a.current(), func(w *worker) bool {
 		r := w.report()
-		if r.State == nil || r.Blocked || r.State.Upgrade == nil {
+		if r.State == nil || r.Blocked || r.State.Upgrade == nil && !r.State.Manifests.Pending() {
 			return false
 		}
 		return w.jobs.awaited || r.State.Lock != nil && core.OwnLock(r.State.Lock)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,12 +27,14 @@ type jobs struct {
 }
 
 type jobKey struct {
-	kind                 ActionKind
-	machine, boot, image string
-	attempt              int
+	kind                         ActionKind
+	machine, boot, image, digest string
+	attempt                      int
 }
 
-func jobKeyOf(a Action) jobKey { return jobKey{a.Kind, a.Machine, a.Boot, a.Image, a.Attempt} }
+func jobKeyOf(a Action) jobKey {
+	return jobKey{a.Kind, a.Machine, a.Boot, a.Image, a.Digest, a.Attempt}
+}
 
 type job struct {
 	result core.JobResult
@@ -74,6 +77,14 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.awaited = false
+	for key, one := range j.byKey {
+		// A sync must not continue into a pause or a restore, or apply outdated manifests.
+		if key.kind == core.ActSyncManifests && !slices.ContainsFunc(plan.Jobs, func(a Action) bool { return jobKeyOf(a) == key }) {
+			if delete(j.byKey, key); one.cancel != nil {
+				one.cancel()
+			}
+		}
+	}
 	for _, action := range plan.Jobs {
 		one := cmp.Or(j.byKey[jobKeyOf(action)], &job{})
 		failed := one.result.Failure != ""
@@ -91,6 +102,7 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 		running, cancel := context.WithCancel(ctx)
 		j.byKey[jobKeyOf(action)], one.cancel = one, cancel
 		g := w.gate()
+		g.Kubernetes, _ = w.kubernetes(in.Cluster) // The gate reports a missing client.
 		j.group.Go(func() {
 			defer cancel()
 			result := runJob(running, g, call)

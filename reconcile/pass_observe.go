@@ -89,6 +89,7 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 	}
 	in.Seen, in.Now = map[string]Seen{}, w.agent.clock.Now()
 	w.compare.FollowMembers(seen)
+	w.compare.FollowState(in.State)
 	for name, o := range seen {
 		s := w.compare.seen(desired.Machine(name), o)
 		if s.Config.Problem != "" {

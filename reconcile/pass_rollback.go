@@ -59,6 +59,7 @@ func (w *worker) findPrevious(machine, digest string, o talos.Observation) (foun
 			return false
 		}
 		compare := NewComparer(at.fleet, cluster.Object, w.bundle, w.compare.identities, w.agent.mark)
+		compare.FollowState(w.compare.state)
 		if rendered, err := compare.Desired(m, o); err == nil && rendered.Digest == digest {
 			found = &previousConfig{digest: digest, compare: compare, machine: m}
 		}

@@ -16,8 +16,10 @@ import (
 
 	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -42,6 +44,8 @@ type Comparer struct {
 	previous *previousConfig
 	// join has the versions of first configs.
 	join upgrade.Versions
+	// state has the etcd and CoreDNS images that are held.
+	state *statefile.State
 }
 
 type renderKey struct {
@@ -74,7 +78,7 @@ type viewKey struct {
 
 // NewComparer makes one for a cluster of a fleet, its bundle, and the mark that its managed machines bear.
 func NewComparer(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle, identities *sealed.Identities, mark string) *Comparer {
-	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark,
+	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark, state: &statefile.State{},
 		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]ConfigView{}}
 }
 
@@ -108,6 +112,10 @@ func (c *Comparer) FollowMembers(observed map[string]talos.Observation) {
 	c.join = upgrade.JoinVersions(observed)
 }
 
+// FollowState lets the etcd and CoreDNS images move to the versions in Git, unless the state holds
+// them. s may be nil. It must not be called concurrently with other methods.
+func (c *Comparer) FollowState(s *statefile.State) { c.state = s }
+
 // Desired returns the config that the agent sends to an observed machine. Unlike Render, it takes
 // the Talos version that the machine reports into account.
 func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
@@ -117,6 +125,11 @@ func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.
 	} else {
 		key.pin = c.join.Pin(c.cluster, m)
 	}
+	pinned, err := c.render(m, key)
+	if err != nil || len(pinned.Pending) == 0 {
+		return pinned, err
+	}
+	key.running = upgrade.Unpin(key.running, pinned.Desired, c.state, key.machine)
 	return c.render(m, key)
 }
 
@@ -218,6 +231,10 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.Deferred = strings.Join(slices.DeleteFunc(change.Deferred, func(field string) bool {
 		return field == effect.InstallImage && wanted.Installer.SameSchematic(o.Installation) == talos.Yes
 	}), " ")
+	v.Synced = strings.Join(slices.DeleteFunc(strings.Fields(v.Deferred), func(field string) bool {
+		return !effect.Synced(c.cluster.Spec.Rollout.ManifestPolicy(), wanted.Config, field)
+	}), " ")
+	v.EtcdChanges = core.IsControlPlane(m) && talos.VersionsOf(wanted.Config).Etcd != talos.VersionsOf(o.Active).Etcd
 	if image := talos.ImagesOf(wanted.Config).Installer; image != v.Images.Installer {
 		edited, err := talos.SetImage(o.Active, talos.Talos, image)
 		v.OnlyInstaller = err == nil && edited.Digest == wanted.Digest

@@ -118,7 +118,7 @@ func (f *StateFence) Release(ctx context.Context, what string, restored *statefi
 	return f.State.Swap(ctx, func(s *statefile.State) error {
 		s.Lock, s.Intent, s.Rollout, s.Joins = nil, nil, nil, nil
 		if restored != nil {
-			s.LastRestore = restored
+			s.LastRestore, s.Manifests = restored, &statefile.ManifestSync{Requested: restored.At}
 		}
 		return nil
 	}, statefile.Event{Action: "RecoveryEnded", Message: f.ID + ": " + what})

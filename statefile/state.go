@@ -59,6 +59,8 @@ type State struct {
 	SingleAgent bool `json:"singleAgent,omitempty"`
 	// Upgrade is set from the commit that changes a version until every machine runs it.
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
+	// Manifests is set while a sync is due, or has left objects alone.
+	Manifests *ManifestSync `json:"manifests,omitempty"`
 }
 
 // Origin is how a state came to be.
@@ -157,6 +159,9 @@ type MachineState struct {
 	Upgrade *UpgradeRequest `json:"upgrade,omitempty"`
 	// InstalledOn is the boot to which an install was sent, until that boot ends.
 	InstalledOn string `json:"installedOn,omitempty"`
+	// HeldImages has an entry for an etcd or CoreDNS image that a patch sets: the tag in Git that is
+	// not rolled out, or "" if the image follows Git.
+	HeldImages map[string]string `json:"heldImages,omitempty"`
 }
 
 // BootstrapRecord is the one bootstrap of a cluster's life.

@@ -155,6 +155,12 @@ func ReleaseOf(image string) string {
 	return releasePrefix.FindString(version)
 }
 
+// TagOf returns an image's tag with its digest, if any.
+func TagOf(image string) string {
+	_, version := splitImage(image)
+	return version
+}
+
 // WithRelease returns the image for another release, with the same repository and suffix. It drops
 // a digest, which would select the old release.
 func WithRelease(image, release string) string {

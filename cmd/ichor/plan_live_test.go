@@ -162,13 +162,13 @@ func (b *planBench) applies(name string) int {
 	return n
 }
 
-func newPlanBench(t *testing.T) *planBench {
+func newPlanBench(t *testing.T, controlPlanes, workers int, initArgs ...string) *planBench {
 	t.Helper()
 	tier.Integration(t)
 	dir := t.TempDir()
 	b := &planBench{t: t, dir: dir, fleet: filepath.Join(dir, "fleet"), state: filepath.Join(dir, "state"), keys: filepath.Join(dir, "age.key")}
-	farm, err := talossim.Start(context.Background(), talossim.Options{Dir: filepath.Join(dir, "machines"), First: "127.0.62.1", ControlPlanes: 3,
-		Workers: 2, TimeScale: 10, LooseMembership: true})
+	farm, err := talossim.Start(context.Background(), talossim.Options{Dir: filepath.Join(dir, "machines"), First: "127.0.62.1", ControlPlanes: controlPlanes,
+		Workers: workers, TimeScale: 10, LooseMembership: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { farm.Close() })
 	b.farm = farm
@@ -185,7 +185,7 @@ func newPlanBench(t *testing.T) *planBench {
 		}
 		args = append(args, kind, fmt.Sprintf("%s=%s,%s", node.Name(), node.Address(), node.UUID()))
 	}
-	code, _, errText := b.run(args...)
+	code, _, errText := b.run(append(args, initArgs...)...)
 	require.Zero(t, code, errText)
 	b.git("init", "-q", "-b", "main")
 	b.git("add", "-A")
@@ -201,7 +201,7 @@ func (b *planBench) ready() bool {
 // TestThePlanIsWhatTheAgentDoesToMachines plans on simulated machines, from Git alone and from a look at them, lets an agent go, and
 // compares what it began with the plan, call by call.
 func TestThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
-	b := newPlanBench(t)
+	b := newPlanBench(t, 3, 2)
 	require.NoError(t, os.Mkdir(b.state, 0o700))
 
 	// A cluster from nothing.

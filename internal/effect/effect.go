@@ -1,7 +1,7 @@
 // Package effect classifies config changes by when they take effect.
 //
 // Talos accepts many changes without a reboot that it then acts on only at the next boot, at the
-// next upgrade, or never.
+// next upgrade, or never. Ichor's manifest sync applies some of the last group.
 package effect
 
 import (

@@ -23,7 +23,7 @@ const InstallImage = "machine.install.image"
 const (
 	byUpgrade   = "takes effect at the next upgrade ('ichor run-op node upgrade')"
 	byReinstall = "does not affect what is already on disk (wipe the volume or reinstall the machine)"
-	bySync      = "does not reach existing Kubernetes objects (run 'talosctl upgrade-k8s --to' with the current version, or use kubectl)"
+	bySync      = "does not reach existing Kubernetes objects (use kubectl; a sync updates only what spec.rollout.manifests selects, and deletes nothing)"
 )
 
 // values are the named items of a field.
@@ -56,6 +56,7 @@ var fields = []field{
 	{name: "volumes.provisioning", when: Never, remedy: byReinstall, addIsLive: true, removeIsLive: true, read: provisioning},
 
 	// Talos creates the missing objects of a manifest, and never updates or deletes any.
+	// Synced reports which of these changes Ichor applies itself.
 	{name: "cluster.inlineManifests", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: inlineManifests},
 	{name: "cluster.extraManifests", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: extraManifests},
 	{name: "cluster.proxy", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: proxy},

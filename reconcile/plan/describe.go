@@ -92,7 +92,7 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 	view := seen.Config
 	was, known := started[name]
 	m.Upgrade = c.clean(view.Upgrade)
-	deferred := strings.Fields(view.Deferred)
+	deferred := slices.DeleteFunc(strings.Fields(view.Deferred), func(field string) bool { return slices.Contains(strings.Fields(view.Synced), field) })
 	if slices.ContainsFunc(did, core.Installs) {
 		deferred = slices.DeleteFunc(deferred, func(field string) bool { return field == effect.InstallImage })
 	}

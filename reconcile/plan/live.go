@@ -37,6 +37,9 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 		c.remember(in, seen)
 	}
 	c.after.compare.FollowMembers(seen)
+	if c.after.compare.FollowState(nil); known {
+		c.after.compare.FollowState(in.State)
+	}
 	in.Now = c.options.Now
 	in.Seen = map[string]reconcile.Seen{}
 	for name, o := range seen {

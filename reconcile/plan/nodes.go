@@ -46,4 +46,13 @@ func (n talosNodes) DryRun(ctx context.Context, target talos.Target, uuid string
 	return session.DryRun(ctx, talos.ApplyRequest{Config: config, Mode: mode})
 }
 
+func (n talosNodes) Manifests(ctx context.Context, target talos.Target) ([]talos.Manifest, error) {
+	session, err := n.client.Dial(ctx, target, talos.RoleAdmin)
+	if err != nil {
+		return nil, err
+	}
+	defer session.Close()
+	return session.Manifests(ctx)
+}
+
 func (n talosNodes) Close() error { return n.client.Close() }

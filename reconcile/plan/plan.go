@@ -204,11 +204,13 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 		}
 		defer closeNodes()
 	} else {
+		c.after.compare.FollowState(nil)
 		started = c.imagine(&in)
 	}
 	forecast := c.forecast(in)
 	c.options.Scrubber.Add(c.options.Identities.Values()...)
 	c.describe(in, forecast, started)
+	c.manifestSync(ctx, in, forecast)
 	if err := c.gates(ctx); err != nil {
 		return err
 	}

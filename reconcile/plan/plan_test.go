@@ -211,8 +211,8 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 		{"etcd settings need a reboot", func(r *repository) {
 			r.spec("  patches: {controlPlane: [{inline: {cluster: {etcd: {extraArgs: {log-level: warn}}}}}]}\n")
 		}, "cp-1", "reboot Ready", 15, "3 machines need a reboot"},
-		{"kube-proxy settings never take effect", func(r *repository) {
-			r.spec("  patches: {controlPlane: [{inline: {cluster: {proxy: {mode: ipvs}}}}]}\n")
+		{"disabling kube-proxy never takes effect", func(r *repository) {
+			r.spec("  patches: {controlPlane: [{inline: {cluster: {proxy: {disabled: true}}}}]}\n")
 		}, "cp-1", "never Ready", 6, "cp-1, cp-2, cp-3 (NotInEffect): the change to cluster.proxy does not reach existing Kubernetes objects"},
 		{"a worker's role label is set through Kubernetes", func(r *repository) {
 			r.edit("clusters/prod/machines/w-1.yaml", "approved: true", "labels: {node-role.kubernetes.io/db: ''}\n  approved: true")

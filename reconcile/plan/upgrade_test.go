@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/plan"
 )
 
 func TestPlan_Upgrades(t *testing.T) {
@@ -21,7 +23,7 @@ func TestPlan_Upgrades(t *testing.T) {
 		"Talos minor": {from: "talosVersion: v1.13.6", to: "talosVersion: v1.14.1", reboots: "cp-1 cp-2 cp-3 w-1 w-2",
 			text: []string{"5 machines are upgraded", "cp-2 reboots into Talos v1.14.1\n", "cp-3 reboots into Talos v1.14.1; POINT OF NO RETURN", "no active backup"}},
 		"Kubernetes": {from: "v1.36.2", to: "v1.36.3",
-			text: []string{"1. kube-apiserver on cp-1 moves from v1.36.2 to v1.36.3", "17. kubelet on w-2"}},
+			text: []string{"1. kube-apiserver on cp-1 moves from v1.36.2 to v1.36.3", "17. kubelet on w-2", "18. the bootstrap manifests (builtin) are synced"}},
 		"schematic":         {from: "install: {", to: image, reboots: "cp-1 cp-2 cp-3 w-1 w-2", text: []string{"w-2 installs factory.example.com"}},
 		"removed schematic": {from: "install: {", to: image, reverse: true, text: []string{"does not finish (WouldLoseExtensions)"}},
 		"revert":            {from: "v1.13.6", to: "v1.13.7", reverse: true, text: []string{"cp-1, cp-2, cp-3, w-1, w-2 (Ahead)"}},
@@ -51,4 +53,20 @@ func TestPlan_Upgrades(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPlan_PatchedImages(t *testing.T) {
+	base := newRepository(t)
+	base.spec("  rollout: {reboots: automatic}\n  patches: {controlPlane: [{file: images.yaml}]}\n")
+	base.write("clusters/prod/images.yaml", "cluster: {etcd: {image: 'etcd:v3.6.12'}, coreDNS: {image: 'coredns:v1.14.1'}}")
+	planned := func(from, to string) plan.Cluster {
+		change := base.copy()
+		change.edit("clusters/prod/images.yaml", from, to)
+		return change.planned(base, base.identities).Clusters[0]
+	}
+	require.Len(t, planned("v3.6.12", "v3.7.1").Reboots, 3)
+	require.Contains(t, planned("v3.6.12", "v3.8.0").Machines[0].Message, "cannot skip a release")
+	dns := planned("v1.14.1", "v1.14.3")
+	require.Equal(t, 3, dns.Counts.Live)
+	require.Equal(t, "sync-manifests", dns.Steps[len(dns.Steps)-1].Action)
 }

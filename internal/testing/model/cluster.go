@@ -26,8 +26,11 @@ type Cluster struct {
 	NextID uint64
 	// KubernetesDown is the error that the Kubernetes API returns, or "".
 	KubernetesDown string
-	DaemonSets     DaemonSets
-	Storage        Storage
+	// Synced has the spec of each object that a manifest sync applied. Syncs counts the syncs.
+	Synced     map[string]string
+	Syncs      int
+	DaemonSets DaemonSets
+	Storage    Storage
 	// Journal lists the mutating calls that succeeded.
 	Journal []Call
 

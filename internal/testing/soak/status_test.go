@@ -86,7 +86,7 @@ func TestStatus_SchematicNeedsUpgrade(t *testing.T) {
 	}, manualReboots)
 }
 
-func TestStatus_ManifestChangeIsNotInEffect(t *testing.T) {
+func TestStatus_RemovedManifestIsNotInEffect(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		for _, undo := range []func(){
 			func() { s.commit("") },
@@ -94,9 +94,9 @@ func TestStatus_ManifestChangeIsNotInEffect(t *testing.T) {
 				s.editCluster("{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/acknowledged: synced}}")
 			},
 		} {
-			s.commit("cluster: {proxy: {mode: ipvs}}")
+			s.commit("cluster: {proxy: {disabled: true}}")
 			s.awaitReady()
-			require.Regexp(s.t, "^NotInEffect: .*cluster.proxy.*talosctl upgrade-k8s", s.conditions())
+			require.Regexp(s.t, "^NotInEffect: .*cluster.proxy.*use kubectl", s.conditions())
 
 			undo()
 			s.awaitReady()

@@ -75,6 +75,8 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 						require.Empty(s.t, s.each(cordonOf))
 					} else {
 						s.awaitUpgraded()
+						objects, _ := s.synced()
+						require.Regexp(s.t, "(?s)flannel:"+c.to.talos+".*kube-proxy:"+c.to.kubernetes, objects)
 					}
 					require.Len(s.t, append(s.calls("install"), s.calls("legacy-upgrade")...), c.installs)
 					require.Equal(s.t, c.controlPlanes-1, s.fewestServing)

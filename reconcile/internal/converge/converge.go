@@ -78,7 +78,10 @@ func NextAction(d *steps.Decision) {
 	var upgrading upgrade.Result
 	if action == nil {
 		upgrading = upgrade.Next(d)
-		action = upgrading.Action
+		if action = upgrading.Action; upgrading.None() {
+			upgrade.SnapshotForEtcdImage(d)
+			d.Manifests = upgrade.SyncManifests(d)
+		}
 	}
 	if l := d.Next.Lock; (action == nil || d.Next.Rollout != nil) && (!upgrading.Active || l != nil && l.Holder == core.LockRollout) {
 		roll, says := rollout(d)

@@ -74,6 +74,8 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 		return fmt.Sprintf("the cluster lock is held by %s (%s)", next.Lock.Holder, next.Lock.Reason)
 	case in.QueuedOperation() != "":
 		return fmt.Sprintf("the operation %s comes first", in.QueuedOperation())
+	case upgrade.EtcdImageObjection(in, next, name) != "":
+		return upgrade.EtcdImageObjection(in, next, name)
 	case upgrade.TooOldForConfig(seen):
 		return fmt.Sprintf("it has documents that need Talos %s, and %s runs %s", seen.Config.NeedsTalos, name, seen.TalosVersion)
 	case seen.Stage != "running" && seen.Stage != "booting":

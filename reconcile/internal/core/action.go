@@ -62,11 +62,16 @@ const (
 	ActPull ActionKind = "pull"
 	// ActAwaitInstaller is a job that succeeds once no installer runs.
 	ActAwaitInstaller ActionKind = "await-installer"
+	// ActCheckKubernetes is a job that succeeds if the next Kubernetes version removes nothing in use.
+	ActCheckKubernetes ActionKind = "check-kubernetes"
+	// ActSyncManifests is a job that applies the bootstrap manifests.
+	ActSyncManifests ActionKind = "sync-manifests"
 )
 
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
-	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller
+	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller ||
+		k == ActCheckKubernetes || k == ActSyncManifests
 }
 
 // Installs reports whether a call runs the Talos installer.
@@ -115,6 +120,8 @@ type Action struct {
 	Image     string
 	// Pulled is the image's name in the node's store.
 	Pulled string
+	// Reads are the machines whose resources a job reads.
+	Reads []talos.Target
 }
 
 // Recipient returns the machine that receives the call.

@@ -59,6 +59,10 @@ type ConfigView struct {
 	Why         string
 	// Deferred lists the changed fields that take effect at an upgrade or never, separated by spaces.
 	Deferred string
+	// Synced lists those of them that a manifest sync brings into effect.
+	Synced string
+	// EtcdChanges is set if the desired config has another etcd version.
+	EtcdChanges bool
 	// Unsafe is why the desired config must not be applied to this machine.
 	Unsafe string
 	// Owner is the ownership mark in the active config, or "".

@@ -26,6 +26,7 @@ func CloneState(s *statefile.State) *statefile.State {
 		}
 	}
 	c.Bootstrap = clonePointer(s.Bootstrap)
+	c.Manifests = clonePointer(s.Manifests)
 	c.LastRestore = clonePointer(s.LastRestore)
 	c.Intent = clonePointer(s.Intent)
 	c.Lock = clonePointer(s.Lock)

@@ -94,6 +94,9 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	if why := ops.ClockSkew(d); why != "" {
 		return core.Verdict{Reason: "ClockSkew", Message: why}
 	}
+	if !d.Manifests.None() {
+		return d.Manifests
+	}
 	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + statusSuffix(d)}
 }
 

@@ -20,6 +20,7 @@ import (
 const (
 	conditionAhead             = "Ahead"
 	conditionNotInEffect       = "NotInEffect"
+	conditionUnsyncedObjects   = "UnsyncedObjects"
 	conditionReadyzUnreachable = "ReadyzUnreachable"
 )
 
@@ -49,7 +50,16 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	}
 	set(conditionAhead, newer)
 	set(core.ConditionUpgradePending, pending, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
-	set(conditionNotInEffect, acknowledgeable(effect.Explain(effect.Never, applied)))
+	awaitsSync := ""
+	for _, r := range memory.Deferred {
+		if n := slices.Index(applied, r.Field); n >= 0 && r.Sync && effect.Synced(d.In.Cluster.Object.Spec.Rollout.ManifestPolicy(), seen.Active, r.Field) {
+			applied, awaitsSync = slices.Delete(applied, n, n+1), "a changed manifest is synced once all control planes have the same manifests and versions"
+		}
+	}
+	set(conditionNotInEffect, awaitsSync, acknowledgeable(effect.Explain(effect.Never, applied)))
+	if core.IsControlPlane(m) {
+		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
+	}
 	set(conditionReadyzUnreachable, blocked)
 }
 
@@ -79,6 +89,7 @@ func trackDeferred(d *steps.Decision, memory *statefile.MachineState, seen core.
 	memory.Deferred = nil
 	for _, record := range records {
 		keep(&record.While, circumstances(d, record.Field, seen))
+		record.Sync = record.Sync || effect.IsManifest(record.Field) && slices.Contains(pending, record.Field)
 		differs := effect.Hash(seen.Active, record.Field) != record.InEffect
 		if differs {
 			applied = append(applied, record.Field)

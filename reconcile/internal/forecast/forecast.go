@@ -25,6 +25,8 @@ type Forecast struct {
 	Seen map[string]core.Seen
 	// Unfinished is set if the forecast reached its pass limit.
 	Unfinished bool
+	// SyncsManifests is set if a pending sync, or that of an upgrade, takes place.
+	SyncsManifests bool
 }
 
 // Step is either a call or an Event.
@@ -79,8 +81,11 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 	if in.NodeName == "" && in.LocalAddresses == nil {
 		in.NodeName = in.Hostname(in.State.AgentOn) // The order depends on where the agent runs.
 	}
-	in.SetJobResults(func(core.Action) core.JobResult { return core.JobResult{Done: true} })
 	f := &forecaster{in: in, world: newClusterModel(&in)}
+	f.in.SetJobResults(func(job core.Action) core.JobResult {
+		f.result.SyncsManifests = f.result.SyncsManifests || job.Kind == core.ActSyncManifests
+		return core.JobResult{Done: true}
+	})
 	// Each machine needs several passes. The constant covers joins, repairs and work in progress.
 	limit := 200 + 40*len(in.Cluster.Machines)
 	jumps := 0

@@ -143,6 +143,14 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: callTimeout,
 		onNode: true, send: withUpgrader(sendAwaitInstaller),
 	},
+	core.ActCheckKubernetes: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		send: sendCheckKubernetes,
+	},
+	core.ActSyncManifests: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		send: sendSyncManifests,
+	},
 	core.ActDeleteNode: {
 		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"node"}, timeout: callTimeout,
 		send: sendDeleteNode,

@@ -44,6 +44,7 @@ func nextAdopt(s Situation) move {
 	memory := s.Next.Machines[name]
 	if memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner) {
 		upgrade.Request(s.Decision, name)
+		upgrade.ReleaseImages(s.Decision, name)
 		return move{Step: stepAdopt, Done: s.adopted(name, seen)}
 	}
 	if refuse, wait := refuseAdopt(s); refuse != "" {
@@ -53,6 +54,7 @@ func nextAdopt(s Situation) move {
 	}
 	memory.Managed, memory.ConfigDigest, memory.PersistentDigest = true, seen.Config.Active, seen.Config.Persistent
 	upgrade.Request(s.Decision, name)
+	upgrade.ReleaseImages(s.Decision, name)
 	if seen.Config.Owner != s.In.Mark {
 		memory.TakenFrom = seen.Config.Owner
 	}

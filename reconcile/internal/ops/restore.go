@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -41,6 +42,7 @@ func RunRestore(d *steps.Decision, op *statefile.OperationState) {
 	}
 	d.Plan.Busy = true
 	if core.Restoring(d.Next) == nil {
+		d.Manifests = upgrade.SyncManifests(d)
 		return
 	}
 	d.Cluster = core.Verdictf("Restoring", "%s restores etcd (%s): %s; machines are only looked at otherwise", op.Name, cmp.Or(op.Step, "it begins"), op.Message)

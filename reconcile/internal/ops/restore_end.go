@@ -15,7 +15,7 @@ import (
 func (s Situation) finishRestore(view *core.RestoreView) move {
 	s.Op.Undo = ""
 	if view.Restored != nil {
-		s.Next.LastRestore = view.Restored
+		s.Next.LastRestore, s.Next.Manifests = view.Restored, &statefile.ManifestSync{Requested: s.In.Timestamp()}
 	}
 	for _, name := range slices.Sorted(maps.Keys(view.Cordons)) {
 		s.Next.Cordons = append(s.Next.Cordons, statefile.LeftCordon{Machine: name, Evacuation: view.Cordons[name]})

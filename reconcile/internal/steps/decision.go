@@ -31,6 +31,8 @@ type Decision struct {
 	Verdicts       map[string]core.Verdict
 	Cluster        core.Verdict
 	Plan           core.Plan
+	// Manifests reports a manifest sync that is not done.
+	Manifests core.Verdict
 	// OperationAct is an operation's next call. Verifications counts the files verified.
 	OperationAct  *core.Action
 	Verifications int

@@ -109,6 +109,9 @@ func startKubernetes(d *steps.Decision, queue []change) Result {
 			return r
 		}
 	}
+	if r := checkRemovals(d, next); !r.None() {
+		return r
+	}
 	if u.Done == 0 && next.component == talos.APIServer {
 		if r := snapshot(d, stageKubernetes); !r.None() {
 			return r
@@ -155,6 +158,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) Result {
 	if missing == "" {
 		if c.To == target && c.To != c.From {
 			u.Done++
+			requestSync(d)
 		}
 		u.Component = nil
 		return Result{}

@@ -252,6 +252,9 @@ func (n node) finish() Result {
 	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c statefile.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
 	if !n.retargeted() {
 		n.Next.Upgrade.Done++
+		if slices.Contains(n.Wanted, n.Machine) { // Only control planes render manifests.
+			requestSync(n.Decision)
+		}
 		memory.Upgrade = nil
 	} else if memory.Upgrade != nil {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}

@@ -22,10 +22,11 @@ func TrackRequests(d *steps.Decision) {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		memory := d.Next.Machines[name]
+		seen, _ := d.In.Observed(name)
+		trackImages(memory, seen)
 		if memory.Upgrade == nil && memory.InstalledOn == "" {
 			continue
 		}
-		seen, _ := d.In.Observed(name)
 		if seen.BootID != "" && seen.BootID != memory.InstalledOn {
 			memory.InstalledOn = ""
 		}
@@ -91,7 +92,7 @@ func RequestTalos(d *steps.Decision, name string) {
 // NeedsRequest reports whether a machine is behind Git and nothing permits its upgrade.
 func NeedsRequest(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
-	return needsInstall(seen, nil) && d.Next.Machines[name].Upgrade == nil ||
+	return holdsImage(d.Next.Machines[name]) || needsInstall(seen, nil) && d.Next.Machines[name].Upgrade == nil ||
 		hasComponent(seen, behind) && (d.Next.Upgrade == nil || !d.Next.Upgrade.Kubernetes)
 }
 
@@ -128,7 +129,7 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 		}
 	}
 	install := needsInstall(seen, d.Next.Machines[name].Upgrade)
-	if !install && !hasComponent(seen, behind) {
+	if !install && !hasComponent(seen, behind) && !holdsImage(d.Next.Machines[name]) {
 		if newer == "" && seen.Config.Upgrade != "" {
 			pending = fmt.Sprintf("an image differs from Git (%s), and Ichor cannot tell which is newer; change it with talosctl, or revert the commit", seen.Config.Upgrade)
 		}

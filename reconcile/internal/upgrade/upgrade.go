@@ -109,7 +109,7 @@ func start(d *steps.Decision) Result {
 	}
 	// A paused machine keeps its request.
 	requested := func(m *schema.TalosMachine) bool { return d.Next.Machines[m.Metadata.Name].Upgrade != nil }
-	if !u.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) {
+	if !u.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) && !etcdImageRises(d) {
 		d.Next.Upgrade = nil
 	}
 	return Result{}

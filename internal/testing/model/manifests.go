@@ -1,0 +1,107 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/cosi-project/runtime/pkg/resource"
+	"github.com/cosi-project/runtime/pkg/state"
+	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/rest"
+
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/talos"
+)
+
+// SettingStopsWorkload, anywhere in a manifest, keeps its workload from rolling out.
+const SettingStopsWorkload = "soak-stops-workload"
+
+// Manifests returns one object per manifest. Its spec is a summary of the settings.
+func (s *Session) Manifests(ctx context.Context) ([]talos.Manifest, error) {
+	return read(ctx, s, "Manifests", func(m *Machine) (all []talos.Manifest) {
+		add := func(id string, spec ...any) {
+			o := &unstructured.Unstructured{Object: map[string]any{"spec": fmt.Sprintln(spec...)}}
+			o.SetName(id)
+			all = append(all, talos.Manifest{ID: id, Objects: []*unstructured.Unstructured{o}})
+		}
+		add("05-flannel", m.Version)
+		if m.Active == nil || m.Active.Provider == nil {
+			return all
+		}
+		if proxy := m.Active.Provider.K8sProxyConfig(); proxy.Enabled() {
+			add("10-kube-proxy", proxy.Image(), proxy.Mode(), proxy.ExtraArgs())
+		}
+		add("11-core-dns", m.Active.Images.CoreDNS)
+		for _, inline := range m.Active.Provider.K8sInlineManifestConfigs() {
+			add("99-"+inline.Name(), inline.Contents())
+		}
+		return all
+	})
+}
+
+// SyncManifests records the objects in [Cluster.Synced].
+func (k Kubernetes) SyncManifests(ctx context.Context, manifests kube.Manifests) (report kube.ManifestReport, err error) {
+	stuck := ""
+	err = k.around(ctx, nil, Call{Method: "ApplyManifests", Action: "sync-manifests"}, func(ctx context.Context) error {
+		return k.call(ctx, "ApplyManifests", func() error {
+			c := k.Cluster
+			if c.Syncs++; c.Synced == nil {
+				c.Synced = map[string]string{}
+			}
+			left := maps.Clone(c.Synced)
+			for _, o := range slices.Concat(manifests.Selected, manifests.Others) {
+				delete(left, o.GetName())
+			}
+			report.Leftovers = slices.Sorted(maps.Keys(left))
+			for _, o := range manifests.Selected {
+				if c.Synced[o.GetName()] = o.Object["spec"].(string); strings.Contains(c.Synced[o.GetName()], SettingStopsWorkload) {
+					stuck = o.GetName()
+				}
+			}
+			return nil
+		})
+	})
+	if err == nil && stuck != "" {
+		<-ctx.Done()
+		err = errors.New(stuck + " has not rolled out")
+	}
+	return report, err
+}
+
+// RESTConfig returns nil: the model has no objects of removed APIs.
+func (Kubernetes) RESTConfig() *rest.Config { return nil }
+
+// State serves the definitions of the API server and the kubelet.
+func (s *Session) State() state.State { return definitions{session: s} }
+
+type definitions struct {
+	state.State
+	session *Session
+}
+
+func (d definitions) Get(ctx context.Context, p resource.Pointer, _ ...state.GetOption) (resource.Resource, error) {
+	flags := func(args map[string][]string) (list []string) {
+		for name, values := range args {
+			list = append(list, "--"+name+"="+strings.Join(values, ","))
+		}
+		return list
+	}
+	return read(ctx, d.session, "Get", func(m *Machine) resource.Resource {
+		if p.Type() == k8s.KubeletSpecType {
+			kubelet := k8s.NewKubeletSpec(p.Namespace(), p.ID())
+			kubelet.TypedSpec().Args = flags(m.Active.Provider.K8sKubeletConfig().ExtraArgs())
+			return kubelet
+		}
+		pod, container := k8s.NewStaticPod(p.Namespace(), p.ID()), map[string]any{}
+		if p.ID() == k8s.APIServerID {
+			container["command"] = flags(m.Active.Provider.K8sAPIServerConfig().ExtraArgs())
+		}
+		pod.TypedSpec().Pod = map[string]any{"spec": map[string]any{"containers": []any{container}}}
+		return pod
+	})
+}

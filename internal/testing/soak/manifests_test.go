@@ -1,0 +1,129 @@
+package soak
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+const ipvs = "cluster: {proxy: {mode: ipvs}}"
+
+// synced returns what the syncs have applied, and their number.
+func (s *scenario) synced() (objects string, count int) {
+	s.locked(func() { objects, count = fmt.Sprint(s.cluster.c.Synced), s.cluster.c.Syncs })
+	return objects, count
+}
+
+// awaitSynced requires that the sync has happened by the time that the cluster is Ready.
+func (s *scenario) awaitSynced(count int, pattern string) {
+	s.t.Helper()
+	s.awaitReady()
+	objects, syncs := s.synced()
+	require.Regexp(s.t, pattern, objects)
+	require.Equal(s.t, count, syncs)
+}
+
+func (s *scenario) syncPolicy(policy string) {
+	s.cluster.rollout = "manifests: " + policy
+	s.push(s.cluster.rollout)
+}
+
+func TestManifests_SyncedOncePerEvent(t *testing.T) {
+	play(t, 3, 1, func(s *scenario) {
+		s.commit("machine: {sysctls: {vm.swappiness: '1'}}")
+		s.awaitSynced(0, "")
+		s.commit(ipvs)
+		s.awaitSynced(1, "ipvs")
+		require.Empty(s.t, s.conditions())
+		s.bump("v1.14.1", "v1.36.2")
+		s.awaitSynced(2, "flannel:v1.14.1")
+		s.bump("v1.14.2", "v1.37.0")
+		s.awaitSynced(3, "(?s)flannel:v1.14.2.*kube-proxy:v1.37.0")
+		s.restoreFrom(nil)
+		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitSynced(4, "")
+		require.Nil(s.t, s.state().Manifests)
+	}, withBackups)
+}
+
+func TestManifests_PolicyAndLeftovers(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		s.commit("cluster: {inlineManifests: [{name: a, contents: 'kind: One'}]}")
+		s.awaitReady()
+		s.commit("cluster: {proxy: {mode: ipvs}, inlineManifests: [{name: a, contents: 'kind: Two'}]}")
+		s.awaitSynced(1, `core-dns:\s*]`)
+		require.Regexp(s.t, "^NotInEffect: the change to cluster.inlineManifests does", s.conditions())
+		s.syncPolicy("all")
+		s.awaitSynced(2, "99-a:kind: Two")
+		require.Empty(s.t, s.conditions())
+
+		s.commit("")
+		s.awaitSynced(3, "")
+		require.Regexp(s.t, "UnsyncedObjects: no longer in any manifest, and not deleted: 99-a", s.conditions())
+		s.editCluster("{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/acknowledged: deleted}}")
+		s.awaitSynced(3, "")
+		require.Empty(s.t, s.conditions())
+	})
+}
+
+func TestManifests_FailedSync(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		for _, remedy := range []func(){func() { s.commit("") }, func() { s.syncPolicy("none") }} {
+			objects, _ := s.synced()
+			require.NotContains(s.t, objects, model.SettingStopsWorkload)
+			s.commit("cluster: {proxy: {extraArgs: {" + model.SettingStopsWorkload + ": a}}}")
+			s.awaitCluster("^ManifestSyncFailed: .*10-kube-proxy has not rolled out")
+			remedy()
+			s.awaitReady()
+		}
+		require.Contains(s.t, s.conditions(), "NotInEffect")
+	})
+}
+
+func TestManifests_WaitForControlPlanesToAgree(t *testing.T) {
+	play(t, 3, 0, func(s *scenario) {
+		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+		for n, name := range []string{"cp-1", "cp-2", "cp-3"} {
+			s.signUpgrade(s.cluster, name, "")
+			s.awaitOperation(fmt.Sprint("op-", n+1), statefile.OperationCompleted)
+			s.awaitSynced(n/2, "")
+		}
+	}, manualReboots)
+}
+
+// TestUpgrade_AgentKilled covers the sync after an upgrade.
+func TestManifests_AgentKilled(t *testing.T) {
+	for n, killed := 1, true; killed; n++ {
+		killed = false
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			play(t, 1, 0, func(s *scenario) {
+				first := s.hosts[0].process
+				killAtEffect(first, n)
+				s.commit(ipvs)
+				s.awaitReady()
+				objects, _ := s.synced()
+				require.Contains(s.t, objects, "ipvs")
+				require.Empty(s.t, s.conditions())
+				killed = first.isDead()
+			})
+		})
+	}
+}
+
+func TestUpgrade_RemovedFeaturesBlockUntilFixed(t *testing.T) {
+	play(t, 3, 1, func(s *scenario) {
+		s.commit("cluster: {apiServer: {extraArgs: {feature-gates: SizeMemoryBackedVolumes=true}}}")
+		s.awaitReady()
+		s.bump("v1.13.6", "v1.35.2")
+		s.awaitCluster(`^UpgradeCheckFailed: .*kube-apiserver feature gate SizeMemoryBackedVolumes \(cp-1, cp-2, cp-3\)`)
+		s.commit("machine: {kubelet: {extraArgs: {pod-infra-container-image: pause}}}")
+		s.awaitCluster(`^UpgradeCheckFailed: .*removes the kubelet flag --pod-infra-container-image \(cp-1, cp-2, cp-3, 1 more\)`)
+		require.Empty(s.t, s.calls("set-image"))
+		s.commit("")
+		s.awaitUpgraded()
+	}, startingAt("v1.13.6", "v1.34.2"))
+}

@@ -1,0 +1,51 @@
+package gate
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+
+	"ichor.maesh.dev/internal/manifests"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/talos"
+)
+
+func sendSyncManifests(ctx context.Context, d delivery) error {
+	api, ok := d.gate.Kubernetes.(KubernetesUpgrader)
+	if !ok {
+		*d.Output = "nothing was synced, because this Kubernetes client cannot apply manifests"
+		return nil
+	}
+	var agreed kube.Manifests
+	for n, target := range d.Action.Reads {
+		all, err := d.gate.readManifests(ctx, target)
+		if err != nil {
+			return err
+		}
+		selected := manifests.Select(all, d.Cluster.Spec.Rollout.ManifestPolicy())
+		if len(selected.Selected) == 0 {
+			return fmt.Errorf("%s has not rendered its manifests yet", target.Name)
+		}
+		if n > 0 && !reflect.DeepEqual(agreed.Selected, selected.Selected) {
+			return fmt.Errorf("%s and %s have different manifests; compare them with 'talosctl get manifests -o yaml'", d.Action.Reads[0].Name, target.Name)
+		}
+		agreed = selected
+	}
+	if age, held := d.gate.Lease.Age(); !held || age >= FreshLease {
+		return fmt.Errorf("%w: the lease expired during the reads", ErrRefused)
+	}
+	report, err := api.SyncManifests(ctx, agreed)
+	*d.Output = d.gate.Scrubber.Text(manifests.Describe(report))
+	return err
+}
+
+func (g *Gate) readManifests(ctx context.Context, target talos.Target) ([]talos.Manifest, error) {
+	ctx, cancel := context.WithTimeout(ctx, g.Timing.Observe)
+	defer cancel()
+	reader, err := g.dialReader(ctx, target)
+	if err != nil {
+		return nil, err
+	}
+	defer reader.Close()
+	return reader.Manifests(ctx)
+}

@@ -1,0 +1,103 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/effect"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Talos creates the objects of its bootstrap manifests and never updates them. A sync overwrites
+// manual edits, so it follows an event, not a difference: an upgrade, a changed manifest or a restore.
+
+func requestSync(d *steps.Decision) {
+	d.Next.Manifests = &statefile.ManifestSync{Requested: d.In.Timestamp()}
+}
+
+// SyncManifests advances a pending sync. It holds up nothing, so that a fix can always roll out.
+func SyncManifests(d *steps.Decision) core.Verdict {
+	cluster := d.In.Cluster.Object
+	policy, acknowledged := cluster.Spec.Rollout.ManifestPolicy(), cluster.Metadata.Annotations[schema.AnnotationAcknowledged]
+	if policy == schema.ManifestsNone || !d.Next.Manifests.Pending() && Unsynced(d) == "" {
+		d.Next.Manifests = nil
+	}
+	if !d.Next.Manifests.Pending() && manifestChanged(d, policy) {
+		requestSync(d)
+	}
+	if !d.Next.Manifests.Pending() || len(d.Wanted) == 0 || mixedVersions(d) || d.Next.Upgrade != nil && d.Next.Revision.Refused != nil {
+		return core.Verdict{}
+	}
+	if why := cmp.Or(clusterBusy(d), manifestsUnsettled(d)); why != "" {
+		return core.Verdictf("SyncingManifests", "waiting to sync the bootstrap manifests: %s", why)
+	}
+	result := d.In.Job(clusterJob(d, core.ActSyncManifests, d.Wanted, fmt.Sprint(policy, d.Next.Manifests.Requested.UnixMilli())))
+	if result.Failure != "" {
+		return core.Verdictf("ManifestSyncFailed", "cannot sync the bootstrap manifests: %s; Ichor retries, unless you set spec.rollout.manifests to none", result.Failure)
+	}
+	if result.Done {
+		if d.Next.Manifests = nil; result.Output != "" {
+			d.Next.Manifests = &statefile.ManifestSync{Unsynced: result.Output, Acknowledged: acknowledged}
+		}
+		for _, name := range d.Wanted {
+			memory := d.Next.Machines[name]
+			memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(r statefile.DeferredChange) bool {
+				return effect.Synced(policy, d.In.Seen[name].Active, r.Field)
+			})
+		}
+	}
+	// After a success, the next decision updates the machines' conditions and reports Ready.
+	d.Plan.Busy = true
+	return core.Verdictf("SyncingManifests", "syncing the bootstrap manifests and waiting for their workloads")
+}
+
+// Unsynced lists the objects that the last sync left alone, until they are acknowledged.
+func Unsynced(d *steps.Decision) string {
+	if m := d.Next.Manifests; m != nil && m.Acknowledged == d.In.Cluster.Object.Metadata.Annotations[schema.AnnotationAcknowledged] {
+		return m.Unsynced
+	}
+	return ""
+}
+
+// manifestChanged reports whether a control plane has confirmed a change that needs a sync.
+func manifestChanged(d *steps.Decision, policy string) bool {
+	return slices.ContainsFunc(d.Wanted, func(name string) bool {
+		seen, _ := d.In.Observed(name)
+		memory := d.Next.Machines[name]
+		return seen.Config.Active == memory.ConfigDigest && slices.ContainsFunc(memory.Deferred, func(r statefile.DeferredChange) bool {
+			return r.Sync && effect.Synced(policy, seen.Active, r.Field) && effect.Hash(seen.Active, r.Field) != r.InEffect
+		})
+	})
+}
+
+// mixedVersions reports whether the control planes render their manifests for different versions.
+// With a canary or after a revert, that can last indefinitely.
+func mixedVersions(d *steps.Decision) bool {
+	versions := map[[2]string]bool{}
+	for _, name := range d.Wanted {
+		if seen, _ := d.In.Observed(name); seen.Config.Active != "" && seen.TalosVersion != "" {
+			if compareComponent(seen, talos.Proxy) == behind && d.Next.Upgrade != nil && d.Next.Upgrade.Kubernetes {
+				return true
+			}
+			versions[[2]string{seen.TalosVersion, talos.ReleaseOf(seen.Config.Images.Proxy)}] = true
+		}
+	}
+	return len(versions) > 1
+}
+
+func manifestsUnsettled(d *steps.Decision) string {
+	for _, name := range d.Wanted {
+		switch seen, _ := d.In.Observed(name); {
+		case seen.Config.Active == "":
+			return "cannot read the config of " + name
+		case seen.Config.Active != seen.Config.Wanted && seen.Config.Synced != "":
+			return name + " does not have the manifests in Git yet"
+		}
+	}
+	return ""
+}

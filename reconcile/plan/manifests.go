@@ -1,0 +1,76 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/manifests"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/talos"
+)
+
+// manifestReader is the optional part of Nodes that a preview of the manifest sync needs.
+type manifestReader interface {
+	Manifests(ctx context.Context, target talos.Target) ([]talos.Manifest, error)
+}
+
+type manifestPreviewer interface {
+	PreviewManifests(ctx context.Context, manifests kube.Manifests) (kube.ManifestReport, error)
+}
+
+const previewTimeout = time.Minute
+
+// manifestSync adds the sync to a plan that leads to one and, in a live plan, what it would undo.
+func (c *clusterPlan) manifestSync(ctx context.Context, in reconcile.Input, f reconcile.Forecast) {
+	changed := slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool { return in.Seen[s.Machine].Config.Synced != "" })
+	if !changed && !f.SyncsManifests {
+		return
+	}
+	policy := in.Cluster.Object.Spec.Rollout.ManifestPolicy()
+	c.out.Steps = append(c.out.Steps, Step{Action: string(core.ActSyncManifests),
+		Sentence: fmt.Sprintf("the bootstrap manifests (%s) are synced; this overwrites manual edits and deletes nothing", policy)})
+	if c.options.Look == nil {
+		return
+	}
+	report, err := c.previewManifests(ctx, in, policy)
+	if err != nil {
+		c.note("cannot tell which manual edits the manifest sync would undo: %s", c.clean(err.Error()))
+	}
+	for _, edit := range report.Edits {
+		c.note("the manifest sync undoes a manual edit: %s", c.clean(edit))
+	}
+	if text := manifests.Describe(report); text != "" {
+		c.note("%s", c.clean(text))
+	}
+}
+
+// previewManifests uses the current manifests, since only an upgraded node can render the next.
+func (c *clusterPlan) previewManifests(ctx context.Context, in reconcile.Input, policy string) (none kube.ManifestReport, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
+	defer cancel()
+	reader, ok := c.nodes.(manifestReader)
+	if !ok || c.options.Look.Kubernetes == nil {
+		return none, errors.ErrUnsupported
+	}
+	api, err := c.options.Look.Kubernetes(c.bundle, core.KubernetesServers(in.Cluster))
+	previewer, ok := api.(manifestPreviewer)
+	if err != nil || !ok {
+		return none, cmp.Or(err, errors.ErrUnsupported)
+	}
+	for _, target := range reconcile.Targets(in.Cluster, in.State) {
+		if target.ControlPlane && in.Seen[target.Name].Config.Active != "" {
+			all, err := reader.Manifests(ctx, target)
+			if err != nil {
+				return none, err
+			}
+			return previewer.PreviewManifests(ctx, manifests.Select(all, policy))
+		}
+	}
+	return none, errors.New("no control plane responds")
+}
