@@ -3,6 +3,7 @@ package statefile
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -291,10 +292,11 @@ func (s *State) Time(now time.Time) time.Time {
 // hole names an entry that is null, which no agent writes, and which whoever works with the state would stumble over; empty: there is none.
 // A state may be looked at without its seal, so it may be anybody's.
 func (s *State) hole() string {
-	for _, op := range s.Operations {
-		if op == nil {
-			return "an operation"
-		}
+	if slices.Contains(s.Operations, nil) {
+		return "an operation"
+	}
+	if slices.Contains(s.GateWaits, nil) {
+		return "a gate wait"
 	}
 	for _, hole := range []string{emptyIn("the machine", s.Machines), emptyIn("the backup", s.Backups), emptyIn("the member", s.Joins)} {
 		if hole != "" {

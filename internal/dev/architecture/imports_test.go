@@ -19,7 +19,7 @@ var allowed = map[string][]string{
 	"talos":     {"schema"},
 	"kube":      {"schema"},
 	"statefile": {"schema"},
-	"validate":  {"schema", "talos", "operation"},
+	"validate":  {"schema", "talos", "operation", "statefile"},
 	"backup":    {"schema", "statefile"},
 	"recovery":  {"schema", "talos", "kube", "backup", "statefile"},
 	"reconcile": {"schema", "validate", "gitsource", "operation", "talos", "kube", "backup", "statefile", "recovery"},

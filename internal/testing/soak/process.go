@@ -103,6 +103,9 @@ func (b *logBuffer) String() string {
 
 // point is where a process touches the world: it takes its time, waits while the process is frozen, and fails once it is dead.
 func (p *process) point(ctx context.Context, target, name string) error {
+	// Concurrent calls to one target, such as a pull and an observation, must not swap their draws.
+	words := strings.Fields(name)
+	target += strings.Join(words[:min(2, len(words))], " ")
 	p.mu.Lock()
 	p.counts[target]++
 	n := p.counts[target]

@@ -44,8 +44,12 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 	if os.Getenv("ICHOR_CRASH_FULL") != "" {
 		cases["cluster"] = crashCase{size{3, 2}, upgradePath[0], upgradePath[2], false, 5}
 	}
+	stride := 1
+	if testing.Short() {
+		stride = 5
+	}
 	for name, c := range cases {
-		for n, killed := 1, true; killed; n++ {
+		for n, killed := 1, true; killed; n += stride {
 			killed = false
 			t.Run(fmt.Sprintf("%s/%d", name, n), func(t *testing.T) {
 				play(t, c.controlPlanes, c.workers, func(s *scenario) {
