@@ -139,6 +139,8 @@ func (d *drive) operation(t testing.TB, name, action, machine string, options ma
 	uuid := cmp.Or(options["uuid"], d.model.nodes[machine].UUID)
 	kind, data := "node", ""
 	switch action {
+	case "adopt-cluster":
+		kind, data = action, adoptClusterBody(d.cluster.Machines)
 	case "adopt", "bootstrap":
 		kind = action
 		data = fmt.Sprintf("  kind: %s\n  %s:\n    machineRef:\n      name: %s\n      uuid: %s\n", kind, kind, machine, uuid)

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -47,6 +48,11 @@ func aboutMachine(kind, machine, more string) func(*world) string {
 	}
 }
 
+func adoptClusterBody(machines []*schema.TalosMachine) string {
+	body := schema.AdoptionOf(machines)
+	return fmt.Sprintf("  kind: adopt-cluster\n  adoptCluster:\n    machines: %d\n    digest: %q\n", body.Machines, body.Digest)
+}
+
 const (
 	threeMachines = "machines 3 1\nrun\nkubernetes pods=2\n"
 	ledByFirst    = "machines 3 1\nrun\nmachine cp-1 leader=yes\n"
@@ -77,6 +83,7 @@ func everyOperation() []killed {
 			pauses: []ActionKind{ActDefragment}, unsure: []ActionKind{ActDefragment}, again: true},
 		{name: "etcd-forfeit-leadership", script: ledByFirst, body: aboutNode("cp-1", "etcd-forfeit-leadership"), calls: []string{"forfeit-leadership cp-1"}},
 		{name: "adopt", script: takenByOther, body: aboutMachine("adopt", "w-1", "")},
+		{name: "adopt-cluster", script: takenByOther, body: func(w *world) string { return adoptClusterBody(w.story.drive.cluster.Machines) }},
 		{name: "bootstrap", script: lostPast, body: aboutMachine("bootstrap", "cp-1", "    confirm: prod\n"), calls: []string{"bootstrap cp-1"}},
 		{name: "etcd-backup", script: "machines 1 0\nrun\ngit backup hourly", body: func(*world) string {
 			return "  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: hourly\n"

@@ -244,7 +244,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 		wanted, err = c.Render(m, o.Active, true)
 	}
 	if err == nil {
-		v.BareSame, err = talos.Equal(o.Active, wanted.Config, true)
+		v.BareSame, err = talos.Equivalent(o.Active, wanted.Config, m.Spec.Host())
 	}
 	if err != nil {
 		v.Problem = err.Error()

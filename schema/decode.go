@@ -160,7 +160,7 @@ func (d *decoder) structure(key, n *yaml.Node, into reflect.Value, at string, de
 	}
 	for i, f := range shape.fields {
 		switch name := join(at, f.name); {
-		case !f.required || given[i] || d.over:
+		case !f.required || given[i] || d.over || optionalUntilApproved(name, into):
 		case empty[i] != nil:
 			d.problem(d.position(empty[i]), "%s is empty%s", name, d.wanted(into.Type().Field(f.index).Type, f))
 		default:
@@ -168,6 +168,11 @@ func (d *decoder) structure(key, n *yaml.Node, into reflect.Value, at string, de
 		}
 	}
 	d.refer(into, at)
+}
+
+// optionalUntilApproved reports whether a field is the UUID of an unapproved machine.
+func optionalUntilApproved(field string, spec reflect.Value) bool {
+	return field == "spec.uuid" && !spec.Interface().(MachineSpec).Approved
 }
 
 // unknown refuses a field that isn't known, and gives the name of the one that was meant; empty when that isn't clear.

@@ -8,6 +8,7 @@ import (
 	"go/parser"
 	"go/token"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -73,6 +74,13 @@ func (m *schemaMaker) make(kind string) ([]byte, error) {
 	clusterID(made, kind == KindOperation)
 	if patch := made.Definitions["Patch"]; patch != nil {
 		patch.OneOf = []*jsonschema.Schema{{Required: []string{"file"}}, {Required: []string{"inline"}}}
+	}
+	if machine := made.Definitions["MachineSpec"]; machine != nil {
+		machine.Required = slices.DeleteFunc(machine.Required, func(name string) bool { return name == "uuid" })
+		approved := jsonschema.NewProperties()
+		approved.Set("approved", &jsonschema.Schema{Enum: []any{true, "true"}})
+		machine.If = &jsonschema.Schema{Properties: approved, Required: []string{"approved"}}
+		machine.Then = &jsonschema.Schema{Required: []string{"uuid"}}
 	}
 	if install := made.Definitions["MachineInstall"]; install != nil {
 		install.Not = &jsonschema.Schema{Required: []string{"disk", "diskSelector"}}

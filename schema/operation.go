@@ -25,6 +25,8 @@ const (
 	OperationBootstrap   OperationKind = "bootstrap"
 	OperationResume      OperationKind = "resume"
 	OperationCancel      OperationKind = "cancel"
+
+	OperationAdoptCluster OperationKind = "adopt-cluster"
 )
 
 // OperationSpec says what its signer saw and wants done. Exactly the body that belongs to kind is present.
@@ -53,6 +55,8 @@ type OperationSpec struct {
 	Resume *ResumeOperation `json:"resume,omitempty"`
 	// Cancel ends a pending or paused operation, for kind: cancel.
 	Cancel *CancelOperation `json:"cancel,omitempty"`
+	// AdoptCluster adopts all approved machines, for kind: adopt-cluster.
+	AdoptCluster *AdoptClusterOperation `json:"adoptCluster,omitempty"`
 }
 
 // MachineRef names exactly one machine.
@@ -171,5 +175,14 @@ type CancelOperation struct {
 	// Operation is the operation's name.
 	Operation string `json:"operation" is:"label"`
 	// Digest is the SHA-256 of the operation's file.
+	Digest string `json:"digest" is:"sha256"`
+}
+
+// AdoptClusterOperation identifies the approved machines that the signer saw. It holds a digest
+// because the list of a large cluster would not fit into an operation.
+type AdoptClusterOperation struct {
+	// Machines is the number of approved machines.
+	Machines int `json:"machines"`
+	// Digest is the SHA-256 of their sorted lines "NAME UUID\n".
 	Digest string `json:"digest" is:"sha256"`
 }

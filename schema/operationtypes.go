@@ -124,6 +124,11 @@ use 'ichor restore --recover-cluster'.`,
 	Long:    "Allows Ichor to apply the config in Git to a running machine. 'ichor plan --live' shows what would change.",
 	summary: summarizeAdopt,
 }, {
+	Kind: OperationAdoptCluster, Body: "adoptCluster", Target: TargetCluster,
+	Short:   "Adopt all approved machines of a cluster",
+	Long:    "Allows Ichor to apply the configs in Git to a running cluster. 'ichor plan --live' shows what would change.",
+	summary: summarizeAdoptCluster,
+}, {
 	Kind: OperationBootstrap, Body: "bootstrap", Target: TargetMachine, ControlPlane: true, Confirm: TargetCluster, Override: true,
 	Short: "Bootstrap an empty etcd for a cluster that may have run before",
 	Long: `Allows the bootstrap of a cluster whose state was lost, or that has snapshots. To keep the data of an

@@ -40,7 +40,8 @@ func refusals() []refusal {
 		{"an empty spec misses everything", strings.Split(machineYAML, "spec:")[0] + "spec: {}\n", `5:1: spec.clusterRef is missing`, structural},
 		{"a null spec says what belongs to it", strings.Split(machineYAML, "spec:")[0] + "spec:\n", `5:1: spec is empty; what belongs to it stands below it, indented: clusterRef, role, endpoint and uuid`, structural},
 		{"what belongs below a field stands beside it", machine("clusterRef:\n    name", "clusterRef:\n  name"), `6:3: spec.clusterRef is empty; what belongs to it stands below it, indented: name`, structural},
-		{"an empty scalar says what it must be", machine("uuid: 4c4c4544-0039-3510-8052-b4c04f4e3732", "uuid:"), `10:3: spec.uuid is empty; it must be a UUID`, structural},
+		{"an empty scalar says what it must be", machine("uuid: 4c4c4544-0039-3510-8052-b4c04f4e3732", "uuid:\n  approved: true"), `10:3: spec.uuid is empty; it must be a UUID`, structural},
+		{"an approved machine needs a UUID", machine("uuid: 4c4c4544-0039-3510-8052-b4c04f4e3732", "approved: true"), `5:1: spec.uuid is missing`, structural},
 		{"a destination without S3 is refused", backup("s3:\n      endpoint: https://s3.example.com\n      bucket: backups", "{}"), `8:3: spec.destination.s3 is missing`, structural},
 		// Types.
 		{"a text where a number is due", cluster("count: 3", "count: three"), `11:12: spec.controlPlane.count must be a whole number, not a text of 5 characters`, structural},

@@ -162,6 +162,9 @@ func (s *side) withUUID(uuid string) *list {
 		s.uuids = map[string]*list{}
 		for _, o := range s.objects[schema.KindMachine] {
 			id := strings.ToLower(o.native().(*schema.TalosMachine).Spec.UUID)
+			if id == "" {
+				continue
+			}
 			if s.uuids[id] == nil {
 				s.uuids[id] = &list{}
 			}

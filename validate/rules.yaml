@@ -392,10 +392,10 @@ spec:
   - name: uuid-immutable
     scope: machine
     field: spec.uuid
-    expr: oldSelf.?spec.uuid.orValue(self.spec.uuid).lowerAscii() == self.spec.uuid.lowerAscii()
+    expr: oldSelf.?spec.uuid.orValue('').lowerAscii() in ['', self.spec.uuid.lowerAscii()]
     message: >-
       "%s can't change its uuid from %s to %s: that is another machine; add it under a name of its own and remove %s"
-      .format([self.metadata.name, oldSelf.value().spec.uuid, self.spec.uuid, self.metadata.name])
+      .format([self.metadata.name, oldSelf.value().spec.uuid, self.spec.uuid == '' ? 'none' : self.spec.uuid, self.metadata.name])
 
   # A machine belongs to one cluster. Its disk holds that cluster's secrets, and maybe its etcd.
   - name: cluster-ref-immutable
@@ -756,7 +756,7 @@ spec:
   - name: target-paused
     scope: operation
     field: spec
-    when: "!oldSelf.hasValue() && self.spec.kind in ['node', 'adopt', 'bootstrap', 'etcd-restore']"
+    when: "!oldSelf.hasValue() && self.spec.kind in ['node', 'adopt', 'adopt-cluster', 'bootstrap', 'etcd-restore']"
     expr: "!('ichor.maesh.dev/paused' in cluster.metadata.annotations)"
     message: >-
       "%s can't act on %s: the cluster is paused (%s); take the annotation ichor.maesh.dev/paused away first"

@@ -65,6 +65,8 @@ func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation
 		problem, hint = "is already configured", "reset it to maintenance mode, or use 'ichor import' for a running cluster"
 	case seen.Mode != talos.ModeMaintenance || seen.UUID == "" || seen.Fingerprint == "":
 		problem, hint = "did not answer: "+cmp.Or(seen.DialProblem, seen.Problem), "boot it from a Talos image, and check spec.endpoint and access to port 50000"
+	case m.Spec.UUID == "":
+		problem, hint = "has UUID "+seen.UUID+", but spec.uuid is not set", "compare it with the console and add it to "+m.Source.File
 	case !strings.EqualFold(seen.UUID, m.Spec.UUID):
 		problem, hint = fmt.Sprintf("has UUID %s, but spec.uuid is %s", seen.UUID, m.Spec.UUID), "correct spec.endpoint in "+m.Source.File
 	}

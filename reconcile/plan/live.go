@@ -49,6 +49,7 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 		}
 		in.Seen[name] = s
 	}
+	c.omitAdditions(in)
 	reconcile.Approve(in.State, in.Cluster, in.Now)
 	return func() { c.nodes.Close() }, nil
 }

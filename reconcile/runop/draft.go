@@ -96,6 +96,13 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 		spec.EtcdRestore, err = target.restore(request, options.State)
 		return spec, err
 	}
+	if t.Kind == schema.OperationAdoptCluster {
+		spec.AdoptCluster = new(schema.AdoptionOf(target.Cluster.Machines))
+		if spec.AdoptCluster.Machines == 0 {
+			err = usage("set uuid and 'approved: true' on its machines", "%s has no approved machines", cluster.Metadata.Name)
+		}
+		return spec, err
+	}
 	if t.Action == schema.ActionUpgrade && request.Image == "" && target.Machine != nil {
 		request.Image = cluster.Spec.Target(target.Machine.Spec).Image
 	}
@@ -129,6 +136,8 @@ func fieldNamed(pointer any, name string) reflect.Value {
 func (t *Target) ref(request Request, state *statefile.State) (schema.MachineRef, error) {
 	ref := schema.MachineRef{Name: request.Target, UUID: strings.ToLower(request.UUID)}
 	switch {
+	case t.Machine != nil && t.Machine.Spec.UUID == "":
+		return ref, usage("set its spec.uuid", "%s has no UUID in Git, which an operation needs to identify it", ref.Name)
 	case t.Machine != nil && ref.UUID != "" && !strings.EqualFold(t.Machine.Spec.UUID, ref.UUID):
 		return ref, usage("leave --uuid out, or name the machine that is meant", "Git declares %s with the UUID %s, and --uuid is %s", ref.Name, t.Machine.Spec.UUID, ref.UUID)
 	case t.Machine != nil:
@@ -163,6 +172,9 @@ func (t *Target) restore(request Request, state *statefile.State) (*schema.Resto
 			restore.ControlPlanes[name] = m.Spec.UUID
 			continue
 		}
+		if m.Spec.UUID == "" {
+			return nil, usage("set its spec.uuid, or leave it out of --without", "%s has no UUID in Git", name)
+		}
 		if restore.Without == nil {
 			restore.Without = map[string]string{}
 		}
@@ -191,8 +203,8 @@ func nameFor(request Request, target *Target, options Options) string {
 		what = request.Action
 	}
 	on := request.Target
-	if request.Kind == schema.OperationEtcdRestore {
-		on = target.Cluster.Name() // what is restored is the cluster
+	if request.Kind == schema.OperationEtcdRestore || request.Type().Target == schema.TargetCluster {
+		on = target.Cluster.Name()
 	} else if target.Backup != nil {
 		on = target.Backup.Metadata.Name
 	}

@@ -132,6 +132,8 @@ func findCluster(fleet *schema.Fleet, request Request) (*schema.TalosCluster, er
 	}
 	found := clustersWith(fleet, request)
 	switch {
+	case request.Type().Target == schema.TargetCluster:
+		return nil, usage("name one with --cluster", "the repository has several clusters: %s", has)
 	case len(found) == 1 && fleet.Cluster(found[0]) != nil:
 		return fleet.Cluster(found[0]), nil
 	case len(found) > 1:

@@ -13,7 +13,7 @@ import (
 )
 
 // Adopt marks a configured machine as managed if it runs what Ichor sent, or matches the desired
-// config apart from the ownership mark. Otherwise it returns why the machine is left alone.
+// config apart from Ichor's additions. Otherwise it returns why the machine is left alone.
 func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
 	memory := next.Machines[name]

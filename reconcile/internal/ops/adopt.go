@@ -8,57 +8,69 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
 const stepAdopt = "adopt"
 
-// refuseAdopt requires a reachable machine with a readable config, so that changes can be shown.
 func refuseAdopt(s Situation) (refuse, wait string) {
 	m, refuse := s.target(s.Spec.Adopt.MachineRef)
-	if refuse != "" {
-		return refuse, ""
+	if refuse == "" {
+		refuse = s.cannotAdopt(m)
 	}
-	name := m.Metadata.Name
-	seen, ok := s.In.Observed(name)
-	memory := s.Next.Machines[name]
-	switch {
-	case !ok:
-		return s.Unobserved(m).Message, ""
-	case seen.Mode != talos.ModeConfigured:
-		return fmt.Sprintf("%s is in maintenance mode: there is nothing to adopt, it gets its config like any new machine", name), ""
-	case seen.Config.Active == "":
-		return fmt.Sprintf("the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
-	case seen.Config.Problem != "":
-		return fmt.Sprintf("the config that Git wants of %s can't be made: %s", name, seen.Config.Problem), ""
-	case memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner) && !upgrade.NeedsRequest(s.Decision, name):
-		return fmt.Sprintf("%s is Ichor's to change already; there is nothing to adopt, so cancel this operation", name), ""
+	if name := s.Spec.Adopt.MachineRef.Name; refuse == "" && s.isAdopted(name) && !upgrade.NeedsRequest(s.Decision, name) {
+		refuse = fmt.Sprintf("%s is Ichor's to change already; there is nothing to adopt, so cancel this operation", name)
 	}
-	return "", ""
+	return refuse, ""
 }
 
-// nextAdopt marks the machine as managed. It sends nothing: a normal rollout applies any changes.
+// cannotAdopt requires a reachable machine with a readable config, so that changes can be shown.
+func (s Situation) cannotAdopt(m *schema.TalosMachine) string {
+	name := m.Metadata.Name
+	switch seen, ok := s.In.Observed(name); {
+	case !ok:
+		return s.Unobserved(m).Message
+	case seen.Mode != talos.ModeConfigured:
+		return fmt.Sprintf("%s is in maintenance mode: there is nothing to adopt, it gets its config like any new machine", name)
+	case seen.Config.Active == "":
+		return fmt.Sprintf("the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given"))
+	case seen.Config.Problem != "":
+		return fmt.Sprintf("the config that Git wants of %s can't be made: %s", name, seen.Config.Problem)
+	}
+	return ""
+}
+
 func nextAdopt(s Situation) move {
 	name := s.Spec.Adopt.MachineRef.Name
+	if !s.isAdopted(name) {
+		if refuse, _ := refuseAdopt(s); refuse != "" {
+			return move{Step: stepAdopt, Pause: refuse}
+		}
+	}
+	s.adopt(name)
+	seen, _ := s.In.Observed(name)
+	return move{Step: stepAdopt, Done: s.adopted(name, seen)}
+}
+
+func (s Situation) isAdopted(name string) bool {
 	seen, _ := s.In.Observed(name)
 	memory := s.Next.Machines[name]
-	if memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner) {
-		upgrade.Request(s.Decision, name)
-		upgrade.ReleaseImages(s.Decision, name)
-		return move{Step: stepAdopt, Done: s.adopted(name, seen)}
+	return memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner)
+}
+
+// adopt marks a machine as managed. It sends nothing: a normal rollout applies any changes.
+func (s Situation) adopt(name string) {
+	if !s.isAdopted(name) {
+		seen, _ := s.In.Observed(name)
+		memory := s.Next.Machines[name]
+		memory.Managed, memory.ConfigDigest, memory.PersistentDigest = true, seen.Config.Active, seen.Config.Persistent
+		if seen.Config.Owner != s.In.Mark {
+			memory.TakenFrom = seen.Config.Owner
+		}
 	}
-	if refuse, wait := refuseAdopt(s); refuse != "" {
-		return move{Step: stepAdopt, Pause: refuse}
-	} else if wait != "" {
-		return move{Step: stepAdopt, Wait: wait}
-	}
-	memory.Managed, memory.ConfigDigest, memory.PersistentDigest = true, seen.Config.Active, seen.Config.Persistent
 	upgrade.Request(s.Decision, name)
 	upgrade.ReleaseImages(s.Decision, name)
-	if seen.Config.Owner != s.In.Mark {
-		memory.TakenFrom = seen.Config.Owner
-	}
-	return move{Step: stepAdopt, Done: s.adopted(name, seen)}
 }
 
 func (s Situation) adopted(name string, seen core.Seen) string {

@@ -97,7 +97,7 @@ func (d *description) others() {
 		return
 	}
 	switch d.spec.Kind {
-	case schema.OperationResume, schema.OperationCancel, schema.OperationEtcdBackup, schema.OperationAdopt:
+	case schema.OperationResume, schema.OperationCancel, schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
 		return
 	}
 	for _, other := range d.state.Operations {

@@ -30,7 +30,7 @@ func changedNothing(op *statefile.OperationState) bool {
 // lock.
 func blocksOthers(op *statefile.OperationState) bool {
 	switch schema.OperationKind(op.Kind) {
-	case schema.OperationEtcdBackup, schema.OperationAdopt:
+	case schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
 		return false
 	}
 	return !op.Unchanged && !atGates(op)

@@ -31,17 +31,18 @@ func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
 func procedures() map[operationKey]Procedure {
 	node := func(action string) operationKey { return operationKey{schema.OperationNode, action} }
 	return map[operationKey]Procedure{
-		{kind: schema.OperationAdopt}:       {check: refuseAdopt, next: nextAdopt, describe: describeAdopt},
-		{kind: schema.OperationBootstrap}:   {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap, lock: true},
-		{kind: schema.OperationEtcdBackup}:  {check: refuseBackup, next: nextBackup, describe: describeBackup},
-		{kind: schema.OperationEtcdRestore}: {check: RefuseRestore, next: NextRestore, describe: describeRestore, lock: true},
-		node(schema.ActionEtcdDefrag):       {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment), lock: true},
-		node(schema.ActionEtcdForfeit):      {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit), lock: true},
-		node(schema.ActionReboot):           {check: refuseReboot, next: nextReboot, describe: onNode(describeReboot), lock: true},
-		node(schema.ActionRemove):           {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove), lock: true},
-		node(schema.ActionRestartService):   {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService), lock: true},
-		node(schema.ActionUpgrade):          {check: checkUpgrade, next: nextUpgrade, describe: onNode(describeUpgrade), lock: true},
-		node(schema.ActionShutdown):         {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown), lock: true},
+		{kind: schema.OperationAdopt}:        {check: refuseAdopt, next: nextAdopt, describe: describeAdopt},
+		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster, describe: describeAdoptCluster},
+		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap, lock: true},
+		{kind: schema.OperationEtcdBackup}:   {check: refuseBackup, next: nextBackup, describe: describeBackup},
+		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, describe: describeRestore, lock: true},
+		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment), lock: true},
+		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit), lock: true},
+		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, describe: onNode(describeReboot), lock: true},
+		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove), lock: true},
+		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService), lock: true},
+		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, describe: onNode(describeUpgrade), lock: true},
+		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown), lock: true},
 	}
 }
 

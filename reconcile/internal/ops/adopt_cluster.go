@@ -1,0 +1,64 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+const machinesChanged = "the approved machines in Git are not those that were signed for; cancel this operation and sign a new one"
+
+// adoptable returns the machines that a cluster adoption covers, or why one of them prevents it.
+func adoptable(s Situation) (names []string, refuse string) {
+	if *s.Spec.AdoptCluster != schema.AdoptionOf(s.In.Cluster.Machines) {
+		return nil, machinesChanged
+	}
+	for _, m := range s.In.Cluster.Machines {
+		name := m.Metadata.Name
+		seen, observed := s.In.Observed(name)
+		if !m.Spec.Approved || s.Next.Machines[name].Removed || observed && seen.Mode == talos.ModeMaintenance {
+			continue
+		}
+		if refuse := cmp.Or(s.Excluded(m).Message, s.cannotAdopt(m)); refuse != "" {
+			return nil, refuse
+		}
+		names = append(names, name)
+	}
+	if len(names) == 0 {
+		return nil, "no approved machine is configured, so there is nothing to adopt; cancel this operation"
+	}
+	return names, ""
+}
+
+func refuseAdoptCluster(s Situation) (refuse, wait string) {
+	_, refuse = adoptable(s)
+	return refuse, ""
+}
+
+// nextAdoptCluster adopts all machines in one state write, so a crash cannot leave it half done.
+func nextAdoptCluster(s Situation) move {
+	names, refuse := adoptable(s)
+	if refuse != "" {
+		return move{Step: stepAdopt, Pause: refuse}
+	}
+	for _, name := range names {
+		s.adopt(name)
+	}
+	return move{Step: stepAdopt, Done: fmt.Sprintf("Ichor now manages %s; differences from Git are rolled out next", plural.Of(len(names), "machine", "machines"))}
+}
+
+func describeAdoptCluster(d *description) {
+	switch signed := *d.spec.AdoptCluster; {
+	case signed != schema.AdoptionOf(d.cluster.Machines):
+		d.block(machinesChanged)
+	case signed.Machines == 0:
+		d.block("%s has no approved machines", d.cluster.Name())
+	}
+	d.step("Ichor takes over every approved machine of %s and rolls out the configs in Git, with reboots where Talos needs them", d.cluster.Name())
+	d.warn("settings that are not in Git are removed; 'ichor plan --live' shows the changes")
+	d.warn("machines that are behind the versions in Git are upgraded")
+	d.warn("if another Ichor manages the cluster, stop it first")
+}
