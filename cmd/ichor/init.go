@@ -91,10 +91,16 @@ A machine is NAME=ADDRESS,UUID. With NAME=ADDRESS alone, the machine, which must
 	flags.StringVar(&f.installImage, "install-image", "", "installer image without a tag, for example of a schematic (default: Talos's own)")
 	flags.BoolVar(&f.approve, "approve", false, "approve the machines: once this is merged, Ichor installs them")
 	flags.StringVar(&f.approvedBy, "approved-by", "", "who approves, for the record")
+	f.addRepository(cmd)
+	return cmd
+}
+
+// addRepository adds the flags that init shares with import.
+func (f *initFlags) addRepository(cmd *cobra.Command) {
+	flags := cmd.Flags()
 	flags.StringArrayVar(&f.recipients, "recipient", nil, "age or SSH public key that the secrets are sealed to (may be repeated)")
 	flags.StringVar(&f.identityOut, "age-identity-out", "", "file for a new age identity; outside of the repository, and it may not exist")
 	flags.StringSliceVar(&f.ci, "ci", []string{string(scaffold.GitHub)}, "write the CI workflow for github, gitlab or both (github,gitlab), or none")
-	return cmd
 }
 
 func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {

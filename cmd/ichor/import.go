@@ -1,0 +1,152 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/internal/importer"
+	"ichor.maesh.dev/internal/importer/talhelper"
+	"ichor.maesh.dev/talos"
+)
+
+// maxImportFile bounds each input of an import.
+const maxImportFile = 16 << 20
+
+func (a *app) importCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "import",
+		Short: "Write a fleet for an existing cluster",
+		Long: `Writes a fleet that renders the same machine configs as an existing cluster. Secrets are encrypted
+with age. An import only reads from nodes, and writes nothing if it fails.`,
+	}
+	cmd.AddCommand(a.importClusterCommand(), a.importTalhelperCommand())
+	return cmd
+}
+
+func (a *app) importClusterCommand() *cobra.Command {
+	var options importer.ClusterOptions
+	var file string
+	cmd := &cobra.Command{
+		Use:   "cluster --talosconfig FILE --out DIR",
+		Short: "Import a running cluster, whatever created it",
+		Long: `Reads the secrets, configs, versions and UUIDs of a running cluster. Nodes are found through the
+talosconfig, cluster discovery and etcd. Each must be directly reachable.`,
+		Example: "  ichor import cluster --talosconfig ~/.talos/config --out fleet",
+		Args:    cobra.NoArgs,
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&file, "talosconfig", "", "talosconfig with the os:admin role")
+	flags.StringVar(&options.Context, "context", "", "context of the talosconfig (default: the current one)")
+	flags.StringSliceVar(&options.Nodes, "nodes", nil, "addresses of all nodes to import (default: discover them)")
+	return a.importFrom(cmd, func(ctx context.Context, _ []string) (_ *importer.Source, err error) {
+		if file == "" {
+			return nil, usageError(errors.New("--talosconfig is required"), "talosctl keeps its own in ~/.talos/config")
+		}
+		if options.Talosconfig, err = readAtMost(file, maxImportFile); err != nil {
+			return nil, err
+		}
+		return importer.ReadCluster(ctx, options)
+	})
+}
+
+func (a *app) importTalhelperCommand() *cobra.Command {
+	options := talhelper.Options{Getenv: a.getenv, ReadFile: func(name string) ([]byte, error) { return readAtMost(name, maxImportFile) }}
+	var offline bool
+	cmd := &cobra.Command{
+		Use:   "talhelper TALCONFIG --out DIR",
+		Short: "Import a talconfig.yaml with its variables, secrets and patches",
+		Long: `Reads a talconfig.yaml and the talenv, talsecret and patch files that belong to it. SOPS files are
+decrypted with your sops program. The nodes are asked for their UUIDs and running versions.`,
+		Example: `  ichor import talhelper talos/talconfig.yaml --out fleet
+  ichor import talhelper talos/talconfig.yaml --out trial --new-secrets --age-identity-out trial.agekey`,
+		Args: cobra.ExactArgs(1),
+	}
+	flags := cmd.Flags()
+	flags.StringSliceVar(&options.EnvFiles, "env-file", nil, "file with variables (default: talenv[.sops].yaml beside TALCONFIG)")
+	flags.StringVar(&options.SecretFile, "secret-file", "", "secrets bundle (default: talsecret[.sops].yaml beside TALCONFIG)")
+	flags.StringSliceVar(&options.Public, "public", nil, "variable whose value may be written in plain text (may be repeated)")
+	flags.BoolVar(&offline, "offline", false, "do not contact the nodes; machines are written unapproved, without UUIDs")
+	flags.BoolVar(&options.NewSecrets, "new-secrets", false, "generate a secrets bundle for a trial (implies --offline)")
+	cmd.MarkFlagsMutuallyExclusive("new-secrets", "secret-file")
+	return a.importFrom(cmd, func(ctx context.Context, args []string) (*importer.Source, error) {
+		options.File, options.Decrypt = args[0], talhelper.SOPS(ctx)
+		source, err := talhelper.Read(options)
+		if err != nil || offline || options.NewSecrets {
+			return source, err
+		}
+		client := talos.NewClient(source.Bundle, talos.ClientOptions{Clock: a.clock})
+		defer client.Close()
+		return source, source.Identify(ctx, client)
+	})
+}
+
+// importFrom adds the flags and steps that all sources share.
+func (a *app) importFrom(cmd *cobra.Command, read func(context.Context, []string) (*importer.Source, error)) *cobra.Command {
+	f := &initFlags{}
+	var out string
+	cmd.Flags().StringVar(&out, "out", "", "directory of the fleet; the cluster is written to clusters/NAME")
+	cmd.Flags().StringVar(&f.cluster, "cluster", "", "name of the cluster in Ichor (default: its name in Talos)")
+	f.addRepository(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if out == "" {
+			return usageError(errors.New("--out is required"), "name the directory of the fleet, as in --out fleet")
+		}
+		if err := (&initFlags{cluster: cmp.Or(f.cluster, "default"), ci: f.ci}).check(); err != nil {
+			return err
+		}
+		source, err := read(cmd.Context(), args)
+		if err != nil {
+			return err
+		}
+		fleet, err := importer.Build(cmd.Context(), source, importer.Options{Name: f.cluster, Now: a.clock.Now()})
+		if err != nil {
+			return cannot(err, "nothing was written")
+		}
+		f.cluster = fleet.Name
+		return a.writeImport(cmd.Context(), f, out, fleet)
+	}
+	return cmd
+}
+
+func (a *app) writeImport(ctx context.Context, f *initFlags, out string, fleet *importer.Fleet) error {
+	place := filepath.Join(out, "clusters", fleet.Name)
+	if _, err := os.Lstat(place); err == nil {
+		return cannot(fmt.Errorf("%s already exists", place), "choose another --out or --cluster")
+	}
+	dir, err := filepath.Abs(out)
+	if err != nil {
+		return err
+	}
+	keys, err := a.initKeys(f, dir)
+	if err != nil {
+		return err
+	}
+	files, err := fleet.Files(keys.recipients)
+	if err != nil {
+		return err
+	}
+	if _, err := a.writeFleet(ctx, f, dir, keys, files); err != nil {
+		return err
+	}
+	for _, note := range fleet.Notes {
+		fmt.Fprintf(a.err, "note: %s\n", a.clean(note))
+	}
+	fmt.Fprintf(a.out, "Imported %s (%d approved) into %s.\n", counted(fleet.Machines, "machine"), fleet.Approved, a.clean(place))
+	identity := a.clean(cmp.Or(keys.out, "FILE"))
+	if keys.out != "" {
+		fmt.Fprintf(a.err, "Back up %s and keep it out of Git: it decrypts the secrets.\n", identity)
+	}
+	fmt.Fprintf(a.err, "\nNext, in %s:\n  ichor render MACHINE --age-identity %s\n", a.clean(out), identity)
+	if fleet.Approved == 0 {
+		fmt.Fprintln(a.err, "To manage a running cluster, import again with its secrets and without --offline.\nTo install a new one, set uuid and 'approved: true' on its machines.")
+		return nil
+	}
+	fmt.Fprintf(a.err, "  ichor plan --live --age-identity %s\n  commit, push and start 'ichor agent'\n", identity)
+	return nil
+}

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/internal/access"
+)
+
+func (a *app) renderCommand() *cobra.Command {
+	var dir, cluster string
+	var identities []string
+	var showSecrets bool
+	cmd := &cobra.Command{
+		Use:   "render MACHINE",
+		Short: "Print the Talos config of a machine",
+		Long: `Prints the config that the fleet declares for a machine, approved or not, without contacting it.
+Keys and values from encrypted patches are hidden. With --show-secrets, the output is a complete
+config for 'talosctl apply-config'. It does not include the agent's state annotation.`,
+		Example: `  ichor render cp-1 --age-identity key.txt
+  (umask 077; ichor render cp-1 --age-identity key.txt --show-secrets > ~/cp-1.yaml)`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			fleet, _ := loadTree(dir)
+			rendered, err := access.Render(fleet, cluster, args[0], identities)
+			if err != nil {
+				return err
+			}
+			text := string(rendered.Bytes)
+			if !showSecrets {
+				if text, err = rendered.Redacted(); err != nil {
+					return err
+				}
+			}
+			_, err = io.WriteString(a.out, text)
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&dir, "fleet", ".", "a checkout of the fleet repository")
+	flags.StringVar(&cluster, "cluster", "", "the cluster, if several have a machine with this name")
+	flags.StringSliceVar(&identities, "age-identity", nil, "file with an age identity or SSH key (may be repeated)")
+	flags.BoolVar(&showSecrets, "show-secrets", false, "print keys and other secrets")
+	return cmd
+}

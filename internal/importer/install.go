@@ -1,0 +1,134 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// installer returns the name and tag of the machine's installer. The tag may include a digest.
+func (m *machine) installer() (name, tag string) {
+	tag = talos.VersionsOf(m.Config).Installer
+	return strings.TrimRight(strings.TrimSuffix(talos.ImagesOf(m.Config).Installer, tag), ":@"), tag
+}
+
+// splitSchematic separates a trailing schematic ID from an image name.
+func splitSchematic(name string) (repository, id string) {
+	if schematic.IsID(path.Base(name)) {
+		return path.Dir(name), path.Base(name)
+	}
+	return name, ""
+}
+
+// correctInstaller makes the config name what is installed. `talosctl upgrade` does not update the
+// config, and a stale installer in Git would be a request to undo that upgrade.
+func (b *builder) correctInstaller(m *machine) error {
+	name, tag := m.installer()
+	old := talos.ImagesOf(m.Config).Installer
+	if !m.Running {
+		m.TalosVersion = cmp.Or(talos.ReleaseOf(old), m.TalosVersion)
+		return nil
+	}
+	repository, id := splitSchematic(name)
+	if name == "" || name == schema.LegacyInstaller {
+		repository, id = schema.FactoryInstaller, schema.EmptySchematic
+	}
+	installed := id
+	if m.Installation.Known {
+		installed = cmp.Or(m.Installation.Schematic, schema.EmptySchematic)
+	}
+	unpublished := name == schema.LegacyInstaller && talosrelease.AtLeast(m.TalosVersion, "v1.14")
+	switch version, _, _ := strings.Cut(tag, "@"); {
+	case id != "" && installed != id, name == "", unpublished:
+		name = repository + "/" + installed
+		b.Notef("%s: the config's installer is not what the node runs; the fleet declares %s, which 'ichor run-op adopt-cluster' accepts", m.Origin, name)
+	case version != m.TalosVersion && (id != "" || talos.ReleaseOf(old) != ""):
+		b.Notef("%s: the node runs Talos %s but its installer is tagged %s; the fleet declares the running version", m.Origin, m.TalosVersion, version)
+	default:
+		return nil
+	}
+	edited, err := talos.SetImage(m.Config, talos.Talos, name+":"+m.TalosVersion)
+	if err != nil {
+		return fmt.Errorf("%w; Ichor needs install settings, so add machine.install to the node's config", err)
+	}
+	m.Config = edited.Config
+	return nil
+}
+
+var diskByPath = regexp.MustCompile(`^disk\.dev_path == "([^"]+)"$`)
+
+func (b *builder) disk(m *machine) string {
+	disk := b.public(m, m.target.Text("machine.install.disk", "UnattendedInstallConfig.provisioning.diskSelector.match"))
+	if disk = diskByPath.ReplaceAllString(disk, "$1"); strings.HasPrefix(disk, "/dev/") {
+		return disk
+	}
+	return ""
+}
+
+func (b *builder) image(m *machine) string {
+	name, tag := m.installer()
+	if b.public(m, name+":"+tag) == "" {
+		return ""
+	}
+	return name
+}
+
+// declareInstall gives the cluster the most common disk and installer, and machines their exceptions.
+func (b *builder) declareInstall() error {
+	shared := &b.cluster.Spec.Install
+	shared.Disk = mostCommon(b.machines, b.disk)
+	image := mostCommon(b.machines, b.image)
+	for _, m := range b.machines {
+		if _, id := splitSchematic(b.image(m)); id == "" && b.image(m) != image {
+			image = "" // A machine cannot opt out of the cluster's schematic.
+		}
+	}
+	written := map[string]string{}
+	declare := func(image, owner, dir string) (string, *schema.SchematicRef) {
+		repository, id := splitSchematic(image)
+		text := b.Schematics[id]
+		if image == schema.LegacyInstaller {
+			return "", nil
+		}
+		if text == nil {
+			return image, nil
+		}
+		if b.Secrets.In(string(text)) || looksSecret(text) {
+			b.Notef("schematic %.12s contains a secret, so the fleet has only its ID", id)
+			return image, nil
+		}
+		if written[id] == "" {
+			written[id] = b.addFile("schematics/"+owner, ".yaml", text)
+		}
+		if repository == schema.FactoryInstaller && shared.Image == "" {
+			repository = ""
+		}
+		return repository, &schema.SchematicRef{File: dir + written[id], ID: id}
+	}
+	shared.Image, shared.Schematic = declare(image, "default", "")
+	for _, m := range b.machines {
+		var own schema.MachineInstall
+		if b.image(m) != image {
+			own.Image, own.Schematic = declare(b.image(m), m.object.Metadata.Name, "../")
+		}
+		if selector := m.target.Find("machine.install.diskSelector"); b.disk(m) == "" && b.publicList(m, selector) != nil {
+			if err := selector.Decode(&own.DiskSelector); err != nil {
+				return err
+			}
+		} else if b.disk(m) != shared.Disk {
+			own.Disk = b.disk(m)
+		}
+		if !reflect.ValueOf(own).IsZero() {
+			m.object.Spec.Install = &own
+		}
+	}
+	return nil
+}

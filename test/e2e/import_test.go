@@ -1,0 +1,101 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/talos"
+)
+
+func (w *world) talosctl(ctx context.Context, args ...string) error {
+	cmd := exec.CommandContext(ctx, "talosctl", args...)
+	cmd.Dir, cmd.Env = w.dir, []string{"HOME=" + w.dir, "TALOSCONFIG=" + w.path("talosconfig")}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("talosctl %s: %w: %s", args[0], err, out)
+	}
+	return nil
+}
+
+// createWithTalosctl sets up the cluster without Ichor.
+func (w *world) createWithTalosctl() {
+	t := w.t
+	w.writeFile("secrets.yaml", string(w.plain))
+	require.NoError(t, w.talosctl(t.Context(), "gen", "config", "prod", "https://"+w.first+":6443", "--with-secrets", "secrets.yaml",
+		"--install-image", "ghcr.io/siderolabs/installer:v1.13.6", "--additional-sans", "talos.example.com",
+		"--config-patch", `machine: {sysctls: {vm.swappiness: "10"}, env: {UPSTREAM: `+w.patch+`}}`,
+		"--config-patch-control-plane", `cluster: {apiServer: {admissionControl: {$patch: delete}}}`,
+		"--config-patch-worker", `machine: {kubelet: {extraConfig: {maxPods: 200}}}`))
+	require.NoError(t, w.talosctl(t.Context(), "config", "endpoint", w.first))
+	for _, node := range w.farm.Nodes() {
+		await(t, "the first config", func(ctx context.Context) error {
+			return w.talosctl(ctx, "apply-config", "--insecure", "-n", node.Address(), "-f", string(node.Role())+".yaml",
+				"-p", "{apiVersion: v1alpha1, kind: HostnameConfig, auto: off, hostname: "+node.Name()+"}",
+				"-p", "machine: {nodeLabels: {rack: "+node.Name()+"}}")
+		})
+	}
+	await(t, "the bootstrap", func(ctx context.Context) error { return w.talosctl(ctx, "bootstrap", "-n", w.first) })
+	client := talos.NewClient(w.bundle, talos.ClientOptions{})
+	defer client.Close()
+	for _, node := range w.farm.Nodes() {
+		await(t, "a ready node", func(ctx context.Context) error {
+			o := client.Observe(ctx, talos.Target{Name: node.Name(), Endpoint: node.Address()})
+			if !o.Ready || o.Stage != "running" || o.NodeReady != talos.Yes || len(o.Discovery) != len(w.farm.Nodes()) {
+				return fmt.Errorf("%s is %s with %d members: %v %s", node.Name(), o.Stage, len(o.Discovery), o.Unmet, o.Problem)
+			}
+			return nil
+		})
+	}
+}
+
+func TestImportCluster_CreatedWithTalosctl(t *testing.T) {
+	tier.Program(t, "talosctl")
+	t.Parallel()
+	w := newWorld(t, "127.0.163.1", 1, 2)
+	w.createWithTalosctl()
+	boots := func() (ids []string) {
+		for _, node := range w.farm.Nodes() {
+			ids = append(ids, node.BootID())
+		}
+		return ids
+	}
+	before, changes := boots(), w.changes()
+
+	imported := w.ichor("import", "cluster", "--talosconfig", "talosconfig", "--out", "fleet", "--recipient", w.identity.Recipient().String())
+	require.Zero(t, imported.code, imported.err)
+	require.Contains(t, imported.out, "3 machines (3 approved)")
+	require.NotContains(t, imported.err, "note:")
+	require.Equal(t, changes, w.changes(), "an import only reads")
+
+	plan := w.ichorIn(w.path("fleet"), "plan", "--live", "--age-identity", w.path("age.key"))
+	require.Zero(t, plan.code, plan.err)
+	require.Contains(t, plan.out, "cluster prod: nothing would change")
+
+	files := gittest.Files{}
+	require.NoError(t, fs.WalkDir(os.DirFS(w.path("fleet")), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		text, err := os.ReadFile(w.path("fleet", name))
+		require.NotContains(t, string(text), w.patch, name)
+		files[name] = string(text)
+		return err
+	}))
+	w.repo = gittest.New(t)
+	w.git = gittest.HTTP(t, w.repo, gittest.HTTPOptions{})
+	commit := w.repo.Commit(files)
+	w.startAgent("a")
+	state := w.awaitState("the imported cluster is Ready", readyAt(commit))
+	for _, node := range w.farm.Nodes() {
+		require.True(t, state.Machines[node.Name()].Managed, node.Name())
+	}
+	require.True(t, state.Bootstrap.Adopted)
+	require.Equal(t, before, boots())
+}
