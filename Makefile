@@ -38,6 +38,12 @@ test: lint cross kube-servers ## lint, the unit tier and the integration tier
 test-kube: kube-servers ## only the tests against Kubernetes's own servers
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/...
 
+WEED ?= weed
+
+.PHONY: test-seaweedfs
+test-seaweedfs: ## the store suite against SeaweedFS, started on loopback (WEED=/path/to/weed)
+	ICHOR_WEED=$(WEED) go test -count=1 -ldflags=-w -v -run '^TestSeaweedFS$$' ./statefile
+
 # The test binary is run directly, because `go test` would not pass the typed confirmation to it.
 test-talos: build $(if $(NODES),,kube-servers) ## the acceptance run of docs/acceptance.md: on the simulator, or on NODES, which it wipes
 	go test -c -ldflags=-w -o bin/acceptance.test ./test/acceptance
