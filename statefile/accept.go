@@ -11,15 +11,16 @@ import (
 // what other agents have seen and nobody here knows of.
 const acceptStep = 1_000_000
 
-// Acceptance says what Accept did.
+// Acceptance is the result of [Cluster.Accept].
 type Acceptance struct {
-	// Found is the generation of the state that was accepted, Highest the highest that was known of, Now the one it has now.
+	// Found is the generation of the accepted state, Highest the highest known generation, and Now
+	// the new one.
 	Found, Highest, Now uint64
 }
 
-// Accept takes the state that is there as the one to go on from, although it was rolled back: it lifts its generation above every
-// one that was seen, and puts the end of the audit back into it. A latest time ahead of the clock here is put to now. The writer stays who it was. By says who decided it; both go
-// into the audit. A forged state can't be accepted.
+// Accept makes a rolled-back state current. It raises the generation above all known ones, restores
+// the audit head, and resets Latest to now if it is ahead of the local clock. The writer does not
+// change. The audit log records by (who decided) and reason. A forged state cannot be accepted.
 func (c *Cluster) Accept(ctx context.Context, by, reason string) (*Acceptance, error) {
 	leave, err := c.enter(ctx)
 	if err != nil {

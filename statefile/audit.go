@@ -18,23 +18,23 @@ const maxPending = 100
 // quietFlush bounds how long a swap stays for its events.
 const quietFlush = 2 * time.Second
 
-// Event is one entry of a cluster's audit. The caller fills in what happened, from Action on; the rest is filled in when it is
-// recorded.
+// Event is an entry in a cluster's audit log. The caller sets the fields from Action on; the others
+// are set when the event is recorded.
 type Event struct {
 	Sequence uint64 `json:"sequence"`
-	// Previous is the SHA-256 (hex) of the content of the event before, empty for the first.
+	// Previous is the hex SHA-256 of the previous event's content, or empty for the first event.
 	Previous string    `json:"previous,omitempty"`
 	At       time.Time `json:"at"`
 	Writer   Writer    `json:"writer"`
-	// StateGeneration is the generation of the state that the event came with.
+	// StateGeneration is the generation of the state that was written with the event.
 	StateGeneration uint64 `json:"stateGeneration"`
 
-	// Action is what it is about, in CamelCase ("WriterChanged", "StateAccepted", ...).
+	// Action is the event type in CamelCase, such as "WriterChanged" or "StateAccepted".
 	Action  string `json:"action"`
 	Machine string `json:"machine,omitempty"`
 	// Operation is the digest of the operation it belongs to.
 	Operation string `json:"operation,omitempty"`
-	// Message is a sentence, scrubbed.
+	// Message describes the event, with secrets redacted.
 	Message string            `json:"message,omitempty"`
 	Details map[string]string `json:"details,omitempty"`
 }
@@ -101,7 +101,8 @@ func sequenceOf(content []byte) uint64 {
 	return event.Sequence
 }
 
-// FlushAudit writes the events that still wait in the state into their objects. Every write of the state does the same.
+// FlushAudit writes the state's pending events to their own objects. Every state write also does
+// this.
 func (c *Cluster) FlushAudit(ctx context.Context) error {
 	leave, err := c.enter(ctx)
 	if err != nil {

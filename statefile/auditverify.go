@@ -15,20 +15,20 @@ import (
 // verifyParallel is how many events are read at once.
 const verifyParallel = 8
 
-// AuditReport is what VerifyAudit found.
+// AuditReport is the result of [VerifyAudit].
 type AuditReport struct {
-	// Events are those that could be read, in order.
+	// Events are the readable events, in order.
 	Events []Event
-	// Waiting is how many of them are in the state only, their objects not yet written.
+	// Waiting counts the events that are only in the state and have no object yet.
 	Waiting int
-	// Checked says that seals were checked; without a Sealer they are not.
+	// Checked reports whether MACs were verified, which requires a Sealer.
 	Checked bool
-	// Problems are sentences; none means that the chain is whole from its first event to the one that the state names.
+	// Problems is empty if the chain is intact from its first event to the state's audit head.
 	Problems []string
 }
 
-// VerifyAudit reads a cluster's audit and its state, and says what is missing, changed, out of order or not sealed. The error is why
-// it could not be looked at.
+// VerifyAudit reads a cluster's audit log and state, and reports events that are missing, modified,
+// out of order or unauthenticated. An error means that verification could not run.
 func VerifyAudit(ctx context.Context, store Store, sealer *Sealer, cluster string) (*AuditReport, error) {
 	report := &AuditReport{Checked: sealer != nil}
 	found := map[uint64]foundEvent{}

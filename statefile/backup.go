@@ -2,60 +2,61 @@ package statefile
 
 import "time"
 
-// BackupState is what is remembered of one TalosEtcdBackup.
+// BackupState is the persisted state of a TalosEtcdBackup.
 type BackupState struct {
 	Ready Condition `json:"ready"`
 	// Destination is where the snapshots are, without credentials.
 	Destination string `json:"destination,omitempty"`
-	// LastAttempt is when the last attempt was begun, whatever became of it.
+	// LastAttempt is when the last attempt started, regardless of its outcome.
 	LastAttempt time.Time `json:"lastAttempt,omitzero"`
-	// AfterRestore is State.LastRestore.At as of the last attempt. A snapshot is due when the two differ.
+	// AfterRestore is State.LastRestore.At as of the last attempt. A snapshot is due when the two
+	// differ.
 	AfterRestore time.Time `json:"afterRestore,omitzero"`
-	// LastSuccess is when the newest snapshot that was stored was begun.
+	// LastSuccess is the start time of the newest stored snapshot.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
-	// LastReason and LastError are why the last attempt failed; empty when it didn't.
+	// LastReason and LastError describe the failure of the last attempt, if it failed.
 	LastReason string `json:"lastReason,omitempty"`
 	LastError  string `json:"lastError,omitempty"`
 	// Failures counts the attempts that failed.
 	Failures int `json:"failures,omitempty"`
-	// LastDuration is how long the last attempt that succeeded took, as time.Duration prints it.
+	// LastDuration is the duration of the last successful attempt, in time.Duration format.
 	LastDuration string `json:"lastDuration,omitempty"`
-	// Attempt is the one that is under way; it is written before anything is asked of a node.
+	// Attempt is the attempt in progress. It is persisted before any node is called.
 	Attempt *BackupAttempt `json:"attempt,omitempty"`
 	Request *BackupRequest `json:"request,omitempty"`
-	// LastPrune is when the last pruning ended, PruneProblem what it could not do.
+	// LastPrune is when pruning last finished, and PruneProblem describes any failure.
 	LastPrune    time.Time `json:"lastPrune,omitzero"`
 	PruneProblem string    `json:"pruneProblem,omitempty"`
-	// LastDrillAttempt is when the last drill was begun, Drilling the snapshot that is being drilled, DrillProblem why the last drill
-	// could not be made.
+	// LastDrillAttempt is when the last drill (restore test) started. Drilling is the snapshot
+	// under test, and DrillProblem is why the last drill could not run.
 	LastDrillAttempt time.Time `json:"lastDrillAttempt,omitzero"`
 	Drilling         string    `json:"drilling,omitempty"`
 	DrillProblem     string    `json:"drillProblem,omitempty"`
 	// Drill is the newest drill.
 	Drill *BackupDrill `json:"drill,omitempty"`
-	// Snapshots are those that are known, newest first, at most [MaxSnapshots].
+	// Snapshots lists up to [MaxSnapshots] known snapshots, newest first.
 	Snapshots []BackupSnapshot `json:"snapshots,omitempty"`
 }
 
-// MaxSnapshots is how many snapshots of a backup the state remembers.
+// MaxSnapshots is the maximum number of snapshots that the state records per backup.
 const MaxSnapshots = 500
 
 // BackupAttempt is an attempt to take a snapshot and store it.
 type BackupAttempt struct {
 	At     time.Time `json:"at"`
 	Writer Writer    `json:"writer"`
-	// Destination is where it goes.
+	// Destination is where the snapshot is uploaded.
 	Destination string `json:"destination,omitempty"`
-	// Request is the digest of the request that it is for.
+	// Request is the digest of the request that triggered the attempt.
 	Request string `json:"request,omitempty"`
-	// Snapshot is what will be stored. It is here before anything is.
+	// Snapshot describes the object to store. It is persisted before the upload.
 	Snapshot *StoredSnapshot `json:"snapshot,omitempty"`
-	// Problem is what went wrong while it was stored, after which nobody knows yet whether it is.
+	// Problem is an upload error that left it unknown whether the snapshot was stored.
 	Problem string `json:"problem,omitempty"`
 	Reason  string `json:"reason,omitempty"`
 }
 
-// StoredSnapshot describes a snapshot's object, as the index beside it does.
+// StoredSnapshot describes a snapshot object. It mirrors the entry in the backup index.
 type StoredSnapshot struct {
 	Name              string    `json:"name"`
 	Time              time.Time `json:"time"`
@@ -70,18 +71,18 @@ type StoredSnapshot struct {
 	PreUpgrade        bool      `json:"preUpgrade,omitempty"`
 }
 
-// BackupRequest is a snapshot that was asked for. It is acted on once.
+// BackupRequest is a request for a snapshot. It is handled once.
 type BackupRequest struct {
-	// Digest is of what asks for it.
+	// Digest identifies the source of the request.
 	Digest  string    `json:"digest"`
 	At      time.Time `json:"at"`
 	Started time.Time `json:"started,omitzero"`
 	Done    time.Time `json:"done,omitzero"`
-	// Outcome is a sentence; empty until Done.
+	// Outcome describes the result. It is empty until Done is set.
 	Outcome string `json:"outcome,omitempty"`
 }
 
-// BackupDrill is what became of restoring a snapshot into a throw-away etcd.
+// BackupDrill is the result of restoring a snapshot into a temporary etcd.
 type BackupDrill struct {
 	Snapshot  string           `json:"snapshot"`
 	At        time.Time        `json:"at"`
@@ -102,9 +103,10 @@ type BackupSnapshot struct {
 	PreRestore bool `json:"preRestore,omitempty"`
 	// Drill is "passed", "failed" or empty.
 	Drill string `json:"drill,omitempty"`
-	// Missing: the bucket doesn't hold it any more as it was stored. Lost: the index doesn't list it any more, and nothing pruned it.
+	// Missing means that the object is gone from the bucket or has changed. Lost means that the
+	// index no longer lists it although it was not pruned.
 	Missing bool `json:"missing,omitempty"`
 	Lost    bool `json:"lost,omitempty"`
-	// Deleting says that it is being pruned, so that it is no loss.
+	// Deleting is set during pruning, so that the snapshot is not reported as lost.
 	Deleting bool `json:"deleting,omitempty"`
 }

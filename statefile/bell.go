@@ -12,8 +12,8 @@ import (
 // every minute and for nothing; this one object costs one conditional read for all of them.
 const bellKey = leasesFolder + "/inbox.json"
 
-// ErrNotRung says that an operation is in the inbox, and its agent could not be told: it is found when the inbox is next listed, which is
-// within the hour.
+// ErrNotRung means that an operation is in the inbox but the agent could not be notified. The agent
+// finds it when it next lists the inbox, within an hour.
 var ErrNotRung = errors.New("the agent could not be told")
 
 // ring tells agents that something was put into an inbox. It comes after the files, so that who hears it finds them.
@@ -32,7 +32,7 @@ func ring(ctx context.Context, store Store, cluster string) error {
 	return nil
 }
 
-// Bell hears that something was put into an inbox, whichever. It is safe for concurrent use.
+// Bell detects submissions to any inbox. It is safe for concurrent use.
 type Bell struct {
 	store Store
 	mu    sync.Mutex
@@ -40,11 +40,12 @@ type Bell struct {
 	rings uint64
 }
 
-// NewBell makes one; it reads nothing yet.
+// NewBell returns a Bell for store. It performs no I/O.
 func NewBell(store Store) *Bell { return &Bell{store: store} }
 
-// Rings gives a number that is another one whenever something was put into an inbox since the last call. What the object holds is not looked at: it is sealed
-// by nobody, and says no more than that inboxes are to be listed.
+// Rings returns a counter that changes if any inbox received a submission since the last call. The
+// content of the notification object is ignored: it is unauthenticated and only signals that the
+// inboxes should be listed.
 func (b *Bell) Rings(ctx context.Context) (uint64, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

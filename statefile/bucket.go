@@ -29,10 +29,10 @@ const (
 	digestMetadata = "sha256"
 )
 
-// ErrLocked: the object is under Object Lock and can't be deleted yet.
+// ErrLocked means that Object Lock prevents deleting the object for now.
 var ErrLocked = errors.New("the object is locked")
 
-// Bucket is a bucket for objects of any size, beside the small ones of a [Store].
+// Bucket extends a [Store] with support for objects of any size.
 type Bucket struct {
 	Store
 	s3 *s3Store
@@ -40,7 +40,7 @@ type Bucket struct {
 	part int64
 }
 
-// OpenBucket opens a bucket; it sends nothing yet.
+// OpenBucket returns a Bucket without sending a request.
 func OpenBucket(ctx context.Context, config S3Config) (*Bucket, error) {
 	store, err := OpenS3(ctx, config)
 	if err != nil {
@@ -49,8 +49,8 @@ func OpenBucket(ctx context.Context, config S3Config) (*Bucket, error) {
 	return &Bucket{Store: store, s3: store.(*s3Store), part: partSize}, nil
 }
 
-// ProbeConditions returns [ErrNoConditions] if the bucket ignores or rejects conditional writes, and
-// [ErrPermission] if it cannot be written. The first call creates and deletes the object key.
+// ProbeConditions returns [ErrNoConditions] if the bucket ignores or rejects conditional writes,
+// and [ErrPermission] if it cannot be written. The first call creates and deletes the object key.
 func (b *Bucket) ProbeConditions(ctx context.Context, key string) error {
 	if b.s3.conditional.Load() == nil {
 		p := &probe{store: b.s3, key: key, result: &ProbeResult{}}
@@ -70,16 +70,17 @@ func (b *Bucket) ProbeConditions(ctx context.Context, key string) error {
 	return nil
 }
 
-// Stat is what the store says of an object.
+// Stat holds the attributes of an object.
 type Stat struct {
 	Size     int64
 	ETag     string
 	Modified time.Time
-	// Metadata is what it was uploaded with, names in lower case.
+	// Metadata is the object's user metadata, with lowercase keys.
 	Metadata map[string]string
 }
 
-// Stat asks for an object: [ErrNotFound], [ErrUnavailable], [ErrPermission].
+// Stat returns the attributes of an object. Errors include [ErrNotFound], [ErrUnavailable] and
+// [ErrPermission].
 func (b *Bucket) Stat(ctx context.Context, key string) (Stat, error) {
 	var found Stat
 	err := b.s3.read(ctx, "looking at", key, func(ctx context.Context) error {
@@ -108,10 +109,12 @@ func headError(err error) error {
 	return err
 }
 
-// Upload stores an object under a key that must not be taken, whole or not at all, and looks at it afterwards: the store must report the
-// size that was sent. Requests that get no answer are made again; an object with this very content that is there already is one's own.
-// Metadata names are in lower case. Errors: [ErrConflict] when another object is there, [ErrUnavailable], [ErrUnacknowledged],
-// [ErrPermission]; those of reading content come as they are.
+// Upload atomically stores an object under an unused key, then verifies its size. Unanswered
+// requests are retried, and an existing object with identical content counts as success. Metadata
+// keys must be lowercase.
+//
+// It returns [ErrConflict] if a different object exists, and may return [ErrUnavailable],
+// [ErrUnacknowledged], [ErrPermission] or an error from reading content.
 func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (Stat, error) {
 	if err := CheckKey(key); err != nil {
 		return Stat{}, err
@@ -247,7 +250,8 @@ func (b *Bucket) attempt(ctx context.Context, verb, key string, call func(contex
 	}
 }
 
-// Remove deletes an object; that it was not there is no error. [ErrLocked]: Object Lock keeps it, and the text says until when.
+// Remove deletes an object if it exists. If Object Lock protects it, the error wraps [ErrLocked]
+// and includes the retention date.
 func (b *Bucket) Remove(ctx context.Context, key string) error {
 	if err := b.locked(ctx, key); err != nil {
 		return err

@@ -2,8 +2,9 @@ package statefile
 
 import "time"
 
-// Clocks reads a machine's three clocks. The monotonic one stands still while the machine sleeps, the boot-time one doesn't,
-// and the wall clock may be set. Where the age of something protects a node, the largest of the three counts.
+// Clocks reads the host's three clocks. The monotonic clock stops during suspend, the boot-time
+// clock does not, and the wall clock can be adjusted. Age limits that protect a node use the
+// largest of the three durations.
 type Clocks interface {
 	Now() Instant
 }
@@ -15,15 +16,17 @@ type Instant struct {
 	Wall      time.Time
 }
 
-// Since is how long ago then was: the largest that any clock says, never negative.
+// Since returns the longest time elapsed since then on any of the clocks. It is never negative.
 func (i Instant) Since(then Instant) time.Duration {
 	return max(i.Monotonic-then.Monotonic, i.Boot-then.Boot, i.Wall.Round(0).Sub(then.Wall.Round(0)), 0)
 }
 
-// Passed is how much time has gone by since then for certain: what the clock says that nobody sets, never negative.
+// Passed returns the monotonic time elapsed since then, a lower bound on the real duration. It is
+// never negative.
 func (i Instant) Passed(then Instant) time.Duration { return max(i.Monotonic-then.Monotonic, 0) }
 
-// SystemClocks reads the clocks of this machine. Instants compare only with others of the same Clocks. Where the system has no boot-time clock the monotonic one stands in for it.
+// SystemClocks returns the host's clocks. Only Instants from the same Clocks are comparable.
+// Systems without a boot-time clock use the monotonic clock instead.
 func SystemClocks() Clocks { return systemClocks{start: time.Now()} }
 
 type systemClocks struct{ start time.Time }

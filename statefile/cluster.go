@@ -12,11 +12,12 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Errors of a [Cluster] that stop the work for it.
+// Errors that stop work on a [Cluster].
 var (
-	// ErrOtherWriter: another agent wrote itself into the state. Who finds that stops, and never continues with what it knew.
+	// ErrOtherWriter means that another agent took over the state. The caller must stop and discard
+	// what it has cached.
 	ErrOtherWriter = errors.New("another agent is the writer of this state now")
-	// ErrNotWriter: neither TakeOver nor Create made this process the writer.
+	// ErrNotWriter means that this process has not become the writer through TakeOver or Create.
 	ErrNotWriter = errors.New("this process is not the writer of this state")
 )
 
@@ -28,21 +29,22 @@ const leasesFolder = "leases"
 
 var clusterName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
-// Options says which state a [Cluster] is a handle on, and with what.
+// Options configures a [Cluster].
 type Options struct {
-	// Name is the cluster's.
+	// Name is the cluster name.
 	Name string
-	// Sealer seals and checks. Nil: the state can be shown and not written.
+	// Sealer authenticates records. If it is nil, the state can be displayed but not written.
 	Sealer *Sealer
-	// WriterID is the random ID of this process (NewNonce makes one).
+	// WriterID is the random ID of this process; see [NewNonce].
 	WriterID string
-	// CacheDir is where the highest generation that was seen is kept. Empty: it is kept in memory only.
+	// CacheDir stores the highest generation seen. If it is empty, that is kept only in memory.
 	CacheDir string
-	// Clock gives the time for Latest and for audit events; nil is the system's.
+	// Clock provides the time for Latest and audit events. It defaults to the system clock.
 	Clock clock.PassiveClock
 }
 
-// Cluster is the handle on one cluster's state. It is safe for concurrent use; its calls run one at a time.
+// Cluster is the handle on one cluster's state. It is safe for concurrent use; its calls run one at
+// a time.
 type Cluster struct {
 	store Store
 	opts  Options
@@ -74,7 +76,7 @@ type shown struct {
 	checked    bool
 }
 
-// OpenCluster makes the handle; it reads nothing from the store.
+// OpenCluster returns a handle to a cluster's state without reading from the store.
 func OpenCluster(store Store, opts Options) (*Cluster, error) {
 	if !clusterName.MatchString(opts.Name) || opts.Name == leasesFolder {
 		return nil, fmt.Errorf("%.80q can't be the name of a cluster's state: names are RFC 1123 labels other than %q", opts.Name, leasesFolder)
@@ -107,8 +109,9 @@ func (c *Cluster) enter(ctx context.Context) (leave func(), err error) {
 
 func stateKey(cluster string) string { return cluster + "/state.json" }
 
-// Load reads the state (cheaply when it has not changed) and returns a copy. Errors: [ErrNotFound], [*StateForgedError],
-// [*StateRolledBackError], [ErrNewerSchema], [ErrUnavailable], [ErrPermission].
+// Load reads the state (cheaply when it has not changed) and returns a copy. Errors: [ErrNotFound],
+// [*StateForgedError], [*StateRolledBackError], [ErrNewerSchema], [ErrUnavailable],
+// [ErrPermission].
 func (c *Cluster) Load(ctx context.Context) (*State, error) {
 	leave, err := c.enter(ctx)
 	if err != nil {
@@ -121,8 +124,8 @@ func (c *Cluster) Load(ctx context.Context) (*State, error) {
 	return c.copyState()
 }
 
-// Known is a copy of the state as it was last read or written by this handle, and its generation; nil when it never was, or could
-// not be believed. It waits for no call.
+// Known returns a copy of the state that this handle last read or wrote, and its generation. It
+// returns nil if there is none or it failed verification. It never blocks.
 func (c *Cluster) Known() (*State, uint64) {
 	shown := c.shown.Load()
 	if shown == nil {
@@ -135,21 +138,22 @@ func (c *Cluster) Known() (*State, uint64) {
 	return &state, shown.generation
 }
 
-// Checked says whether the seal of what was last read was checked. False without a Sealer: "seal not checked".
+// Checked reports whether the MAC of the last state read was verified. It is false without a
+// Sealer.
 func (c *Cluster) Checked() bool {
 	shown := c.shown.Load()
 	return shown != nil && shown.checked
 }
 
-// IsWriter says whether this process was the writer when the state was last read or written.
+// IsWriter reports whether this process was the writer at the last read or write.
 func (c *Cluster) IsWriter() bool {
 	leave, _ := c.enter(context.Background())
 	defer leave()
 	return c.writer.ID != ""
 }
 
-// Traces names what speaks of a past of this cluster: objects in its folder of the store (state, audit, inbox; the first few), or a
-// generation that this machine's cache remembers. Empty: nothing does.
+// Traces returns any evidence that the cluster existed before: the first few objects under its
+// prefix (state, audit log, inbox) and a generation in the local cache.
 func (c *Cluster) Traces(ctx context.Context) ([]string, error) {
 	leave, err := c.enter(ctx)
 	if err != nil {

@@ -1,12 +1,15 @@
-// Package statefile keeps what the agent must remember about each cluster, in an S3 bucket or in a folder.
+// Package statefile persists the agent's state for each cluster in an S3 bucket or a directory.
 //
-// A [Store] is a flat set of small objects with conditional writes: [OpenS3] and [OpenFolder] give one, and [Probe] proves
-// that one honours conditions. On top of it stand three things. A [Cluster] is the handle on one cluster's state.json: it is
-// read with [Cluster.Load], changed only by compare-and-swap with [Cluster.Swap], sealed with a key that comes from the
-// cluster's own secrets bundle, refused when it was forged or rolled back, and fenced by a writer that [Cluster.TakeOver]
-// swaps in. Audit events travel inside the state until they are objects of their own, so that no crash can fork or gap their
-// chain. A [Lease] spreads clusters over agents; it only spreads the work, the state is the fence.
+// A [Store] is a flat set of small objects with conditional writes. [OpenS3] and [OpenFolder] open
+// one, and [Probe] verifies that it enforces conditions. Three mechanisms build on it:
+//   - A [Cluster] is a handle to one cluster's state.json, which is read with [Cluster.Load] and
+//     changed only by compare-and-swap with [Cluster.Swap]. The state is authenticated ("sealed")
+//     with a key derived from the cluster's secrets bundle, and rejected if forged or rolled back.
+//     [Cluster.TakeOver] records a new writer, which fences off the previous one.
+//   - Audit events stay in the state until they have been written as separate objects, so a crash
+//     cannot fork their chain or leave a gap.
+//   - A [Lease] distributes clusters among agents. It provides no fencing; the state does.
 //
-// The format of every object is in docs/formats.md, with the promise of what stays compatible. An unknown newer version is
-// refused, and never rewritten.
+// See docs/formats.md for the object formats and compatibility guarantees. An object with an
+// unknown, newer version is rejected and never rewritten.
 package statefile

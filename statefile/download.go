@@ -17,9 +17,9 @@ const (
 	downloadAttempts = 5
 )
 
-// Download reads an object from its beginning to its end. A connection that breaks off is taken up again where it stopped, as long as the
-// object is the same; one that was changed meanwhile is [ErrConflict]. Errors of the first request come from Download itself:
-// [ErrNotFound], [ErrUnavailable], [ErrPermission].
+// Download streams an object. An interrupted transfer resumes where it stopped, or fails with
+// [ErrConflict] if the object has changed. Download itself returns the errors of the first request:
+// [ErrNotFound], [ErrUnavailable] or [ErrPermission].
 func (b *Bucket) Download(ctx context.Context, key string) (io.ReadCloser, Stat, error) {
 	stat, err := b.Stat(ctx, key)
 	if err != nil {

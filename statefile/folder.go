@@ -34,10 +34,10 @@ const lockRetry = 5 * time.Millisecond
 // folderTimeout bounds each call.
 const folderTimeout = 10 * time.Second
 
-// FolderOptions says how a folder is used.
+// FolderOptions configures [OpenFolder].
 type FolderOptions struct {
-	// Agent takes the lock that only one agent may hold. Without it the folder can be read, and written between the agent's own
-	// writes (`ichor state accept`).
+	// Agent acquires the exclusive agent lock. Without it, the directory can still be read, and
+	// written between the agent's writes, as `ichor state accept` does.
 	Agent bool
 }
 
@@ -58,8 +58,8 @@ type tempFile interface {
 	Sync() error
 }
 
-// OpenFolder opens a store over a local folder, which it makes if it isn't there. Network file systems are refused, because locks
-// and renames don't hold there what they promise. One agent at a time may use a folder.
+// OpenFolder opens a store in a local directory, creating it if needed. It rejects network file
+// systems, where locks and renames are unreliable. Only one agent may use a directory at a time.
 func OpenFolder(folder string, opts FolderOptions) (Store, error) {
 	store, err := openFolder(folder, opts, networkFileSystem)
 	if err != nil {

@@ -19,7 +19,8 @@ type GateWait struct {
 // GateStatus is one gate in a GateWait.
 type GateStatus struct {
 	Name string `json:"name"`
-	// Message is why the gate has not passed, and Since is when that began. Both are empty once it has.
+	// Message is why the gate has not passed, and Since is when that began. Both are empty once it
+	// has.
 	Message string    `json:"message,omitempty"`
 	Since   time.Time `json:"since,omitzero"`
 	// OpenSince is when its condition last became true.

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/internal/wholefile"
 )
 
-// StateRolledBackError says that the state is older than one that was seen before.
+// StateRolledBackError reports a state that is older than one seen before.
 type StateRolledBackError struct {
 	Cluster string
 	Why     string

@@ -20,29 +20,31 @@ const (
 	inboxLargest = 64 << 10
 )
 
-// ErrInInbox says that a name is taken in the inbox by other bytes.
+// ErrInInbox means that the inbox has different content under the same name.
 var ErrInInbox = errors.New("the inbox holds another operation of that name")
 
-// InboxFile is a file of an inbox: an operation that was given without Git.
+// InboxFile is an operation submitted through the inbox instead of Git.
 type InboxFile struct {
-	// Name is the file's without .yaml, Key its whole key.
+	// Name is the file name without .yaml, and Key is the full object key.
 	Name, Key string
-	// Data is the file, Signature the one beside it; empty where there is none.
+	// Data is the file's content. Signature is its detached signature, if any.
 	Data, Signature []byte
-	// Modified is when the file was put there, by the store's clock.
+	// Modified is when the file was submitted, by the store's clock.
 	Modified time.Time
-	// Problem is why it can't be read; empty where it could.
+	// Problem is set if the file could not be read.
 	Problem string
 }
 
 func inboxPrefix(cluster string) string { return cluster + "/inbox/" }
 
-// InboxKey is where the file of an operation stands in the inbox of a cluster. Its signature has .sig behind that.
+// InboxKey returns the key of an operation in a cluster's inbox. The key of its signature adds the
+// suffix .sig.
 func InboxKey(cluster, name string) string { return inboxPrefix(cluster) + name + ".yaml" }
 
-// PutInbox puts an operation and its signature into the inbox of a cluster, and rings. The signature comes first: who sees the file sees the
-// signature too. Putting the same bytes again is no error; other bytes under the name are [ErrInInbox], and nothing is replaced. After
-// [ErrNotRung] the operation is there all the same.
+// PutInbox writes an operation and its signature to a cluster's inbox and notifies the agent. The
+// signature is written first, so a reader that sees the file sees both. Resubmitting identical
+// content succeeds; different content returns [ErrInInbox] and replaces nothing. If the error is
+// [ErrNotRung], the operation was stored.
 func PutInbox(ctx context.Context, store Store, cluster, name string, data, signature []byte) error {
 	if !clusterName.MatchString(cluster) || !clusterName.MatchString(name) {
 		return fmt.Errorf("the inbox takes no operation %.80q of cluster %.80q: both names must be RFC 1123 labels", name, cluster)
@@ -78,8 +80,9 @@ func putOnce(ctx context.Context, store Store, key string, data []byte) error {
 	return nil
 }
 
-// ReadInbox gives the files in the inbox of a cluster, sorted by name: the 500 that were put there last, and whether there are more. Nobody
-// takes old ones away but people, and what was put there just now must not wait for them. A signature without its file is passed over.
+// ReadInbox returns the 500 newest files in a cluster's inbox, sorted by name, and reports whether
+// there are more. Old files are only removed manually and must not delay new ones. A signature
+// without a file is ignored.
 func ReadInbox(ctx context.Context, store Store, cluster string) (files []InboxFile, more bool, err error) {
 	sizes := map[string]int64{}
 	seen := 0

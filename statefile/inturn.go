@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// AtOnce is how many calls an agent has on its clusters' states at one time. Their answers take some ten milliseconds, so that a thousand clusters
-// have theirs within a second.
+// AtOnce is the maximum number of concurrent state requests per agent. At tens of milliseconds per
+// request, it serves a thousand clusters within a second.
 const AtOnce = 64
 
 // inTurn is a store on which a bounded number of calls go on at one time.
@@ -15,11 +15,12 @@ type inTurn struct {
 	turns chan struct{}
 }
 
-// InTurn gives the same store for calls that have their turn: at most atOnce reads, writes and deletions go on at one time, and the others wait,
-// as long as their contexts last and before any deadline of the store's own begins. A commit wakes every cluster of an agent at once, and
-// a thousand requests side by side are more than S3 servers answer. Leases are kept over the store itself: a renewal waits for nobody.
+// InTurn limits store to atOnce concurrent reads, writes and deletions. Other calls wait until a
+// slot is free or their context ends; the store's own timeout starts afterwards. A commit wakes all
+// of an agent's clusters, and a thousand concurrent requests would overload an S3 server. Leases
+// should use the underlying store so that renewals never wait.
 //
-// Listings don't wait: what is called with each object may itself read.
+// List is not limited, because its callback may read from the store.
 func InTurn(store Store, atOnce int) Store {
 	return &inTurn{Store: store, turns: make(chan struct{}, max(1, atOnce))}
 }

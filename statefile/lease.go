@@ -13,7 +13,7 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Times of a lease. A holder is the holder for TTL after the start of its last renewal that succeeded.
+// Lease timing. A lease is held for LeaseTTL from the start of its last successful renewal.
 const (
 	LeaseTTL   = 15 * time.Second
 	LeaseRenew = 5 * time.Second
@@ -25,26 +25,26 @@ const leaseCall = 4 * time.Second
 // leaseRetry is how soon a renewal that failed is tried again while the lease is still held.
 const leaseRetry = time.Second
 
-// MaxShards is how many shards there may be.
+// MaxShards is the maximum number of shards.
 const MaxShards = 1024
 
-// LeaseOptions says which lease, and for whom.
+// LeaseOptions configures a [Lease].
 type LeaseOptions struct {
 	Shard int
 	// Holder is the random ID of this process.
 	Holder string
-	// Clocks are this machine's; nil is the system's.
+	// Clocks measures the age of the lease. It defaults to [SystemClocks].
 	Clocks Clocks
-	// Clock is what Run waits by; nil is the system's.
+	// Clock provides the timers for Run. It defaults to the system clock.
 	Clock clock.WithTicker
 	// ObserveOnly follows the lease without ever taking it, for a shard that other agents serve.
 	ObserveOnly bool
 }
 
-// Lease is one agent's view of the lease of a shard. It is safe for concurrent use.
+// Lease is one agent's view of a shard's lease. It is safe for concurrent use.
 //
-// A lease spreads the work over agents and makes a fail-over quick. It fences nothing: two agents may both believe for a moment
-// that they hold it, and the writer in each state decides.
+// Leases distribute work among agents and speed up failover. They provide no fencing: two agents
+// may briefly both consider themselves the holder, and the writer in each state is authoritative.
 type Lease struct {
 	store Store
 	opts  LeaseOptions
@@ -65,12 +65,12 @@ type Lease struct {
 	problem   error
 }
 
-// LeaseStatus is what is known of a lease.
+// LeaseStatus is the last known status of a lease.
 type LeaseStatus struct {
 	Held bool
-	// Holder and Token are those of the record that was last read or written. An empty holder: it was released.
+	// Holder and Token come from the record last read or written. Holder is empty after a release.
 	Holder string
-	// Token grows with each change of the holder.
+	// Token increases whenever the holder changes.
 	Token uint64
 	// Problem is why the last try failed, or empty.
 	Problem string
@@ -92,7 +92,7 @@ type leaseRecord struct {
 	RenewedAt time.Time `json:"renewedAt"`
 }
 
-// NewLease makes a view; it reads nothing yet.
+// NewLease returns a Lease without reading from the store.
 func NewLease(store Store, opts LeaseOptions) (*Lease, error) {
 	if opts.Shard < 0 || opts.Shard >= MaxShards || opts.Holder == "" {
 		return nil, fmt.Errorf("a lease needs a shard from 0 to %d and a holder; got shard %d", MaxShards-1, opts.Shard)
@@ -108,8 +108,8 @@ func NewLease(store Store, opts LeaseOptions) (*Lease, error) {
 
 func leaseKey(shard int) string { return fmt.Sprintf("%s/%d.json", leasesFolder, shard) }
 
-// Age is how long ago the last renewal that succeeded was started, by the clock that says most. ok is false when the lease is
-// not held, or was held for TTL without a renewal.
+// Age returns the time since the last successful renewal started, as [Instant.Since] measures it.
+// ok is false if the lease is not held or has expired.
 func (l *Lease) Age() (age time.Duration, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,7 +124,7 @@ func (l *Lease) age() (time.Duration, bool) {
 	return age, age < LeaseTTL
 }
 
-// Status says what is known.
+// Status returns the last known status of the lease.
 func (l *Lease) Status() LeaseStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,8 +139,9 @@ func (l *Lease) Status() LeaseStatus {
 	return status
 }
 
-// Tick renews the lease, or looks at it and takes it when it is free or its record has not changed for a whole TTL of this machine's
-// clock. It says how long to wait until the next Tick. An error is also in the status; what was held stays held until its TTL.
+// Tick renews the lease, or acquires it if it is free or its record has not changed for a full TTL
+// on the local clock. It returns the delay until the next Tick. An error also appears in the
+// status; a held lease remains valid until it expires.
 func (l *Lease) Tick(ctx context.Context) (time.Duration, error) {
 	l.ticking.Lock()
 	defer l.ticking.Unlock()
@@ -291,8 +292,8 @@ func (l *Lease) wrote(record *leaseRecord, etag string, start Instant) {
 	l.renewed = start
 }
 
-// Release gives the lease back, so that another takes it at once. Only call it when no call to a node is open. It is no error
-// that the lease isn't held.
+// Release gives up the lease so that another agent can acquire it immediately. It must not be
+// called while a node request is in flight. It does nothing if the lease is not held.
 func (l *Lease) Release(ctx context.Context) error {
 	l.ticking.Lock()
 	defer l.ticking.Unlock()
@@ -312,8 +313,8 @@ func (l *Lease) Release(ctx context.Context) error {
 	return unpublished
 }
 
-// Run ticks until the context ends, and then returns nil. It calls changed, if not nil, after each Tick that changed whether or under
-// which token the lease is held. It does not release.
+// Run calls Tick until ctx is done, then returns nil without releasing the lease. If changed is not
+// nil, it is called after each Tick that changes Held or Token.
 func (l *Lease) Run(ctx context.Context, changed func(LeaseStatus)) error {
 	var before LeaseStatus
 	for {
@@ -333,7 +334,7 @@ func (l *Lease) Run(ctx context.Context, changed func(LeaseStatus)) error {
 	}
 }
 
-// ReadLease reads a lease's record for showing it. [ErrNotFound]: nobody ever took it.
+// ReadLease reads a lease for display. It returns [ErrNotFound] if the lease was never acquired.
 func ReadLease(ctx context.Context, store Store, shard int) (*LeaseStatus, error) {
 	record, _, err := readLease(ctx, store, shard)
 	if err != nil {
@@ -392,8 +393,8 @@ type shardsRecord struct {
 
 const shardsKey = leasesFolder + "/shards.json"
 
-// AgreeShards makes leases/shards.json with this number of shards, or checks that it has this number. Agents with different
-// numbers would each take some cluster for theirs.
+// AgreeShards creates leases/shards.json with the shard count, or checks that the stored count
+// matches. Agents with different counts could claim the same cluster.
 func AgreeShards(ctx context.Context, store Store, shards int) error {
 	if shards < 1 || shards > MaxShards {
 		return fmt.Errorf("the number of shards must be 1 to %d, and is %d (--shards)", MaxShards, shards)
@@ -443,7 +444,8 @@ func ReadShards(ctx context.Context, store Store) (int, error) {
 	return record.Shards, nil
 }
 
-// ShardOf is the shard of a cluster: the first 8 bytes of SHA-256(name) as a big-endian number, modulo the number of shards.
+// ShardOf returns a cluster's shard: the first 8 bytes of SHA-256(name) as a big-endian integer,
+// modulo shards.
 func ShardOf(cluster string, shards int) int {
 	sum := sha256.Sum256([]byte(cluster))
 	return int(binary.BigEndian.Uint64(sum[:8]) % uint64(max(shards, 1)))

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// LocationHash is what a managed node's annotation ichor.maesh.dev/state carries: the first 16 hex digits of
-// SHA-256("ichor.maesh.dev/state-location/v1\n" + location). It says which state a node belongs to without telling where that is.
+// LocationHash returns the value of a managed node's ichor.maesh.dev/state annotation: the first 16
+// hex digits of SHA-256("ichor.maesh.dev/state-location/v1\n" + location). It identifies the node's
+// state backend without revealing its location.
 func LocationHash(store Store) string {
 	sum := sha256.Sum256([]byte("ichor.maesh.dev/state-location/v1\n" + store.Location()))
 	return hex.EncodeToString(sum[:8])
@@ -21,7 +22,7 @@ type StoreURL struct {
 	Bucket, Prefix, Folder string
 }
 
-// ParseStoreURL reads s3://bucket/prefix or file:///path.
+// ParseStoreURL parses s3://bucket/prefix or file:///path.
 func ParseStoreURL(text string) (StoreURL, error) {
 	bad := errors.New("the state must be s3://bucket/prefix or file:///path")
 	parsed, err := url.Parse(text)

@@ -13,8 +13,8 @@ import (
 // errEnough ends a listing early.
 var errEnough = errors.New("enough")
 
-// Clusters names the clusters that have a state in the store, sorted. It reads no state, and skips what else is in their folders, which
-// may be many audit events.
+// Clusters returns the sorted names of the clusters that have a state in store. It does not read
+// the states, and skips other objects because audit events can be numerous.
 func Clusters(ctx context.Context, store Store) ([]string, error) {
 	dirs, err := topDirectories(ctx, store)
 	if err != nil {

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// Once is the content of audit/once/<digest>.json: that an operation was begun, which happens once ever. It is made before the
-// operation's first effect, and outlives a state that is lost or put back.
+// Once is the content of audit/once/<digest>.json, which ensures that an operation starts at most
+// once. It is created before the operation's first effect and survives the loss or rollback of the
+// state.
 type Once struct {
 	Name   string    `json:"name"`
 	Digest string    `json:"digest"`
@@ -18,12 +19,12 @@ type Once struct {
 	Writer Writer    `json:"writer"`
 }
 
-// AlreadyBegunError says that an operation was begun before, by a state that isn't this one.
+// AlreadyBegunError reports that an operation was already started under a different state.
 type AlreadyBegunError struct {
 	Key string
-	// Once is who began it and when; zero where the object can't be believed.
+	// Once records who started the operation and when. It is zero if verification failed.
 	Once Once
-	// Forged is why the object can't be believed; empty when it can.
+	// Forged is why the object failed verification, or empty.
 	Forged string
 }
 
@@ -42,9 +43,9 @@ func onceKey(cluster, digest string) string {
 	return fmt.Sprintf("%s/audit/once/%s.json", cluster, digest)
 }
 
-// Begin makes the object that says that an operation was begun, unless there is one. Nil: it is there, and was made with this nonce, by
-// this call or by an earlier one whose acknowledgement was lost. [*AlreadyBegunError]: another was there first. Any other error: it may
-// be there or not; call again with the same nonce.
+// Begin creates the [Once] record of an operation. It returns nil if the record exists with this
+// nonce, whether from this call or an earlier, unacknowledged one, and [*AlreadyBegunError] if a
+// different record exists. After any other error the outcome is unknown; retry with the same nonce.
 func (c *Cluster) Begin(ctx context.Context, name, digest, nonce string) error {
 	leave, err := c.enter(ctx)
 	if err != nil {

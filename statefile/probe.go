@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// ErrNoConditions: the store ignores or rejects If-Match or If-None-Match, so two agents could overwrite each other's work.
+// ErrNoConditions means that the store ignores or rejects If-Match or If-None-Match, so two agents
+// could overwrite each other's writes.
 var ErrNoConditions = errors.New("the store does not honour conditional writes")
 
 const probeKey = leasesFolder + "/probe.json"
@@ -19,13 +20,13 @@ const probeKey = leasesFolder + "/probe.json"
 // probeTries bounds how often the probe starts again because another agent probes at the same time.
 const probeTries = 8
 
-// ProbeResult is what a store was seen to do.
+// ProbeResult describes the observed behavior of a store.
 type ProbeResult struct {
-	// Conditional: it honours conditions.
+	// Conditional reports whether the store enforces write conditions.
 	Conditional bool
-	// Missing are the permissions that it refused, of "read", "write", "list" and "delete".
+	// Missing lists the denied permissions: "read", "write", "list" or "delete".
 	Missing []string
-	// StoreTime is the store's clock at the time of the probe, to the second; LocalTime this machine's.
+	// StoreTime (to the second) and LocalTime are the store's and the host's time at the probe.
 	StoreTime, LocalTime time.Time
 }
 
@@ -46,15 +47,17 @@ type probe struct {
 	etags []string
 }
 
-// Probe proves that a store honours conditions, by creating twice, by swapping with a stale ETag and by swapping what isn't
-// there; and finds out which permission is missing. The error is [ErrNoConditions] (the result says more), [ErrPermission] naming
-// what is missing of read, write and list, or why the store could not be asked; a missing right to delete is no error, since an agent
-// doesn't need it. It leaves one object, leases/probe.json.
+// Probe checks a store's permissions and conditional writes. It creates an object twice, swaps with
+// a stale ETag and swaps a missing object. It leaves one object behind, leases/probe.json.
+//
+// It returns [ErrNoConditions] with details in the result, [ErrPermission] naming the missing read,
+// write or list permissions, or a request error. A missing delete permission is not an error,
+// because agents do not need it.
 func Probe(ctx context.Context, store Store) (*ProbeResult, error) {
 	return ProbeKey(ctx, store, probeKey, "the state's store")
 }
 
-// ProbeKey is [Probe] for another store: with the object key, and with what it is for errors.
+// ProbeKey is like [Probe] but uses the given key. Error messages refer to the store as what.
 func ProbeKey(ctx context.Context, store Store, key, what string) (*ProbeResult, error) {
 	p := &probe{store: store, key: key, result: &ProbeResult{}}
 	for _, step := range []func(context.Context) error{p.list, p.conditions, p.read, p.remove} {

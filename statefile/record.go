@@ -16,15 +16,18 @@ const recordFormat = "ichor.maesh.dev/record/v1"
 // maxGeneration keeps generations exact in every JSON reader.
 const maxGeneration = 1 << 53
 
-// Errors about what a record holds.
+// Errors from reading and writing records.
 var (
-	// ErrNewerSchema: the record was written by a newer program. It is not read further and never rewritten.
+	// ErrNewerSchema means that a newer release wrote the record. It is not parsed further and is
+	// never rewritten.
 	ErrNewerSchema = errors.New("written by a newer ichor")
-	// ErrNoSealer: the cluster's secrets bundle isn't there, so nothing can be sealed and nothing is written.
+	// ErrNoSealer means that records cannot be authenticated or written because the cluster's
+	// secrets bundle is unavailable.
 	ErrNoSealer = errors.New("without the cluster's secrets bundle nothing can be sealed, so nothing is written; give the agent an identity that opens it (--age-identity)")
 )
 
-// StateForgedError says that a sealed record was not written by anyone who holds the cluster's secrets bundle.
+// StateForgedError reports a record that was not written by a holder of the cluster's secrets
+// bundle.
 type StateForgedError struct {
 	Key string
 	Why string
@@ -35,19 +38,19 @@ func (e *StateForgedError) Error() string {
 		"find out who can write the bucket, then put a good version back", e.Key, e.Why)
 }
 
-// Record is the envelope of state, marker, index and audit event: who wrote it is proved by its seal, which write it was by its
-// nonce.
+// Record is the envelope of a state, marker, index or audit event. Its MAC authenticates it, and
+// its nonce identifies the write.
 type Record struct {
 	Key        string
 	Generation uint64
 	Nonce      string
-	// Content is JSON, byte for byte what the seal covers.
+	// Content is the exact JSON that the MAC covers.
 	Content json.RawMessage
-	// Checked says that the seal was checked and is good. False: there was no key to check it with.
+	// Checked reports whether the MAC was verified. It is false if no key was available.
 	Checked bool
 }
 
-// NewNonce makes the random name of one write.
+// NewNonce returns a random identifier for one write.
 func NewNonce() string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the program instead
@@ -67,8 +70,8 @@ type recordFile struct {
 	Content json.RawMessage `json:"content"`
 }
 
-// EncodeRecord seals a record and gives the bytes of its object: valid JSON in two lines, the second of which is the content.
-// Content must be JSON in one line.
+// EncodeRecord returns an authenticated record as a two-line JSON document, with content on the
+// second line. The content must be single-line JSON.
 func EncodeRecord(sealer *Sealer, key string, generation uint64, nonce string, content []byte) ([]byte, error) {
 	if sealer == nil {
 		return nil, ErrNoSealer
@@ -94,8 +97,9 @@ func EncodeRecord(sealer *Sealer, key string, generation uint64, nonce string, c
 	return out.Bytes(), nil
 }
 
-// DecodeRecord opens the object at key. With a sealer a record that is not well sealed, or was sealed for another key, is a
-// [*StateForgedError]; without one the record comes back with Checked false and must be used for showing only.
+// DecodeRecord parses the object stored at key. It returns a [*StateForgedError] if the record is
+// malformed, belongs to another key or has an invalid MAC. If sealer is nil, the MAC is not
+// verified: Checked is false and the record must only be displayed.
 func DecodeRecord(sealer *Sealer, key string, data []byte) (*Record, error) {
 	var file recordFile
 	if err := decodeStrict(data, &file); err != nil {

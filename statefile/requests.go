@@ -9,14 +9,14 @@ import (
 	"sync"
 )
 
-// What a bucket is for, as [Requests] counts it.
+// Bucket purposes by which [Requests] groups its counts.
 const (
 	BucketOfState   = "state"
 	BucketOfBackups = "backups"
 )
 
-// Requests counts what is asked of S3 servers; they may be paid for. Its zero value is ready, nil counts nothing, and several goroutines
-// may use it.
+// Requests counts S3 requests, which providers may bill. The zero value is ready to use, and a nil
+// *Requests counts nothing. It is safe for concurrent use.
 type Requests struct {
 	mu     sync.Mutex
 	counts map[requestKind]uint64
@@ -26,12 +26,12 @@ type requestKind struct{ bucket, operation string }
 
 // RequestCount is how many requests of one kind were sent.
 type RequestCount struct {
-	// Bucket is what the bucket is for, Operation S3's name for what was asked ("PutObject").
+	// Bucket is the bucket's purpose. Operation is the S3 API name, such as "PutObject".
 	Bucket, Operation string
 	Sent              uint64
 }
 
-// Counts gives what was sent so far, sorted.
+// Counts returns the request counts, sorted by bucket and operation.
 func (r *Requests) Counts() []RequestCount {
 	if r == nil {
 		return nil

@@ -27,22 +27,25 @@ const (
 	readBackoff      = 150 * time.Millisecond
 )
 
-// S3Config says where a bucket is and how to get in.
+// S3Config specifies the location of a bucket and how to access it.
 type S3Config struct {
-	// Endpoint is a URL (https://s3.example.com). Empty: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else AWS's own.
+	// Endpoint is a URL such as https://s3.example.com. It defaults to AWS_ENDPOINT_URL_S3, then
+	// AWS_ENDPOINT_URL, then AWS S3.
 	Endpoint string
-	// Region; empty: AWS_REGION, AWS_DEFAULT_REGION, else what AWS says, or us-east-1 elsewhere.
+	// Region defaults to AWS_REGION, then AWS_DEFAULT_REGION. Without either, it is discovered on
+	// AWS and is us-east-1 elsewhere.
 	Region string
 	Bucket string
-	// Prefix is put before every key; with or without slashes around it.
+	// Prefix is prepended to every key. Leading and trailing slashes are optional.
 	Prefix string
-	// Credentials are used as they are; nil: the AWS SDK's default chain.
+	// Credentials, if set, replace the AWS SDK's default credential chain.
 	Credentials *S3Credentials
-	// CA is PEM: certificate authorities that are trusted besides the system's.
+	// CA holds PEM certificates to trust in addition to the system roots.
 	CA []byte
 	// Addressing is auto, path or host; empty is auto.
 	Addressing string
-	// Requests counts what is sent, as to a bucket that is for Use ([BucketOfState], [BucketOfBackups]); nil: nothing is counted.
+	// Requests, if set, counts requests under the purpose Use: [BucketOfState] or
+	// [BucketOfBackups].
 	Requests *Requests
 	Use      string
 	// Timeout bounds each call, and each page of a listing; zero is 10 s.
@@ -64,7 +67,7 @@ type s3Store struct {
 	conditional atomic.Pointer[bool]
 }
 
-// OpenS3 opens a store over a bucket; it sends nothing yet.
+// OpenS3 returns a store backed by a bucket, without sending a request.
 func OpenS3(_ context.Context, config S3Config) (Store, error) {
 	transport, err := s3Transport(config.CA)
 	if err != nil {

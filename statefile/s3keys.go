@@ -15,14 +15,15 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// S3Credentials opens a bucket. It never prints its values.
+// S3Credentials holds the credentials for a bucket. Formatting it never prints their values.
 type S3Credentials struct {
 	AccessKeyID     string
 	SecretAccessKey string
 	SessionToken    string
 	// CA is PEM that came with the credentials; the caller passes it on as [S3Config.CA].
 	CA []byte
-	// Reload, if set, returns the current keys before each request. If it fails, the last keys are used.
+	// Reload, if set, returns the current keys before each request. If it fails, the last keys are
+	// used.
 	Reload func() (*S3Credentials, error) `json:"-"`
 }
 
@@ -32,8 +33,8 @@ func (S3Credentials) String() string { return "S3Credentials{…}" }
 // GoString hides the values.
 func (S3Credentials) GoString() string { return "statefile.S3Credentials{…}" }
 
-// ParseS3Credentials reads the YAML of a credentials file, opened already if it was sealed: accessKeyID, secretAccessKey and
-// optionally sessionToken and ca.crt. Its errors hold no values.
+// ParseS3Credentials parses a plaintext YAML credentials file with accessKeyID, secretAccessKey and
+// optionally sessionToken and ca.crt. Its errors never contain the values.
 func ParseS3Credentials(data []byte) (*S3Credentials, error) {
 	var fields map[string]string
 	if len(data) > 1<<20 || yaml.UnmarshalStrict(data, &fields) != nil {

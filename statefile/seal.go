@@ -16,14 +16,16 @@ const sealInfo = "ichor.maesh.dev/state-mac/v1"
 // sealPrefix starts a seal in a record and names how it was computed.
 const sealPrefix = "hmac-sha256:"
 
-// Sealer computes and checks the seals of one cluster's records. Its key is derived from the cluster's secrets bundle, from
-// parts that only control planes' configs hold. A nil *Sealer checks nothing and can't seal.
+// Sealer computes and verifies the MACs ("seals") of one cluster's records. Its key is derived from
+// parts of the secrets bundle that only control plane configs contain. Functions that are given a
+// nil *Sealer skip verification and cannot write records.
 type Sealer struct {
 	key []byte
 }
 
-// NewSealer derives the key: HKDF-SHA256 with the bundle's secretbox encryption secret, else its aescbc one, as secret, the
-// bundle's cluster ID as salt, all as the bytes of the strings in the bundle.
+// NewSealer derives the key with HKDF-SHA256. The secret is the bundle's secretbox encryption
+// secret, or its aescbc secret if there is none, and the salt is the cluster ID. The strings are
+// used as they appear in the bundle, without decoding.
 func NewSealer(clusterID, secretboxSecret, aescbcSecret string) (*Sealer, error) {
 	secret := secretboxSecret
 	if secret == "" {
@@ -40,8 +42,8 @@ func NewSealer(clusterID, secretboxSecret, aescbcSecret string) (*Sealer, error)
 	return &Sealer{key: key}, nil
 }
 
-// Seal computes the seal of a record: HMAC-SHA256 over the lines "ichor.maesh.dev/record/v1", key, generation (decimal) and
-// nonce, each ended by a newline, and then the content's bytes.
+// Seal returns the MAC of a record: HMAC-SHA256 over the newline-terminated lines
+// "ichor.maesh.dev/record/v1", key, generation (decimal) and nonce, followed by content.
 func (s *Sealer) Seal(key string, generation uint64, nonce string, content []byte) string {
 	mac := hmac.New(sha256.New, s.key)
 	mac.Write([]byte(recordFormat + "\n" + key + "\n" + strconv.FormatUint(generation, 10) + "\n" + nonce + "\n"))
@@ -49,7 +51,7 @@ func (s *Sealer) Seal(key string, generation uint64, nonce string, content []byt
 	return sealPrefix + hex.EncodeToString(mac.Sum(nil))
 }
 
-// Check says whether seal is the one of this record.
+// Check reports whether seal is the valid MAC of the record.
 func (s *Sealer) Check(seal, key string, generation uint64, nonce string, content []byte) bool {
 	return hmac.Equal([]byte(seal), []byte(s.Seal(key, generation, nonce, content)))
 }

@@ -10,53 +10,58 @@ import (
 // SchemaVersion is the version of the state's format that this program reads and writes.
 const SchemaVersion = 1
 
-// State is everything the agent must remember about one cluster. docs/formats.md describes it field by field.
+// State is everything that the agent persists about one cluster. See docs/formats.md for each
+// field.
 type State struct {
 	SchemaVersion int             `json:"schemaVersion"`
 	Cluster       ClusterIdentity `json:"cluster"`
-	// Writer is the process that may decide for this cluster. Who finds another one stops.
+	// Writer is the process allowed to act on the cluster. An agent that finds another writer
+	// stops.
 	Writer Writer `json:"writer"`
-	// AgentOn is the machine of this cluster that the writer runs on; empty: it runs elsewhere.
+	// AgentOn is the machine that the writer runs on, or empty if it runs outside the cluster.
 	AgentOn string `json:"agentOn,omitempty"`
-	// Origin says how this state came to be: "new" (every wanted control plane was seen in maintenance mode and nothing
-	// spoke of a past) or "lost" (there may be a past that this state doesn't know).
+	// Origin is "new" if every desired control plane was in maintenance mode and there was no
+	// evidence of an earlier cluster, or "lost" if the cluster may have history that this state
+	// lacks.
 	Origin Origin `json:"origin,omitempty"`
-	// Latest is the latest time that any writer has put here; "now" never runs behind it for expiry.
+	// Latest is the latest time recorded by any writer. Expiry checks never use an earlier time.
 	Latest   time.Time                `json:"latest,omitzero"`
 	Revision RevisionState            `json:"revision"`
 	Ready    Condition                `json:"ready"`
 	Machines map[string]*MachineState `json:"machines,omitempty"`
-	// Bootstrap is written before the one Bootstrap call of the cluster's life, and never removed.
+	// Bootstrap is written before the cluster's only Bootstrap call and is never removed.
 	Bootstrap *BootstrapRecord `json:"bootstrap,omitempty"`
-	// Intent is the one mutating call that is begun and whose outcome is not yet seen on the node.
+	// Intent is the single mutating call whose outcome has not yet been observed on the node.
 	Intent *Intent `json:"intent,omitempty"`
 	Lock   *Lock   `json:"lock,omitempty"`
-	// Joins holds what is known of each etcd member that has not joined yet, by hex member ID.
+	// Joins tracks the etcd members that have not finished joining, by hex member ID.
 	Joins map[string]*JoinState `json:"joins,omitempty"`
-	// Rollout is the change that travels over the machines, if one does.
+	// Rollout is the config rollout in progress, if any.
 	Rollout *RolloutState `json:"rollout,omitempty"`
 	// Rollback is set while a failed change is being rolled back.
 	Rollback *Rollback `json:"rollback,omitempty"`
-	// Cordons are those of rollouts that ended before they could be lifted.
+	// Cordons are left over from rollouts that ended before they could uncordon a node.
 	Cordons []LeftCordon `json:"cordons,omitempty"`
 	// GateWaits are the waits for health gates. Evictions are the Longhorn Nodes to restore.
 	GateWaits []*GateWait       `json:"gateWaits,omitempty"`
 	Evictions []ReplicaEviction `json:"evictions,omitempty"`
-	// Operations are the signed operations in the order in which they were first seen, those that are over too until 30 days after
-	// they expired. RefusedMore counts the refusals that there was no room for.
+	// Operations lists the signed operations in the order first seen. Finished ones are kept until
+	// 30 days after they expire. RefusedMore counts the refusals that did not fit.
 	Operations  []*OperationState `json:"operations,omitempty"`
 	RefusedMore int               `json:"refusedMore,omitempty"`
-	// OperationsFrom is the commit at which operation files were first looked for. In a state that was lost, those that were there
-	// already are skipped.
+	// OperationsFrom is the first commit that was scanned for operation files. If Origin is "lost",
+	// the files already in that commit are skipped.
 	OperationsFrom string `json:"operationsFrom,omitempty"`
-	// LastRestore is the last restore of its etcd, by an agent or by command.
+	// LastRestore is the last etcd restore, whether by an agent or the CLI.
 	LastRestore *RestoreRecord `json:"lastRestore,omitempty"`
-	// RaisedRevision is the highest etcd revision that any restore was to start at. It is written before the restore starts.
+	// RaisedRevision is the highest etcd revision that any restore was to start at. It is written
+	// before the restore starts.
 	RaisedRevision int64 `json:"raisedRevision,omitempty"`
-	// Backups holds what is remembered of each TalosEtcdBackup, by name.
+	// Backups holds the state of each TalosEtcdBackup, by name.
 	Backups map[string]*BackupState `json:"backups,omitempty"`
 	Audit   AuditHead               `json:"audit"`
-	// SingleAgent says that the store doesn't honour conditions and the agent was started with --single-agent.
+	// SingleAgent is set if the store lacks conditional writes and the agent runs with
+	// --single-agent.
 	SingleAgent bool `json:"singleAgent,omitempty"`
 	// Upgrade is set from the commit that changes a version until every machine runs it.
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
@@ -64,7 +69,7 @@ type State struct {
 	Manifests *ManifestSync `json:"manifests,omitempty"`
 }
 
-// Origin is how a state came to be.
+// Origin describes how a state was created.
 type Origin string
 
 // The origins of a state.
@@ -73,16 +78,19 @@ const (
 	OriginLost Origin = "lost"
 )
 
-// ClusterIdentity says whose state this is. A bundle with another fingerprint is refused.
+// ClusterIdentity identifies the cluster that owns a state. A secrets bundle with a different
+// fingerprint is rejected.
 type ClusterIdentity struct {
 	Name              string `json:"name"`
 	ID                string `json:"id"`
 	BundleFingerprint string `json:"bundleFingerprint"`
-	// CAs are the SHA-256 fingerprints (hex) of the bundle's certificate authorities by name (os, kubernetes, etcd, aggregator).
+	// CAs are the SHA-256 fingerprints (hex) of the bundle's certificate authorities by name (os,
+	// kubernetes, etcd, aggregator).
 	CAs map[string]string `json:"cas,omitempty"`
 }
 
-// Writer is an agent process: a random ID made at its start, and how many times the writer changed.
+// Writer identifies an agent process by a random ID generated at startup. Epoch counts the changes
+// of writer.
 type Writer struct {
 	ID    string `json:"id"`
 	Epoch uint64 `json:"epoch"`
@@ -90,27 +98,27 @@ type Writer struct {
 	Since time.Time `json:"since,omitzero"`
 }
 
-// RevisionState is which revision of the repository was seen, and which one is acted on.
+// RevisionState records the observed and applied revisions of the repository.
 type RevisionState struct {
 	Observed string `json:"observed,omitempty"`
 	Applied  string `json:"applied,omitempty"`
-	// Verified is the newest commit up to which each on the branch, from the one applied on, was found signed by who may. Empty where
-	// signatures aren't asked for.
+	// Verified is the newest commit up to which all commits on the branch, from Applied on, have an
+	// allowed signature. It is empty if signatures are not required.
 	Verified string           `json:"verified,omitempty"`
 	Refused  *RefusedRevision `json:"refused,omitempty"`
-	// Problem is why the repository can't be read at the moment; empty when it can.
+	// Problem is why the repository is currently unreadable, or empty.
 	Problem string `json:"problem,omitempty"`
-	// NotYet names documents that are left alone because what they ask for isn't built yet.
+	// NotYet lists the documents that are ignored because they need an unimplemented feature.
 	NotYet []string `json:"notYet,omitempty"`
 }
 
-// RefusedRevision is the newest revision when it is not acted on, and why.
+// RefusedRevision records why the newest revision is not applied.
 type RefusedRevision struct {
 	Commit   string   `json:"commit"`
 	Findings []string `json:"findings"`
 }
 
-// Condition is a statement about something: true or not, one CamelCase reason, one sentence.
+// Condition is a boolean status with a CamelCase reason and a message.
 type Condition struct {
 	Type    string    `json:"type,omitempty"`
 	Status  bool      `json:"status"`
@@ -119,7 +127,7 @@ type Condition struct {
 	Since   time.Time `json:"since,omitzero"`
 }
 
-// MachineState is what is remembered about a machine.
+// MachineState is the persisted state of a machine.
 type MachineState struct {
 	UUID         string      `json:"uuid,omitempty"`
 	Role         string      `json:"role,omitempty"`
@@ -132,21 +140,24 @@ type MachineState struct {
 	ConfigDigest string      `json:"configDigest,omitempty"`
 	Ready        Condition   `json:"ready"`
 	Conditions   []Condition `json:"conditions,omitempty"`
-	// FirstApproved is approvalDecision.at, else the committer time of the commit that approved the machine, as first seen.
+	// FirstApproved is approvalDecision.at, else the committer time of the commit that approved the
+	// machine, as first seen.
 	FirstApproved time.Time `json:"firstApproved,omitzero"`
-	// ConfigSentFor is the approval for which the first config was sent (its time in RFC 3339). Once an approval.
+	// ConfigSentFor is the RFC 3339 time of the approval for which the initial config was sent. It
+	// is sent once per approval.
 	ConfigSentFor string `json:"configSentFor,omitempty"`
-	// ConfigSentTo is the maintenance certificate's fingerprint of the boot to which it was sent.
+	// ConfigSentTo is the maintenance certificate fingerprint of the boot that was sent the config.
 	ConfigSentTo string `json:"configSentTo,omitempty"`
 	// Managed is true once Ichor configured or adopted the machine.
 	Managed bool `json:"managed,omitempty"`
-	// TakenFrom is the mark of another Ichor's state that a signed adopt took the machine over from.
+	// TakenFrom is the [LocationHash] of the state that managed the machine before a signed adopt.
 	TakenFrom string `json:"takenFrom,omitempty"`
-	// Removed is set by a removal: the machine is never configured again until a revision without it was seen.
+	// Removed is set by a removal: the machine is never configured again until a revision without
+	// it was seen.
 	Removed bool `json:"removed,omitempty"`
-	// PersistentDigest is of the config that the machine's next boot uses, as Ichor last left it there.
+	// PersistentDigest is the digest of the config for the next boot, as Ichor last left it.
 	PersistentDigest string `json:"persistentDigest,omitempty"`
-	// StagedDigest is of a config that Ichor sent for the next boot and the machine has not booted with yet.
+	// StagedDigest is the digest of a config that Ichor staged and the machine has not yet booted.
 	StagedDigest string `json:"stagedDigest,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
@@ -154,7 +165,7 @@ type MachineState struct {
 	Deferred []DeferredChange `json:"deferred,omitempty"`
 	// Node is nil unless Ichor sets labels or taints for the machine.
 	Node *NodeMetadata `json:"node,omitempty"`
-	// LastReconciled is when the machine was last compared with what it should be.
+	// LastReconciled is when the machine was last compared with its desired state.
 	LastReconciled time.Time `json:"lastReconciled,omitzero"`
 	// Upgrade is set while the machine is to be upgraded.
 	Upgrade *UpgradeRequest `json:"upgrade,omitempty"`
@@ -165,21 +176,22 @@ type MachineState struct {
 	HeldImages map[string]string `json:"heldImages,omitempty"`
 }
 
-// BootstrapRecord is the one bootstrap of a cluster's life.
+// BootstrapRecord records the cluster's only bootstrap.
 type BootstrapRecord struct {
 	Machine string    `json:"machine"`
 	UUID    string    `json:"uuid"`
 	At      time.Time `json:"at"`
-	// Done is when the target's etcd was seen to answer with one member. Zero: begun.
+	// Done is when the target's etcd was observed with one member. It is zero until then.
 	Done time.Time `json:"done,omitzero"`
-	// Adopted says that the etcd was already there when Ichor first saw the cluster.
+	// Adopted reports whether etcd already existed when Ichor first observed the cluster.
 	Adopted bool `json:"adopted,omitempty"`
 }
 
-// Outcome is what is known about a call that was sent.
+// Outcome is the known result of a call.
 type Outcome string
 
-// The outcomes. Empty: the intent is written, the call may or may not have been sent.
+// Call outcomes. An empty Outcome means that the intent is recorded and the call may or may not
+// have been sent.
 const (
 	OutcomeOK      Outcome = "ok"
 	OutcomeRefused Outcome = "refused"
@@ -190,54 +202,55 @@ const (
 
 // Intent is a mutating call that is about to be made. It is written before the call.
 type Intent struct {
-	// Nonce is random; only a record with it is one's own write whose acknowledgement was lost.
+	// Nonce is a random value by which a writer recognizes its own unacknowledged write.
 	Nonce  string `json:"nonce"`
 	Action string `json:"action"`
-	// Machine, UUID and BootID are the target; in maintenance the certificate's fingerprint stands for the boot ID.
+	// Machine, UUID and BootID identify the target. In maintenance mode, BootID is the certificate
+	// fingerprint.
 	Machine string `json:"machine"`
 	UUID    string `json:"uuid"`
 	BootID  string `json:"bootID"`
-	// Carrier is the machine that the call goes to when that isn't Machine: a member is removed over another one. UUID and
-	// BootID are the carrier's then.
+	// Carrier is the machine that receives the call if that is not Machine, as when an etcd member
+	// is removed through another member. UUID and BootID then identify Carrier.
 	Carrier string `json:"carrier,omitempty"`
-	// Member is the hex ID of the etcd member that the action is about.
+	// Member is the hex ID of the affected etcd member.
 	Member string `json:"member,omitempty"`
-	// Digest is of the config that is sent.
+	// Digest is the digest of the config being sent.
 	Digest string `json:"digest,omitempty"`
-	// Operation is the digest of the operation that asks for it; empty for the agent's own acts.
+	// Operation is the digest of the requesting operation, or empty for automatic actions.
 	Operation string `json:"operation,omitempty"`
-	// Facts are what the action rests on, as seen on the connection that carries it.
+	// Facts are the action's preconditions, as observed on the connection used for the call.
 	Facts   map[string]string `json:"facts,omitempty"`
 	Attempt int               `json:"attempt"`
 	Writer  Writer            `json:"writer"`
 	At      time.Time         `json:"at"`
 	Outcome Outcome           `json:"outcome,omitempty"`
-	// Message is the node's answer, scrubbed.
+	// Message is the node's response, with secrets redacted.
 	Message   string    `json:"message,omitempty"`
 	OutcomeAt time.Time `json:"outcomeAt,omitzero"`
 }
 
-// Lock is the cluster lock: one disruptive thing at a time.
+// Lock is the cluster lock, which serializes disruptive actions.
 type Lock struct {
 	Holder string    `json:"holder"`
 	Reason string    `json:"reason"`
 	Since  time.Time `json:"since"`
 }
 
-// JoinState is what is known of a member on its way into etcd.
+// JoinState tracks a member that is joining etcd.
 type JoinState struct {
 	Machine   string    `json:"machine,omitempty"`
 	FirstSeen time.Time `json:"firstSeen"`
-	// Acts counts what was done to mend it.
+	// Acts counts the repair actions taken.
 	Acts int `json:"acts,omitempty"`
-	// Step is the act that is under way: "remove", "reset", "reboot", or empty.
+	// Step is the repair in progress: "remove", "reset", "reboot" or empty.
 	Step string `json:"step,omitempty"`
-	// BootID is of the boot on which the last reset or reboot was sent.
+	// BootID identifies the boot that was sent the last reset or reboot.
 	BootID string    `json:"bootID,omitempty"`
 	ActAt  time.Time `json:"actAt,omitzero"`
 }
 
-// RolloutState is a change that travels over the machines one by one.
+// RolloutState tracks a config change that is applied to one machine at a time.
 type RolloutState struct {
 	Machine string    `json:"machine"`
 	Digest  string    `json:"digest"`
@@ -252,15 +265,16 @@ type RolloutState struct {
 	Cause string `json:"cause,omitempty"`
 	// DrainSettings are those with which the drain failed.
 	DrainSettings string `json:"drainSettings,omitempty"`
-	// Epoch is the writer's that tried it: another writer may try once more what was reverted when its predecessor died.
+	// Epoch identifies the writer that tried the change. A later writer may retry a change that was
+	// reverted when its predecessor crashed.
 	Epoch uint64 `json:"epoch,omitempty"`
-	// BootID is of the boot on which it was tried.
+	// BootID identifies the boot on which the change was tried.
 	BootID string `json:"bootID,omitempty"`
-	// Failures counts the calls that came to nothing on this machine.
+	// Failures counts the unsuccessful calls to this machine.
 	Failures int `json:"failures,omitempty"`
-	// Evacuation is how far the machine was emptied for its reboot.
+	// Evacuation is the progress of the drain before the reboot.
 	Evacuation *Evacuation `json:"evacuation,omitempty"`
-	// Stopped is set when a machine did not come back: the rollout goes no further.
+	// Stopped is set if a machine did not recover, which halts the rollout.
 	Stopped string `json:"stopped,omitempty"`
 }
 
@@ -269,19 +283,18 @@ type AuditHead struct {
 	// Sequence is the number of the last event, and Hash the SHA-256 (hex) of its content.
 	Sequence uint64 `json:"sequence"`
 	Hash     string `json:"hash,omitempty"`
-	// Pending are the last events as they will be, or already are, in objects of their own.
+	// Pending holds the latest events, which may not have their own objects yet.
 	Pending []PendingEvent `json:"pending,omitempty"`
 }
 
-// PendingEvent is an event whose object may not be written yet. It came into the state with the change that it tells of, so that
-// neither is there without the other.
+// PendingEvent is an event whose object may not exist yet. It is written to the state atomically
+// with the change that it describes.
 type PendingEvent struct {
 	Nonce   string          `json:"nonce"`
 	Content json.RawMessage `json:"content"`
 }
 
-// Time is now, or the latest time that any writer has put into the state if that is later: a clock that was set back must not bring
-// an expired thing back to life.
+// Time returns the later of now and s.Latest, so that setting the clock back cannot undo an expiry.
 func (s *State) Time(now time.Time) time.Time {
 	if s.Latest.After(now) {
 		return s.Latest

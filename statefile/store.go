@@ -11,31 +11,32 @@ import (
 // MaxObject is the largest object that a [Store] reads or writes, in bytes.
 const MaxObject = 16 << 20
 
-// Errors that callers of a [Store] act on. They are wrapped with what was being done to which object.
+// Errors returned by a [Store]. They are wrapped with the action and the object key.
 var (
-	// ErrNotFound: there is no such object.
+	// ErrNotFound means that the object does not exist.
 	ErrNotFound = errors.New("there is no such object")
-	// ErrUnchanged: the object is still the one whose ETag the caller knows.
+	// ErrUnchanged means that the object still has the caller's ETag.
 	ErrUnchanged = errors.New("the object has not changed")
-	// ErrConflict: a condition was not met (S3 answers 404, 409 or 412). Nothing was written by this call, unless the request
-	// reached the store twice on its way: a read that shows the request's own nonce tells.
+	// ErrConflict means that a write condition failed (S3 status 404, 409 or 412). The call wrote
+	// nothing unless its request was delivered twice; read back the nonce to find out.
 	ErrConflict = errors.New("someone else wrote the object first")
-	// ErrUnacknowledged: a write was sent and its answer is missing or proves nothing. It may have been done, or not, or be
-	// done later. Only a read that shows the request's own nonce proves that it was.
+	// ErrUnacknowledged means that the response to a write was missing or inconclusive. The write
+	// may have been applied, or may be applied later or never. Only reading back its nonce proves
+	// success.
 	ErrUnacknowledged = errors.New("the store did not acknowledge the write")
-	// ErrUnavailable: the store could not be asked, or refused for the moment; it will pass by itself.
+	// ErrUnavailable means that the store is temporarily unreachable or rejecting requests.
 	ErrUnavailable = errors.New("the store can't be reached")
-	// ErrPermission: the store refuses this action to these credentials or this user.
+	// ErrPermission means that the credentials or user may not perform the action.
 	ErrPermission = errors.New("the store does not permit it")
-	// ErrTooLarge: the object is larger than [MaxObject].
+	// ErrTooLarge means that the object exceeds [MaxObject].
 	ErrTooLarge = errors.New("the object is larger than 16 MiB")
 )
 
-// Object is an object as it was read.
+// Object is an object read from a [Store].
 type Object struct {
 	Key  string
 	Data []byte
-	// ETag names the content, so equal content has an equal ETag.
+	// ETag identifies the content: equal content has equal ETags.
 	ETag string
 	// Modified is when the object was written, by the store's clock.
 	Modified time.Time
@@ -46,7 +47,7 @@ type ObjectInfo struct {
 	Key      string
 	Size     int64
 	Modified time.Time
-	// ETag is as in [Object]; empty where the listing doesn't tell.
+	// ETag is as in [Object], or empty if the listing omits it.
 	ETag string
 }
 
@@ -56,44 +57,46 @@ type If struct {
 	absent bool
 }
 
-// IfAbsent is met when there is no object (S3: If-None-Match: *).
+// IfAbsent returns the condition that the object does not exist (S3: If-None-Match: *).
 func IfAbsent() If { return If{absent: true} }
 
-// IfMatch is met when the object has this ETag (S3: If-Match).
+// IfMatch returns the condition that the object has the given ETag (S3: If-Match).
 func IfMatch(etag string) If { return If{etag: etag} }
 
-// Absent says whether the condition is that there be no object.
+// Absent reports whether the condition requires that the object does not exist.
 func (i If) Absent() bool { return i.absent }
 
-// ETag is the ETag that the object must have, or empty.
+// ETag returns the required ETag, if any.
 func (i If) ETag() string { return i.etag }
 
-// Store is a flat set of objects with conditional writes. Keys are relative to the store's root, with slashes, and pass
-// [CheckKey].
+// Store is a flat set of objects with conditional writes. Keys are slash-separated, relative to the
+// store's root, and must pass [CheckKey].
 //
-// Every call has a deadline of its own within that of its context. Reads may be repeated within it; a write only if it had no effect.
-// A read that comes up short is an error, never a shorter object. Deleting has no condition, because servers ignore it: no
-// safety may rest on it.
+// Every call has its own timeout in addition to the context's deadline. Within it, reads may be
+// retried, but a write only if it had no effect. A truncated read is always an error. Delete is
+// unconditional because servers ignore conditions on it, so safety must not depend on it.
 type Store interface {
-	// Get reads a whole object. If known is its ETag still, it returns [ErrUnchanged], which costs little.
-	// Other errors: [ErrNotFound], [ErrUnavailable], [ErrPermission], [ErrTooLarge].
+	// Get reads an entire object. If its ETag equals known, Get cheaply returns [ErrUnchanged].
+	// Other errors include [ErrNotFound], [ErrUnavailable], [ErrPermission] and [ErrTooLarge].
 	Get(ctx context.Context, key, known string) (*Object, error)
-	// Put writes a whole object if the condition holds, and returns its new ETag.
-	// Errors: [ErrConflict], [ErrUnacknowledged], [ErrPermission], [ErrTooLarge]; any other error means that nothing was written.
+	// Put writes a whole object if the condition holds, and returns its new ETag. Errors:
+	// [ErrConflict], [ErrUnacknowledged], [ErrPermission], [ErrTooLarge]; any other error means
+	// that nothing was written.
 	Put(ctx context.Context, key string, data []byte, cond If) (etag string, err error)
-	// Delete removes an object; that it was not there is no error.
+	// Delete removes an object. A missing object is not an error.
 	Delete(ctx context.Context, key string) error
-	// List calls fn with each object whose key starts with prefix and sorts after the key after, in the order of their keys,
-	// however many there are. An error of fn ends it and is returned.
+	// List calls fn, in key order, for every object whose key starts with prefix and is greater
+	// than after. If fn returns an error, List stops and returns it.
 	List(ctx context.Context, prefix, after string, fn func(ObjectInfo) error) error
-	// Location says where the store is, the same on every machine that uses the same place. It holds no credentials.
+	// Location returns the store's address without credentials. It is the same on every host that
+	// uses the store.
 	Location() string
-	// Close gives up what the store holds (locks, connections).
+	// Close releases the store's locks and connections.
 	Close() error
 }
 
-// CheckKey says what is wrong with an object's key: keys have segments of letters, digits, '.', '-' and '_' that are neither
-// empty nor start with a dot, parted by '/', and at most 512 bytes.
+// CheckKey validates an object key. A key has at most 512 bytes and consists of slash-separated
+// segments of letters, digits, '.', '-' and '_'. A segment must not be empty or start with a dot.
 func CheckKey(key string) error {
 	if len(key) > 512 {
 		return fmt.Errorf("the key %.40q… is longer than 512 bytes", key)

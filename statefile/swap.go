@@ -12,9 +12,9 @@ import (
 // errLostRace: someone else's write, or an earlier one of this process, stands where this one should. It never leaves the package.
 var errLostRace = errors.New("the race for the state was lost")
 
-// Create writes the first state, with this process as writer, if there is none. Its generation lies above any that this machine or the
-// audit knows of, and its audit goes on where an older one ended, with an event StateCreated if none is given. [ErrConflict]: there is a
-// state now.
+// Create writes the initial state with this process as its writer, or returns [ErrConflict] if a
+// state exists. The generation exceeds any in the local cache or audit log. An existing audit log
+// is continued, with a StateCreated event if no events are given.
 func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) error {
 	leave, err := c.enter(ctx)
 	if err != nil {
@@ -60,8 +60,8 @@ func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) err
 	return nil
 }
 
-// TakeOver makes this process the writer (epoch+1), whoever was it before, and returns the state. It fails with
-// [*StateRolledBackError] when the audit holds events that the state does not know.
+// TakeOver makes this process the writer with the next epoch, replacing any other, and returns the
+// state. It returns [*StateRolledBackError] if the audit log is ahead of the state.
 func (c *Cluster) TakeOver(ctx context.Context) (*State, error) {
 	leave, err := c.enter(ctx)
 	if err != nil {
@@ -104,14 +104,16 @@ func (c *Cluster) TakeOver(ctx context.Context) (*State, error) {
 	return nil, fmt.Errorf("taking the state of %s over: others wrote it %d times meanwhile: %w", c.opts.Name, maxRaces, ErrConflict)
 }
 
-// Swap changes the state by compare-and-swap. Change gets a copy, and is called again with a fresh one when the swap was lost
-// without another writer: it must check there what it rests on, and its error ends the swap. Nothing is sent when nothing
-// changed and no event is given. A nil error means that the state in the store is, or was, exactly what change left.
-// Change cannot touch the schema version, the writer, the latest time or the audit.
+// Swap updates the state by compare-and-swap. It calls change with a copy of the state, and again
+// with a fresh copy after a conflict that did not replace the writer, so change must check its
+// preconditions each time. An error from change aborts the swap. Change cannot modify
+// SchemaVersion, Writer, Latest or Audit. Nothing is written if there are no changes and no events.
+// A nil error means that the store holds, or held, exactly the result of change.
 //
-// Errors: [ErrNotWriter], [ErrOtherWriter], [ErrUnacknowledged] (it may be written, or be written yet: Load tells), [ErrNoSealer],
-// those of Load. After an error that this process got no answer, and found another's write when it looked, its own may have stood
-// there before: no error proves that nothing was written.
+// Errors include [ErrNotWriter], [ErrOtherWriter], [ErrNoSealer], those of Load, and
+// [ErrUnacknowledged], after which the write may have been or may yet be applied; check with Load.
+// An error never proves that nothing was written: an unacknowledged write may have succeeded and
+// then been overwritten.
 func (c *Cluster) Swap(ctx context.Context, change func(*State) error, events ...Event) error {
 	leave, err := c.enter(ctx)
 	if err != nil {
@@ -270,7 +272,7 @@ func (c *Cluster) resolve(ctx context.Context, next *State, generation uint64, n
 	return errLostRace
 }
 
-// AppendAudit records events and nothing else.
+// AppendAudit records events without otherwise changing the state.
 func (c *Cluster) AppendAudit(ctx context.Context, events ...Event) error {
 	return c.Swap(ctx, func(*State) error { return nil }, events...)
 }

@@ -4,7 +4,8 @@ import "time"
 
 // UpgradeRequest permits the agent to move a machine to the Talos installation in Git.
 type UpgradeRequest struct {
-	// From is the installer that Git declared before. A node cannot show which custom image it runs.
+	// From is the installer that Git declared before. A node cannot show which custom image it
+	// runs.
 	From string `json:"from,omitempty"`
 }
 
