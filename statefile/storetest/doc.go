@@ -1,3 +1,3 @@
-// Package storetest helps to test what uses a statefile.Store: a store in memory, one that fails as real ones do, and the suite of
-// tests that every store must pass.
+// Package storetest provides an in-memory [statefile.Store], a fault-injecting wrapper and a
+// conformance suite for Store implementations.
 package storetest

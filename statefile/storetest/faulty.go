@@ -10,10 +10,10 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Op is a call of a store.
+// Op identifies a Store method.
 type Op string
 
-// The calls.
+// Store methods.
 const (
 	Get    Op = "get"
 	Put    Op = "put"
@@ -23,45 +23,48 @@ const (
 
 // Call is a call that is about to be made.
 type Call struct {
-	// N counts the calls of this Faulty from 1.
+	// N is the sequence number of the call on this Faulty, starting at 1.
 	N   int
 	Op  Op
 	Key string
 }
 
-// Fault is what befalls a call.
+// Fault is a failure to inject into a call.
 type Fault int
 
-// The faults. One that doesn't suit a call is None for it. A deletion has no answer that its caller must tell apart from a lost one:
-// where one is lost, it is ErrUnavailable.
+// Injectable faults. A fault that does not apply to a call acts as None. A lost Delete returns
+// ErrUnavailable, because its callers need not distinguish a lost response.
 const (
-	// None: nothing.
+	// None injects no fault.
 	None Fault = iota
-	// LostRequest: a write never reaches the store, and its answer never comes (ErrUnacknowledged).
+	// LostRequest drops a write and returns ErrUnacknowledged.
 	LostRequest
-	// LostReply: a write is done, and its answer never comes (ErrUnacknowledged).
+	// LostReply applies a write and returns ErrUnacknowledged.
 	LostReply
-	// LateRequest: a write gets no answer (ErrUnacknowledged), and reaches the store after the next call: who reads it back at once doesn't
-	// see it, and who writes anew finds it there.
+	// LateRequest returns ErrUnacknowledged and applies the write after the next call. An immediate
+	// read misses the write, but a retry after that read encounters it.
 	LateRequest
-	// ConflictAfterEffect: a write is done, and a copy of its request that came later was answered (ErrConflict).
+	// ConflictAfterEffect applies a write and returns ErrConflict, as if the request had been
+	// delivered twice.
 	ConflictAfterEffect
-	// Unavailable: 503. A read was not answered; a write was not done, but nobody can know (ErrUnacknowledged).
+	// Unavailable simulates status 503. A read fails; a write is not applied and returns
+	// ErrUnacknowledged.
 	Unavailable
-	// ShortRead: the content came up short, or the listing broke off after its first object (ErrUnavailable).
+	// ShortRead truncates a read, or ends a listing after one object, with ErrUnavailable.
 	ShortRead
-	// StaleList: the listing does not show what was last put, also where its answer was lost.
+	// StaleList omits the last written object from a listing, even if its write was unacknowledged.
 	StaleList
-	// CrashBefore: the process dies before the call; this one and all later ones return ErrCrashed.
+	// CrashBefore simulates a crash before the call. It and all later calls return ErrCrashed.
 	CrashBefore
-	// CrashAfter: the process dies after the call had its effect; this one and all later ones return ErrCrashed.
+	// CrashAfter simulates a crash after the call takes effect. It and all later calls return
+	// ErrCrashed.
 	CrashAfter
 )
 
 // ErrCrashed is returned by every call after a crash.
 var ErrCrashed = errors.New("the process has crashed here")
 
-// Faulty is a store that fails when it is told to.
+// Faulty is a store that injects faults.
 type Faulty struct {
 	statefile.Store
 	decide func(Call) Fault
@@ -79,7 +82,7 @@ type lateWrite struct {
 	write  func()
 }
 
-// NewFaulty wraps a store. Decide says for each call what befalls it; it may be nil.
+// NewFaulty wraps inner. If decide is not nil, it selects the fault for each call.
 func NewFaulty(inner statefile.Store, decide func(Call) Fault) *Faulty {
 	if decide == nil {
 		decide = func(Call) Fault { return None }
@@ -87,7 +90,7 @@ func NewFaulty(inner statefile.Store, decide func(Call) Fault) *Faulty {
 	return &Faulty{Store: inner, decide: decide}
 }
 
-// CrashAt makes a Faulty whose process dies at the nth call, before or after its effect.
+// CrashAt returns a Faulty that crashes at the nth call, before or after it takes effect.
 func CrashAt(inner statefile.Store, n int, after bool) *Faulty {
 	return NewFaulty(inner, func(call Call) Fault {
 		switch {
@@ -100,14 +103,14 @@ func CrashAt(inner statefile.Store, n int, after bool) *Faulty {
 	})
 }
 
-// Crashed says whether a crash was reached.
+// Crashed reports whether a crash was injected.
 func (f *Faulty) Crashed() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.crashed
 }
 
-// Calls says how many calls were made.
+// Calls returns the number of calls made.
 func (f *Faulty) Calls() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -31,7 +31,7 @@ type memoryObject struct {
 	modified time.Time
 }
 
-// NewMemory makes an empty store.
+// NewMemory returns an empty store.
 func NewMemory() *Memory { return &Memory{objects: map[string]memoryObject{}} }
 
 // Location implements statefile.Store.
@@ -40,7 +40,8 @@ func (m *Memory) Location() string { return fmt.Sprintf("memory://%p", m) }
 // Close implements statefile.Store.
 func (m *Memory) Close() error { return nil }
 
-// Counts says how many calls read (Get, List) and how many would write (Put, Delete), met conditions or not.
+// Counts returns the number of reads (Get, List) and attempted writes (Put, Delete), including
+// those whose condition failed.
 func (m *Memory) Counts() (reads, writes int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -121,7 +122,7 @@ func (m *Memory) List(ctx context.Context, prefix, after string, fn func(statefi
 	return nil
 }
 
-// Tamper puts content under a key as someone would who can write the bucket; nil removes it.
+// Tamper overwrites an object as anyone with write access to the bucket could. Nil data deletes it.
 func (m *Memory) Tamper(key string, data []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -132,7 +133,7 @@ func (m *Memory) Tamper(key string, data []byte) {
 	m.objects[key] = memoryObject{data: bytes.Clone(data), modified: time.Now()}
 }
 
-// Snapshot copies every object.
+// Snapshot returns a copy of every object.
 func (m *Memory) Snapshot() map[string][]byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()

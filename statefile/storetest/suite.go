@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Suite runs the tests that every store must pass. Open gives an empty store each time.
+// Suite runs the Store conformance tests. Each call to open must return an empty store.
 func Suite(t *testing.T, open func(t *testing.T) statefile.Store) {
 	for _, test := range []struct {
 		name string
