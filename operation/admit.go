@@ -13,7 +13,8 @@ const (
 	maxOverrideLife = 24 * time.Hour
 )
 
-// MaxLife is how long an operation may wait for its start, with the rule as a sentence. override is as in [Submission].
+// MaxLife returns how long an operation may wait to start, and a description of that limit. See
+// [Submission] for override.
 func MaxLife(spec schema.OperationSpec, override bool) (most time.Duration, rule string) {
 	if override || spec.NeedsOverride() {
 		return maxOverrideLife, "one that needs the override namespace waits at most 24 hours"
@@ -21,30 +22,31 @@ func MaxLife(spec schema.OperationSpec, override bool) (most time.Duration, rule
 	return maxLife, "an operation waits at most 7 days"
 }
 
-// Submission is an operation as it was found.
+// Submission is an operation that has not been validated yet.
 type Submission struct {
-	// File is the path of the file; only its last part counts.
+	// File is the path of the file. Only its base name is checked.
 	File string
-	// Data is the file, Signature the file beside it; empty when there is none.
+	// Data is the file's content. Signature is its detached signature, if any.
 	Data, Signature []byte
-	// Override says that a resume or cancel names an operation that needs the override namespace.
+	// Override is set for a resume or cancel whose target requires the override namespace.
 	Override bool
 }
 
 // Accepted is an operation that was accepted before.
 type Accepted struct {
 	Identity
-	// Over says that it has ended.
+	// Over reports whether the operation has ended.
 	Over bool
 }
 
-// Known is what an operation is judged against.
+// Known holds the information against which [Admit] validates an operation.
 type Known struct {
 	Signers *AllowedSigners
 	// Clusters are the IDs of the clusters by name.
 	Clusters map[string]string
 	Accepted []Accepted
-	// Now is the time, never behind the latest that was recorded: a clock that was put back makes nothing valid again.
+	// Now is the current time. It must not precede the latest recorded time, so that setting the
+	// clock back cannot undo an expiry.
 	Now time.Time
 }
 
@@ -55,8 +57,9 @@ type Admitted struct {
 	Signer    Signer
 }
 
-// Admit asks everything that is asked before an operation is accepted: the file, its cluster, its signature, its times, its
-// name. The signature comes before times and name, since only a valid one uses up a name.
+// Admit validates an operation's file, cluster, signature, timestamps and name, in that order. The
+// signature precedes the timestamps and name because only a validly signed operation consumes a
+// name.
 func Admit(s Submission, known Known) (Admitted, *Refusal) {
 	op, refusal := Read(s.File, s.Data)
 	if refusal != nil {
@@ -78,7 +81,8 @@ func Admit(s Submission, known Known) (Admitted, *Refusal) {
 	return admitted, nil
 }
 
-// CheckCluster refuses an operation whose cluster isn't there, or isn't the one that its signer saw. clusters are IDs by name.
+// CheckCluster refuses an operation whose cluster is unknown or does not have the signed ID. The
+// clusters map holds IDs by name.
 func CheckCluster(ref schema.ClusterRef, clusters map[string]string) *Refusal {
 	id, known := clusters[ref.Name]
 	switch {
@@ -90,8 +94,9 @@ func CheckCluster(ref schema.ClusterRef, clusters map[string]string) *Refusal {
 	return nil
 }
 
-// CheckTimes refuses an operation that is expired, was made in the future, or lives too long. A paused operation doesn't
-// expire, so it isn't asked when one is resumed. override is as in [Submission].
+// CheckTimes refuses an operation that has expired, was created in the future or exceeds [MaxLife].
+// Paused operations do not expire, so the check is not repeated on resume. See [Submission] for
+// override.
 func CheckTimes(spec schema.OperationSpec, override bool, now time.Time) *Refusal {
 	most, what := MaxLife(spec, override)
 	switch life := spec.ExpiresAt.Sub(spec.CreatedAt); {

@@ -9,19 +9,20 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// CommitNamespace is what Git has the signatures of commits made for.
+// CommitNamespace is the SSH signature namespace that Git uses for commits.
 const CommitNamespace = "git"
 
-// VerifyCommit says whose signature of a commit it is: payload is the commit's object without the signature. It is [AllowedSigners.Verify]
-// for [CommitNamespace] with one difference, which is OpenSSH's own rule: a line without namespaces= allows it.
+// VerifyCommit verifies a commit signature and returns its signer. The payload is the commit object
+// without the signature. It is like [AllowedSigners.Verify] with [CommitNamespace], for which, as
+// in OpenSSH, a line without namespaces= is sufficient.
 //
-// The right is judged at now, not at the time that the commit bears: that one is written by the signer, and who holds a key that was
-// taken away could write any.
+// Permission is evaluated at now and not at the commit's timestamp, which the holder of an expired
+// key could backdate.
 func (s *AllowedSigners) VerifyCommit(payload, armoured []byte, now time.Time) (Signer, *Refusal) {
 	return s.Verify(payload, armoured, now, CommitNamespace)
 }
 
-// CommitSigners says of each line whose key may sign commits who that is, in the order of the lines.
+// CommitSigners describes the signers that may sign commits, in line order.
 func (s *AllowedSigners) CommitSigners() []string {
 	var list []string
 	for _, line := range s.lines {

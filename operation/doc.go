@@ -1,15 +1,17 @@
-// Package operation reads, signs and judges the files of signed operations.
+// Package operation parses, signs and verifies signed operations.
 //
-// An operation is a file of the kind TalosOperation and an OpenSSH signature over its exact bytes, as `ssh-keygen -Y sign`
-// writes it. [Read] takes the file apart, [Sign] makes the signature, and [AllowedSigners] holds who may sign what: a file in
-// OpenSSH's format that stands outside the fleet repository, since who may push must not decide who may wipe.
+// An operation is a TalosOperation file and an OpenSSH signature over its exact bytes, as written
+// by `ssh-keygen -Y sign`. [Read] parses the file, [Sign] signs it, and [AllowedSigners] defines
+// who may sign what. The allowed signers file uses OpenSSH's format and is kept outside the fleet
+// repository, because push access must not grant permission to wipe nodes.
 //
-// Nothing here does I/O or looks at a clock. What is refused is a [Refusal]: a stable [Reason] and a sentence. [Admit] asks
-// everything that is asked before an operation is accepted; its parts are asked again when the operation starts or is resumed.
+// The package opens no files or connections and does not read the clock. A rejection is a [Refusal]
+// with a stable [Reason] and a message. [Admit] runs all admission checks; individual checks are
+// repeated when the operation starts or resumes.
 //
-// The identity of an operation is its cluster's ID, its name and the SHA-256 of its file, never the bytes of the signature:
-// a signature can be made anew, and some kinds can be altered by anyone without becoming wrong.
+// An operation is identified by its cluster ID, its name and the SHA-256 of its file. The signature
+// is excluded because a file can be signed again and some signature types are malleable.
 //
-// The format of the file and its signature stays: what one version of Ichor accepts, later ones do. docs/operations/signing.md
-// describes it for those who sign by hand.
+// The file and signature formats are stable: later releases accept whatever earlier ones did. See
+// docs/operations/signing.md for how to sign manually.
 package operation

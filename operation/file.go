@@ -9,10 +9,10 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// SignatureSuffix follows the name of an operation's file in that of its signature.
+// SignatureSuffix is appended to an operation's file name to form that of its signature.
 const SignatureSuffix = ".sig"
 
-// Identity is what an operation is known by, for ever.
+// Identity permanently identifies an operation.
 type Identity struct {
 	ClusterID, Name string
 	// Digest is the SHA-256 of the file, in hex.
@@ -24,14 +24,14 @@ func identityOf(op *schema.TalosOperation) Identity {
 	return Identity{ClusterID: op.Spec.ClusterRef.ID, Name: op.Metadata.Name, Digest: Digest(op.Raw)}
 }
 
-// Digest gives the SHA-256 of a file in hex.
+// Digest returns the hex SHA-256 of data.
 func Digest(data []byte) string {
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:])
 }
 
-// Read takes the file of an operation apart. The file's name must be the operation's, and the file exactly one operation of
-// bytes that everyone reads alike.
+// Read parses an operation file. The file must be named after the operation and contain exactly one
+// operation, in an unambiguous encoding.
 func Read(file string, data []byte) (*schema.TalosOperation, *Refusal) {
 	fleet, problems := schema.Decode(file, data)
 	if len(problems) > 0 {
@@ -63,14 +63,15 @@ func TargetOf(spec schema.OperationSpec) string { return spec.TargetName() }
 // Sentence describes everything that the signer approves: "reboots w-1 (4c4c...) of prod".
 func Sentence(spec schema.OperationSpec) string { return spec.Summary() }
 
-// Namespace is what the signature of an ordinary operation on a cluster is made for.
+// Namespace returns the signature namespace for ordinary operations on a cluster.
 func Namespace(cluster string) string { return "ichor-operation@" + cluster }
 
 // overrideNamespace is what the signature of an operation that wipes or rewinds is made for. It serves for ordinary ones too.
 func overrideNamespace(cluster string) string { return "ichor-override@" + cluster }
 
-// Namespaces gives those that serve for an operation. The first is the one to sign under. A resume or cancel needs what
-// the operation that it names needs, which the caller knows: override adds to what the operation itself says.
+// Namespaces returns the signature namespaces accepted for an operation; sign with the first. A
+// resume or cancel inherits the requirement of its target, so the caller sets override if that
+// target requires the override namespace.
 func Namespaces(spec schema.OperationSpec, override bool) []string {
 	cluster := spec.ClusterRef.Name
 	if override || spec.NeedsOverride() {

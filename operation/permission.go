@@ -10,19 +10,21 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// Signer is whose signature it is, as the allowed signers have it. It is what the audit names.
+// Signer identifies the allowed signer that made a signature. It is recorded in the audit log.
 type Signer struct {
-	// Principal is a label: the line's principals, or the one that the certificate names. Nothing rests on it.
+	// Principal is the line's principals, or the principal in the certificate. It is informational
+	// only.
 	Principal string
-	// Fingerprint is of the key that signed, Line the line that allows it, Namespace what it signed for.
+	// Fingerprint identifies the signing key. Line is the allowed signers line that permits it, and
+	// Namespace is the signature's namespace.
 	Fingerprint string
 	Line        int
 	Namespace   string
-	// Certificate is nil where the line holds the key itself.
+	// Certificate is nil if the line lists the key directly.
 	Certificate *Certificate
 }
 
-// Certificate is the certificate that stands between a line and the key.
+// Certificate describes the SSH certificate that links a signing key to an allowed CA.
 type Certificate struct {
 	Serial uint64
 	KeyID  string
@@ -31,7 +33,7 @@ type Certificate struct {
 	ValidBefore time.Time
 }
 
-// String says who it is.
+// String describes the signer.
 func (s Signer) String() string {
 	text := fmt.Sprintf("%s (%s, line %d of the allowed signers)", s.Principal, s.Fingerprint, s.Line)
 	if c := s.Certificate; c != nil {
@@ -41,8 +43,9 @@ func (s Signer) String() string {
 	return text
 }
 
-// Verify says whose signature over these bytes it is. One of the namespaces must be the signature's, and a line must allow it
-// for the key at that time. An empty signature is a missing one.
+// Verify verifies a signature over data and returns its signer. The signature must use one of the
+// namespaces, and a line must allow that namespace for the key at time now. An empty signature is
+// treated as missing.
 func (s *AllowedSigners) Verify(data, armoured []byte, now time.Time, namespaces ...string) (Signer, *Refusal) {
 	if len(armoured) == 0 {
 		return Signer{}, refuse(SignatureMissing, "there is no signature; make one with ssh-keygen -Y sign -n %s -f KEY FILE", strings.Join(namespaces[:min(1, len(namespaces))], ""))

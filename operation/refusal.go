@@ -2,68 +2,70 @@ package operation
 
 import "fmt"
 
-// Reason says why an operation is refused. The values are stable: they stand in the state, the audit and the status.
+// Reason identifies why an operation is refused. The values are stable because they appear in the
+// state, audit log and status.
 type Reason string
 
-// The reasons.
+// Refusal reasons.
 const (
-	// Malformed: the file can't be read as an operation.
+	// Malformed means that the file is not a valid operation.
 	Malformed Reason = "Malformed"
-	// FileNameDiffers: the file's name isn't the operation's.
+	// FileNameDiffers means that the file is not named after the operation.
 	FileNameDiffers Reason = "FileNameDiffers"
-	// SignatureMissing: there is no signature.
+	// SignatureMissing means that there is no signature.
 	SignatureMissing Reason = "SignatureMissing"
-	// SignatureMalformed: the signature isn't exactly what ssh-keygen writes.
+	// SignatureMalformed means that the signature is not in the exact format of ssh-keygen.
 	SignatureMalformed Reason = "SignatureMalformed"
-	// SignatureWrong: the signature is of other bytes, or forged.
+	// SignatureWrong means that the signature does not match the content.
 	SignatureWrong Reason = "SignatureWrong"
-	// NamespaceWrong: the signature is for something else.
+	// NamespaceWrong means that the signature uses a different namespace.
 	NamespaceWrong Reason = "NamespaceWrong"
-	// KeyUnknown: no line holds the key, or the authority of the certificate.
+	// KeyUnknown means that no line lists the key or the certificate's CA.
 	KeyUnknown Reason = "KeyUnknown"
-	// KeyWeak: the key or its algorithm is too weak.
+	// KeyWeak means that the key or its algorithm is too weak.
 	KeyWeak Reason = "KeyWeak"
-	// KeyUntouched: the security key was not touched.
+	// KeyUntouched means that a security key signed without confirming user presence.
 	KeyUntouched Reason = "KeyUntouched"
-	// KeyRevoked: the key or the certificate's authority is revoked.
+	// KeyRevoked means that the key or the certificate's CA is revoked.
 	KeyRevoked Reason = "KeyRevoked"
-	// KeyNotYetValid, KeyExpired: the line holds at another time.
+	// KeyNotYetValid and KeyExpired mean that the line is outside its validity period.
 	KeyNotYetValid Reason = "KeyNotYetValid"
 	KeyExpired     Reason = "KeyExpired"
-	// CertificateRefused: the certificate isn't one that may sign.
+	// CertificateRefused means that the certificate is not acceptable for signing.
 	CertificateRefused Reason = "CertificateRefused"
-	// CertificateNotYetValid, CertificateExpired: the certificate holds at another time.
+	// CertificateNotYetValid and CertificateExpired mean that the certificate is outside its
+	// validity period.
 	CertificateNotYetValid Reason = "CertificateNotYetValid"
 	CertificateExpired     Reason = "CertificateExpired"
-	// NamespacesMissing: the key's line has no namespaces=, and so gives no right to operations.
+	// NamespacesMissing means that the key's line lacks namespaces=, which operations require.
 	NamespacesMissing Reason = "NamespacesMissing"
-	// NamespaceNotAllowed: the key's line doesn't allow the namespace.
+	// NamespaceNotAllowed means that the key's line does not allow the namespace.
 	NamespaceNotAllowed Reason = "NamespaceNotAllowed"
-	// ClusterUnknown: no cluster has the name.
+	// ClusterUnknown means that the named cluster does not exist.
 	ClusterUnknown Reason = "ClusterUnknown"
-	// ClusterDiffers: the cluster of that name has another ID.
+	// ClusterDiffers means that the named cluster has a different ID.
 	ClusterDiffers Reason = "ClusterDiffers"
-	// CreatedAhead: createdAt is more than 5 minutes ahead.
+	// CreatedAhead means that createdAt is more than 5 minutes in the future.
 	CreatedAhead Reason = "CreatedAhead"
-	// Expired: expiresAt has passed.
+	// Expired means that expiresAt has passed.
 	Expired Reason = "Expired"
-	// LivesTooLong: there is too much time between createdAt and expiresAt.
+	// LivesTooLong means that the time from createdAt to expiresAt exceeds [MaxLife].
 	LivesTooLong Reason = "LivesTooLong"
-	// BytesChanged: the operation was accepted with other bytes and isn't over.
+	// BytesChanged means that the file of an accepted, unfinished operation has changed.
 	BytesChanged Reason = "BytesChanged"
-	// NameUsed: another accepted operation had the name.
+	// NameUsed means that another accepted operation has the same name.
 	NameUsed Reason = "NameUsed"
-	// AlreadyAccepted: this very operation was accepted before; an operation runs once.
+	// AlreadyAccepted means that the same operation was accepted before. It runs only once.
 	AlreadyAccepted Reason = "AlreadyAccepted"
 )
 
-// Refusal is why an operation is refused: a reason, and a sentence that names the thing and the way out.
+// Refusal explains why an operation is refused. Message states the problem and how to fix it.
 type Refusal struct {
 	Reason  Reason
 	Message string
 }
 
-// Error gives the sentence.
+// Error returns r.Message.
 func (r *Refusal) Error() string { return r.Message }
 
 func refuse(reason Reason, format string, args ...any) *Refusal {

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 )
 
-// Sign gives the armoured signature of a file for a namespace. What would be refused isn't made.
+// Sign returns the armored signature of data in a namespace. It fails if the signature would be
+// rejected as malformed, weak or incorrect.
 func Sign(data []byte, namespace string, signer ssh.Signer) ([]byte, error) {
 	signed, err := sshsig.SignWithRand(bytes.NewReader(data), rand.Reader, modernSigner{signer}, sshsig.HashSHA512, namespace)
 	if err != nil {
@@ -50,7 +51,7 @@ func (s modernSigner) SignWithAlgorithm(random io.Reader, data []byte, algorithm
 	return able.SignWithAlgorithm(random, data, algorithm)
 }
 
-// KeySigner reads a private key. The passphrase is asked for only where the key has one.
+// KeySigner parses a private key. It calls passphrase only if the key is encrypted.
 func KeySigner(key []byte, passphrase func() ([]byte, error)) (ssh.Signer, error) {
 	signer, err := ssh.ParsePrivateKey(key)
 	var locked *ssh.PassphraseMissingError
@@ -74,7 +75,8 @@ func KeySigner(key []byte, passphrase func() ([]byte, error)) (ssh.Signer, error
 	return signer, nil
 }
 
-// CertificateSigner signs with a key and shows a certificate for it. certificate is the line of a file such as id_ed25519-cert.pub.
+// CertificateSigner returns a signer that presents a certificate for signer's key. The certificate
+// is the content of a file such as id_ed25519-cert.pub.
 func CertificateSigner(signer ssh.Signer, certificate []byte) (ssh.Signer, error) {
 	key, _, _, _, err := ssh.ParseAuthorizedKey(certificate)
 	if err != nil {
@@ -91,7 +93,8 @@ func CertificateSigner(signer ssh.Signer, certificate []byte) (ssh.Signer, error
 	return with, nil
 }
 
-// AgentSigner finds a key in an SSH agent. Without a key to look for, the agent must hold exactly one.
+// AgentSigner returns the SSH agent's signer for key. If key is nil, the agent must hold exactly
+// one key.
 func AgentSigner(from agent.Agent, key ssh.PublicKey) (ssh.Signer, error) {
 	signers, err := from.Signers()
 	if err != nil {

@@ -16,9 +16,11 @@ import (
 // maxSignersSize bounds the files of allowed and of revoked signers.
 const maxSignersSize = 4 << 20
 
-// AllowedSigners says who may sign what. It is read from a file in OpenSSH's format (ssh-keygen(1), ALLOWED SIGNERS), with
-// these differences: a line without namespaces= gives no right to operations (to commits it does), a time without Z is UTC, and a line that can't
-// be read refuses the whole file.
+// AllowedSigners defines who may sign what. It uses OpenSSH's format (ssh-keygen(1), ALLOWED
+// SIGNERS), with these differences:
+//   - A line without namespaces= allows commits but not operations.
+//   - A time without Z is in UTC.
+//   - An invalid line invalidates the whole file.
 type AllowedSigners struct {
 	lines   []signerLine
 	revoked map[string]int // the lines of the revoked keys by their wire form
@@ -32,7 +34,7 @@ type signerLine struct {
 	options
 }
 
-// ParseAllowedSigners reads a file of allowed signers. name stands in errors.
+// ParseAllowedSigners parses an allowed signers file. The name is used in errors.
 func ParseAllowedSigners(name string, data []byte) (*AllowedSigners, error) {
 	signers := &AllowedSigners{}
 	err := eachLine(name, data, func(number int, text string) error {
@@ -50,8 +52,8 @@ func ParseAllowedSigners(name string, data []byte) (*AllowedSigners, error) {
 	return signers, nil
 }
 
-// Revoke takes the right to sign from the keys of a list, one a line, and from certificates of those authorities. It is
-// called before the signers are used. name stands in errors.
+// Revoke revokes the keys in data, one per line, and the certificates that they issued. It must be
+// called before s is used. The name is used in errors.
 func (s *AllowedSigners) Revoke(name string, data []byte) error {
 	if bytes.HasPrefix(data, []byte("SSHKRL\n\x00")) {
 		return fmt.Errorf("%s is a binary revocation list (KRL), which is not read; list the revoked public keys in a text file, one a line", name)
@@ -176,23 +178,23 @@ func parseKey(text string) (ssh.PublicKey, error) {
 	return key, nil
 }
 
-// Right is what one line allows on one cluster.
+// Right is the permission that one line grants on one cluster.
 type Right struct {
 	Cluster string
-	// Line is the line, Principals its labels, Fingerprint its key's. Authority says that the key is that of an authority, and
-	// that the right is its certificates'.
+	// Line, Principals and Fingerprint identify the line and its key. Authority means that the key
+	// is a CA and the permission applies to its certificates.
 	Line        int
 	Principals  string
 	Fingerprint string
 	Authority   bool
-	// Operations and Overrides are what may be signed.
+	// Operations and Overrides report which namespaces are allowed.
 	Operations, Overrides bool
-	// From and Until bound the right in time; zero: no bound.
+	// From and Until are the validity period. A zero time means no limit.
 	From, Until time.Time
 }
 
-// Rights lists who may sign what on these clusters, in the order of the clusters and the lines. Keys that are revoked or too
-// weak are left out, and so is a line that allows nothing.
+// Rights returns the permissions on the given clusters, in cluster and line order. It omits revoked
+// keys, weak keys and lines that allow nothing.
 func (s *AllowedSigners) Rights(clusters ...string) []Right {
 	var rights []Right
 	for _, cluster := range clusters {
@@ -210,7 +212,7 @@ func (s *AllowedSigners) Rights(clusters ...string) []Right {
 	return rights
 }
 
-// String says the right in words.
+// String describes the permission.
 func (r Right) String() string {
 	who := fmt.Sprintf("%s (%s, line %d)", r.Principals, r.Fingerprint, r.Line)
 	if r.Authority {
@@ -226,7 +228,8 @@ func (r Right) String() string {
 	return fmt.Sprintf("%s may sign %s on %s%s", who, what, r.Cluster, during(r.From, r.Until))
 }
 
-// Powerless says, of each line that gives no right on any of these clusters, why it doesn't, in the order of the lines.
+// Powerless returns, in line order, an explanation for each line that grants no permission on any
+// of the clusters.
 func (s *AllowedSigners) Powerless(clusters ...string) []string {
 	var lines []string
 	for _, line := range s.lines {
