@@ -16,12 +16,12 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// ErrNoCheckout says that a folder is in no Git checkout.
+// ErrNoCheckout means that a directory is not inside a Git checkout.
 var ErrNoCheckout = errors.New("it is in no Git checkout")
 
-// Checkout is a repository that someone has checked out on this machine. It is only read.
+// Checkout provides read-only access to a local Git checkout.
 type Checkout struct {
-	// Dir is the folder at the top of the checkout.
+	// Dir is the root directory of the checkout.
 	Dir        string
 	repository repository
 	store      *store
@@ -48,8 +48,9 @@ func newCheckout(top string, r repository, objects *store) *Checkout {
 	return &Checkout{Dir: top, repository: r, store: objects, maxBlob: Config{}.withDefaults().MaxBlob}
 }
 
-// OpenCheckout finds the checkout that a folder is in. [ErrNoCheckout] when it is in none.
-// It uses the user's git, and go-git if that is missing or refuses, as for another user's directory.
+// OpenCheckout opens the checkout that contains folder, or returns [ErrNoCheckout]. It uses the
+// user's git, and falls back to go-git if git is missing or fails, as it does for another user's
+// directory.
 func OpenCheckout(folder string) (*Checkout, error) {
 	folder, err := filepath.Abs(folder)
 	if err != nil {
@@ -77,7 +78,7 @@ func (c *Checkout) AllowFetch() {
 	}
 }
 
-// Revision gives what a name means to Git: a branch, a tag, a commit, HEAD~2, origin/main.
+// Revision resolves a Git revision such as a branch, tag, commit, HEAD~2 or origin/main.
 func (c *Checkout) Revision(name string) (*Revision, error) {
 	hash, err := c.repository.resolve(name)
 	if err != nil {
@@ -98,7 +99,7 @@ func (c *Checkout) revision(found *commit) *Revision {
 	}
 }
 
-// Parted gives the revision at which two have parted: their newest common ancestor.
+// Parted returns the merge base of a and b: their newest common ancestor.
 func (c *Checkout) Parted(a, b *Revision) (*Revision, error) {
 	if a.Commit == b.Commit {
 		return a, nil
@@ -120,13 +121,13 @@ func (c *Checkout) Parted(a, b *Revision) (*Revision, error) {
 	return c.revision(found), nil
 }
 
-// Shallow says whether the history ends early because it was not fetched whole.
+// Shallow reports whether the checkout is a shallow clone.
 func (c *Checkout) Shallow() bool {
 	return len(c.repository.shallowCommits()) > 0
 }
 
-// RemoteURL gives the URL of a remote as the checkout's configuration has it, for who pushes without the user's git. An empty name
-// is the remote of the branch that is checked out, else origin.
+// RemoteURL returns the configured URL of a remote, for pushing without the user's git. An empty
+// name selects the current branch's remote, or else origin.
 func (c *Checkout) RemoteURL(name string) (string, error) {
 	if name == "" {
 		if name = c.repository.upstream(); c.repository.remoteURL(name) == "" {
@@ -140,12 +141,13 @@ func (c *Checkout) RemoteURL(name string) (string, error) {
 	return url, nil
 }
 
-// Author is who the configuration of Git says commits are of, in the checkout and for the user. Empty where it says nothing.
+// Author returns the commit author from the checkout's and the user's Git configuration. Unset
+// fields are empty.
 func (c *Checkout) Author(ctx context.Context) Author {
 	return c.repository.author(ctx)
 }
 
-// UserAuthor is Author where there is no checkout.
+// UserAuthor returns the commit author from the user's global Git configuration.
 func UserAuthor(ctx context.Context) Author {
 	if author := authorByGit(ctx, "config", "--global"); author != (Author{}) {
 		return author

@@ -9,47 +9,51 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// Config says where the fleet repository is and how it may be read. Files that are named here are read at every poll, so that
-// a renewed token or key is used without a restart.
+// Config specifies the fleet repository and how to access it. The files that it names are read on
+// every poll, so rotated credentials take effect without a restart.
 type Config struct {
-	// URL is file:///path or a path, https://, http://, ssh://user@host/path or user@host:path. User and password in an
-	// http URL serve as Username and Password; they are never printed.
+	// URL is file:///path or a path, https://, http://, ssh://user@host/path or user@host:path.
+	// User and password in an http URL serve as Username and Password; they are never printed.
 	URL string
 	// Branch is the branch that is watched. Empty is the server's default branch.
 	Branch string
-	// Paths are the folders that must be there, slash-separated from the top. They bound nothing: Revision.Tree is the
-	// whole repository, because a reference may point out of them.
+	// Paths are directories that must exist, slash-separated and relative to the repository root.
+	// They do not restrict Revision.Tree, because references may point outside them.
 	Paths []string
-	// Cache is the folder for the clone and the record. It is made if need be, with mode 0700.
+	// Cache is the directory for the clone and the revision record. It is created with mode 0700 if
+	// needed.
 	Cache string
 
-	// Token, or what TokenFile holds, is sent as the password to http(s), with Username or "x-access-token" as the
-	// user; or as a bearer token when Bearer is set.
+	// Token, or the content of TokenFile, is sent over HTTP(S) as the password for Username
+	// (default "x-access-token"), or as a bearer token if Bearer is set.
 	Token     string
 	TokenFile string
 	Bearer    bool
-	// Username with Password, or what PasswordFile holds, is basic authentication for http(s).
+	// Username and Password, or the content of PasswordFile, are used for HTTP basic
+	// authentication.
 	Username     string
 	Password     string
 	PasswordFile string
-	// CAFile holds PEM certificates that are trusted for https beside the system's.
+	// CAFile holds PEM certificates to trust for HTTPS in addition to the system roots.
 	CAFile string
 
-	// SSHKeyFile is the private key for ssh; SSHPassphrase, or what SSHPassphraseFile holds, opens it. No agent is asked.
+	// SSHKeyFile is the SSH private key, decrypted with SSHPassphrase or the content of
+	// SSHPassphraseFile. The SSH agent is not used.
 	SSHKeyFile        string
 	SSHPassphrase     string
 	SSHPassphraseFile string
-	// KnownHostsFile is required for ssh. A host that isn't in it is refused, never learnt.
+	// KnownHostsFile is required for SSH. Unknown hosts are rejected and never added.
 	KnownHostsFile string
 
-	// AllowRewind lets one tip pass, in the life of this Source, that does not descend from the last one seen.
+	// AllowRewind accepts one non-fast-forward update during the lifetime of the Source.
 	AllowRewind bool
 
-	// ListTimeout bounds asking where the branch stands (default 30 s), FetchTimeout a fetch or clone (default 10 min).
+	// ListTimeout limits looking up the branch tip (default 30 seconds). FetchTimeout limits a
+	// fetch or clone (default 10 minutes).
 	ListTimeout  time.Duration
 	FetchTimeout time.Duration
-	// MaxPack bounds what one fetch may send, in bytes (default 1 GiB); MaxBlob the size of a file that is read (default
-	// 8 MiB); MaxFiles how many files a revision may have (default 100,000).
+	// MaxPack limits the bytes per fetch (default 1 GiB), MaxBlob the size of a file that is read
+	// (default 8 MiB), and MaxFiles the files per revision (default 100,000).
 	MaxPack  int64
 	MaxBlob  int64
 	MaxFiles int

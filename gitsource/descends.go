@@ -7,8 +7,8 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// Descends tells whether the commit tip is ancestor, or was made on top of it over any parents. An ancestor that the cache
-// doesn't hold is none.
+// Descends reports whether tip equals ancestor or descends from it through any parent. It returns
+// false if ancestor is not in the cache.
 func (s *Source) Descends(ctx context.Context, tip, ancestor string) (bool, error) {
 	if !isHash(tip) || !isHash(ancestor) {
 		return false, fmt.Errorf("%.60q and %.60q are no pair of commits; want 40 lower-case hex digits each", tip, ancestor)

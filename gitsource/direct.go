@@ -21,10 +21,10 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Author is whose commits they are.
+// Author is the author of a commit.
 type Author struct{ Name, Email string }
 
-// ErrNoAuthor says that nobody said whose commits they are.
+// ErrNoAuthor means that no commit author is configured.
 var ErrNoAuthor = errors.New("a commit has an author, and none is known; set it with 'git config --global user.name' and user.email, or GIT_AUTHOR_NAME and GIT_AUTHOR_EMAIL")
 
 // direct is the road to a URL without a checkout: a clone in a folder that goes away with it.
@@ -40,8 +40,9 @@ type direct struct {
 	made []plumbing.Hash
 }
 
-// OpenRemote gives the repository of a config, by URL and with the credentials in it. Branch and Cache are not used: the clone
-// stands in a temporary folder until Close. Without an author it can only be read ([ErrNoAuthor]).
+// OpenRemote opens a repository with the URL and credentials in config. Branch and Cache are
+// ignored; the clone is kept in a temporary directory until Close. Without an author, writes fail
+// with [ErrNoAuthor].
 func OpenRemote(config Config, author Author, clk clock.Clock) (*Remote, error) {
 	folder, err := os.MkdirTemp("", "ichor-git-")
 	if err != nil {

@@ -4,40 +4,40 @@ import (
 	"fmt"
 )
 
-// Reason classes a failure for a status condition.
+// Reason classifies a failure for a status condition.
 type Reason string
 
 // The reasons of an Error.
 const (
 	ReasonUnreachable  Reason = "GitUnreachable"    // no connection, or no answer in time
 	ReasonUnauthorized Reason = "GitUnauthorized"   // the server refuses the credentials
-	ReasonUntrusted    Reason = "GitUntrusted"      // an ssh host key or a TLS certificate isn't trusted
-	ReasonNotFound     Reason = "GitNotFound"       // no repository there, or nothing that speaks Git
+	ReasonUntrusted    Reason = "GitUntrusted"      // untrusted SSH host key or TLS certificate
+	ReasonNotFound     Reason = "GitNotFound"       // no Git repository at the URL
 	ReasonEmpty        Reason = "GitEmpty"          // a repository without a commit
 	ReasonBranch       Reason = "GitBranchNotFound" // no such branch
-	ReasonPath         Reason = "GitPathNotFound"   // no such folder in the revision
-	ReasonTree         Reason = "GitTreeRefused"    // a revision with names that no checkout may have, or with too many files
-	ReasonTooBig       Reason = "GitTooBig"         // more than one fetch may send
-	ReasonCache        Reason = "GitCache"          // the cache folder can't be written or read, or is full
-	ReasonCredentials  Reason = "GitCredentials"    // a file with a token, key, known hosts or certificates can't be used
-	ReasonServer       Reason = "GitServer"         // the server answered with an error, or not in Git's way
+	ReasonPath         Reason = "GitPathNotFound"   // no such directory in the revision
+	ReasonTree         Reason = "GitTreeRefused"    // unsafe file names or too many files
+	ReasonTooBig       Reason = "GitTooBig"         // a fetch exceeds MaxPack
+	ReasonCache        Reason = "GitCache"          // the cache is inaccessible or full
+	ReasonCredentials  Reason = "GitCredentials"    // unusable token, key, known hosts or CA file
+	ReasonServer       Reason = "GitServer"         // server or protocol error
 )
 
-// Error is a failure of Poll: one sentence with the way out, without any secret.
+// Error is a failure of Poll. Its message suggests a fix and contains no secrets.
 type Error struct {
 	Reason Reason
-	// Message is the sentence.
+	// Message describes the failure.
 	Message string
 	cause   error
 }
 
 func (e *Error) Error() string { return e.Message }
 
-// Unwrap gives the cause. Its text is not scrubbed: compare it, don't print it.
+// Unwrap returns the cause. Its text is not redacted and must not be printed.
 func (e *Error) Unwrap() error { return e.cause }
 
-// RewoundError says that the branch's new tip does not descend from what was seen before: someone force-pushed, or another
-// repository stands at the URL.
+// RewoundError reports a branch tip that does not descend from the last commit seen: the branch was
+// force-pushed, or the URL now serves a different repository.
 type RewoundError struct {
 	Branch string
 	// Seen is the last commit that was seen, Tip what the branch points to now.

@@ -11,8 +11,8 @@ import (
 	"ichor.maesh.dev/internal/ignore"
 )
 
-// LeftOut says which of the files of a checkout Git leaves out: those that a .gitignore on the way to them, or
-// .git/info/exclude, names and that were not added all the same. Names are relative to the top, with slashes.
+// LeftOut returns the names that Git ignores: untracked files that match an applicable .gitignore
+// or .git/info/exclude. Names are slash-separated and relative to the checkout root.
 func (c *Checkout) LeftOut(names []string) (map[string]bool, error) {
 	tracked, err := c.repository.trackedFiles()
 	if err != nil {

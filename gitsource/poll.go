@@ -15,9 +15,9 @@ import (
 	"ichor.maesh.dev/internal/wholefile"
 )
 
-// Poll asks the server where the branch stands, fetches if it moved, and gives the revision at its tip. While nothing moves
-// it gives the same *Revision each time. It returns an *Error, or a *RewoundError when the tip does not descend from the last
-// one seen; then Seen and LastGood still give what was there before.
+// Poll returns the revision at the branch tip, fetching it if it changed. It returns the same
+// *Revision while the tip is unchanged. Failures are an [*Error], or a [*RewoundError] after a
+// non-fast-forward update; Seen and LastGood then keep their previous results.
 func (s *Source) Poll(ctx context.Context) (*Revision, error) {
 	s.polling.Lock()
 	defer s.polling.Unlock()

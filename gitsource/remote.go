@@ -21,32 +21,32 @@ const pushAttempts = 5
 
 // Errors of [Remote.Add] that callers act on.
 var (
-	// ErrTaken says that the branch holds another file of that name.
+	// ErrTaken means that the branch has a different file at the same path.
 	ErrTaken = errors.New("the branch holds another file of that name")
-	// ErrMoving says that the branch moved each time, and nothing was pushed.
+	// ErrMoving means that the branch changed during every attempt, so nothing was pushed.
 	ErrMoving = errors.New("the branch moved at each attempt")
 )
 
-// Addition is files that come to a branch in one commit. They are new: nothing is replaced.
+// Addition is a set of new files to add in one commit. Existing files are never replaced.
 type Addition struct {
 	// Files are contents by path, slash-separated from the top of the repository.
 	Files map[string][]byte
-	// Message is the commit's.
+	// Message is the commit message.
 	Message string
-	// Sign signs the object of the commit, where the user's own git doesn't; nil: then it isn't signed.
+	// Sign, if set, signs the commit object unless the user's git signs it.
 	Sign func(object []byte) ([]byte, error)
 }
 
-// Added says what became of an [Addition].
+// Added is the result of [Remote.Add].
 type Added struct {
-	// Commit is the one that was pushed, and Onto what it stands on. Commit is empty where the files were there already, with the
-	// same bytes: an attempt before whose answer was lost.
+	// Commit is the pushed commit, and Onto is its parent. Commit is empty if identical files
+	// already existed, as after an unacknowledged push.
 	Commit, Onto string
-	// Attempts counts the pushes: more than one where others pushed meanwhile.
+	// Attempts counts the pushes, including retries after concurrent updates.
 	Attempts int
 }
 
-// Remote is a repository somewhere else, to which files can be added.
+// Remote is a remote repository to which files can be added.
 type Remote struct {
 	road road
 	// pushed are the branches that were pushed to: what was seen of them before is old.
@@ -70,16 +70,17 @@ type road interface {
 	close() error
 }
 
-// Shown is the repository's URL without anything secret.
+// Shown returns the repository's URL without credentials.
 func (r *Remote) Shown() string { return r.road.shown() }
 
-// DefaultBranch asks for the branch that the server names as its own.
+// DefaultBranch returns the server's default branch.
 func (r *Remote) DefaultBranch(ctx context.Context) (string, error) { return r.road.defaultBranch(ctx) }
 
-// Close gives up what it holds.
+// Close releases the Remote's resources.
 func (r *Remote) Close() error { return r.road.close() }
 
-// Tip fetches the newest commit of a branch as it stood when the server was asked for it first; nil where there is no such branch.
+// Tip fetches the tip of a branch, or returns nil if the branch does not exist. The first lookup is
+// cached until this Remote pushes to the branch.
 func (r *Remote) Tip(ctx context.Context, branch string) (*Revision, error) {
 	if err := checkBranch(branch); err != nil {
 		return nil, err
@@ -104,8 +105,8 @@ func checkBranch(branch string) error {
 	return nil
 }
 
-// Add puts files on the tip of a branch, in one commit that holds nothing else. A branch that isn't there begins at the tip of
-// base. Where others push meanwhile it is done again on their commit.
+// Add pushes one commit that only adds the given files to branch. A missing branch is created from
+// the tip of base. After a concurrent push, Add retries on the new tip.
 func (r *Remote) Add(ctx context.Context, branch, base string, addition Addition) (*Added, error) {
 	if err := errors.Join(checkBranch(branch), checkBranch(base)); err != nil {
 		return nil, err

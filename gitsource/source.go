@@ -17,10 +17,11 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// ErrNone says that there is no such revision yet: nothing was seen, or nothing was marked good.
+// ErrNone means that no revision has been seen, or marked good, yet.
 var ErrNone = errors.New("no revision yet")
 
-// Source is one branch of one repository. Its methods may be called from several goroutines; only Poll uses the network.
+// Source tracks one branch of a repository. It is safe for concurrent use. Only Poll uses the
+// network.
 type Source struct {
 	config   Config
 	clock    clock.Clock
@@ -51,15 +52,15 @@ type Source struct {
 
 // Stats counts what a Source did since it was opened.
 type Stats struct {
-	// Polls is how often the server was asked where the branch stands; Fetches how often objects were asked of it, Clones
-	// included; Clones how often the whole history was.
+	// Polls counts lookups of the branch tip, Fetches counts downloads including clones, and Clones
+	// counts downloads of the full history.
 	Polls, Fetches, Clones int64
 	// LastSuccess is when a poll last succeeded; zero if none did.
 	LastSuccess time.Time
 }
 
-// Open checks the config and takes the cache folder. It does not use the network; what is wrong with credentials or the server
-// is an error of Poll.
+// Open validates config and locks the cache directory. It does not use the network; Poll reports
+// credential and server errors.
 func Open(config Config, clk clock.Clock) (*Source, error) {
 	where, err := parseLocation(config.URL)
 	if err != nil {
@@ -114,7 +115,7 @@ func (s *Source) recordPath() string   { return filepath.Join(s.config.Cache, "r
 func (s *Source) clonePath() string    { return filepath.Join(s.config.Cache, "clone.git") }
 func (s *Source) newClonePath() string { return filepath.Join(s.config.Cache, "clone.new") }
 
-// Close gives the cache folder back. It waits for a Poll that runs.
+// Close waits for any running Poll and unlocks the cache directory.
 func (s *Source) Close() error {
 	s.polling.Lock()
 	defer s.polling.Unlock()
@@ -131,7 +132,8 @@ func (s *Source) Close() error {
 	return s.lock.Unlock()
 }
 
-// Seen gives the newest revision that Poll accepted, also before a restart, without the network. ErrNone if there is none.
+// Seen returns the newest revision that Poll accepted, or [ErrNone]. It works across restarts and
+// does not use the network.
 func (s *Source) Seen() (*Revision, error) {
 	s.mu.Lock()
 	current, seen := s.current, s.record.Seen
@@ -142,7 +144,7 @@ func (s *Source) Seen() (*Revision, error) {
 	return s.recorded(seen)
 }
 
-// LastGood gives the revision last given to MarkGood, also before a restart. ErrNone if there is none.
+// LastGood returns the revision last passed to MarkGood, even before a restart, or [ErrNone].
 func (s *Source) LastGood() (*Revision, error) {
 	s.mu.Lock()
 	good := s.record.Good
@@ -182,7 +184,7 @@ func (s *Source) updateRecord(change func(*record)) error {
 	return nil
 }
 
-// At gives the revision of a commit in the cache (full hash).
+// At returns the revision of a cached commit, given its full hash.
 func (s *Source) At(commit string) (*Revision, error) {
 	if !isHash(commit) {
 		return nil, fmt.Errorf("%.60q is no commit; want 40 lower-case hex digits", commit)
@@ -219,7 +221,8 @@ func names(hashes []plumbing.Hash) []string {
 	return list
 }
 
-// Object gives the bytes of a commit in the cache (full hash), which are what a signature of it is over. They have that hash.
+// Object returns the raw object of a cached commit, given its full hash, for signature
+// verification. The bytes are guaranteed to match the hash.
 func (s *Source) Object(commit string) ([]byte, error) {
 	if !isHash(commit) {
 		return nil, fmt.Errorf("%.60q is no commit; want 40 lower-case hex digits", commit)
@@ -227,8 +230,9 @@ func (s *Source) Object(commit string) ([]byte, error) {
 	return s.store.read(plumbing.NewHash(commit), plumbing.CommitObject, maxMeta)
 }
 
-// Since gives the commits of to's first-parent line that descend from from, oldest first, to being the last. Where from is
-// empty, unknown or no ancestor of to (a rewind that was allowed), it is to alone. Where they are equal it is empty.
+// Since returns the commits in the first-parent history of to that descend from from, oldest first
+// and ending with to. If from is empty, unknown or not an ancestor (after an allowed force push),
+// it returns only to. If they are equal, it returns none.
 func (s *Source) Since(ctx context.Context, from, to string) ([]*Revision, error) {
 	if !isHash(to) || (from != "" && !isHash(from)) {
 		return nil, fmt.Errorf("%.60q to %.60q is no pair of commits; want 40 lower-case hex digits each", from, to)
@@ -248,12 +252,13 @@ func (s *Source) Since(ctx context.Context, from, to string) ([]*Revision, error
 	return revisions, nil
 }
 
-// Approved gives the commit since which something has been true without a break: it walks revision's first-parent line back
-// while approved says yes, and returns the oldest such commit, whose Committed is the time of the approval.
+// Approved walks back through the first-parent history of revision while approved returns true, and
+// returns the oldest such commit. Its Committed field is the approval time.
 //
-// File is where the approved object stands in revision (TalosMachine.Source.File). Approved is asked only about commits that
-// change that file. The Tree it sees holds a single file, and the .ichorignore files above it: it must look for the object by
-// what it is (kind, cluster, name), not by path, because it is asked about each file from which the object may have moved.
+// The file is the path of the approved object in revision (TalosMachine.Source.File). The callback
+// runs only for commits that change that file, and sees a Tree with a single file and the
+// .ichorignore files above it. It must find the object by kind, cluster and name instead of by
+// path, because it is called for each file from which the object may have moved.
 func (s *Source) Approved(ctx context.Context, revision *Revision, file string, approved func(*Revision) (bool, error)) (*Revision, error) {
 	narrow := func(at plumbing.Hash, files ...string) (*Revision, error) {
 		return s.revision(at, withIgnoreFiles(files))
@@ -265,7 +270,7 @@ func (s *Source) Approved(ctx context.Context, revision *Revision, file string, 
 	return s.revision(at, nil)
 }
 
-// Stats gives the counts so far.
+// Stats returns the current counters.
 func (s *Source) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -278,7 +283,8 @@ func (s *Source) count(add func(*Stats)) {
 	add(&s.stats)
 }
 
-// Jitter spreads polls: interval, up to a tenth longer or shorter by random, which is in [0, 1).
+// Jitter lengthens or shortens interval by up to 10% to spread out polls. The value of random must
+// be in [0, 1).
 func Jitter(interval time.Duration, random float64) time.Duration {
 	return interval - interval/10 + time.Duration(random*float64(interval/5))
 }

@@ -10,8 +10,8 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// UnchangedSince gives the oldest commit of revision's first-parent line since which a file has been, without a break, what it
-// is in revision: the commit that brought it. An error when the history ends before, because it was not fetched whole.
+// UnchangedSince returns the oldest commit in the first-parent history of revision since which the
+// named file has not changed. It fails if a shallow history ends before that commit is found.
 func (c *Checkout) UnchangedSince(ctx context.Context, revision *Revision, name string) (*Revision, error) {
 	failed := func(err error) error {
 		return fmt.Errorf("look for the commit that brought %s: %w", printable.Text(name), err)

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// ErrNoGit says that the program git isn't there.
+// ErrNoGit means that the git executable is not installed.
 var ErrNoGit = errNoGit
 
 // userGit is the road of a checkout: the user's own git speaks to the server, with the user's credentials, keys, proxies and
@@ -31,18 +31,19 @@ type userGit struct {
 	seen map[string]plumbing.Hash
 }
 
-// RemoteOptions say how a checkout's remote is used.
+// RemoteOptions configures [Checkout.Remote].
 type RemoteOptions struct {
-	// Name of the remote. Empty: that of the branch which is checked out, else origin, else the only one.
+	// Name is the remote's name. It defaults to the current branch's remote, then origin, then the
+	// only remote.
 	Name string
 	// Prompts lets git ask for a password or passphrase on the terminal.
 	Prompts bool
-	// ReadOnly says that nothing will be added, so that it needn't be known whose commits they would be.
+	// ReadOnly indicates that no files will be added, so no author is required.
 	ReadOnly bool
 }
 
-// Remote gives the checkout's remote, which is read and written by the user's own git. [ErrNoGit] where that isn't installed. Unless
-// it is to be read only, it fails at once where git can't tell whose commits they are.
+// Remote returns the checkout's remote, accessed through the user's git. It returns [ErrNoGit] if
+// git is not installed. Unless ReadOnly is set, it fails immediately if git has no commit author.
 func (c *Checkout) Remote(ctx context.Context, options RemoteOptions) (*Remote, error) {
 	if _, err := exec.LookPath("git"); err != nil {
 		return nil, ErrNoGit
