@@ -26,18 +26,19 @@ import (
 // maxBundle bounds the text of a secrets bundle; a real one has some 20 KiB.
 const maxBundle = 1 << 20
 
-// Bundle is a cluster's Talos secrets bundle, in the format of `talosctl gen secrets`. It never changes and prints nothing.
+// Bundle is a cluster's Talos secrets bundle, in the format of `talosctl gen secrets`. It is
+// immutable, and formatting it never prints secrets.
 type Bundle struct {
 	secrets *secrets.Bundle
 }
 
-// String keeps the bundle out of texts.
+// String returns a placeholder that hides the secrets.
 func (b *Bundle) String() string { return "(secrets bundle)" }
 
-// GoString keeps the bundle out of texts.
+// GoString returns a placeholder that hides the secrets.
 func (b *Bundle) GoString() string { return "(secrets bundle)" }
 
-// LoadBundle reads a secrets bundle. Errors name the field and never quote the text.
+// LoadBundle parses a secrets bundle. Errors name the field but never quote its value.
 func LoadBundle(data []byte) (*Bundle, error) {
 	if documents, _ := yamlDocuments(data); hasSOPSMetadata(documents) {
 		return nil, errSOPSBundle
@@ -137,7 +138,7 @@ func certificateOf(pair *siderox509.PEMEncodedCertificateAndKey) (*x509.Certific
 	return certificate, nil
 }
 
-// GenerateBundle makes new secrets for a cluster of the Talos version whose config generation is used ("v1.13").
+// GenerateBundle generates cluster secrets for a Talos version contract such as "v1.13".
 func GenerateBundle(contract string) (*Bundle, error) {
 	version, err := parseContract(contract)
 	if err != nil {
@@ -165,7 +166,7 @@ func parseContract(contract string) (*config.VersionContract, error) {
 	return version, nil
 }
 
-// ImportBundle takes the secrets from the text of a control plane's machine config or of a secrets bundle.
+// ImportBundle extracts the secrets from a control plane's machine config or a secrets bundle.
 func ImportBundle(data []byte) (*Bundle, error) {
 	if bundle, err := LoadBundle(data); err == nil || errors.Is(err, errSOPSBundle) {
 		return bundle, err
@@ -207,7 +208,8 @@ func ImportBundle(data []byte) (*Bundle, error) {
 
 var errCustomEncryption = errors.New("this config has a customized KubeEtcdEncryptionConfig; a bundle holds only the single key that Talos generates")
 
-// Marshal gives the bundle's text, in the format of `talosctl gen secrets`. It is to be sealed at once.
+// Marshal returns the bundle in the format of `talosctl gen secrets`. The result is plaintext and
+// should be encrypted immediately.
 func (b *Bundle) Marshal() ([]byte, error) {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
@@ -218,19 +220,21 @@ func (b *Bundle) Marshal() ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// ClusterID is the cluster's ID as it stands in the bundle; schema.ClusterID makes of it what TalosCluster.spec.id holds.
+// ClusterID returns the bundle's raw cluster ID, from which [schema.ClusterID] derives
+// TalosCluster.spec.id.
 func (b *Bundle) ClusterID() string { return b.secrets.Cluster.ID }
 
-// SealingMaterial is what the seals of the state and the passphrase of backups are derived from, each as the bytes of the
-// strings in the bundle.
+// SealingMaterial holds the inputs for deriving the state's MAC key and the backup passphrase. The
+// strings are used as they appear in the bundle, without decoding.
 type SealingMaterial struct {
 	ClusterID     string
 	ClusterSecret string
-	// EncryptionSecret is secretboxEncryptionSecret, else aescbcEncryptionSecret. Control planes alone know it.
+	// EncryptionSecret is secretboxEncryptionSecret, or else aescbcEncryptionSecret. Only control
+	// planes have it.
 	EncryptionSecret string
 }
 
-// SealingMaterial gives the secrets that seals are made from.
+// SealingMaterial returns the bundle's key derivation inputs.
 func (b *Bundle) SealingMaterial() SealingMaterial {
 	secret := b.secrets.Secrets.SecretboxEncryptionSecret
 	if secret == "" {
@@ -239,8 +243,8 @@ func (b *Bundle) SealingMaterial() SealingMaterial {
 	return SealingMaterial{b.secrets.Cluster.ID, b.secrets.Cluster.Secret, secret}
 }
 
-// CAs gives the SHA-256 fingerprints, in hex, of the certificates of the bundle's authorities by name: os, kubernetes,
-// etcd, aggregator.
+// CAs returns the hex SHA-256 fingerprints of the CA certificates by name: os, kubernetes, etcd and
+// aggregator.
 func (b *Bundle) CAs() map[string]string {
 	names := map[string]string{"os": "os", "k8s": "kubernetes", "k8saggregator": "aggregator", "etcd": "etcd"}
 	prints := map[string]string{}
@@ -252,9 +256,10 @@ func (b *Bundle) CAs() map[string]string {
 	return prints
 }
 
-// Fingerprint identifies the cluster that the bundle is of: two bundles have the same one exactly when cluster ID and
-// cluster secret, which backups and seals hang on, are the same. The secret has 32 random bytes, so nothing of it can be
-// found from the fingerprint. A rotation of the authorities leaves it alone; CAs tells that.
+// Fingerprint returns a hash that identifies the bundle's cluster. It covers the cluster ID,
+// cluster secret and encryption secret, on which backups and state authentication depend. The
+// cluster secret has 32 random bytes, so the hash reveals nothing about it. CA rotation does not
+// change the fingerprint; use [Bundle.CAs] to detect that.
 func (b *Bundle) Fingerprint() string {
 	hash := sha256.New()
 	for _, part := range []string{"ichor.maesh.dev/bundle/v1", b.secrets.Cluster.ID, b.secrets.Cluster.Secret, b.SealingMaterial().EncryptionSecret} {
@@ -263,13 +268,13 @@ func (b *Bundle) Fingerprint() string {
 	return hex.EncodeToString(hash.Sum(nil))
 }
 
-// Same says whether two bundles hold the same secrets and authorities: configs made with one are those made with the other.
+// Same reports whether two bundles have the same secrets and CAs, and so render the same configs.
 func (b *Bundle) Same(other *Bundle) bool {
 	return b.Fingerprint() == other.Fingerprint() && maps.Equal(b.CAs(), other.CAs()) && slices.Equal(b.Scalars(), other.Scalars())
 }
 
-// Scalars gives every secret text of the bundle, for scrubbers: tokens whole and in halves, secrets, and private keys as
-// PEM and as the base64 that configs hold.
+// Scalars returns every secret string for redaction: tokens and their secret halves, secrets, and
+// private keys both as PEM and in the base64 form used in configs.
 func (b *Bundle) Scalars() []string {
 	inside := b.secrets
 	found := []string{

@@ -22,10 +22,10 @@ const (
 	standInDisk     = "/dev/stand-in"
 )
 
-// Checker says whether configs can be rendered for the machines of one cluster. It renders once for all machines that are
-// alike: of one role, with the same patches. What is a machine's own (address, hostname, install disk, labels, taints) is
-// checked for each; where that, or the common part, is not in order, the machine's own config is rendered, so that the answer
-// is always what Render would say. It may be used by several goroutines at once.
+// Checker verifies that configs can be rendered for a cluster's machines. It renders once per group
+// of machines with the same role and patches, and checks the address, hostname, install disk,
+// labels and taints per machine. If either check fails, it renders the machine's own config, so the
+// result always matches [Render]. It is safe for concurrent use.
 type Checker struct {
 	cluster *schema.TalosCluster
 	bundle  *Bundle
@@ -50,20 +50,20 @@ type checked struct {
 	inspection Inspection
 }
 
-// NewChecker makes a checker for the machines of a cluster.
+// NewChecker returns a Checker for the machines of a cluster.
 func NewChecker(cluster *schema.TalosCluster, bundle *Bundle, options RenderOptions) *Checker {
 	return &Checker{cluster: cluster, bundle: bundle, options: options,
 		common: map[string]*checked{}, own: map[string]*checked{}, parsed: map[string]*loadedPatch{}}
 }
 
-// Distinct is how many configs were rendered so far.
+// Distinct returns the number of configs rendered so far.
 func (c *Checker) Distinct() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.rendered
 }
 
-// Check gives the error that Render would give for the machine, or nil.
+// Check returns the error that [Render] would return for the machine, or nil.
 func (c *Checker) Check(machine *schema.TalosMachine) error {
 	_, err := c.Inspect(machine)
 	return err

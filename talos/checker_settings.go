@@ -15,7 +15,8 @@ type Settings struct {
 	// Hostname is the static hostname that a patch gives a machine without spec.hostname.
 	Hostname         string
 	RegisterWithFQDN bool
-	// Endpoint is the URL of the Kubernetes API. APIPort is the port of a control plane's own server.
+	// Endpoint is the URL of the Kubernetes API. APIPort is the port of a control plane's own
+	// server.
 	Endpoint                   string
 	APIPort                    int
 	VirtualIPs                 []string

@@ -12,16 +12,17 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 )
 
-// ClientOptions are what a Client may be given; the zero value works.
+// ClientOptions configures a [Client]. The zero value is valid.
 type ClientOptions struct {
-	// Clock is the real one when nil. It judges certificates and the age of connections.
+	// Clock is used for certificate validity and connection age. It defaults to the system clock.
 	Clock clock.PassiveClock
-	// Scrubber is used for every text from a node; the bundle's scalars are added to it. A new one when nil.
+	// Scrubber redacts text received from nodes. The bundle's secrets are added to it. If it is
+	// nil, a new one is created.
 	Scrubber *scrub.Scrubber
 }
 
-// Client reaches the machines of one cluster. Without a bundle it reaches machines in maintenance mode only. Safe for use
-// by many goroutines.
+// Client connects to the machines of one cluster. Without a bundle, it can only connect to machines
+// in maintenance mode. It is safe for concurrent use.
 type Client struct {
 	bundle   *Bundle
 	clock    clock.PassiveClock
@@ -38,7 +39,8 @@ type mintedCertificate struct {
 	until       time.Time
 }
 
-// NewClient makes a client for the cluster of bundle, or one for maintenance mode alone when bundle is nil.
+// NewClient returns a client for the bundle's cluster, or for maintenance mode only if bundle is
+// nil.
 func NewClient(bundle *Bundle, options ClientOptions) *Client {
 	if options.Clock == nil {
 		options.Clock = clock.RealClock{}
@@ -58,14 +60,15 @@ func NewClient(bundle *Bundle, options ClientOptions) *Client {
 // errAnotherMachine is in the error of a dial that met a machine with another fingerprint or certificate authority.
 var errAnotherMachine = errors.New("another machine answers there")
 
-// Dial connects to a configured machine with a freshly minted certificate of the role; the machine's certificate must be
-// of the bundle's authority.
+// Dial connects to a configured machine with a short-lived certificate for role. The machine's
+// certificate must be signed by the bundle's CA.
 func (c *Client) Dial(ctx context.Context, target Target, role Role) (*Session, error) {
 	return c.dial(ctx, target, role)
 }
 
-// DialMaintenance connects to a machine in maintenance mode. With a fingerprint (TalosMachine.spec.fingerprint) another
-// certificate is refused before anything is sent; without one nothing says who answers.
+// DialMaintenance connects to a machine in maintenance mode. If fingerprint
+// (TalosMachine.spec.fingerprint) is set, any other certificate is rejected before a request is
+// sent. Otherwise the machine is not authenticated.
 func (c *Client) DialMaintenance(ctx context.Context, target Target, fingerprint string) (*Session, error) {
 	return c.dialMaintenance(ctx, target, fingerprint)
 }

@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Equal says whether two configs say the same. With ignoreAnnotation Ichor's own mark on the node does not count: that is
-// how a machine which Ichor did not configure is compared.
+// Equal reports whether two configs are equivalent. With ignoreAnnotation, it ignores
+// [AnnotationState], for comparing machines that Ichor did not configure.
 func Equal(a, b config.Provider, ignoreAnnotation bool) (bool, error) {
 	if a == nil || b == nil {
 		return a == nil && b == nil, nil
@@ -31,7 +31,7 @@ func Equal(a, b config.Provider, ignoreAnnotation bool) (bool, error) {
 	return string(left) == string(right), nil
 }
 
-// StateAnnotationOf gives the mark that says from where a machine is managed; empty when there is none.
+// StateAnnotationOf returns the config's [AnnotationState] value, or "" if there is none.
 func StateAnnotationOf(provider config.Provider) string {
 	if provider == nil || provider.K8sNodeConfig() == nil {
 		return ""
@@ -63,7 +63,8 @@ var (
 	liveFeatures = []string{"kubernetesTalosAPIAccess", "kubePrism", "hostDNS", "imageCache", "nodeAddressSortAlgorithm"}
 )
 
-// NeedsReboot says whether going from active to wanted needs a reboot, by Talos's own rule, and because of which fields.
+// NeedsReboot reports whether Talos requires a reboot to change from active to wanted, and returns
+// the fields responsible.
 func NeedsReboot(active, wanted config.Provider) (bool, []string, error) {
 	before, err := fieldsOf(active)
 	if err != nil {

@@ -14,7 +14,8 @@ const (
 	criRunning         = "CONTAINER_RUNNING"
 )
 
-// APIServer says whether a Kubernetes API server runs on the machine, as its container runtime knows. It needs RoleReader.
+// APIServer reports whether the container runtime is running a Kubernetes API server. It requires
+// [RoleReader].
 func (s *Session) APIServer(ctx context.Context) (Fact, error) {
 	const doing = "listing its containers"
 	if err := s.configuredOnly(); err != nil {

@@ -20,9 +20,10 @@ const (
 	oldestContract = 0
 )
 
-// ContractOf guesses for which Talos version a machine's config was generated: the one whose generated config shares most
-// lines with it, the newest of several. That is what TalosCluster.spec.contract should be for a cluster that exists, or its
-// machines would differ from what is rendered for them. Empty when data is no config of a control plane.
+// ContractOf estimates the version contract with which a config was generated: the one whose output
+// is closest line by line, preferring the newest. An existing cluster needs this value in
+// TalosCluster.spec.contract for the rendered configs to match its machines. It returns "" if data
+// is not a control plane config.
 func ContractOf(data []byte) string {
 	imported, err := ImportBundle(data)
 	if err != nil {

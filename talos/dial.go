@@ -20,7 +20,7 @@ import (
 // maxReply bounds one message from a node: a config is at most a few MiB, Talos itself sends up to 32.
 const maxReply = 8 << 20
 
-// ErrNotSent is in the error of a call that was not sent at all: it was refused here.
+// ErrNotSent matches the error of a call that was rejected locally and never sent.
 var ErrNotSent = errors.New("not sent")
 
 var errReconnect = errors.New("the connection broke and is not made again")
@@ -132,7 +132,8 @@ func mayCall(ctx context.Context, method string) error {
 	return nil
 }
 
-// Routed gives the metadata key of a call with which a node would pass it on to another one; empty where there is none.
+// Routed returns the outgoing metadata key in ctx that would make a node proxy the call to another
+// node, or "" if there is none.
 func Routed(ctx context.Context) string {
 	sent, _ := metadata.FromOutgoingContext(ctx)
 	for _, key := range []string{"node", "nodes", "proxyfrom"} {

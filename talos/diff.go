@@ -18,17 +18,23 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// Diff shows how an active config differs from the wanted one, as a unified diff of their canonical texts. It is empty when
-// they are equal. Hidden are: what the machinery itself redacts; every value of a sealed patch, in both configs; private
-// keys and passwords in URLs; and, of the active config, what stands in places that often hold secrets (file contents,
-// environment, inline manifests, headers, typed documents) unless the wanted config says the same in the clear. A hidden value shows as a
-// number, so that a changed one is seen to have changed.
+// Diff returns a unified diff between the canonical forms of the active and desired configs, or ""
+// if they are equal. It redacts:
+//   - everything that the Talos machinery redacts;
+//   - every value from an encrypted patch, in both configs;
+//   - private keys, and passwords in URLs;
+//   - parts of the active config that often hold secrets (file contents, environment, inline
+//     manifests, headers, typed documents), unless the desired config has the same value in
+//     plaintext.
+//
+// Redacted values are numbered so that changes remain visible.
 func Diff(active config.Provider, wanted *Rendered) (string, error) {
 	return DiffSince(active, wanted, nil)
 }
 
-// DiffSince is Diff for a machine whose config was rendered before: what came from a sealed patch of that one is hidden too.
-// What its typed documents had in the clear is in Git, and is shown.
+// DiffSince is like [Diff] but also redacts values from the encrypted patches of before, the
+// machine's previously rendered config. Plaintext values in the typed documents of before are
+// shown, because they are already in Git.
 func DiffSince(active config.Provider, wanted, before *Rendered) (string, error) {
 	if wanted == nil || wanted.Config == nil {
 		return "", errors.New("there is no wanted config to compare with")

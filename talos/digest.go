@@ -16,8 +16,8 @@ import (
 	"ichor.maesh.dev/internal/stableyaml"
 )
 
-// Digest identifies a config by what it says: the SHA-256, in hex, of its canonical text. Comments, order of documents and
-// the way it was written don't count.
+// Digest returns the hex SHA-256 of a config's canonical form, which is independent of comments,
+// document order and formatting.
 func Digest(provider config.Provider) (string, error) {
 	text, err := canonical(provider)
 	if err != nil {

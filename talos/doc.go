@@ -1,11 +1,13 @@
-// Package talos is everything Ichor knows about Talos Linux: the secrets bundle and the short-lived certificates minted
-// from it, the rendering of machine configs, their comparison and redacted diffs, and the client of the nodes' own API.
+// Package talos integrates with Talos Linux. It handles secrets bundles, issues short-lived
+// certificates, renders, compares and diffs machine configs, and provides a Talos API client.
 //
-// The client looks at machines in two ways. Client.Observe reads what there is to read, bounded in time, and turns every
-// failure into "unknown" with a sentence; it never changes anything. Client.Dial and Client.DialMaintenance give a
-// Session: one TCP connection to the machine itself which never reconnects, so that a call made on it reaches the very
-// boot that was looked at, or nothing. The calls that change a machine exist on Session only.
+// [Client.Observe] reads a machine's state within a time limit and never modifies it. Anything that
+// it cannot read is reported as unknown, with an explanation. [Client.Dial] and
+// [Client.DialMaintenance] return a [Session]: a single, direct TCP connection that never
+// reconnects, so a call either reaches the boot that was observed or fails. Only Session has
+// mutating methods.
 //
-// Free text from a node is redacted before it leaves this package. Facts that decisions depend on only lose their control
-// characters, so callers redact what they print. Texts that may hold a whole machine config never leave it.
+// Free text from a node is redacted before it is returned. Values that decisions depend on are only
+// stripped of control characters, so callers must redact what they print. Messages that may contain
+// an entire machine config are never returned.
 package talos

@@ -17,14 +17,15 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 )
 
-// CallError is the failure of one call to a machine. It keeps the gRPC code; its text is safe to show.
+// CallError is the failure of one call to a machine. It keeps the gRPC code; its text is safe to
+// show.
 type CallError struct {
 	Machine string
 	Doing   string
 	Code    codes.Code
-	// Message is what the machine said, scrubbed and cut; or why the call was not made.
+	// Message is the machine's response, redacted and truncated, or why the call was not sent.
 	Message string
-	// NotSent says that nothing left this process.
+	// NotSent reports that the request never left this process.
 	NotSent bool
 
 	imageNotFound bool
@@ -34,10 +35,10 @@ func (e *CallError) Error() string {
 	return fmt.Sprintf("%s: %s: %s", e.Machine, e.Doing, e.Message)
 }
 
-// GRPCStatus makes status.Code see the code.
+// GRPCStatus exposes the code to status.Code.
 func (e *CallError) GRPCStatus() *status.Status { return status.New(e.Code, e.Message) }
 
-// Is makes errors.Is(err, ErrNotSent) work, and context errors of one's own.
+// Is lets errors.Is match [ErrNotSent], [ErrImageNotFound] and the context errors.
 func (e *CallError) Is(target error) bool {
 	switch target {
 	case ErrImageNotFound:

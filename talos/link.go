@@ -152,7 +152,7 @@ func (c *Client) drop(key linkKey) {
 	}
 }
 
-// Close ends the connections that are kept for observing.
+// Close closes the connections cached by Observe.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

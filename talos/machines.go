@@ -2,17 +2,18 @@ package talos
 
 import "context"
 
-// Machines reaches the machines of one cluster. S is what of a [Session] its user has need of, so that what a user may send stands in its
-// own interface.
+// Machines provides access to the machines of one cluster. S is the subset of [Session] that the
+// caller needs, so each caller's interface lists the calls that it may send.
 type Machines[S any] interface {
-	// Observe looks at one machine, bounded by ctx; what can't be read is unknown.
+	// Observe reads a machine's state until ctx is done. Unreadable parts are left unknown.
 	Observe(ctx context.Context, target Target) Observation
-	// Dial connects to a configured machine as administrator, DialMaintenance to one in maintenance mode that shows this fingerprint.
+	// Dial connects to a configured machine as an administrator. DialMaintenance connects to a
+	// machine in maintenance mode with the given certificate fingerprint.
 	Dial(ctx context.Context, target Target) (S, error)
 	DialMaintenance(ctx context.Context, target Target, fingerprint string) (S, error)
 }
 
-// MachinesOf gives those that a client reaches, with its sessions as S.
+// MachinesOf adapts client to [Machines], converting each session with as.
 func MachinesOf[S any](client *Client, as func(*Session) S) Machines[S] {
 	return machines[S]{client, as}
 }

@@ -28,9 +28,9 @@ import (
 // maxCertificateLife bounds what is minted: a certificate can't be taken back.
 const maxCertificateLife = 24 * time.Hour
 
-// Mint makes a client certificate of a role for the Talos API. It is valid from five minutes before now, because nodes'
-// clocks may be behind, until now plus life, at most 24 hours; its one extended usage is clientAuth, since Talos refuses
-// any other set.
+// Mint issues a Talos API client certificate for role. It is valid from five minutes before now, to
+// allow for clock skew, until now plus life, which is limited to 24 hours. Its only extended key
+// usage is clientAuth, because Talos rejects any other set.
 func (b *Bundle) Mint(role Role, life time.Duration, now time.Time) (tls.Certificate, error) {
 	leaf, key, err := b.mint(role, life, now)
 	if err != nil {
@@ -48,8 +48,8 @@ func (b *Bundle) mint(role Role, life time.Duration, now time.Time) (*x509.Certi
 	return issue(b.secrets.Certs.OS, "Talos API", pkix.Name{Organization: []string{string(role)}}, life, now)
 }
 
-// MintKubernetes makes a client certificate for the Kubernetes API, in the name of a user and with groups, valid like that of
-// [Bundle.Mint]. What Kubernetes keeps for its own parts is refused, but for the group of administrators.
+// MintKubernetes issues a Kubernetes client certificate for a user and groups, with the same
+// validity as [Bundle.Mint]. It rejects reserved "system:" names other than [GroupMasters].
 func (b *Bundle) MintKubernetes(user string, groups []string, life time.Duration, now time.Time) (tls.Certificate, error) {
 	switch {
 	case user == "":
@@ -74,13 +74,13 @@ func (b *Bundle) MintKubernetes(user string, groups []string, life time.Duration
 	return tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// GroupMasters is the group whose members may do everything in Kubernetes, whatever its roles say.
+// GroupMasters is the Kubernetes superuser group, which bypasses RBAC.
 const GroupMasters = "system:masters"
 
 // maxName bounds a name in a certificate, as X.520 does.
 const maxName = 64
 
-// KubernetesCA gives the certificate of the Kubernetes authority, as PEM.
+// KubernetesCA returns the Kubernetes CA certificate as PEM.
 func (b *Bundle) KubernetesCA() []byte { return bytes.Clone(b.secrets.Certs.K8s.Crt) }
 
 // issue makes a client certificate of an authority.
@@ -139,7 +139,7 @@ func newKey(authority any) (public, private any, err error) {
 	return key.Public(), key, nil
 }
 
-// TalosconfigOptions say what a talosconfig is for.
+// TalosconfigOptions configures [Bundle.Talosconfig].
 type TalosconfigOptions struct {
 	// Cluster names the context.
 	Cluster string
@@ -150,7 +150,7 @@ type TalosconfigOptions struct {
 	Now              time.Time
 }
 
-// Talosconfig gives the text of a talosconfig for talosctl, with a freshly minted certificate. It holds a key.
+// Talosconfig returns a talosconfig with a new client certificate. It contains a private key.
 func (b *Bundle) Talosconfig(options TalosconfigOptions) ([]byte, error) {
 	leaf, key, err := b.mint(options.Role, options.Life, options.Now)
 	if err != nil {

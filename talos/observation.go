@@ -8,7 +8,8 @@ import (
 	"ichor.maesh.dev/internal/fact"
 )
 
-// Fact is yes, no or unknown. The zero value is unknown, and unknown never permits a destructive step.
+// Fact is yes, no or unknown. The zero value is unknown, and unknown never permits a destructive
+// step.
 type Fact = fact.Fact
 
 // The three values of a Fact.
@@ -18,54 +19,56 @@ const (
 	Yes     = fact.Yes
 )
 
-// Mode says how a machine's API answers.
+// Mode is the mode in which a machine's API runs.
 type Mode string
 
-// The modes. ModeUnknown: nothing answered, or what answered is neither.
+// API modes. ModeUnknown means that there was no response or that it matched neither mode.
 const (
 	ModeUnknown     Mode = ""
 	ModeMaintenance Mode = "maintenance"
 	ModeConfigured  Mode = "configured"
 )
 
-// Observation is what one look at one machine showed. Every part that could not be read is unknown or nil, and Problem
-// says why in a sentence.
+// Observation is the observed state of one machine. Parts that could not be read are unknown or
+// nil, and Problem explains why.
 type Observation struct {
 	At   time.Time
 	Mode Mode
-	// Problem is why the machine, or a part of it, could not be read; scrubbed. Empty when all was read.
+	// Problem is the redacted reason why some or all of the state could not be read, or empty.
 	Problem string
-	// DialProblem is why no connection was established, without the machine's name and address; scrubbed.
+	// DialProblem is why no connection was established, without the machine's name and address;
+	// scrubbed.
 	DialProblem string
 	// ClientCertificateRequired reports that the machine rejected the connection for lack of a
 	// certificate from its own CA.
 	ClientCertificateRequired bool
-	// Fingerprint is that of the certificate shown in maintenance mode.
+	// Fingerprint identifies the certificate presented in maintenance mode.
 	Fingerprint string
 	UUID        string
 	// BootID is empty in maintenance mode, where it can't be read.
 	BootID       string
 	Stage        string // machine status: maintenance, installing, booting, running, rebooting, resetting, ...
-	Ready        bool   // means something only in booting and running
+	Ready        bool   // meaningful only when booting or running
 	Unmet        []string
 	Hostname     string
 	Addresses    []string
 	TalosVersion string
 	MachineType  string
-	// Active and Persistent are the configs that run and that the next boot uses; nil when not read. A machine that booted from
-	// its disk shows no Persistent until a config is applied: then the next boot uses what this one began with.
+	// Active is the running config, and Persistent is the config for the next boot. They are nil if
+	// not read. A machine that booted from disk reports no Persistent until a config is applied;
+	// until then, its next boot uses the config that it started with.
 	Active, Persistent config.Provider
 	// ActiveDigest and PersistentDigest are their Digest; empty when not read.
 	ActiveDigest, PersistentDigest string
-	// Services are Talos's own services that are registered.
+	// Services are the registered Talos services.
 	Services []Service
-	// EphemeralMounted is whether /var is the machine's own storage by now.
+	// EphemeralMounted reports whether the EPHEMERAL volume is mounted at /var.
 	EphemeralMounted Fact
 	Etcd             EtcdObservation
 	Disks            []Disk
 	// Discovery is what cluster discovery lists: it lags up to 30 minutes. Nil when not read.
 	Discovery []DiscoveredMember
-	// NodeReady is the machine's own Kubernetes Node's readiness, as the machine sees it.
+	// NodeReady is the readiness of the machine's Kubernetes Node, as the machine reports it.
 	NodeReady Fact
 	// Unschedulable is whether that Node is cordoned.
 	Unschedulable Fact
@@ -84,7 +87,7 @@ type Observation struct {
 	Preinstalled Fact
 }
 
-// Service is one of Talos's own services (etcd, kubelet, trustd, ...).
+// Service is a Talos service, such as etcd, kubelet or trustd.
 type Service struct {
 	ID string
 	// State is as Talos names it: Waiting, Preparing, Running, Finished, Failed, ...
@@ -93,12 +96,12 @@ type Service struct {
 	Healthy Fact
 	// Changed is when it came into this state, by the machine's clock.
 	Changed time.Time
-	// Started is when it last began to run, by the machine's clock; zero when that is not among the events that Talos keeps (the
-	// last 64), or when it doesn't run.
+	// Started is when the service last started, by the machine's clock. It is zero if the service
+	// is not running or its start is not among the last 64 events, which is all that Talos keeps.
 	Started time.Time
 }
 
-// ServiceNamed finds a service; false where Talos doesn't list it.
+// ServiceNamed returns the service with the given ID and reports whether it was found.
 func ServiceNamed(services []Service, id string) (Service, bool) {
 	for _, service := range services {
 		if service.ID == id {
@@ -108,35 +111,40 @@ func ServiceNamed(services []Service, id string) (Service, bool) {
 	return Service{}, false
 }
 
-// EtcdObservation is the etcd side of a control plane.
+// EtcdObservation is the observed state of etcd on a control plane.
 type EtcdObservation struct {
-	// Data is whether /var/lib/etcd holds a member. Absent (No) is believed only from a configured machine in stage
-	// booting or running whose EPHEMERAL and ETCD are mounted; any other "no such file" is Unknown.
+	// Data reports whether /var/lib/etcd holds member data. It is No only if the machine is
+	// configured, is booting or running, and has EPHEMERAL and ETCD mounted. Otherwise a missing
+	// directory yields Unknown.
 	Data Fact
-	// Service is the service's state as Talos names it (Waiting, Preparing, Running, Finished, Failed, ...), empty when unknown.
+	// Service is the service's state as Talos names it (Waiting, Preparing, Running, Finished,
+	// Failed, ...), empty when unknown.
 	Service        string
 	ServiceMessage string
 	ServiceHealthy Fact
-	// MemberID is the local member's, zero when not known.
+	// MemberID is the ID of the local member, or zero if unknown.
 	MemberID uint64
 	Leader   uint64
 	Learner  bool
 	Errors   []string
-	// Alarms are read where the status shows errors; nil when not read.
+	// Alarms is read only if the status has errors. It is nil if not read.
 	Alarms []EtcdAlarm
-	// DBSize is the size of the database file in bytes, DBSizeInUse what of it is used: the rest is what a defragmentation frees.
+	// DBSize is the size of the database file in bytes, and DBSizeInUse is the part in use.
+	// Defragmentation frees the difference.
 	DBSize, DBSizeInUse int64
 	// Version is that of the binary, such as v3.6.12, and StorageVersion that of the data, such as
 	// v3.6.0. They are empty if unknown.
 	Version, StorageVersion string
 	// RaftIndex and RaftApplied tell whether the member has caught up.
 	RaftIndex, RaftApplied uint64
-	// Members is a linearizable list; nil when etcd didn't give one within 10 s, and then MembersProblem says why.
+	// Members is the result of a linearizable read. It is nil if etcd returned none within 10
+	// seconds; see MembersProblem.
 	Members        []EtcdMember
 	MembersProblem string
 }
 
-// EtcdMember is an entry of the member list. A nameless member is one that was added and never started.
+// EtcdMember is an entry of the member list. A nameless member is one that was added and never
+// started.
 type EtcdMember struct {
 	ID       uint64
 	Name     string
@@ -144,13 +152,13 @@ type EtcdMember struct {
 	Learner  bool
 }
 
-// EtcdAlarm is an alarm that a member raised. It stands until somebody disarms it.
+// EtcdAlarm is an alarm raised by a member. It remains active until it is disarmed.
 type EtcdAlarm struct {
 	Member uint64
 	Kind   string // NOSPACE or CORRUPT
 }
 
-// Disk is a disk of a machine, with what was found on it.
+// Disk describes a machine's disk and its contents.
 type Disk struct {
 	Path     string
 	Size     uint64
@@ -158,11 +166,11 @@ type Disk struct {
 	Serial   string
 	WWID     string
 	ReadOnly bool
-	// The rest is what Talos's disk selectors and by-id paths go by.
+	// Symlinks and the following attributes are used by disk selectors and by-id paths.
 	Symlinks                           []string
 	Modalias, UUID, BusPath, Transport string
 	Rotational, CDROM                  bool
-	// Contents names what was discovered on the disk: partitions and filesystems. Empty: nothing.
+	// Contents lists any partitions and file systems discovered on the disk.
 	Contents []string
 }
 

@@ -22,9 +22,10 @@ type limits struct {
 // defaultLimits make a machine that hangs cost 15 seconds at most.
 var defaultLimits = limits{dial: 4 * time.Second, read: 5 * time.Second, etcd: 10 * time.Second, all: 15 * time.Second}
 
-// Observe looks at one machine: reads what there is to read, all at once, and takes 15 seconds at most. It changes nothing,
-// and uses the role os:reader except for config and boot ID, which Talos shows to os:admin only. What could not be read is
-// left unknown, and Problem says why. Connections are kept for the next look and dropped on any error.
+// Observe reads a machine's state concurrently, within 15 seconds, and modifies nothing. It uses
+// the os:reader role except for the config and boot ID, which require os:admin. Unreadable parts
+// are left unknown and explained in Problem. Connections are reused between calls and dropped on
+// any error.
 func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) {
 	ctx, cancel := context.WithTimeout(ctx, c.limits.all)
 	defer cancel()

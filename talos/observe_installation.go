@@ -105,7 +105,8 @@ func (o Observation) NeedsLegacyUpgrade() bool {
 	return !talosrelease.AtLeast(o.TalosVersion, "v1.13") || o.Installation.SDBoot != Yes && ReliesOnKernelArgs(o.Active)
 }
 
-// ReliesOnKernelArgs reports whether a config, which may be nil, adds to GRUB's kernel command line.
+// ReliesOnKernelArgs reports whether a config, which may be nil, adds to GRUB's kernel command
+// line.
 func ReliesOnKernelArgs(provider config.Provider) bool {
 	if provider == nil || provider.Machine() == nil {
 		return false

@@ -191,7 +191,7 @@ func (s *Session) readServices(ctx context.Context) (func(*Observation), error) 
 	}, nil
 }
 
-// Services reads the state of Talos's own services.
+// Services returns the state of the Talos services.
 func (s *Session) Services(ctx context.Context) ([]Service, error) {
 	services, err := s.services(ctx)
 	return services, s.failed("reading its services", err)

@@ -7,22 +7,22 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Outcome is what the answer to a mutating call proves.
+// Outcome classifies the response to a mutating call.
 type Outcome string
 
-// The outcomes. Their texts are those of the state file.
+// Call outcomes. The values match those in the state file.
 const (
-	// OutcomeOK: the machine took the call. For Reset and Reboot it proves nothing about the effect: a machine that is
-	// busy with another sequence answers OK and drops the request.
+	// OutcomeOK means that the machine accepted the call. For Reset and Reboot, it does not prove
+	// any effect: a machine that is running another sequence returns OK and drops the request.
 	OutcomeOK Outcome = "ok"
-	// OutcomeRefused: nothing was begun.
+	// OutcomeRefused means that nothing was started.
 	OutcomeRefused Outcome = "refused"
-	// OutcomeUnknown: it may have been begun or not; only the machine can tell. AlreadyExists from a bootstrap is here
-	// too, because it says no more than that there is data.
+	// OutcomeUnknown means that the action may have started; observe the machine to find out. It
+	// includes AlreadyExists from Bootstrap, which only shows that etcd data exists.
 	OutcomeUnknown Outcome = "unknown"
 )
 
-// Classify says what err, the answer to a mutating call of a Session, proves. Nil is OutcomeOK.
+// Classify returns the outcome of a mutating [Session] call from its error. Nil is [OutcomeOK].
 func Classify(err error) Outcome {
 	if err == nil {
 		return OutcomeOK

@@ -21,27 +21,31 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// AnnotationState is the node annotation by which a machine names the state that it is managed from.
+// AnnotationState is the node annotation that identifies the state backend managing a machine.
 const AnnotationState = "ichor.maesh.dev/state"
 
-// RenderOptions are what a rendering may need besides cluster, machine and bundle.
+// RenderOptions holds the optional inputs of [Render].
 type RenderOptions struct {
-	// Read opens a file that a patch names, as (*schema.Fleet).ReadRef does. Needed when a patch names a file.
+	// Read opens a file that a patch names, as (*schema.Fleet).ReadRef does. Needed when a patch
+	// names a file.
 	Read func(fromFile string, ref schema.FileRef) (path string, data []byte, err error)
-	// Identities open sealed patches. Nil: a sealed patch is an error that errors.Is sealed.ErrNoIdentity.
+	// Identities decrypt encrypted patches. If it is nil, such a patch fails with an error that
+	// matches sealed.ErrNoIdentity.
 	Identities *sealed.Identities
-	// Running are the versions the machine runs (VersionsOf its active config), which the config then keeps: versions are
-	// moved by an upgrade only. The zero value renders those of the spec, for a first config.
+	// Running holds the machine's current versions ([VersionsOf] its active config). The config
+	// keeps them, because only upgrades change versions. The zero value uses the versions in the
+	// spec, for an initial config.
 	Running Versions
-	// Pin overrides Running for the components that it names. Each gets that release (v1.37.0), with
-	// the repository and suffix of its desired image.
+	// Pin overrides Running for the components that it names. Each gets that release (v1.37.0),
+	// with the repository and suffix of its desired image.
 	Pin Versions
 	// InstallerImage, if set, replaces the whole installer image.
 	InstallerImage string
 	// TalosVersion is the version that the machine reports. If it is set, it decides whether an
-	// upgrade is pending, and the installer's tag follows the spec once the machine runs that version.
+	// upgrade is pending, and the installer's tag follows the spec once the machine runs that
+	// version.
 	TalosVersion string
-	// StateAnnotation is the value of AnnotationState, applied after everything else. Empty: none.
+	// StateAnnotation, if set, is the value of [AnnotationState]. It is applied last.
 	StateAnnotation string
 	// Platform is what the config is validated for: metal (the default), cloud or container.
 	Platform string
@@ -49,15 +53,16 @@ type RenderOptions struct {
 
 // Rendered is a machine's full config.
 type Rendered struct {
-	// Config is the config as a machine reads it; it is read-only.
+	// Config is the parsed, read-only config.
 	Config config.Provider
-	// Bytes are the text to send: equal inputs give equal bytes.
+	// Bytes is the encoded config to send. The encoding is deterministic.
 	Bytes []byte
 	// Digest is Digest(Config).
 	Digest string
-	// Warnings of the machinery's validator.
+	// Warnings come from the Talos validator.
 	Warnings []string
-	// Pending lists what the spec wants in another version than the machine runs ("kubelet v1.36.1, wanted v1.36.2").
+	// Pending lists the components whose running and desired versions differ, such as "kubelet
+	// v1.36.1, wanted v1.36.2".
 	Pending []string
 	// Installer is what the spec and its patches ask to have installed.
 	Installer Installer
@@ -70,7 +75,7 @@ type Rendered struct {
 	hostname string
 }
 
-// RenderError is why a config can't be rendered, and where the cause stands.
+// RenderError describes why a config cannot be rendered, with the source position of the cause.
 type RenderError struct {
 	schema.Position
 	Machine string
@@ -98,8 +103,9 @@ func (e *RenderError) Error() string {
 
 func (e *RenderError) Unwrap() error { return e.Err }
 
-// Render makes the machine's config from bundle, cluster and role, lays the patches over it (all, role, machine), pins the
-// versions and checks the result with the machinery's own validator. Errors are *RenderError.
+// Render generates a machine's config from the bundle, cluster and role, applies the patches (all,
+// role, machine), pins the versions and runs the Talos validator. Errors are of type
+// [*RenderError].
 func Render(cluster *schema.TalosCluster, target *schema.TalosMachine, bundle *Bundle, options RenderOptions) (*Rendered, error) {
 	r := &renderer{cluster: cluster, machine: target, bundle: bundle, options: options}
 	rendered, err := r.guarded(r.render)

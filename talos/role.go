@@ -1,11 +1,11 @@
 package talos
 
-// Role is what a minted client certificate may do on the Talos API.
+// Role is the Talos API role of a client certificate.
 type Role string
 
-// The roles that Ichor mints, from the least.
+// The roles for which Ichor issues certificates, from least to most privileged.
 const (
-	// RoleReader is to observe.
+	// RoleReader is for observation.
 	RoleReader Role = "os:reader"
 	// RoleEtcdBackup is for snapshots, which a reader may not take.
 	RoleEtcdBackup Role = "os:etcd:backup"

@@ -14,10 +14,12 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 )
 
-// Session is one connection to one machine. It never reconnects: after it broke every call fails, so what is sent reaches
-// the boot that was looked at over the same connection, or nothing at all. Every call needs a context with a deadline.
+// Session is a single connection to one machine. It never reconnects: once the connection breaks,
+// every call fails, so a request can only reach the boot that was observed over it. Every call
+// requires a context with a deadline.
 //
-// Errors of calls carry their gRPC code for Classify, and a text without secrets and without what Talos says of configs.
+// Errors carry their gRPC code for [Classify]. Their messages contain neither secrets nor Talos's
+// output about configs.
 type Session struct {
 	target      Target
 	maintenance bool
@@ -32,15 +34,16 @@ type Session struct {
 	configs map[string]knownConfig
 }
 
-// Maintenance says whether the machine is in maintenance mode: it authenticated nobody, and nothing authenticates it
-// except its fingerprint.
+// Maintenance reports whether the machine is in maintenance mode, where the client is not
+// authenticated and the machine is authenticated only by its fingerprint.
 func (s *Session) Maintenance() bool { return s.maintenance }
 
-// Fingerprint is that of the certificate the machine showed, in the form of TalosMachine.spec.fingerprint. In maintenance
-// mode it stands for the boot ID, because it changes at each boot.
+// Fingerprint returns the fingerprint of the machine's certificate, in the format of
+// TalosMachine.spec.fingerprint. In maintenance mode it changes on every boot and so serves as the
+// boot ID.
 func (s *Session) Fingerprint() string { return s.fingerprint }
 
-// Close ends the connection. What was sent may still take effect.
+// Close closes the connection. Requests already sent may still take effect.
 func (s *Session) Close() error { return s.channel.Close() }
 
 // failed gives the error of a call: what was being done, to which machine, and the node's words made harmless.
@@ -48,26 +51,31 @@ func (s *Session) failed(doing string, err error) error {
 	return callError(s.scrubber, s.target, doing, err)
 }
 
-// ApplyMode is how a config takes effect. Talos's own zero value reboots the machine, and so may AUTO: neither is offered.
+// ApplyMode selects how a config takes effect. Talos's zero value and AUTO are not offered because
+// they can reboot the machine.
 type ApplyMode string
 
 // The modes of ApplyConfig.
 const (
-	// ApplyNoReboot: active and persistent at once; refused by the machine when a reboot is needed.
+	// ApplyNoReboot updates the active and persistent configs immediately. The machine rejects it
+	// if a reboot is required.
 	ApplyNoReboot ApplyMode = "NO_REBOOT"
-	// ApplyStaged: persistent only; active at the next boot.
+	// ApplyStaged updates only the persistent config, which becomes active on the next boot.
 	ApplyStaged ApplyMode = "STAGED"
-	// ApplyTry: active only, taken back by the machine itself after a time unless it is confirmed with ApplyNoReboot.
+	// ApplyTry updates only the active config. The machine rolls it back after a timeout unless it
+	// is confirmed with ApplyNoReboot.
 	ApplyTry ApplyMode = "TRY"
 )
 
-// ResetRequest says what is wiped. There is no way to say "everything", which is what Talos's zero value means.
+// ResetRequest specifies what to wipe. Unlike Talos's request, whose zero value wipes everything,
+// it requires explicit partitions.
 type ResetRequest struct {
 	// Partitions are the labels to wipe, at least one (STATE, EPHEMERAL).
 	Partitions []string
-	// Graceful lets a control plane leave etcd first; a failure of that, seen nowhere, wipes nothing.
+	// Graceful makes a control plane leave etcd first. If that fails, nothing is wiped and no error
+	// is reported.
 	Graceful bool
-	// Reboot brings the machine back; otherwise it powers off.
+	// Reboot restarts the machine afterwards instead of powering it off.
 	Reboot bool
 }
 
@@ -99,10 +107,10 @@ func (m RebootMode) check() error {
 	return nil
 }
 
-// Stage is what a machine says about itself.
+// Stage is the lifecycle stage and readiness that a machine reports.
 type Stage struct {
 	Name string
-	// Ready means something only in the stages booting and running.
+	// Ready is meaningful only in the booting and running stages.
 	Ready bool
 	Unmet []string
 }

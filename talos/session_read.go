@@ -80,7 +80,7 @@ func (s *Session) version(ctx context.Context) (string, error) {
 	return s.fact(found[0].TypedSpec().Version), nil
 }
 
-// Stage reads what the machine says about itself.
+// Stage returns the machine's lifecycle stage and readiness.
 func (s *Session) Stage(ctx context.Context) (Stage, error) {
 	stage, err := s.stage(ctx)
 	return stage, s.failed("reading its stage", err)
@@ -99,7 +99,8 @@ func (s *Session) stage(ctx context.Context) (Stage, error) {
 	return stage, nil
 }
 
-// Configs reads the active config and the one that the next boot uses. It needs RoleAdmin. In maintenance mode both are nil.
+// Configs reads the active config and the one that the next boot uses. It needs RoleAdmin. In
+// maintenance mode both are nil.
 func (s *Session) Configs(ctx context.Context) (active, persistent config.Provider, err error) {
 	if s.maintenance {
 		return nil, nil, nil
@@ -169,7 +170,7 @@ func (s *Session) readConfig(ctx context.Context, id string) (knownConfig, error
 	return s.configs[id], nil
 }
 
-// ConfigDigests reads the digests (Digest) of the active and the persistent config; empty where there is none.
+// ConfigDigests returns the [Digest] of the active and persistent configs, or "" for a missing one.
 func (s *Session) ConfigDigests(ctx context.Context) (active, persistent string, err error) {
 	if s.maintenance {
 		return "", "", nil
@@ -182,8 +183,8 @@ func (s *Session) ConfigDigests(ctx context.Context) (active, persistent string,
 	return first.digest, second.digest, s.failed("reading its config", err)
 }
 
-// Members reads the member list of the machine's own etcd, linearizable: it needs quorum, and hangs until the deadline
-// without.
+// Members returns the etcd member list from a linearizable read. Without quorum, it blocks until
+// the deadline.
 func (s *Session) Members(ctx context.Context) ([]EtcdMember, error) {
 	members, err := s.members(ctx)
 	return members, s.failed("reading etcd's members", err)
@@ -206,7 +207,8 @@ func (s *Session) members(ctx context.Context) ([]EtcdMember, error) {
 	return members, nil
 }
 
-// EtcdStatus reads the state of the local member; it works without quorum, and hangs while etcd doesn't run.
+// EtcdStatus returns the status of the local member. It works without quorum but blocks while etcd
+// is not running.
 func (s *Session) EtcdStatus(ctx context.Context) (EtcdObservation, error) {
 	var found EtcdObservation
 	err := s.etcdStatus(ctx, &found)
@@ -241,8 +243,8 @@ func withV(version string) string {
 	return "v" + strings.TrimPrefix(version, "v")
 }
 
-// AlarmList reads the alarms of the machine's etcd, whichever member raised them. etcd passes the question through its log, so it
-// needs quorum and isn't asked without a reason.
+// AlarmList returns the alarms of all etcd members. The request goes through the Raft log, so it
+// requires quorum and should be used sparingly.
 func (s *Session) AlarmList(ctx context.Context) ([]EtcdAlarm, error) {
 	alarms, err := s.alarms(ctx)
 	return alarms, s.failed("reading etcd's alarms", err)
@@ -263,7 +265,8 @@ func (s *Session) alarms(ctx context.Context) ([]EtcdAlarm, error) {
 	return alarms, nil
 }
 
-// EtcdData says whether the machine has an etcd member's data. See EtcdObservation.Data for when "no" is believed.
+// EtcdData reports whether the machine has etcd member data. See [EtcdObservation.Data] for when
+// the result is No.
 func (s *Session) EtcdData(ctx context.Context) (Fact, error) {
 	if s.maintenance {
 		return Unknown, nil

@@ -21,9 +21,11 @@ const (
 	leaveLimit = 9 * time.Minute
 )
 
-// UploadSnapshot streams a snapshot, the database and its SHA-256 trailer, to a control plane without etcd data, where [Session.RecoverEtcd]
-// finds it. Talos takes anything, also by a machine that is about to forget it: only what RecoverEtcd leads to says whether it was good.
-// What can't be read to its end breaks the call off, so that a part of it is never taken for the whole. Memory doesn't grow with the size.
+// UploadSnapshot streams a snapshot (the database and its SHA-256 trailer) to a control plane
+// without etcd data, for [Session.RecoverEtcd]. Talos accepts any content, even on a machine that
+// is about to discard it, so only the result of the recovery shows that the upload was usable. A
+// read error aborts the call so that a partial upload is not treated as complete. Memory use is
+// constant.
 func (s *Session) UploadSnapshot(ctx context.Context, snapshot io.Reader) error {
 	const doing = "uploading a snapshot of etcd"
 	if err := s.configuredOnly(); err != nil {
@@ -58,9 +60,9 @@ func (s *Session) UploadSnapshot(ctx context.Context, snapshot io.Reader) error 
 	return s.failed(doing, err)
 }
 
-// RecoverEtcd starts an etcd of one member from the snapshot that was uploaded, its hash checked. OK says that the machine begins, not
-// that it succeeds: what becomes of it stands in the state and message of its etcd service. It is the caller's to know that this is the
-// one machine of the cluster that recovers.
+// RecoverEtcd starts a single-member etcd from the uploaded snapshot, with hash verification. A nil
+// error only means that recovery has started; the etcd service's state and message show the result.
+// The caller must ensure that only one machine in the cluster recovers.
 func (s *Session) RecoverEtcd(ctx context.Context) error {
 	const doing = "recovering etcd from the uploaded snapshot"
 	if err := s.configuredOnly(); err != nil {
@@ -71,8 +73,8 @@ func (s *Session) RecoverEtcd(ctx context.Context) error {
 	return s.failed(doing, err)
 }
 
-// LeaveEtcd takes the machine's own member out of etcd and stops it; its data is gone then. It takes 9 minutes at most. An error doesn't
-// say that it is still a member: another member's list does.
+// LeaveEtcd removes the local member from etcd, stops it and deletes its data, within 9 minutes.
+// The member may have left despite an error; check another member's list.
 func (s *Session) LeaveEtcd(ctx context.Context) error {
 	const doing = "leaving etcd"
 	if err := s.configuredOnly(); err != nil {
@@ -85,9 +87,9 @@ func (s *Session) LeaveEtcd(ctx context.Context) error {
 	return s.failed(doing, err)
 }
 
-// RestoredMemberID is the ID of the member that a restore of Talos makes on the machine with these peer URLs: a hash of them and of the
-// empty token. One that was bootstrapped or that joined has another, so this ID tells the restored etcd from every other. It is the same
-// at each restore on the same machine.
+// RestoredMemberID returns the member ID that a Talos restore assigns for these peer URLs: a hash
+// of the URLs and an empty cluster token. Bootstrapped and joined members have different IDs, so it
+// identifies a restored etcd. Every restore on the same machine yields the same ID.
 func RestoredMemberID(peerURLs []string) (uint64, error) {
 	urls, err := types.NewURLs(peerURLs)
 	if err != nil {
@@ -96,7 +98,7 @@ func RestoredMemberID(peerURLs []string) (uint64, error) {
 	return uint64(membership.NewMember("", urls, "", nil).ID), nil
 }
 
-// Restored says whether a member is the one that a restore made on its machine.
+// Restored reports whether a restore created the member.
 func (m EtcdMember) Restored() bool {
 	id, err := RestoredMemberID(m.PeerURLs)
 	return err == nil && id == m.ID && !m.Learner

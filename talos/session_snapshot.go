@@ -11,10 +11,12 @@ import (
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 )
 
-// EtcdSnapshot streams a snapshot of the local member's data: the database and its SHA-256 trailer. It needs [RoleEtcdBackup].
+// EtcdSnapshot streams a snapshot of the local member: the database and its SHA-256 trailer. It
+// requires [RoleEtcdBackup].
 //
-// A clean end of the stream proves nothing, since Talos ends it so when its own reading broke off: the trailer tells. A stream
-// that breaks, or is ended by ctx, gives that error, never the end. Closing it doesn't close the session.
+// Callers must verify the trailer, because Talos ends the stream normally even if its own read
+// fails. A broken or canceled stream returns that error, never io.EOF. Closing the stream does not
+// close the session.
 func (s *Session) EtcdSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	stream, err := s.machine.EtcdSnapshot(ctx, &machineapi.EtcdSnapshotRequest{})

@@ -18,11 +18,12 @@ import (
 type ApplyRequest struct {
 	Config []byte
 	Mode   ApplyMode
-	// TryFor is how long the machine waits for the confirmation in ApplyTry; it takes its own default (1 minute) when zero.
+	// TryFor is how long the machine waits for confirmation in [ApplyTry] mode. Zero uses the Talos
+	// default of 1 minute.
 	TryFor time.Duration
 }
 
-// ApplyConfig sends a config. A machine in maintenance mode takes ApplyNoReboot only.
+// ApplyConfig sends a config. A machine in maintenance mode accepts only [ApplyNoReboot].
 func (s *Session) ApplyConfig(ctx context.Context, request ApplyRequest) error {
 	const doing = "applying the config"
 	message := &machineapi.ApplyConfigurationRequest{Data: request.Config}
@@ -72,10 +73,12 @@ func (s *Session) sendConfig(ctx context.Context, doing string, message *machine
 	return s.failed(doing, err)
 }
 
-// DryRun asks the machine whether it would take a config, without it taking it: ErrNotSent for modes other than ApplyTry and
-// ApplyStaged. Talos takes a tried config back at a dry run in any mode but ApplyTry, so a staged one may be asked about only where
-// nothing is tried. The machine's own words about the change are dropped, because they hold the whole config.
-// In maintenance mode, the only mode is ApplyNoReboot.
+// DryRun checks whether the machine would accept a config, without applying it. The mode must be
+// ApplyTry or ApplyStaged, or ApplyNoReboot in maintenance mode; others fail with [ErrNotSent].
+//
+// Talos rolls back a config that is being tried on a dry run in any mode but ApplyTry, so use
+// ApplyStaged only when none is being tried. The machine's description of the change is discarded
+// because it contains the entire config.
 func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 	const doing = "asking what it would say to the config"
 	message := &machineapi.ApplyConfigurationRequest{Data: request.Config, DryRun: true}
@@ -97,8 +100,8 @@ func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 	return s.sendConfig(ctx, doing, message)
 }
 
-// Bootstrap starts a new etcd on the machine. It is the caller's to know that this is the one bootstrap of the cluster's
-// life: Talos itself looks at this machine alone.
+// Bootstrap starts a new etcd cluster on the machine. The caller must ensure that the cluster is
+// bootstrapped only once, because Talos checks only this machine.
 func (s *Session) Bootstrap(ctx context.Context) error {
 	const doing = "bootstrapping etcd"
 	if err := s.configuredOnly(); err != nil {
@@ -109,7 +112,7 @@ func (s *Session) Bootstrap(ctx context.Context) error {
 	return s.failed(doing, err)
 }
 
-// RemoveMember takes a member out of the machine's etcd. NotFound means that it was not in it.
+// RemoveMember removes an etcd member. The code NotFound means that it was not a member.
 func (s *Session) RemoveMember(ctx context.Context, id uint64) error {
 	doing := fmt.Sprintf("removing etcd member %016x", id)
 	if id == 0 {
@@ -123,8 +126,9 @@ func (s *Session) RemoveMember(ctx context.Context, id uint64) error {
 	return s.failed(doing, err)
 }
 
-// Reset wipes partitions. EPHEMERAL includes the dedicated ETCD, CRI, KUBELET and LOG partitions.
-// OK proves nothing: the machine answers before it begins, and drops the request when another sequence runs.
+// Reset wipes partitions. EPHEMERAL includes the dedicated ETCD, CRI, KUBELET and LOG partitions. A
+// nil error does not prove any effect: the machine responds before it starts, and drops the request
+// if another sequence is running.
 func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 	const doing = "resetting"
 	if err := errors.Join(request.check(), s.configuredOnly()); err != nil {
@@ -149,7 +153,7 @@ func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 	return s.failed(doing, err)
 }
 
-// Reboot reboots the machine. OK proves nothing, as with Reset.
+// Reboot reboots the machine. As with Reset, a nil error does not prove any effect.
 func (s *Session) Reboot(ctx context.Context, mode RebootMode) error {
 	const doing = "rebooting"
 	if err := errors.Join(mode.check(), s.configuredOnly()); err != nil {
@@ -164,8 +168,9 @@ func (s *Session) Reboot(ctx context.Context, mode RebootMode) error {
 	return s.failed(doing, err)
 }
 
-// Shutdown powers the machine off, taking over whatever it is doing. It drains its own Kubernetes Node first unless force says
-// that there is nobody left to ask; a drain that fails fails the shutdown. OK proves nothing, as with Reset.
+// Shutdown powers off the machine, preempting any running sequence. Unless force is set, Talos
+// first drains the Node, and a failed drain fails the shutdown; use force if no API server remains.
+// As with Reset, a nil error does not prove any effect.
 func (s *Session) Shutdown(ctx context.Context, force bool) error {
 	const doing = "shutting down"
 	if err := s.configuredOnly(); err != nil {
@@ -176,8 +181,8 @@ func (s *Session) Shutdown(ctx context.Context, force bool) error {
 	return s.failed(doing, err)
 }
 
-// RestartService restarts one of Talos's own services. Talos 1.13 itself takes the kubelet and extension services only, and
-// says so in the error.
+// RestartService restarts a Talos service. Talos 1.13 allows only the kubelet and extension
+// services, and returns an explanatory error for others.
 func (s *Session) RestartService(ctx context.Context, id string) error {
 	doing := "restarting " + id
 	if err := s.configuredOnly(); err != nil {
@@ -188,7 +193,7 @@ func (s *Session) RestartService(ctx context.Context, id string) error {
 	return s.failed(doing, err)
 }
 
-// Defragment rewrites the database of the machine's own etcd member, which answers nobody meanwhile: seconds to minutes.
+// Defragment defragments the local etcd member, which is unavailable for seconds to minutes.
 func (s *Session) Defragment(ctx context.Context) error {
 	const doing = "defragmenting etcd"
 	if err := s.configuredOnly(); err != nil {
@@ -199,8 +204,8 @@ func (s *Session) Defragment(ctx context.Context) error {
 	return s.failed(doing, err)
 }
 
-// ForfeitLeadership lets the machine's etcd member hand the leadership to another. A member that doesn't lead answers OK too:
-// who leads then is to be read from the machine.
+// ForfeitLeadership transfers etcd leadership away from the local member. It also succeeds on a
+// follower, so read the status to learn the leader.
 func (s *Session) ForfeitLeadership(ctx context.Context) error {
 	const doing = "forfeiting etcd's leadership"
 	if err := s.configuredOnly(); err != nil {

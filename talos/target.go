@@ -2,18 +2,19 @@ package talos
 
 import "ichor.maesh.dev/schema"
 
-// Target is the machine that is to be reached.
+// Target identifies the machine to connect to.
 type Target struct {
-	// Name is for texts.
+	// Name is used in messages.
 	Name string
-	// Endpoint is host or host:port as in TalosMachine.spec.endpoint; the port is 50000 unless given.
+	// Endpoint is host or host:port as in TalosMachine.spec.endpoint; the port is 50000 unless
+	// given.
 	Endpoint string
-	// ControlPlane says that the machine is meant to be one: then its etcd is looked at.
+	// ControlPlane is set if the machine is declared as a control plane, so that etcd is observed.
 	ControlPlane bool
 }
 
-// Address gives host:port.
+// Address returns host:port.
 func (t Target) Address() string { return schema.MachineSpec{Endpoint: t.Endpoint}.Address() }
 
-// Host gives the host alone, without brackets.
+// Host returns the host without port or brackets.
 func (t Target) Host() string { return schema.MachineSpec{Endpoint: t.Endpoint}.Host() }

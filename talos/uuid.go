@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// SameUUID says whether two UUIDs are of one machine: some firmware writes the first three parts the other way round, and the kernel
-// and Talos don't always agree on which it is. An empty one is nobody's.
+// SameUUID reports whether two UUIDs identify the same machine. It accepts either byte order in the
+// first three fields, because firmware differs and the kernel and Talos do not always agree. An
+// empty UUID matches nothing.
 func SameUUID(a, b string) bool {
 	if a == "" || b == "" {
 		return false

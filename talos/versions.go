@@ -14,8 +14,8 @@ import (
 	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 )
 
-// Versions are the versions of a machine's components: what stands after the colon of an image, digest included. Empty
-// where there is no image.
+// Versions holds the image tag, including any digest, of each of a machine's components. A field is
+// empty if there is no image.
 type Versions struct {
 	Kubelet, APIServer, ControllerManager, Scheduler, Proxy, Etcd, CoreDNS, Installer string
 }
