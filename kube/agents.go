@@ -16,22 +16,23 @@ import (
 // that watch Services and Nodes.
 func agentDaemonSets() []string { return []string{"cilium", "kube-flannel", "kube-proxy"} }
 
-// Agent is a pod of one of [agentDaemonSets] on a node. Its texts come from the cluster and are cleaned.
+// Agent is a pod of a known CNI or kube-proxy DaemonSet. Its strings are sanitized for display.
 type Agent struct {
-	// DaemonSet made the pod and makes it anew when it goes.
+	// DaemonSet owns the pod and recreates it after deletion.
 	DaemonSet string
-	// Name and UID name the pod: what is done to it is done to that, or not at all.
+	// Name and UID identify the pod. Actions never affect a replacement with the same name.
 	Name, UID string
-	// Node is where it runs; empty while it is placed nowhere.
+	// Node is empty until the pod is scheduled.
 	Node string
-	// Created is when it was made, by the clock of the API server that made it.
+	// Created is the creation time, by the API server's clock.
 	Created time.Time
 	Ready   bool
-	// Going says that it was deleted and is there still.
+	// Going reports whether the pod is terminating.
 	Going bool
 }
 
-// Agents gives the pods of the DaemonSets that keep nodes' forwarding, by DaemonSet, node and name. Those that are not in the cluster have none.
+// Agents returns the pods of any known CNI and kube-proxy DaemonSets in kube-system, sorted by
+// DaemonSet, node and name.
 func (c *Client) Agents(ctx context.Context) ([]Agent, error) {
 	pods, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]corev1.Pod, string, error) {
 		page, err := c.api.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, options)
@@ -67,9 +68,9 @@ func agentOf(pod *corev1.Pod, daemonSet string) Agent {
 	return agent
 }
 
-// DeleteAgent deletes a pod that its DaemonSet makes anew, in its own grace period, and returns when the API server has taken that. It waits for
-// nothing. One that isn't there, goes already, or has given way to another of its name is done. After [ErrUnavailable] it may have been taken;
-// deleting it again does no harm.
+// DeleteAgent requests the deletion of a pod, with its own grace period, so that its DaemonSet
+// recreates it. It does not wait. A missing, terminating or replaced pod counts as success. After
+// [ErrUnavailable] the outcome is unknown, and retrying is safe.
 func (c *Client) DeleteAgent(ctx context.Context, agent Agent) error {
 	doing := "deleting the pod " + metav1.NamespaceSystem + "/" + agent.Name
 	if agent.UID == "" {
@@ -84,8 +85,8 @@ func (c *Client) DeleteAgent(ctx context.Context, agent Agent) error {
 	return failure(doing, err)
 }
 
-// ControllerManagerRenewed returns when kube-controller-manager last renewed its leader lease, by the
-// clock of its node. It returns the zero time if there is no lease.
+// ControllerManagerRenewed returns when kube-controller-manager last renewed its leader lease, by
+// the clock of its node. It returns the zero time if there is no lease.
 func (c *Client) ControllerManagerRenewed(ctx context.Context) (time.Time, error) {
 	ctx, cancel := c.call(ctx)
 	defer cancel()

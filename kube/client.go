@@ -22,18 +22,19 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// Options say how a cluster's API is reached.
+// Options configures a [Client].
 type Options struct {
-	// Servers are the API servers in the order in which they are tried: host, host:port (6443 unless given) or the https URL
-	// of one. Put the control planes first and the cluster's endpoint last: a virtual address goes away with the node that
-	// holds it.
+	// Servers lists the API servers to try, in order, as host, host:port or HTTPS URL. The default
+	// port is 6443. List the control planes before the cluster endpoint, because a virtual IP goes
+	// down with the node that holds it.
 	Servers []string
-	// CA is the certificate of the cluster's Kubernetes authority, as PEM.
+	// CA is the Kubernetes CA certificate in PEM format.
 	CA []byte
-	// Certificate gives the client certificate for one connection. It is asked for each, so that a certificate may live for
-	// minutes only. Several calls may ask at once.
+	// Certificate returns a client certificate. It is called for every connection, possibly
+	// concurrently, so certificates can be short-lived.
 	Certificate func() (tls.Certificate, error)
-	// Timeout bounds each call to the API; 0 means defaultTimeout. A method of Client may make several.
+	// Timeout bounds each call to the API; 0 means defaultTimeout. A method of Client may make
+	// several.
 	Timeout time.Duration
 }
 
@@ -43,14 +44,14 @@ const defaultTimeout = 15 * time.Second
 // defaultPort is where Talos's control planes serve the Kubernetes API.
 const defaultPort = "6443"
 
-// Client calls the Kubernetes API of one cluster. It may be used by several goroutines.
+// Client calls the Kubernetes API of one cluster. It is safe for concurrent use.
 type Client struct {
 	api       kubernetes.Interface
 	timeout   time.Duration
 	transport *failover
 }
 
-// New makes a client. It calls nobody.
+// New returns a Client without connecting.
 func New(options Options) (*Client, error) {
 	if len(options.Servers) == 0 {
 		return nil, errors.New("no address of a Kubernetes API server is known")
@@ -121,8 +122,8 @@ func (c *Client) call(ctx context.Context) (context.Context, context.CancelFunc)
 	return context.WithTimeout(klog.NewContext(ctx, logr.Discard()), c.timeout)
 }
 
-// Ready asks an API server whether it is ready to serve. One that answers and isn't ready is ErrUnavailable with the
-// checks that fail.
+// Ready checks whether an API server is ready. If the server responds but is not ready, the error
+// wraps [ErrUnavailable] and lists the failing checks.
 func (c *Client) Ready(ctx context.Context) error {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
@@ -149,8 +150,8 @@ func failingChecks(text string) string {
 	return strings.Join(names, ", ")
 }
 
-// Revision gives the revision that etcd has reached, as the API server sees it. What is restored must begin above it: clients
-// have seen that much.
+// Revision returns the current etcd revision according to the API server. A restore must start
+// above it, because clients may have seen it.
 func (c *Client) Revision(ctx context.Context) (int64, error) {
 	const doing = "asking the Kubernetes API for etcd's revision"
 	ctx, cancel := c.call(ctx)

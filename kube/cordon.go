@@ -16,8 +16,8 @@ import (
 // and the controllers write to a Node now and then, not all the time.
 const maxTries = 5
 
-// Cordon marks the node unschedulable in the name of owner, which is also the owner that lifts it. A node that has this
-// owner's cordon already is left as it is. One that somebody else cordoned is left too, and the error is a *CordonedError.
+// Cordon marks the node unschedulable and records owner, which Uncordon requires. An existing
+// cordon is left unchanged; if it belongs to someone else, the error is a [*CordonedError].
 func (c *Client) Cordon(ctx context.Context, node Node, owner string) error {
 	if owner == "" {
 		return errors.New("a cordon needs an owner")
@@ -36,8 +36,8 @@ func (c *Client) Cordon(ctx context.Context, node Node, owner string) error {
 	return err
 }
 
-// Uncordon lifts the cordon if it is owner's, and says whether it did. A node that isn't cordoned, or is by somebody else,
-// stays as it is; so does one that was uncordoned by hand, but that it loses the owner's mark.
+// Uncordon removes owner's cordon and reports whether it did. Other cordons are left unchanged. If
+// the node was uncordoned manually, only the owner annotation is removed.
 func (c *Client) Uncordon(ctx context.Context, node Node, owner string) (bool, error) {
 	if owner == "" {
 		return false, errors.New("a cordon has an owner, and none is given")

@@ -11,8 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// DeleteNode deletes the Node of this name and UID, and returns when it has seen that it is gone. One that isn't there is
-// done. Another Node under the name is left, and the error says so (ErrChanged): a kubelet that still runs registers anew.
+// DeleteNode deletes the Node with the given name and UID and confirms that it is gone. A missing
+// Node counts as success. If the Node has a different UID, as when a running kubelet registers
+// again, DeleteNode keeps it and returns [ErrChanged].
 func (c *Client) DeleteNode(ctx context.Context, name, uid string) error {
 	doing := "deleting the Node " + clean(name)
 	if uid == "" {

@@ -1,15 +1,15 @@
-// Package kube is the Kubernetes side of Ichor: what the API says of nodes, cordons, drains and the deletion of a Node.
+// Package kube reads, cordons, drains and deletes Kubernetes Nodes.
 //
-// A Client knows several API servers, one a control plane, and goes on with another when one is gone. What can be asked
-// again without harm, reading, is asked of the next one. A write is sent again only after a look has shown that the
-// first one did not take effect, and each carries the UID, and where the object is changed the resource version, of what
-// it was decided on, so that one that arrives late changes nothing.
+// A [Client] fails over between API servers, one per control plane. Reads are retried on the next
+// server. A write is retried only after a read shows that it had no effect. Writes carry the
+// observed UID, and updates also the resource version, so that a delayed request is harmless.
 //
-// The Kubernetes API being away is an ordinary answer (ErrUnavailable): clusters are mended with it down.
+// [ErrUnavailable] is an expected result, because Ichor repairs clusters while their API is down.
 //
-// A drain is a series of rounds. Client.Evict asks for what is still to be asked for and says what is left and why; it
-// waits for nothing. Which pods have to go is decided by kubectl's own drain package, whether one may go by the API server.
+// A drain consists of repeated calls to [Client.Evict], which requests evictions and reports what
+// remains without waiting. The kubectl drain package selects the pods, and the API server decides
+// whether each may be evicted.
 //
-// Names and messages from the cluster were written by others. They have lost their control characters when they leave this
-// package.
+// Names and messages from the cluster are untrusted. Unless noted otherwise, they are stripped of
+// control characters before they are returned.
 package kube

@@ -5,34 +5,37 @@ import (
 	"strings"
 )
 
-// Drain is what is left of a drain after a round.
+// Drain describes what remains after a call to [Client.Evict].
 type Drain struct {
-	// Left are the pods that are still on the node and have to go.
+	// Left lists the pods that must still leave the node.
 	Left []Pod
-	// Volumes are those still attached to the node for no pod that stays there, once no pod is left: a volume can't be
-	// attached elsewhere before it is detached here. The name is the PersistentVolume's.
+	// Volumes names the PersistentVolumes that are still attached once Left is empty, except those
+	// used by pods that stay. They must detach before they can attach elsewhere.
 	Volumes []string
-	// Blocked are sentences on what no waiting solves. While there is one, nothing is evicted.
+	// Blocked describes problems that waiting cannot resolve. Nothing is evicted while there are
+	// any.
 	Blocked []string
 }
 
-// Pod is a pod that has to go and is still there.
+// Pod is a pod that a drain has not yet removed.
 type Pod struct {
 	Namespace, Name string
-	// Terminating: it was told to go, and has until its grace period ends.
+	// Terminating reports whether the pod is in its termination grace period.
 	Terminating bool
-	// Why is the reason for which it stays, as a sentence without its name; empty when it was only just asked to go.
+	// Why explains why the pod remains, without its name. It is empty if the eviction was just
+	// requested.
 	Why string
-	// Budgets are the disruption budgets that hold it.
+	// Budgets are the PodDisruptionBudgets that block the eviction.
 	Budgets []Budget
 }
 
-// Budget is a PodDisruptionBudget as it stood when it held a pod.
+// Budget is the status of a PodDisruptionBudget when it blocked an eviction.
 type Budget struct {
 	Namespace, Name string
-	// Allowed is how many of its pods may go now; Healthy of Expected are ready, and Wanted have to be.
+	// Allowed is the number of allowed disruptions. Healthy, Wanted and Expected count the ready,
+	// required and total pods.
 	Allowed, Healthy, Wanted, Expected int32
-	// Problem is why Kubernetes has no count, empty when it has one. Without a count nothing is allowed.
+	// Problem is set if Kubernetes could not compute the counts, which blocks all disruptions.
 	Problem string
 }
 
@@ -44,14 +47,14 @@ func (b Budget) String() string {
 		b.Namespace, b.Name, counted(int(b.Allowed), "disruption"), b.Healthy, b.Expected, b.Wanted)
 }
 
-// Done says whether the node is drained.
+// Done reports whether the node is drained.
 func (d Drain) Done() bool { return len(d.Left) == 0 && len(d.Volumes) == 0 && len(d.Blocked) == 0 }
 
 // maxNamed is how many pods a sentence names.
 const maxNamed = 5
 
-// Sentence says what holds the drain, or that nothing does. What needs a person comes first, then what is held, then what
-// is on its way.
+// Sentence summarizes the drain. Problems that need manual action take priority, followed by
+// blocked pods and then terminating ones.
 func (d Drain) Sentence() string {
 	if d.Done() {
 		return "nothing is left to be moved"

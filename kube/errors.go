@@ -10,21 +10,22 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// ErrUnavailable is in the chain of every error that says that no API server gave an answer. It says nothing about the
-// cluster: the same call may be made again later.
+// ErrUnavailable means that no API server responded. It implies nothing about the cluster's state,
+// and the call may be retried.
 var ErrUnavailable = errors.New("the Kubernetes API gives no answer")
 
-// ErrChanged is in the chain of an error that says that an object isn't the one that was looked at: it has another UID,
-// or it was changed again and again meanwhile. Look again and decide again.
+// ErrChanged means that an object differs from the one observed: it has another UID or was modified
+// concurrently. Read it again before deciding what to do.
 var ErrChanged = errors.New("it is not what was looked at")
 
-// ErrNotFound is in the chain of an error that says that there is no such object.
+// ErrNotFound means that the object does not exist.
 var ErrNotFound = errors.New("it is not there")
 
-// CordonedError says that a node was cordoned by somebody else, and was left as it is. For a drain that is as good.
+// CordonedError reports that someone else had cordoned a node, which was left unchanged. A drain
+// can still proceed.
 type CordonedError struct {
 	Node string
-	// By is the owner of the cordon when another operation of Ichor's made it, empty for anybody else.
+	// By is the cordon's owner if another Ichor operation set it, and empty otherwise.
 	By string
 }
 

@@ -14,19 +14,19 @@ import (
 	"k8s.io/kubectl/pkg/drain"
 )
 
-// EvictOptions are how far a drain may go.
+// EvictOptions configures [Client.Evict].
 type EvictOptions struct {
-	// Force lets pods go that have no controller which would make them anew elsewhere (spec.rollout.drain.force). Budgets
-	// hold all the same.
+	// Force also evicts pods that have no controller to recreate them (spec.rollout.drain.force).
+	// PodDisruptionBudgets still apply.
 	Force bool
 }
 
-// Evict is one round of a drain, and may be repeated at will: it looks at what is on the node, asks for the eviction of
-// each pod that has to go and isn't going yet, and says what is left. It waits for nothing. DaemonSets' pods and mirror
-// pods stay; what is in an emptyDir is lost with its pod, as it is in any eviction. Nothing is evicted from a node that
-// isn't cordoned, because its pods would come back, nor while a pod is there that can't be.
+// Evict performs one round of a drain and is safe to repeat. It requests the eviction of each pod
+// that must leave and is not yet terminating, and returns what remains without waiting. DaemonSet
+// and mirror pods stay; emptyDir data is lost, as in any eviction. Nothing is evicted if any pod
+// cannot be, or if the node is not cordoned, because pods could be scheduled back onto it.
 //
-// An error is about the API; then the Drain is what was known so far.
+// An error indicates an API failure, and the Drain then holds partial results.
 func (c *Client) Evict(ctx context.Context, node Node, options EvictOptions) (Drain, error) {
 	doing := "draining " + node.Name
 	object, err := c.node(ctx, node.Name)

@@ -7,23 +7,25 @@ import (
 	"strings"
 )
 
-// Identity is what is known of a machine whose Node is looked for.
+// Identity describes a machine for [Match].
 type Identity struct {
 	Name string
-	// SameUUID says whether a UUID is the machine's.
+	// SameUUID reports whether uuid belongs to the machine.
 	SameUUID func(uuid string) bool
-	// Names are what its Node may be called, by its own word or anybody's.
+	// Names are candidate Node names from any source, including the machine itself.
 	Names []string
-	// Declared are names and addresses of it that others than the machine itself vouch for.
+	// Declared are names and addresses from sources other than the machine itself.
 	Declared []string
 }
 
-// Match finds each machine's Node, and gives the Nodes that are nobody's. A machine's Node is the one whose kubelet reports its UUID. Where
-// several do, all but one of them lie: it is the one that bears the machine's name, or none. Where none does, it is the one of its name that
-// reports no other machine's UUID and bears what is declared of the machine: its own word alone would let a machine that was broken into
-// have another's Node drained and deleted in its place.
+// Match returns each machine's Node and the Nodes that match no machine.
 //
-// Doubts say of a machine without a Node why it may have one all the same: that it has none is not known.
+// A Node matches if its kubelet reports the machine's UUID. If several do, only one with the
+// machine's name can match. If none does, a Node with the machine's name matches, provided that it
+// reports no other machine's UUID and has a declared name or address. Trusting self-reported names
+// alone would let a compromised machine get another's Node drained and deleted.
+//
+// For an unmatched machine that may nevertheless have a Node, doubts holds the reason.
 func Match(machines []Identity, nodes []Node) (of map[string]Node, strangers []Node, doubts map[string]string) {
 	of, doubts = map[string]Node{}, map[string]string{}
 	taken := map[string]bool{}                                // Nodes that are some machine's

@@ -18,42 +18,44 @@ const cordonAnnotation = "ichor.maesh.dev/cordoned-by"
 // controlPlaneLabel is what Talos and kubeadm put on the Node of a control plane.
 const controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 
-// Node is what Kubernetes says of a machine. Its texts come from the cluster and are cleaned.
+// Node summarizes a Kubernetes Node. Its strings, except Metadata, are sanitized for display.
 type Node struct {
-	// Name, UID and ResourceVersion name one version of one Node: what is done to it is done to that, or not at all.
+	// Name, UID and ResourceVersion identify the observed Node. Actions never affect a replacement
+	// with the same name.
 	Name, UID, ResourceVersion string
-	// Ready is the Ready condition. It says nothing about now when Heartbeat is old.
+	// Ready is the Ready condition. It may be stale if Heartbeat is old.
 	Ready Fact
 	// ReadyReason is the condition's reason and message.
 	ReadyReason string
-	// Heartbeat is when the kubelet last renewed its Lease in kube-node-lease, or, without one, the condition's last
-	// heartbeat; by the clock of the node. Zero when there never was one.
+	// Heartbeat is when the kubelet last renewed its Lease in kube-node-lease, or, without one, the
+	// condition's last heartbeat; by the clock of the node. Zero when there never was one.
 	Heartbeat     time.Time
 	Unschedulable bool
 	// CordonedBy is the owner of Ichor's own cordon, empty when there is none.
 	CordonedBy string
-	// BootID and SystemUUID are the machine's own, as its kubelet reported them.
+	// BootID and SystemUUID are reported by the kubelet.
 	BootID, SystemUUID string
 	// Addresses are the internal and external IP addresses and the host name.
 	Addresses    []string
 	ControlPlane bool
-	// Taints keep pods away that don't tolerate them, as KEY=VALUE:EFFECT or KEY:EFFECT. Those that Kubernetes sets for
-	// conditions (node.kubernetes.io/...) are not among them.
+	// Taints are formatted as KEY=VALUE:EFFECT or KEY:EFFECT. Those that Kubernetes sets for
+	// conditions (node.kubernetes.io/...) are omitted.
 	Taints []string
-	// Metadata are all labels, as KEY=VALUE, and all taints. They are for comparison and are not cleaned.
+	// Metadata are all labels, as KEY=VALUE, and all taints. They are for comparison and are not
+	// cleaned.
 	Metadata []string
 	// KubeletVersion is like v1.36.3.
 	KubeletVersion string
 }
 
-// Schedulable says whether an ordinary pod may be placed on the node: it isn't cordoned, and no taint of its own keeps
-// away what doesn't tolerate it.
+// Schedulable reports whether the node is uncordoned and has no entry in Taints that excludes pods
+// without tolerations.
 func (n Node) Schedulable() bool {
 	return !n.Unschedulable && !slices.ContainsFunc(n.Taints, repels)
 }
 
-// TakesPodsOf reports whether pods evicted from another node can be expected to run on n: n is Ready,
-// is not cordoned, and has no taint that they do not already tolerate.
+// TakesPodsOf reports whether pods evicted from another node can be expected to run on n: n is
+// Ready, is not cordoned, and has no taint that they do not already tolerate.
 func (n Node) TakesPodsOf(from Node) bool {
 	return n.Ready == Yes && !n.Unschedulable && !slices.ContainsFunc(n.Taints, func(taint string) bool {
 		return repels(taint) && !slices.Contains(from.Taints, taint)
@@ -67,7 +69,7 @@ func repels(taint string) bool {
 // pageSize is how many objects are asked for at once.
 const pageSize = 250
 
-// Nodes gives all nodes, in the order of their names.
+// Nodes returns all nodes, sorted by name.
 func (c *Client) Nodes(ctx context.Context) ([]Node, error) {
 	const doing = "reading the cluster's nodes"
 	found, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]corev1.Node, string, error) {
