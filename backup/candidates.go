@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// EtcdStatus is what a control plane's etcd member says of itself.
+// EtcdStatus is the status that a control plane's etcd member reports.
 type EtcdStatus struct {
 	MemberID, Leader uint64
 	Learner          bool
-	// Errors are etcd's own: alarms, a missing leader.
+	// Errors are reported by etcd, such as alarms or a missing leader.
 	Errors []string
 	DBSize int64
 	// RaftIndex and RaftApplied tell whether the member has caught up.

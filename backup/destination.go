@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// MarkerKey is the object of a restore that is under way, beside the snapshots.
+	// MarkerKey is the key of the restore marker, which is stored next to the snapshots.
 	MarkerKey = "etcd-restore.marker.json"
 	// probeKey is the throw-away object with which a destination is tried.
 	probeKey = "etcd-probe.json"
@@ -35,7 +35,7 @@ const (
 	metadataKubernetes = "kubernetes-version"
 )
 
-// Objects is the bucket, below a destination's prefix; *statefile.Bucket is one.
+// Objects provides the objects under a destination's prefix. [*statefile.Bucket] implements it.
 type Objects interface {
 	statefile.Store
 	Stat(ctx context.Context, key string) (statefile.Stat, error)
@@ -44,7 +44,7 @@ type Objects interface {
 	Remove(ctx context.Context, key string) error
 }
 
-// Destination is where the snapshots of one cluster's TalosEtcdBackup are kept. It is safe for use by one goroutine at a time.
+// Destination stores the snapshots of one TalosEtcdBackup. It is not safe for concurrent use.
 type Destination struct {
 	objects    Objects
 	prefix     string
@@ -59,7 +59,8 @@ type Destination struct {
 	digests sync.Map
 }
 
-// Owner is whose snapshots a destination keeps: what its bundle gives. Without a Sealer the index is only shown, never trusted.
+// Owner holds the identity and keys of the cluster that owns a destination, derived from its
+// secrets bundle. Without a Sealer, the index can be displayed but is not trusted.
 type Owner struct {
 	// ClusterID is the cluster's spec.id.
 	ClusterID  string
@@ -67,7 +68,8 @@ type Owner struct {
 	Sealer     *statefile.Sealer
 }
 
-// NewDestination makes a destination; it sends nothing. Prefix is the one that objects are below: the seal of the index covers it.
+// NewDestination returns a Destination without sending a request. The prefix must be that of
+// objects, because the index's MAC covers it.
 func NewDestination(objects Objects, prefix string, owner Owner) *Destination {
 	return &Destination{objects: objects, prefix: strings.Trim(prefix, "/"), clusterID: owner.ClusterID, passphrase: owner.Passphrase,
 		sealer: owner.Sealer, indexStore: statefile.OptionalConditions(objects)}
@@ -76,8 +78,8 @@ func NewDestination(objects Objects, prefix string, owner Owner) *Destination {
 // Location identifies the destination, without credentials. Messages use [DisplayLocation] of it.
 func (d *Destination) Location() string { return d.objects.Location() }
 
-// DisplayLocation formats a store's location for people. An S3 location starts with the server, which
-// would read as the bucket's name.
+// DisplayLocation formats a store's location for people. An S3 location starts with the server,
+// which would read as the bucket's name.
 func DisplayLocation(location string) string {
 	rest, isS3 := strings.CutPrefix(location, "s3://")
 	server, path, found := strings.Cut(rest, "/")
@@ -95,8 +97,9 @@ func (d *Destination) sealedKey(key string) string {
 	return d.prefix + "/" + key
 }
 
-// Probe tries the destination with a throw-away object and says which permissions are missing, of "read", "write", "list" and "delete".
-// Only a missing right to delete is no error: then nothing is pruned. Conditional writes are not required.
+// Probe tests the "read", "write", "list" and "delete" permissions with a temporary object. A
+// missing permission is an error, except for delete, which only prevents pruning. Conditional
+// writes are not required.
 func (d *Destination) Probe(ctx context.Context) (*statefile.ProbeResult, error) {
 	result, err := statefile.ProbeKey(ctx, d.objects, probeKey, "the backup destination "+DisplayLocation(d.Location()))
 	if err == nil || errors.Is(err, statefile.ErrNoConditions) {
@@ -119,24 +122,26 @@ func (d *Destination) ReadOnly(ctx context.Context) (bool, error) {
 
 // Contents is what a destination holds.
 type Contents struct {
-	// Snapshots are those in the index, newest first. One that the bucket doesn't hold any more, or in whose place another object is, is Missing.
+	// Snapshots are the index entries, newest first. Those whose object was deleted or replaced are
+	// marked Missing.
 	Snapshots []Snapshot
-	// Foreign are the names of snapshots that another cluster uploaded, or that nobody knows who did; Unlisted those that say they are this
-	// cluster's and that the index doesn't list.
+	// Foreign names the snapshots uploaded by another or an unknown cluster. Unlisted names those
+	// that claim to belong to this cluster but are not in the index.
 	Foreign, Unlisted []string
-	// Marker says that the marker of a restore is there that has not ended, or that can't be believed; MarkerEnded that there is one of a
-	// restore that has ended.
+	// Marker is set if a restore marker is unfinished or cannot be verified. MarkerEnded is set if
+	// it records a finished restore.
 	Marker, MarkerEnded bool
-	// Indexed says that there is an index, and IndexProblem why it can't be trusted.
+	// Indexed reports whether an index exists. IndexProblem is set if it cannot be trusted.
 	Indexed      bool
 	IndexProblem error
 	// IndexETag is the version of the index that was read; empty if there is none.
 	IndexETag string
-	// Sizes are of every snapshot's object that the bucket lists, in bytes.
+	// Sizes holds the size in bytes of each snapshot object in the bucket.
 	Sizes map[string]int64
 }
 
-// Missing are the listed snapshots that the bucket doesn't hold as they were stored.
+// Missing returns the names of indexed snapshots that were deleted or replaced, other than by
+// pruning.
 func (c Contents) Missing() []string {
 	var names []string
 	for _, s := range c.Snapshots {
@@ -159,8 +164,9 @@ func (d *Destination) Contents(ctx context.Context) (Contents, error) {
 	return c, nil
 }
 
-// Look is [Destination.Contents] for who must see what there is all the same: an index that is forged, damaged or sealed with another
-// bundle is said in IndexProblem, and then every snapshot is Foreign or Unlisted.
+// Look is like [Destination.Contents] but tolerates an index that is forged, corrupt or
+// authenticated with another bundle. It then sets IndexProblem and reports every snapshot as
+// Foreign or Unlisted.
 func (d *Destination) Look(ctx context.Context) (Contents, error) {
 	found := map[string]statefile.ObjectInfo{}
 	c := Contents{Sizes: map[string]int64{}}
@@ -291,7 +297,7 @@ func (d *Destination) owner(ctx context.Context, o statefile.ObjectInfo) (string
 	return owner, nil
 }
 
-// ClockBehindError: a snapshot would get a name that is not after the newest one's.
+// ClockBehindError reports that a new snapshot's name would not sort after the newest existing one.
 type ClockBehindError struct{ Name, Newest string }
 
 func (e *ClockBehindError) Error() string {
@@ -299,13 +305,13 @@ func (e *ClockBehindError) Error() string {
 		"set it right, or if it was the earlier one, wait until that time has passed or move the snapshot away", e.Name, e.Newest)
 }
 
-// Describe makes the entry of a snapshot that was taken, before anything is stored, so that it can be remembered first.
+// Describe returns the index entry for t, so that the caller can persist it before the upload.
 func (d *Destination) Describe(t *Taken, talosVersion, kubernetesVersion string) Snapshot {
 	return Snapshot{Name: ObjectName(t.At), Time: t.At.UTC().Truncate(time.Second), SHA256: t.SHA256, SealedSize: t.SealedSize, Size: t.Size, Revision: t.Revision,
 		Member: t.Member, TalosVersion: talosVersion, KubernetesVersion: kubernetesVersion}
 }
 
-// CheckName says whether a snapshot of this name may be stored: [*ClockBehindError].
+// CheckName returns a [*ClockBehindError] if name does not sort after the newest snapshot.
 func (d *Destination) CheckName(ctx context.Context, name string) error {
 	list, err := d.readIndex(ctx)
 	if err != nil {
@@ -321,8 +327,8 @@ func checkName(i *index, name string) error {
 	return nil
 }
 
-// Store uploads a snapshot that was taken and lists it. The store must report what was sent; another object under that name is never
-// replaced.
+// Store uploads a snapshot, verifies the upload and adds it to the index. It never replaces a
+// different object with the same name.
 func (d *Destination) Store(ctx context.Context, s Snapshot, t *Taken) error {
 	if err := d.CheckName(ctx, s.Name); err != nil {
 		return err
@@ -354,8 +360,9 @@ func (d *Destination) list(ctx context.Context, s Snapshot) error {
 	return nil
 }
 
-// Finish ends what a process that died may have begun: a snapshot that was described and remembered. It says whether it is stored and
-// listed now; if not, it never will be. Its content is read once, since only its digest tells that it is the one.
+// Finish completes a Store that a crash may have interrupted, given the persisted entry. It reports
+// whether the snapshot is now stored and indexed; if not, it never will be. It downloads an
+// unindexed object once, because only the digest can identify it.
 func (d *Destination) Finish(ctx context.Context, s Snapshot) (stored bool, err error) {
 	list, err := d.readIndex(ctx)
 	if err != nil {
@@ -377,7 +384,7 @@ func (d *Destination) Finish(ctx context.Context, s Snapshot) (stored bool, err 
 	return true, d.list(ctx, s)
 }
 
-// NoteDrill puts the result of a drill beside its snapshot.
+// NoteDrill records a drill result in the snapshot's index entry.
 func (d *Destination) NoteDrill(ctx context.Context, name string, result DrillResult) error {
 	return d.swapIndex(ctx, func(i *index) error {
 		have := i.find(name)

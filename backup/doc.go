@@ -1,10 +1,11 @@
-// Package backup takes, keeps and proves snapshots of a cluster's etcd.
+// Package backup takes, stores and verifies etcd snapshots.
 //
-// A snapshot is what Talos streams: the bbolt file of one member and its 32-byte SHA-256 trailer. [Take] asks one control plane
-// after the other until a stream came whole, sealing it into a private file on disk while it passes; nothing reaches the bucket
-// before the trailer matched. What is stored is an age file that opens with a passphrase computed from the cluster's secrets bundle,
-// so the bundle and one object are enough to get the cluster back, with the plain age command.
+// A snapshot is one member's bbolt file followed by a 32-byte SHA-256 trailer, as Talos streams it.
+// [Take] tries each control plane until it receives a complete stream, which it encrypts into a
+// private local file. Nothing is uploaded before the trailer is verified. The stored object is an
+// age file whose passphrase derives from the cluster's secrets bundle, so the bundle, one object
+// and the standard age command are enough to recover the data.
 //
-// The format of what is stored never changes: docs/backups.md describes it byte for byte. Decisions (which member is asked first, what is
-// due, what is pruned) are pure functions over plain values; buckets and nodes are reached through small interfaces.
+// The storage format is stable and specified in docs/backups.md. Member selection, scheduling and
+// retention are pure functions; buckets and nodes are accessed through small interfaces.
 package backup

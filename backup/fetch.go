@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// ErrReplaced: the object isn't the one that was stored.
+// ErrReplaced means that an object differs from the one that was stored.
 var ErrReplaced = errors.New("it is not the object that the index lists: its SHA-256 differs, so it was replaced or damaged; take another snapshot, " +
 	"and find out who can write the bucket")
 
@@ -56,8 +56,8 @@ func (d *Destination) isReplaced(ctx context.Context, s Snapshot, object statefi
 	return digest != s.SHA256, nil
 }
 
-// Fetch gives a reader of a snapshot as it is stored, sealed. With a digest, an object with another one ends in [ErrReplaced] instead of
-// the end: what was read before that proves nothing.
+// Fetch streams an encrypted snapshot. If digest is set and does not match, the reader returns
+// [ErrReplaced] instead of io.EOF, so the data is unverified until then.
 func (d *Destination) Fetch(ctx context.Context, name, digest string) (io.ReadCloser, error) {
 	body, _, err := d.objects.Download(ctx, name)
 	if err != nil || digest == "" {
@@ -66,14 +66,15 @@ func (d *Destination) Fetch(ctx context.Context, name, digest string) (io.ReadCl
 	return Check(body, digest), nil
 }
 
-// Checked is a sealed snapshot that is being read.
+// Checked is a reader that hashes an encrypted snapshot.
 type Checked struct {
 	body io.ReadCloser
 	sum  hash.Hash
 	want string
 }
 
-// Check hashes a sealed snapshot while it is read. With a digest (hex), one with another ends in [ErrReplaced] instead of the end.
+// Check returns a reader that hashes an encrypted snapshot. If the hex digest is set and does not
+// match, the reader returns [ErrReplaced] instead of io.EOF.
 func Check(sealed io.ReadCloser, digest string) *Checked {
 	return &Checked{body: sealed, sum: sha256.New(), want: digest}
 }
@@ -87,15 +88,16 @@ func (c *Checked) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// SHA256 is of what was read so far, in hex.
+// SHA256 returns the hex digest of the bytes read so far.
 func (c *Checked) SHA256() string { return hex.EncodeToString(c.sum.Sum(nil)) }
 
-// Close gives up the reading.
+// Close closes the underlying reader.
 func (c *Checked) Close() error { return c.body.Close() }
 
-// Open gives a reader of a snapshot's plaintext: the database with its trailer. It ends well only when the object is the one with the
-// digest (where one is given), opened to its end, and the trailer matches; what was read before that proves nothing.
-// Errors: [ErrReplaced], [ErrOtherBundle], [ErrNoSnapshot], [ErrHeavier], [ErrDamaged], [ErrTorn], those of the store.
+// Open streams a decrypted snapshot: the database and its trailer. The data is unverified until
+// io.EOF, which the reader returns only if the digest (if set) matches, decryption completes and
+// the trailer is valid. Errors include [ErrReplaced], [ErrOtherBundle], [ErrNoSnapshot],
+// [ErrHeavier], [ErrDamaged], [ErrTorn] and store errors.
 func (d *Destination) Open(ctx context.Context, name, digest string) (io.ReadCloser, error) {
 	sealed, err := d.Fetch(ctx, name, digest)
 	if err != nil {
@@ -112,8 +114,9 @@ func (d *Destination) Open(ctx context.Context, name, digest string) (io.ReadClo
 	}{plain, sealed}, nil
 }
 
-// OpenChecked is [Open] for a snapshot: at its end the trailer must match. What does not open is read on to its end if its digest is known,
-// since that tells an object that was changed from one that never opened.
+// OpenChecked is like [Open] but also verifies the snapshot's trailer. If decryption fails and the
+// expected digest is known, it reads the remaining input to distinguish a modified object from one
+// that was never decryptable.
 func OpenChecked(sealed io.Reader, passphrase Passphrase) (io.Reader, error) {
 	plain, err := Open(sealed, passphrase)
 	if err != nil {
@@ -155,8 +158,8 @@ func (w *whole) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Verify reads a snapshot whole, keeping nothing, and gives the size of its plaintext and its revision. Errors are those of
-// [Destination.Open], and that it holds no etcd.
+// Verify reads and discards an entire snapshot, and returns its plaintext size and revision. It
+// fails as [Destination.Open] does, or if the content is not an etcd database.
 func (d *Destination) Verify(ctx context.Context, name, digest string) (size, revision int64, err error) {
 	sealed, err := d.Fetch(ctx, name, digest)
 	if err != nil {
@@ -170,7 +173,7 @@ func (d *Destination) Verify(ctx context.Context, name, digest string) (size, re
 	return size, revision, nil
 }
 
-// VerifySealed is [Destination.Verify] for a snapshot that is read from anywhere.
+// VerifySealed is like [Destination.Verify] but reads the encrypted snapshot from sealed.
 func VerifySealed(sealed io.Reader, passphrase Passphrase) (size, revision int64, err error) {
 	plain, err := OpenChecked(sealed, passphrase)
 	if err != nil {
@@ -186,7 +189,8 @@ func VerifySealed(sealed io.Reader, passphrase Passphrase) (size, revision int64
 	return size, revision, nil
 }
 
-// Bad says whether an error means that the snapshot itself is no good, or not this cluster's. Any other error says that nobody knows.
+// Bad reports whether err means that a snapshot is invalid or belongs to another cluster. Other
+// errors leave its validity unknown.
 func Bad(err error) bool {
 	for _, kind := range []error{ErrTorn, ErrReplaced, ErrDamaged, ErrOtherBundle, ErrNoSnapshot, ErrHeavier, errNoRevision, errDiffers} {
 		if errors.Is(err, kind) {
@@ -196,10 +200,12 @@ func Bad(err error) bool {
 	return false
 }
 
-// ErrOnlyPreRestore is returned when there is no default snapshot, but a pre-restore one could be named.
+// ErrOnlyPreRestore is returned when there is no default snapshot, but a pre-restore one could be
+// named.
 var ErrOnlyPreRestore = errors.New("there are only pre-restore snapshots, which are never chosen by default")
 
-// Find gives the listed snapshot of a name; with an empty name, the newest that is there and is not a pre-restore snapshot.
+// Find returns the indexed snapshot with the given name. An empty name selects the newest available
+// snapshot that is not a pre-restore snapshot.
 func (c Contents) Find(name string) (Snapshot, error) {
 	for _, s := range c.Snapshots {
 		switch {

@@ -92,7 +92,8 @@ func (d *Destination) readIndex(ctx context.Context) (*indexAt, error) {
 	return k, nil
 }
 
-// IndexChanged reports whether the index is known to differ from [Contents.IndexETag]. It costs one conditional read.
+// IndexChanged reports whether the index is known to differ from [Contents.IndexETag]. It costs one
+// conditional read.
 func (d *Destination) IndexChanged(ctx context.Context, etag string) bool {
 	object, err := d.objects.Get(ctx, indexKey, etag)
 	return err == nil && object.ETag != etag

@@ -10,11 +10,13 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// MarkerDone is the phase of a marker whose restore has ended. Every marker's content is a JSON object with a field "phase".
+// MarkerDone is the phase of a marker whose restore has ended. Every marker's content is a JSON
+// object with a field "phase".
 const MarkerDone = "done"
 
-// Marker is the handle on a restore's marker: one sealed object, swapped by whoever drives the restore, and kept for ever. It is for one
-// goroutine. In a bucket without conditional writes, the object points to a log.
+// Marker is a handle to a restore marker: an authenticated object that the restore's driver updates
+// by compare-and-swap and that is never deleted. In a bucket without conditional writes, the object
+// points to a log. A Marker is not safe for concurrent use.
 type Marker struct {
 	store  statefile.Store
 	sealer *statefile.Sealer
@@ -29,21 +31,22 @@ type Marker struct {
 	written logEntry
 }
 
-// Marker gives the handle on the marker beside the snapshots. It sends nothing.
+// Marker returns a handle to the destination's restore marker without sending a request.
 func (d *Destination) Marker() *Marker {
 	return &Marker{store: d.objects, sealer: d.sealer, prefix: d.sealedKey("")}
 }
 
-// NewMarker gives the handle on a marker that stands alone in a store, where a cluster has no bucket. It sends nothing.
+// NewMarker returns a handle to a standalone marker in store, for a cluster without a backup
+// bucket. It sends no request.
 func NewMarker(store statefile.Store, sealer *statefile.Sealer) *Marker {
 	return &Marker{store: store, sealer: sealer}
 }
 
-// Location says where the marker is, without credentials.
+// Location returns the marker's location without credentials.
 func (m *Marker) Location() string { return m.store.Location() + "/" + MarkerKey }
 
-// Read gives the marker's content, nil where there is none. Errors: [*statefile.StateForgedError], [statefile.ErrNewerSchema], those of the
-// store.
+// Read returns the marker's content, or nil if there is no marker. Errors include
+// [*statefile.StateForgedError], [statefile.ErrNewerSchema] and store errors.
 func (m *Marker) Read(ctx context.Context) (json.RawMessage, error) {
 	m.read, m.written = false, logEntry{}
 	if err := m.load(ctx); err != nil {
@@ -82,9 +85,11 @@ func (m *Marker) encode(key string, generation uint64, content json.RawMessage) 
 	return record, data, err
 }
 
-// Swap replaces what [Marker.Read] or Swap last showed; a marker that wasn't there then is made. A nil error means that this content is, or
-// was, there. Errors: [statefile.ErrConflict] when another wrote it meanwhile; [statefile.ErrUnacknowledged] when it may be written, or be
-// written yet; those of the store. After any error it must be read before it is swapped again.
+// Swap replaces the version last seen by [Marker.Read] or Swap, creating the marker if there was
+// none. A nil error means that the store holds, or held, content. It returns
+// [statefile.ErrConflict] after a concurrent write, [statefile.ErrUnacknowledged] if the write may
+// have been or may yet be applied, or another store error. After any error, call Read before the
+// next Swap.
 func (m *Marker) Swap(ctx context.Context, content json.RawMessage) error {
 	if !m.read {
 		return errors.New("the restore's marker is swapped without having been read")

@@ -12,12 +12,12 @@ const (
 	nameTime   = "20060102T150405Z"
 )
 
-// ObjectName gives the name of the snapshot that was begun at a time, to the second.
+// ObjectName returns the name of a snapshot started at the given time, to the second.
 func ObjectName(at time.Time) string {
 	return namePrefix + at.UTC().Format(nameTime) + nameSuffix
 }
 
-// ParseName gives the time in the name of a snapshot's object. Any other name, and any other way to write the same time, is not one.
+// ParseName returns the time in a snapshot name. It accepts only the exact format of [ObjectName].
 func ParseName(name string) (time.Time, bool) {
 	middle, ok := strings.CutPrefix(name, namePrefix)
 	if !ok {

@@ -10,8 +10,8 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// NewOwner makes of what a secrets bundle holds what a destination needs of it: the bundle's cluster.id and cluster.secret, and the
-// encryption secret that seals are made with.
+// NewOwner derives an Owner from a secrets bundle's cluster.id, cluster.secret and encryption
+// secret.
 func NewOwner(clusterID, clusterSecret, encryptionSecret string) (Owner, error) {
 	passphrase, err := NewPassphrase(clusterID, clusterSecret)
 	if err != nil {
@@ -24,9 +24,9 @@ func NewOwner(clusterID, clusterSecret, encryptionSecret string) (Owner, error) 
 	return Owner{ClusterID: schema.ClusterID(clusterID), Passphrase: passphrase, Sealer: sealer}, nil
 }
 
-// BucketOf gives the bucket of a backup as its document and the files that it names say. Without credentials of its own the result has
-// none, and the caller says whose serve. What comes out of sealed files is remembered by the identities, for scrubbers. Errors name the
-// file and quote nothing of it.
+// BucketOf returns a backup's S3 configuration from its document and the files that it references.
+// If the backup has no credentials, the caller chooses them. The identities record decrypted values
+// for redaction. Errors name a file but never quote its content.
 func BucketOf(fleet *schema.Fleet, b *schema.TalosEtcdBackup, identities *sealed.Identities) (statefile.S3Config, error) {
 	s3 := b.Spec.Destination.S3
 	if s3 == nil {
@@ -61,16 +61,16 @@ func BucketOf(fleet *schema.Fleet, b *schema.TalosEtcdBackup, identities *sealed
 	return config, nil
 }
 
-// Opened is a destination with the bucket that it is in. Close gives up the connections.
+// Opened is a Destination that owns its bucket connections and must be closed.
 type Opened struct {
 	*Destination
 	bucket *statefile.Bucket
 }
 
-// Close gives up the connections.
+// Close closes the connections.
 func (o *Opened) Close() error { return o.bucket.Close() }
 
-// OpenDestination opens a destination; it sends nothing yet.
+// OpenDestination opens a destination without sending a request.
 func OpenDestination(ctx context.Context, config statefile.S3Config, owner Owner) (*Opened, error) {
 	if owner.ClusterID == "" {
 		return nil, errors.New("a backup's destination can't be opened without the cluster's secrets bundle")

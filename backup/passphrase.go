@@ -11,11 +11,12 @@ import (
 // passphraseInfo is the info string of the passphrase's derivation. Changing it would orphan every snapshot.
 const passphraseInfo = "ichor.maesh.dev/etcd-backup/v1"
 
-// Passphrase opens the snapshots of one cluster. It never prints itself.
+// Passphrase encrypts and decrypts one cluster's snapshots. Formatting it never prints the value.
 type Passphrase struct{ text string }
 
-// NewPassphrase derives the passphrase of a cluster's snapshots: the hex digits of HKDF-SHA256 with the bundle's cluster.secret as
-// secret and its cluster.id as salt, both as the bytes of the strings in the bundle, 32 bytes long.
+// NewPassphrase derives a cluster's snapshot passphrase: 32 hex-encoded bytes of HKDF-SHA256, with
+// cluster.secret as the secret and cluster.id as the salt. The strings are used as they appear in
+// the bundle, without decoding.
 func NewPassphrase(clusterID, clusterSecret string) (Passphrase, error) {
 	if clusterID == "" || clusterSecret == "" {
 		return Passphrase{}, errors.New("the secrets bundle lacks cluster.id or cluster.secret, from which the passphrase of its snapshots is computed; " +
@@ -28,7 +29,7 @@ func NewPassphrase(clusterID, clusterSecret string) (Passphrase, error) {
 	return Passphrase{hex.EncodeToString(key)}, nil
 }
 
-// Secret is the passphrase itself, for age and for who must keep it out of texts.
+// Secret returns the passphrase, for use with age and for redaction.
 func (p Passphrase) Secret() string { return p.text }
 
 // String hides the passphrase.

@@ -9,14 +9,16 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// PinnedName is the key of the copy of a snapshot that a restore keeps for itself, by a digest (hex): of its operation, or of the snapshot
-// where a command restores it. It is never listed or pruned as a snapshot.
+// PinnedName returns the key of a restore's private copy of a snapshot. The hex digest is that of
+// the operation, or of the snapshot for a CLI restore. The copy is never listed or pruned as a
+// snapshot.
 func PinnedName(digest string) string {
 	return fmt.Sprintf("etcd-restore.%.12s.snapshot.age", digest)
 }
 
-// Pin copies a snapshot as it is stored, so that neither retention nor a late delete reaches what a restore rests on. One that is there
-// already is left as it is: it is read by its digest. Errors: [ErrReplaced], those of the store.
+// Pin copies an encrypted snapshot to the key pinned, so that retention or a delayed delete cannot
+// affect a restore. An existing copy is never replaced; readers verify its digest. Errors include
+// [ErrReplaced] and store errors.
 func (d *Destination) Pin(ctx context.Context, spool *Spool, name, digest, pinned string) error {
 	sealed, err := d.Fetch(ctx, name, digest)
 	if err != nil {
@@ -38,7 +40,7 @@ func (d *Destination) Pin(ctx context.Context, spool *Spool, name, digest, pinne
 	return nil
 }
 
-// Unpin takes the copy away. One that is gone is no error.
+// Unpin deletes a pinned copy if it exists.
 func (d *Destination) Unpin(ctx context.Context, pinned string) error {
 	if err := d.objects.Remove(ctx, pinned); err != nil && !errors.Is(err, statefile.ErrNotFound) {
 		return fmt.Errorf("taking away %s: %w", pinned, err)

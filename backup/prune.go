@@ -10,15 +10,15 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Pruned is what pruning did.
+// Pruned is the result of [Destination.Prune].
 type Pruned struct {
-	// Deleted are gone now. Kept are sentences on what stays although the retention alone would let it go.
+	// Deleted names the deleted snapshots. Kept explains why others outlive the retention policy.
 	Deleted, Kept []string
-	// Problems are sentences on what could not be deleted. They are no failure of the backup.
+	// Problems describes failed deletions, which do not fail the backup.
 	Problems []string
 }
 
-// ForeignError: another cluster's snapshots are under the prefix.
+// ForeignError reports that the prefix contains another cluster's snapshots.
 type ForeignError struct{ Names []string }
 
 func (e *ForeignError) Error() string {
@@ -27,9 +27,10 @@ func (e *ForeignError) Error() string {
 		plural.Of(len(e.Names), "snapshot under the prefix is", "snapshots under the prefix are"), e.Names[0])
 }
 
-// Prune deletes what the retention lets go and the guard doesn't hold. The index says so first, so that a deletion that is cut off is
-// neither forgotten nor taken for a loss; before that, intend (where it is not nil) is told what will go, and its error ends it.
-// [*ForeignError] when another cluster's snapshots are there.
+// Prune deletes the snapshots that neither retention nor guard keeps. It first calls intend, if
+// set, with their names, and stops if that fails. It then marks them in the index, so that an
+// interrupted deletion is resumed and not reported as a loss. It returns a [*ForeignError] if the
+// destination contains another cluster's snapshots.
 func (d *Destination) Prune(ctx context.Context, retention Retention, guard Guard, intend func(doomed []string) error) (Pruned, error) {
 	contents, err := d.Contents(ctx)
 	if err != nil {

@@ -7,20 +7,21 @@ import (
 	"time"
 )
 
-// Retention says which snapshots stay. A snapshot stays if any of the three wants it.
+// Retention selects the snapshots to keep. A snapshot is kept if any rule matches.
 type Retention struct {
-	// Last is how many of the newest stay.
+	// Last is the number of most recent snapshots to keep.
 	Last int
-	// Daily is for how many days, of those that have a snapshot, the newest of the day stays; Weekly the same for ISO weeks. Days are UTC's.
+	// Daily and Weekly are the number of UTC days and ISO weeks whose newest snapshot is kept.
+	// Periods without a snapshot do not count.
 	Daily, Weekly int
 }
 
-// Guard is what retention may not reach.
+// Guard protects snapshots from pruning.
 type Guard struct {
-	// Past is when the cluster's etcd was last bootstrapped or restored. What is older is kept until a drill of a newer snapshot has
-	// passed: until then nothing newer is known to be any good. Of an etcd that was adopted, it is when that happened.
+	// Past is when etcd was last bootstrapped, restored or adopted. Older snapshots are kept until
+	// a drill shows that a newer one is usable.
 	Past time.Time
-	// Named are snapshots that a restore is to restore, by name, and what that restore is called.
+	// Named maps each snapshot that a restore needs to the name of that restore.
 	Named map[string]string
 }
 
@@ -28,8 +29,8 @@ type Guard struct {
 // snapshot, since pruning follows a backup.
 const preUpgradeLife = 7 * 24 * time.Hour
 
-// Prune says which snapshots to delete, oldest first, and why others that the retention alone would let go stay. It looks only at what is
-// listed in the index, in any order; other objects are never touched.
+// Prune returns the snapshots to delete, oldest first, and the reasons why others outlive the
+// retention policy. It considers only the index entries in list, which may be in any order.
 func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []string) {
 	newestFirst := slices.Clone(list)
 	slices.SortFunc(newestFirst, func(a, b Snapshot) int { return strings.Compare(b.Name, a.Name) })

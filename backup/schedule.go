@@ -18,7 +18,7 @@ var never = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 // Schedule is a five-field cron expression in UTC.
 type Schedule struct{ schedule cron.Schedule }
 
-// ParseSchedule reads a schedule.
+// ParseSchedule parses a five-field cron expression.
 func ParseSchedule(text string) (Schedule, error) {
 	schedule, err := schema.ParseCron(text)
 	if err != nil {
@@ -27,18 +27,18 @@ func ParseSchedule(text string) (Schedule, error) {
 	return Schedule{schedule}, nil
 }
 
-// Next is the first time after t at which the schedule comes round; the zero time if it never does.
+// Next returns the first scheduled time after t, or the zero time if there is none.
 func (s Schedule) Next(t time.Time) time.Time { return s.schedule.Next(t.UTC()) }
 
-// History is what is remembered of attempts. Zero times: never.
+// History records previous attempts. A zero time means never.
 type History struct {
 	LastAttempt, LastSuccess time.Time
-	// Failed says that the last attempt failed, or that nobody knows how it ended.
+	// Failed is set if the last attempt failed or its outcome is unknown.
 	Failed bool
 }
 
-// Due says when the next attempt is to be made: a time in the past is now. After a gap, however long, one attempt catches up. What was
-// attempted on request counts like what the schedule asked for.
+// Due returns the time of the next attempt; a past time means immediately. One attempt makes up for
+// any number of missed ones. On-demand attempts count as scheduled ones.
 func (s Schedule) Due(h History) time.Time {
 	if h.LastAttempt.IsZero() {
 		return time.Time{} // a cluster without a backup doesn't wait for one
@@ -53,8 +53,8 @@ func (s Schedule) Due(h History) time.Time {
 	return due
 }
 
-// StaleAt is when a newest success is too old: 2.5 intervals after it, as the schedule counts them, which is half-way between the second
-// and the third time that it comes round. Zero: never.
+// StaleAt returns when a successful backup becomes stale: after 2.5 intervals, halfway between the
+// second and third scheduled times that follow it. The zero time means never.
 func (s Schedule) StaleAt(success time.Time) time.Time {
 	second := s.Next(s.Next(success))
 	third := s.Next(second)

@@ -18,20 +18,21 @@ const workFactor = 10
 // headerLimit is how long the part of an age file before its payload may be. A snapshot's takes some 150 bytes.
 const headerLimit = 4 << 10
 
-// Errors about what a sealed snapshot holds. They are wrapped with what was being opened.
+// Snapshot decryption errors. They are wrapped with the name of the snapshot.
 var (
-	// ErrOtherBundle: the passphrase doesn't open it.
+	// ErrOtherBundle means that the passphrase does not decrypt the snapshot.
 	ErrOtherBundle = errors.New("it was not sealed with this cluster's secrets bundle: it is another cluster's, or of a bundle from before the cluster " +
 		"was made anew; give the bundle that the cluster had when it was taken")
-	// ErrNoSnapshot: it is not an age file that a passphrase opens.
+	// ErrNoSnapshot means that the input is not a passphrase-encrypted age file.
 	ErrNoSnapshot = errors.New("it is no sealed snapshot")
-	// ErrDamaged: it was sealed for this cluster and is not what was sealed any more.
+	// ErrDamaged means that the snapshot was encrypted for this cluster but is truncated or
+	// corrupt.
 	ErrDamaged = errors.New("it is damaged: it ends early, or bytes of it were changed; take another snapshot from the list")
-	// ErrHeavier: its work factor is above what Ichor seals with.
+	// ErrHeavier means that the scrypt work factor exceeds the one that Ichor uses.
 	ErrHeavier = errors.New("it asks for more work than a snapshot of Ichor's does, so it is not opened; it was sealed by something else")
 )
 
-// Seal gives a writer whose content is sealed into w. Its Close ends the sealed file, not w.
+// Seal returns a writer that encrypts to w. Closing it finishes the age file but does not close w.
 func Seal(w io.Writer, passphrase Passphrase) (io.WriteCloser, error) {
 	recipient, err := age.NewScryptRecipient(passphrase.text)
 	if err != nil {
@@ -45,7 +46,8 @@ func Seal(w io.Writer, passphrase Passphrase) (io.WriteCloser, error) {
 	return sealing, nil
 }
 
-// Open gives a reader of what was sealed. The header is read and checked here; errors of the reader are [ErrDamaged], or those of r.
+// Open validates the age header and returns a reader of the plaintext. Reads fail with [ErrDamaged]
+// or an error from r.
 func Open(r io.Reader, passphrase Passphrase) (io.Reader, error) {
 	source := &origin{reader: r}
 	buffered := bufio.NewReaderSize(source, headerLimit)

@@ -21,9 +21,9 @@ const spoolPrefix = "ichor-spool-"
 // lockName is the file in a folder of a spool that its process holds locked.
 const lockName = ".lock"
 
-// Spool is a private folder on disk for what is too large for memory. What a file in it holds is gone when the file is closed, and where
-// the operating system lets an open file lose its name, also when the process dies. A folder in it is gone when it is closed, and after a
-// crash at the next [OpenSpool].
+// Spool is a private directory for data too large for memory. Its files are deleted on Close, and
+// also on a crash if the operating system can unlink open files. Its subdirectories are deleted on
+// Close, or by the next [OpenSpool] after a crash.
 type Spool struct {
 	dir string
 	// free asks how much room the disk has.
@@ -37,8 +37,9 @@ const (
 	roomEvery = 64 << 20
 )
 
-// OpenSpool makes the folder where it isn't there, for this user alone, and removes what a process that is gone left in it. A folder that is
-// there keeps its rights, since it may be one for others too: what is put into it is readable by this user alone wherever it is.
+// OpenSpool creates dir with mode 0700 if needed and removes what exited processes left there. An
+// existing directory may be shared and keeps its permissions; spooled data is always readable only
+// by the current user.
 func OpenSpool(dir string) (*Spool, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("spool: making the folder: %w", err)
@@ -90,7 +91,7 @@ func isLocked(path string) (bool, error) {
 	return !free, errors.Join(err, lock.Close())
 }
 
-// Free is how many bytes can still be written.
+// Free returns the available disk space in bytes.
 func (s *Spool) Free() (int64, error) {
 	free, err := s.free(s.dir)
 	if err != nil {
@@ -99,7 +100,8 @@ func (s *Spool) Free() (int64, error) {
 	return free, nil
 }
 
-// Need refuses a work, "the drill", that takes more room than there is.
+// Need returns an error if fewer than bytes are free. The error names the task as work, such as
+// "the drill".
 func (s *Spool) Need(work string, bytes int64) error {
 	free, err := s.Free()
 	if err == nil && free < bytes {
@@ -108,7 +110,8 @@ func (s *Spool) Need(work string, bytes int64) error {
 	return err
 }
 
-// Folder makes an empty folder for files that need names. Closing it is the end of it and of all that is in it.
+// Folder creates a temporary directory for files that need a path. Closing it deletes it and its
+// contents.
 func (s *Spool) Folder() (*SpoolFolder, error) {
 	dir, err := os.MkdirTemp(s.dir, spoolPrefix+"*") // 0700
 	if err != nil {
@@ -121,15 +124,15 @@ func (s *Spool) Folder() (*SpoolFolder, error) {
 	return f, nil
 }
 
-// SpoolFolder is a folder of a [Spool].
+// SpoolFolder is a temporary directory in a [Spool].
 type SpoolFolder struct {
 	// Dir is its path.
 	Dir  string
 	lock *flock.Flock
 }
 
-// Write stores what is read in a new file of the folder, and gives its path. What can't be read is the reader's error, as it is; any other
-// is the disk's.
+// Write copies content to a new file in the directory and returns its path. Read errors are
+// returned unwrapped; all others are disk errors.
 func (f *SpoolFolder) Write(name string, content io.Reader) (path string, err error) {
 	path = filepath.Join(f.Dir, name)
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -147,7 +150,7 @@ func (f *SpoolFolder) Write(name string, content io.Reader) (path string, err er
 	return path, nil
 }
 
-// Close gives up the folder and what is in it.
+// Close deletes the directory and its contents.
 func (f *SpoolFolder) Close() error {
 	err := os.RemoveAll(f.Dir)
 	if f.lock != nil {
@@ -159,7 +162,7 @@ func (f *SpoolFolder) Close() error {
 	return err
 }
 
-// File makes an empty file. Closing it is the end of it.
+// File creates an empty temporary file that is deleted on Close.
 func (s *Spool) File() (*SpoolFile, error) {
 	file, err := os.CreateTemp(s.dir, spoolPrefix+"*") // 0600
 	if err != nil {
@@ -176,7 +179,7 @@ type SpoolFile struct {
 	named bool
 }
 
-// Close gives up the file and what it holds.
+// Close closes and deletes the file.
 func (f *SpoolFile) Close() error {
 	err := f.File.Close()
 	if f.named {

@@ -24,36 +24,36 @@ const (
 // Node is a control plane that can be asked for a snapshot.
 type Node interface {
 	Name() string
-	// EtcdStatus asks for the member's own status. It is bounded by ctx.
+	// EtcdStatus returns the local member's status. It must return when ctx is done.
 	EtcdStatus(ctx context.Context) (EtcdStatus, error)
 	// EtcdSnapshot streams a snapshot of the member's data. Ending ctx ends the stream.
 	EtcdSnapshot(ctx context.Context) (io.ReadCloser, error)
 }
 
-// Taken is a snapshot that came whole and is sealed, and not yet stored. Close gives it up.
+// Taken is a complete, encrypted snapshot that has not been uploaded. Close discards it.
 type Taken struct {
 	// Member is the control plane that it came from.
 	Member string
-	// At is when its stream was begun, by the caller's clock.
+	// At is when the snapshot started, by the caller's clock.
 	At time.Time
-	// Size is of the plaintext in bytes, with its trailer.
+	// Size is the plaintext size in bytes, including the trailer.
 	Size int64
-	// Revision is etcd's.
+	// Revision is the etcd revision.
 	Revision int64
-	// SealedSize and SHA256 (hex) are of the sealed bytes, which are what is stored.
+	// SealedSize and SHA256 (hex) describe the encrypted bytes to upload.
 	SealedSize int64
 	SHA256     string
 
 	file *SpoolFile
 }
 
-// Sealed gives the sealed bytes; they can be read any number of times until Close.
+// Sealed returns a reader of the encrypted snapshot. It may be called repeatedly until Close.
 func (t *Taken) Sealed() *io.SectionReader { return io.NewSectionReader(t.file, 0, t.SealedSize) }
 
-// Close gives up the sealed bytes.
+// Close discards the encrypted snapshot.
 func (t *Taken) Close() error { return t.file.Close() }
 
-// MemberError is why no control plane gave a snapshot: a sentence for each.
+// MemberError reports that no control plane provided a snapshot, with a reason for each.
 type MemberError struct {
 	Reasons []string
 	causes  []error
@@ -66,12 +66,12 @@ func (e *MemberError) Error() string {
 	return "no member of etcd gave a snapshot: " + strings.Join(e.Reasons, "; ")
 }
 
-// Unwrap gives what the streams ended with, such as [ErrTorn].
+// Unwrap returns the errors of the failed streams, such as [ErrTorn].
 func (e *MemberError) Unwrap() []error { return e.causes }
 
-// Take asks the control planes how their etcd is, and one after the other for a snapshot, until one came whole and is sealed in the
-// spool. The clock says when a stream was begun and when it has brought nothing for too long. Errors: [*MemberError]; any other is the
-// spool's or ctx's.
+// Take reads each control plane's etcd status, then tries them in turn until a complete snapshot is
+// encrypted in the spool. The clock provides the start time and the idle timeout. It returns a
+// [*MemberError] if all fail; other errors come from the spool or ctx.
 func Take(ctx context.Context, nodes []Node, spool *Spool, passphrase Passphrase, clock clock.WithDelayedExecution) (*Taken, error) {
 	order, reasons := candidates(askAll(ctx, nodes))
 	failed := &MemberError{Reasons: reasons}

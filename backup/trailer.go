@@ -12,7 +12,8 @@ import (
 // pageAlign is what the length of a bbolt file is a multiple of, whatever its page size.
 const pageAlign = 512
 
-// ErrTorn: a stream ended before the snapshot did. Talos ends it with OK when its own reading broke off, so only the trailer tells.
+// ErrTorn means that a snapshot is truncated or corrupt. Only the trailer reveals this, because
+// Talos ends the stream normally even if its own read fails.
 var ErrTorn = errors.New("the stream ended early, or was changed on its way: its SHA-256 trailer doesn't match")
 
 // trailer checks a snapshot while it is written: the last 32 bytes are the SHA-256 of all before them.
@@ -55,7 +56,8 @@ func (t *trailer) check() error {
 	return nil
 }
 
-// CheckTrailer reads a snapshot to its end, and gives its size in bytes if it is whole: [ErrTorn], or the error of r.
+// CheckTrailer reads an entire snapshot, verifies its trailer and returns its size in bytes. It
+// fails with [ErrTorn] or an error from r.
 func CheckTrailer(r io.Reader) (int64, error) {
 	t := newTrailer()
 	if _, err := io.Copy(t, r); err != nil {
