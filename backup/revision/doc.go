@@ -1,10 +1,12 @@
-// Package revision makes a snapshot of etcd safe to restore under clients that live through the restore.
+// Package revision makes an etcd snapshot safe to restore while clients keep running.
 //
-// A restore winds etcd's revision back. Who watches it (kubelets, kube-proxies, controllers) then waits for a revision that is still to
-// come, hears nothing and is told nothing: its cache is wrong without an error. So before a snapshot is restored its revision is raised
-// above every one that such a client can have seen, and marked as compacted: a watch from before is then told that its revision is gone,
-// and its client reads everything anew. It is what `etcdutl snapshot restore --bump-revision --mark-compacted` does, done to the snapshot,
-// since the machine that restores it does not.
+// A restore moves the etcd revision backwards. Watchers such as kubelets, kube-proxy and
+// controllers then wait for a future revision, and their caches go stale without an error. To
+// prevent that, the snapshot's revision is raised above any that a client can have seen and is
+// marked compacted, which fails old watches and makes clients list again. This is the equivalent of
+// `etcdutl snapshot restore --bump-revision --mark-compacted`, applied to the snapshot because
+// Talos does not do it.
 //
-// The database is opened in a child process, this program started again ([RunIfChild]). The snapshot that is given is never changed.
+// The database is opened in a child process of the same executable; see [RunIfChild]. The input
+// snapshot is never modified.
 package revision

@@ -19,33 +19,35 @@ const room = 32 << 20
 // Contents is what a snapshot holds.
 type Contents struct {
 	keyspace.Counts
-	// Size is of the file with its trailer, in bytes.
+	// Size is the file size in bytes, including the trailer.
 	Size int64 `json:"size"`
-	// Compacted is the revision up to which etcd has forgotten what was overwritten or deleted since; zero where it never did.
+	// Compacted is the revision of the last compaction, or zero if there was none.
 	Compacted int64 `json:"compacted,omitempty"`
 	// StorageVersion is the oldest etcd that can read it, such as 3.6.0. etcd 3.5 records none.
 	StorageVersion string `json:"storageVersion,omitempty"`
 }
 
-// BadError: the snapshot is no good, and why. Any other error says that nobody knows.
+// BadError reports an invalid snapshot. Other errors leave its validity unknown.
 type BadError struct{ Problem string }
 
 func (e *BadError) Error() string { return "the snapshot can't be used: " + e.Problem }
 
-// Look checks the snapshot in a file, trailer and key space, and counts what it holds. Errors: [*BadError], this machine's, ctx's.
+// Look verifies the trailer and keyspace of a snapshot file and counts its contents. It fails with
+// a [*BadError], a local error or a context error.
 func Look(ctx context.Context, path string) (Contents, error) {
 	return run(ctx, order{From: path})
 }
 
-// LookUpTo is [Look] for what was there at a revision. What the etcd wrote later is left out; where [Contents.Compacted] is above that
-// revision, keys that were changed later are missing.
+// LookUpTo is like [Look] but ignores writes after revision upTo. If [Contents.Compacted] is above
+// upTo, keys that changed later are missing.
 func LookUpTo(ctx context.Context, path string, upTo int64) (Contents, error) {
 	return run(ctx, order{From: path, UpTo: upTo})
 }
 
-// Rewrite checks the snapshot in a file and writes it to another, which must not be there, with its revision raised to target and marked
-// as compacted, and a trailer that matches. It gives what the new file holds: the same keys. The first file is only read.
-// Errors: [*BadError], this machine's, ctx's; then there is no new file.
+// Rewrite verifies the snapshot at from and copies it to the new file to, with its revision raised
+// to target and marked compacted, and with a new trailer. It returns the contents of the copy,
+// whose keys are the same, and does not modify the source. It fails with a [*BadError], a local
+// error or a context error, and then leaves no new file.
 func Rewrite(ctx context.Context, from, to string, target int64) (Contents, error) {
 	if target < 1 || target > ceiling {
 		return Contents{}, fmt.Errorf("raising a snapshot to revision %d: no etcd comes to it", target)
@@ -73,22 +75,24 @@ func run(ctx context.Context, todo order) (Contents, error) {
 	return contents, nil
 }
 
-// Prepared is a snapshot on disk as it is to be uploaded. Close is the end of it.
+// Prepared is a snapshot file that is ready for upload. Close deletes it.
 type Prepared struct {
-	// Path is where it is.
+	// Path is the path of the file.
 	Path string
-	// Before is what the snapshot held as it was taken, After what is to be uploaded: the same where nothing was raised.
+	// Before describes the original snapshot, and After the one to upload. They are equal if the
+	// revision was not raised.
 	Before, After Contents
 
 	folder *backup.SpoolFolder
 }
 
-// Close removes it.
+// Close deletes the file.
 func (p *Prepared) Close() error { return p.folder.Close() }
 
-// Prepare writes a snapshot's plaintext of the given size into the spool and makes it ready to be uploaded. Choose gives the revision to
-// raise it to, knowing its own; zero leaves it as it is. Reading must end with an error where the snapshot is not whole (as with
-// [backup.Destination.Open]). Errors: [*BadError], those of choose and plain, this machine's, ctx's.
+// Prepare spools a plaintext snapshot of the given size and prepares it for upload. It calls choose
+// with the snapshot's revision to get the new one; zero leaves it unchanged. Reading plain must
+// fail if the snapshot is incomplete, as with [backup.Destination.Open]. Errors include
+// [*BadError], those of choose and plain, local errors and context errors.
 func Prepare(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool, choose func(own int64) (int64, error)) (_ *Prepared, err error) {
 	if err := spool.Need("making the snapshot ready", 2*size+room); err != nil {
 		return nil, err

@@ -5,27 +5,27 @@ import (
 	"fmt"
 )
 
-// Step is how far a restored etcd begins above the highest revision that is known. What is known may be old: an etcd that takes a thousand
-// writes a second takes eleven days for as many.
+// Step is the margin above the highest known revision at which a restored etcd starts. Known
+// revisions may be stale; the margin covers eleven days at a thousand writes per second.
 const Step = 1_000_000_000
 
 // ceiling is above every revision that an etcd comes to, and far enough below the largest number that the next restores have room.
 const ceiling = 1 << 62
 
-// Known are the revisions that are known; zero where one is not.
+// Known holds the revisions that etcd is known to have reached. Zero means unknown.
 type Known struct {
-	// Snapshot is the snapshot's own. It is always known.
+	// Snapshot is the revision of the snapshot to restore. It is required.
 	Snapshot int64
-	// NewestListed is the newest listed snapshot's.
+	// NewestListed is the revision of the newest indexed snapshot.
 	NewestListed int64
-	// LastRestore is what the last restore raised it to.
+	// LastRestore is the raised revision of the last restore.
 	LastRestore int64
-	// APIServer is the resource version that the Kubernetes API gives, where it answers.
+	// APIServer is the resource version from the Kubernetes API, if it responds.
 	APIServer int64
 }
 
-// Target is the revision at which the restored etcd is to begin: [Step] above the highest known, so that a restore winds nothing back
-// that anyone has seen, and a second one doesn't wind back the first.
+// Target returns the starting revision for a restored etcd: [Step] above the highest known one, so
+// that clients never see the revision decrease, even across repeated restores.
 func Target(known Known) (int64, error) {
 	if known.Snapshot < 1 {
 		return 0, errors.New("the revision of the snapshot is not known, so none above it can be chosen")
