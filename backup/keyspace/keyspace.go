@@ -1,5 +1,5 @@
-// Package keyspace counts what the key space of an etcd database holds. It reads the database through bbolt, so it is called only in a child
-// process: a page that lies may take the process down.
+// Package keyspace counts the contents of an etcd database. Use it only in a child process, because
+// bbolt can crash on a corrupt page.
 package keyspace
 
 import (
@@ -32,23 +32,23 @@ const (
 // apiServerImage finds the release in a pod that is encoded as protobuf or JSON.
 var apiServerImage = regexp.MustCompile(`kube-apiserver[a-z0-9-]*:(v1\.[1-9]\d{0,2})\.`)
 
-// Counts is what a key space holds.
+// Counts summarizes a keyspace.
 type Counts struct {
 	Revision  int64            `json:"revision"`
 	Keys      int64            `json:"keys"`
 	Resources map[string]int64 `json:"resources,omitempty"`
-	// Nodes are the names of its Kubernetes Nodes, sorted: the first [mostNodes] that were met.
+	// Nodes holds the sorted names of the first 5,000 Kubernetes Nodes found.
 	Nodes []string `json:"nodes,omitempty"`
 	// Kubernetes is the oldest release, such as v1.36, among the API servers' pods, or "".
 	Kubernetes string `json:"kubernetes,omitempty"`
 }
 
-// Count is [CountUpTo] for all there is.
+// Count is like [CountUpTo] without a revision limit.
 func Count(db *bbolt.DB) (Counts, error) { return CountUpTo(db, math.MaxInt64) }
 
-// CountUpTo walks the key space of a database, as it was at a revision: what came later is left out, and what etcd has compacted since
-// then is missing. Of each key only the newest entry counts, unless that is its deletion. The mark that bumping a
-// revision leaves counts as no key.
+// CountUpTo counts the keyspace as of revision upTo. Later writes are ignored, and entries
+// compacted since then are missing. Only the newest entry of each key counts, unless it is a
+// deletion. The placeholder that a revision bump leaves is not counted.
 func CountUpTo(db *bbolt.DB, upTo int64) (Counts, error) {
 	counts := Counts{Revision: 1, Resources: map[string]int64{}}
 	err := db.View(func(tx *bbolt.Tx) error {
