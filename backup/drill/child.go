@@ -24,7 +24,8 @@ type order struct {
 	Dir  string `json:"dir"`
 }
 
-// RunIfChild does a child's work and ends the process if it was started as one; else it returns at once. The program calls it first.
+// RunIfChild runs the requested task and exits if this package started the process as a child.
+// Otherwise it returns immediately. Call it at the start of main.
 func RunIfChild() {
 	childprocess.RunIfChild(work, func(encoded []byte) (any, error) {
 		var asked order

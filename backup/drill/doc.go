@@ -1,7 +1,7 @@
-// Package drill proves a snapshot by restoring it: into an etcd data folder, with etcd's own restore code, whose key space is then walked
-// and counted.
+// Package drill tests a snapshot by restoring it into a data directory with etcd's restore code and
+// counting the keys.
 //
-// What opens a database file runs in a child process, this program started again ([RunIfChild]): a page that lies takes down the child,
-// and the drill has failed. The child reads the file through a memory map and keeps no more than hashes of some of the keys at a time, so
-// that its own memory doesn't grow with the snapshot.
+// The database is opened in a child process of the same executable (see [RunIfChild]), so a corrupt
+// page only crashes the child and fails the drill. The child memory-maps the file and holds a
+// bounded set of key hashes, so its memory use does not grow with the snapshot.
 package drill

@@ -14,16 +14,17 @@ import (
 // needs is how many times the plaintext's size a drill takes on disk: itself, the restored copy, and a little for the rest.
 const needs = 2.1
 
-// Counts is what a key space holds.
+// Counts summarizes a keyspace.
 type Counts = keyspace.Counts
 
-// FailedError: the snapshot is no good, and why. Any other error of [Run] says that nobody knows.
+// FailedError reports an invalid snapshot. Other errors from [Run] leave its validity unknown.
 type FailedError struct{ Problem string }
 
 func (e *FailedError) Error() string { return e.Problem }
 
-// Run restores a snapshot's plaintext of the given size in the spool, counts what it holds, and leaves nothing. Reading must end with an
-// error where the snapshot is not whole (as with [backup.Destination.Open]). Errors: [*FailedError]; any other is this machine's or ctx's.
+// Run restores a plaintext snapshot of the given size in the spool, counts its contents and cleans
+// up. Reading plain must fail if the snapshot is incomplete, as with [backup.Destination.Open]. Run
+// fails with a [*FailedError], a local error or a context error.
 func Run(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (Counts, error) {
 	if err := spool.Need("the drill", int64(float64(size)*needs)); err != nil {
 		return Counts{}, err
