@@ -1,11 +1,14 @@
-// Package keeper takes a cluster's backups when they are due, prunes and drills them, and remembers in the cluster's state what it did.
+// Package keeper is the backup controller. It takes, prunes and test-restores a cluster's snapshots
+// on schedule and records the results in the cluster's state.
 //
-// A [Keeper] runs each TalosEtcdBackup by itself, apart from the passes over the machines: a backup is a read, needs no lock, and never
-// delays a pass. A member or a bucket that hangs delays other clusters only where as many hang as snapshots are taken at once ([Limits]),
-// and then until its deadline. What to do next is the pure function (decide) of what Git
-// asks for, what the state remembers and the time, so that a restart neither skips nor doubles anything. Each step is in the state
-// before it is done: the attempt before a member is asked, the snapshot as it will be listed before anything is stored, what will be
-// pruned before it goes. What a process that died left open is ended by the next one, and no attempt is lost from the record.
+// A [Keeper] runs each TalosEtcdBackup independently of the reconcile loop: a backup only reads,
+// takes no lock and never delays reconciliation. Unresponsive members or buckets delay other
+// clusters only if they occupy all snapshot slots (see [Limits]), and only until they time out.
 //
-// Its verdict (judge) makes of it all the one sentence that the status shows.
+// The next step is a pure function of Git, the state and the time, so a restart neither skips nor
+// repeats work. Each step is persisted first: the attempt before a member is called, the index
+// entry before the upload, and the snapshots to prune before their deletion. After a crash, the
+// next process finishes the interrupted work, so every attempt is recorded.
+//
+// The result is summarized in one status message per backup.
 package keeper

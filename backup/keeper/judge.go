@@ -24,19 +24,19 @@ type situation struct {
 	Seen               Seen
 }
 
-// Seen is what this process saw at the destination when it last looked.
+// Seen is this process's latest observation of a destination.
 type Seen struct {
-	// Looked is when; zero: never.
+	// Looked is the time of the observation, or zero if there is none.
 	Looked time.Time
-	// Problem is why it could not; its reason is empty when it could.
+	// Problem is why the observation failed. Its Reason is empty on success.
 	Problem           Verdict
 	Marker            bool
 	Foreign, Unlisted []string
-	// NoDelete says that the keys may not delete, so that nothing is pruned.
+	// NoDelete is set if the credentials lack the delete permission, which prevents pruning.
 	NoDelete bool
 }
 
-// Verdict is a reason and a sentence.
+// Verdict is a status reason and message.
 type Verdict struct{ Reason, Message string }
 
 // judge says how a backup stands.

@@ -19,21 +19,21 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// State is the handle on the cluster's state of a process that is its writer; *statefile.Cluster is one.
+// State is the writer's handle to a cluster's state. [*statefile.Cluster] implements it.
 type State interface {
 	Known() (*statefile.State, uint64)
 	Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error
 }
 
-// Limits are shared by the keepers of all clusters.
+// Limits bounds concurrency across the Keepers of all clusters.
 type Limits struct{ takes, drills chan struct{} }
 
-// NewLimits lets so many snapshots be taken at once, and one be drilled.
+// NewLimits allows takes concurrent snapshots and one drill.
 func NewLimits(takes int) *Limits {
 	return &Limits{takes: make(chan struct{}, takes), drills: make(chan struct{}, 1)}
 }
 
-// Options are what a Keeper is made of.
+// Options configures a [Keeper].
 type Options struct {
 	State  State
 	Opener Opener
@@ -48,21 +48,21 @@ type Options struct {
 	Scrubber   *scrub.Scrubber
 }
 
-// Want is what a pass over the cluster knows.
+// Want is the input that a reconcile pass provides to a [Keeper].
 type Want struct {
 	Fleet   *schema.Fleet
 	Backups []*schema.TalosEtcdBackup
 	Owner   backup.Owner
-	// Nodes are the control planes that may be asked.
+	// Nodes are the control planes that may provide snapshots.
 	Nodes []backup.Node
-	// Hold is why nothing is done at the moment; its reason is empty when it isn't so.
+	// Hold suspends backups if its Reason is set.
 	Hold Verdict
-	// Named are the snapshots of each backup that accepted restores name: what is stored meanwhile, a restore's own snapshot of now first of all, must
-	// not have the retention take them away. The values say which restore it is.
+	// Named maps backup and snapshot names to the accepted restore that needs the snapshot. It
+	// prevents newer snapshots, notably the pre-restore one, from causing it to be pruned.
 	Named map[string]map[string]string
 }
 
-// Keeper keeps the backups of one cluster.
+// Keeper manages the backups of one cluster.
 type Keeper struct {
 	options Options
 
@@ -76,7 +76,7 @@ type Keeper struct {
 	running sync.WaitGroup
 }
 
-// New makes a Keeper. It does nothing yet.
+// New returns a Keeper that is idle until Tend or Once is called.
 func New(options Options) *Keeper {
 	if options.Drill == nil {
 		options.Drill = drill.Run
@@ -87,7 +87,8 @@ func New(options Options) *Keeper {
 	return &Keeper{options: options, tenders: map[string]*tender{}}
 }
 
-// Tend takes what a pass knows, and keeps the backups until ctx ends or Stop: one loop a backup. It returns at once.
+// Tend updates the Keeper's input and ensures that one loop per backup runs until ctx is done or
+// Stop is called. It does not block.
 func (k *Keeper) Tend(ctx context.Context, want Want) {
 	ended := k.update(want)
 	k.mu.Lock()
@@ -112,7 +113,8 @@ func (k *Keeper) Tend(ctx context.Context, want Want) {
 	}
 }
 
-// Once takes what a pass knows and does what is due now, each backup by itself.
+// Once updates the Keeper's input, runs the work that is due for each backup concurrently, and
+// waits for it.
 func (k *Keeper) Once(ctx context.Context, want Want) {
 	k.update(want)
 	k.forget(ctx)
@@ -126,7 +128,7 @@ func (k *Keeper) Once(ctx context.Context, want Want) {
 	group.Wait()
 }
 
-// Stop lets go of everything, as when another process is the writer. It doesn't wait.
+// Stop cancels all work without waiting, for example when another process becomes the writer.
 func (k *Keeper) Stop() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -137,7 +139,7 @@ func (k *Keeper) Stop() {
 	clear(k.tenders)
 }
 
-// Close stops and waits until nothing runs any more.
+// Close cancels all work and waits for it to end.
 func (k *Keeper) Close() {
 	k.Stop()
 	k.running.Wait()

@@ -19,31 +19,33 @@ import (
 // Place is an open destination.
 type Place struct {
 	*backup.Destination
-	// Key changes with everything that decides who asks for what.
+	// Key changes whenever the destination's settings or credentials change.
 	Key   string
 	Close func() error
 }
 
-// Opener opens the destination of a backup; *Places is one. It sends nothing yet. Its errors say what to do.
+// Opener opens a backup's destination without sending a request. Its errors suggest a fix.
+// [*Places] implements it.
 type Opener interface {
 	Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosEtcdBackup, owner backup.Owner) (*Place, error)
 }
 
 // Places opens the destinations that an agent may use.
 type Places struct {
-	// Identities gives what opens sealed files.
+	// Identities returns the identities that decrypt files.
 	Identities func() (*sealed.Identities, error)
 	Scrubber   *scrub.Scrubber
-	// StateLocation is where the state is: no destination may be there.
+	// StateLocation is the location of the state, which no destination may use.
 	StateLocation string
-	// Own are the destinations for which the agent's own keys serve, and Keys those keys; nil: the AWS_* environment, else the instance's.
+	// Own lists the destinations that may use the agent's own credentials, Keys. If Keys is nil,
+	// the AWS SDK's default credential chain is used.
 	Own  []statefile.StoreURL
 	Keys *statefile.S3Credentials
-	// Requests counts what is asked of the buckets; nil: nobody does.
+	// Requests, if set, counts S3 requests.
 	Requests *statefile.Requests
 }
 
-// ParseOwn reads the values of --backup-destination.
+// ParseOwn parses the values of --backup-destination.
 func ParseOwn(list []string) ([]statefile.StoreURL, error) {
 	var own []statefile.StoreURL
 	for _, text := range list {
@@ -89,7 +91,7 @@ func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosE
 	return &Place{Destination: opened.Destination, Key: key(config), Close: opened.Close}, nil
 }
 
-// Within says whether a location is another one, or below it.
+// Within reports whether location equals other or is below it.
 func Within(location, other string) bool {
 	return strings.HasPrefix(strings.TrimRight(location, "/")+"/", strings.TrimRight(other, "/")+"/")
 }
