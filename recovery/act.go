@@ -27,7 +27,7 @@ type Connection interface {
 	Services(ctx context.Context) ([]talos.Service, error)
 	Members(ctx context.Context) ([]talos.EtcdMember, error)
 
-	// The calls that change something.
+	// Mutating calls.
 	ApplyConfig(ctx context.Context, request talos.ApplyRequest) error
 	Reset(ctx context.Context, request talos.ResetRequest) error
 	Reboot(ctx context.Context, mode talos.RebootMode) error
@@ -37,29 +37,30 @@ type Connection interface {
 	Close() error
 }
 
-// Session is a connection with what a recovery needs besides; *talos.Session is one.
+// Session extends [Connection] with the calls that a restore needs. [*talos.Session] implements it.
 type Session interface {
 	Connection
 	EtcdSnapshot(ctx context.Context) (io.ReadCloser, error)
-	// APIServer says whether a kube-apiserver runs.
+	// APIServer reports whether kube-apiserver is running.
 	APIServer(ctx context.Context) (talos.Fact, error)
 
-	// The calls that change something.
+	// Mutating calls.
 	UploadSnapshot(ctx context.Context, snapshot io.Reader) error
 	RecoverEtcd(ctx context.Context) error
 	LeaveEtcd(ctx context.Context) error
 }
 
-// Nodes reaches the machines.
+// Nodes provides access to the machines.
 type Nodes interface{ talos.Machines[Session] }
 
-// Fence keeps agents from acting meanwhile.
+// Fence prevents other agents from acting during a restore.
 type Fence interface {
-	// Hold fails when it isn't held any more.
+	// Hold returns an error if the fence is no longer held.
 	Hold(ctx context.Context) error
-	// Begin is Hold for a call that is about to be made: where agents keep such intents it is written there, before the marker.
+	// Begin is Hold before a call. A fence that tracks intents records this one before the marker
+	// does.
 	Begin(ctx context.Context, intent Intent) error
-	// Check is Hold without a write. It comes right before every call.
+	// Check is like Hold but records no intent. It runs immediately before every call.
 	Check(ctx context.Context) error
 }
 

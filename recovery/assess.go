@@ -13,30 +13,33 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Assessment is what is known before anything is begun.
+// Assessment is the input of [Assess].
 type Assessment struct {
 	Machines []Machine
 	Seen     map[string]Seen
-	// Strangers are machines that discovery knows as control planes and that are none of these, by what they are called, as they answer.
+	// Strangers holds observations, by name, of control planes that discovery lists but Machines
+	// does not.
 	Strangers map[string]Seen
-	// Others are the control planes that Git declares and that are none of these, as they answer: not approved, not named, or left out.
+	// Others holds observations of control planes that are in Git but not in Machines, because they
+	// are unapproved, not selected or excluded.
 	Others map[string]Seen
-	// Wipe are those whose etcd data may be lost.
+	// Wipe names the machines whose etcd data may be erased.
 	Wipe []string
-	// Mark is of the state that manages the cluster; empty when it isn't known.
+	// Mark is the location hash of the state that manages the cluster, or empty if unknown.
 	Mark string
 	// LastTarget is the machine on which the last restore recovered; empty when there was none.
 	LastTarget string
 }
 
-// Plan is what would be done, in sentences.
+// Plan describes what a recovery would do.
 type Plan struct {
 	// Machines are the control planes with their UUIDs, Target the one that recovers.
 	Machines []Machine
 	Target   string
-	// Lines say what happens to each machine, Warnings what can't be known.
+	// Lines describe what happens to each machine. Warnings describe what cannot be determined.
 	Lines, Warnings []string
-	// Blockers are why it can't begin, Waits what isn't known yet and will be.
+	// Blockers prevent the recovery from starting. Waits describe information that is still
+	// pending.
 	Blockers, Waits []string
 	// EtcdAnswers is set if a blocker is an etcd that still answers, and so could be restored live.
 	EtcdAnswers bool
@@ -44,7 +47,7 @@ type Plan struct {
 	Releases restorecheck.Nodes
 }
 
-// Assess says what a recovery would do, or why it can't begin.
+// Assess returns the plan for a recovery, including any blockers.
 func Assess(a Assessment) Plan {
 	p := Plan{Machines: slices.Clone(a.Machines), Releases: restorecheck.Nodes{}}
 	for _, m := range a.Machines {
@@ -150,8 +153,9 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 	}
 }
 
-// Beside looks at the control planes that are not recovered on: strangers, which discovery lists, and others, which Git declares. One at the address of a
-// machine that is recovered on, or with its UUID, is that machine.
+// Beside observes the control planes that are not part of the recovery: strangers, which discovery
+// lists, and others, which Git declares. It omits any that share an address or UUID with one of
+// machines.
 func Beside(ctx context.Context, nodes Nodes, machines, declared []Machine, seen map[string]Seen) (strangers, others map[string]Seen) {
 	known, uuids := map[string]bool{}, map[string]bool{}
 	for _, m := range machines {

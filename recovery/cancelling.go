@@ -12,17 +12,18 @@ import (
 // Undo is what a cancel would do to a restore.
 type Undo string
 
-// What a cancel can do.
+// Effects of a cancel.
 const (
-	// UndoNothing: it is too late, or too early; the restore must go on.
+	// UndoNothing means that the restore cannot be cancelled at this point.
 	UndoNothing Undo = ""
-	// UndoRejoin: nothing is lost yet, and those that left the old etcd join it again.
+	// UndoRejoin means that no data is lost yet, and the members that left the old etcd rejoin it.
 	UndoRejoin Undo = "rejoin"
-	// UndoEnd: etcd has recovered, and what has not joined yet is left to the agent's ordinary work.
+	// UndoEnd means that etcd has recovered, and normal reconciliation handles the remaining joins.
 	UndoEnd Undo = "end"
 )
 
-// Undo says what a cancel would do now. Between the first intent of a reset and the recovered etcd there is no etcd to go back to.
+// Undo returns the effect of cancelling now. From the first reset intent until etcd has recovered,
+// there is no etcd to return to.
 func (m *Marker) Undo() Undo {
 	switch m.Phase {
 	case PhaseLeaving, PhaseConfiguring:

@@ -19,21 +19,21 @@ type ActionKind string
 
 // The kinds of action.
 const (
-	// ActConfig gives a machine in maintenance mode its config.
+	// ActConfig applies the initial config to a machine in maintenance mode.
 	ActConfig ActionKind = "first-config"
-	// ActLeave takes a machine out of the etcd that is given up; its data is gone then, and nothing else.
+	// ActLeave removes a machine from the old etcd, which deletes only its etcd data.
 	ActLeave ActionKind = "leave"
 	// ActReset wipes a machine's EPHEMERAL and reboots it.
 	ActReset ActionKind = "reset-ephemeral"
-	// ActUpload gives the target the snapshot, ActRecover has it recover from it.
+	// ActUpload sends the snapshot to the target, and ActRecover starts etcd from it.
 	ActUpload  ActionKind = "upload"
 	ActRecover ActionKind = "recover"
 	// ActReboot reboots a machine whose etcd has given up joining.
 	ActReboot ActionKind = "reboot"
-	// ActRestart restarts the kubelet of a machine, ActReplace deletes a pod that its DaemonSet makes anew.
+	// ActRestart restarts a kubelet. ActReplace deletes a pod so that its DaemonSet recreates it.
 	ActRestart ActionKind = "restart-kubelet"
 	ActReplace ActionKind = "replace-pod"
-	// ActRemoveMember removes a member that never came to be one.
+	// ActRemoveMember removes a member that never finished joining.
 	ActRemoveMember ActionKind = "remove-member"
 	// ActCordon, ActEvict and ActUncordon are calls to Kubernetes.
 	ActCordon   ActionKind = "cordon"
@@ -43,14 +43,16 @@ const (
 	ActVerify ActionKind = "verify"
 )
 
-// Seen is what one look at a machine showed, and how its config would go out where it is in maintenance mode.
+// Seen is an observation of a machine and, in maintenance mode, of the config it would receive.
 type Seen struct {
 	talos.Observation
-	// ConfigProblem is why it can't be given a config; ConfigDigest of which one it would be given.
+	// ConfigProblem is why it cannot receive a config. ConfigDigest identifies the one it would
+	// receive.
 	ConfigProblem, ConfigDigest string
-	// Owner is the mark of the state that manages it; empty when none.
+	// Owner is the location hash of the state that manages the machine, if any.
 	Owner string
-	// APIServer says whether a kube-apiserver runs on it. It is asked only of machines that left etcd.
+	// APIServer reports whether kube-apiserver is running. It is read only from machines that left
+	// etcd.
 	APIServer talos.Fact
 	// Releases are what it runs after the recovery.
 	Releases restorecheck.Node

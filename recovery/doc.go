@@ -1,10 +1,13 @@
-// Package recovery brings a cluster back whose etcd is lost: from a snapshot, the secrets bundle and the machines, with no agent, no
-// Kubernetes and no state.
+// Package recovery restores a cluster's etcd from a snapshot. It drives both the agent's live
+// restores and disaster recovery, which needs only a snapshot, the secrets bundle and the machines:
+// no agent, Kubernetes API or state.
 //
-// What is done next is a pure function (decide) of the restore's marker, of what the machines show and of the time. The marker is a sealed
-// object beside the snapshots: whoever runs the recovery swaps it before each call that can't be taken back, so that a run that was broken
-// off is gone on with by the next one, and of two at a time one stops. Where the cluster's state can be reached, its lock keeps agents from
-// doing more than look.
+// The next step is a pure function of the restore marker, the observed machines and the time. The
+// marker is an authenticated object next to the snapshots. The driver updates it by
+// compare-and-swap before each irreversible call, so an interrupted run can be resumed and only one
+// of two concurrent runs continues. If the cluster's state is reachable, its lock limits other
+// agents to observing.
 //
-// One machine recovers, and never another one until it was wiped. docs/recovery.md says it for the person who runs it.
+// Only one machine recovers from the snapshot; no other may until that machine has been wiped. See
+// docs/recovery.md for the operator's guide.
 package recovery

@@ -84,7 +84,7 @@ func (d *decision) onNode(kind ActionKind, name string, node kube.Node, why stri
 	return nextStep{Action: &action{Kind: kind, Machine: name, Node: node, Why: why}}
 }
 
-// LeftCordons are the cordons of a restore that ended before they could be lifted, by machine.
+// LeftCordons returns the cordons that the restore has not removed, by machine.
 func (m *Marker) LeftCordons() map[string]statefile.Evacuation {
 	left := map[string]statefile.Evacuation{}
 	for name, e := range m.Drains {

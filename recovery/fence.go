@@ -13,18 +13,19 @@ import (
 // lockPrefix begins the name of a recovery, in its marker and in the cluster lock.
 const lockPrefix = "recover:"
 
-// NewID makes the name of a recovery.
+// NewID returns a random recovery ID.
 func NewID() string { return lockPrefix + statefile.NewNonce()[:16] }
 
-// FenceError: the cluster's lock is not this recovery's any more.
+// FenceError reports that the recovery cannot take, or no longer holds, the cluster lock.
 type FenceError struct{ Why string }
 
 func (e *FenceError) Error() string { return e.Why }
 
-// StateFence is the lock in the cluster's state: agents that find it only look at the machines.
+// StateFence is a [Fence] that uses the lock in the cluster's state. Agents only observe while it
+// is held.
 type StateFence struct {
 	State *statefile.Cluster
-	// ID is the recovery's.
+	// ID is the recovery ID.
 	ID string
 	// Revision is the highest that the recovery raises etcd to. Take records it in the state.
 	Revision int64
@@ -32,8 +33,9 @@ type StateFence struct {
 	Replaces string
 }
 
-// Standing says whose recovery the state's lock names, empty where none, and which call of an agent stands in the state without an end,
-// and since when. Errors: those of [statefile.Cluster.Load]; one that isn't there is no error.
+// Standing returns the ID of the recovery that holds the cluster lock and the agent's unresolved
+// intent, if any. It returns the errors of [statefile.Cluster.Load], except that a missing state is
+// not an error.
 func Standing(ctx context.Context, cluster *statefile.Cluster) (id string, intent *statefile.Intent, err error) {
 	state, err := cluster.Load(ctx)
 	if errors.Is(err, statefile.ErrNotFound) {
@@ -48,8 +50,8 @@ func Standing(ctx context.Context, cluster *statefile.Cluster) (id string, inten
 	return id, state.Intent, nil
 }
 
-// Take makes this process the state's writer and the recovery the holder of its lock. A state that isn't there is made of identity, so that
-// an agent that comes up finds the lock.
+// Take makes this process the state's writer and acquires the cluster lock. If there is no state,
+// it creates one from identity so that an agent that starts later finds the lock.
 func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentity, now time.Time) error {
 	lock := &statefile.Lock{Holder: f.ID, Reason: "the cluster is recovered from a snapshot", Since: now}
 	state, err := f.State.TakeOver(ctx)
@@ -77,8 +79,9 @@ func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentit
 	}, statefile.Event{Action: "RecoveryBegun", Message: f.ID + " holds the cluster lock: agents only look"})
 }
 
-// Hold fails when the lock is another's. An agent that came up meanwhile may have made itself the writer; it does nothing while the lock
-// stands, and stops when it is ousted.
+// Hold returns an error unless the recovery holds the lock. If an agent has become the writer in
+// the meantime, Hold takes the state back; that agent is idle under the lock and stops once
+// replaced.
 func (f *StateFence) Hold(ctx context.Context) error {
 	state, err := f.State.Load(ctx)
 	if err != nil {
@@ -99,14 +102,14 @@ func (f *StateFence) Hold(ctx context.Context) error {
 	return nil
 }
 
-// Begin is Hold: the marker alone holds this recovery's intents.
+// Begin calls Hold. This recovery's intents are stored only in the marker.
 func (f *StateFence) Begin(ctx context.Context, _ Intent) error { return f.Hold(ctx) }
 
-// Check is Hold.
+// Check calls Hold.
 func (f *StateFence) Check(ctx context.Context) error { return f.Hold(ctx) }
 
-// Release gives the lock back, and lets go of what agents had begun before: none of that is still to come.
-// Restored is what is kept of the restore; nil where none came to its end.
+// Release releases the lock and clears the intent, rollout and joins from before the recovery,
+// which are obsolete. It records restored, which is nil if no restore finished.
 func (f *StateFence) Release(ctx context.Context, what string, restored *statefile.RestoreRecord) error {
 	if err := f.Hold(ctx); err != nil {
 		var fenced *FenceError
@@ -124,7 +127,8 @@ func (f *StateFence) Release(ctx context.Context, what string, restored *statefi
 	}, statefile.Event{Action: "RecoveryEnded", Message: f.ID + ": " + what})
 }
 
-// NoFence is for where no state can be reached: a person said that no agent runs.
+// NoFence is the [Fence] to use when the state is unreachable and the operator has confirmed that
+// no agent is running.
 type NoFence struct{}
 
 // Hold never fails.

@@ -10,9 +10,9 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// LastTarget returns the machine that the previous restore recovered on, or "". The marker knows only
-// of restores from its destination and the record only of those that reached the state, so the newer
-// one counts. Either may be nil.
+// LastTarget returns the machine that the previous restore recovered on, or "". The marker knows
+// only of restores from its destination and the record only of those that reached the state, so the
+// newer one counts. Either may be nil.
 func LastTarget(marker *Marker, record *statefile.RestoreRecord) string {
 	switch {
 	case record != nil && (marker == nil || record.At.After(marker.Began)):
@@ -27,7 +27,7 @@ func LastTarget(marker *Marker, record *statefile.RestoreRecord) string {
 // above all of them, whichever destination its snapshot comes from.
 type Revisions struct{ revision.Known }
 
-// AddState adds what the state remembers of restores and snapshots. State may be nil.
+// AddState adds the restores and snapshots recorded in s, which may be nil.
 func (r *Revisions) AddState(s *statefile.State) {
 	if s == nil {
 		return
@@ -70,8 +70,8 @@ func (r *Revisions) AddDestination(ctx context.Context, d *backup.Destination) e
 	return err
 }
 
-// RaiseAbove moves a resumed restore above a revision that another restore has used in the meantime.
-// Once the target was told to recover, the revision can no longer change.
+// RaiseAbove moves a resumed restore above a revision that another restore has used in the
+// meantime. Once the target was told to recover, the revision can no longer change.
 func (m *Marker) RaiseAbove(used int64) error {
 	recovering := slices.ContainsFunc(m.Intents, func(i Intent) bool { return i.Action == ActRecover && i.Outcome != statefile.OutcomeRefused })
 	if m.Snapshot.Raised == 0 || used <= m.Snapshot.Raised || recovering {

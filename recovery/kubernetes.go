@@ -8,17 +8,19 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Kubernetes is the API of the cluster's Kubernetes; *kube.Client is one. No recovery of etcd waits for it: it is asked only once etcd
-// answers, and what it would be needed for is said where it doesn't.
+// Kubernetes is the cluster's Kubernetes API. [*kube.Client] implements it. Recovering etcd never
+// depends on it: it is called only once etcd responds, and any steps that had to be skipped without
+// it are reported.
 type Kubernetes interface {
-	// Nodes gives each Node with its readiness and its kubelet's heartbeat. That it answers at all says that the API serves.
+	// Nodes returns each Node with its readiness and heartbeat. Success also shows that the API is
+	// available.
 	Nodes(ctx context.Context) ([]kube.Node, error)
-	// Revision is the one that etcd has reached, as the API server sees it.
+	// Revision returns the current etcd revision according to the API server.
 	Revision(ctx context.Context) (int64, error)
-	// Agents gives the pods that keep the nodes' forwarding.
+	// Agents returns the CNI and kube-proxy pods.
 	Agents(ctx context.Context) ([]kube.Agent, error)
 
-	// The calls that change something. Each is made only after [Fence.Check].
+	// Mutating calls. Each is preceded by [Fence.Check].
 	Cordon(ctx context.Context, node kube.Node, owner string) error
 	Uncordon(ctx context.Context, node kube.Node, owner string) (bool, error)
 	Evict(ctx context.Context, node kube.Node, options kube.EvictOptions) (kube.Drain, error)

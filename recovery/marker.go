@@ -22,72 +22,79 @@ const (
 // keptIntents is how many intents of each action on each machine the marker keeps; each counts its attempts itself.
 const keptIntents = 4
 
-// Phase is how far a recovery has come.
+// Phase is the current stage of a recovery.
 type Phase string
 
 // The phases.
 const (
-	// PhaseLeaving: all but the holder leave an etcd that works, so that they lose nothing else.
+	// PhaseLeaving removes all members but the holder from a working etcd, so that they keep their
+	// other data.
 	PhaseLeaving Phase = "leaving"
-	// PhaseConfiguring: every control plane gets a config and is empty, or is made so.
+	// PhaseConfiguring ensures that the control planes have a config and no etcd data.
 	PhaseConfiguring Phase = "configuring"
-	// PhaseRecovering: the target gets the snapshot and recovers from it.
+	// PhaseRecovering uploads the snapshot to the target and starts etcd from it.
 	PhaseRecovering Phase = "recovering"
-	// PhaseJoining: the target has recovered; the others join it.
+	// PhaseJoining waits for the other control planes to join the recovered target.
 	PhaseJoining Phase = "joining"
-	// PhaseReconciling: all have joined; the Kubernetes API answers, and what lived through the restore reads everything anew.
+	// PhaseReconciling waits for the Kubernetes API, then restarts surviving kubelets and network
+	// pods to refresh their caches.
 	PhaseReconciling Phase = "reconciling"
-	// PhaseCancelling: those that left the old etcd join it again.
+	// PhaseCancelling rejoins the members that left the old etcd.
 	PhaseCancelling Phase = "cancelling"
-	// PhaseDone: that is over.
+	// PhaseDone means that the restore has ended.
 	PhaseDone Phase = backup.MarkerDone
 )
 
-// Marker is what a recovery remembers. docs/formats.md describes it field by field.
+// Marker is the persisted state of a recovery. See docs/formats.md for each field.
 type Marker struct {
 	SchemaVersion int    `json:"schemaVersion"`
 	Kind          string `json:"kind"`
 	Phase         Phase  `json:"phase"`
-	// ID is the recovery's: "recover:" and 16 hex digits, as the cluster lock names it.
+	// ID identifies the recovery as the holder of the cluster lock: "recover:" and 16 hex digits.
 	ID      string  `json:"id"`
 	Cluster Cluster `json:"cluster"`
-	// Operation is the digest of the signed operation that an agent carries out with it; empty for one by command.
+	// Operation is the digest of the signed operation that an agent runs, or empty for a CLI
+	// restore.
 	Operation string `json:"operation,omitempty"`
-	// Driver is the process that may act. Who finds another one stops.
+	// Driver is the process allowed to act. A process that finds another driver stops.
 	Driver statefile.Writer `json:"driver"`
 	Began  time.Time        `json:"began"`
-	// Resumed is when a person last had it go on, with a resume of the operation or with the command typed again; Pause is the pause of the
-	// operation that the resume ended. The limits count from then, else from Began: a process that dies wins no time by it.
+	// Resumed is when an operator last resumed the operation or reran the command, and Pause is the
+	// pause that this ended. Timeouts count from Resumed, or else from Began, so a crash does not
+	// extend them.
 	Resumed time.Time `json:"resumed,omitzero"`
 	Pause   int       `json:"pause,omitempty"`
-	// Ended is when it was done; Cancelled says that a cancel ended it.
+	// Ended is when the restore ended. Cancelled reports whether a cancel ended it.
 	Ended     time.Time `json:"ended,omitzero"`
 	Cancelled bool      `json:"cancelled,omitempty"`
 	Snapshot  Snapshot  `json:"snapshot"`
-	// Machines are the control planes, by name; no other machine but the workers is touched.
+	// Machines are the control planes, by name. Only these and Workers are affected.
 	Machines []Machine `json:"machines"`
-	// Workers are those whose kubelets are to be right in the end. Nothing but their kubelet is restarted.
+	// Workers are the machines whose kubelets must be up to date afterwards. No other Talos service
+	// is restarted on them.
 	Workers []Machine `json:"workers,omitempty"`
-	// Target is the one that recovers.
+	// Target is the machine that recovers from the snapshot.
 	Target string `json:"target"`
-	// Wipe are those whose etcd data may be lost.
+	// Wipe names the machines whose etcd data may be erased.
 	Wipe []string `json:"wipe,omitempty"`
-	// Holder is the control plane that keeps the old etcd until all others left it, and alone is wiped then; empty where all are wiped.
+	// Holder is the control plane that runs the old etcd until all others have left, and is then
+	// the only one wiped. It is empty if all are wiped.
 	Holder string `json:"holder,omitempty"`
-	// Own is the control plane that the agent ran on that began it; empty where that is none of them. Where it is not the target it keeps its
-	// old data until the others have joined: the agent ends with it.
+	// Own is the control plane, if any, that hosted the agent that started the restore. Unless it
+	// is the target, it keeps its old data until the others have joined, because wiping it stops
+	// the agent.
 	Own string `json:"own,omitempty"`
-	// Pinned is the copy of the snapshot beside the others that no retention reaches; empty where there is none.
+	// Pinned is the key of the snapshot copy that is exempt from retention, if any.
 	Pinned string `json:"pinned,omitempty"`
-	// Intents are the calls that were begun, oldest first.
+	// Intents are the calls started so far, oldest first.
 	Intents []Intent `json:"intents,omitempty"`
-	// Drains are how far machines were emptied before their reboot, by name.
+	// Drains holds the progress of the drain before each machine's reboot, by name.
 	Drains map[string]*statefile.Evacuation `json:"drains,omitempty"`
 	// Recovered is set once the target's etcd answered.
 	Recovered *Recovered `json:"recovered,omitempty"`
 	// Survivors is set once the Kubernetes API of that etcd answered.
 	Survivors *Survivors `json:"survivors,omitempty"`
-	// Notes are sentences about what was not done as it should be, and is said at the end.
+	// Notes describe skipped or incomplete steps. They are reported at the end.
 	Notes []string `json:"notes,omitempty"`
 	// Unhealthy describes the control planes that were not healthy when it ended.
 	Unhealthy string `json:"unhealthy,omitempty"`
@@ -95,7 +102,8 @@ type Marker struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Resume notes that a person has it go on. That is after all that was begun, also where a driver whose clock was ahead began it.
+// Resume records that an operator resumed the restore. The recorded time follows every intent, even
+// those from a driver whose clock was ahead.
 func (m *Marker) Resume(at time.Time, pause int) {
 	at = at.UTC().Round(0).Truncate(time.Millisecond)
 	for _, e := range m.Drains {
@@ -111,7 +119,7 @@ func (m *Marker) Resume(at time.Time, pause int) {
 	m.Resumed, m.Pause = at, pause
 }
 
-// Restored is what is kept of a restore that is over; nil where the old etcd lives on.
+// Restored returns the record of a finished restore, or nil if the old etcd was not replaced.
 func (m *Marker) Restored() *statefile.RestoreRecord {
 	if m.Recovered == nil {
 		return nil
@@ -134,28 +142,30 @@ func (m *Marker) note(line string) {
 	}
 }
 
-// Cluster says whose recovery it is.
+// Cluster identifies the cluster being recovered.
 type Cluster struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
 }
 
-// Snapshot is what is recovered.
+// Snapshot describes the snapshot being restored.
 type Snapshot struct {
-	// Name is the object's, or the file's.
+	// Name is the object or file name.
 	Name string `json:"name"`
-	// SHA256 (hex) is of the bytes that were given, sealed or not.
+	// SHA256 is the hex digest of the input, whether encrypted or not.
 	SHA256 string `json:"sha256"`
-	// Revision and Keys are what it holds; Raised is the revision that it is given before the upload, zero where it keeps its own.
+	// Revision and Keys describe the original content. Raised is the revision set before the
+	// upload, or zero if it is unchanged.
 	Revision int64 `json:"revision"`
 	Keys     int64 `json:"keys"`
 	Raised   int64 `json:"raised,omitempty"`
-	// Before is the highest revision that an earlier restore raised to: the next one is not to begin below it, either.
+	// Before is the highest raised revision of earlier restores. Later restores must not start
+	// below it either.
 	Before int64 `json:"before,omitempty"`
 }
 
-// Raise notes what the snapshot was raised to: after is the revision that is uploaded, last the highest that an earlier restore raised to,
-// zero where none did.
+// Raise records after, the revision of the uploaded snapshot, and last, the highest raised revision
+// of earlier restores or zero.
 func (s *Snapshot) Raise(after, last int64) {
 	s.Raised, s.Before = 0, last
 	if after != s.Revision {
@@ -163,7 +173,7 @@ func (s *Snapshot) Raise(after, last int64) {
 	}
 }
 
-// Highest is the highest revision that this restore or an earlier one raised to.
+// Highest returns the highest raised revision of this and earlier restores.
 func (s Snapshot) Highest() int64 { return max(s.Raised, s.Before) }
 
 // at is the revision at which the recovered etcd begins.
@@ -173,38 +183,40 @@ func (s Snapshot) at() int64 { return max(s.Revision, s.Raised) }
 type Machine struct {
 	Name     string `json:"name"`
 	Endpoint string `json:"endpoint"`
-	// UUID is in lower case. Where it isn't declared it is what the machine first showed.
+	// UUID is lowercase. If none is declared, it is the first one observed.
 	UUID string `json:"uuid"`
 }
 
-// Recovered is the etcd that came of it.
+// Recovered describes the restored etcd.
 type Recovered struct {
 	// Member is the target's ID, in hex.
 	Member string    `json:"member"`
 	At     time.Time `json:"at"`
-	// Verified says what comparing its keys with the snapshot's showed.
+	// Verified is the result of comparing its keys with the snapshot's.
 	Verified string `json:"verified,omitempty"`
-	// Boots are the boot IDs of the control planes when it was seen, by name: who shows another one has rebooted since.
+	// Boots holds each control plane's boot ID at that time, by name, to detect later reboots.
 	Boots map[string]string `json:"boots,omitempty"`
 }
 
-// Survivors are who watched the cluster's old etcd and live still: what they know may be wrong without an error.
+// Survivors are the clients that kept running through the restore. Their caches may be silently
+// stale.
 type Survivors struct {
 	// Since is when the Kubernetes API of the recovered etcd first answered.
 	Since time.Time `json:"since"`
-	// Kubelets are those of machines that were neither wiped nor rebooted, Pods those on these machines that keep their forwarding.
+	// Kubelets run on the machines that were neither wiped nor rebooted. Pods are the CNI and
+	// kube-proxy pods on those machines.
 	Kubelets []SurvivingKubelet `json:"kubelets,omitempty"`
 	Pods     []SurvivingPod     `json:"pods,omitempty"`
 }
 
-// SurvivingKubelet is a machine's kubelet.
+// SurvivingKubelet is a kubelet that kept running through the restore.
 type SurvivingKubelet struct {
 	Machine string `json:"machine"`
-	// BootID is of the boot in which it lived then; empty where the machine gave no answer.
+	// BootID is the machine's boot ID at that time, or empty if it did not respond.
 	BootID string `json:"bootID,omitempty"`
 }
 
-// SurvivingPod is a pod that its DaemonSet makes anew when it is deleted.
+// SurvivingPod is a DaemonSet pod that kept running through the restore. Deleting it recreates it.
 type SurvivingPod struct {
 	DaemonSet string `json:"daemonSet"`
 	Name      string `json:"name"`
@@ -219,11 +231,11 @@ type Intent struct {
 	Action  ActionKind `json:"action"`
 	Machine string     `json:"machine"`
 	UUID    string     `json:"uuid"`
-	// BootID is of the boot that it is for; in maintenance the certificate's fingerprint.
+	// BootID identifies the target boot. In maintenance mode, it is the certificate fingerprint.
 	BootID  string            `json:"bootID"`
 	Facts   map[string]string `json:"facts,omitempty"`
 	Attempt int               `json:"attempt"`
-	// Driver and Epoch are of the process that begins it.
+	// Driver and Epoch identify the process that makes the call.
 	Driver    string            `json:"driver"`
 	Epoch     uint64            `json:"epoch"`
 	At        time.Time         `json:"at"`
@@ -232,10 +244,11 @@ type Intent struct {
 	OutcomeAt time.Time         `json:"outcomeAt,omitzero"`
 }
 
-// ErrOtherRestore: the marker is of a restore that this program can't go on with.
+// ErrOtherRestore means that the marker belongs to a kind of restore that this program cannot
+// resume.
 var ErrOtherRestore = errors.New("the marker is of another restore")
 
-// DecodeMarker reads a marker's content. Errors: [ErrOtherRestore], [statefile.ErrNewerSchema].
+// DecodeMarker parses a marker. Errors include [ErrOtherRestore] and [statefile.ErrNewerSchema].
 func DecodeMarker(content json.RawMessage) (*Marker, error) {
 	var probe struct {
 		SchemaVersion int    `json:"schemaVersion"`
@@ -343,7 +356,8 @@ func (m *Marker) find(nonce string) *Intent {
 	return nil
 }
 
-// Leave takes machines out of a recovery, for good. The target can be taken out only while nothing was recovered on it.
+// Leave permanently excludes machines from the recovery. The target cannot be excluded once it may
+// have started to recover, nor the holder during PhaseLeaving.
 func (m *Marker) Leave(names []string) error {
 	for _, name := range names {
 		if m.machine(name) == nil {

@@ -22,13 +22,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// MarkerFile is where the marker is; *backup.Marker is one.
+// MarkerFile stores the marker. [*backup.Marker] implements it.
 type MarkerFile interface {
 	Read(ctx context.Context) (json.RawMessage, error)
 	Swap(ctx context.Context, content json.RawMessage) error
 }
 
-// Config is what a machine in maintenance mode is given.
+// Config is the config to apply to a machine in maintenance mode.
 type Config struct {
 	Bytes  []byte
 	Digest string
@@ -41,25 +41,26 @@ type Run struct {
 	Nodes  Nodes
 	Marker MarkerFile
 	Fence  Fence
-	// Kubernetes is asked once etcd answers again; nil: no way to it is known.
+	// Kubernetes is used once etcd responds again. It may be nil.
 	Kubernetes Kubernetes
 	// Prepared is the snapshot as it is uploaded.
 	Prepared *revision.Prepared
-	// Config renders the config of a machine in maintenance mode, as it was last seen, or says in a sentence why it gets none. Nil: none
-	// is given any.
+	// Config renders the config for an observed machine in maintenance mode, or returns the reason
+	// why it cannot have one. If Config is nil, no machine is configured.
 	Config func(name string, seen talos.Observation) (Config, string)
-	// Count counts what a snapshot of the recovered etcd held as of a revision; [CountIn] makes one.
+	// Count counts the contents of a snapshot of the recovered etcd as of a revision; see
+	// [CountIn].
 	Count func(ctx context.Context, snapshot io.Reader, at int64) (revision.Contents, error)
-	// DrainLimit is how long the pods of a machine may take to be moved away before its reboot, zero for 15 minutes; DrainForce moves those
-	// too that nothing makes anew.
+	// DrainLimit is the timeout of the drain before a reboot (default 15 minutes). DrainForce also
+	// evicts pods that have no controller.
 	DrainLimit time.Duration
 	DrainForce bool
-	// Cancel: a person cancelled it.
+	// Cancel is set if an operator cancelled the restore.
 	Cancel bool
-	// StopIfUnhealthy stops the run if a control plane does not become healthy. Otherwise it ends with
-	// Marker.Unhealthy set, for callers that have no cancel with which to release the cluster.
+	// StopIfUnhealthy stops the run if a control plane does not become healthy. Otherwise it ends
+	// with Marker.Unhealthy set, for callers that have no cancel with which to release the cluster.
 	StopIfUnhealthy bool
-	// Say shows a line of progress.
+	// Say prints a progress line.
 	Say      func(line string)
 	Clock    clock.WithTicker
 	Clocks   statefile.Clocks
@@ -99,18 +100,19 @@ type Run struct {
 	lost error
 }
 
-// StoppedError: the recovery can't go on by itself, and why. The marker stays; the same command goes on.
+// StoppedError reports that the recovery needs manual action. The marker is kept, and rerunning the
+// command resumes it.
 type StoppedError struct{ Why string }
 
 func (e *StoppedError) Error() string { return e.Why }
 
-// ErrOtherDriver: another process goes on with the recovery.
+// ErrOtherDriver means that another process has taken over the recovery.
 var ErrOtherDriver = errors.New("another process has taken this recovery over, and goes on with it")
 
 func (r *Run) now() time.Time { return r.Clock.Now().UTC().Round(0).Truncate(time.Millisecond) }
 
-// Begin writes a new marker, or makes this process the driver of the one that is there (then marker is what it holds, with what the caller
-// changed of it). From here on the recovery is under way.
+// Begin starts or resumes a recovery by writing marker with this process as its driver. To resume,
+// pass the stored marker with any changes applied.
 func (r *Run) Begin(ctx context.Context, marker *Marker) error {
 	next := marker.clone()
 	next.SchemaVersion, next.Kind = markerVersion, markerKind
@@ -178,8 +180,8 @@ func (r *Run) reread(ctx context.Context) error {
 	return nil
 }
 
-// Go drives the recovery to its end. Errors: [*StoppedError], [ErrOtherDriver], [*FenceError], ctx's. Whatever the error, another run
-// goes on from the marker.
+// Go runs the recovery to completion. Errors include [*StoppedError], [ErrOtherDriver],
+// [*FenceError] and context errors. After any error, another run can resume from the marker.
 func (r *Run) Go(ctx context.Context) (*Marker, error) {
 	for r.marker.Phase != PhaseDone {
 		if err := ctx.Err(); err != nil {
@@ -192,8 +194,9 @@ func (r *Run) Go(ctx context.Context) (*Marker, error) {
 	return r.marker, nil
 }
 
-// Advance looks once and does one thing, or one batch of calls. It gives the marker as it stands then, and what is done or waited for. Errors are those of
-// [Run.Go]; what passes by itself is none.
+// Advance observes the machines once and performs one step or batch of calls. It returns the
+// updated marker and a progress message. Errors are as for [Run.Go]; transient failures are not
+// errors.
 func (r *Run) Advance(ctx context.Context) (*Marker, string, error) {
 	if r.marker.Phase == PhaseDone {
 		return r.marker, r.said, nil
@@ -467,7 +470,7 @@ func (r *Run) config(name string) (Config, string) {
 	return r.Config(name, r.seen[name].Observation)
 }
 
-// LookAt looks at control planes side by side. Config may be nil.
+// LookAt observes control planes concurrently. The config function may be nil.
 func LookAt(ctx context.Context, nodes Nodes, machines []Machine, config func(string, talos.Observation) (Config, string)) map[string]Seen {
 	return lookAt(ctx, nodes, machines, target, config)
 }

@@ -6,45 +6,50 @@ import (
 	"ichor.maesh.dev/internal/health"
 )
 
-// Timing is how long things wait. All are of real time.
+// Timing holds the intervals and timeouts of a recovery, in real time.
 type Timing struct {
-	// Look is between two looks at the machines.
+	// Look is the interval between observations.
 	Look time.Duration
-	// Call bounds one call to a machine; an upload has, beside it, a second for each MiB.
+	// Call is the timeout of one call to a machine. Uploads get an extra second per MiB.
 	Call time.Duration
-	// Fresh is how old an intent may be when its call is sent, and Settle how long a new driver waits before it believes that a call that
-	// it finds begun can't arrive any more. Settle must be well above Fresh.
+	// Fresh is the maximum age of an intent when its call is sent. Settle is how long a new driver
+	// waits before assuming that a predecessor's call can no longer arrive, and must be well above
+	// Fresh.
 	Fresh, Settle time.Duration
-	// Retry is between two tries of what a machine refused or what broke.
+	// Retry is the delay before retrying a refused or failed call.
 	Retry time.Duration
 	// Config is how long a machine may take to leave maintenance mode after it took its config.
 	Config time.Duration
-	// Again is after how long a reset is asked for again on a boot that shows no effect of it.
+	// Again is the delay before repeating a reset that has had no visible effect on the same boot.
 	Again time.Duration
-	// Trace is after how long a recovery that left no trace on its machine counts as one that never arrived.
+	// Trace is how long a recover call may show no effect before it is considered lost.
 	Trace time.Duration
-	// Broken is how long data may be there without an etcd that answers.
+	// Broken is how long a machine may have etcd data while its etcd does not respond.
 	Broken time.Duration
-	// Servers is how long the API servers of machines that left etcd are waited for where they aren't seen to end: the kubelet looks every
-	// 20 s, and gives them 30.
+	// Servers is the longest wait for API servers to exit on machines that left etcd. The kubelet
+	// checks every 20 seconds and allows 30 seconds for termination.
 	Servers time.Duration
-	// Serves is how long the Kubernetes API may keep silent before what needs it is done without.
+	// Serves is how long to wait for the Kubernetes API before skipping the steps that need it.
 	Serves time.Duration
-	// Learner and Nameless are how old a learner, or a member without a name, must be before it is removed: Talos promotes for ten minutes.
+	// Learner and Nameless are the minimum ages at which a learner or unnamed member is removed.
+	// Talos retries promotion for ten minutes.
 	Learner, Nameless time.Duration
-	// Leave bounds the call with which a machine leaves etcd: Talos itself takes up to nine minutes.
+	// Leave bounds the call with which a machine leaves etcd: Talos itself takes up to nine
+	// minutes.
 	Leave time.Duration
-	// Standing is how old an intent in the cluster's state must be before it is passed over.
+	// Standing is the age after which an unresolved intent in the cluster's state is ignored.
 	Standing time.Duration
-	// Converge is for how long what lived through the restore may come no further before that is said and the restore ends.
+	// Converge is how long surviving kubelets and pods may make no progress before the restore
+	// reports that and ends.
 	Converge time.Duration
 	// Quiet is how long a machine must stay healthy before the restore ends.
 	Quiet time.Duration
-	// Recover bounds a restore until the target has recovered, All the whole; each counts from its beginning or the last resume.
+	// Recover limits the time until the target has recovered, and All the entire restore. Both
+	// count from the start or the last resume.
 	Recover, All time.Duration
 }
 
-// DefaultTiming is what the command uses.
+// DefaultTiming returns the default intervals and timeouts.
 func DefaultTiming() Timing {
 	return Timing{
 		Look: 2 * time.Second, Call: 30 * time.Second, Fresh: 5 * time.Second, Settle: 15 * time.Second, Retry: 10 * time.Second,
@@ -66,8 +71,8 @@ const (
 	maxRemovals   = 5
 )
 
-// Scaled divides what rests on the pace of machines by n, for those whose time runs n times as fast. What is real work, or protects from
-// another process, stays.
+// Scaled adapts t to simulated machines that run n times faster. It shortens the durations that
+// depend on machine speed, but not those that cover real work or guard against other processes.
 func (t Timing) Scaled(n float64) Timing {
 	if n <= 1 {
 		return t

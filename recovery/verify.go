@@ -57,7 +57,7 @@ func compare(s Snapshot, held revision.Contents) (string, error) {
 	return fmt.Sprintf("it began with the snapshot's %d keys, at revision %d", s.Keys, s.at()), nil
 }
 
-// CountIn counts in a spool folder, with a child process.
+// CountIn returns a [Run.Count] function that spools the snapshot and counts it in a child process.
 func CountIn(spool *backup.Spool) func(ctx context.Context, snapshot io.Reader, at int64) (revision.Contents, error) {
 	return func(ctx context.Context, snapshot io.Reader, at int64) (revision.Contents, error) {
 		folder, err := spool.Folder()
