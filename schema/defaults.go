@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// Defaults stand in methods: Load leaves an object as it was written, so that what is shown is what the user wrote.
+// Default values. Accessor methods apply them; Load does not, so objects are displayed as written.
 const (
-	// DefaultContract is the config generation of a cluster that names none. It is fixed for this version of the kinds: a
-	// default that followed talosVersion would change every machine's config with an upgrade.
+	// DefaultContract is the version contract of a cluster that sets none. It is fixed for this API
+	// version, because following talosVersion would change every machine's config on upgrade.
 	DefaultContract = "v1.13"
 	// DefaultBackupSchedule is hourly, on the hour, in UTC.
 	DefaultBackupSchedule = "0 * * * *"
@@ -21,23 +21,25 @@ const (
 	DefaultKeepLast = 24
 	// DefaultDrainTimeout bounds a drain when rollout.drain.timeout is not given.
 	DefaultDrainTimeout = 10 * time.Minute
-	// TalosPort is the port of a machine's endpoint that names none.
+	// TalosPort is the default port of a machine endpoint.
 	TalosPort = 50000
 )
 
-// ClusterID gives the ID that spec.id must hold for a secrets bundle: the first 16 hex digits of
-// SHA-256("ichor.maesh.dev/cluster/v1" + cluster.id of the bundle).
+// ClusterID returns the spec.id for a secrets bundle: the first 16 hex digits of
+// SHA-256("ichor.maesh.dev/cluster/v1" + bundleClusterID).
 func ClusterID(bundleClusterID string) string {
 	sum := sha256.Sum256([]byte("ichor.maesh.dev/cluster/v1" + bundleClusterID))
 	return hex.EncodeToString(sum[:8])
 }
 
-// ControlPlanesSchedulable says whether workloads may run on control planes: true unless the cluster says false.
+// ControlPlanesSchedulable reports whether workloads may run on control planes. The default is
+// true.
 func (c ClusterSpec) ControlPlanesSchedulable() bool {
 	return c.ControlPlane.Schedulable == nil || *c.ControlPlane.Schedulable
 }
 
-// ContractVersion is the Talos version whose config generation is used: contract, or [DefaultContract].
+// ContractVersion returns the Talos version used for config generation: Contract or
+// [DefaultContract].
 func (c ClusterSpec) ContractVersion() string {
 	if c.Contract == "" {
 		return DefaultContract
@@ -45,7 +47,7 @@ func (c ClusterSpec) ContractVersion() string {
 	return c.Contract
 }
 
-// RebootPolicy is reboots, or [RebootsAutomatic].
+// RebootPolicy returns Reboots, or [RebootsAutomatic] if it is unset.
 func (r RolloutSpec) RebootPolicy() RebootPolicy {
 	if r.Reboots == "" {
 		return RebootsAutomatic
@@ -53,7 +55,7 @@ func (r RolloutSpec) RebootPolicy() RebootPolicy {
 	return r.Reboots
 }
 
-// Limit is how long a drain may take: timeout, or [DefaultDrainTimeout].
+// Limit returns the drain timeout, or [DefaultDrainTimeout] if it is unset.
 func (d DrainSpec) Limit() time.Duration {
 	if d.Timeout <= 0 {
 		return DefaultDrainTimeout
@@ -61,7 +63,7 @@ func (d DrainSpec) Limit() time.Duration {
 	return time.Duration(d.Timeout)
 }
 
-// Address is the host and port of the machine's Talos API, as net.Dial takes it.
+// Address returns the host:port of the machine's Talos API, for net.Dial.
 func (m MachineSpec) Address() string {
 	host, port := splitEndpoint(m.Endpoint)
 	if port == "" {
@@ -70,7 +72,7 @@ func (m MachineSpec) Address() string {
 	return net.JoinHostPort(host, port)
 }
 
-// Host is the machine's endpoint without the port: an IP address or a DNS name, without brackets.
+// Host returns the endpoint's IP address or DNS name, without port or brackets.
 func (m MachineSpec) Host() string {
 	host, _ := splitEndpoint(m.Endpoint)
 	return host
@@ -87,7 +89,7 @@ func splitEndpoint(endpoint string) (host, port string) {
 	return strings.TrimSuffix(strings.TrimPrefix(endpoint, "["), "]"), ""
 }
 
-// Cron is the schedule of the backups: schedule, or [DefaultBackupSchedule].
+// Cron returns Schedule, or [DefaultBackupSchedule] if it is unset.
 func (b BackupSpec) Cron() string {
 	if b.Schedule == "" {
 		return DefaultBackupSchedule
@@ -95,7 +97,7 @@ func (b BackupSpec) Cron() string {
 	return b.Schedule
 }
 
-// Kept is how many snapshots are kept: the last ones, and one a day and one a week.
+// Kept returns the number of most recent, daily and weekly snapshots to keep.
 func (b BackupSpec) Kept() (last, daily, weekly int) {
 	if b.Retention == nil {
 		return DefaultKeepLast, 0, 0
@@ -107,7 +109,7 @@ func (b BackupSpec) Kept() (last, daily, weekly int) {
 	return last, b.Retention.KeepDaily, b.Retention.KeepWeekly
 }
 
-// AddressingStyle is how the bucket is addressed: auto (the default), path or host.
+// AddressingStyle returns the bucket addressing style: auto (the default), path or host.
 func (s S3Destination) AddressingStyle() string {
 	if s.Addressing == "" {
 		return "auto"
@@ -115,7 +117,7 @@ func (s S3Destination) AddressingStyle() string {
 	return s.Addressing
 }
 
-// ThenAction is what a removed machine does at the end: powerOff (the default) or reboot.
+// ThenAction returns what a machine does after its removal: powerOff (the default) or reboot.
 func (n NodeOperation) ThenAction() string {
 	if n.Then == "" {
 		return "powerOff"
@@ -123,10 +125,11 @@ func (n NodeOperation) ThenAction() string {
 	return n.Then
 }
 
-// BumpsRevision says whether the snapshot is made revision-safe before it is uploaded: true unless false is said.
+// BumpsRevision reports whether the snapshot's revision is raised before the upload. The default is
+// true.
 func (r RestoreOperation) BumpsRevision() bool { return r.RevisionBump == nil || *r.RevisionBump }
 
-// SeverityOrError is the rule's severity: error unless warning is said.
+// SeverityOrError returns the rule's severity, which defaults to "error".
 func (r Rule) SeverityOrError() string {
 	if r.Severity == "" {
 		return "error"

@@ -5,42 +5,44 @@ import (
 	"path"
 )
 
-// Fleet is what one revision of a repository wants: all objects under the roots, in the order of their files.
+// Fleet is the desired state in one revision of a repository: all objects under the roots, in file
+// order.
 type Fleet struct {
 	Clusters   []*TalosCluster
 	Machines   []*TalosMachine
 	Backups    []*TalosEtcdBackup
 	Operations []*TalosOperation
 	Policies   []*Policy
-	// PolicyTests are no part of what the fleet wants.
+	// PolicyTests are not part of the desired state.
 	PolicyTests []*PolicyTest
 	// Tree is what the fleet was read from. References (file: ...) are opened in it.
 	Tree fs.FS
 	// Files is how many YAML files were read.
 	Files int
-	// Broken names the objects that stand in the files and could not be read. They are not gone: what compares two fleets
-	// must not take them for deleted.
+	// Broken lists the objects that could not be decoded. Code that compares fleets must not treat
+	// them as deleted.
 	Broken []Broken
 	// seats are the folders in which TalosClusters stand, readable or not, with their names.
 	seats map[string][]string
 }
 
-// Broken is an object that could not be read, as far as it could be made out.
+// Broken identifies, as far as possible, an object that could not be decoded.
 type Broken struct {
 	Position
 	Kind, Name, Cluster string
 }
 
-// Problem is something that can't be read as it stands.
+// Problem is a read or decode error with its position.
 type Problem struct {
 	Position
-	// Kind, Name and Cluster are of the object it belongs to, as far as they could be made out. Cluster falls back to the
-	// nearest TalosCluster up the path; empty when the problem belongs to none, and then it stops all.
+	// Kind, Name and Cluster identify the affected object, as far as known. Cluster falls back to
+	// the nearest TalosCluster up the directory tree. If it is empty, the problem blocks all
+	// clusters.
 	Kind, Name, Cluster string
 	Message             string
 }
 
-// Cluster gives the cluster with that name, or nil.
+// Cluster returns the cluster with the given name, or nil.
 func (f *Fleet) Cluster(name string) *TalosCluster {
 	for _, c := range f.Clusters {
 		if c.Metadata.Name == name {
@@ -50,7 +52,7 @@ func (f *Fleet) Cluster(name string) *TalosCluster {
 	return nil
 }
 
-// MachinesOf gives the machines of a cluster in the order of their files.
+// MachinesOf returns a cluster's machines in file order.
 func (f *Fleet) MachinesOf(cluster string) []*TalosMachine {
 	var machines []*TalosMachine
 	for _, m := range f.Machines {
@@ -61,9 +63,9 @@ func (f *Fleet) MachinesOf(cluster string) []*TalosMachine {
 	return machines
 }
 
-// ClusterFor says to which cluster something in a file belongs: the one that clusterRef names if there is such a
-// cluster, else that of the nearest TalosCluster up the path. It gives "" when there is none, or when several stand
-// equally near; what belongs to none stops all.
+// ClusterFor returns the cluster that owns an object in file: clusterRef if that cluster exists, or
+// else the nearest TalosCluster up the directory tree. It returns "" if there is none or several
+// are equally near; problems in such an object block all clusters.
 func (f *Fleet) ClusterFor(file, clusterRef string) string {
 	if clusterRef != "" && f.hasSeat(clusterRef) {
 		return clusterRef

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// LegacyInstaller is the default installer up to Talos 1.13. It is not published for later versions.
+	// LegacyInstaller is the default installer up to Talos 1.13. It is not published for later
+	// versions.
 	LegacyInstaller = "ghcr.io/siderolabs/installer"
 	// FactoryInstaller is the default installer with a schematic, and from Talos 1.14.
 	FactoryInstaller = "factory.talos.dev/metal-installer"

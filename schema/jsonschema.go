@@ -32,10 +32,10 @@ func Kinds() []string {
 	return []string{KindCluster, KindMachine, KindBackup, KindOperation, KindPolicy, KindPolicyTest}
 }
 
-// JSONSchema gives the JSON Schema (draft 2020-12) of a kind, for editors. It takes all that [Load] takes, and refuses
-// what Load refuses of a document's structure: fields that aren't known or are missing, wrong types, values that aren't
-// among a field's choices or don't have its form. What it can't say (two fields that must agree) Load says. Only a field
-// that is there and empty, which Load takes for one that isn't, is refused here.
+// JSONSchema returns the JSON Schema (draft 2020-12) of a kind, for editors. Like [Load], it
+// rejects unknown or missing fields, wrong types, and values outside a field's enum or format. Only
+// Load checks constraints between fields. The schema accepts everything that Load does except empty
+// fields, which Load treats as absent.
 func JSONSchema(kind string) ([]byte, error) {
 	if !isKind(kind) {
 		return nil, fmt.Errorf("there is no kind %s%s", shown(kind), suggestedKind(kind))

@@ -2,8 +2,8 @@ package schema
 
 import "fmt"
 
-// The bounds of what is read. [Load] holds them all. They are far above what a fleet needs and far below what would hurt: a repository is
-// written by others, and a file that expands without end must be an error and not a dead agent.
+// Input limits, enforced by [Load]. They are far above what a fleet needs, and ensure that
+// untrusted input causes an error instead of exhausting the agent's resources.
 const (
 	// MaxFileSize is the largest YAML file that is read as kinds, in bytes.
 	MaxFileSize = 1 << 20
@@ -13,15 +13,16 @@ const (
 	MaxTotalSize = 64 << 20
 	// MaxDocuments is how many documents a file may hold.
 	MaxDocuments = 2000
-	// MaxMarks is how many commas, colons, brackets, quotes, list items and line breaks a file may hold, and MaxTotalMarks how many all files may.
-	// Each may become a value of some hundred bytes while YAML is parsed, before anything else can be counted.
+	// MaxMarks limits the commas, colons, brackets, quotes, list items and line breaks per file,
+	// and MaxTotalMarks across all files. Each can cost the YAML parser several hundred bytes
+	// before any other limit can be checked.
 	MaxMarks      = 150_000
 	MaxTotalMarks = 6_000_000
 	// MaxDepth is how deep mappings and lists may nest in a document, aliases followed.
 	MaxDepth = 100
 	// MaxValues is how many names and values a document may hold, aliases followed.
 	MaxValues = 50_000
-	// MaxFileValues is how many the documents of a file may hold together, and MaxTotalValues how many all documents may.
+	// MaxFileValues limits the names and values per file, and MaxTotalValues across all files.
 	MaxFileValues  = 300_000
 	MaxTotalValues = 3_000_000
 	// MaxExpandedSize is how many bytes of text a document may hold, aliases followed.
@@ -46,7 +47,7 @@ func totalMessage() string {
 	return fmt.Sprintf("the documents hold more than %d names and values together; give fewer roots", MaxTotalValues)
 }
 
-// Marks counts what may become a value in a text of YAML.
+// Marks counts the characters in YAML text that can introduce a value; see [MaxMarks].
 func Marks(data []byte) int {
 	count := 0
 	for at, c := range data {

@@ -8,12 +8,12 @@ import (
 	"sort"
 )
 
-// Load reads every kind under the roots of a repository ("." for all of it): each .yaml and .yml file, several documents
-// a file. Symlinks are not followed; names that begin with a dot, what [IgnoreFile] names, and files that a reference
-// points to are not read as kinds.
+// Load decodes every document in the .yaml and .yml files under roots ("." for the entire
+// repository). It skips symlinks, names that start with a dot, paths matched by an [IgnoreFile],
+// and files that are the target of a reference.
 //
-// An object that can't be read as it stands is not in the fleet; each reason is a problem, and [Fleet.Broken] names the
-// object. Load always ends: all that it reads is bounded, and what passes a bound is a problem.
+// An invalid object is excluded from the fleet and listed in [Fleet.Broken], with a Problem for
+// each error. Load always terminates: all input is bounded, and exceeding a limit is a Problem.
 func Load(tree fs.FS, roots []string, options ...LoadOption) (*Fleet, []Problem) {
 	l := newLoad(tree)
 	for _, set := range options {
@@ -27,17 +27,18 @@ func Load(tree fs.FS, roots []string, options ...LoadOption) (*Fleet, []Problem)
 	return l.finish()
 }
 
-// LoadOption changes what a Load does.
+// LoadOption configures [Load].
 type LoadOption func(*loading)
 
-// Watched gives every file that Load reads to watch as well, so that nobody needs to read it again. It is called by several
-// goroutines at once, and must not keep or change the content. A file that is too large or can't be read is not given.
+// Watched makes Load pass each file that it reads to watch, which avoids a second read. The
+// function is called concurrently and must not retain or modify content. Oversized and unreadable
+// files are not passed.
 func Watched(watch func(name string, content []byte)) LoadOption {
 	return func(l *loading) { l.watch = watch }
 }
 
-// Decode reads the documents of one file that stands alone: no references are followed, and nothing but the file's own
-// path tells to which cluster it belongs.
+// Decode decodes the documents of a single file. It follows no references and consults no other
+// file to attribute problems to a cluster.
 func Decode(file string, data []byte) (*Fleet, []Problem) {
 	l := newLoad(nil)
 	l.file(newFileReader(nil).documents(file, data))

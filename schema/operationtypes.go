@@ -169,7 +169,7 @@ func (k OperationKind) Type(action string) OperationType {
 	return partial
 }
 
-// Body is the name of the field of spec that belongs to the kind, and empty for an unknown kind.
+// Body returns the name of the spec field for the kind, or "" if the kind is unknown.
 func (k OperationKind) Body() string { return k.Type("").Body }
 
 // Confirmation returns the name that the signer must type, or "".

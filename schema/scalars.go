@@ -13,7 +13,8 @@ import (
 // Duration is a time.Duration written as Go writes it ("10m", "4h").
 type Duration time.Duration
 
-// UnmarshalJSON reads a duration string; a bare number is refused because its unit would be a guess.
+// UnmarshalJSON reads a duration string; a bare number is refused because its unit would be a
+// guess.
 func (d *Duration) UnmarshalJSON(data []byte) error {
 	var text string
 	if err := json.Unmarshal(data, &text); err != nil {
@@ -30,7 +31,7 @@ func (d *Duration) UnmarshalJSON(data []byte) error {
 // MarshalJSON writes the duration as a string.
 func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(time.Duration(d).String()) }
 
-// IntOrPercent is a count ("2", 2) or a share ("25%").
+// IntOrPercent is a count ("2", 2) or a percentage ("25%").
 type IntOrPercent string
 
 // UnmarshalJSON reads a number or a string.
@@ -48,7 +49,7 @@ func (v *IntOrPercent) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// Of gives the count that v means out of total: shares are rounded down and are at least 1.
+// Of resolves v against total. Percentages are rounded down to a minimum of 1, and an empty v is 1.
 func (v IntOrPercent) Of(total int) (int, error) {
 	text := strings.TrimSpace(string(v))
 	if text == "" {

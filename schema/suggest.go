@@ -7,7 +7,7 @@ import (
 	"github.com/agnivade/levenshtein"
 )
 
-// DidYouMean gives `; did you mean "x"?` when one of the candidates is near the word, else nothing.
+// DidYouMean returns `; did you mean "x"?` if a candidate is similar to word, and "" otherwise.
 func DidYouMean(word string, candidates []string) string { return didYouMean(word, candidates) }
 
 // didYouMean gives `; did you mean "x"?` when one of the candidates is near the word, else nothing.

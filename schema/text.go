@@ -10,8 +10,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Text says where each character of a scalar stands in its file, however YAML wrote it: plain, quoted, literal or folded.
-// Folding changes nothing but blanks, so the characters that aren't blank are the same ones in the same order.
+// Text maps the characters of a plain, quoted, literal or folded YAML scalar to file positions. It
+// relies on folding changing only whitespace, which keeps all other characters in order.
 type Text struct {
 	value string
 	// marks are the places of the characters of the value that aren't blank.
@@ -21,7 +21,8 @@ type Text struct {
 
 type mark struct{ line, column int32 }
 
-// At gives the place of the character at an offset in bytes. That of a blank is the one after the character before it.
+// At returns the position of the character at a byte offset. Whitespace maps to the column after
+// the preceding character.
 func (t Text) At(offset int) Position {
 	before := 0
 	for _, r := range t.value[:min(max(offset, 0), len(t.value))] {

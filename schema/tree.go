@@ -12,9 +12,9 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// ReadRef reads the file that ref names, relative to the file it stands in. It gives the file's path from the
-// repository's root. A reference that leaves the repository, passes through a symlink, or names something that isn't a
-// regular file of at most [MaxRefSize] bytes is an error.
+// ReadRef reads the file that ref names, relative to fromFile, and returns its path from the
+// repository root and its content. It fails if the reference leaves the repository, crosses a
+// symlink, or is not a regular file of at most [MaxRefSize] bytes.
 func (f *Fleet) ReadRef(fromFile string, ref FileRef) (name string, data []byte, err error) {
 	name, err = resolveRef(fromFile, ref.File)
 	if err != nil {
@@ -30,8 +30,8 @@ func (f *Fleet) ReadRef(fromFile string, ref FileRef) (name string, data []byte,
 	return name, data, nil
 }
 
-// MeantRef gives the reference that was probably meant by one that names no file: the same path where it begins at the top of the
-// repository, or a file beside with nearly that name. It is empty when there is none.
+// MeantRef suggests a correction for a reference to a missing file: the same path resolved from the
+// repository root, or a similarly named file in the same directory. It returns "" if there is none.
 func (f *Fleet) MeantRef(fromFile, ref string) string {
 	name, err := resolveRef(fromFile, ref)
 	if err != nil || f.Tree == nil {

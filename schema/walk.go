@@ -13,8 +13,8 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// IgnoreFile names what is left out, in gitignore's syntax. One may stand in any folder; it speaks for that folder and
-// what is below it.
+// IgnoreFile is the name of the file that lists paths to skip, in gitignore syntax. It may be in
+// any directory and applies to that directory's subtree.
 const IgnoreFile = ".ichorignore"
 
 // walker finds the YAML files under the roots.
