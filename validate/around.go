@@ -10,8 +10,9 @@ import (
 // aroundFolders are the folders whose documents speak of clusters that stand elsewhere.
 var aroundFolders = []string{"policies", "operations"}
 
-// Around gives the folders that a part of a repository is to be judged with: policies/ and operations/ of the nearest folder above it
-// that has one of them. It gives none for a part that has one of its own.
+// Around returns the extra directories needed to validate part of a repository: policies/ and
+// operations/ in the nearest ancestor that has either. It returns nil if part has its own or is not
+// a directory.
 func Around(tree fs.FS, part string) []string {
 	info, err := lstat(tree, part)
 	if err != nil || !info.IsDir() || len(foldersOf(tree, part)) > 0 {
@@ -36,8 +37,9 @@ func foldersOf(tree fs.FS, folder string) []string {
 	return found
 }
 
-// TrimAround leaves of what was read from the folders around a part of a repository what speaks of that part: policies, and operations on
-// its clusters. A folder that holds none of Ichor's documents is taken for someone else's.
+// TrimAround filters what was loaded from the [Around] directories, keeping the policies and the
+// operations on the clusters being validated. A directory without Ichor documents is assumed to be
+// unrelated.
 func TrimAround(fleet *schema.Fleet, problems []schema.Problem, around []string) (*schema.Fleet, []schema.Problem) {
 	if len(around) == 0 {
 		return fleet, problems

@@ -68,8 +68,9 @@ var rulesInWords = []struct{ name, text string }{
 		"# This is no CEL rule: it is asked while the change is laid over the base.\n"},
 }
 
-// Explain gives the text of a built-in rule as it stands in rules.yaml, with the comment above it. A rule that looks at
-// several kinds of object has several entries. What isn't CEL is said in words.
+// Explain returns the source of a built-in rule from rules.yaml, including its comment. A rule that
+// covers several kinds has several entries. For a rule not written in CEL, it returns a
+// description.
 func (e *Engine) Explain(rule string) (string, bool) {
 	for _, r := range rulesInWords {
 		if r.name == rule {

@@ -9,26 +9,26 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// CaseResult is what came of one case of a PolicyTest.
+// CaseResult is the result of one PolicyTest case.
 type CaseResult struct {
 	schema.Position
 	Name string `json:"name"`
 	OK   bool   `json:"ok"`
-	// Missing were expected and did not come; Unexpected came and were not.
+	// Missing are expected findings that did not occur. Unexpected are the reverse.
 	Missing    []schema.ExpectedFinding `json:"missing"`
 	Unexpected []Finding                `json:"unexpected"`
-	// NotAsked are the rules that were not asked, because they speak of a base and the case gives none.
+	// NotAsked lists the rules that were skipped because they need a base and the case has none.
 	NotAsked []string `json:"notAsked"`
 }
 
-// TestResult is what came of a PolicyTest.
+// TestResult is the result of a PolicyTest.
 type TestResult struct {
 	Cases []CaseResult
-	// Findings say why a case can't be run, and, as warnings, what the cases don't show.
+	// Findings holds errors for cases that cannot run and warnings for gaps in coverage.
 	Findings []Finding
 }
 
-// RunTest runs the cases of a test against the rules of the policy it names, which is looked for in the fleet.
+// RunTest runs a test's cases against the policy in f that the test references.
 func (e *Engine) RunTest(f *schema.Fleet, test *schema.PolicyTest) TestResult {
 	run := &testRun{engine: e, test: test, outcomes: map[*rule]*outcome{}}
 	var policies []*schema.Policy

@@ -52,8 +52,8 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 	return result, nil
 }
 
-// ChangedClusters returns the clusters of proposed whose configs can differ from those of old, which
-// may be nil. It renders nothing.
+// ChangedClusters returns the clusters of proposed whose configs can differ from those of old,
+// which may be nil. It renders nothing.
 func ChangedClusters(old, proposed *schema.Fleet) map[string]bool {
 	changed := map[string]bool{}
 	for _, cluster := range proposed.Clusters {

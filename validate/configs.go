@@ -13,28 +13,29 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// RuleConfig is the rule of a machine whose Talos config can't be made of its spec and patches.
+// RuleConfig reports a machine whose Talos config cannot be rendered from its spec and patches.
 const RuleConfig = "config"
 
-// StandInContract is old enough for an elliptic service account key: an RSA one takes seconds to make. Which keys a config
-// holds doesn't change whether it is valid.
+// StandInContract is the version contract for placeholder secrets. It is old enough to use an ECDSA
+// service account key, because generating an RSA key takes seconds. The key type does not affect a
+// config's validity.
 const StandInContract = "v1.6"
 
-// Rendering is what came of rendering the configs of a fleet.
+// Rendering is the result of rendering a fleet's configs.
 type Rendering struct {
 	Findings []Finding
-	// Rendered is how many configs were checked, Distinct how many of them had to be rendered: machines that are alike share
+	// Rendered counts the configs checked, and Distinct the renders needed. Similar machines share
 	// one.
 	Rendered, Distinct int
-	// Sealed is how many were not checked because a patch of theirs is sealed and could not be opened.
+	// Sealed counts the configs that were skipped because a patch could not be decrypted.
 	Sealed int
-	// Opened are the clusters whose own secrets were used. For the others secrets were made up.
+	// Opened lists the clusters whose real secrets were used. The others used placeholders.
 	Opened []string
 }
 
-// RenderConfigs renders the config of every machine as a first config would be, and has Talos's own code check it: with the
-// cluster's own secrets where identities open them, else with secrets made up for it. What the rules report already (a
-// cluster or a file that isn't there) is not reported again.
+// RenderConfigs renders every machine's initial config and runs the Talos validator on it. It uses
+// the cluster's secrets if identities decrypt them, and placeholders otherwise. It omits problems
+// that the rules already report, such as a missing cluster or file.
 func RenderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (Rendering, error) {
 	return RenderChange(nil, fleet, identities, nil)
 }

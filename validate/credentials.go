@@ -11,7 +11,8 @@ import (
 
 const ruleCredentials = "backup-credentials"
 
-// CheckCredentials reports the backup credentials that the identities decrypt but that do not parse.
+// CheckCredentials reports the backup credentials that the identities decrypt but that do not
+// parse.
 func CheckCredentials(fleet *schema.Fleet, identities *sealed.Identities) []Finding {
 	var findings []Finding
 	for _, b := range fleet.Backups {

@@ -1,14 +1,16 @@
-// Package validate says what is wrong with a fleet, and with the step from one fleet to the next.
+// Package validate checks a fleet and the changes between two revisions of it.
 //
-// Every check is a rule written in CEL. The built-in rules stand in rules.yaml, in the form of the kind Policy, so that a
-// user can read what refuses a change; Engine.Explain prints one. New compiles and type-checks them once. Check evaluates
-// them over two fleets, what was and what is proposed, and gives findings: each with the rule, the place, the cluster it
-// belongs to and a sentence that names the way out. It does no I/O but for reading the files that the fleet refers to.
+// Most checks are CEL rules. The built-in ones are defined in rules.yaml as a Policy, so users can
+// read the rule that rejects a change; [Engine.Explain] returns its source. [New] compiles and
+// type-checks them once. [Engine.Check] evaluates them on the old and proposed fleets and returns
+// findings, each with a rule, position, cluster and a message that suggests a fix. Its only I/O is
+// reading the files that the fleet references.
 //
-// Objects are found by kind, cluster and name, never by their file: a moved file changes nothing. Without an older fleet
-// only the rules that one revision can answer are evaluated. A rule that fails while it is evaluated, or costs more than its
-// limit, is a finding of its own and never a pass.
+// Objects are identified by kind, cluster and name, so moving a file changes nothing. Without an
+// old fleet, rules that compare revisions are skipped. A rule that fails to evaluate or exceeds its
+// cost limit produces a finding and never passes.
 //
-// Stops sorts findings by the clusters they stop, so that one cluster's mistake leaves the others alone. Propose makes the
-// fleet that a merge would give. docs/rules.md lists the rules and their environment.
+// [Stops] groups findings by the clusters that they block, so that one cluster's errors do not
+// affect others. [Propose] computes the result of a merge. See docs/rules.md for the rules and
+// their environment.
 package validate

@@ -8,14 +8,14 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// Engine holds the rules, compiled. It may be used by several goroutines at once.
+// Engine holds the compiled rules. It is safe for concurrent use.
 type Engine struct {
 	compiler *compiler
 	rules    []*rule
 	policies *policyCache
 }
 
-// Option changes what a Check does.
+// Option configures [Engine.Check].
 type Option func(*options)
 
 type options struct {
@@ -26,18 +26,18 @@ type options struct {
 	removals map[string]bool
 }
 
-// Without leaves rules out by name.
+// Without skips the named rules.
 func Without(rules ...string) Option {
 	return func(o *options) { o.skip = append(o.skip, rules...) }
 }
 
-// WithProblems names what could not be decoded in the proposed fleet. An object that only can't be read isn't taken for one
-// that was removed.
+// WithProblems supplies the proposed fleet's decode problems, so that invalid objects are not
+// treated as removed.
 func WithProblems(problems []schema.Problem) Option {
 	return func(o *options) { o.problems = append(o.problems, problems...) }
 }
 
-// New compiles the built-in rules. An error is a fault of this program.
+// New compiles the built-in rules. An error indicates a bug in Ichor.
 func New() (*Engine, error) {
 	engine, err := NewForOnce()
 	if err != nil {
@@ -51,7 +51,7 @@ func New() (*Engine, error) {
 	return engine, nil
 }
 
-// NewForOnce is New for a program that checks once and ends: each part of a rule is compiled when it is first asked for.
+// NewForOnce is like [New] but compiles each expression on first use, for short-lived programs.
 func NewForOnce() (*Engine, error) {
 	compiler, err := newCompiler()
 	if err != nil {
@@ -64,8 +64,9 @@ func NewForOnce() (*Engine, error) {
 	return &Engine{compiler: compiler, rules: rules, policies: newPolicyCache()}, nil
 }
 
-// Check evaluates the rules, those of the proposal's policies included, over the step from old to proposed. Old may be nil:
-// then only the rules that one revision can answer are evaluated. The findings are sorted by place.
+// Check evaluates the built-in rules and the proposed fleet's policies on the change from old to
+// proposed, and returns the findings sorted by position. If old is nil, rules that compare
+// revisions are skipped.
 func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	var o options
 	for _, set := range opts {
@@ -120,7 +121,8 @@ func (e *Engine) RulesEvaluated(f *schema.Fleet, hasBase bool, opts ...Option) i
 	return len(names)
 }
 
-// Rules gives the names of the built-in rules: in the order of rules.yaml, then those that are not written in CEL.
+// Rules returns the names of the built-in rules: those in rules.yaml in order, then the non-CEL
+// rules.
 func (e *Engine) Rules() []string {
 	var names []string
 	for _, r := range e.rules {

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// ExplainPolicy gives the text of a rule that a policy of the fleet has, with the place where it stands.
+// ExplainPolicy returns the source and position of a rule in the fleet's policies.
 func ExplainPolicy(f *schema.Fleet, rule string) (string, bool) {
 	var text strings.Builder
 	for _, p := range f.Policies {
@@ -26,7 +26,7 @@ func ExplainPolicy(f *schema.Fleet, rule string) (string, bool) {
 	return text.String(), text.Len() > 0
 }
 
-// ExplainWith gives what explains the built-in rules and those of a fleet's policies.
+// ExplainWith returns a function that explains both the built-in rules and those in f's policies.
 func (e *Engine) ExplainWith(f *schema.Fleet) func(rule string) (string, bool) {
 	return func(rule string) (string, bool) {
 		if text, ok := e.Explain(rule); ok {
@@ -36,7 +36,7 @@ func (e *Engine) ExplainWith(f *schema.Fleet) func(rule string) (string, bool) {
 	}
 }
 
-// PolicyRules gives the names of the rules of a fleet's policies, each once.
+// PolicyRules returns the distinct rule names in a fleet's policies.
 func PolicyRules(f *schema.Fleet) []string {
 	var names []string
 	for _, p := range f.Policies {

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// Severity says whether a finding stops anything.
+// Severity determines whether a finding is blocking.
 type Severity string
 
 // The severities.
@@ -19,21 +19,23 @@ const (
 	Warning Severity = "warning"
 )
 
-// Rules that callers treat in their own way.
+// Rules that callers handle specially.
 const (
-	// RuleSchema is the rule of problems found while decoding.
+	// RuleSchema reports decode problems.
 	RuleSchema = "schema"
-	// RuleSecret is the rule of a secret that stands in the repository in the clear. Nothing is shown of a file that has one.
+	// RuleSecret reports a plaintext secret in the repository. No content of such a file is
+	// displayed.
 	RuleSecret = "secret-in-clear"
-	// RuleApprovalCap refuses a change before it is merged. In the agent it refuses nothing: there the hold does its work.
+	// RuleApprovalCap rejects a change only before it is merged. The agent holds the approvals
+	// instead.
 	RuleApprovalCap = "approval-cap"
-	// RulePolicy is the rule of policies that can't be asked.
+	// RulePolicy reports policies that cannot be evaluated.
 	RulePolicy = "policy"
-	// RuleNotYet refuses one document, and nothing else: its kind is read, and nothing acts on it yet.
+	// RuleNotYet rejects a single document whose kind is decoded but not acted on.
 	RuleNotYet = "not-yet"
 )
 
-// Finding is one thing that is wrong, where, and the way out. Its JSON form is stable.
+// Finding is a rule violation with its position and a suggested fix. Its JSON form is stable.
 type Finding struct {
 	Rule     string   `json:"rule"`
 	Severity Severity `json:"severity"`
@@ -49,7 +51,7 @@ type Finding struct {
 	cause string
 }
 
-// MarshalJSON writes every field, also the empty ones, so that a reader never asks whether a key is there.
+// MarshalJSON includes empty fields, so that consumers can rely on every key being present.
 func (f Finding) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		Rule     string   `json:"rule"`
@@ -64,7 +66,7 @@ func (f Finding) MarshalJSON() ([]byte, error) {
 	}{f.Rule, f.Severity, f.File, f.Line, f.Column, f.Kind, f.Name, f.Cluster, f.Message})
 }
 
-// String gives the finding as "file:line:col: severity: rule: message"; what isn't known is left out.
+// String formats the finding as "file:line:col: severity: rule: message", omitting unknown parts.
 func (f Finding) String() string {
 	var place strings.Builder
 	if f.File != "" {
@@ -80,7 +82,7 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s%s: %s: %s", place.String(), f.Severity, f.Rule, f.Message)
 }
 
-// FromProblems turns what could not be decoded into findings.
+// FromProblems converts decode problems to findings.
 func FromProblems(problems []schema.Problem) []Finding {
 	findings := make([]Finding, 0, len(problems))
 	for _, p := range problems {
@@ -92,7 +94,7 @@ func FromProblems(problems []schema.Problem) []Finding {
 	return findings
 }
 
-// Sort orders findings by place, then rule, then message.
+// Sort orders findings by position, then rule, then message.
 func Sort(findings []Finding) {
 	slices.SortStableFunc(findings, func(a, b Finding) int {
 		return cmp.Or(

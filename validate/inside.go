@@ -11,8 +11,9 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// Inside says what of the fleet's clusters an endpoint is: a machine, a cluster's endpoint, or a name or an address that
-// exists inside of a cluster only. Empty: nothing of theirs that Git knows. What is kept inside is lost with the cluster.
+// Inside describes how endpoint belongs to one of the fleet's clusters: as a machine, a cluster
+// endpoint, or a cluster-internal name or address. It returns "" if Git shows no such relation.
+// Data stored inside a cluster is lost with it.
 func Inside(f *schema.Fleet, endpoint string) string { return newPlaces(f).inside(endpoint, "") }
 
 // places are the hosts and networks of a fleet's clusters.

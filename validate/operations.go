@@ -14,22 +14,23 @@ import (
 
 // The rules of operations that are not written in CEL.
 const (
-	// RuleOperationTimes is the rule of an operation that can't be accepted any more, or not yet.
+	// RuleOperationTimes reports an operation whose timestamps would be refused.
 	RuleOperationTimes = "operation-times"
-	// RuleSignature is the rule of an operation whose signature would be refused.
+	// RuleSignature reports an operation whose signature would be refused.
 	RuleSignature = "signature"
 )
 
-// Signatures is what came of checking the signatures of operations.
+// Signatures is the result of [CheckOperations].
 type Signatures struct {
 	Findings []Finding
-	// Checked is how many signatures were checked, Unchecked how many were not because nobody said who may sign.
+	// Checked counts the verified signatures, and Unchecked those skipped for lack of allowed
+	// signers.
 	Checked, Unchecked int
 }
 
-// CheckOperations judges the times of new operations, and the signatures of those that are new or changed since old, at a time.
-// Without an older fleet it looks at the signatures of all that are not expired. signers may be nil: then signatures are
-// counted only.
+// CheckOperations validates, as of now, the timestamps of new operations and the signatures of
+// those added or changed since old. If old is nil, it checks the signatures of all unexpired
+// operations. If signers is nil, signatures are only counted.
 func CheckOperations(old, proposed *schema.Fleet, signers *operation.AllowedSigners, now time.Time) Signatures {
 	c := operationCheck{old: old, proposed: proposed, signers: signers, now: now}
 	for _, op := range proposed.Operations {

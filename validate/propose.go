@@ -7,21 +7,21 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// RuleBothSides is the rule of an object that the branch and its base both changed.
+// RuleBothSides reports an object that both a branch and its base changed.
 const RuleBothSides = "changed-on-both-sides"
 
-// Proposal is the fleet that a merge would give.
+// Proposal is the fleet that would result from a merge.
 type Proposal struct {
 	Fleet *schema.Fleet
-	// Findings name the objects that were changed on both sides, each in its own way.
+	// Findings report the objects with conflicting changes.
 	Findings []Finding
-	// Problems are those of the branch that the merge would bring.
+	// Problems are the branch's decode problems that would remain after the merge.
 	Problems []schema.Problem
 }
 
-// Propose lays what a branch changed since it left its base (at fork) over the tip of the base, object by object. So a branch
-// that is behind its base deletes nothing, and takes nothing back. An object that can't be read on the branch counts as
-// unchanged there: its problem says the rest.
+// Propose applies the changes from fork to branch onto base, object by object, so an outdated
+// branch does not delete or revert anything. An object that cannot be decoded on the branch counts
+// as unchanged, and its problem is reported.
 func Propose(fork, base, branch *schema.Fleet, problems []schema.Problem) Proposal {
 	merged := *branch // with its files, its broken objects and its folders
 	p := Proposal{Fleet: &merged}

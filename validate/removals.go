@@ -11,10 +11,10 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// CheckRemovals asks approval-cap once more about approvals that pass only because a `remove` takes another machine away. One
-// without a signature takes nothing away, whoever may sign: then the approval is refused. One whose signature nobody checked may take
-// nothing away: then that is a warning, unless signed says that signatures were checked.
-// Without an older fleet it warns about each cluster that is over the cap.
+// CheckRemovals reevaluates approval-cap for approvals that pass only because of a `remove`
+// operation. If the removal is unsigned, the approval is an error. If it has a signature, the
+// approval is a warning unless signed indicates that signatures were verified. If old is nil, it
+// warns about each cluster that exceeds the cap.
 func (e *Engine) CheckRemovals(old, proposed *schema.Fleet, problems []schema.Problem, signed bool) []Finding {
 	if old == nil {
 		return overCap(newSide(e.compiler.set, proposed))

@@ -12,21 +12,21 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// Checked says how much was looked at.
+// Checked summarizes what was validated.
 type Checked struct {
 	Files   int `json:"files"`
 	Objects int `json:"objects"`
-	// Rules is how many rules were evaluated; those that need a base are not when there is none.
+	// Rules counts the evaluated rules. Those that need a base are skipped without one.
 	Rules int `json:"rules"`
 	// Rendered is how many Talos configs were rendered and checked.
 	Rendered int `json:"rendered"`
-	// Renderings is how many it took: machines that are alike share one.
+	// Renderings counts the renders needed. Similar machines share one.
 	Renderings int `json:"-"`
 	// Base is the revision that the proposal was compared with; empty when there was none.
 	Base string `json:"base"`
 }
 
-// Report is the answer of `ichor validate`. Its JSON form is stable.
+// Report is the result of `ichor validate`. Its JSON form is stable.
 type Report struct {
 	Findings []Finding `json:"findings"`
 	Checked  Checked   `json:"checked"`
@@ -37,7 +37,7 @@ func Objects(f *schema.Fleet) int {
 	return len(f.Clusters) + len(f.Machines) + len(f.Backups) + len(f.Operations) + len(f.Policies)
 }
 
-// Count gives how many findings are errors, and how many are warnings.
+// Count returns the number of errors and warnings.
 func (r Report) Count() (errorCount, warnings int) {
 	for _, f := range r.Findings {
 		if f.Severity == Error {

@@ -8,7 +8,8 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// WriteGitHub writes each finding as a workflow command, which GitHub, Gitea and Forgejo show at the line it points at.
+// WriteGitHub writes each finding as a workflow command, which GitHub, Gitea and Forgejo show at
+// the line it points at.
 func (r Report) WriteGitHub(w io.Writer) error {
 	for _, f := range r.Findings {
 		properties := []string{}

@@ -43,8 +43,9 @@ type (
 	}
 )
 
-// WriteJUnit writes the report as JUnit XML: a suite for what was checked, and one for each file with findings. An error is
-// a failed case, a warning one that passed and says so. Nothing is timed: times are 0.
+// WriteJUnit writes the report as JUnit XML, with a summary suite and one suite per file with
+// findings. Errors are failed cases, and warnings are passing cases with a message. All durations
+// are 0.
 func (r Report) WriteJUnit(w io.Writer) error {
 	const name = "ichor validate"
 	suites := junitSuites{Name: name, Time: "0", Suites: []junitSuite{{Name: name, Time: "0", Tests: 1, Cases: []junitCase{{

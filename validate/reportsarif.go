@@ -80,7 +80,7 @@ type (
 
 const sarifSchemaURI = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 
-// WriteSARIF writes the report as SARIF 2.1.0. The rules are listed with what explain says of them.
+// WriteSARIF writes the report as SARIF 2.1.0, using explain to describe the rules.
 func (r Report) WriteSARIF(w io.Writer, version string, rules []string, explain func(rule string) (string, bool)) error {
 	rules = slices.Clone(rules)
 	for _, f := range r.Findings {

@@ -14,17 +14,18 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// TextOptions says how a report is written as text.
+// TextOptions configures [Report.WriteText].
 type TextOptions struct {
-	// Source gives a file as it was judged, so that the line at which a finding points can be shown; nil when it can't.
+	// Source returns the validated content of a file for source excerpts, or nil if it is
+	// unavailable.
 	Source func(file string) []byte
-	// Colour is for a terminal that shows colours.
+	// Colour enables ANSI colors.
 	Colour bool
 }
 
-// WriteText writes the findings file by file, with an empty line between two files. Each begins with a line of the form
-// "file:line:col: severity: rule: message"; the line at which it points follows where it can be shown. Control characters
-// never reach a terminal, and no line is shown of which anything looks like a secret.
+// WriteText writes the findings grouped by file, with a blank line between files. Each has the form
+// "file:line:col: severity: rule: message", followed by the source line if available. It never
+// prints control characters from the input or a line that may contain a secret.
 func (r Report) WriteText(w io.Writer, o TextOptions) error {
 	out := &textReport{style: style{o.Colour}, source: o.Source, secret: map[string]bool{}, secrecy: newSecrecy()}
 	for _, f := range r.Findings {

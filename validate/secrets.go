@@ -21,20 +21,23 @@ const (
 	maxSecretFolders = 64
 )
 
-// Secrets is what came of the search for secrets in the clear.
+// Secrets is the result of a search for plaintext secrets.
 type Secrets struct {
 	Findings []Finding
-	// Partly are files that are so large that only their beginning was searched, Unread those that can't be read; sorted.
+	// Partly lists the large files of which only the start was searched, and Unread the unreadable
+	// ones. Both are sorted.
 	Partly, Unread []string
 }
 
-// FindSecrets searches every file under the roots for secrets in the clear, whatever its name: dot-files too, and files that
-// .ichorignore names. Git's own folders and symlinks are left out. A finding belongs to the nearest cluster up the path.
+// FindSecrets searches all files under roots for plaintext secrets, including dotfiles and those in
+// .ichorignore. It skips .git directories and symlinks. Findings are attributed to the nearest
+// cluster up the directory tree.
 func FindSecrets(tree fs.FS, roots []string, fleet *schema.Fleet) Secrets {
 	return NewSecretSearch().Finish(tree, roots, fleet)
 }
 
-// SecretSearch is a search for secrets that files may be given to while others read them, so that none is opened twice.
+// SecretSearch is an incremental [FindSecrets]. It accepts files that were already read, to avoid
+// reading them twice.
 type SecretSearch struct {
 	mu    sync.Mutex
 	found map[string][]cleartext.Found // of each file that was searched
@@ -42,10 +45,11 @@ type SecretSearch struct {
 	partly, unread []string
 }
 
-// NewSecretSearch begins a search.
+// NewSecretSearch returns an empty search.
 func NewSecretSearch() *SecretSearch { return &SecretSearch{found: map[string][]cleartext.Found{}} }
 
-// File searches a whole file that was read already. Several goroutines may call it, before Finish; data is not kept.
+// File searches the complete content of a file and does not retain data. It may be called
+// concurrently, before Finish.
 func (s *SecretSearch) File(name string, data []byte) { s.add(name, cleartext.Search(data)) }
 
 func (s *SecretSearch) add(name string, found []cleartext.Found) {
@@ -54,7 +58,7 @@ func (s *SecretSearch) add(name string, found []cleartext.Found) {
 	s.found[name] = found
 }
 
-// Finish searches what is left under the roots, as FindSecrets does, and gives what was found in all of it.
+// Finish searches the remaining files under roots, as [FindSecrets] does, and returns all results.
 func (s *SecretSearch) Finish(tree fs.FS, roots []string, fleet *schema.Fleet) Secrets {
 	w := &secretWalk{search: s, tree: tree, seen: map[string]bool{}, left: maxSecretFiles}
 	names := make(chan string)

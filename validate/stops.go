@@ -6,20 +6,21 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// Stopped sorts findings by what they stop in the agent. Warnings stop nothing.
+// Stopped groups findings by what they block in the agent. Warnings block nothing.
 type Stopped struct {
-	// All stop every cluster, because they belong to none.
+	// All holds the findings without a cluster, which block every cluster.
 	All []Finding
-	// Clusters are those that stop one cluster, by its name.
+	// Clusters holds the findings that block one cluster, by name.
 	Clusters map[string][]Finding
-	// Documents refuse the one document they stand in, and nothing else: the agent doesn't act on its kind yet, or it is a test, so
-	// whatever is wrong with it changes nothing for its cluster.
+	// Documents holds the findings that reject only their own document, because it is a test or of
+	// a kind that the agent ignores and so cannot affect its cluster.
 	Documents []Finding
-	// Held are left to the hold (RuleApprovalCap): they refuse nothing.
+	// Held holds the [RuleApprovalCap] findings, which hold approvals instead of rejecting the
+	// change.
 	Held []Finding
 }
 
-// Stops says what findings stop in the agent. It doesn't act yet on documents of the kinds leftAlone.
+// Stops groups findings by what they block in an agent that ignores the kinds in leftAlone.
 func Stops(findings []Finding, leftAlone ...string) Stopped {
 	stopped := Stopped{Clusters: map[string][]Finding{}}
 	for _, f := range findings {
@@ -38,7 +39,7 @@ func Stops(findings []Finding, leftAlone ...string) Stopped {
 	return stopped
 }
 
-// Of gives the findings that stop a cluster: its own and those that stop all. Empty: nothing stops it.
+// Of returns the findings that block a cluster: its own and those in All.
 func (s Stopped) Of(cluster string) []Finding {
 	own := s.Clusters[cluster]
 	stopping := make([]Finding, 0, len(own)+len(s.All))
