@@ -81,7 +81,8 @@ type (
 	StatusReader        = status.StatusReader
 )
 
-// Input is everything that a decision depends on. It is not an alias, so that its methods stay internal.
+// Input is everything that a decision depends on. It is not an alias, so that its methods stay
+// internal.
 type Input core.Input
 
 // The kinds of action.
@@ -112,7 +113,8 @@ const EventJoin = forecast.EventJoin
 // DefaultMaxAge is how long a status stays valid without confirmation by an agent.
 const DefaultMaxAge = status.DefaultMaxAge
 
-// Trusted reports whether a machine in maintenance mode has its declared fingerprint or is in a trusted network.
+// Trusted reports whether a machine in maintenance mode has its declared fingerprint or is in a
+// trusted network.
 func Trusted(m *schema.TalosMachine, fingerprint string, networks []netip.Prefix) bool {
 	return converge.Trusted(m, fingerprint, networks)
 }
@@ -134,7 +136,8 @@ func ClusterOf(fleet *schema.Fleet, name string, commit string) Cluster {
 	return forecast.ClusterOf(fleet, name, commit)
 }
 
-// Foretell repeats Decide on modelled machines, on which every call succeeds, until nothing is left to do.
+// Foretell repeats Decide on modelled machines, on which every call succeeds, until nothing is left
+// to do.
 func Foretell(in Input) Forecast { return forecast.Foretell(core.Input(in)) }
 
 // LeftAlone returns findings for the documents that the agent does not act on.
@@ -161,7 +164,8 @@ func DescribeOperation(cluster Cluster, state *statefile.State, op *schema.Talos
 	return ops.DescribeOperation(cluster, state, op, objections...)
 }
 
-// DescribeRestore is [DescribeOperation] with what is known about the snapshot and the control planes.
+// DescribeRestore is [DescribeOperation] with what is known about the snapshot and the control
+// planes.
 func DescribeRestore(cluster Cluster, state *statefile.State, op *schema.TalosOperation, known RestoreKnown, objections ...string) OperationPlan {
 	return ops.DescribeRestore(cluster, state, op, known, objections...)
 }

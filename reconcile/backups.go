@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Backups is what an agent takes backups with.
+// Backups holds the dependencies for taking backups.
 type Backups struct {
 	Opener keeper.Opener
 	Spool  *backup.Spool

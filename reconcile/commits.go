@@ -12,14 +12,14 @@ import (
 	"ichor.maesh.dev/operation"
 )
 
-// CommitSigners are those whose signature a commit must bear to be acted upon.
+// CommitSigners holds the keys that may sign the commits that the agent applies.
 type CommitSigners struct {
 	// SSH are the lines of allowed signers, PGP the OpenPGP keys; either may be nil.
 	SSH *operation.AllowedSigners
 	PGP *signedcommit.Keyring
 }
 
-// Names lists who they are, for people.
+// Names describes the signers for display.
 func (s CommitSigners) Names() []string {
 	var list []string
 	if s.SSH != nil {

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// Source is the branch that is watched; *gitsource.Source is one.
+// Source is the watched branch. [*gitsource.Source] implements it.
 type Source interface {
 	Poll(ctx context.Context) (*gitsource.Revision, error)
 	Seen() (*gitsource.Revision, error)
@@ -29,7 +29,7 @@ type Source interface {
 		approved func(*gitsource.Revision) (bool, error)) (*gitsource.Revision, error)
 }
 
-// Validator judges the step from one fleet to another; *validate.Engine is one.
+// Validator validates the change between two fleets. [*validate.Engine] implements it.
 type Validator interface {
 	Check(old, proposed *schema.Fleet, opts ...validate.Option) []validate.Finding
 }

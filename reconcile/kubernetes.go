@@ -15,8 +15,9 @@ import (
 // certificateLife is how long a certificate for the Kubernetes API lives: it is made anew for each connection.
 const certificateLife = 10 * time.Minute
 
-// OpenKubernetes gives the way to a cluster's Kubernetes API, with certificates minted from the cluster's bundle. They are of the group of
-// administrators: evictions and Nodes are nobody else's, and no role of Ichor's own needs to be made in the cluster first.
+// OpenKubernetes returns a function that creates Kubernetes clients with certificates issued from a
+// cluster's bundle. They use system:masters, so that Ichor can evict pods and manage Nodes without
+// first installing RBAC roles.
 func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (Kubernetes, error) {
 	return func(bundle *talos.Bundle, servers []string) (Kubernetes, error) {
 		client, err := kube.New(kube.Options{Servers: servers, CA: bundle.KubernetesCA(), Certificate: func() (tls.Certificate, error) {

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// TalosNodes gives the machines of one cluster by the Talos API.
+// TalosNodes returns [Nodes] backed by the Talos API.
 func TalosNodes(client *talos.Client) Nodes {
 	return talosNodes{talos.MachinesOf(client, func(s *talos.Session) Session { return s }), client}
 }

@@ -12,15 +12,15 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Report says how each cluster stands, as this process last saw it.
+// Report is the status of each cluster, as this process last observed it.
 type Report struct {
-	// Git is why the repository can't be read; empty when it can, or when it was not asked yet.
+	// Git is why the repository is unreadable. It is empty on success and before the first poll.
 	Git string
 	// Rewound means that the repository answers, and Git describes a force-push.
 	Rewound bool
 	// Newest is the newest revision that is known; nil when none is.
 	Newest *gitsource.Revision
-	// Leases are how this agent stands to the lease of each shard.
+	// Leases holds this agent's view of each shard's lease.
 	Leases   []statefile.LeaseStatus
 	Clusters []ClusterReport
 }
@@ -28,33 +28,33 @@ type Report struct {
 // ClusterReport is one cluster in a Report.
 type ClusterReport struct {
 	Name string
-	// Ready is the state's own condition, or what keeps the cluster from being worked on.
+	// Ready is the state's Ready condition, or the reason why the cluster cannot be reconciled.
 	Ready statefile.Condition
-	// Blocked says that the pass ended before a decision: Ready then says why.
+	// Blocked is set if the pass ended before a decision. Ready has the reason.
 	Blocked bool
-	// State is the state as last read or written; nil when it never was. It is shared: nobody may change it.
+	// State is the state last read or written, or nil. It is shared and must not be modified.
 	State *statefile.State
-	// Lease is of the cluster's shard.
+	// Lease is the lease of the cluster's shard.
 	Lease statefile.LeaseStatus
 	// Heartbeat is this agent's own; nil if its lease does not keep one.
 	Heartbeat *statefile.Heartbeat
 	// Passes counts the passes of this process.
 	Passes PassCount
-	// Compared is when each machine was last compared with what it should be by this process. It is shared: nobody may
-	// change it.
+	// Compared is when this process last compared each machine with its desired state. It is shared
+	// and must not be modified.
 	Compared map[string]time.Time
 }
 
-// PassCount counts passes over a cluster.
+// PassCount counts the reconcile passes of a cluster.
 type PassCount struct {
-	// Count is how many were made, whole or not, and Spent how long they took together.
+	// Count is the number of passes, including failed ones, and Spent is their total duration.
 	Count uint64
 	Spent time.Duration
-	// LastWhole is when the last one that came to a decision ended; zero when none did.
+	// LastWhole is the end of the last pass that reached a decision, or zero.
 	LastWhole time.Time
 }
 
-// Report gives the latest report.
+// Report returns the latest report.
 func (a *Agent) Report() Report {
 	newest, gitProblem := a.head()
 	report := Report{Git: gitProblem, Newest: newest}
@@ -115,8 +115,8 @@ func (c ClusterReport) backups() []string {
 	return list
 }
 
-// Problems are sentences on what is wrong: one a cluster that isn't Ready, and one each of its machines and backups that aren't. None: all
-// is well.
+// Problems returns a message for a Git failure, for each refused commit, and for each cluster,
+// machine and backup that is not Ready. Machines are listed only if their cluster is not Ready.
 func (r Report) Problems() []string {
 	var list []string
 	if r.Git != "" {

@@ -23,8 +23,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Comparer renders the config that each machine should run and compares it with those it has. What was computed for a
-// revision and a machine is kept, because most passes ask the same again.
+// Comparer renders each machine's desired config and compares it with the observed ones. It caches
+// results by revision and machine, because most passes have the same inputs.
 type Comparer struct {
 	fleet      *schema.Fleet
 	cluster    *schema.TalosCluster
@@ -76,7 +76,8 @@ type viewKey struct {
 	installation                                      talos.Installation
 }
 
-// NewComparer makes one for a cluster of a fleet, its bundle, and the mark that its managed machines bear.
+// NewComparer returns a Comparer for a cluster. The mark is the state annotation of its managed
+// machines.
 func NewComparer(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle, identities *sealed.Identities, mark string) *Comparer {
 	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark, state: &statefile.State{},
 		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]ConfigView{}}
@@ -101,7 +102,7 @@ func (c *Comparer) stands(r renderResult, m *schema.TalosMachine) bool {
 	})
 }
 
-// Render gives the config that a machine should run, with the versions that it runs.
+// Render returns a machine's desired config, keeping the versions in active.
 func (c *Comparer) Render(m *schema.TalosMachine, active config.Provider, marked bool) (*talos.Rendered, error) {
 	return c.render(m, renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(active), marked: marked})
 }
@@ -174,7 +175,7 @@ func (c *Comparer) seen(m *schema.TalosMachine, o talos.Observation) Seen {
 	return Seen{Observation: o, Config: c.View(m, o)}
 }
 
-// View compares a machine with what it should run.
+// View compares an observed machine with its desired config.
 func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView {
 	var v ConfigView
 	v.Owner = talos.StateAnnotationOf(o.Active)
@@ -287,7 +288,7 @@ func (c *Comparer) digest(provider config.Provider) string {
 
 var errNotSealed = errors.New("it is not sealed")
 
-// OpenBundle opens a cluster's secrets bundle from the revision it is in.
+// OpenBundle reads and decrypts a cluster's secrets bundle from the fleet's revision.
 func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
 	name, data, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
 	if err != nil {
@@ -311,7 +312,7 @@ func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *s
 	return bundle, nil
 }
 
-// Observer looks at one machine, bounded by ctx; what can't be read is unknown.
+// Observer reads a machine's state until ctx is done. Unreadable parts are left unknown.
 type Observer interface {
 	Observe(ctx context.Context, target talos.Target) talos.Observation
 }
@@ -319,7 +320,7 @@ type Observer interface {
 // lookedAtOnce is how many machines of one cluster are looked at side by side.
 const lookedAtOnce = 64
 
-// Observe looks at machines in parallel, each bounded by itself.
+// Observe observes machines concurrently, each with its own timeout.
 func Observe(ctx context.Context, nodes Observer, targets []talos.Target, timing Timing) map[string]talos.Observation {
 	found := make(map[string]talos.Observation, len(targets))
 	var mu sync.Mutex
