@@ -1,9 +1,9 @@
-// Package plan says what the agent would do for a change before anybody merges it.
+// Package plan predicts what the agent would do if a change were merged.
 //
-// It decides nothing by itself. It puts together what the agent would look at (the cluster as it stands at the base, or with a look
-// at the machines what they really run), lets reconcile.Foretell follow the agent's own decisions from there to the end, and puts
-// that into words. Of makes the Report; WriteText, WriteMarkdown and WriteJSON print it. docs/plan.md describes the JSON form, which
-// is stable.
+// It has no decision logic of its own. It builds the agent's input from the base revision or from
+// live observations, runs the agent's decisions to completion with [reconcile.Foretell], and
+// describes the result. [Of] returns a [Report], which can be written as text, Markdown or JSON.
+// The JSON form is stable and documented in docs/plan.md.
 //
-// Every text in a Report is free of secrets and of control characters.
+// A Report contains no secrets or control characters.
 package plan

@@ -9,7 +9,8 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// Marker begins every plan in Markdown, so that the comment that holds it can be found and replaced.
+// Marker begins every plan in Markdown, so that the comment that holds it can be found and
+// replaced.
 const Marker = "<!-- ichor plan -->"
 
 // mostMarkdown is how many characters a comment on GitHub may have, and reserve what is kept back for saying what was cut.
@@ -18,8 +19,8 @@ const (
 	reserve      = 200
 )
 
-// WriteMarkdown writes the plan as a comment for a pull request: what happens first, the diffs collapsed at the end. What doesn't
-// fit into a comment is left out, diffs first, and that is said.
+// WriteMarkdown writes the plan as a pull request comment, with collapsed diffs at the end. If the
+// plan exceeds the comment size limit, it omits content, diffs first, and adds a note.
 func (r *Report) WriteMarkdown(w io.Writer) error {
 	m := &markdown{left: mostMarkdown - reserve}
 	m.add(Marker + "\n### ichor plan\n\n" + escape(r.Summary) + "\n")

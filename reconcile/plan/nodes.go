@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// TalosNodes reaches the machines of one cluster by the Talos API.
+// TalosNodes returns [Nodes] backed by the Talos API.
 func TalosNodes(client *talos.Client) Nodes { return talosNodes{client} }
 
 type talosNodes struct{ client *talos.Client }

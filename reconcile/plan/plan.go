@@ -19,42 +19,43 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// Change is what is planned for.
+// Change is the change to plan.
 type Change struct {
-	// Base is what the clusters stand at, nil when that isn't known: then they are taken for new.
+	// Base is the current fleet. If it is nil, all clusters are treated as new.
 	Base       *schema.Fleet
 	BaseCommit string
 	Proposed   *schema.Fleet
 	Findings   []validate.Finding
 }
 
-// Options are how a plan is made.
+// Options configures [Of].
 type Options struct {
 	Now        time.Time
 	Identities *sealed.Identities
-	// Scrubber learns what must not be shown.
+	// Scrubber collects the secrets to redact.
 	Scrubber *scrub.Scrubber
-	// TrustedNetworks are those that the agent is started with; nil where that isn't known.
+	// TrustedNetworks are the agent's trusted networks, or nil if unknown.
 	TrustedNetworks []netip.Prefix
-	// Look, if set, makes the plan from what the machines run.
+	// Look, if set, bases the plan on live observations.
 	Look *Look
 }
 
-// Look is how the machines of a cluster are looked at, and what is remembered of them. Nothing is written.
+// Look provides read-only access to a cluster's machines and state for a live plan.
 type Look struct {
 	Nodes func(bundle *talos.Bundle) Nodes
 	// Kubernetes opens the Kubernetes API, as reconcile.OpenKubernetes does. It may be nil.
 	Kubernetes func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error)
-	// State gives what is remembered of a cluster, nil when there is nothing; nil where no state was given. Mark is the state's.
+	// State, if set, returns a cluster's state, or nil if it has none. Mark is the state's location
+	// hash.
 	State func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error)
 	Mark  string
 }
 
-// Nodes reaches the machines of one cluster: to look, and for dry runs.
+// Nodes observes one cluster's machines and sends dry runs.
 type Nodes interface {
 	Observe(ctx context.Context, target talos.Target) talos.Observation
-	// DryRun asks the machine what it would say to a config. It is sent only where the machine on that connection has this UUID and
-	// runs what it stores.
+	// DryRun checks whether a machine would accept a config. It is sent only if the connected
+	// machine has the given UUID and its active and persistent configs match.
 	DryRun(ctx context.Context, target talos.Target, uuid string, config []byte, staged bool) error
 	Close() error
 }
@@ -62,7 +63,7 @@ type Nodes interface {
 // unknownMark stands in configs for the hash of the state's location, which isn't known without a state.
 const unknownMark = "hash-of-the-state"
 
-// Of makes the plan of a change.
+// Of returns the plan for a change.
 func Of(ctx context.Context, change Change, options Options) (*Report, error) {
 	if options.Scrubber == nil {
 		options.Scrubber = scrub.New()

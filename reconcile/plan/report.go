@@ -2,17 +2,17 @@ package plan
 
 import "ichor.maesh.dev/validate"
 
-// Report is a whole plan. Its JSON form is stable.
+// Report is a complete plan. Its JSON form is stable.
 type Report struct {
-	// Base is the commit that the change is meant for, empty when there is none.
+	// Base is the commit that the change is compared with, if any.
 	Base string `json:"base"`
-	// Live says that the machines were looked at.
+	// Live reports whether the machines were observed.
 	Live bool `json:"live"`
-	// Refused says that a rule refuses the change, Changes that something would happen.
+	// Refused reports whether a rule rejects the change, and Changes whether it has any effect.
 	Refused bool   `json:"refused"`
 	Changes bool   `json:"changes"`
 	Summary string `json:"summary"`
-	// Notes are what the plan takes for granted.
+	// Notes are the plan's assumptions.
 	Notes    []string           `json:"notes"`
 	Findings []validate.Finding `json:"findings"`
 	Clusters []Cluster          `json:"clusters"`
@@ -25,7 +25,7 @@ type Cluster struct {
 	Change string `json:"change"`
 	// Refused are the rules that keep the cluster on its former revision; then nothing is planned.
 	Refused []string `json:"refused"`
-	// Reason and Message are what the status of the cluster would say in the end.
+	// Reason and Message are the cluster's predicted final status.
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
 	Counts  Counts `json:"counts"`
@@ -40,7 +40,7 @@ type Cluster struct {
 	Notes      []string    `json:"notes"`
 }
 
-// Counts count machines by what happens to them.
+// Counts holds the number of machines per outcome.
 type Counts struct {
 	FirstConfig int `json:"firstConfig"`
 	Live        int `json:"live"`
@@ -66,9 +66,9 @@ const (
 	OutcomeUpgrade     Outcome = "upgrade"      // its config changes, but some of it takes effect only at an upgrade
 	OutcomeUpgraded    Outcome = "upgraded"     // the agent upgrades its Talos or Kubernetes
 	OutcomeNever       Outcome = "never"        // its config changes, but Talos never acts on some of it
-	OutcomeWaiting     Outcome = "waiting"      // something keeps it from being changed: Reason says what
-	OutcomeUnknown     Outcome = "unknown"      // it can't be told from here
-	OutcomeUnmanaged   Outcome = "unmanaged"    // it is no longer in Git, and runs on as it is
+	OutcomeWaiting     Outcome = "waiting"      // the change is blocked; see Reason
+	OutcomeUnknown     Outcome = "unknown"      // the outcome cannot be determined
+	OutcomeUnmanaged   Outcome = "unmanaged"    // it was removed from Git and keeps running
 )
 
 // Machine is what happens to one machine.
@@ -77,42 +77,43 @@ type Machine struct {
 	Role    string  `json:"role"`
 	Address string  `json:"address"`
 	Outcome Outcome `json:"outcome"`
-	// Reason and Message are what the status of the machine would say in the end.
+	// Reason and Message are the machine's predicted final status.
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
-	// Diff is how its config changes, secrets hidden; empty for a first config and where nothing changes.
+	// Diff is how its config changes, secrets hidden; empty for a first config and where nothing
+	// changes.
 	Diff string `json:"diff"`
 	// RebootBecause are the fields that Talos can't change while it runs.
 	RebootBecause string `json:"rebootBecause"`
-	// Upgrade are versions that Git wants and that no config change brings.
+	// Upgrade lists the desired versions that require an upgrade instead of a config change.
 	Upgrade string `json:"upgrade"`
 	// AtUpgrade and Never explain the changed fields that Talos accepts but does not act on.
 	AtUpgrade string `json:"atUpgrade"`
 	Never     string `json:"never"`
-	// Live is what the machine showed; null without a look.
+	// Live is the observed state, or nil if the plan is not live.
 	Live *Live `json:"live"`
 }
 
-// Live is what a machine showed when it was looked at.
+// Live is the observed state of a machine.
 type Live struct {
 	Mode         string `json:"mode"`
 	Stage        string `json:"stage"`
 	Ready        bool   `json:"ready"`
 	TalosVersion string `json:"talosVersion"`
 	Problem      string `json:"problem"`
-	// DryRun is ok, refused, unknown or not-sent, and DryRunMessage says why where it isn't ok.
+	// DryRun is ok, refused, unknown or not-sent. DryRunMessage explains any value but ok.
 	DryRun        string `json:"dryRun"`
 	DryRunMessage string `json:"dryRunMessage"`
 }
 
 // Step is one call of the agent, or what a machine does by itself.
 type Step struct {
-	// Action is as in the state's intents (first-config, config-try, config-confirm, config-stage, bootstrap, remove-member,
-	// reset-ephemeral, reboot), or join.
+	// Action is as in the state's intents (first-config, config-try, config-confirm, config-stage,
+	// bootstrap, remove-member, reset-ephemeral, reboot), or join.
 	Action  string `json:"action"`
 	Machine string `json:"machine"`
 	Via     string `json:"via"`
-	// Sentence says it in words; Refused why the gate would not make the call.
+	// Sentence describes the step. Refused is why the gate would reject the call.
 	Sentence string `json:"sentence"`
 	Refused  string `json:"refused"`
 	// PointOfNoReturn marks the reboot after which etcd cannot be downgraded.
@@ -122,12 +123,12 @@ type Step struct {
 // Reboot is a machine that reboots, or has to.
 type Reboot struct {
 	Machine string `json:"machine"`
-	// When is now (the agent does it) or waiting (somebody has to).
+	// When is now (the agent reboots it) or waiting (an operator must).
 	When    string `json:"when"`
 	Because string `json:"because"`
-	// Message says what it waits for, and what happens to etcd meanwhile.
+	// Message describes what the reboot waits for and its effect on etcd.
 	Message string `json:"message"`
-	// Drain is how long the node may take to be drained before it.
+	// Drain is the timeout of the drain before the reboot.
 	Drain string `json:"drain"`
 }
 

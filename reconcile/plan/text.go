@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// WriteText writes the plan for people: the summary first, then what happens in which order, then how configs change.
+// WriteText writes the plan as text: the summary, the steps in order, then the config diffs.
 func (r *Report) WriteText(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", r.Summary)
@@ -228,7 +228,7 @@ func (r *Report) WriteJSON(w io.Writer) error {
 	return nil
 }
 
-// Rules names the rules behind the findings that refuse the change, each once.
+// Rules returns the distinct names of the rules that reject the change.
 func (r *Report) Rules() []string {
 	var rules []string
 	for _, f := range r.Findings {
