@@ -1,8 +1,7 @@
-// Package runop is what `ichor run-op` and `ichor op` do, without flags and without a terminal: it finds what a person means in a
-// fleet, writes the file of an operation, says what it would do and what speaks against it, follows one to its end, and puts
-// together what Git and the state know of operations.
+// Package runop implements `ichor run-op` and `ichor op` apart from flags and terminal I/O. It
+// resolves a request against a fleet, drafts and plans the operation, follows its progress, and
+// lists operations from Git and the state.
 //
-// Nothing here signs, and nothing goes into Git or a state: see internal/submit. What an operation does is said by
-// [reconcile.DescribeOperation], and what the repository's rules say to it by package validate, so that a plan says what the agent
-// and `ichor validate` say.
+// It does not sign or submit anything; see internal/submit. Plans use [reconcile.DescribeOperation]
+// and package validate, so they agree with the agent and `ichor validate`.
 package runop

@@ -15,32 +15,32 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// DefaultLife is how long an operation may wait for its start unless another time is asked for.
+// DefaultLife is how long an operation may wait to start by default.
 const DefaultLife = 24 * time.Hour
 
 // Draft is an operation that is written and not signed yet.
 type Draft struct {
 	Operation *schema.TalosOperation
 	Target    *Target
-	// Path is where the file stands in the repository, Data what stands in it.
+	// Path is the file's path in the repository, and Data is its content.
 	Path string
 	Data []byte
-	// Override says that the signature must be under the override namespace.
+	// Override reports whether the signature must use the override namespace.
 	Override bool
 }
 
-// Options are what a draft is written with.
+// Options configures [Write].
 type Options struct {
 	Now time.Time
-	// Folder is where operations stand in the repository.
+	// Folder is the repository directory for operations.
 	Folder string
-	// State is what is remembered of the cluster; nil where it wasn't read.
+	// State is the cluster's state, or nil if it was not read.
 	State *statefile.State
-	// Taken says whether a name is used already.
+	// Taken reports whether a name is already in use.
 	Taken func(name string) bool
 }
 
-// Write writes the file of an operation.
+// Write drafts an operation file in memory.
 func Write(target *Target, request Request, options Options) (*Draft, error) {
 	override, err := target.complete(&request, options.State)
 	if err != nil {

@@ -13,12 +13,13 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Request is what a person asks for.
+// Request describes the operation that a user wants.
 type Request struct {
 	Kind schema.OperationKind
-	// Action is of kind node. Target is the machine, backup or operation; of a backup it may be left out where there is one only.
+	// Action applies to kind node. Target names the machine, backup or operation, and is optional
+	// for a backup if there is only one.
 	Action, Target string
-	// Cluster may be left out where the target says which one it is, or there is one only.
+	// Cluster is optional if Target identifies it or there is only one.
 	Cluster string
 	// Reason is shown beside the operation.
 	Reason string
@@ -27,19 +28,19 @@ type Request struct {
 	// Confirm is the name that was typed.
 	Confirm string
 
-	// Of kind node.
+	// Options of kind node.
 	Service, Then             string
 	AllowLeader, Gone         bool
 	SkipDrain                 bool
 	SkipGates, AllowDowngrade bool
 	// Image is the installer of an upgrade. It defaults to what Git declares.
 	Image string
-	// UUID is of a machine that Git doesn't have any more.
+	// UUID identifies a machine that is no longer in Git.
 	UUID string
-	// Of resume and cancel: what the state says where they are left out.
+	// Digest and Pause apply to resume and cancel. They default to the values in the state.
 	Digest string
 	Pause  int
-	// Restore is of a restore.
+	// Restore holds the options of a restore.
 	Restore RestoreRequest
 }
 
@@ -52,11 +53,11 @@ func (r *Request) Option(option schema.OperationOption) any {
 	return fieldNamed(r, option.Field).Addr().Interface()
 }
 
-// RestoreRequest is what a person asks for who wants a restore.
+// RestoreRequest holds the options of a restore.
 type RestoreRequest struct {
-	// Snapshot is which one, with the digest of the object as it is stored.
+	// Snapshot selects the snapshot and includes the digest of the stored object.
 	Snapshot schema.SnapshotRef
-	// Without names the control planes that are off for good.
+	// Without names the control planes that are permanently offline.
 	Without []string
 	// LocalDataLoss is "accepted", or empty.
 	LocalDataLoss string
@@ -68,17 +69,17 @@ type RestoreRequest struct {
 	AcceptOlder bool
 }
 
-// Target is what a request means in a fleet.
+// Target holds the objects in a fleet to which a request refers.
 type Target struct {
 	Cluster reconcile.Cluster
-	// Machine is nil where Git doesn't have it, or nothing is done to one.
+	// Machine is nil if it is not in Git or the request has no machine.
 	Machine *schema.TalosMachine
 	Backup  *schema.TalosEtcdBackup
-	// Named is the file in Git of the operation that a resume or cancel names; nil where it isn't there.
+	// Named is the operation that a resume or cancel refers to, or nil if it is not in Git.
 	Named *schema.TalosOperation
 }
 
-// UsageError is a request that names something that isn't there, or leaves out what must be said.
+// UsageError reports a request with an unknown name or a missing value.
 type UsageError struct{ Message, Hint string }
 
 func (e *UsageError) Error() string { return e.Message }
@@ -87,7 +88,7 @@ func usage(hint, format string, args ...any) error {
 	return &UsageError{Message: fmt.Sprintf(format, args...), Hint: hint}
 }
 
-// Find finds what a request means. commit is the fleet's.
+// Find resolves a request against the fleet that was loaded from commit.
 func Find(fleet *schema.Fleet, commit string, request Request) (*Target, error) {
 	cluster, err := findCluster(fleet, request)
 	if err != nil {

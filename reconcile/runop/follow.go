@@ -14,14 +14,14 @@ import (
 // followEvery is how often is looked how an operation stands.
 const followEvery = 2 * time.Second
 
-// Look gives how a cluster stands: from the state, or from an agent.
+// Look returns a cluster's status, from the state or from an agent.
 type Look func(ctx context.Context) (*reconcile.ClusterStatus, error)
 
-// Follower tells how an operation goes on until it is over, rests or is paused.
+// Follower reports an operation's progress.
 type Follower struct {
 	Look  Look
 	Clock clock.WithTicker
-	// Say is given each line, with the time that it tells of.
+	// Say receives each progress line with the time of its event.
 	Say func(at time.Time, text string)
 }
 
@@ -33,8 +33,8 @@ type followed struct {
 	waits, trouble       string
 }
 
-// Follow looks again and again at the operation with a digest, and says what changed. It ends when nothing more happens without a
-// person: the operation is over, Paused, or rests because its machine is off. The error is the context's.
+// Follow polls the operation with the given digest and reports changes until it has ended, is
+// paused or has shut down its machine. It returns an error only if ctx is done.
 func (f Follower) Follow(ctx context.Context, digest string) (*reconcile.OperationStatus, error) {
 	ticker := f.Clock.NewTicker(followEvery)
 	defer ticker.Stop()
@@ -127,7 +127,7 @@ func unseen(status *reconcile.ClusterStatus) string {
 	return waits
 }
 
-// Sentence says in one line how an operation stands.
+// Sentence returns a one-line summary of an operation's status.
 func Sentence(op reconcile.OperationStatus) string {
 	text := op.Phase
 	if op.Step != "" && !statefile.OperationPhase(op.Phase).Over() {

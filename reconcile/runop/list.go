@@ -13,18 +13,18 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Entry is an operation as Git and the state know it together. Its JSON form is stable.
+// Entry combines an operation's information from Git and the state. Its JSON form is stable.
 type Entry struct {
 	Cluster string `json:"cluster"`
 	reconcile.OperationStatus
-	// Does says what it does, where its file is at hand.
+	// Does summarizes the operation if its file is available.
 	Does string `json:"does,omitempty"`
-	// Seen is false for a file in Git that no agent has taken in: its phase is empty then.
+	// Seen is false, and the phase is empty, for a file in Git that no agent has processed.
 	Seen bool `json:"seen"`
 }
 
-// List puts the operations of states and the files of a fleet together: those that a state knows in the order in which they were
-// first seen, and then files that none knows. fleet may be nil. A file whose time is over is passed over unless all is set.
+// List returns the operations in the clusters' states, in the order first seen, followed by those
+// that are only in fleet, which may be nil. Expired files are omitted unless all is set.
 func List(fleet *schema.Fleet, clusters []reconcile.ClusterStatus, now time.Time, all bool) []Entry {
 	entries := []Entry{}
 	for _, c := range clusters {
@@ -71,18 +71,19 @@ func actionOf(spec schema.OperationSpec) string {
 	return ""
 }
 
-// Detail is everything that is known of one operation. Its JSON form is stable.
+// Detail is the full description of an operation. Its JSON form is stable.
 type Detail struct {
 	Entry
-	// Events are those of the audit that belong to it: acceptance, steps, intents and their outcomes, pauses, the end.
+	// Events are the operation's audit events: acceptance, steps, intents, outcomes, pauses and
+	// completion.
 	Events []Event `json:"events"`
-	// Intent is the call that is under way; null where none is.
+	// Intent is the call in progress, if any.
 	Intent *reconcile.IntentStatus `json:"intent"`
-	// Next are the commands by which a person goes on with it.
+	// Next lists suggested commands; see [Next].
 	Next []string `json:"next"`
 }
 
-// Event is an entry of the audit in a Detail.
+// Event is an audit event in a [Detail].
 type Event struct {
 	At      string            `json:"at"`
 	Action  string            `json:"action"`
@@ -91,8 +92,8 @@ type Event struct {
 	Details map[string]string `json:"details,omitempty"`
 }
 
-// Describe gives all that is known of one operation. status is its cluster's, nil where the state doesn't know that; events are
-// the cluster's audit.
+// Describe returns the details of an operation, given its cluster's status, which may be nil, and
+// audit log.
 func Describe(entry Entry, status *reconcile.ClusterStatus, events []statefile.Event) Detail {
 	detail := Detail{Entry: entry, Events: []Event{}, Next: Next(entry.Cluster, entry.OperationStatus)}
 	for _, e := range events {
@@ -112,8 +113,8 @@ var (
 	isDigest = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
-// Next are the commands that make sense for an operation as it stands. They are for a shell, so names that a forged state or another
-// agent made up give none.
+// Next returns the shell commands that apply to an operation in its current phase. It returns none
+// if a name or digest is malformed, because it may come from a forged state or another agent.
 func Next(cluster string, op reconcile.OperationStatus) []string {
 	if !isLabel.MatchString(cluster) || !isLabel.MatchString(op.Name) || !isDigest.MatchString(op.Digest) {
 		return []string{}

@@ -16,9 +16,8 @@ import (
 // ruleLocalData is the rule that warns of what a restore wipes.
 const ruleLocalData = "restore-local-data"
 
-// Plan says what a draft would do, and what speaks against it: by the state, and by the rules of the fleet that it would come
-// into. state is nil where it wasn't read.
-// known is what was found out for a restore, else nil.
+// Plan describes what a draft would do and any objections from the state or the fleet's rules. The
+// state is nil if it was not read, and known is nil except for a restore.
 func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, draft *Draft, known *reconcile.RestoreKnown, now time.Time) reconcile.OperationPlan {
 	proposed := *fleet
 	proposed.Operations = append(slices.Clone(fleet.Operations), draft.Operation)
