@@ -1,10 +1,11 @@
-// Package web is what an agent shows: a page for people, the same as JSON, metrics, its health, and the webhook that makes
-// the next pull immediate. It decides nothing and changes nothing.
+// Package web serves an agent's status page, JSON API, metrics, health checks and the webhook that
+// triggers a Git poll. It makes no decisions and modifies nothing.
 //
-// [Listen] checks who may come in and takes the address; [Server.Run] serves. The agent is given later, by [Server.Attach], so
-// that the page can say what the agent waits for while it still waits for its state.
+// [Listen] validates the access settings and binds the address, and [Server.Run] serves requests.
+// [Server.Attach] supplies the agent later, so that the page can report progress while the agent
+// waits for its state backend.
 //
-// Where to look: access.go (who may read what), secretfile.go (tokens, read anew when their file changes), hook.go (the
-// webhook), status.go and stored.go (where the status comes from), page.go and page.html (the page), metrics.go.
-// docs/web.md is for who runs it.
+// Authorization is in access.go, token reloading in secretfile.go, the webhook in hook.go, status
+// sources in status.go and stored.go, the page in page.go and page.html, and metrics in metrics.go.
+// See docs/web.md for the operator's guide.
 package web

@@ -35,34 +35,34 @@ const (
 	closing = 500 * time.Millisecond
 )
 
-// Config says where to listen, and who may come in.
+// Config specifies the listen address and access control.
 type Config struct {
 	// Address is host:port. An address beyond loopback needs TokenFile, ClientCAFile or Public.
 	Address string
 	Public  bool
-	// TokenFile holds the tokens that open everything, one a line.
+	// TokenFile holds tokens that grant full access, one per line.
 	TokenFile string
-	// CertFile and KeyFile are the certificate that is shown; without them HTTP is spoken. ClientCAFile holds the
-	// authorities whose certificates open everything.
+	// CertFile and KeyFile enable TLS; without them the server uses plain HTTP. ClientCAFile holds
+	// the CAs whose client certificates grant full access.
 	CertFile, KeyFile, ClientCAFile string
-	// Hosts are further names under which the server may be asked for.
+	// Hosts are additional host names that requests may use.
 	Hosts []string
 	// HookSecretFile holds the secret of the Git webhook; without it there is no webhook.
 	HookSecretFile string
-	// Version is the program's.
+	// Version is the Ichor version.
 	Version string
 
 	Clock    clock.WithTicker
 	Log      *slog.Logger
 	Scrubber *scrub.Scrubber
-	// Requests are those that are sent to S3 servers; nil: none are counted.
+	// Requests, if set, provides the S3 request counts.
 	Requests *statefile.Requests
 }
 
-// Agent is what is shown; *reconcile.Agent is one.
+// Agent is the agent whose status is served. [*reconcile.Agent] implements it.
 type Agent interface {
 	Report() reconcile.Report
-	// Poke makes the next pull immediate.
+	// Poke triggers an immediate Git poll.
 	Poke()
 }
 
@@ -87,7 +87,7 @@ type sources struct {
 	git    func() gitsource.Stats
 }
 
-// Listen checks the config and takes the address. Nothing is served before Run.
+// Listen validates config and binds the address. No requests are served until Run.
 func Listen(config Config) (*Server, error) {
 	s := &Server{config: config}
 	tokens, err := openSecrets(config.TokenFile, "--token-file", config.Clock, config.Scrubber)
@@ -141,7 +141,7 @@ func (c Config) permit(bound net.Addr) error {
 		"cluster; give --token-file or --client-ca, or --listen-public if that is meant", c.Address)
 }
 
-// Loopback says whether only this machine can reach the server.
+// Loopback reports whether the server listens on a loopback address.
 func (s *Server) Loopback() bool {
 	address, ok := s.listener.Addr().(*net.TCPAddr)
 	return ok && address.IP.IsLoopback()
@@ -178,7 +178,7 @@ func (c Config) tls() (*tls.Config, error) {
 	return config, nil
 }
 
-// URL is where the page is.
+// URL returns the URL of the status page.
 func (s *Server) URL() string {
 	scheme := "http://"
 	if s.config.CertFile != "" {
@@ -187,7 +187,7 @@ func (s *Server) URL() string {
 	return scheme + s.listener.Addr().String() + "/"
 }
 
-// Attach gives the server its agent, the store of its state, and the counts of its Git source.
+// Attach supplies the agent, its state backend and its Git statistics.
 func (s *Server) Attach(agent Agent, store statefile.Store, git func() gitsource.Stats) {
 	s.sources.Store(&sources{agent: agent, git: git, stored: newStored(store, s.config.Clock, s.storedFailed)})
 }
@@ -196,7 +196,7 @@ func (s *Server) storedFailed(value any) {
 	s.config.Log.Error("reading what the state's store holds of a cluster failed", "panic", s.config.Scrubber.Panic(value))
 }
 
-// Waiting says what the agent waits for while it isn't attached.
+// Waiting sets the reason that is shown until the agent is attached.
 func (s *Server) Waiting(why string) {
 	why = s.config.Scrubber.Text(why)
 	s.waiting.Store(&why)
@@ -209,7 +209,7 @@ func (s *Server) poke() {
 	}
 }
 
-// Run serves until ctx ends, and then for a moment, so that requests can end.
+// Run serves until ctx is done, then briefly waits for in-flight requests.
 func (s *Server) Run(ctx context.Context) error {
 	pacing, stop := context.WithCancel(ctx)
 	defer stop()
@@ -238,7 +238,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// Close gives the address back when Run was never called.
+// Close closes the listener of a server on which Run was never called.
 func (s *Server) Close() { _ = s.listener.Close() }
 
 // routes says who answers what. Methods and access were judged before.

@@ -10,11 +10,11 @@ import (
 	"ichor.maesh.dev/reconcile"
 )
 
-// AgentStatus is how the agent itself stands: /api/v1/agent. Its form is stable.
+// AgentStatus is the response of /api/v1/agent. Its JSON form is stable.
 type AgentStatus struct {
 	Version string `json:"version"`
 	Ready   bool   `json:"ready"`
-	// Problems are sentences on why it isn't ready.
+	// Problems explains why the agent is not ready.
 	Problems []string      `json:"problems"`
 	Git      GitStatus     `json:"git"`
 	Leases   []LeaseStatus `json:"leases"`
