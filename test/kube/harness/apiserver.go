@@ -19,7 +19,7 @@ import (
 // Port is where Talos's control planes serve the Kubernetes API.
 const Port = 6443
 
-// Etcd says how an etcd is reached.
+// Etcd holds the connection settings of an etcd cluster.
 type Etcd struct {
 	// Endpoints are client URLs.
 	Endpoints []string
@@ -38,8 +38,8 @@ type APIServer struct {
 	process *process
 }
 
-// StartAPIServer starts an API server at an address (a loopback address of the test's own), port 6443, over an etcd, with a
-// bundle's authorities, and waits until it is ready.
+// StartAPIServer starts an API server with the given CAs and etcd, and waits until it is ready. It
+// listens on port 6443 of address, a loopback address reserved for the test.
 func StartAPIServer(t testing.TB, secrets *Secrets, address string, etcd Etcd) *APIServer {
 	t.Helper()
 	s := newAPIServer(t, secrets, address, Port, etcd)
@@ -79,10 +79,10 @@ func newAPIServer(t testing.TB, secrets *Secrets, address string, port int, etcd
 	return s
 }
 
-// Address is host:port.
+// Address returns host:port.
 func (s *APIServer) Address() string { return net.JoinHostPort(s.address, strconv.Itoa(s.port)) }
 
-// URL is that of the API.
+// URL returns the server's HTTPS URL.
 func (s *APIServer) URL() string { return "https://" + s.Address() }
 
 // Start starts the process, also after Kill, and waits until it is ready.
@@ -114,5 +114,5 @@ func (s *APIServer) ready() error {
 	return nil
 }
 
-// Kill ends the process as a power cut of its machine would; its port refuses connections.
+// Kill kills the process to simulate a power failure. Its port then refuses connections.
 func (s *APIServer) Kill() { s.process.kill() }

@@ -38,11 +38,11 @@ func ReadSecrets(t testing.TB, bundle []byte) *Secrets {
 	return s
 }
 
-// CA is the certificate of the Kubernetes authority, as PEM.
+// CA returns the Kubernetes CA certificate as PEM.
 func (s *Secrets) CA() []byte { return s.bundle.Certs.K8s.Crt }
 
-// Issue makes a certificate of the Kubernetes authority and its key, as PEM: for a server at the addresses, or for a client
-// when there are none.
+// Issue returns a PEM certificate signed by the Kubernetes CA, and its key. It is a server
+// certificate for addresses, or a client certificate if there are none.
 func (s *Secrets) Issue(t testing.TB, name string, groups []string, addresses ...string) (certificate, key []byte) {
 	t.Helper()
 	return issue(t, s.bundle.Certs.K8s, name, groups, addresses)
@@ -77,7 +77,7 @@ func issue(t testing.TB, pair *siderox509.PEMEncodedCertificateAndKey, name stri
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})
 }
 
-// Client makes a client of the API at a URL for the test's own use, which may do everything.
+// Client returns an administrator client for the API at url.
 func (s *Secrets) Client(t testing.TB, url string) kubernetes.Interface {
 	t.Helper()
 	certificate, key := s.Issue(t, "test", []string{"system:masters"})

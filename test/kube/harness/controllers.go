@@ -13,8 +13,8 @@ var controllers = []string{
 	"node-lifecycle-controller", "pod-garbage-collector-controller", "garbage-collector-controller", "namespace-controller", "serviceaccount-controller",
 }
 
-// StartControllers starts a controller manager and a scheduler over the API at a URL. One that ends, because the API was not there or gave it no
-// rights yet, is started again, as a static pod is.
+// StartControllers starts a controller manager and a scheduler for the API at url. Like static
+// pods, they are restarted if they exit because the API or their permissions are not ready.
 func StartControllers(t testing.TB, secrets *Secrets, url string) {
 	t.Helper()
 	dir := t.TempDir()

@@ -1,10 +1,11 @@
-// Package harness runs Kubernetes's own API server, controller manager and scheduler for tests, over any etcd and with the
-// authorities of a Talos secrets bundle, as Talos's control planes run them.
+// Package harness runs the real Kubernetes API server, controller manager and scheduler in tests,
+// as Talos control planes do, with any etcd and the CAs of a Talos secrets bundle.
 //
-// The servers are processes of one file, which is built from test/kube/servers (a module of its own) by `make
-// kube-servers`; Servers names it. A test takes an etcd (StartEtcd, or that of a simulated machine), starts API servers over
-// it (StartAPIServer), a StartControllers where controllers are needed, and a StartKubelet for each node on which pods are
-// to run. All of it ends with the test; a process ends with the test's process, however that ends.
+// The servers share one executable, which `make kube-servers` builds from the separate module
+// test/kube/servers; [Servers] returns its path. A test uses [StartEtcd] or a simulated machine's
+// etcd, then calls [StartAPIServer], [StartControllers] if needed, and [StartKubelet] for each node
+// that runs pods. Everything stops when the test ends, and child processes exit even if the test
+// process is killed.
 //
-// An API server is killed, frozen and started again as the machine under it would be: see APIServer.
+// An [APIServer] can be killed, frozen and restarted to simulate machine failures.
 package harness

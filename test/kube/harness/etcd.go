@@ -13,8 +13,8 @@ import (
 	"ichor.maesh.dev/internal/testing/talossim/member"
 )
 
-// StartEtcd starts an etcd of one member in this process, at a loopback address of the test's own. Its clients show a
-// certificate of the bundle's etcd authority, as Talos's do.
+// StartEtcd starts an in-process, single-member etcd on a loopback address reserved for the test.
+// As on Talos, clients need a certificate from the bundle's etcd CA.
 func StartEtcd(t testing.TB, secrets *Secrets, address string) Etcd {
 	t.Helper()
 	dir, authority := t.TempDir(), secrets.bundle.Certs.Etcd

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Freeze stops the process where it is: connections are still taken, and nothing answers on them.
+// Freeze suspends the process. Connections are still accepted but get no response.
 func (s *APIServer) Freeze() { require.NoError(s.t, s.process.cmd.Process.Signal(syscall.SIGSTOP)) }
 
-// Thaw lets a frozen process go on.
+// Thaw resumes a frozen process.
 func (s *APIServer) Thaw() { require.NoError(s.t, s.process.cmd.Process.Signal(syscall.SIGCONT)) }

@@ -19,8 +19,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Kubelet plays the kubelet of a node: it registers the node once a boot, renews its Lease, says of each pod that it runs
-// and is ready, and lets go of pods that were deleted. It runs nothing.
+// Kubelet is a fake kubelet. It registers its node once per boot, renews the Lease, reports every
+// pod as running and ready, and finalizes deleted pods. It runs no containers.
 type Kubelet struct {
 	client kubernetes.Interface
 	node   corev1.Node
@@ -46,7 +46,8 @@ const kubeletPeriod = 250 * time.Millisecond
 // leaseSeconds is how long a Lease lasts, as with a real kubelet.
 const leaseSeconds = 40
 
-// StartKubelet registers a node and plays its kubelet until the test ends. change may set what the Node says of itself.
+// StartKubelet registers a node and runs a fake kubelet until the test ends. The change functions
+// modify the Node before it is registered.
 func StartKubelet(t testing.TB, client kubernetes.Interface, name string, change ...func(*corev1.Node)) *Kubelet {
 	t.Helper()
 	k := newKubelet(client, name, func() kubeletState { return kubeletState{Running: true, BootID: "boot-" + name} })
@@ -98,20 +99,20 @@ func (k *Kubelet) register(ctx context.Context, bootID string) error {
 	return err
 }
 
-// Stop ends the kubelet's work, as when its machine goes away: the node and its pods stay as they are.
+// Stop stops the kubelet, as if its machine went down. The Node and its pods are left unchanged.
 func (k *Kubelet) Stop() {
 	k.cancel()
 	<-k.done
 }
 
-// Hold keeps a pod of the node from ending when it is deleted, as a process does that doesn't heed its signal.
+// Hold keeps a deleted pod terminating, like a process that ignores SIGTERM.
 func (k *Kubelet) Hold(namespace, name string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.held[namespace+"/"+name] = true
 }
 
-// Release lets such a pod end.
+// Release lets a held pod terminate.
 func (k *Kubelet) Release(namespace, name string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -18,8 +18,8 @@ const serversVariable = "ICHOR_KUBE_SERVERS"
 // patience only ends a test that hangs.
 const patience = 5 * time.Minute
 
-// Servers gives the path of the built servers. Without them the test is skipped: building Kubernetes takes minutes, and
-// `make test-kube`, which `make test` runs, does it.
+// Servers returns the path of the server executable, or skips the test if none is configured.
+// Building it takes minutes, so that is left to `make test-kube`.
 func Servers(t testing.TB) string {
 	t.Helper()
 	path := os.Getenv(serversVariable)
@@ -112,7 +112,7 @@ func (p *process) tail() string {
 	return strings.Join(lines, "\n")
 }
 
-// Eventually waits until a condition holds, and fails the test with what last was in the way.
+// Eventually polls until condition returns nil. On timeout, it fails the test with the last error.
 func Eventually(t testing.TB, what string, condition func() error) {
 	t.Helper()
 	deadline := time.Now().Add(patience)

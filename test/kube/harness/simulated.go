@@ -18,10 +18,10 @@ import (
 	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
-// Simulated is a real Kubernetes on simulated machines: on each control plane an API server over that machine's own etcd, and a
-// kubelet on every machine.
+// Simulated is a real Kubernetes on simulated machines: on each control plane an API server over
+// that machine's own etcd, and a kubelet on every machine.
 type Simulated struct {
-	// Endpoint is the URL of the cluster's endpoint, which leads to a control plane that serves.
+	// Endpoint is the cluster endpoint URL, which forwards to an available control plane.
 	Endpoint string
 	// API is a client of the endpoint, for the test's own use.
 	API kubernetes.Interface
@@ -35,13 +35,14 @@ const hiddenPort = 16443
 // staticPodPeriod is how often it is looked whether a machine's API server should run.
 const staticPodPeriod = 100 * time.Millisecond
 
-// StartSimulated lets a farm's machines run Kubernetes, and starts controllers, all until the test ends. endpoint is a
-// loopback address of the test's own, for the cluster's endpoint (port 6443).
+// StartSimulated runs Kubernetes and its controllers on a simulated cluster until the test ends.
+// The endpoint is a loopback address reserved for the test, and is served on port 6443.
 //
-// A control plane's API server runs with the extra arguments of its simulated static pod, and is killed when that
-// pod terminates or the machine goes down. It is reached over the machine's cable. The simulated
-// kubelet's reports become a Node with the machine's boot ID, a Lease and running pods. The name of a machine in the farm has
-// to be its host name, and the farm one with foreign Kubernetes.
+// Each API server uses the extra arguments of its simulated static pod and is killed when that pod
+// terminates or the machine goes down. It is reached through the machine's simulated network link.
+// Each simulated kubelet is reflected as a Node with the machine's boot ID, a Lease and running
+// pods. Machine names must equal their hostnames, and farm must be configured for an external
+// ("foreign") Kubernetes.
 func StartSimulated(t testing.TB, farm *talossim.Farm, secrets *Secrets, endpoint string) *Simulated {
 	t.Helper()
 	path, address := Servers(t), net.JoinHostPort(endpoint, strconv.Itoa(Port))
