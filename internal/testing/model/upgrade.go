@@ -87,11 +87,11 @@ func (s *Session) wait(ctx context.Context, method string, d time.Duration, then
 }
 
 func (s *Session) PullImage(ctx context.Context, _ talos.ImageStore, image string) (string, error) {
-	delay, err := read(ctx, s, "ImagePull", func(m *Machine) time.Duration { return m.Delay(DelayPull, 5*time.Second, 20*time.Second) })
+	delay, err := read(ctx, s, "ImagePull "+image, func(m *Machine) time.Duration { return m.Delay(DelayPull, 5*time.Second, 20*time.Second) })
 	if err != nil {
 		return "", err
 	}
-	return image, s.wait(ctx, "ImagePull", delay, func(m *Machine) error {
+	return image, s.wait(ctx, "ImagePull "+image, delay, func(m *Machine) error {
 		if m.Cluster.imageFault(image) == ImageMissing {
 			return failure(codes.NotFound, image+": not found")
 		}
