@@ -15,7 +15,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	machineconfig "github.com/siderolabs/talos/pkg/machinery/config"
-	talosconfig1 "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
@@ -202,7 +201,7 @@ func (e *env) give(t *testing.T, node string, data []byte) {
 func newCluster(t *testing.T, name string, scale float64, cps, workers []string) *cluster {
 	t.Helper()
 
-	bundle, err := secrets.NewBundle(secrets.NewClock(), talosconfig1.TalosVersion1_13)
+	bundle, err := secrets.NewBundle(secrets.NewClock(), machineconfig.TalosVersion1_13)
 	require.NoError(t, err)
 
 	cert, err := bundle.GenerateTalosAPIClientCertificateWithTTL(role.MakeSet(role.Admin), 24*time.Hour)
@@ -235,7 +234,7 @@ func (e *cluster) generate(t *testing.T, kind machinetype.Type, more ...generate
 		endpoint = e.cps[0]
 	}
 
-	options := []generate.Option{generate.WithVersionContract(talosconfig1.TalosVersion1_13), generate.WithInstallDisk("/dev/sda")}
+	options := []generate.Option{generate.WithVersionContract(machineconfig.TalosVersion1_13), generate.WithInstallDisk("/dev/sda")}
 	if e.bundle != nil {
 		options = append(options, generate.WithSecretsBundle(e.bundle))
 	}
