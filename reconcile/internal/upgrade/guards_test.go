@@ -3,6 +3,7 @@ package upgrade
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -76,5 +77,18 @@ func TestCheckJoin(t *testing.T) {
 		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}
 		seen.Config.Installer.Version, seen.Config.NeedsTalos = c.target, c.needs
 		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message, "%+v", c)
+	}
+}
+
+func TestAwaitComponent_ReadsRunningImage(t *testing.T) {
+	const to = "scheduler:v1.36.0@sha256:ab"
+	d, _ := decisionWith("v1.14.1")
+	for running, done := range map[string]bool{"scheduler:v1.35.0": false, "": false, "scheduler:v1.36.0": true, "sha256:cd": true} {
+		seen := d.In.Seen["cp-1"]
+		seen.Stage, seen.Ready, seen.Config.Images.Scheduler = "running", true, to
+		seen.StaticPods = []talos.StaticPod{{Name: "kube-scheduler", Image: running, Started: time.Unix(1, 0), Current: true, Ready: true}}
+		d.In.Seen["cp-1"] = seen
+		missing := awaitComponent(d, &statefile.ComponentUpgrade{Machine: "cp-1", Component: "kube-scheduler", To: to}, seen)
+		require.Equal(t, done, missing == "", "%q: %s", running, missing)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"golang.org/x/mod/semver"
 
@@ -198,14 +199,20 @@ func awaitComponent(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.
 		return why
 	case seen.Config.Images.Of(component) != c.To:
 		return "its config does not have the image"
-	case talos.ReleaseOf(runningImages(seen).Of(component)) != release:
+	case !isRelease(runningImages(seen).Of(component), release):
 		return "it does not run the image yet"
-	case component == talos.APIServer && !seen.APIServer.Blocked && seen.APIServer.Version != release:
+	case component == talos.APIServer && !seen.APIServer.Blocked && semver.Compare(seen.APIServer.Version, release) != 0:
 		return "its /version reports " + cmp.Or(seen.APIServer.Version, "nothing")
-	case component == talos.Kubelet && (node.KubeletVersion != release || node.Ready != kube.Yes):
+	case component == talos.Kubelet && (semver.Compare(node.KubeletVersion, release) != 0 || node.Ready != kube.Yes):
 		return "its Node is not Ready with that version"
 	}
 	return ""
+}
+
+// isRelease accepts an image ID, which the runtime reports for an image that was pulled by digest.
+// The health check has then shown that the container started after its definition changed.
+func isRelease(running, release string) bool {
+	return strings.HasPrefix(running, "sha256:") || talos.ReleaseOf(running) == release
 }
 
 func runningImages(seen core.Seen) talos.Images {

@@ -143,6 +143,9 @@ func (n node) prepare() Result {
 		n.DrainSettings = steps.DrainSettings(n.In)
 		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", step.Stuck, n.Failures, maxFailures, steps.SkipDrainHint(schema.ActionUpgrade, n.Machine)))
 	case step.Stage != steps.StageCall:
+		if k := n.In.Kubernetes; step.Act != nil && k != nil && k.Drain != nil && k.DrainOf == step.Act.Drain {
+			step.Wait = k.Drain.Sentence()
+		}
 		return stepResult(step, "draining "+n.Machine)
 	case n.Phase != phaseInstall:
 		n.setPhase(phaseInstall)
@@ -152,9 +155,6 @@ func (n node) prepare() Result {
 
 func stepResult(step steps.Step, activity string) Result {
 	r := working("%s", activity)
-	if step.Act != nil && step.Act.Kind == core.ActEvict {
-		step.Wait = step.Act.Why
-	}
 	if r.Action = step.Act; step.Wait != "" {
 		r.Message += " (" + step.Wait + ")"
 	}
