@@ -1,16 +1,12 @@
 package docs_test
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/tier"
@@ -35,40 +31,25 @@ func TestTheAlertRulesAskForMetricsThatThereAre(t *testing.T) {
 	}
 }
 
-// Prometheus's own reader is built for this, which takes a minute: where the whole is tested, and where it is asked for.
 func TestPrometheusReadsTheAlertRules(t *testing.T) {
-	tier.Integration(t)
-	if os.Getenv("CI") == "" && os.Getenv("ICHOR_TEST_TOOLS") == "" {
-		t.Skip("set ICHOR_TEST_TOOLS=1 to build Prometheus's reader of rules and run this")
-	}
+	tier.Program(t, "promtool")
 	page, err := os.ReadFile("web.md")
 	require.NoError(t, err)
-	archive, err := txtar.ParseFile("testdata/checkrules.txtar")
-	require.NoError(t, err)
-	checker := t.TempDir()
-	require.NoError(t, txtar.Write(archive, checker))
-	for _, file := range []string{"backup-rules.yaml", "agent-rules.yaml"} {
-		rules, err := filepath.Abs(filepath.Join("../examples", file))
+	for _, file := range []string{"../examples/backup-rules.yaml", "../examples/agent-rules.yaml"} {
+		out, err := exec.Command("promtool", "check", "rules", file).CombinedOutput()
+		require.NoError(t, err, string(out))
+		rules, err := os.ReadFile(file)
 		require.NoError(t, err)
-		command := exec.Command("go", "run", ".", rules)
-		command.Dir = checker
-		// What is downloaded meanwhile is said on standard error.
-		var said bytes.Buffer
-		command.Stderr = &said
-		out, err := command.Output()
-		require.NoError(t, err, said.String())
-		asked := strings.Fields(string(out))
-		require.NotEmpty(t, asked)
-		for _, metric := range asked {
+		used := regexp.MustCompile(`\bichor_\w+`).FindAllString(string(rules), -1)
+		require.NotEmpty(t, used)
+		for _, metric := range used {
 			require.Contains(t, string(page), "\n| `"+metric+"` |", file)
 		}
 	}
 }
 
 func TestUpgradeAlerts(t *testing.T) {
-	if _, err := exec.LookPath("promtool"); err != nil || testing.Short() {
-		t.Skip("needs promtool, and does not run with -short")
-	}
+	tier.Program(t, "promtool")
 	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml").CombinedOutput()
 	require.NoError(t, err, string(out))
 }
