@@ -491,6 +491,8 @@ func (a *Agent) standby(cluster string) error {
 	switch {
 	case status.Problem != "":
 		return trouble("StateUnavailable", "nothing is done for %s: the lease of shard %d can't be had: %w", cluster, a.shard(cluster), status.Err)
+	case status.ObserveOnly:
+		return trouble("Standby", "this agent does not serve shard %d (--shard)", a.shard(cluster))
 	case status.Holder == "":
 		return trouble("Standby", "the lease of shard %d is being looked at", a.shard(cluster))
 	}
