@@ -46,6 +46,7 @@ type initFlags struct {
 	recipients                      []string
 	identityOut                     string
 	ci                              []string
+	ciOrigin                        scaffold.Origin
 }
 
 func (a *app) initCommand() *cobra.Command {
@@ -61,6 +62,7 @@ The secrets are sealed with age, to every --recipient, and to a new identity who
 stays out of the repository; with neither flag it is NAME.agekey in ichor's folder of the user's configuration.
 
 The workflow is GitHub's unless --ci says otherwise; Gitea and Forgejo run that one too. It needs no secrets.
+It installs ichor from --ci-image or --ci-source, or else from the CI variable ICHOR_CI_IMAGE or ICHOR_CI_SOURCE.
 
 A machine is NAME=ADDRESS,UUID. With NAME=ADDRESS alone, the machine, which must wait in maintenance mode, is asked for its UUID.`,
 		Example: `  ichor init fleet --cluster prod --endpoint https://10.0.0.10:6443 \
@@ -101,6 +103,8 @@ func (f *initFlags) addRepository(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.recipients, "recipient", nil, "age or SSH public key that the secrets are sealed to (may be repeated)")
 	flags.StringVar(&f.identityOut, "age-identity-out", "", "file for a new age identity; outside of the repository, and it may not exist")
 	flags.StringSliceVar(&f.ci, "ci", []string{string(scaffold.GitHub)}, "write the CI workflow for github, gitlab or both (github,gitlab), or none")
+	flags.StringVar(&f.ciOrigin.Image, "ci-image", "", "image that CI installs ichor from, as NAME@sha256:DIGEST")
+	flags.StringVar(&f.ciOrigin.Source, "ci-source", "", "Git repository that CI builds ichor from, as URL#COMMIT")
 }
 
 func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
@@ -177,6 +181,9 @@ func (f *initFlags) check() error {
 func (f *initFlags) workflows() ([]scaffold.CI, error) {
 	if slices.Equal(f.ci, []string{"none"}) {
 		return nil, nil
+	}
+	if err := f.ciOrigin.Validate(); err != nil {
+		return nil, usageError(err, "use --ci-image NAME@sha256:DIGEST or --ci-source URL#COMMIT")
 	}
 	var systems []scaffold.CI
 	for _, name := range f.ci {

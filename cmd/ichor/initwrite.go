@@ -89,7 +89,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 			return nil, err
 		default:
 			written = append(written, name)
-			if file.name != "README.md" {
+			if file.name != "README.md" && f.ciOrigin == (scaffold.Origin{}) {
 				fmt.Fprintf(a.err, "%s needs the CI variable ICHOR_CI_IMAGE (NAME@sha256:DIGEST) or ICHOR_CI_SOURCE (URL#COMMIT)\n", file.name)
 			}
 		}
@@ -134,7 +134,7 @@ func commonFiles(f *initFlags, keys *initKeys) ([]initFile, error) {
 	}
 	files := []initFile{{"README.md", readme}}
 	for _, system := range systems {
-		workflow, err := system.Workflow(scaffold.Origin{})
+		workflow, err := system.Workflow(f.ciOrigin)
 		if err != nil {
 			return nil, err
 		}
