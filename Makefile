@@ -19,10 +19,45 @@ UNIT = $$(go list ./... | grep -vE '/test/|/internal/dev/(bench|demo|crosscheck)
 # The slowest packages start first.
 SLOWEST := ./cmd/ichor ./test/e2e ./reconcile ./internal/testing/talossim/... ./test/kube
 
+BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(firstword $(subst :, ,$(shell go env GOPATH)))/bin))
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
+# -trimpath makes releases reproducible. DISTFLAGS= reuses the build cache of the other targets.
+DISTFLAGS ?= -trimpath
+MAINTAINER ?= Ichor maintainers
+SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
+STAMP = -ldflags "-s -w -X main.version=$(VERSION)"
+CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
+# The chart tests skip themselves without helm, or fail if CI is set.
+REPORT_HELM := command -v helm >/dev/null || echo "SKIPPED: the Helm chart tests, because helm is not installed"
+
+.PHONY: install dist push test-dist
 .PHONY: build test test-unit test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
-	go build -ldflags "-s -w -X main.version=$(VERSION)" -o bin/ ./cmd/ichor ./cmd/talossim
+	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
+
+install: ## install ichor into Go's bin directory, PREFIX/bin or BINDIR
+	go build $(STAMP) -o $(DESTDIR)$(BINDIR)/ ./cmd/ichor
+
+dist: ## archives, Debian packages, an OCI image and checksums in dist/, for PLATFORMS
+	for platform in $(PLATFORMS); do \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} go build $(DISTFLAGS) $(STAMP) -o bin/$$platform/ichor ./cmd/ichor || exit 1; \
+	done
+	go build -C deploy/packager -o ../../bin/packager .
+	rm -rf dist
+	bin/packager -version "$(VERSION)" -maintainer "$(MAINTAINER)" -time $(SOURCE_DATE_EPOCH) -binaries bin -out dist $(PLATFORMS)
+
+push: bin/crane ## push the image from dist/ as IMAGE:VERSION and print its digest
+	@test -f dist/ichor_$(VERSION)_image.tar || { echo "dist/ has no image of $(VERSION); run make dist" >&2; exit 1; }
+	bin/crane push dist/image $(or $(IMAGE),$(error set IMAGE to a repository such as registry.example.com/ichor)):$(VERSION)
+
+bin/crane: Makefile
+	GOBIN=$(CURDIR)/bin go install $(CRANE)
+
+test-dist: dist bin/crane ## run the binaries from the archive, the image and a clone, and measure memory (Linux)
+	go test -C deploy/packager -count=1 .
+	go test $(TESTFLAGS) -v -timeout 40m -run '^TestDist' ./test/e2e -dist $(VERSION)
+	@$(REPORT_HELM)
 
 test-unit: ## the unit tier: no servers, no network
 	GOGC=400 go test -short $(TESTFLAGS) $(UNIT)
@@ -33,6 +68,7 @@ test-race: ## the unit tier under the race detector, which needs a C compiler
 # Integration tests mostly wait, so more of them run than there are cores.
 test: lint cross kube-servers ## lint, the unit tier and the integration tier
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) --jsonfile bin/test.json -- $(TESTFLAGS) -p 3 -parallel 3 -timeout 30m $(SLOWEST) ./...
+	@$(REPORT_HELM)
 	@for program in sops talosctl; do command -v $$program >/dev/null || echo "skipped the import tests that need $$program, which is not installed"; done
 
 test-kube: kube-servers ## only the tests against Kubernetes's own servers
