@@ -25,58 +25,64 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Config is what an Agent is made of.
+// Config configures an [Agent].
 type Config struct {
 	Source    Source
 	Validator Validator
-	// Paths are the folders of the repository that hold documents; empty is all of it.
+	// Paths are the repository directories to load. Empty means the entire repository.
 	Paths []string
-	// AllowRewind lets each cluster pass one revision that does not descend from the one it is on.
+	// AllowRewind lets each cluster accept one revision that does not descend from its current one.
 	AllowRewind bool
-	// PollInterval is how often the repository is asked, give or take a tenth.
+	// PollInterval is the interval between Git polls, with 10% jitter.
 	PollInterval time.Duration
 
-	// Leases are this agent's leases by shard: as many as there are shards.
+	// Leases holds one lease per shard.
 	Leases []ShardLease
-	// OpenState makes the handle on a cluster's state, OpenNodes the way to its machines.
+	// OpenState opens a cluster's state, and OpenNodes returns a client for its machines.
 	OpenState func(cluster string, bundle *talos.Bundle) (StateStore, error)
 	OpenNodes func(bundle *talos.Bundle) Nodes
-	// OpenKubernetes makes the way to a cluster's Kubernetes API at these addresses; nil: this agent has none, so that no machine can
-	// be emptied before it is rebooted.
+	// OpenKubernetes returns a client for a cluster's API servers. If it is nil, machines cannot be
+	// drained before a reboot.
 	OpenKubernetes func(bundle *talos.Bundle, servers []string) (Kubernetes, error)
-	// Identities gives what opens sealed files. It is asked each time, so that a corrected file is used without a restart.
+	// Identities returns the identities that decrypt files. It is called on every use, so changes
+	// take effect without a restart.
 	Identities func() (*sealed.Identities, error)
-	// Backups is what takes backups; nil: this agent takes none, and refuses the documents that ask for them.
+	// Backups enables backups. If it is nil, the agent rejects backup documents.
 	Backups *Backups
-	// StateEndpoint is the host of the state's store, to warn of one that is inside of a cluster; empty: none.
+	// StateEndpoint is the host of the state backend, if any. The agent warns if it is inside a
+	// managed cluster.
 	StateEndpoint string
-	// Signers gives who may sign operations. It is asked each time, as Identities is; nil: nobody may, and every operation is refused.
+	// Signers returns the allowed signers of operations and is called on every use. If it is nil,
+	// every operation is refused.
 	Signers func() (*operation.AllowedSigners, error)
-	// CommitSigners gives who must have signed each commit that is acted upon. It is asked each time; nil: signatures of commits aren't asked for.
+	// CommitSigners returns the allowed signers of commits and is called on every use. If it is
+	// nil, commits need no signature.
 	CommitSigners func() (CommitSigners, error)
-	// Inbox reads the operations that were given without Git; nil: none are.
+	// Inbox, if set, reads the operations submitted outside Git.
 	Inbox func(ctx context.Context, cluster string) (files []statefile.InboxFile, more bool, err error)
-	// Bell gives a number that is another one whenever something was put into any inbox; nil: each inbox is listed as often as the bell
-	// would be asked.
+	// Bell returns a counter that changes when any inbox receives a submission. If it is nil, every
+	// inbox is listed each time that Bell would be called.
 	Bell func(ctx context.Context) (uint64, error)
-	// NodeName is the Kubernetes Node that this agent runs on; empty: none that it manages. With a cluster's name and a slash before it, it is
-	// one of that cluster's: the machines of several clusters may bear the same names.
+	// NodeName is the Kubernetes Node that hosts the agent, or empty if that is not a managed
+	// machine. The form cluster/node distinguishes machines with the same name in different
+	// clusters.
 	NodeName string
-	// RunExisting names operations that are run although they were there when a state was made anew.
+	// RunExisting names operations to run even though they predate a recreated state.
 	RunExisting []string
-	// Skew says how far this machine's clock is from that of the state's store, as last seen; nil: it isn't known.
+	// Skew, if set, returns the last measured offset between the local clock and the state
+	// backend's.
 	Skew func() time.Duration
 	// Mark is the hash of the state's location.
 	Mark            string
 	TrustedNetworks []netip.Prefix
-	// SingleAgent is put into each state: the store doesn't honour conditions.
+	// SingleAgent indicates a backend without conditional writes. It is recorded in each state.
 	SingleAgent bool
 
 	Timing Timing
-	// RecoveryTiming is how long the steps of a restore wait; the zero value is recovery.DefaultTiming.
+	// RecoveryTiming holds the timeouts of restores. It defaults to [recovery.DefaultTiming].
 	RecoveryTiming recovery.Timing
-	// RecoverFlags are the flags that 'ichor restore --recover-cluster' needs to reach what this agent reaches, for the sentences that end
-	// with that command.
+	// RecoverFlags are the flags that give `ichor restore --recover-cluster` the same access as
+	// this agent. They appear in messages that suggest that command.
 	RecoverFlags string
 	Clock        clock.WithTickerAndDelayedExecution
 	Clocks       statefile.Clocks
@@ -84,7 +90,7 @@ type Config struct {
 	Scrubber     *scrub.Scrubber
 }
 
-// ShardLease is the lease of one shard; *statefile.Lease is one.
+// ShardLease is the lease of one shard. [*statefile.Lease] implements it.
 type ShardLease interface {
 	Lease
 	Run(ctx context.Context, changed func(statefile.LeaseStatus)) error
@@ -92,7 +98,7 @@ type ShardLease interface {
 	Release(ctx context.Context) error
 }
 
-// Agent runs clusters. Each is run by itself, so that one cluster's trouble never delays another's.
+// Agent reconciles each cluster independently, so that a failing cluster does not delay others.
 type Agent struct {
 	config   Config
 	source   Source
@@ -144,7 +150,7 @@ type Agent struct {
 	poll      chan struct{}     // asks for a poll now
 }
 
-// New makes an Agent. It does nothing yet.
+// New returns an Agent without starting it.
 func New(config Config) *Agent {
 	if config.Timing == (Timing{}) {
 		config.Timing = core.DefaultTiming()
@@ -166,7 +172,7 @@ func New(config Config) *Agent {
 	return a
 }
 
-// Poke makes the next pull immediate.
+// Poke triggers an immediate Git poll.
 func (a *Agent) Poke() {
 	select {
 	case a.poll <- struct{}{}:
@@ -174,7 +180,7 @@ func (a *Agent) Poke() {
 	}
 }
 
-// Run works until ctx ends. It then waits for open calls to nodes and releases its leases.
+// Run reconciles until ctx is done. It then waits for in-flight node calls and releases its leases.
 func (a *Agent) Run(ctx context.Context) error {
 	a.greet()
 	var background, work sync.WaitGroup
@@ -222,9 +228,10 @@ func (a *Agent) greetSigners() {
 	}
 }
 
-// Once makes one pass over every cluster and reports. It holds the leases meanwhile. Where an earlier agent left a call behind
-// it waits until that can't arrive any more (Timing.WriterQuiet), and makes the pass then. A config that is being tried is seen
-// through: the machine would take it back by itself; and so is an operation that it begins, since a machine must not be left drained.
+// Once reconciles every cluster once while holding the leases, and returns a report. If a previous
+// agent left an unresolved call, it first waits until that can no longer arrive
+// (Timing.WriterQuiet). It completes any config change in try mode, which the machine would
+// otherwise roll back, and any operation that it starts, so that no machine is left drained.
 func (a *Agent) Once(ctx context.Context) (Report, error) {
 	a.single = true
 	a.greet()
