@@ -62,17 +62,15 @@ func (a *app) agentCommand() *cobra.Command { return a.newAgentCommand(&agentFla
 func (a *app) newAgentCommand(f *agentFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "agent --repo URL --state URL --age-identity FILE",
-		Short: "Bring the clusters of a repository to what it says, and keep them there",
-		Long: `Pulls the repository, checks it, looks at the machines, decides what comes next, and does it, one cluster
-independent of the others. What was done, and what was begun, stands in the state.
+		Short: "Run the agent that reconciles clusters with Git",
+		Long: `Polls the repository and reconciles each cluster independently. On SIGTERM or Ctrl-C, the agent
+waits for calls in progress and exits.
 
-Operations (docs/operations) are carried out only for who stands in --allowed-signers; without it each is refused.
+Operations run only if signed by a key in --allowed-signers. Anyone who can push to the branch
+controls the clusters, unless --verify-commits requires every commit to be signed.
 
-Who can push to the branch is root on the clusters, unless --verify-commits: then a commit is acted upon only if it,
-and each before it on the branch, is signed by who may (docs/git.md).
-
-With --once it makes one pass over every cluster and ends: 0 when all are Ready, 1 when one isn't, 2 when the
-repository or the state can't be used. It stops on SIGTERM and Ctrl-C, once no call to a machine is open.`,
+With --once, it reconciles once. It exits 0 if all clusters are Ready, 1 if any is not, and 2 if the
+repository or state is unavailable.`,
 		Example: `  ichor agent --repo https://git.example.com/fleet.git --git-token-file token \
     --state s3://ichor/prod --age-identity agent.key --trust-maintenance-network 10.0.0.0/24`,
 		Args: cobra.NoArgs,
@@ -82,35 +80,35 @@ repository or the state can't be used. It stops on SIGTERM and Ctrl-C, once no c
 	f.addGit(cmd)
 	f.web.add(cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&f.once, "once", false, "make one pass over every cluster, say what is wrong, and end")
-	flags.IntVar(&f.shards, "shards", 1, "into how many shards the clusters are spread; the same for all agents of a state")
+	flags.BoolVar(&f.once, "once", false, "reconcile every cluster once and exit")
+	flags.IntVar(&f.shards, "shards", 1, "number of shards; must be the same for all agents of a state")
 	flags.IntSliceVar(&f.served, "shard", nil, "serve only this shard, counted from 0 (may be repeated; default: all)")
-	flags.BoolVar(&f.single, "single-agent", false, "use a store that doesn't honour conditions; no other agent may ever run on this state")
+	flags.BoolVar(&f.single, "single-agent", false, "allow a backend without conditional writes; no other agent may use this state")
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,
-		"network (CIDR) in which a machine in maintenance mode gets its config without a fingerprint (may be repeated)")
-	flags.StringVar(&f.spool, "spool", "", "private folder on disk for snapshots on their way (default: in the cache folder)")
+		"CIDR in which new machines are configured without a fingerprint (may be repeated)")
+	flags.StringVar(&f.spool, "spool", "", "private directory for temporary snapshot files (default: in the cache directory)")
 	flags.StringArrayVar(&f.backups, "backup-destination", nil,
-		"destination (s3://bucket/prefix) for which the agent's own S3 keys serve, where a backup names none (may be repeated)")
+		"s3://BUCKET/PREFIX where backups without credentials may use the agent's (may be repeated)")
 	f.signers.add(flags)
 	f.commits.add(flags)
 	flags.StringSliceVar(&f.existing, "run-existing-operations", nil,
-		"operations (by name) that are run although they were there already when the state of their cluster was made anew (may be repeated)")
-	flags.StringVar(&f.node, "node-name", "", "the Kubernetes Node that this agent runs on, where it runs inside of a cluster that it manages; CLUSTER/NODE where clusters have machines of the same names")
-	flags.StringVar(&f.logFormat, "log-format", "text", "how the log is written: text or json")
-	flags.StringVar(&f.logLevel, "log-level", "info", "lowest level that is logged: debug, info, warn or error")
-	flags.Float64Var(&f.timeScale, "time-scale", 1, "how many times as fast the time of the machines runs; for simulated ones only")
+		"run this operation even though it predates the cluster's state (may be repeated)")
+	flags.StringVar(&f.node, "node-name", "", "NODE or CLUSTER/NODE that the agent runs on, if it is inside a managed cluster")
+	flags.StringVar(&f.logFormat, "log-format", "text", "text or json")
+	flags.StringVar(&f.logLevel, "log-level", "info", "minimum level to log: debug, info, warn or error")
+	flags.Float64Var(&f.timeScale, "time-scale", 1, "speed-up factor, for simulated machines only")
 	return cmd
 }
 
 func (f *agentFlags) addGit(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.git.URL, "repo", "", "the fleet repository: https://, ssh:// or file:///path")
-	flags.StringVar(&f.git.Branch, "branch", "", "the branch that is watched (default: the server's default branch)")
-	flags.StringSliceVar(&f.git.Paths, "path", nil, "folder of the repository that holds documents (may be repeated; default: all of it)")
-	flags.DurationVar(&f.interval, "interval", time.Minute, "how often the repository is asked, give or take a tenth")
-	flags.StringVar(&f.git.Cache, "cache", "", "folder for the clone and for what this agent saw last (default: the user's cache folder)")
+	flags.StringVar(&f.git.URL, "repo", "", "URL of the fleet repository: https://, ssh:// or file://")
+	flags.StringVar(&f.git.Branch, "branch", "", "branch to watch (default: the server's default branch)")
+	flags.StringSliceVar(&f.git.Paths, "path", nil, "repository directory that contains the fleet (may be repeated; default: all)")
+	flags.DurationVar(&f.interval, "interval", time.Minute, "time between Git polls, with 10% jitter")
+	flags.StringVar(&f.git.Cache, "cache", "", "directory for the clone and cached state (default: in your cache directory)")
 	addGitCredentials(flags, &f.git)
-	flags.BoolVar(&f.allowRewind, "allow-rewind", false, "take one revision that does not descend from the last one")
+	flags.BoolVar(&f.allowRewind, "allow-rewind", false, "accept one force-pushed revision")
 }
 
 func (a *app) runAgent(ctx context.Context, f *agentFlags) error {

@@ -29,14 +29,14 @@ const noPage = "none"
 
 func (f *webFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.config.Address, "listen", "127.0.0.1:4246", "where the status page, the API, metrics and health are served; none turns them off")
-	flags.BoolVar(&f.config.Public, "listen-public", false, "let everybody who can reach the address read all of it")
-	flags.StringVar(&f.config.TokenFile, "token-file", "", "file with the tokens that open the page, one a line")
-	flags.StringVar(&f.config.CertFile, "tls-cert", "", "certificate for https, in PEM")
-	flags.StringVar(&f.config.KeyFile, "tls-key", "", "key of the certificate for https, in PEM")
-	flags.StringVar(&f.config.ClientCAFile, "client-ca", "", "authority whose client certificates open the page, in PEM")
-	flags.StringSliceVar(&f.config.Hosts, "host", nil, "further name under which the page is asked for (may be repeated)")
-	flags.StringVar(&f.config.HookSecretFile, "hook-secret-file", "", "file with the secret of the Git webhook, /hooks/git; without it there is none")
+	flags.StringVar(&f.config.Address, "listen", "127.0.0.1:4246", "address for the status page, API, metrics and health checks, or none")
+	flags.BoolVar(&f.config.Public, "listen-public", false, "allow unauthenticated read access")
+	flags.StringVar(&f.config.TokenFile, "token-file", "", "file with access tokens, one per line")
+	flags.StringVar(&f.config.CertFile, "tls-cert", "", "PEM certificate for HTTPS")
+	flags.StringVar(&f.config.KeyFile, "tls-key", "", "PEM private key for HTTPS")
+	flags.StringVar(&f.config.ClientCAFile, "client-ca", "", "PEM CA whose client certificates grant access")
+	flags.StringSliceVar(&f.config.Hosts, "host", nil, "additional host name to accept (may be repeated)")
+	flags.StringVar(&f.config.HookSecretFile, "hook-secret-file", "", "file with the secret that enables the Git webhook at /hooks/git")
 	f.listen = flags.Lookup("listen")
 }
 

@@ -17,7 +17,7 @@ import (
 func (a *app) auditCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "Look at the record of what was done",
+		Short: "Inspect the audit log",
 	}
 	cmd.AddCommand(a.auditVerifyCommand())
 	return cmd
@@ -47,18 +47,18 @@ func (a *app) auditVerifyCommand() *cobra.Command {
 	f := &auditFlags{}
 	cmd := &cobra.Command{
 		Use:   "verify --state URL --age-identity FILE [CLUSTER...]",
-		Short: "Check that the record of what was done is whole and unchanged",
-		Long: `Reads every audit event of the clusters, and finds events that are missing, changed, out of order or not sealed with
-the cluster's secrets bundle. It ends with 0 when all is whole, and 1 when not.`,
+		Short: "Verify the integrity of the audit log",
+		Long: `Detects audit events that are missing, modified, out of order, or not authenticated by the cluster's
+secrets. Exits 1 if it finds any.`,
 		Example: "  ichor audit verify --state s3://ichor/prod --age-identity agent.key\n  ichor audit verify prod --events -o json",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.verifyAudits(cmd.Context(), f, args) },
 	}
 	f.state.add(cmd)
 	flags := cmd.Flags()
 	addOutput(flags, &f.output, "text", "json")
-	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository, for the secrets bundles that the seals are checked with")
-	flags.BoolVar(&f.unsealed, "without-seals", false, "check numbers and the chain only, where no identity is at hand; who rewrote all of it isn't found")
-	flags.BoolVar(&f.events, "events", false, "print the events too")
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.BoolVar(&f.unsealed, "without-seals", false, "check only the sequence and hash chain; needs no identity, but cannot detect a fully rewritten log")
+	flags.BoolVar(&f.events, "events", false, "also print the events")
 	return cmd
 }
 

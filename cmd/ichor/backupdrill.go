@@ -25,13 +25,13 @@ func (a *app) backupDrillCommand() *cobra.Command {
 	f := &backupDrillFlags{}
 	cmd := &cobra.Command{
 		Use:   "drill [NAME]",
-		Short: "Prove a snapshot by restoring it on this machine",
-		Long: `Fetches a snapshot (the newest without a name), checks it, restores it into a temporary etcd data folder with etcd's own code,
-and counts what is in it. No cluster is touched. The result is written beside the snapshot in the sealed index, where the agent and
-retention find it; --no-record leaves it out, for keys that may only read.
+		Short: "Test a snapshot by restoring it locally",
+		Long: `Downloads a snapshot (the newest by default), restores it into a temporary etcd data directory and
+counts its keys. The cluster is not changed. The result is recorded in the backup index; use
+--no-record with read-only credentials.
 
-It takes twice the snapshot's size of disk (--spool), for as long as it runs. It ends with 1 when the snapshot can't be restored, and 2
-when that can't be told.`,
+Needs twice the snapshot's size in --spool. Exits 1 if the snapshot cannot be restored, and 2 if the
+test cannot run.`,
 		Example: `  ichor backup drill --fleet . --cluster prod --age-identity key.txt
   ichor backup drill --bundle secrets.yaml --file etcd-20261129T100000Z.snapshot.age`,
 		Args: cobra.MaximumNArgs(1),
@@ -45,8 +45,8 @@ when that can't be told.`,
 	f.add(cmd)
 	f.addFile(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.spool, "spool", "", "a private folder with room for the work (default: in the user's cache folder)")
-	flags.BoolVar(&f.noRecord, "no-record", false, "don't write the result into the index")
+	flags.StringVar(&f.spool, "spool", "", "private directory for temporary snapshot files (default: in the cache directory)")
+	flags.BoolVar(&f.noRecord, "no-record", false, "do not record the result in the index")
 	addOutput(flags, &f.output, "text", "json")
 	return cmd
 }

@@ -19,22 +19,22 @@ type backupFlags struct {
 
 func (f *backupFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.Dir, "fleet", ".", "a checkout of the fleet repository")
-	flags.StringVar(&f.Cluster, "cluster", "", "the cluster, where the checkout holds several")
-	flags.StringVar(&f.Backup, "backup", "", "the TalosEtcdBackup, where the cluster has several")
-	flags.StringSliceVar(&f.IdentityFiles, "age-identity", nil, "file with an age identity or SSH key that opens sealed files (may be repeated)")
-	flags.StringVar(&f.BundleFile, "bundle", "", "the cluster's secrets bundle, sealed or not, instead of the checkout's")
-	flags.StringVar(&f.From, "from", "", "where the snapshots are, as s3://bucket/prefix, instead of the checkout's TalosEtcdBackup")
-	flags.StringVar(&f.Endpoint, "s3-endpoint", "", "with --from: URL of the S3 server, if it isn't AWS's")
-	flags.StringVar(&f.Region, "s3-region", "", "with --from: region of the bucket")
-	flags.StringVar(&f.CA, "s3-ca", "", "with --from: file with the authority of the S3 server's certificate")
-	flags.StringVar(&f.Addressing, "s3-addressing", "auto", "with --from: how buckets are addressed: auto, path or host")
-	flags.StringVar(&f.KeyFile, "s3-credentials", "", "file with the S3 keys (accessKeyID, secretAccessKey), sealed or not, instead of the backup's own")
+	flags.StringVar(&f.Dir, "fleet", ".", "checkout of the fleet repository")
+	flags.StringVar(&f.Cluster, "cluster", "", "name of the cluster, if there are several")
+	flags.StringVar(&f.Backup, "backup", "", "name of the TalosEtcdBackup, if there are several")
+	flags.StringSliceVar(&f.IdentityFiles, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
+	flags.StringVar(&f.BundleFile, "bundle", "", "plain or encrypted secrets bundle, instead of the checkout's")
+	flags.StringVar(&f.From, "from", "", "s3://BUCKET/PREFIX of the snapshots, instead of the checkout's")
+	flags.StringVar(&f.Endpoint, "s3-endpoint", "", "S3 server URL for --from (default: AWS)")
+	flags.StringVar(&f.Region, "s3-region", "", "bucket region for --from")
+	flags.StringVar(&f.CA, "s3-ca", "", "CA certificate file for --from")
+	flags.StringVar(&f.Addressing, "s3-addressing", "auto", "bucket addressing for --from: auto, path or host")
+	flags.StringVar(&f.KeyFile, "s3-credentials", "", "plain or encrypted file with accessKeyID and secretAccessKey, instead of the backup's")
 }
 
 // addFile adds the flag for a snapshot that is on this machine.
 func (f *backupFlags) addFile(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.File, "file", "", "a snapshot on this machine instead of one in the bucket; then only the bundle is needed")
+	cmd.Flags().StringVar(&f.File, "file", "", "local snapshot file, instead of a bucket")
 }
 
 func (f *backupFlags) load(a *app, cmd *cobra.Command) (err error) {

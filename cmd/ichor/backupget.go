@@ -27,12 +27,12 @@ func (a *app) backupGetCommand() *cobra.Command {
 	f := &backupGetFlags{}
 	cmd := &cobra.Command{
 		Use:   "get [NAME]",
-		Short: "Fetch a snapshot into a file",
-		Long: `Fetches a snapshot (the newest without a name) as it is stored, sealed, or with --decrypt as Talos streamed it: etcd's database
-with its trailer, which 'talosctl bootstrap --recover-from' and 'etcdutl snapshot restore' take. That file holds every Secret of the
-cluster in the clear.
+		Short: "Download a snapshot",
+		Long: `Downloads and verifies a snapshot (the newest by default). The file is written atomically with mode
+0600, and never replaces an existing file.
 
-The file is there as a whole and checked, or not at all; it is readable by you alone, and never replaces another.`,
+With --decrypt, the file works with 'talosctl bootstrap --recover-from' and 'etcdutl snapshot
+restore'. It contains the cluster's Secrets.`,
 		Example: `  ichor backup get --fleet . --cluster prod --age-identity key.txt
   ichor backup get etcd-20261129T100000Z.snapshot.age --decrypt --out etcd.snapshot --fleet . --age-identity key.txt`,
 		Args: cobra.MaximumNArgs(1),
@@ -46,8 +46,8 @@ The file is there as a whole and checked, or not at all; it is readable by you a
 	f.add(cmd)
 	f.addFile(cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&f.decrypt, "decrypt", false, "write the plaintext, which holds every Secret of the cluster in the clear")
-	flags.StringVar(&f.out, "out", "", "the file to write (default: the snapshot's name, without .age when decrypted)")
+	flags.BoolVar(&f.decrypt, "decrypt", false, "decrypt the snapshot, which contains the cluster's Secrets")
+	flags.StringVar(&f.out, "out", "", "output file (default: the snapshot's name, without .age if decrypted)")
 	addOutput(flags, &f.output, "text", "json")
 	return cmd
 }

@@ -21,13 +21,16 @@ func (a *app) backupListCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "Show the snapshots of a cluster and whether something is wrong with them",
-		Long: `Lists the bucket and compares it with the sealed index, newest first. Marks: missing (the index lists it, and the bucket
-doesn't hold it as it was stored), deleting (retention has let it go), unlisted (it says it is this cluster's, and the index
-doesn't know it), foreign (another cluster's, or nobody knows whose). A pre-restore snapshot holds what a restore replaced,
-and is used only when named.
+		Short: "List snapshots and report problems",
+		Long: `Compares the bucket with the backup index, newest snapshot first. A snapshot may be marked:
 
-It ends with 1 when a snapshot is missing or foreign, when the index can't be trusted, and when there is no snapshot.`,
+  missing      in the index, but absent from the bucket or modified
+  deleting     expired by the retention policy
+  unlisted     claims to belong to this cluster, but is not in the index
+  foreign      belongs to another or an unknown cluster
+  pre-restore  holds the data that a restore replaced; used only when named
+
+Exits 1 if a snapshot is missing or foreign, the index is not authentic, or there are no snapshots.`,
 		Example: `  ichor backup list --fleet . --cluster prod --age-identity key.txt
   ichor backup list --bundle secrets.age --age-identity key.txt --from s3://talos-backups/prod --s3-endpoint https://s3.example.com`,
 		Args: cobra.NoArgs,

@@ -15,12 +15,11 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "verify [NAME]",
-		Short: "Read a snapshot whole and check it, keeping nothing",
-		Long: `Reads a snapshot (the newest without a name), compares it with the digest in the index, opens it with the passphrase that the
-bundle gives, checks etcd's own trailer and reads the revision. Nothing is kept. It proves that the bytes are what was stored; that
-they make an etcd again is what 'ichor backup drill' proves.
+		Short: "Verify the integrity of a snapshot",
+		Long: `Reads and decrypts a snapshot (the newest by default) without saving it. Checks its digest against
+the index, and etcd's own checksum. To test a restore, use 'ichor backup drill'.
 
-It ends with 1 when the snapshot is no good or not there, and 2 when that can't be told.`,
+Exits 1 if the snapshot is corrupt or missing, and 2 if it cannot be checked.`,
 		Example: `  ichor backup verify --fleet . --cluster prod --age-identity key.txt
   ichor backup verify --bundle secrets.yaml --file etcd-20261129T100000Z.snapshot.age`,
 		Args: cobra.MaximumNArgs(1),

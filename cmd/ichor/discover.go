@@ -55,27 +55,23 @@ func (a *app) discoverCommand() *cobra.Command {
 	f := &discoverFlags{}
 	cmd := &cobra.Command{
 		Use:   "discover ADDRESS|CIDR...",
-		Short: "Find machines in maintenance mode, and print them as TalosMachine YAML",
-		Long: `Asks each address, or each one of a network, whether a Talos machine waits there in maintenance mode, and prints a
-TalosMachine for it: its UUID, the fingerprint of its certificate, and its disks as comments. Nothing is changed anywhere.
+		Short: "Find machines in maintenance mode and print their YAML",
+		Long: `Probes addresses or networks, and prints a TalosMachine with the UUID, fingerprint and disks of each
+machine in maintenance mode. NAME=ADDRESS also sets the machine's name and hostname. Save the output
+in the repository, then run 'ichor approve'.
 
-Nothing proves who answers at such an address. Compare the fingerprint with the one on the machine's console before you
-approve it; it is another one after each boot.
-
-What takes no connection in time, or takes one and tells nothing, is asked once more. Of what took none that is left out where it would take
-more than three minutes, as in a network larger than a /20, and is said then; --parallel 1024 has time for the largest.
-
-It ends with 0 when a machine was found and 1 when none was.`,
+Addresses that time out are retried once, unless that would take over three minutes. Raise
+--parallel for networks larger than a /20. Exits 1 if no machine is found.`,
 		Example: "  ichor discover 10.0.0.0/24\n  ichor discover 10.0.0.11 10.0.0.12 --cluster prod --role controlplane > machines.yaml",
 		Args:    cobra.MinimumNArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.runDiscover(cmd.Context(), f, args) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.cluster, "cluster", "prod", "name of the cluster that the machines are for")
-	flags.StringVar(&f.role, "role", "", "controlplane or worker (default: worker, with a word to choose)")
+	flags.StringVar(&f.cluster, "cluster", "prod", "cluster that the machines will join")
+	flags.StringVar(&f.role, "role", "", "controlplane or worker (default: worker)")
 	addOutput(flags, &f.output, "yaml", "json")
-	flags.DurationVar(&f.timeout, "timeout", 2*time.Second, "how long an address may take to take a connection")
-	flags.IntVar(&f.parallel, "parallel", 64, "how many addresses are asked at once")
+	flags.DurationVar(&f.timeout, "timeout", 2*time.Second, "connection timeout for each address")
+	flags.IntVar(&f.parallel, "parallel", 64, "number of addresses to probe at once")
 	return cmd
 }
 

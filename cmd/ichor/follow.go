@@ -36,9 +36,9 @@ type followFlags struct {
 
 func (f *followFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVarP(&f.follow, "follow", "f", false, "show each step until the operation is over or paused; ends with 1 where it didn't complete")
-	flags.StringVar(&f.agent, "agent", "", "follow over a running agent instead of the state, as in http://127.0.0.1:4246")
-	flags.StringVar(&f.tokenFile, "agent-token-file", "", "file with the token that opens the agent's page")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "print progress until the operation ends or pauses; exit 1 unless it completes")
+	flags.StringVar(&f.agent, "agent", "", "follow through the agent at this URL, instead of the state")
+	flags.StringVar(&f.tokenFile, "agent-token-file", "", "file with an access token for --agent")
 }
 
 // look says how a cluster stands: by an agent where one is named, else by the state.

@@ -53,18 +53,18 @@ func (a *app) initCommand() *cobra.Command {
 	f := &initFlags{}
 	cmd := &cobra.Command{
 		Use:   "init [DIR] --cluster NAME",
-		Short: "Write a fleet repository that validates: cluster, machines, sealed secrets, CI workflow",
-		Long: `Writes into DIR (the folder it is started in, unless given) a cluster with new Talos secrets, its machines, a README and a
-CI workflow that runs ichor validate and ichor plan on every proposed change. Nothing that exists is overwritten: a README or
-workflow that is there stays, and a cluster that is there is refused. A second cluster can be added to a repository that has one.
+		Short: "Create a cluster in a fleet repository",
+		Long: `Writes a cluster, its machines, encrypted secrets, a README and a CI workflow to DIR (default: the
+current directory). Existing files are kept. Run it again to add another cluster.
 
-The secrets are sealed with age, to every --recipient, and to a new identity whose file --age-identity-out names. That file
-stays out of the repository; with neither flag it is NAME.agekey in ichor's folder of the user's configuration.
+A machine given as NAME=ADDRESS must be in maintenance mode, and is asked for its UUID and
+fingerprint. A machine given as NAME=ADDRESS,UUID is not contacted.
 
-The workflow is GitHub's unless --ci says otherwise; Gitea and Forgejo run that one too. It needs no secrets.
-It installs ichor from --ci-image or --ci-source, or else from the CI variable ICHOR_CI_IMAGE or ICHOR_CI_SOURCE.
+Secrets are encrypted to each --recipient, and to a new age identity in --age-identity-out. With
+neither flag, the identity is ichor/NAME.agekey in your config directory.
 
-A machine is NAME=ADDRESS,UUID. With NAME=ADDRESS alone, the machine, which must wait in maintenance mode, is asked for its UUID.`,
+The GitHub workflow also runs on Gitea and Forgejo. It installs Ichor from --ci-image or
+--ci-source, or from the CI variable ICHOR_CI_IMAGE or ICHOR_CI_SOURCE.`,
 		Example: `  ichor init fleet --cluster prod --endpoint https://10.0.0.10:6443 \
     --control-plane cp-1=10.0.0.11 --control-plane cp-2=10.0.0.12 --control-plane cp-3=10.0.0.13 \
     --worker w-1=10.0.0.21,4c4c4544-0039-3310-8052-b4c04f4a3258`,
@@ -79,7 +79,7 @@ A machine is NAME=ADDRESS,UUID. With NAME=ADDRESS alone, the machine, which must
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.cluster, "cluster", "", "name of the cluster")
-	flags.StringVar(&f.endpoint, "endpoint", "", "URL of its Kubernetes API: a virtual IP, load balancer or DNS name (default: the only control plane)")
+	flags.StringVar(&f.endpoint, "endpoint", "", "Kubernetes API URL: a virtual IP, load balancer or DNS name (default: the only control plane)")
 	flags.StringVar(&f.vipLink, "vip-link", "", "network interface on which the control planes share the --endpoint address as a virtual IP")
 	f.backup.add(flags)
 	f.setup.add(cmd)
@@ -87,12 +87,12 @@ A machine is NAME=ADDRESS,UUID. With NAME=ADDRESS alone, the machine, which must
 	flags.StringVar(&f.kubernetesVersion, "kubernetes-version", defaultKubernetesVersion, "version of Kubernetes")
 	flags.StringArrayVar(&f.controlPlanes, "control-plane", nil, "a control plane, as NAME=ADDRESS[,UUID] (may be repeated)")
 	flags.StringArrayVar(&f.workers, "worker", nil, "a worker, as NAME=ADDRESS[,UUID] (may be repeated)")
-	flags.IntVar(&f.count, "control-plane-count", 0, "how many control planes the cluster has: 1, 3 or 5 (default: as many as are given, or 3)")
+	flags.IntVar(&f.count, "control-plane-count", 0, "number of control planes: 1, 3 or 5 (default: the number given, or 3)")
 	flags.BoolVar(&f.schedulable, "schedulable", true, "let workloads run on control planes")
 	flags.StringVar(&f.installDisk, "install-disk", "/dev/sda", "disk that Talos is installed on")
 	flags.StringVar(&f.installImage, "install-image", "", "installer image without a tag, for example of a schematic (default: Talos's own)")
-	flags.BoolVar(&f.approve, "approve", false, "approve the machines: once this is merged, Ichor installs them")
-	flags.StringVar(&f.approvedBy, "approved-by", "", "who approves, for the record")
+	flags.BoolVar(&f.approve, "approve", false, "approve the machines and trust the fingerprints they report")
+	flags.StringVar(&f.approvedBy, "approved-by", "", "approver to record")
 	f.addRepository(cmd)
 	return cmd
 }
@@ -100,9 +100,9 @@ A machine is NAME=ADDRESS,UUID. With NAME=ADDRESS alone, the machine, which must
 // addRepository adds the flags that init shares with import.
 func (f *initFlags) addRepository(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.recipients, "recipient", nil, "age or SSH public key that the secrets are sealed to (may be repeated)")
-	flags.StringVar(&f.identityOut, "age-identity-out", "", "file for a new age identity; outside of the repository, and it may not exist")
-	flags.StringSliceVar(&f.ci, "ci", []string{string(scaffold.GitHub)}, "write the CI workflow for github, gitlab or both (github,gitlab), or none")
+	flags.StringArrayVar(&f.recipients, "recipient", nil, "age or SSH public key to encrypt secrets to (may be repeated)")
+	flags.StringVar(&f.identityOut, "age-identity-out", "", "new file for the age identity, outside the repository")
+	flags.StringSliceVar(&f.ci, "ci", []string{string(scaffold.GitHub)}, "CI workflows to write: github, gitlab, both (github,gitlab) or none")
 	flags.StringVar(&f.ciOrigin.Image, "ci-image", "", "image that CI installs ichor from, as NAME@sha256:DIGEST")
 	flags.StringVar(&f.ciOrigin.Source, "ci-source", "", "Git repository that CI builds ichor from, as URL#COMMIT")
 }

@@ -27,24 +27,24 @@ func (a *app) kubeconfigCommand() *cobra.Command {
 	f := &kubeconfigFlags{}
 	cmd := &cobra.Command{
 		Use:   "kubeconfig CLUSTER",
-		Short: "Make a short-lived kubeconfig from a cluster's secrets bundle",
-		Long: `Mints a client certificate of the cluster's Kubernetes authority and writes a kubeconfig with it, to a file (mode 0600) or to
-standard output where that is no terminal. The server is the cluster's spec.endpoint; no node is asked.
+		Short: "Create a short-lived kubeconfig",
+		Long: `Issues a client certificate from the cluster's Kubernetes CA, without contacting a node. The server
+is the cluster's spec.endpoint. Files are written with mode 0600.
 
-The certificate names a person, so that the API server's audit log does. Its group is system:masters unless others are
-given: it may do everything, and no RBAC rule takes that away. It ends by itself; it can't be taken back before.`,
+The default group, system:masters, bypasses RBAC. The certificate cannot be revoked before it
+expires.`,
 		Example: `  ichor kubeconfig prod --age-identity key.txt --user alice@example.com --out ~/prod.kubeconfig
   kubectl --kubeconfig ~/prod.kubeconfig get nodes`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return a.kubeconfig(f, args[0]) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.fleet, "fleet", ".", "a checkout of the fleet repository")
-	flags.StringSliceVar(&f.identities, "age-identity", nil, "file with an age identity or SSH key (may be repeated)")
-	flags.StringVar(&f.user, "user", "", "the person whom the certificate names (default: the name of your account on this machine)")
-	flags.StringSliceVar(&f.groups, "group", []string{talos.GroupMasters}, "group that the certificate names (may be repeated)")
-	flags.DurationVar(&f.life, "ttl", time.Hour, "how long the certificate serves; at most 24h")
-	flags.StringVar(&f.out, "out", "", "the file to write (default: standard output, unless it is a terminal)")
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
+	flags.StringVar(&f.user, "user", "", "Kubernetes user name, shown in audit logs (default: your login name)")
+	flags.StringSliceVar(&f.groups, "group", []string{talos.GroupMasters}, "Kubernetes group (may be repeated)")
+	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
+	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
 	return cmd
 }
 

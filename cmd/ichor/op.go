@@ -19,10 +19,9 @@ const maxOperation = 1 << 20
 func (a *app) opCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "op",
-		Short: "See how operations stand, sign them, verify signatures, and see who may sign what",
-		Long: `An operation is a file of kind TalosOperation and, beside it, an OpenSSH signature over its exact bytes. 'list' and 'show' say
-what became of operations; the others make and check the signature, as ssh-keygen does: what one of them makes, the other reads.
-'ichor run-op' writes, signs and pushes an operation in one go.`,
+		Short: "Inspect, sign and verify operation files",
+		Long: `An operation is a TalosOperation file with an SSH signature, in the format of 'ssh-keygen -Y sign'.
+To create, sign and push one in a single step, use 'ichor node', 'ichor etcd' or 'ichor run-op'.`,
 	}
 	cmd.AddCommand(a.opListCommand(), a.opShowCommand(), a.opSignCommand(), a.opVerifyCommand(), a.opRightsCommand())
 	return cmd

@@ -31,7 +31,7 @@ func (f *opLookFlags) add(cmd *cobra.Command) {
 	f.workspace.add(cmd)
 	f.state.add(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.cluster, "cluster", "", "the cluster (default: all)")
+	flags.StringVar(&f.cluster, "cluster", "", "name of the cluster (default: all)")
 	addOutput(flags, &f.output, "text", "json", "yaml")
 }
 
@@ -50,15 +50,15 @@ func (a *app) opListCommand() *cobra.Command {
 	f := &opListFlags{}
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "Show the operations that the state knows, and those in Git that it doesn't yet",
-		Long: `Lists the operations of the state (--state) in the order in which agents first saw them, and after them the files in the
-repository that no agent has taken in. One of both is enough.`,
+		Short: "List operations",
+		Long: `Lists the operations in the state, oldest first, and then those in Git that no agent has seen.
+Either source is enough.`,
 		Example: "  ichor op list --state s3://ichor/prod",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.opList(cmd.Context(), f) },
 	}
 	f.add(cmd)
-	cmd.Flags().BoolVar(&f.all, "all", false, "also files in Git whose time is over and that the state doesn't know")
+	cmd.Flags().BoolVar(&f.all, "all", false, "include expired operations that no agent has seen")
 	return cmd
 }
 

@@ -37,18 +37,17 @@ func (a *app) opRightsCommand() *cobra.Command {
 	f := &opRightsFlags{}
 	cmd := &cobra.Command{
 		Use:   "rights",
-		Short: "Say who may sign what on which cluster",
-		Long: `Reads the allowed signers as the agent does, and says of each cluster whose keys may sign ordinary operations and whose may
-sign overrides, which wipe or rewind. Lines that give no right are named on standard error, with the reason. It answers no where
-nobody may sign anything.`,
+		Short: "Show who may sign operations for each cluster",
+		Long: `Lists the keys that may sign ordinary operations, and those that may sign overrides such as removals
+and restores. Lines that grant nothing are reported on standard error. Exits 1 if no key may sign.`,
 		Example: `  ichor op rights --allowed-signers ~/allowed_signers --cluster prod --cluster staging`,
 		Args:    cobra.NoArgs,
 		RunE:    func(*cobra.Command, []string) error { return a.opRights(f) },
 	}
 	flags := cmd.Flags()
 	f.signers.add(flags)
-	flags.StringSliceVar(&f.clusters, "cluster", nil, "the cluster's name (may be repeated; default: those of the fleet repository)")
-	flags.StringVar(&f.fleet, "fleet", ".", "a checkout of the fleet repository, for the names of the clusters")
+	flags.StringSliceVar(&f.clusters, "cluster", nil, "name of a cluster (may be repeated; default: all in the checkout)")
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	addOutput(flags, &f.output, "text", "json")
 	return cmd
 }

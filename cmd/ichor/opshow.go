@@ -24,10 +24,9 @@ func (a *app) opShowCommand() *cobra.Command {
 	f := &opShowFlags{}
 	cmd := &cobra.Command{
 		Use:   "show NAME",
-		Short: "Show an operation: its file, its signer, its steps, and what to type next",
-		Long: `Shows all that the state (--state) and the repository know of an operation: what it does, who signed it, each step with its
-time, each call with its outcome, why it paused, and the commands by which it goes on or ends. --follow goes on to show each new
-step until it is over or paused.`,
+		Short: "Show the details and progress of an operation",
+		Long: `Shows an operation's signer, steps and calls. For a paused operation, shows the cause and the
+commands that resume or cancel it.`,
 		Example:           "  ichor op show 20261129-reboot-w-1 --state s3://ichor/prod --follow",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeOperations(&f.workspace),

@@ -28,23 +28,22 @@ func (a *app) opSignCommand() *cobra.Command {
 	f := &opSignFlags{}
 	cmd := &cobra.Command{
 		Use:   "sign FILE",
-		Short: "Sign the file of an operation",
-		Long: `Checks FILE as 'ichor validate' does (its shape, its bytes, its name, its times), says what it does, and writes the signature
-to FILE.sig. What the repository knows of its target is for 'ichor validate' to check.
+		Short: "Sign an operation file",
+		Long: `Validates FILE, describes it, and writes the signature to FILE.sig. It does not commit or push. Use
+'ichor validate' to check the operation against the fleet.
 
-With --key and a private key that one signs; its passphrase is asked for on the terminal. With --key and a public key or a
-certificate the SSH agent signs with that one; without --key the SSH agent signs if it holds one key. The namespace is chosen
-by what the operation does. Nothing is committed, and nothing is sent anywhere.`,
+--key is a private key, or the public key or certificate of a key in the SSH agent. By default,
+Ichor uses the SSH agent's only key, or else the first of id_ed25519, id_ecdsa and id_rsa in ~/.ssh.`,
 		Example: `  ichor op sign operations/20261129-reboot-w1.yaml
   ichor op sign --key ~/.ssh/id_ed25519 operations/20261129-reboot-w1.yaml`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.opSign(cmd.Context(), f, args[0]) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.key, "key", "", "private key to sign with, or public key or certificate to pick one of the SSH agent")
-	flags.StringVar(&f.certificate, "certificate", "", "certificate to show for the key, as in id_ed25519-cert.pub")
-	flags.BoolVar(&f.override, "override", false, "sign under the override namespace: for a resume or cancel of what wipes or rewinds")
-	flags.BoolVar(&f.force, "force", false, "replace a signature that is there")
+	flags.StringVar(&f.key, "key", "", "private key to sign with, or a public key in the SSH agent (default: the agent's only key, or ~/.ssh/id_*)")
+	flags.StringVar(&f.certificate, "certificate", "", "SSH certificate for the signing key")
+	flags.BoolVar(&f.override, "override", false, "use the override namespace, to resume or cancel a destructive operation")
+	flags.BoolVar(&f.force, "force", false, "replace an existing signature")
 	return cmd
 }
 

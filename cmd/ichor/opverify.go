@@ -62,12 +62,11 @@ func (a *app) opVerifyCommand() *cobra.Command {
 	f := &opVerifyFlags{}
 	cmd := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Say whose signature stands beside an operation, and whether it would be accepted",
-		Long: `Judges FILE and FILE.sig by the file of allowed signers, as the agent does before it accepts an operation: the file, the
-signature, the key's line, the times. It says who signed and which line allows it, or each reason why not.
+		Short: "Verify the signature of an operation file",
+		Long: `Checks FILE and FILE.sig against the allowed signers, as the agent does. Prints the signer and the
+line that authorizes them, or the reasons for refusal.
 
-What the fleet repository knows of the cluster and the machine is for 'ichor validate'; whether the name was used before,
-the agent alone knows.`,
+It does not check the target (use 'ichor validate'), or whether the name was already used.`,
 		Example: `  ichor op verify operations/20261129-reboot-w1.yaml --allowed-signers ~/allowed_signers
   ichor op verify operations/20261129-reboot-w1.yaml --allowed-signers ~/allowed_signers --at 2026-11-29T12:00:00Z`,
 		Args: cobra.ExactArgs(1),
@@ -75,8 +74,8 @@ the agent alone knows.`,
 	}
 	flags := cmd.Flags()
 	f.signers.add(flags)
-	flags.StringVar(&f.at, "at", "", "judge as at this time, as in 2026-11-29T12:00:00Z (default: now)")
-	flags.BoolVar(&f.override, "override", false, "ask for the override namespace: for a resume or cancel of what wipes or rewinds")
+	flags.StringVar(&f.at, "at", "", "verify as of this RFC 3339 time (default: now)")
+	flags.BoolVar(&f.override, "override", false, "use the override namespace, to resume or cancel a destructive operation")
 	addOutput(flags, &f.output, "text", "json")
 	return cmd
 }

@@ -37,16 +37,14 @@ func (a *app) planCommand() *cobra.Command {
 	f := &planFlags{}
 	cmd := &cobra.Command{
 		Use:   "plan [PATH]",
-		Short: "Show what the agent would do for a change",
-		Long: `Lays what a branch changed over the tip of its base, as validate does, and follows the agent's own decisions from the clusters as
-the base has them to the end: which machines change and how (secrets are hidden), what needs a reboot, in which order, who joins
-etcd, and what a rule refuses. It touches nothing.
+		Short: "Preview what the agent would do for a change",
+		Long: `Applies the branch's changes to the tip of --base and simulates the agent. Shows config diffs with
+secrets redacted, reboots and their order, etcd joins and rule violations. Nothing is changed.
 
-With --live it starts from what the machines run now, and asks each whose config changes for a dry run; with --state also from
-what the agent remembers. That needs the age identity of the secrets bundle, and writes nothing anywhere.
+With --live, it starts from the running machines and asks them for a dry run; this needs
+--age-identity. Add --state to include the agent's state.
 
-It ends with 0, with 1 when the change is refused, and with 2 when there could be no plan. --detailed-exitcode gives 3 when
-something would change.`,
+Exits 1 if the change is refused, and 2 if planning fails.`,
 		Example: `  ichor plan --base origin/main
   ichor plan --base origin/main -o markdown > comment.md
   ichor plan --live --age-identity key.txt --state s3://ichor/prod`,
@@ -64,12 +62,12 @@ something would change.`,
 	}
 	f.state.add(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.base, "base", "", "revision that the change is meant for: a branch, a tag or a commit")
+	flags.StringVar(&f.base, "base", "", "branch, tag or commit to compare with")
 	addOutput(flags, &f.output, "text", "markdown", "json")
-	flags.BoolVar(&f.live, "live", false, "look at the machines, and ask them for dry runs")
-	flags.BoolVar(&f.detailed, "detailed-exitcode", false, "end with 3 when something would change")
+	flags.BoolVar(&f.live, "live", false, "compare with the running machines")
+	flags.BoolVar(&f.detailed, "detailed-exitcode", false, "exit 3 if there are changes")
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,
-		"network (CIDR) that the agent is started with, in which machines get their first config without a fingerprint (may be repeated)")
+		"CIDR in which new machines are configured without a fingerprint (may be repeated)")
 	return cmd
 }
 

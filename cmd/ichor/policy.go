@@ -19,7 +19,7 @@ import (
 func (a *app) policyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policy",
-		Short: "Work with a team's own rules",
+		Short: "Work with custom validation policies",
 	}
 	cmd.AddCommand(a.policyTestCommand())
 	return cmd
@@ -35,12 +35,11 @@ func (a *app) policyTestCommand() *cobra.Command {
 	f := &policyTestFlags{}
 	cmd := &cobra.Command{
 		Use:   "test PATH...",
-		Short: "Run the cases that are kept beside policies",
-		Long: `Runs the cases of every PolicyTest at the paths: a file with tests, a file with policies (then the tests of these), or a folder
-and all below it. Each case is a small fleet and the findings that the policy must give on it.
+		Short: "Run policy tests",
+		Long: `Runs the PolicyTest cases for each PATH, which is a test file, a policy file or a directory. A case
+is a small fleet and its expected findings.
 
-It ends with 0 when every case gives what it expects (there may be warnings) or a folder holds no case, 1 when a case gives
-something else, and 2 when a path can't be read or a file holds no case.`,
+Exits 1 if a case fails, and 2 if a path is unreadable or a named file has no cases.`,
 		Example: "  ichor policy test policies\n  ichor policy test policies/house.yaml",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -61,7 +60,7 @@ something else, and 2 when a path can't be read or a file holds no case.`,
 		},
 	}
 	addOutput(cmd.Flags(), &f.output, "text", "json")
-	cmd.Flags().BoolVar(&f.strict, "strict", false, "take warnings for errors")
+	cmd.Flags().BoolVar(&f.strict, "strict", false, "treat warnings as errors")
 	return cmd
 }
 

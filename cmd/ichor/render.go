@@ -38,9 +38,9 @@ config for 'talosctl apply-config'. It does not include the agent's state annota
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&dir, "fleet", ".", "a checkout of the fleet repository")
+	flags.StringVar(&dir, "fleet", ".", "checkout of the fleet repository")
 	flags.StringVar(&cluster, "cluster", "", "the cluster, if several have a machine with this name")
-	flags.StringSliceVar(&identities, "age-identity", nil, "file with an age identity or SSH key (may be repeated)")
+	flags.StringSliceVar(&identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 	flags.BoolVar(&showSecrets, "show-secrets", false, "print keys and other secrets")
 	return cmd
 }

@@ -30,17 +30,15 @@ func (a *app) restoreCommand() *cobra.Command {
 	var live *liveRestore
 	cmd := &cobra.Command{
 		Use:   "restore --live | --recover-cluster",
-		Short: "Bring a cluster's etcd back from a snapshot",
-		Long: `There are two restores. docs/recovery.md is the page for both, and says which one it is.
+		Short: "Restore etcd from a snapshot",
+		Long: `Both modes show a plan and ask you to type the cluster's name.
 
---live is for a cluster that works, or has an agent that does: a signed operation has the agent put a snapshot in the place of its etcd. It
-says what would be done and what is lost, asks for the cluster's name, signs, pushes, and follows it to its end. It takes the flags of
-'ichor run-op etcd-restore', of which it is the short form.
+Use --live if the cluster or its agent is running. It signs and pushes an operation, like 'ichor
+run-op etcd-restore', and follows it to the end.
 
---recover-cluster is for a cluster whose etcd is lost: from its secrets bundle, a snapshot, and its control planes, which may be fresh
-machines in maintenance mode or configured ones whose etcd is empty. No agent, no Kubernetes and no state are needed.
-It shows what it would do and asks for the cluster's name. Then one control plane recovers etcd from the snapshot and the others join it.
-A control plane that holds etcd data is refused unless --wipe names it. Killed or broken off at any moment, the same command goes on.`,
+Use --recover-cluster if etcd is lost. It needs the secrets bundle, a snapshot and the control
+planes, but no agent, Kubernetes API or state. A control plane with etcd data is refused unless
+--wipe names it. If interrupted, run the same command again to resume.`,
 		Example: `  ichor restore --live --cluster prod --state s3://ichor/prod --age-identity key.txt
   ichor restore --live --cluster prod --snapshot etcd-20261129T100000Z.snapshot.age --age-identity key.txt --dry-run
   ichor restore --recover-cluster --fleet . --cluster prod --age-identity key.txt --state s3://ichor/prod
@@ -65,24 +63,24 @@ A control plane that holds etcd data is refused unless --wipe names it. Killed o
 	f.addFile(cmd)
 	f.state.addPlace(cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&f.live, "live", false, "the cluster works, or has an agent that does: have the agent restore a snapshot, by a signed operation")
-	flags.BoolVar(&f.recover, "recover-cluster", false, "the cluster's etcd is lost: recover it on control planes that are empty")
-	flags.StringVar(&f.options.Snapshot, "snapshot", "latest", "the snapshot's name in the bucket, as 'ichor backup list' shows it, or latest (the newest that is not pre-restore)")
+	flags.BoolVar(&f.live, "live", false, "have the agent restore a running cluster")
+	flags.BoolVar(&f.recover, "recover-cluster", false, "recover a cluster whose etcd is lost")
+	flags.StringVar(&f.options.Snapshot, "snapshot", "latest", "name from 'ichor backup list', or latest, which skips pre-restore snapshots")
 	flags.StringArrayVar(&f.options.ControlPlanes, "control-plane", nil,
-		"a control plane as NAME=ADDRESS, or NAME of one in the checkout; given once or more, only these count (default: all approved ones in the checkout)")
-	flags.StringArrayVar(&f.options.Without, "without", nil, "leave out this control plane, which is gone for good (may be repeated)")
-	flags.StringArrayVar(&f.options.Wipe, "wipe", nil, "this control plane's etcd data, and all that its pods keep on its disk, may be lost (may be repeated)")
+		"control plane to use, as NAME or NAME=ADDRESS (may be repeated; default: all approved)")
+	flags.StringArrayVar(&f.options.Without, "without", nil, "skip a control plane that is permanently off (may be repeated)")
+	flags.StringArrayVar(&f.options.Wipe, "wipe", nil, "allow erasing this control plane's etcd data and local pod data (may be repeated)")
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,
-		"network (CIDR) in which a machine in maintenance mode gets its config without a fingerprint (may be repeated)")
-	flags.BoolVar(&f.options.BumpRevision, "revision-bump", true, "raise etcd's revision, so that clients that live through this are told to read everything anew")
-	flags.Int64Var(&f.options.MinRevision, "min-revision", 0, "with --recover-cluster: start etcd above this revision, if no state or backup records it")
+		"CIDR in which new machines are configured without a fingerprint (may be repeated)")
+	flags.BoolVar(&f.options.BumpRevision, "revision-bump", true, "raise the etcd revision so that running clients reload their data")
+	flags.Int64Var(&f.options.MinRevision, "min-revision", 0, "start etcd above this revision, if no state or backup records it")
 	flags.BoolVar(&f.options.AcceptOlder, "accept-older", false, "allow a snapshot from more than one Kubernetes minor version ago")
-	flags.BoolVar(&f.options.DryRun, "dry-run", false, "print the plan and change nothing; exits 1 if the restore is blocked")
-	flags.BoolVar(&f.options.StartOver, "start-over", false, "give up the recovery that is under way, and begin a new one")
-	flags.StringVar(&f.options.SpoolDir, "spool", "", "a private folder with room for three times the snapshot (default: in the user's cache folder)")
-	flags.StringVar(&f.options.WorkDir, "work", "", "where the recovery's marker is kept when the snapshot is a file or the bucket is read-only (default: in the user's cache folder)")
-	flags.StringVar(&f.confirm, "confirm", "", "the cluster's name, which is asked for otherwise")
-	flags.Float64Var(&f.timeScale, "time-scale", 1, "how many times as fast the time of the machines runs; for simulated ones only")
+	flags.BoolVar(&f.options.DryRun, "dry-run", false, "print the plan and change nothing; exit 1 if it is blocked")
+	flags.BoolVar(&f.options.StartOver, "start-over", false, "abandon the recovery in progress and start a new one")
+	flags.StringVar(&f.options.SpoolDir, "spool", "", "private directory with space for three times the snapshot (default: in the cache directory)")
+	flags.StringVar(&f.options.WorkDir, "work", "", "directory for recovery progress, with --file or a read-only bucket (default: in the cache directory)")
+	flags.StringVar(&f.confirm, "confirm", "", "name of the cluster, to confirm without a prompt")
+	flags.Float64Var(&f.timeScale, "time-scale", 1, "speed-up factor, for simulated machines only")
 	live = a.addLive(cmd)
 	return cmd
 }

@@ -80,12 +80,14 @@ func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ichor",
 		Short: "Manage Talos Linux clusters from a Git repository",
-		Long: `Ichor manages Talos Linux Kubernetes clusters from YAML in a Git repository.
+		Long: `Ichor manages Talos Linux clusters from YAML in a Git repository. An agent validates each commit,
+applies it through the Talos API, and stores its state in S3 or a directory.
 
-An agent pulls the repository, checks it, drives the Talos nodes over their own API,
-and keeps what it must remember in a state file in S3. There is nothing to install in the clusters.
+Start with 'ichor init', or with 'ichor import' for an existing cluster.
 
-Each flag has a twin in the environment: --age-identity is ICHOR_AGE_IDENTITY. What is given on the command line wins.`,
+Every flag has an environment variable: --age-identity is ICHOR_AGE_IDENTITY. 'ichor config' saves
+defaults. Commands exit 0 on success, 1 if a check fails or a request is refused, and 2 if they
+cannot run.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
@@ -96,7 +98,7 @@ Each flag has a twin in the environment: --age-identity is ICHOR_AGE_IDENTITY. W
 			return a.flagsFromConfig(cmd)
 		},
 	}
-	root.Flags().Bool("version", false, "print the version, as 'ichor version' does")
+	root.Flags().Bool("version", false, "print the version")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
 		if asked, _ := cmd.Flags().GetBool("version"); asked {
 			return a.printVersion("text")

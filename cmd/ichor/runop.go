@@ -15,12 +15,13 @@ import (
 func (a *app) runOpCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run-op",
-		Short: "Write, sign and push an operation: a reboot, a removal, a backup, ...",
-		Long: `Writes the file of an operation, says what it would do and what speaks against it, asks, signs it, and pushes exactly two
-files to the branch that the agent watches: operations/<name>.yaml and its signature. The checkout that it is started in is not
-touched, whatever is changed in it. The agent does the rest, once.
+		Short: "Create, sign and push any type of operation",
+		Long: `Shows a plan, asks for confirmation, and pushes operations/NAME.yaml and its signature to the branch
+that the agent watches. The agent runs the operation once.
 
-The fleet is read at the tip of that branch. With --state what runs or is paused is known too, and --follow shows how it goes on.`,
+The fleet is read from the tip of that branch. Your local changes are neither pushed nor modified; a
+clean, current checkout is fast-forwarded. With --state, the plan also considers running and paused
+operations.`,
 		Example: `  ichor run-op node reboot w-1 --state s3://ichor/prod --follow
   ichor run-op node remove w-1 --dry-run
   ichor run-op resume 20261129-reboot-w-1 --state s3://ichor/prod`,
@@ -92,19 +93,19 @@ func (f *runOpFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	f.signers.add(flags)
 	f.follow.add(cmd)
-	flags.StringVar(&f.request.Cluster, "cluster", "", "the cluster, where the repository holds several and the target doesn't say which")
-	flags.StringVar(&f.request.Reason, "reason", "", "why, shown beside the operation")
-	flags.DurationVar(&f.request.Life, "expires", runop.DefaultLife, "how long it may wait for its start: at most 168h, and 24h where it wipes or rewinds")
-	flags.StringVar(&f.sign.key, "key", "", "private key to sign with, or public key or certificate to pick one of the SSH agent")
-	flags.StringVar(&f.sign.certificate, "certificate", "", "certificate to show for the key, as in id_ed25519-cert.pub")
-	flags.BoolVarP(&f.yes, "yes", "y", false, "don't ask; never in the place of a name that must be typed")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "say what it would do and end; with 1 where something speaks against it")
+	flags.StringVar(&f.request.Cluster, "cluster", "", "name of the cluster, if the target is ambiguous")
+	flags.StringVar(&f.request.Reason, "reason", "", "reason to record with the operation")
+	flags.DurationVar(&f.request.Life, "expires", runop.DefaultLife, "time allowed for the operation to start: at most 168h, or 24h if it is destructive")
+	flags.StringVar(&f.sign.key, "key", "", "private key to sign with, or a public key in the SSH agent (default: the agent's only key, or ~/.ssh/id_*)")
+	flags.StringVar(&f.sign.certificate, "certificate", "", "SSH certificate for the signing key")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt; does not replace --confirm")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing; exit 1 if it is blocked")
 	addOutput(flags, &f.output, "text", "json")
 	outputOnlyWith(flags, "dry-run")
-	flags.BoolVar(&f.noPush, "no-push", false, "write the two files into the checkout, and commit nothing")
-	flags.BoolVar(&f.print, "print", false, "print the file and don't sign it: for someone else's key, with 'ichor op sign'")
-	flags.StringVar(&f.branch, "branch", "", "push to another branch, which has to be merged into the watched one")
-	flags.BoolVar(&f.viaState, "via-state", false, "put the two files into the state's inbox, for the day when Git is down")
+	flags.BoolVar(&f.noPush, "no-push", false, "write the signed operation to the checkout without committing")
+	flags.BoolVar(&f.print, "print", false, "print the unsigned operation, for 'ichor op sign'")
+	flags.StringVar(&f.branch, "branch", "", "push to this branch, to be merged into the watched one")
+	flags.BoolVar(&f.viaState, "via-state", false, "deliver through the state backend, if Git is unavailable")
 }
 
 var capital = regexp.MustCompile(`[A-Z]`)
@@ -124,7 +125,7 @@ func (f *runOpFlags) addOptions(cmd *cobra.Command, t schema.OperationType) {
 		}
 	}
 	if t.Confirm != "" {
-		flags.StringVar(&f.confirm, "confirm", "", "the "+string(t.Confirm)+"'s name, which is asked for otherwise")
+		flags.StringVar(&f.confirm, "confirm", "", "name of the "+string(t.Confirm)+", to confirm without a prompt")
 	}
 	switch {
 	case t.Action == schema.ActionRemove:

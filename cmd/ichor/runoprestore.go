@@ -30,18 +30,18 @@ type restoreOpFlags struct {
 
 func (f *restoreOpFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.snapshot, "snapshot", "", "the snapshot's name, as 'ichor backup list' shows it (default: the newest that is not pre-restore; on a terminal the newest ones are shown to choose from)")
-	flags.StringVar(&f.digest, "sha256", "", "the snapshot's SHA-256 as it is stored, where the bucket can't be read from here; with --snapshot")
-	flags.StringArrayVar(&f.without, "without", nil, "a control plane that is off for good: not restored on, and not waited for (may be repeated)")
-	flags.StringVar(&f.localDataLoss, "local-data-loss", "", `"accepted": what pods keep on control planes that are wiped may be lost; asked for where pods may run there`)
-	flags.BoolVar(&f.bump, "revision-bump", true, "raise etcd's revision, so that clients that live through this are told to read everything anew")
-	flags.BoolVar(&f.acceptUnlisted, "accept-unlisted", false, "also a snapshot that the sealed index doesn't list")
+	flags.StringVar(&f.snapshot, "snapshot", "", "name from 'ichor backup list' (default: ask, or the newest that is not pre-restore)")
+	flags.StringVar(&f.digest, "sha256", "", "SHA-256 of the stored --snapshot, if you cannot read the bucket")
+	flags.StringArrayVar(&f.without, "without", nil, "skip a control plane that is permanently off (may be repeated)")
+	flags.StringVar(&f.localDataLoss, "local-data-loss", "", "set to accepted to allow erasing local pod data on control planes")
+	flags.BoolVar(&f.bump, "revision-bump", true, "raise the etcd revision so that running clients reload their data")
+	flags.BoolVar(&f.acceptUnlisted, "accept-unlisted", false, "allow a snapshot that is not in the backup index")
 	flags.BoolVar(&f.acceptOlder, "accept-older", false, "allow a snapshot from more than one Kubernetes minor version ago")
-	flags.BoolVar(&f.noFetch, "no-fetch", false, "don't fetch the snapshot to look into it; the agent does in any case before anything is changed")
-	flags.BoolVar(&f.noLook, "no-look", false, "don't ask the control planes how they stand; the agent does in any case")
-	flags.StringVar(&f.keyFile, "s3-credentials", "", "file with the S3 keys of the backups (accessKeyID, secretAccessKey), sealed or not, instead of the backup's own")
-	flags.StringVar(&f.spool, "spool", "", "a private folder with room for the snapshot (default: in the user's cache folder)")
-	flags.Float64Var(&f.timeScale, "time-scale", 1, "how many times as fast the time of the machines runs; for simulated ones only")
+	flags.BoolVar(&f.noFetch, "no-fetch", false, "do not download the snapshot for the plan; the agent still verifies it")
+	flags.BoolVar(&f.noLook, "no-look", false, "do not probe the control planes for the plan; the agent still does")
+	flags.StringVar(&f.keyFile, "s3-credentials", "", "plain or encrypted file with accessKeyID and secretAccessKey, instead of the backup's")
+	flags.StringVar(&f.spool, "spool", "", "private directory for temporary snapshot files (default: in the cache directory)")
+	flags.Float64Var(&f.timeScale, "time-scale", 1, "speed-up factor, for simulated machines only")
 }
 
 // checkRestore refuses flags of a restore that make no sense.

@@ -16,10 +16,9 @@ func (a *app) schemaCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "schema [KIND]",
-		Short: "Print the JSON Schema of the kinds, for editors",
-		Long: `Prints the JSON Schema (draft 2020-12) of a kind, or of all kinds in one. With --dir one file a kind is written there.
-
-The first line of a YAML file tells an editor where to look:
+		Short: "Print JSON Schemas for editors",
+		Long: `Prints the JSON Schema (draft 2020-12) for one kind, or for all kinds. To use it, start a YAML file
+with:
 
   # yaml-language-server: $schema=schemas/TalosCluster.json`,
 		Example:           "  ichor schema TalosMachine\n  ichor schema --dir schemas",
@@ -42,7 +41,7 @@ The first line of a YAML file tells an editor where to look:
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "folder to write one file a kind to")
+	cmd.Flags().StringVar(&dir, "dir", "", "write one file per kind to this directory")
 	return cmd
 }
 

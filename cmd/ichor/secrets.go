@@ -32,9 +32,9 @@ type secretsFlags struct {
 func (a *app) secretsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secrets",
-		Short: "Make, import, seal and re-seal secrets",
-		Long: `Everything secret in a fleet repository is sealed with age to the recipients in recipients.txt beside it:
-one age or SSH public key a line. What these commands write is sealed before it touches the disk.`,
+		Short: "Generate, import and encrypt secrets",
+		Long: `Secrets are encrypted with age to the recipients.txt beside them, which lists one age or SSH public
+key per line. These commands never write plaintext to disk.`,
 	}
 	cmd.AddCommand(a.secretsGenerateCommand(), a.secretsImportCommand(), a.secretsSealCommand(), a.secretsRekeyCommand())
 	return cmd
@@ -42,8 +42,8 @@ one age or SSH public key a line. What these commands write is sealed before it 
 
 func (f *secretsFlags) add(cmd *cobra.Command, out string) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.out, "out", out, "the sealed file to write")
-	flags.StringVar(&f.recipients, "recipients", "", "file with the recipients, one a line (default: recipients.txt beside the sealed file)")
+	flags.StringVar(&f.out, "out", out, "encrypted file to write")
+	flags.StringVar(&f.recipients, "recipients", "", "file with one recipient per line (default: recipients.txt beside the output)")
 	addOutput(flags, &f.output, "text", "json")
 }
 
@@ -52,9 +52,9 @@ func (a *app) secretsGenerateCommand() *cobra.Command {
 	var contract string
 	cmd := &cobra.Command{
 		Use:   "generate",
-		Short: "Make the secrets bundle of a new cluster, sealed",
-		Long: `Makes new secrets for a cluster (authorities, tokens, keys), writes them sealed, and says the cluster's spec.id.
-It never overwrites a file: the backups of a cluster can be opened with its own bundle only.`,
+		Short: "Generate an encrypted secrets bundle",
+		Long: `Generates the CAs, tokens and keys for a new cluster, and prints its spec.id. It never overwrites a
+bundle, because backups can be decrypted only with the original.`,
 		Example: "  ichor secrets generate --out clusters/prod/secrets.age",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -69,7 +69,7 @@ It never overwrites a file: the backups of a cluster can be opened with its own 
 		},
 	}
 	f.add(cmd, "secrets.age")
-	cmd.Flags().StringVar(&contract, "contract", schema.DefaultContract, "the Talos version whose config generation the cluster uses")
+	cmd.Flags().StringVar(&contract, "contract", schema.DefaultContract, "Talos version contract for config generation")
 	return cmd
 }
 
@@ -78,10 +78,10 @@ func (a *app) secretsImportCommand() *cobra.Command {
 	var identities []string
 	cmd := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Seal the secrets of a cluster that exists",
-		Long: `Takes the secrets of a running cluster from talosctl's secrets.yaml or from the machine config of one of its control
-planes, writes them sealed, and says the cluster's spec.id and, from a machine config, the spec.contract that fits it.
-FILE may be sealed itself; - reads standard input.`,
+		Short: "Encrypt the secrets of an existing cluster",
+		Long: `Reads talosctl's secrets.yaml or a control plane's machine config, and writes an encrypted bundle.
+Prints spec.id and, for a machine config, spec.contract. FILE may be encrypted, or - for standard
+input.`,
 		Example: `  ichor secrets import secrets.yaml --out clusters/prod/secrets.age
   talosctl -n 10.0.0.11 get machineconfig v1alpha1 -o jsonpath='{.spec}' | ichor secrets import - --out clusters/prod/secrets.age`,
 		Args: cobra.ExactArgs(1),
@@ -113,7 +113,7 @@ FILE may be sealed itself; - reads standard input.`,
 		},
 	}
 	f.add(cmd, "secrets.age")
-	cmd.Flags().StringSliceVar(&identities, "age-identity", nil, "file with an age identity or SSH key, if FILE is sealed (may be repeated)")
+	cmd.Flags().StringSliceVar(&identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 	return cmd
 }
 
@@ -121,9 +121,9 @@ func (a *app) secretsSealCommand() *cobra.Command {
 	f := &secretsFlags{}
 	cmd := &cobra.Command{
 		Use:   "seal FILE",
-		Short: "Seal any file: S3 credentials, a patch that holds a secret",
-		Long: `Seals FILE to the recipients and writes it beside FILE with the ending .age, or to --out. - reads standard input, and then
---out is needed. FILE itself stays as it is: delete it, and never commit it.`,
+		Short: "Encrypt a file, such as S3 credentials or a patch",
+		Long: `Writes an encrypted copy of FILE with the extension .age, or to --out. Use - with --out to read
+standard input. Delete the original afterwards; do not commit it.`,
 		Example: "  ichor secrets seal clusters/prod/s3.yaml\n  ichor secrets seal --force clusters/prod/s3.yaml   # rotate: replace s3.age",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -162,7 +162,7 @@ func (a *app) secretsSealCommand() *cobra.Command {
 		},
 	}
 	f.add(cmd, "")
-	cmd.Flags().BoolVar(&f.force, "force", false, "replace the sealed file if it exists")
+	cmd.Flags().BoolVar(&f.force, "force", false, "replace an existing output file")
 	return cmd
 }
 

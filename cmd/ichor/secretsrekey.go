@@ -39,15 +39,13 @@ func (a *app) secretsRekeyCommand() *cobra.Command {
 	f := &rekeyFlags{}
 	cmd := &cobra.Command{
 		Use:   "rekey [PATH]",
-		Short: "Seal everything anew to the recipients that recipients.txt names now",
-		Long: `Opens every *.age file under PATH and seals it anew to the recipients.txt beside it, or in the nearest folder above. What is
-inside stays the same, byte for byte. All files are opened before the first one is written, and what fails leaves all as they were.
+		Short: "Re-encrypt secrets after a change to recipients.txt",
+		Long: `Re-encrypts every *.age file under PATH to the nearest recipients.txt. It first shows the added and
+removed recipients, based on Git history, and asks for confirmation. If any file fails, none is
+changed.
 
-It shows who is added and who is removed, and asks. An age file doesn't say to whom it is sealed, so that is taken from Git:
-from recipients.txt as it was in the commit that brought the sealed file. Where Git doesn't tell, that is said.
-
-Who is removed can still open the versions in Git's history. If they must not know the secrets any more, the secrets
-themselves have to be replaced.`,
+Removed recipients can still decrypt old versions in Git. To revoke their access, replace the
+secrets.`,
 		Example: `  ichor secrets rekey --age-identity key.txt
   ichor secrets rekey clusters/prod --age-identity key.txt --yes`,
 		Args: cobra.MaximumNArgs(1),
@@ -60,8 +58,8 @@ themselves have to be replaced.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.identities, "age-identity", nil, "file with an age identity or SSH key that opens the files (may be repeated)")
-	flags.BoolVar(&f.yes, "yes", false, "don't ask")
+	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
+	flags.BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
 	addOutput(flags, &f.output, "text", "json")
 	return cmd
 }

@@ -18,8 +18,8 @@ import (
 type signerFlags struct{ allowed, revoked string }
 
 func (f *signerFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.allowed, "allowed-signers", "", "file that says who may sign operations, in OpenSSH's format")
-	flags.StringVar(&f.revoked, "revoked-signers", "", "file of public keys that may sign no longer, one a line")
+	flags.StringVar(&f.allowed, "allowed-signers", "", "OpenSSH allowed_signers file that authorizes operations")
+	flags.StringVar(&f.revoked, "revoked-signers", "", "file with revoked public keys, one per line")
 }
 
 // load reads the files; nil where none is given.
@@ -58,8 +58,8 @@ type commitFlags struct {
 
 func (f *commitFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.verify, "verify-commits", false,
-		"act only upon commits that are signed, by a key of --allowed-signers that may sign for git or one of --git-keyring")
-	flags.StringVar(&f.keyring, "git-keyring", "", "file of armoured OpenPGP public keys that may sign commits")
+		"require commits to be signed by a key in --git-keyring, or in --allowed-signers with the git namespace")
+	flags.StringVar(&f.keyring, "git-keyring", "", "file with armored OpenPGP public keys that may sign commits")
 }
 
 // check refuses flags that can't be meant together.

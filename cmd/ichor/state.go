@@ -19,7 +19,7 @@ import (
 func (a *app) stateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "state",
-		Short: "Work on the state that the agent keeps",
+		Short: "Manage the agent's state",
 	}
 	cmd.AddCommand(a.stateAcceptCommand())
 	return cmd
@@ -35,21 +35,23 @@ func (a *app) stateAcceptCommand() *cobra.Command {
 	f := &stateAcceptFlags{}
 	cmd := &cobra.Command{
 		Use:   "accept CLUSTER --state URL --age-identity FILE",
-		Short: "Go on from a state that was rolled back",
-		Long: `An agent that finds a state older than one that was seen before does nothing for the cluster (StateRolledBack): what was
-done since isn't remembered, and would be done again. Find out how the state came to be old (a bucket restored from a copy, a
-deleted version), and what the machines did meanwhile. Then this command takes the state that is there as the one to go on from.
-That, and who decided it, goes into the audit. A forged state can't be accepted.`,
+		Short: "Accept a state that was rolled back",
+		Long: `The agent stops managing a cluster whose state is older than one it has seen (StateRolledBack),
+because it could repeat actions. First find the cause, such as a restored bucket, and check what the
+machines have done since.
+
+This command then accepts the current state and records the decision in the audit log. A state that
+fails its integrity check cannot be accepted.`,
 		Example: "  ichor state accept prod --state s3://ichor/prod --age-identity agent.key --reason \"bucket restored from Sunday's copy\"",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.acceptState(cmd.Context(), f, args[0]) },
 	}
 	f.state.add(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository, for the secrets bundle that the state is sealed with")
-	flags.StringVar(&f.cache, "cache", "", "the agent's cache folder on this machine, if it has one (default: the user's cache folder)")
-	flags.StringVar(&f.reason, "reason", "", "what happened, for the audit")
-	flags.StringVar(&f.confirm, "confirm", "", "the cluster's name, which is asked for otherwise")
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.StringVar(&f.cache, "cache", "", "cache directory of an agent on this host (default: in your cache directory)")
+	flags.StringVar(&f.reason, "reason", "", "reason to record in the audit log")
+	flags.StringVar(&f.confirm, "confirm", "", "name of the cluster, to confirm without a prompt")
 	return cmd
 }
 

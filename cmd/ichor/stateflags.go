@@ -25,18 +25,18 @@ type stateFlags struct {
 
 func (f *stateFlags) add(cmd *cobra.Command) {
 	f.addPlace(cmd)
-	cmd.Flags().StringSliceVar(&f.identities, "age-identity", nil, "file with an age identity that opens sealed files (may be repeated)")
+	cmd.Flags().StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 }
 
 // addPlace adds the flags that say where the state is, for a command that has its own for identities.
 func (f *stateFlags) addPlace(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.url, "state", "", "where the state is: s3://bucket/prefix or file:///path")
-	flags.StringVar(&f.credentials, "state-credentials", "", "file with the S3 keys (accessKeyID, secretAccessKey), sealed or not, read again when it changes; else AWS_* is used")
-	flags.StringVar(&f.endpoint, "state-endpoint", "", "URL of the S3 server, if it isn't AWS's")
+	flags.StringVar(&f.url, "state", "", "state backend: s3://BUCKET/PREFIX or file:///PATH")
+	flags.StringVar(&f.credentials, "state-credentials", "", "plain or encrypted file with accessKeyID and secretAccessKey, reloaded on change (default: AWS_* variables)")
+	flags.StringVar(&f.endpoint, "state-endpoint", "", "S3 server URL (default: AWS)")
 	flags.StringVar(&f.region, "state-region", "", "region of the bucket")
-	flags.StringVar(&f.ca, "state-ca", "", "file with the authority of the S3 server's certificate")
-	flags.StringVar(&f.addressing, "state-addressing", "auto", "how buckets are addressed: auto, path or host")
+	flags.StringVar(&f.ca, "state-ca", "", "CA certificate file for the S3 server")
+	flags.StringVar(&f.addressing, "state-addressing", "auto", "bucket addressing: auto, path or host")
 }
 
 // load reads the age identities, if any.

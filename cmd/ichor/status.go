@@ -33,14 +33,12 @@ func (a *app) statusCommand() *cobra.Command {
 	f := &statusFlags{}
 	cmd := &cobra.Command{
 		Use:   "status --state URL [CLUSTER...]",
-		Short: "Show how the clusters stand and what each thing waits for",
-		Long: `Reads the state and prints it. No agent is needed, and nothing is written.
+		Short: "Show the status of clusters, machines and backups",
+		Long: `Reads the status from the state. With --age-identity and a checkout, it also verifies the state's
+integrity. Exits 1 unless all clusters are Ready.
 
-With --age-identity and a checkout of the fleet repository (--fleet, or the folder it is started in) the state's seal
-is checked; without, the status says "seal not checked". It ends with 0 when all clusters are Ready, and 1 when not.
-
-A status that no agent has confirmed for a minute is Unknown, and the command exits 1. The result of a completed
-'ichor agent --once' shows its age, but expires only if --max-age is given.`,
+A status that no agent has confirmed for a minute is Unknown. The result of a completed 'ichor agent
+--once' expires only if --max-age is set.`,
 		Example: "  ichor status --state s3://ichor/prod\n  ichor status --state s3://ichor/prod prod --follow",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkOutput(f.output, "table", "json", "yaml"); err != nil {
@@ -64,10 +62,10 @@ A status that no agent has confirmed for a minute is Unknown, and the command ex
 	f.state.add(cmd)
 	flags := cmd.Flags()
 	addOutput(flags, &f.output, "table", "json", "yaml")
-	flags.BoolVarP(&f.follow, "follow", "f", false, "print again whenever something changes, until Ctrl-C")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "print the status again whenever it changes")
 	flags.DurationVar(&f.wait, "wait", 0, "wait up to this long for the clusters to be Ready and each backup to have a snapshot")
 	flags.DurationVar(&f.maxAge, "max-age", 0, "report Unknown if the status is older than this (default 1m; no limit after 'agent --once')")
-	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository, for the secrets bundle that the seal is checked with")
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	return cmd
 }
 

@@ -26,22 +26,23 @@ func (a *app) talosconfigCommand() *cobra.Command {
 	f := &talosconfigFlags{}
 	cmd := &cobra.Command{
 		Use:   "talosconfig CLUSTER",
-		Short: "Make a short-lived talosconfig from a cluster's secrets bundle",
-		Long: `Mints a client certificate from the cluster's secrets bundle and writes a talosconfig with it, to a file (mode 0600) or to
-standard output where that is no terminal. The certificate ends by itself; it can't be taken back before.
+		Short: "Create a short-lived talosconfig",
+		Long: `Issues a client certificate from the cluster's Talos CA. Files are written with mode 0600. The
+certificate cannot be revoked before it expires.
 
-The roles are reader (looks), operator (reboots, restarts services), etcd-backup (takes snapshots) and admin (everything).`,
+The roles are reader (read-only), operator (reboots and service restarts), etcd-backup (snapshots)
+and admin (full access).`,
 		Example: `  ichor talosconfig prod --fleet . --age-identity key.txt --out ~/prod.talosconfig
   talosctl --talosconfig ~/prod.talosconfig get members`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return a.talosconfig(f, args[0]) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.fleet, "fleet", ".", "a checkout of the fleet repository")
-	flags.StringSliceVar(&f.identities, "age-identity", nil, "file with an age identity or SSH key (may be repeated)")
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 	flags.StringVar(&f.role, "role", "reader", "reader, operator, etcd-backup or admin")
-	flags.DurationVar(&f.life, "ttl", time.Hour, "how long the certificate serves; at most 24h")
-	flags.StringVar(&f.out, "out", "", "the file to write (default: standard output, unless it is a terminal)")
+	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
+	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
 	return cmd
 }
 

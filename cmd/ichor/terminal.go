@@ -47,14 +47,14 @@ const (
 
 // addOutput adds the flag -o. The first form is the one that is printed where none is asked for.
 func addOutput(flags *pflag.FlagSet, to *string, forms ...string) {
-	flags.StringVarP(to, "output", "o", forms[0], listed(forms))
+	flags.StringVarP(to, "output", "o", forms[0], "output format: "+listed(forms))
 	flags.Lookup("output").Annotations = map[string][]string{formsNote: forms}
 }
 
 // outputOnlyWith says that -o means something only where another flag is given, outputNotWith that it means nothing there.
 func outputOnlyWith(flags *pflag.FlagSet, other string) {
 	flag := flags.Lookup("output")
-	flag.Usage = "with --" + other + ": " + flag.Usage
+	flag.Usage += "; requires --" + other
 	flag.Annotations[onlyWithNote] = []string{other}
 }
 

@@ -29,12 +29,12 @@ func (a *app) validateCommand() *cobra.Command {
 	f := &validateFlags{}
 	cmd := &cobra.Command{
 		Use:   "validate [PATH]",
-		Short: "Check a fleet repository, and the change that a branch would make",
-		Long: `Reads every document under PATH (the folder it is started in, unless given) and checks it, files that are not committed yet
-included. With --base the change is judged too: what the branch changed since it left the base, laid over the base's tip.
-In CI the base is guessed from the variables of GitHub, Gitea and GitLab.
+		Short: "Validate a fleet repository or a proposed change",
+		Long: `Validates every document under PATH (default: the current directory), including uncommitted files.
+With --base, it also validates the branch's changes against the tip of that revision. On GitHub,
+Gitea and GitLab CI, the base is detected automatically.
 
-It ends with 0 when nothing is wrong (there may be warnings), 1 when something is, and 2 when it could not check.`,
+Exits 1 if there are errors, and 2 if validation cannot run.`,
 		Example: "  ichor validate\n  ichor validate clusters/prod --base origin/main\n  ichor validate --explain approval-cap",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -55,15 +55,15 @@ It ends with 0 when nothing is wrong (there may be warnings), 1 when something i
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.base, "base", "", "revision that the change is meant for: a branch, a tag or a commit")
+	flags.StringVar(&f.base, "base", "", "branch, tag or commit to compare with")
 	addOutput(flags, &f.output, reportFormats()...)
-	flags.StringVar(&f.outputFile, "output-file", "", "write the findings to this file and not to standard output")
+	flags.StringVar(&f.outputFile, "output-file", "", "write findings to this file instead of standard output")
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(reportFormats(), cobra.ShellCompDirectiveNoFileComp))
-	flags.BoolVar(&f.strict, "strict", false, "take warnings for errors")
-	flags.BoolVar(&f.noRender, "no-render", false, "render no machine's Talos config: faster, and a patch that Talos would refuse is not found")
-	flags.StringSliceVar(&f.identities, "age-identity", nil, "file with an age identity or SSH key that opens the cluster's secrets and sealed patches (may be repeated)")
+	flags.BoolVar(&f.strict, "strict", false, "treat warnings as errors")
+	flags.BoolVar(&f.noRender, "no-render", false, "skip rendering Talos configs; faster, but may miss invalid patches")
+	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 	f.signers.add(flags)
-	flags.StringVar(&f.explain, "explain", "", "print a rule, built in or of a policy under PATH, and end")
+	flags.StringVar(&f.explain, "explain", "", "print a built-in or policy rule and exit")
 	return cmd
 }
 

@@ -44,7 +44,7 @@ func (a *app) versionCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Print the version of ichor and of the Talos API it speaks",
+		Short: "Print the Ichor and Talos API versions",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			return a.printVersion(output)

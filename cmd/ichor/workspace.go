@@ -16,11 +16,11 @@ type workspaceFlags struct{ submit.WorkspaceOptions }
 
 func (f *workspaceFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVarP(&f.Repo, "repo", "C", ".", "a checkout of the fleet repository, or the repository's URL")
-	flags.StringVar(&f.Remote, "remote", "", "the checkout's remote (default: that of its branch, else origin)")
-	flags.StringVar(&f.Watched, "watched", "", "the branch that the agent watches (default: the server's default branch)")
-	flags.BoolVar(&f.Offline, "offline", false, "don't ask the Git server: read the fleet as the checkout has it")
-	flags.StringSliceVar(&f.Paths, "path", nil, "folder of the repository that holds documents (may be repeated; default: all of it)")
+	flags.StringVarP(&f.Repo, "repo", "C", ".", "checkout or URL of the fleet repository; --fleet also selects a checkout")
+	flags.StringVar(&f.Remote, "remote", "", "Git remote (default: the branch's remote, or origin)")
+	flags.StringVar(&f.Watched, "watched", "", "branch that the agent watches (default: the server's default branch)")
+	flags.BoolVar(&f.Offline, "offline", false, "read the checkout without contacting the Git server")
+	flags.StringSliceVar(&f.Paths, "path", nil, "repository directory that contains the fleet (may be repeated; default: all)")
 	addGitCredentials(flags, &f.Git)
 }
 
