@@ -79,6 +79,8 @@ type NodeSpec struct {
 	Installed bool `json:"installed,omitempty"`
 	// TalosVersion is that of the ISO or, with Installed, of the disk image.
 	TalosVersion string `json:"talosVersion,omitempty"`
+	// Schematic is the Image Factory schematic of the ISO or disk image.
+	Schematic string `json:"schematic,omitempty"`
 	// GRUB selects that bootloader instead of systemd-boot.
 	GRUB bool `json:"grub,omitempty"`
 	// SecureBoot is firmware that boots only installers with "secureboot" in their names.

@@ -112,7 +112,7 @@ func (f *frontControl) step(ctx context.Context) (retry bool) {
 			return true
 		}
 		return f.show(ctx, settings)
-	case maintenance && !open && !m.conf.configured():
+	case maintenance && (stale || !open) && !m.conf.configured():
 		settings, err := f.selfSigned()
 		if err != nil {
 			m.log.Error("making the maintenance certificate", "err", err)
@@ -141,7 +141,7 @@ func (f *frontControl) show(ctx context.Context, settings apid.Settings) (retry 
 	return false
 }
 
-// selfSigned is the maintenance certificate: a new CA at each boot.
+// selfSigned makes a maintenance certificate. Each refresh changes its fingerprint.
 func (f *frontControl) selfSigned() (apid.Settings, error) {
 	ca, err := x509.NewSelfSignedCertificateAuthority(x509.Organization("talos"), x509.NotAfter(time.Now().Add(87600*time.Hour)))
 	if err != nil {

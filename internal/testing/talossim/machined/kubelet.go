@@ -44,6 +44,7 @@ type kubelet struct {
 	next   int
 
 	// Only run uses the rest.
+	name       string
 	up         time.Time // since when the kubelet is healthy; zero: it isn't
 	registered bool      // in this run of the kubelet, as the real one registers its node at its start only
 	reported   time.Time // the last report of the node's status in this run
@@ -94,6 +95,15 @@ func (k *kubelet) run(ctx context.Context) {
 // follow takes note of the kubelet's service, which may have been restarted.
 func (k *kubelet) follow() {
 	now := k.m.pace.Clock.Now()
+	if name := k.m.hostname(); name != k.name {
+		if k.name != "" { // Talos restarts the kubelet, which registers a new Node.
+			k.m.drop(k8s.NewNodeStatus(k8s.NamespaceName, k.name))
+			k.mu.Lock()
+			k.dropLocked()
+			k.mu.Unlock()
+		}
+		k.name, k.up = name, time.Time{}
+	}
 	switch {
 	case !k.m.services.isUp("kubelet"):
 		k.up = time.Time{}

@@ -46,6 +46,7 @@ type Config struct {
 	Journal    *apid.Journal
 	// MediumVersion is the Talos version of the ISO or disk image; empty means [Version].
 	MediumVersion    string
+	MediumSchematic  string
 	GRUB, SecureBoot bool
 	// Faults may be nil.
 	Faults *Faults

@@ -21,7 +21,7 @@ const Version = "v1.13.6"
 func bootedRelease(cfg Config) world.Image {
 	name := cfg.Store.image()
 	if name == "" {
-		return world.Image{Version: cmp.Or(cfg.MediumVersion, Version)}
+		return world.Image{Version: cmp.Or(cfg.MediumVersion, Version), Schematic: cfg.MediumSchematic}
 	}
 	release := cfg.World.Registry.Get(name)
 	if cfg.SecureBoot && !strings.Contains(name, "secureboot") {
