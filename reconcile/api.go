@@ -187,3 +187,8 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 
 // WriteJSON writes a status, or a part of one, as JSON.
 func WriteJSON(w io.Writer, part any) error { return status.WriteJSON(w, part) }
+
+// Untrusted returns why a machine in maintenance mode must not get a config where it responded, or "".
+func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.Prefix) string {
+	return converge.Untrusted(m, seen, networks)
+}

@@ -92,8 +92,7 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 	}
 	want := keeper.Want{Fleet: w.good.fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(desired, plan.Next, in), Named: toRestore(plan.Next)}
 	for _, name := range steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in))) {
-		m := desired.Machine(name)
-		want.Nodes = append(want.Nodes, w.nodes.Member(talos.Target{Name: name, Endpoint: m.Spec.Endpoint, ControlPlane: true}))
+		want.Nodes = append(want.Nodes, w.nodes.Member(talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name), ControlPlane: true}))
 	}
 	if w.agent.single {
 		w.due = func(ctx context.Context) { w.keeper.Once(ctx, want) }

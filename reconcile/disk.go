@@ -23,13 +23,16 @@ func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.D
 	if wanted.Machine() == nil || wanted.Machine().Install() == nil && wanted.UnattendedInstallConfig() == nil {
 		return "", ""
 	}
+	switch on, left := earlierTalos(disks); {
+	case left != "":
+		return on, fmt.Sprintf("%s is that of an earlier Talos, which starts again without an installation and keeps what its partition %s holds, another cluster's etcd it may "+
+			"be, whatever spec.install.wipe says; wipe %s first", on, left, on)
+	case on != "":
+		return on, "" // Talos skips the installation, so no disk is overwritten.
+	}
 	found, problem := matchingDisks(wanted, disks)
 	if problem != "" {
 		return "", problem
-	}
-	if on, left := earlierTalos(disks); left != "" {
-		return found[0].Path, fmt.Sprintf("%s is that of an earlier Talos, which starts again without an installation and keeps what its partition %s holds, another cluster's etcd it may "+
-			"be, whatever spec.install.wipe says; wipe %s first", on, left, on)
 	}
 	wipe := m.Spec.Install != nil && m.Spec.Install.Wipe
 	for _, disk := range found {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -89,6 +90,7 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 		return gate.Call{}, trouble("NotDone", "%s on %s: the machine is neither in Git nor in the state any more", action.Kind, action.Machine)
 	}
 	c := gate.Call{Action: action, Cluster: desired.Object, Declared: carrier.uuid, Base: base, Target: carrier.Target}
+	c.Target.Endpoint = cmp.Or(in.Seen[carrier.Name].FoundAt, carrier.Endpoint)
 	c.Etcd = core.ViewEtcd(&in)
 	c.Drained = func(key string, drain kube.Drain) { w.kube.drainOf, w.kube.drain = key, &drain }
 	if m, found := reached(desired, base, action.Machine); found {

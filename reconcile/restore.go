@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // restoration is a restore that this process drives.
@@ -398,7 +400,9 @@ func (w *worker) readyFor(ctx context.Context, place *keeper.Place, name, digest
 // drive makes this process the driver of a restore.
 func (w *worker) drive(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, m *recovery.Marker) error {
 	drain := desired.Object.Spec.Rollout.Drain
-	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: w.nodes.Recovery(), Marker: file, Fence: restoreFence{w, r.order.Digest}, Prepared: r.ready,
+	state, _ := w.state.Known()
+	nodes := talos.WithFallbacks(w.nodes.Recovery(), core.Targets(desired, cmp.Or(state, &statefile.State{})))
+	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: nodes, Marker: file, Fence: restoreFence{w, r.order.Digest}, Prepared: r.ready,
 		StopIfUnhealthy: true, Kubernetes: w.restoreKubernetes(desired), Count: recovery.CountIn(w.agent.backups.Spool),
 		Say:   func(line string) { w.log.Info("restore", "says", w.agent.scrubber.Text(line)) },
 		Clock: w.agent.clock, Clocks: w.agent.clocks, Timing: w.agent.config.RecoveryTiming, Scrubber: w.agent.scrubber}

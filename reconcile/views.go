@@ -72,8 +72,8 @@ type renderedFile struct {
 }
 
 type viewKey struct {
-	machine, wanted, active, persistent, talosVersion string
-	installation                                      talos.Installation
+	machine, wanted, active, persistent, talosVersion, hostname string
+	installation                                                talos.Installation
 }
 
 // NewComparer returns a Comparer for a cluster. The mark is the state annotation of its managed
@@ -202,7 +202,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		v.BareSame = v.Active == v.Wanted
 		return v
 	}
-	key := viewKey{m.Metadata.Name, v.Wanted, v.Active, v.Persistent, o.TalosVersion, o.Installation}
+	key := viewKey{m.Metadata.Name, v.Wanted, v.Active, v.Persistent, o.TalosVersion, o.Hostname, o.Installation}
 	c.mu.Lock()
 	known, ok := c.views[key]
 	c.mu.Unlock()
@@ -227,6 +227,10 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	if err != nil {
 		v.Problem = err.Error()
 		return
+	}
+	if o.RenamesNode(wanted.Config) {
+		// Talos would do it live, and stop every pod without a drain.
+		change.Reboot = append(change.Reboot, core.FieldHostname)
 	}
 	v.NeedsReboot, v.Why = len(change.Reboot) > 0, strings.Join(change.Reboot, ", ")
 	v.Deferred = strings.Join(slices.DeleteFunc(change.Deferred, func(field string) bool {
@@ -330,9 +334,11 @@ func Observe(ctx context.Context, nodes Observer, targets []talos.Target, timing
 		slots <- struct{}{}
 		group.Go(func() {
 			defer func() { <-slots }()
-			bounded, cancel := context.WithTimeout(ctx, timing.Observe)
-			defer cancel()
-			o := nodes.Observe(bounded, target)
+			o := talos.Locate(target, func(target talos.Target) talos.Observation {
+				bounded, cancel := context.WithTimeout(ctx, timing.Observe)
+				defer cancel()
+				return nodes.Observe(bounded, target)
+			})
 			mu.Lock()
 			defer mu.Unlock()
 			found[target.Name] = o

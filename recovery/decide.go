@@ -368,10 +368,14 @@ func (d *decision) configured(name string) nextStep {
 
 func (d *decision) configure(name string) nextStep {
 	seen := d.Seen[name]
+	last := d.m.last(ActConfig, name)
+	if last != nil && last.Outcome == statefile.OutcomeOK && d.since(last) < d.Timing.Trace {
+		// The config's hostname or address can change the fingerprint without a reboot.
+		return wait("%s was given its config and has not left maintenance mode yet", name)
+	}
 	if seen.ConfigProblem != "" {
 		return stop("%s", seen.ConfigProblem)
 	}
-	last := d.m.last(ActConfig, name)
 	if last == nil || last.BootID != seen.Fingerprint {
 		return d.act(ActConfig, name, map[string]string{"config": seen.ConfigDigest}, name+" is in maintenance mode: it gets its config")
 	}

@@ -232,3 +232,12 @@ func literal(t *testing.T, of ast.Expr) string {
 	require.Fail(t, "a sentence that is put together elsewhere can't be checked")
 	return ""
 }
+
+func TestConfigure_WaitsWhenFingerprintChangesAfterConfig(t *testing.T) {
+	for _, problem := range []string{"", "the new fingerprint is not trusted"} {
+		in := stopping(PhaseConfiguring)
+		in.begun(ActConfig, "cp-2", 1, statefile.OutcomeOK, "").At = in.Now.Add(-time.Second)
+		in.Seen["cp-2"] = Seen{ConfigProblem: problem, Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: "uuid-of-cp-2", Fingerprint: "renewed"}}
+		require.Contains(t, decide(*in).Wait, "has not left maintenance mode yet")
+	}
+}

@@ -241,10 +241,14 @@ type MachineSpec struct {
 	Role Role `json:"role" is:"role"`
 	// Endpoint is the address of the Talos API; the port is 50000 unless given. It is always among the certificate's names.
 	Endpoint string `json:"endpoint" is:"machineEndpoint"`
+	// MaintenanceEndpoint is the machine's address before its first config, usually from DHCP, if
+	// that differs from endpoint.
+	MaintenanceEndpoint string `json:"maintenanceEndpoint,omitempty" is:"machineEndpoint"`
 	// UUID is the SMBIOS UUID, in lower case once read. Another machine at the endpoint is refused.
+	// Required if approved.
 	UUID string `json:"uuid" is:"uuid"`
 	// Fingerprint is that of the maintenance certificate, as the console shows it (base64 of the SHA-256 of the
-	// leaf's SubjectPublicKeyInfo). It changes at each boot. Optional.
+	// leaf's SubjectPublicKeyInfo). It lasts at most 12 hours. Optional.
 	Fingerprint string `json:"fingerprint,omitempty" is:"fingerprint"`
 	// Hostname is what the machine is called; when not given, what Talos reports.
 	Hostname string `json:"hostname,omitempty" is:"dnsName"`

@@ -146,7 +146,7 @@ type MachineState struct {
 	// ConfigSentFor is the RFC 3339 time of the approval for which the initial config was sent. It
 	// is sent once per approval.
 	ConfigSentFor string `json:"configSentFor,omitempty"`
-	// ConfigSentTo is the maintenance certificate fingerprint of the boot that was sent the config.
+	// ConfigSentTo is the fingerprint of the maintenance certificate when the config was sent.
 	ConfigSentTo string `json:"configSentTo,omitempty"`
 	// Managed is true once Ichor configured or adopted the machine.
 	Managed bool `json:"managed,omitempty"`
@@ -169,6 +169,8 @@ type MachineState struct {
 	LastReconciled time.Time `json:"lastReconciled,omitzero"`
 	// Upgrade is set while the machine is to be upgraded.
 	Upgrade *UpgradeRequest `json:"upgrade,omitempty"`
+	// PreviousAddress is where the machine was before Git changed Address, until it has moved.
+	PreviousAddress string `json:"previousAddress,omitempty"`
 	// InstalledOn is the boot to which an install was sent, until that boot ends.
 	InstalledOn string `json:"installedOn,omitempty"`
 	// HeldImages has an entry for an etcd or CoreDNS image that a patch sets: the tag in Git that is

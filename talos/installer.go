@@ -46,3 +46,35 @@ func (i Installer) SameSchematic(on Installation) Fact {
 	}
 	return factOf(on.Schematic == i.Schematic || on.Schematic == "" && i.Schematic == schema.EmptySchematic, nil)
 }
+
+// LosesExtensions reports whether the installer drops a machine's customizations by accident. Naming
+// a schematic is a choice; naming the stock installer, as generated configs do, is not.
+func (i Installer) LosesExtensions(on Installation) bool {
+	plain := !i.Declared || strings.HasPrefix(i.Image, schema.LegacyInstaller+":")
+	return plain && (on.Extensions != "" || i.SameSchematic(on) == No)
+}
+
+// LosesSecureBoot reports whether the installer is known to be unsigned and the machine enforces
+// Secure Boot.
+func (i Installer) LosesSecureBoot(on Installation) bool {
+	return on.SecureBoot == Yes && i.Schematic != "" && !strings.Contains(i.Image, "installer-secureboot/")
+}
+
+var platformName = regexp.MustCompile(`^[a-z][-a-z0-9]*$`)
+
+// FactoryImage returns the untagged Image Factory installer that reproduces the installation. It
+// returns "" if the default installer does, or if the image was built elsewhere.
+func (on Installation) FactoryImage() string {
+	if on.Schematic == "" || on.Schematic == schema.EmptySchematic && on.SecureBoot != Yes {
+		return ""
+	}
+	repository := schema.FactoryInstaller
+	// Nothing authenticates the machine, so its answer must not choose the registry.
+	if platformName.MatchString(on.Platform) {
+		repository = strings.Replace(repository, "metal", on.Platform, 1)
+	}
+	if on.SecureBoot == Yes {
+		repository += "-secureboot"
+	}
+	return repository + "/" + on.Schematic
+}

@@ -34,6 +34,8 @@ const (
 type Observation struct {
 	At   time.Time
 	Mode Mode
+	// FoundAt is the fallback at which Locate found the machine, or "".
+	FoundAt string
 	// Problem is the redacted reason why some or all of the state could not be read, or empty.
 	Problem string
 	// DialProblem is why no connection was established, without the machine's name and address;
@@ -77,7 +79,7 @@ type Observation struct {
 	APIServer  Readyz
 	// KubeletOutdated reports that Talos has not shown a kubelet definition for the active config.
 	KubeletOutdated bool
-	// Installation is read from configured machines only.
+	// Installation describes the boot image while the machine is in maintenance mode.
 	Installation Installation
 	// KubeletImage is in Talos's definition of the kubelet, and ProxyImage in a control plane's
 	// kube-proxy manifest. They are empty if unknown.

@@ -28,6 +28,8 @@ type Installation struct {
 	SecureBoot, SDBoot Fact
 	// Dedicated names those of ETCD, CRI, KUBELET and LOG that are partitions, separated by commas.
 	Dedicated string
+	// Platform, such as metal or nocloud, is read in maintenance mode only.
+	Platform string
 }
 
 // cache returns what was read earlier over this connection.
@@ -60,7 +62,23 @@ func (l *look) installation(ctx context.Context) {
 	})
 }
 
-func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
+// readBootImage describes what a machine in maintenance mode has booted.
+func (s *Session) readBootImage(ctx context.Context) (func(*Observation), error) {
+	found, err := s.readImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	platform, err := get[*runtimeres.PlatformMetadata](ctx, s.state, runtimeres.NamespaceName, runtimeres.PlatformMetadataType, runtimeres.PlatformMetadataID)
+	if err == nil {
+		found.Platform = s.fact(platform.TypedSpec().Platform)
+	} else if !errors.Is(err, errMissing) {
+		return nil, err
+	}
+	return func(o *Observation) { o.Installation = found }, nil
+}
+
+// readImage reads the part of an Installation that does not depend on volumes.
+func (s *Session) readImage(ctx context.Context) (Installation, error) {
 	found := Installation{Known: true}
 	extensions, err := list[*runtimeres.ExtensionStatus](ctx, s.state, runtimeres.NamespaceName, runtimeres.ExtensionStatusType)
 	if err != nil {
@@ -81,6 +99,14 @@ func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
 	if err == nil {
 		found.SecureBoot, found.SDBoot = factOf(security.TypedSpec().SecureBoot, nil), factOf(security.TypedSpec().BootedWithUKI, nil)
 	} else if !errors.Is(err, errMissing) {
+		return Installation{}, err
+	}
+	return found, nil
+}
+
+func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
+	found, err := s.readImage(ctx)
+	if err != nil {
 		return Installation{}, err
 	}
 	for _, id := range coreconfig.PromotableSystemVolumeNames {

@@ -24,6 +24,7 @@ func (l *look) maintenance(ctx context.Context) {
 	l.observation.Fingerprint = l.session.fingerprint
 	l.common(ctx)
 	l.read(ctx, "reading its disks", l.client.limits.read, l.session.readDisks)
+	l.read(ctx, "reading its boot image", l.client.limits.read, l.session.readBootImage)
 	l.wg.Wait()
 }
 

@@ -11,6 +11,10 @@ type Target struct {
 	Endpoint string
 	// ControlPlane is set if the machine is declared as a control plane, so that etcd is observed.
 	ControlPlane bool
+	// Fallbacks are other endpoints at which Locate looks for the machine with this UUID. It is an
+	// array so that targets stay comparable.
+	Fallbacks [3]string
+	UUID      string
 }
 
 // Address returns host:port.

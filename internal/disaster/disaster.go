@@ -119,7 +119,8 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	r.config = firstConfigs(reconcile.NewComparer(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark), r.declared, r.Trusted)
+	r.nodes = talos.WithFallbacks(r.nodes, r.fallbacks())
+	r.config = r.firstConfigs(reconcile.NewComparer(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark))
 	access.RedactPatches(r.source.Scrubber, r.source.Fleet, cluster, r.source.Identities)
 	return nil
 }

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/restorecheck"
@@ -116,16 +116,24 @@ func (r *Recovery) checkNames(machines []recovery.Machine) error {
 	return nil
 }
 
+// fallbacks returns where the control planes may be before they have their configs.
+func (r *Recovery) fallbacks() (targets []talos.Target) {
+	for name, m := range r.declared {
+		targets = append(targets, talos.Target{Name: name, UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}})
+	}
+	return targets
+}
+
 // firstConfigs renders first configs under the agent's rules for trust and install disks.
-func firstConfigs(comparer *reconcile.Comparer, machines map[string]*schema.TalosMachine, networks []netip.Prefix) func(string, talos.Observation) (recovery.Config, string) {
+func (r *Recovery) firstConfigs(comparer *reconcile.Comparer) func(string, talos.Observation) (recovery.Config, string) {
+	var warning sync.Once
 	return func(name string, seen talos.Observation) (recovery.Config, string) {
-		m := machines[name]
+		m := r.declared[name]
 		if m == nil {
 			return recovery.Config{}, fmt.Sprintf("%s is in maintenance mode and not in the fleet checkout: no config can be made for it", name)
 		}
-		if !reconcile.Trusted(m, seen.Fingerprint, networks) {
-			return recovery.Config{}, fmt.Sprintf("%s is in maintenance mode and shows the fingerprint %s, and neither is that its spec.fingerprint nor is %s in a trusted "+
-				"network; compare it with the machine's console and set spec.fingerprint, or give --trust-maintenance-network", name, seen.Fingerprint, m.Spec.Endpoint)
+		if why := reconcile.Untrusted(m, seen, r.Trusted); why != "" {
+			return recovery.Config{}, why
 		}
 		view := comparer.View(m, seen)
 		switch {
@@ -133,6 +141,13 @@ func firstConfigs(comparer *reconcile.Comparer, machines map[string]*schema.Talo
 			return recovery.Config{}, fmt.Sprintf("the config of %s can't be rendered: %s", name, view.Problem)
 		case view.DiskProblem != "":
 			return recovery.Config{}, fmt.Sprintf("%s is not installed: %s", name, view.DiskProblem)
+		case seen.Preinstalled == talos.Yes:
+		case view.Installer.LosesSecureBoot(seen.Installation):
+			return recovery.Config{}, fmt.Sprintf("%s uses Secure Boot and could not boot %s; set spec.install.image to a Secure Boot installer", name, view.Installer.Image)
+		case view.Installer.LosesExtensions(seen.Installation): // Any ISO at hand must do in a disaster.
+			warning.Do(func() {
+				r.source.Noticef("warning: the installer in Git lacks the extensions of the image that %s booted", name)
+			})
 		}
 		rendered, err := comparer.Render(m, seen.Active, true)
 		if err != nil {

@@ -56,6 +56,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.reboots(end)
 	c.upgradeNotes(in, f)
 	c.assumptions(in, f)
+	c.noteMoves(in)
 }
 
 // machineNames are the machines of a plan: control planes first, each by name, those that only the state knows last.

@@ -131,7 +131,7 @@ func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine
 	if err == nil {
 		bounded, cancel := context.WithTimeout(ctx, in.Timing.Call)
 		defer cancel()
-		err = c.nodes.DryRun(bounded, talos.Target{Name: m.Name, Endpoint: declared.Spec.Endpoint}, declared.Spec.UUID, rendered.Bytes, s.Config.NeedsReboot)
+		err = c.nodes.DryRun(bounded, talos.Target{Name: m.Name, Endpoint: cmp.Or(s.FoundAt, declared.Spec.Endpoint)}, declared.Spec.UUID, rendered.Bytes, s.Config.NeedsReboot)
 	}
 	switch {
 	case err == nil:

@@ -33,7 +33,9 @@ type Config struct {
 
 	// apiServer changes when the API server's pod must restart.
 	apiServer string
-	settings  sync.Map // caches Has
+	// address is the static address, if any.
+	address  string
+	settings sync.Map // caches Has
 }
 
 var parsedConfigs sync.Map // Tests apply the same configs many times.
@@ -55,6 +57,11 @@ func ParseConfig(data []byte) (*Config, error) {
 	parsed := &Config{Bytes: data, Provider: provider, Digest: digest, apiServer: fmt.Sprint(provider.K8sAPIServerConfig().ExtraArgs())}
 	parsed.Images = talos.ImagesOf(provider)
 	parsed.apiServer += parsed.Images.APIServer
+	for _, link := range provider.NetworkCommonLinkConfigs() {
+		for _, address := range link.Addresses() {
+			parsed.address = address.Address().Addr().String()
+		}
+	}
 	parsedConfigs.Store(key, parsed)
 	return parsed, nil
 }
@@ -97,6 +104,7 @@ func (m *Machine) validate(request talos.ApplyRequest) (*Config, error) {
 }
 
 func (m *Machine) apply(c *Config, request talos.ApplyRequest) {
+	defer m.followAddress()
 	switch {
 	case m.Stage == StageMaintenance:
 		m.Enter(StageMaintenance, m.Delay("taking", time.Second, 5*time.Second), func() {

@@ -37,6 +37,10 @@ type Machine struct {
 	// Version and Schematic describe the installed Talos.
 	Version, Schematic string
 	installer
+	// lease is the DHCP address, once a static one has replaced it.
+	lease string
+	// KeyRenewals counts the maintenance certificates that were replaced without a reboot.
+	KeyRenewals int
 
 	Powered  bool
 	offSince time.Time
@@ -112,7 +116,9 @@ func (m *Machine) BootID() string {
 }
 
 // Fingerprint identifies the certificate shown in maintenance mode.
-func (m *Machine) Fingerprint() string { return fmt.Sprintf("%s-print-%d", m.Name, m.Boot) }
+func (m *Machine) Fingerprint() string {
+	return fmt.Sprintf("%s-print-%d", m.Name, m.Boot+1000*m.KeyRenewals)
+}
 
 // ControlPlane reports whether the machine is a control plane.
 func (m *Machine) ControlPlane() bool { return m.Role == schema.RoleControlPlane }
@@ -160,6 +166,7 @@ func (m *Machine) Enter(stage string, after time.Duration, then func()) {
 
 // advance runs the timers that have expired.
 func (m *Machine) advance() {
+	defer m.followAddress()
 	if m.Powered && m.BeforeTry != nil && !m.now().Before(m.tryEnds) {
 		m.Active, m.BeforeTry = m.BeforeTry, nil
 	}

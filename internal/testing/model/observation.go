@@ -27,6 +27,10 @@ func (m *Machine) Observe() talos.Observation {
 	if m.Stage == StageMaintenance {
 		o.Mode, o.Fingerprint, o.Ready = talos.ModeMaintenance, m.Fingerprint(), true
 		o.Preinstalled = fact(m.Preinstalled)
+		o.Installation = talos.Installation{Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot)}
+		if m.Preinstalled {
+			o.Disks[0].Contents = []string{"gpt", "partition EFI vfat", "partition META talosmeta"}
+		}
 		return o
 	}
 	o.Mode, o.BootID, o.MachineType = talos.ModeConfigured, m.BootID(), string(m.Role)

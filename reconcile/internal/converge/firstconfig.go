@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // conditionRefused is the condition that records a node's rejection of a config.
@@ -21,7 +23,7 @@ func approvalKey(in *core.Input, m *schema.TalosMachine) string {
 
 // firstConfig plans the config for a machine in maintenance mode. That mode is unauthenticated and
 // a control plane's config contains every key, so it is sent once per approval, only to a trusted
-// fingerprint or network, and only if the install disk exists and is empty.
+// fingerprint or network, and only if installing loses no data and no extension.
 func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) (*core.Action, core.Verdict) {
 	name, memory, key := m.Metadata.Name, next.Machines[m.Metadata.Name], approvalKey(in, m)
 	// Older approvals count as used too; otherwise a Git revert would renew one.
@@ -33,16 +35,17 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 			"for the approval of %s: an address and a UUID in Git don't prove that it is the same machine; look at its console and renew "+
 			"spec.approvalDecision.at", name, m.Spec.Endpoint, memory.ConfigSentFor)
 	}
-	if !trusted(in, m, seen) {
-		return nil, core.Verdictf("NotTrusted", "%s shows the fingerprint %s, and neither is that its spec.fingerprint nor is %s in a "+
-			"trusted network; compare it with the machine's console and set spec.fingerprint, or start the agent with "+
-			"--trust-maintenance-network", name, seen.Fingerprint, m.Spec.Endpoint)
+	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != "" {
+		return nil, core.Verdict{Reason: "NotTrusted", Message: why}
 	}
 	if seen.Config.Problem != "" {
 		return nil, core.Verdictf("RenderFailed", "the config of %s can't be rendered: %s", name, seen.Config.Problem)
 	}
 	if seen.Config.DiskProblem != "" {
 		return nil, core.Verdictf("DiskRefused", "%s is not installed: %s", name, seen.Config.DiskProblem)
+	}
+	if v := bootImageLoss(name, seen.Observation, seen.Config.Installer); !v.None() {
+		return nil, v
 	}
 	attempt := 1
 	if refused := core.FindCondition(memory, conditionRefused); refused != nil && memory.ConfigDigest == seen.Config.Wanted {
@@ -58,8 +61,32 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 	}, core.Verdictf("Configuring", "%s is in maintenance mode and about to get its first config", name)
 }
 
-func trusted(in *core.Input, m *schema.TalosMachine, seen core.Seen) bool {
-	return Trusted(m, seen.Fingerprint, in.TrustedNetworks)
+// Untrusted returns why a machine in maintenance mode must not get a config where it responded, or "".
+func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.Prefix) string {
+	found := *m
+	if found.Spec.Endpoint = cmp.Or(seen.FoundAt, m.Spec.Endpoint); Trusted(&found, seen.Fingerprint, networks) {
+		return ""
+	}
+	return fmt.Sprintf("%s shows the fingerprint %s, which is not its spec.fingerprint, and %s is not in a trusted network; Talos changes the fingerprint "+
+		"at each boot, every 12 hours and with the machine's addresses, hostname or time sync, so copy the latest from its console, or use --trust-maintenance-network",
+		m.Metadata.Name, seen.Fingerprint, found.Spec.Endpoint)
+}
+
+// bootImageLoss returns what installing would take from a machine in maintenance mode.
+func bootImageLoss(name string, seen talos.Observation, installer talos.Installer) core.Verdict {
+	booted := seen.Installation
+	image := cmp.Or(booted.FactoryImage(), "the installer of that image")
+	switch {
+	case seen.Preinstalled == talos.Yes:
+	case !booted.Known && seen.Problem != "":
+		return core.Verdictf("Waiting", "cannot read the boot image of %s: %s", name, seen.Problem)
+	case installer.LosesExtensions(booted):
+		return core.Verdictf("WouldLoseExtensions", "%s booted an image with %s, which the default installer lacks; set spec.install.image to %s",
+			name, cmp.Or(booted.Extensions, "a schematic"), image)
+	case installer.LosesSecureBoot(booted):
+		return core.Verdictf("WouldLoseSecureBoot", "%s booted a Secure Boot image and could not boot %s; set spec.install.image to %s", name, installer.Image, image)
+	}
+	return core.Verdict{}
 }
 
 // Trusted reports whether a machine in maintenance mode has the declared fingerprint or is in a

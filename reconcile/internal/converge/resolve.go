@@ -42,8 +42,9 @@ func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.
 		return steps.ResolveDone, "the machine took its config"
 	case ok && seen.Mode == talos.ModeConfigured:
 		return steps.ResolveDone, "the machine is configured"
-	case ok && seen.Mode == talos.ModeMaintenance && seen.Fingerprint != intent.BootID:
-		return steps.ResolveTimedOut, "the machine is in maintenance mode in another boot, so the config may have been taken and lost"
+	case ok && seen.Mode == talos.ModeMaintenance && seen.Fingerprint != intent.BootID && intent.Outcome != statefile.OutcomeRefused:
+		// An unchanged fingerprint proves the same boot. A new one proves nothing.
+		return steps.ResolveTimedOut, "the machine is in maintenance mode with another certificate, so the config may have been taken and lost"
 	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(in, next, intent, in.Timing.WriterQuiet):
 		memory.ConfigSentFor, memory.ConfigSentTo = "", ""
 		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {

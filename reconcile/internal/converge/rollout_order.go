@@ -92,6 +92,9 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 	if ok, why := etcd.Healthy(wanted); !ok {
 		return "control planes change only while etcd is healthy, and " + why + core.DeadMemberHint(in, etcd)
 	}
+	if seen.FoundAt != "" && etcd.Voters() == 2 {
+		return "changing its address could cost a two-member etcd its quorum; add a third control plane first"
+	}
 	if count := in.Cluster.Object.Spec.ControlPlane.Count; len(etcd.Members) > count && !core.NeedsRepair(in, next, name) {
 		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(etcd.Members), count, core.FinishReplacement)
 	}

@@ -81,6 +81,9 @@ type ConfigView struct {
 	NeedsTalos string
 }
 
+// FieldHostname is in ConfigView.Why if the change renames the Kubernetes Node.
+const FieldHostname = "the hostname"
+
 // Listing is the content of a cluster's backup destinations.
 type Listing struct {
 	// Snapshots and Markers are names, by backup.
@@ -287,18 +290,4 @@ func OwnMachine(in *Input) string {
 		}
 	}
 	return worker
-}
-
-// Targets returns the machines to observe: those in Git, and unremoved ones in the state.
-func Targets(c Cluster, s *statefile.State) []talos.Target {
-	var targets []talos.Target
-	for _, m := range c.Machines {
-		targets = append(targets, talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, ControlPlane: IsControlPlane(m)})
-	}
-	for name, m := range s.Machines {
-		if c.Machine(name) == nil && m.Address != "" && !m.Removed {
-			targets = append(targets, talos.Target{Name: name, Endpoint: m.Address, ControlPlane: m.Role == string(schema.RoleControlPlane)})
-		}
-	}
-	return targets
 }

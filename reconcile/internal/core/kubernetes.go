@@ -2,6 +2,7 @@ package core
 
 import (
 	"net"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/kube"
@@ -38,6 +39,9 @@ func MatchNodes(v *KubernetesView, in *Input, nodes []kube.Node) {
 	for _, name := range in.names() {
 		uuid := in.UUID(name)
 		one := kube.Identity{Name: name, SameUUID: func(other string) bool { return talos.SameUUID(uuid, other) }, Names: []string{in.Hostname(name)}}
+		if seen, _ := in.Observed(name); strings.Contains(talos.NodeName(seen.Active), ".") {
+			one.Names = []string{talos.NodeName(seen.Active)}
+		}
 		if m := in.Cluster.Machine(name); m != nil {
 			one.Declared = []string{m.Spec.Hostname, m.Spec.Host()}
 		} else {

@@ -27,6 +27,10 @@ func writeStatus(d *steps.Decision) {
 		if !said || v.None() {
 			v = machineStatus(d, m)
 		}
+		if at := d.In.Seen[name].FoundAt; at != "" && v.Reason == "Ready" {
+			v = core.Verdictf("AddressPending", "%s responds at %s, but not at its endpoint %s; give it that address with a patch, DHCP or DNS, or correct spec.endpoint",
+				name, at, m.Spec.Endpoint)
+		}
 		if b := d.Next.Rollback; b != nil && b.Machine == name {
 			v = converge.RollingBack(b, v)
 		}

@@ -21,6 +21,7 @@ const (
 	conditionAhead             = "Ahead"
 	conditionNotInEffect       = "NotInEffect"
 	conditionUnsyncedObjects   = "UnsyncedObjects"
+	conditionStaleNode         = "StaleNode"
 	conditionReadyzUnreachable = "ReadyzUnreachable"
 )
 
@@ -61,6 +62,25 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
 	}
 	set(conditionReadyzUnreachable, blocked)
+	if _, registered := core.NodeOf(d.In, m.Metadata.Name); registered || seen.UUID == "" {
+		set(conditionStaleNode, staleNodes(d.In.Kubernetes, seen.UUID)...)
+	} else if core.FindCondition(memory, conditionStaleNode) != nil {
+		d.In.RequestKubernetes()
+	}
+}
+
+// staleNodes describes the Nodes that a machine had under earlier hostnames. Ichor does not delete
+// them, because local volumes and storage systems may still refer to them.
+func staleNodes(view *core.KubernetesView, uuid string) (messages []string) {
+	if uuid == "" {
+		return nil
+	}
+	for _, node := range view.Strangers {
+		if talos.SameUUID(uuid, node.SystemUUID) {
+			messages = append(messages, fmt.Sprintf("the Node of an earlier hostname still exists; once no volume needs it, run 'kubectl delete node %s'", node.Name))
+		}
+	}
+	return messages
 }
 
 func acknowledgeable(message string) string {

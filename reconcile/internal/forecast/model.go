@@ -127,6 +127,7 @@ func (w *clusterModel) apply(a core.Action) {
 	case core.ActFirstConfig:
 		w.configure(&s, a)
 	case core.ActTry:
+		s.FoundAt = "" // Assume that the config brings the declared address.
 		c.Active, c.Owner, s.StaticPods = a.Digest, w.in.Mark, nil
 		arrive(c)
 	case core.ActConfirm:
@@ -144,6 +145,7 @@ func (w *clusterModel) apply(a core.Action) {
 		s.Etcd = talos.EtcdObservation{Data: talos.No}
 		w.boot(&s)
 	case core.ActReboot:
+		s.FoundAt = ""
 		w.boot(&s)
 	}
 	w.seen[a.Machine] = s
@@ -163,6 +165,7 @@ func (w *clusterModel) schedulable(name string) {
 // configure models the install and first boot.
 func (w *clusterModel) configure(s *core.Seen, a core.Action) {
 	m := w.in.Cluster.Machine(a.Machine)
+	s.FoundAt = ""
 	s.Mode, s.Fingerprint, s.Discovery, s.MachineType = talos.ModeConfigured, "", []talos.DiscoveredMember{}, string(m.Spec.Role)
 	s.Hostname = cmp.Or(m.Spec.Hostname, s.Hostname, a.Machine)
 	if !slices.Contains(s.Addresses, m.Spec.Host()) {

@@ -34,10 +34,10 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 			name, kubernetes, target.Version)
 	case distance < 0 && !talosrelease.AtLeast(target.Version, talos.OldestRelease(seen.Active)):
 		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s; remove them first", name, talos.OldestRelease(seen.Active))
-	case isPlain(target) && (seen.Installation.Extensions != "" || target.SameSchematic(seen.Installation) == talos.No):
+	case target.LosesExtensions(seen.Installation):
 		return core.Verdictf("WouldLoseExtensions", "%s has extensions or other customizations (%s) that the default installer lacks; set spec.install.schematic or spec.install.image",
 			name, cmp.Or(seen.Installation.Extensions, "schematic "+seen.Installation.Schematic))
-	case seen.Installation.SecureBoot == talos.Yes && target.Schematic != "" && !strings.Contains(target.Image, "installer-secureboot/"):
+	case target.LosesSecureBoot(seen.Installation):
 		return core.Verdictf("WouldLoseSecureBoot", "%s uses Secure Boot, and %s is not a Secure Boot installer; set spec.install.image to one, such as %s-secureboot",
 			name, target.Image, schema.FactoryInstaller)
 	case core.IsControlPlane(m):
@@ -46,12 +46,6 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 		}
 	}
 	return core.Verdict{}
-}
-
-// isPlain reports whether an installer has no extensions without anyone having chosen that. Naming
-// the empty schematic is a choice; naming the stock installer, as generated configs do, is not.
-func isPlain(target talos.Installer) bool {
-	return !target.Declared || strings.HasPrefix(target.Image, schema.LegacyInstaller+":")
 }
 
 // etcdOf returns the etcd release that a control plane runs with a Talos version.

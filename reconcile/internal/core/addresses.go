@@ -1,0 +1,51 @@
+package core
+
+import (
+	"cmp"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Targets returns the machines to observe: those in Git, and unremoved ones in the state.
+func Targets(c Cluster, s *statefile.State) []talos.Target {
+	var targets []talos.Target
+	for _, m := range c.Machines {
+		target := talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, ControlPlane: IsControlPlane(m),
+			UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}}
+		if record := s.Machines[target.Name]; record != nil && record.Managed && !record.Removed {
+			target.Fallbacks = [3]string{record.Address, record.PreviousAddress, m.Spec.MaintenanceEndpoint}
+		}
+		targets = append(targets, target)
+	}
+	for name, m := range s.Machines {
+		if c.Machine(name) == nil && m.Address != "" && !m.Removed {
+			targets = append(targets, talos.Target{Name: name, Endpoint: m.Address, ControlPlane: m.Role == string(schema.RoleControlPlane),
+				UUID: m.UUID, Fallbacks: [3]string{m.PreviousAddress}})
+		}
+	}
+	return targets
+}
+
+// CurrentEndpoint returns where a machine responded, which differs from Git until it has moved.
+func (in *Input) CurrentEndpoint(name string) string {
+	return cmp.Or(in.Seen[name].FoundAt, in.Endpoint(name))
+}
+
+// TrackAddress records a machine's endpoint. It keeps the previous one for as long as the machine
+// is there, or a rollback could return it there.
+func TrackAddress(in *Input, next *statefile.State, m *schema.TalosMachine) {
+	name := m.Metadata.Name
+	record := next.Machines[name]
+	if record.Managed && record.Address != m.Spec.Endpoint && (record.PreviousAddress == "" || record.PreviousAddress == m.Spec.Endpoint) {
+		record.PreviousAddress = record.Address
+	}
+	record.Address = m.Spec.Endpoint
+	seen, _ := in.Observed(name)
+	permanent := seen.Config.Active != "" && seen.Config.Active == cmp.Or(seen.Config.Persistent, record.ConfigDigest)
+	changing := next.Rollout != nil && next.Rollout.Machine == name || next.Rollback != nil && next.Rollback.Machine == name
+	if record.Managed && permanent && (seen.FoundAt != "" || !changing) {
+		record.PreviousAddress = seen.FoundAt
+	}
+}
