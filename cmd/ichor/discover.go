@@ -38,6 +38,9 @@ type discoveredMachine struct {
 	Hostname     string           `json:"hostname,omitempty"`
 	Addresses    []string         `json:"addresses,omitempty"`
 	TalosVersion string           `json:"talosVersion,omitempty"`
+	InstallImage string           `json:"installImage,omitempty"`
+	Extensions   string           `json:"extensions,omitempty"`
+	SecureBoot   bool             `json:"secureBoot,omitempty"`
 	Disks        []discoveredDisk `json:"disks,omitempty"`
 }
 
@@ -231,7 +234,8 @@ func isUUID(text string) bool {
 // describe takes what is printed of a machine, without what could act on a terminal.
 func (a *app) describe(endpoint string, o probe) discoveredMachine {
 	m := discoveredMachine{Endpoint: endpoint, UUID: strings.ToLower(o.UUID), Fingerprint: a.clean(o.Fingerprint),
-		Hostname: a.clean(o.Hostname), TalosVersion: a.clean(o.TalosVersion)}
+		Hostname: a.clean(o.Hostname), TalosVersion: a.clean(o.TalosVersion), InstallImage: o.Installation.FactoryImage(),
+		Extensions: a.clean(o.Installation.Extensions), SecureBoot: o.Installation.SecureBoot == talos.Yes}
 	for _, address := range o.Addresses {
 		m.Addresses = append(m.Addresses, a.clean(address))
 	}
@@ -258,7 +262,7 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		name := cmp.Or(f.names[m.Endpoint], "m-"+m.UUID[len(m.UUID)-12:])
 		document := scaffold.Machine{
 			Name: name, Hostname: name, Cluster: f.cluster, Role: schema.Role(f.role),
-			Endpoint: m.Endpoint, UUID: m.UUID, Fingerprint: m.Fingerprint, Notes: notes(m),
+			Endpoint: m.Endpoint, UUID: m.UUID, Fingerprint: m.Fingerprint, InstallImage: m.InstallImage, Notes: notes(m),
 		}
 		if f.role == "" {
 			document.Role, document.RoleIsGuessed = schema.RoleWorker, true
@@ -293,12 +297,18 @@ func notes(m discoveredMachine) []string {
 	if m.TalosVersion != "" {
 		about = append(about, "Talos "+m.TalosVersion)
 	}
+	if m.SecureBoot {
+		about = append(about, "Secure Boot")
+	}
 	if len(m.Addresses) > 0 {
 		about = append(about, "addresses "+strings.Join(m.Addresses, " "))
 	}
 	var lines []string
 	if len(about) > 0 {
 		lines = append(lines, strings.Join(about, ", "))
+	}
+	if m.Extensions != "" {
+		lines = append(lines, "extensions "+m.Extensions)
 	}
 	for _, d := range m.Disks {
 		line := fmt.Sprintf("disk %s, %s", d.Path, bytesize.Text(d.Size))

@@ -90,7 +90,7 @@ The GitHub workflow also runs on Gitea and Forgejo. It installs Ichor from --ci-
 	flags.IntVar(&f.count, "control-plane-count", 0, "number of control planes: 1, 3 or 5 (default: the number given, or 3)")
 	flags.BoolVar(&f.schedulable, "schedulable", true, "let workloads run on control planes")
 	flags.StringVar(&f.installDisk, "install-disk", "/dev/sda", "disk that Talos is installed on")
-	flags.StringVar(&f.installImage, "install-image", "", "installer image without a tag, for example of a schematic (default: Talos's own)")
+	flags.StringVar(&f.installImage, "install-image", "", "installer image without a tag, for example of a schematic (default: that of each machine's boot image)")
 	flags.BoolVar(&f.approve, "approve", false, "approve the machines and trust the fingerprints they report")
 	flags.StringVar(&f.approvedBy, "approved-by", "", "approver to record")
 	f.addRepository(cmd)
@@ -200,8 +200,8 @@ func (f *initFlags) workflows() ([]scaffold.CI, error) {
 
 // initMachine is a machine as the command line and the machine itself describe it.
 type initMachine struct {
-	name, endpoint, uuid string
-	role                 schema.Role
+	name, endpoint, uuid, image string
+	role                        schema.Role
 
 	// fingerprint is empty if the machine was not contacted.
 	fingerprint string
@@ -234,6 +234,9 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 		}
 		machines[i].fingerprint = found.Fingerprint
 		machines[i].uuid = found.UUID
+		if f.installImage == "" {
+			machines[i].image = found.Installation.FactoryImage()
+		}
 	}
 	if f.endpoint == "" && len(f.controlPlanes) == 1 && f.count == 1 {
 		f.endpoint = "https://" + net6(schema.MachineSpec{Endpoint: machines[0].endpoint}.Host()) + ":6443"
@@ -372,7 +375,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		return nil, cannot(err, "")
 	}
 	for _, m := range machines {
-		document := scaffold.Machine{Name: m.name, Cluster: f.cluster, Role: m.role, Endpoint: m.endpoint, UUID: m.uuid, Fingerprint: m.fingerprint, Hostname: m.name}
+		document := scaffold.Machine{Name: m.name, Cluster: f.cluster, Role: m.role, Endpoint: m.endpoint, UUID: m.uuid, Fingerprint: m.fingerprint, Hostname: m.name, InstallImage: m.image}
 		if f.approve {
 			document.Approval = &schema.ApprovalDecision{At: a.clock.Now().UTC().Truncate(time.Second), By: f.approvedBy}
 		}
@@ -389,11 +392,11 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 
 // contractOf gives the config generation of a Talos version: v1.13 of v1.13.6.
 func contractOf(version string) (string, error) {
-	match := regexp.MustCompile(`^(v\d+\.\d+)\.\d+`).FindStringSubmatch(version)
+	match := regexp.MustCompile(`^v?(\d+\.\d+)\.\d+`).FindStringSubmatch(version)
 	if match == nil {
 		return "", usageError(fmt.Errorf("--talos-version %q is no version", version), "write it as in "+defaultTalosVersion)
 	}
-	return match[1], nil
+	return "v" + match[1], nil
 }
 
 // virtualIP returns the address that the control planes share, or "" without --vip-link.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -72,12 +73,19 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 		}
 		written = append(written, keys.out)
 	}
-	common, err := commonFiles(f, keys)
+	fleet, err := filepath.Rel(resolved(repositoryAround(dir)), resolved(dir))
+	if err != nil {
+		return nil, err
+	}
+	common, err := commonFiles(f, keys, filepath.ToSlash(fleet))
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range common {
 		name := filepath.Join(dir, filepath.FromSlash(file.name))
+		if !filepath.IsLocal(file.name) {
+			name = filepath.Join(resolved(dir), filepath.FromSlash(file.name))
+		}
 		if err := undo.makeFolder(filepath.Dir(name)); err != nil {
 			return nil, err
 		}
@@ -85,6 +93,9 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 		switch {
 		case errors.Is(err, fs.ErrExist):
 			fmt.Fprintf(a.err, "%s is there already and stays as it is\n", a.clean(name))
+			if existing, _ := os.ReadFile(name); file.name == ".gitattributes" && !bytes.Contains(existing, file.data) {
+				fmt.Fprintf(a.err, "add these lines to it, so that Git does not change signed files:\n%s", file.data)
+			}
 		case err != nil:
 			return nil, err
 		default:
@@ -119,7 +130,7 @@ type initFile struct {
 }
 
 // commonFiles are those that a repository has once.
-func commonFiles(f *initFlags, keys *initKeys) ([]initFile, error) {
+func commonFiles(f *initFlags, keys *initKeys, fleet string) ([]initFile, error) {
 	identity := "FILE"
 	if keys.out != "" {
 		identity = filepath.Base(keys.out)
@@ -128,17 +139,17 @@ func commonFiles(f *initFlags, keys *initKeys) ([]initFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	readme, err := scaffold.Readme(f.cluster, identity, systems)
+	readme, err := scaffold.Readme(f.cluster, identity, fleet, systems)
 	if err != nil {
 		return nil, err
 	}
-	files := []initFile{{"README.md", readme}}
+	files := []initFile{{"README.md", readme}, {".gitattributes", []byte(scaffold.GitAttributes)}}
 	for _, system := range systems {
-		workflow, err := system.Workflow(f.ciOrigin)
+		workflow, err := system.Workflow(f.ciOrigin, fleet)
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, initFile{system.File(), workflow})
+		files = append(files, initFile{system.FileFrom(fleet), workflow})
 	}
 	return files, nil
 }

@@ -13,18 +13,23 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// machines is a command for scripts: `machines N FIRST` starts simulated control planes in maintenance mode at FIRST and the
+// machines is a command for scripts: `machines N FIRST [SCHEMATIC]` starts simulated control planes in maintenance mode at FIRST and the
 // addresses after it, and sets $UUID_1 and so on. They go with the script. Each script has a range of its own.
+// A schematic adds one more machine, booted from its Secure Boot image.
 func machines(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 2 {
-		ts.Fatalf("usage: machines N FIRST")
+	if neg || len(args) < 2 {
+		ts.Fatalf("usage: machines N FIRST [SCHEMATIC]")
 	}
 	count, err := strconv.Atoi(args[0])
 	ts.Check(err)
 	_, err = netip.ParseAddr(args[1])
 	ts.Check(err)
+	var extra []talossim.NodeSpec
+	if len(args) > 2 {
+		extra = append(extra, talossim.NodeSpec{Name: "w-1", Schematic: args[2], SecureBoot: true})
+	}
 	farm, err := talossim.Start(context.Background(), talossim.Options{
-		Dir: filepath.Join(ts.Getenv("WORK"), ".machines"), First: args[1], ControlPlanes: count, TimeScale: 20,
+		Dir: filepath.Join(ts.Getenv("WORK"), ".machines"), First: args[1], ControlPlanes: count, Nodes: extra, TimeScale: 20,
 	})
 	ts.Check(err)
 	ts.Defer(func() { _ = farm.Close() })

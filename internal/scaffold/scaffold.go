@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"embed"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"text/template"
@@ -46,6 +47,8 @@ type Machine struct {
 	Endpoint, UUID, Fingerprint string
 	// Hostname is what the machine is to be called; empty leaves that to Talos.
 	Hostname string
+	// InstallImage overrides the cluster's installer.
+	InstallImage string
 	// Approval approves the machine; nil leaves it to someone else.
 	Approval *schema.ApprovalDecision
 	// Notes stand above the document as comments, one a line.
@@ -75,30 +78,52 @@ func (c CI) File() string {
 	return ".github/workflows/ichor.yaml"
 }
 
+// FileFrom returns File relative to the fleet's directory.
+func (c CI) FileFrom(fleet string) string {
+	if fleet == "." {
+		return c.File()
+	}
+	return strings.Repeat("../", strings.Count(fleet, "/")+1) + c.File()
+}
+
 // Workflow returns the workflow that installs ichor from origin, and runs validate and plan.
-func (c CI) Workflow(origin Origin) ([]byte, error) {
+// fleet is the fleet's path from the top of the repository.
+func (c CI) Workflow(origin Origin, fleet string) ([]byte, error) {
 	install, err := renderBetween("[[", "]]", "install.sh.tmpl", map[string]string{"Image": pinnedImage, "Source": pinnedSource})
 	if err != nil {
 		return nil, err
 	}
 	// GitHub's own syntax uses braces.
 	return renderBetween("[[", "]]", string(c)+".yaml.tmpl", map[string]any{
+		"Path":  pathArgument(fleet),
 		"Image": origin.Image, "Source": origin.Source, "Install": strings.Split(strings.TrimSpace(string(install)), "\n"),
 	})
 }
 
+// pathArgument returns a path as an additional shell word, or "" for the top of the repository.
+// Backslashes, unlike quotes, also keep it valid in a plain YAML scalar.
+func pathArgument(fleet string) string {
+	if fleet == "." {
+		return ""
+	}
+	return " " + regexp.MustCompile(`[^-\pL\pN_./]`).ReplaceAllString(fleet, `\$0`)
+}
+
+// GitAttributes keeps Git from converting the line endings of signed and encrypted files.
+const GitAttributes = "**/operations/** -text\n*.age -text\n"
+
 // Readme gives README.md of a repository whose first cluster has that name. Identity is how the file with the age identity is
 // named in it.
-func Readme(cluster, identity string, cis []CI) ([]byte, error) {
+func Readme(cluster, identity, fleet string, cis []CI) ([]byte, error) {
 	files := [][2]string{
 		{"clusters/" + cluster + "/cluster.yaml", "the cluster: versions, how many control planes, secrets"},
 		{"clusters/" + cluster + "/machines/*.yaml", "its machines, one a file"},
 		{"clusters/" + cluster + "/secrets.age", "its Talos secrets, sealed to whom recipients.txt names"},
 	}
 	for _, ci := range cis {
-		files = append(files, [2]string{ci.File(), "runs ichor on every proposed change"})
+		files = append(files, [2]string{ci.FileFrom(fleet), "runs ichor on every proposed change"})
 	}
-	return render("README.md.tmpl", map[string]any{"Files": columns(files), "Identity": identity, "CIs": cis})
+	return render("README.md.tmpl", map[string]any{"Files": columns(files), "Identity": identity, "CIs": cis, "Path": pathArgument(fleet)})
 }
 
 // columns gives a line a row, with what stands second beginning in the same column.

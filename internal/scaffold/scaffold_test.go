@@ -73,7 +73,7 @@ func TestWhatAMachineSaysOfItselfCannotBecomeYAML(t *testing.T) {
 }
 
 func TestTheReadmeNamesTheClusterTheIdentityAndTheWorkflows(t *testing.T) {
-	text, err := scaffold.Readme("prod", "prod.agekey", scaffold.CIs())
+	text, err := scaffold.Readme("prod", "prod.agekey", ".", scaffold.CIs())
 	require.NoError(t, err)
 	require.Contains(t, string(text), "clusters/prod/secrets.age")
 	require.Contains(t, string(text), "--age-identity prod.agekey")
@@ -88,7 +88,7 @@ func TestTheReadmeNamesTheClusterTheIdentityAndTheWorkflows(t *testing.T) {
 ## Changing something
 `)
 	require.Contains(t, string(text), "CI runs both")
-	text, err = scaffold.Readme("prod", "prod.agekey", nil)
+	text, err = scaffold.Readme("prod", "prod.agekey", ".", nil)
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "CI")
 	require.NotContains(t, string(text), "runs ichor")

@@ -15,7 +15,7 @@ import (
 
 func workflow(t *testing.T, system scaffold.CI) []byte {
 	t.Helper()
-	text, err := system.Workflow(scaffold.Origin{Image: "ichor" + digest})
+	text, err := system.Workflow(scaffold.Origin{Image: "ichor" + digest}, ".")
 	require.NoError(t, err)
 	require.Contains(t, string(text), "ICHOR_CI_IMAGE: ichor"+digest+"\n")
 	require.NotContains(t, string(text), "[[ ", "nothing of the template is left")
@@ -109,7 +109,7 @@ func TestGitHubWorkflowOrigins(t *testing.T) {
 		{}:                                 "ICHOR_CI_SOURCE: ${{ vars.ICHOR_CI_SOURCE }}",
 		{Source: "file:///ichor" + commit}: `ICHOR_CI_SOURCE: "file:///ichor` + commit,
 	} {
-		text, err := scaffold.GitHub.Workflow(origin)
+		text, err := scaffold.GitHub.Workflow(origin, ".")
 		require.NoError(t, err)
 		require.Contains(t, string(text), want)
 		requireLintClean(t, text)

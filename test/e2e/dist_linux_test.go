@@ -63,7 +63,7 @@ func installImage(t *testing.T) string {
 		return conn.Close()
 	})
 	image := output(t, "make", "--silent", "--no-print-directory", "-C", checkoutRoot, "push", "IMAGE="+address+"/ichor", "VERSION="+*distVersion)
-	text, err := scaffold.GitLab.Workflow(scaffold.Origin{Image: image})
+	text, err := scaffold.GitLab.Workflow(scaffold.Origin{Image: image}, ".")
 	require.NoError(t, err)
 	var workflow struct {
 		Ichor struct {
