@@ -1,17 +1,17 @@
 package talos
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
-	"go.etcd.io/etcd/client/pkg/v3/types"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
-
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
 
 const (
@@ -38,17 +38,18 @@ func (s *Session) UploadSnapshot(ctx context.Context, snapshot io.Reader) error 
 	if err != nil {
 		return s.failed(doing, err)
 	}
-	piece := make([]byte, uploadPiece)
-	for ended := false; !ended; {
-		n, err := io.ReadFull(snapshot, piece)
-		ended = errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	var piece bytes.Buffer
+	for ended := false; !ended; piece.Reset() {
+		// Unlike io.ReadFull, CopyN tells a short last piece from a truncated source.
+		n, err := io.CopyN(&piece, snapshot, uploadPiece)
+		ended = errors.Is(err, io.EOF)
 		if err != nil && !ended {
 			return fmt.Errorf("%s: %s: reading it here: %w", s.target.Name, doing, err)
 		}
 		if n == 0 {
 			break
 		}
-		if err := stream.Send(&common.Data{Bytes: piece[:n]}); err != nil {
+		if err := stream.Send(&common.Data{Bytes: piece.Bytes()}); err != nil {
 			if errors.Is(err, io.EOF) { // why it ended is in the answer
 				break
 			}

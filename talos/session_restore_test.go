@@ -61,7 +61,7 @@ func TestAnUploadThatCouldNotBeReadToItsEndIsNeverWholeForTheMachine(t *testing.
 		ended <- err
 		return err
 	}
-	broken := errors.New("the disk is broken")
+	broken := io.ErrUnexpectedEOF
 	err := dialed(t, n, RoleAdmin).UploadSnapshot(soon(t), io.MultiReader(bytes.NewReader(make([]byte, 2*uploadPiece)), failingReader{broken}))
 	require.ErrorIs(t, err, broken)
 	require.ErrorContains(t, err, "reading it here")
