@@ -59,7 +59,7 @@ func TestGarbageIsAnsweredQuicklyAndInLittleMemory(t *testing.T) {
 		"noise":                              {strings.Repeat("\x00\xff\x1b[2J{[*&!|>%@`", 5000), "x.yaml:1:1: error: schema: "},
 		"tabs":                               {strings.ReplaceAll(garbageMachine, "  role", "\trole"), "x.yaml:6:1: error: schema: the file is not YAML: .*a tab can't indent YAML"},
 		"a field given twice":                {garbageMachine + "  role: worker\n", "x.yaml:10:3: error: schema: spec.role is given twice; the first is in line 6"},
-		"a quoted truth":                     {strings.Replace(garbageMachine, "approved: true", `approved: "true"`, 1), "x.yaml:8:13: error: schema: spec.approved must be true or false"},
+		"an ambiguous truth":                 {strings.Replace(garbageMachine, "approved: true", `approved: "yes"`, 1), "x.yaml:8:13: error: schema: spec.approved must be true or false"},
 		"a billion laughs":                   {inline + laughs(), "x.yaml:.*: error: schema: .*once its aliases are followed"},
 		"aliases in many documents":          {strings.Repeat(garbageMachine+"  patches:\n  - inline: {a: &a [1,1,1,1,1,1,1,1,1], b: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a], c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b], d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c], e: [*d,*d,*d,*d,*d]}\n---\n", 1000), "the file's documents hold more than 300000 names and values"},
 		"an alias to itself":                 {inline + "        a: &a [*a]\n", "x.yaml:.*: error: schema: the document nests more than 100 levels deep"},
@@ -70,7 +70,7 @@ func TestGarbageIsAnsweredQuicklyAndInLittleMemory(t *testing.T) {
 		"a line of almost 1 MiB":             {garbageMachine + "  hostname: " + strings.Repeat("x", 1<<20-1000), `x.yaml:10:13: error: schema: spec.hostname is`},
 		"a megabyte of brackets":             {strings.Repeat("[", 1<<20), "x.yaml: error: schema: the file holds more than"},
 		"as many commas as may be":           {inline + "        a: [" + strings.Repeat("a,", 140_000) + "]\n", "x.yaml:.*: error: schema: the document holds more than 50000 names and values"},
-		"as many documents as may be":        {strings.Repeat("{a: b}\n---\n", 2000), "x.yaml:1:1: error: schema: the document has neither apiVersion nor kind"},
+		"as many documents as may be":        {strings.Repeat("{a: b}\n---\n", 2000), "x.yaml:1:1: error: schema: 2000 documents in x.yaml are not"},
 		"as many problems as may be":         {strings.Repeat(strings.Replace(garbageMachine, "role: controlplane", "role: boss", 1)+"---\n", 1900), "x.yaml:6:9: error: schema: spec.role is \"boss\""},
 	} {
 		t.Run(name, func(t *testing.T) {

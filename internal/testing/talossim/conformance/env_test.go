@@ -141,6 +141,18 @@ func (e *env) lacks(needs phase) string {
 func (e *env) reach(t *testing.T, needs phase) {
 	t.Helper()
 
+	if e.own != nil && needs == maintenance {
+		// The machine may still be booting.
+		e.eventually(t, 2*minute, func(ctx context.Context) error {
+			c := insecure(t, e.idleNode)
+			defer c.Close() //nolint:errcheck // nothing depends on it
+
+			_, err := c.Version(ctx)
+
+			return err
+		})
+	}
+
 	if e.own == nil || needs == maintenance || needs == unplugged || needs == container {
 		return
 	}
