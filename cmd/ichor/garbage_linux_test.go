@@ -82,6 +82,7 @@ func TestGarbageIsAnsweredQuicklyAndInLittleMemory(t *testing.T) {
 }
 
 func TestAFileOfOneGiBIsNotRead(t *testing.T) {
+	tier.Integration(t)
 	folder := garbageFleet(t)
 	file, err := os.Create(filepath.Join(folder, "x.yaml"))
 	require.NoError(t, err)
@@ -92,6 +93,7 @@ func TestAFileOfOneGiBIsNotRead(t *testing.T) {
 
 // What is no plain file is no document, and what can't end is not waited for.
 func TestOnlyPlainFilesAreRead(t *testing.T) {
+	tier.Integration(t)
 	folder := garbageFleet(t)
 	require.NoError(t, syscall.Mkfifo(filepath.Join(folder, "fifo.yaml"), 0o600))
 	require.NoError(t, os.Mkdir(filepath.Join(folder, "folder.yaml"), 0o700))
@@ -118,6 +120,7 @@ func TestAFileThatMayNotBeReadIsAFinding(t *testing.T) {
 
 // A name can hold anything but a slash; it stays on its line and does nothing to the terminal.
 func TestNamesOfFilesCanNotForgeALine(t *testing.T) {
+	tier.Integration(t)
 	folder := garbageFleet(t)
 	for _, name := range []string{"a\nx.yaml: error: forged: b.yaml", "\x1b[2Jc.yaml", "\xff\xfe.yaml", "\u202elmay.yaml"} {
 		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte("kind: Nothing\n"), 0o600))

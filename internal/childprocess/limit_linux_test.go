@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestAChildThatTakesMoreMemoryThanItMayBreaksDownAlone(t *testing.T) {
+	tier.Integration(t)
 	var failed *FailedError
 	require.ErrorAs(t, Run(t.Context(), "deed", deed{"greedy"}, new(string)), &failed)
 	require.ErrorContains(t, failed, "out of memory")
