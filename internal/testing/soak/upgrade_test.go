@@ -184,9 +184,7 @@ func TestUpgrade_SignedRetryRebootsBeforeSecondInstall(t *testing.T) {
 func TestUpgrade_SignedUpgradeRepairsUnreadyMachine(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
-		s.awaitCluster("1 of 3")
-		s.breakImage(":v1.13.7", model.ImageNeverReady)
-		s.awaitCluster("^UpgradeStopped: .*w-1")
+		s.stopAtWorker(":v1.13.7")
 		s.bump("v1.13.8", "v1.36.2")
 		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationCompleted)
 		s.awaitUpgraded()

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -141,6 +142,10 @@ func rollout(d *steps.Decision) (*core.Action, map[string]core.Verdict) {
 		case configStaged:
 			staged = append(staged, m)
 		case configChange, configUnstored:
+			if seen.Config.NeedsReboot && upgrade.PrecedesReboot(d, name) {
+				says[name] = core.Verdictf("ChangePending", "%s has a config change that needs a reboot; it is staged after its upgrade", name)
+				continue
+			}
 			says[name] = Queued(next, name, seen)
 			changed = append(changed, m)
 		}

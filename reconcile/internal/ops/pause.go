@@ -33,7 +33,8 @@ func blocksOthers(op *statefile.OperationState) bool {
 	case schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
 		return false
 	}
-	return !op.Unchanged && !atGates(op)
+	// A failed upgrade has its own guards, and its remedy is another operation.
+	return !op.Unchanged && (op.Action != schema.ActionUpgrade || op.Phase != statefile.OperationPaused) && !atGates(op)
 }
 
 // operationArgs returns the arguments that identify an operation to run-op resume and cancel.

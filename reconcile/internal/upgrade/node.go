@@ -133,15 +133,16 @@ func (n node) prepare() Result {
 	}
 	step := n.disrupt(steps.StageCheck)
 	steps.ReclaimCordon(n.Next, n.Evacuation)
-	switch {
-	case step.Stage == steps.StageGates, step.Stage == steps.StageCheck && n.after(n.In.Timing.Patience):
+	switch why, checking := cmp.Or(step.Stuck, step.Wait), step.Stage == steps.StageCheck; {
+	case step.Stage == steps.StageGates, checking && (n.Evacuation == nil || n.In.QueuedOperation() != ""):
 		return n.end() // The cause may need the lock.
-	case step.Stage == steps.StageCheck:
-		return working("waiting: %s", cmp.Or(step.Stuck, step.Wait))
-	case step.Stuck != "":
+	case checking && !n.after(n.In.Cluster.Object.Spec.Rollout.Drain.Limit()):
+		return working("waiting: %s", why)
+	case checking, step.Stuck != "":
+		n.Phase = phaseDrain
 		n.Failures++
 		n.DrainSettings = steps.DrainSettings(n.In)
-		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", step.Stuck, n.Failures, maxFailures, steps.SkipDrainHint(schema.ActionUpgrade, n.Machine)))
+		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.SkipDrainHint(schema.ActionUpgrade, n.Machine)))
 	case step.Stage != steps.StageCall:
 		if k := n.In.Kubernetes; step.Act != nil && k != nil && k.Drain != nil && k.DrainOf == step.Act.Drain {
 			step.Wait = k.Drain.Sentence()
@@ -231,6 +232,8 @@ func (n node) verify() Result {
 		return n.stopForRetry(core.Verdictf("RolledBack", "%s booted its previous installation (Talos %s) instead of %s; check its console, and detach any boot media", n.Machine, seen.TalosVersion, n.Image))
 	case booted && !n.arrived() && (returned || n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)):
 		return n.enter(phaseDrain)
+	case n.after(n.In.Timing.Return) && !step.NeedKubernetes && n.arrived():
+		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine)))
 	case n.after(n.In.Timing.Return) && !step.NeedKubernetes:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console", n.Machine, n.In.Timing.Return, step.Wait))
 	}

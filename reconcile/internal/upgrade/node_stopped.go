@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
 )
 
 // stop ends the rollout at this machine.
@@ -18,6 +19,19 @@ func (n node) stopForRetry(v core.Verdict) Result {
 	return n.stop(v)
 }
 
+// goBack is the remedy for a machine that runs a broken installation.
+func goBack(machine string) string {
+	return fmt.Sprintf("repair it, or revert the commit and run 'ichor run-op node upgrade %s --allow-downgrade'", machine)
+}
+
+// giveUp ends a stopped upgrade whose target has changed. The machine may run the failed image.
+func (n node) giveUp() Result {
+	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && n.Phase == phaseReboot && n.Reason != "RolledBack" {
+		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
+	}
+	return n.end()
+}
+
 // watchStopped waits for the machine to reach its target or for the target to change. It uncordons
 // a machine that is healthy on its previous installation.
 func (n node) watchStopped() Result {
@@ -27,7 +41,7 @@ func (n node) watchStopped() Result {
 	case n.signed != nil:
 		return stopped
 	case n.retargeted():
-		return n.end()
+		return n.giveUp()
 	case n.arrived():
 		if n.disrupt(steps.StageReturn).Stage == steps.StageReturn {
 			return stopped

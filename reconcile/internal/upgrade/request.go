@@ -31,10 +31,26 @@ func TrackRequests(d *steps.Decision) {
 			memory.InstalledOn = ""
 		}
 		inProgress := NodeOf(d.Next) != nil && NodeOf(d.Next).Machine == name
-		if memory.Removed || !inProgress && compared(seen) && !needsInstall(seen, memory.Upgrade) {
+		if memory.Removed || !inProgress && compared(seen) && (!needsInstall(seen, memory.Upgrade) || onlyDropsExtensions(seen, memory.Upgrade)) {
 			memory.Upgrade = nil
 		}
 	}
+}
+
+// onlyDropsExtensions reports a request that no change of image made and that could never run, as
+// for a machine that joined from a customized disk image.
+func onlyDropsExtensions(seen core.Seen, request *statefile.UpgradeRequest) bool {
+	target := seen.Config.Installer
+	return request != nil && request.From == "" && seen.TalosVersion == target.Version && target.LosesExtensions(seen.Installation)
+}
+
+// PrecedesReboot reports whether a machine's upgrade waits only for a window or a signature. A
+// config that is staged meanwhile would boot first, on the old installation.
+func PrecedesReboot(d *steps.Decision, name string) bool {
+	seen, _ := d.In.Observed(name)
+	request := d.Next.Machines[name].Upgrade
+	return request != nil && needsInstall(seen, request) && d.Upgrade.None() && postponed(d, true) != "" &&
+		d.Next.Rollback == nil && !core.NeedsRepair(d.In, d.Next, name)
 }
 
 func requestChanges(d *steps.Decision, previous *core.Previous) {
@@ -53,6 +69,9 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 		if from := before.Target(spec).Image; from != after.Target(m.Spec).Image {
 			restart(d)
 			memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{From: from})
+			if n := NodeOf(d.Next); n != nil && n.Machine == name && n.Stopped != "" {
+				node{Decision: d, NodeUpgrade: n}.giveUp() // The machine need not respond.
+			}
 		}
 		if before.KubernetesVersion != after.KubernetesVersion {
 			restart(d).Kubernetes = true

@@ -30,6 +30,8 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 	case spec.Image != seen.Config.Installer.Image:
 		return fmt.Sprintf("the operation names %s, and Git declares %s for %s; sign a new one, and if a patch sets the image, move it to spec.install.image",
 			spec.Image, seen.Config.Installer.Image, name), ""
+	case NodeOf(d.Next) != nil && NodeOf(d.Next).Image == spec.Image && (node{Decision: d, NodeUpgrade: NodeOf(d.Next)}).arrived() && !core.RunsReady(seen):
+		return fmt.Sprintf("%s already runs %s, and installing it again would overwrite the last working version; %s", name, spec.Image, goBack(name)), ""
 	case isAhead(seen) && !spec.AllowDowngrade:
 		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion), ""
 	default:

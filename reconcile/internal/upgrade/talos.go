@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/mod/semver"
+
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -30,12 +33,21 @@ func talosQueue(d *steps.Decision) (queue []*schema.TalosMachine) {
 		if memory.Upgrade == nil || !d.Excluded(m).None() {
 			continue
 		}
-		if seen, _ := d.In.Observed(m.Metadata.Name); needsInstall(seen, memory.Upgrade) || !compared(seen) && (memory.Upgrade.From != "" || d.Next.Upgrade.Stage != "") {
+		if seen, _ := d.In.Observed(m.Metadata.Name); needsInstall(seen, memory.Upgrade) || !compared(seen) && awaited(d, m, memory) {
 			queue, turns[m] = append(queue, m), turnOf(d, m, seen)
 		}
 	}
 	slices.SortStableFunc(queue, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
 	return queue
+}
+
+// awaited reports whether the queue waits for a machine that does not respond. If not, the machine
+// keeps its request and joins the queue when it returns.
+func awaited(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) bool {
+	if memory.Upgrade.From == "" && d.Next.Upgrade.Stage == "" {
+		return false // It is new, and probably needs no upgrade.
+	}
+	return core.IsControlPlane(m) || semver.Compare(memory.TalosVersion, d.In.Cluster.Object.Spec.Target(m.Spec).Version) < 0
 }
 
 func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
