@@ -154,12 +154,11 @@ func TestAnAuditThatGoesOnWhileItIsVerifiedIsWhole(t *testing.T) {
 				store := storetest.NewMemory()
 				first := create(t, store, "first")
 				require.NoError(t, first.Swap(t.Context(), observe("abc")))
-				calls := 0
+				var calls atomic.Int32 // Events are read in parallel.
 				busy := storetest.NewFaulty(store, func(call storetest.Call) storetest.Fault {
-					if call.Op == at && (calls > 0 || !after) && calls < 5 {
+					if n := calls.Add(1); call.Op == at && (n > 1 || !after) && n <= 5 {
 						require.NoError(t, first.AppendAudit(t.Context(), statefile.Event{Action: "Test", Message: "the agent works on"}))
 					}
-					calls++
 					return storetest.None
 				})
 				report, err := statefile.VerifyAudit(t.Context(), busy, testSealer(t), "prod")
