@@ -69,7 +69,7 @@ test-race: ## the unit tier under the race detector, which needs a C compiler
 test: lint cross kube-servers ## lint, the unit tier and the integration tier
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) --jsonfile bin/test.json -- $(TESTFLAGS) -p 3 -parallel 3 -timeout 30m $(SLOWEST) ./...
 	@$(REPORT_HELM)
-	@for program in sops talosctl; do command -v $$program >/dev/null || echo "skipped the import tests that need $$program, which is not installed"; done
+	@for program in sops talosctl promtool; do command -v $$program >/dev/null || echo "skipped the tests that need $$program, which is not installed"; done
 
 test-kube: kube-servers ## only the tests against Kubernetes's own servers
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/...

@@ -86,6 +86,7 @@ func Apply(provider config.Provider, patch []byte) (patched config.Provider, err
 	provider = provider.Clone()
 	if main := provider.RawV1Alpha1(); main != nil && main.MachineConfig != nil {
 		// The machinery's deep copy omits this map.
+		//lint:ignore SA1019 Configs before contract v1.14 use these fields.
 		main.MachineConfig.MachineNodeAnnotations = maps.Clone(main.MachineConfig.MachineNodeAnnotations)
 	}
 	return configpatcher.StrategicMerge(provider, configpatcher.NewStrategicMergePatch(loaded))

@@ -18,6 +18,7 @@ func (b *builder) takeRestricted(m *machine) {
 		return
 	}
 	edited := m.Config.Clone()
+	//lint:ignore SA1019 Configs before contract v1.14 use these fields.
 	labels, taints := edited.RawV1Alpha1().MachineConfig.MachineNodeLabels, edited.RawV1Alpha1().MachineConfig.MachineNodeTaints
 	for _, document := range edited.Documents() {
 		if node, ok := document.(*k8sconfig.KubeNodeConfigV1Alpha1); ok {
