@@ -176,10 +176,10 @@ func (f *agentFlags) check() ([]netip.Prefix, error) {
 		return nil, err
 	}
 	if f.git.URL == "" {
-		return nil, cannot(errors.New("which repository to watch was not said"), "give --repo URL")
+		return nil, cannot(errors.New("no repository specified"), "set --repo URL")
 	}
 	if f.shards < 1 || f.shards > statefile.MaxShards {
-		return nil, cannot(fmt.Errorf("--shards %d is not possible", f.shards), fmt.Sprintf("give a number from 1 to %d", statefile.MaxShards))
+		return nil, cannot(fmt.Errorf("--shards %d is out of range", f.shards), fmt.Sprintf("use a number from 1 to %d", statefile.MaxShards))
 	}
 	return networks, f.checkServedShards()
 }
@@ -306,8 +306,9 @@ func (f *agentFlags) keep(scrubber *scrub.Scrubber, store statefile.Store) (*rec
 	if where, err := statefile.ParseStoreURL(f.state.url); err == nil && where.Bucket != "" {
 		for _, own := range places.Own {
 			if own.Bucket == where.Bucket && keeper.Within(own.Prefix, where.Prefix) {
-				return nil, usageError(fmt.Errorf("--backup-destination s3://%s/%s is where the state is: whoever may write snapshots could write the state",
-					own.Bucket, own.Prefix), "give another bucket, or another prefix")
+				return nil, usageError(fmt.Errorf("--backup-destination s3://%s/%s overlaps the state, so snapshot "+
+					"writers could modify the state",
+					own.Bucket, own.Prefix), "use another bucket or prefix")
 			}
 		}
 	}
@@ -321,7 +322,7 @@ func (f *agentFlags) keep(scrubber *scrub.Scrubber, store statefile.Store) (*rec
 	}
 	spool, err := backup.OpenSpool(f.spool)
 	if err != nil {
-		return nil, cannot(err, "give a private folder on disk with --spool DIR")
+		return nil, cannot(err, "set --spool to a private directory on disk")
 	}
 	return &reconcile.Backups{Opener: places, Spool: spool, Limits: keeper.NewLimits(takesAtOnce)}, nil
 }
@@ -337,9 +338,9 @@ func (f *agentFlags) awaitStore(ctx context.Context, a *app, store statefile.Sto
 		if f.once || !errors.Is(err, statefile.ErrUnavailable) || ctx.Err() != nil {
 			return err
 		}
-		waiting("the agent waits for its state, and does nothing before: " + err.Error())
+		waiting("waiting for the state backend: " + err.Error())
 		if !said {
-			log.Error("the agent waits for its state, and does nothing before", "problem", err)
+			log.Error("waiting for the state backend; reconciliation has not started", "problem", err)
 		}
 		timer := a.clock.NewTimer(storeRetry)
 		select {
@@ -357,17 +358,18 @@ func (f *agentFlags) prove(ctx context.Context, store statefile.Store, log *slog
 	switch {
 	case err == nil:
 		if skew := result.LocalTime.Sub(result.StoreTime); !result.StoreTime.IsZero() && (skew > 5*time.Minute || skew < -5*time.Minute) {
-			log.Warn("this machine's clock and the store's differ by more than 5 minutes", "difference", skew.Round(time.Second))
+			log.Warn("the local clock and the state backend's clock differ by more than 5 minutes", "difference", skew.Round(time.Second))
 		}
 		return nil
 	case errors.Is(err, statefile.ErrNoConditions) && f.single:
 		f.unconditional = true
-		log.Warn("the store does not honour conditional writes; no other agent may run on this state (--single-agent)")
+		log.Warn("the state backend does not support conditional writes; no other agent may use this state (--single-agent)")
 		return nil
 	case errors.Is(err, statefile.ErrNoConditions):
-		return cannot(scrubber.Error(err), "use a store with conditional writes, or --single-agent if no other agent will ever use this state")
+		return cannot(scrubber.Error(err), "use a backend with conditional writes, or --single-agent if no other "+
+			"agent will ever use this state")
 	}
-	return cannot(scrubber.Error(fmt.Errorf("the state can't be used: %w", err)), "")
+	return cannot(scrubber.Error(fmt.Errorf("cannot use the state backend: %w", err)), "")
 }
 
 // identities reads the identity files anew each time they changed, so that a corrected one is used without a restart.
@@ -382,10 +384,10 @@ func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {
 		return cannot(err, "")
 	}
 	if len(report.Clusters) == 0 && report.Git != "" {
-		return answerNo(errors.New(report.Git), "docs/git.md says how commits are signed")
+		return answerNo(errors.New(report.Git), "see docs/git.md for how to sign commits")
 	}
 	if len(report.Clusters) == 0 {
-		return answerNo(errors.New("the repository holds no TalosCluster"), "make one with ichor init")
+		return answerNo(errors.New("the repository contains no TalosCluster"), "create one with 'ichor init'")
 	}
 	problems := report.Problems()
 	said := map[string]bool{}
@@ -403,14 +405,14 @@ func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {
 			fmt.Fprintln(a.err, a.clean(problem))
 		}
 	}
-	return answerNo(errors.New("not all is as the repository says"), "the lines above say why; ichor status shows each machine")
+	return answerNo(errors.New("the fleet does not match the repository"), "see the messages above, or run 'ichor status'")
 }
 
 // logger writes the agent's log to standard error, scrubbed.
 func (a *app) logger(format, level string, scrubber *scrub.Scrubber) (*slog.Logger, error) {
 	var lowest slog.Level
 	if lowest.UnmarshalText([]byte(level)) != nil {
-		return nil, usageError(fmt.Errorf("--log-level %s is not known", level), "want debug, info, warn or error")
+		return nil, usageError(fmt.Errorf("unknown --log-level %s", level), "use debug, info, warn or error")
 	}
 	options := &slog.HandlerOptions{Level: lowest}
 	var handler slog.Handler
@@ -420,7 +422,7 @@ func (a *app) logger(format, level string, scrubber *scrub.Scrubber) (*slog.Logg
 	case "json":
 		handler = slog.NewJSONHandler(a.err, options)
 	default:
-		return nil, usageError(fmt.Errorf("--log-format %s is not known", format), "want text or json")
+		return nil, usageError(fmt.Errorf("unknown --log-format %s", format), "use text or json")
 	}
 	return slog.New(scrubber.Handler(handler)), nil
 }
@@ -430,7 +432,7 @@ func parseNetworks(list []string) ([]netip.Prefix, error) {
 	for _, text := range list {
 		network, err := netip.ParsePrefix(text)
 		if err != nil {
-			return nil, usageError(fmt.Errorf("--trust-maintenance-network %s is not a network", text), "write it as in 10.0.0.0/24")
+			return nil, usageError(fmt.Errorf("--trust-maintenance-network %s is not a CIDR", text), "use a value such as 10.0.0.0/24")
 		}
 		networks = append(networks, network.Masked())
 	}
@@ -443,7 +445,7 @@ func cacheFolder(given string) (string, error) {
 	}
 	base, err := os.UserCacheDir()
 	if err != nil {
-		return "", cannot(fmt.Errorf("no cache folder is known: %w", err), "give --cache FOLDER")
+		return "", cannot(fmt.Errorf("cannot find a cache directory: %w", err), "set --cache DIR")
 	}
 	return filepath.Join(base, "ichor"), nil
 }

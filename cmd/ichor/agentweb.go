@@ -56,13 +56,14 @@ func (f *webFlags) serve(ctx context.Context, clock clock.WithTicker, log *slog.
 	f.config.Version, f.config.Clock, f.config.Log, f.config.Scrubber = readVersion().Version, clock, log, scrubber
 	server, err := web.Listen(f.config)
 	if usual := new(net.OpError); errors.As(err, &usual) && !f.listen.Changed {
-		log.Warn("no status page and no metrics: the usual address can't be had; give --listen another, or none", "problem", err)
+		log.Warn("cannot listen on the default address; status page and metrics are disabled; set --listen to "+
+			"another address or none", "problem", err)
 		return p, nil
 	}
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}
-	log.Info("the status page is served", "url", server.URL())
+	log.Info("serving the status page", "url", server.URL())
 	f.warn(server, log)
 	// The page outlives ctx: while an agent stops, it says so.
 	serving, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -70,7 +71,7 @@ func (f *webFlags) serve(ctx context.Context, clock clock.WithTicker, log *slog.
 	go func() {
 		defer close(ended)
 		if err := server.Run(serving); err != nil {
-			log.Error("the status page is gone", "problem", err)
+			log.Error("the status page server stopped", "problem", err)
 		}
 	}()
 	p.server = server
@@ -86,9 +87,10 @@ func (f *webFlags) warn(server *web.Server, log *slog.Logger) {
 	switch {
 	case server.Loopback():
 	case f.config.TokenFile == "" && f.config.ClientCAFile == "":
-		log.Warn("everybody who can reach the status page can read it (--listen-public)")
+		log.Warn("the status page is readable without authentication (--listen-public)")
 	case f.config.CertFile == "":
-		log.Warn(fmt.Sprintf("the token of the status page travels in the clear to %s; give --tls-cert and --tls-key, or put something that does TLS before it",
+		log.Warn(fmt.Sprintf("the status page token is sent unencrypted to %s; set --tls-cert and --tls-key, or use "+
+			"a TLS proxy",
 			f.config.Address))
 	}
 }

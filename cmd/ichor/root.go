@@ -44,7 +44,7 @@ func (a *app) engineForOnce() func() (*validate.Engine, error) {
 
 func made(engine *validate.Engine, err error) (*validate.Engine, error) {
 	if err != nil {
-		return nil, cannot(err, "this is a fault of ichor itself; please report it")
+		return nil, cannot(err, "this is a bug in ichor; please report it")
 	}
 	return engine, nil
 }

@@ -164,15 +164,16 @@ func (f *runOpFlags) check(a *app) error {
 	}
 	switch {
 	case ways > 1:
-		return usageError(errors.New("--no-push, --print, --via-state and --branch each say where the operation goes"), "give one of them")
+		return usageError(errors.New("--no-push, --print, --via-state and --branch are mutually exclusive"), "use only one of them")
 	case f.output == "json" && !f.dryRun:
-		return usageError(errors.New("-o json prints a plan, and is for --dry-run"), "leave it out, or give --dry-run")
+		return usageError(errors.New("-o json requires --dry-run"), "add --dry-run, or omit -o json")
 	case f.viaState && f.state.url == "":
-		return usageError(errors.New("--via-state needs to know where the state is"), "give --state s3://bucket/prefix or file:///path")
+		return usageError(errors.New("--via-state requires --state"), "set --state s3://bucket/prefix or file:///path")
 	case f.follow.follow && (f.noPush || f.print || f.dryRun):
-		return usageError(errors.New("there is nothing to follow: nothing is handed in"), "leave --follow out")
+		return usageError(errors.New("cannot follow an operation that is not submitted"), "omit --follow")
 	case f.follow.follow && f.state.url == "" && f.follow.agent == "":
-		return usageError(errors.New("--follow reads the state, and where that is was not said"), "give --state URL, or --agent URL of a running agent, as in http://127.0.0.1:4246")
+		return usageError(errors.New("--follow requires --state or --agent"), "set --state URL, or --agent to a "+
+			"running agent such as http://127.0.0.1:4246")
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSign
 	}
 	signature, err := operation.Sign(r.Draft.Data, r.Plan.Namespace, signer)
 	if stopped := ctx.Err(); stopped != nil {
-		return nil, cannot(fmt.Errorf("it was stopped, and nothing was pushed: %w", stopped), "")
+		return nil, cannot(fmt.Errorf("interrupted; nothing was pushed: %w", stopped), "")
 	}
 	if err != nil {
 		return nil, cannot(err, "nothing was pushed")
@@ -27,12 +27,12 @@ func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSign
 		namespaces := operation.Namespaces(r.Draft.Operation.Spec, r.Draft.Override)
 		by, refusal := signers.Verify(r.Draft.Data, signature, r.clock.Now(), namespaces...)
 		if refusal != nil {
-			return nil, answerNo(fmt.Errorf("the agent would refuse it (%s), and nothing was pushed: %s", refusal.Reason, refusal.Message), wayOut(refusal.Reason))
+			return nil, answerNo(fmt.Errorf("the agent would reject this operation (%s); nothing was pushed: %s", refusal.Reason, refusal.Message), wayOut(refusal.Reason))
 		}
-		fmt.Fprintf(r.out, "signed for %s by %s\n", r.Plan.Namespace, r.clean(by.String()))
+		fmt.Fprintf(r.out, "Signed for %s by %s\n", r.Plan.Namespace, r.clean(by.String()))
 		return signature, nil
 	}
-	fmt.Fprintf(r.out, "signed for %s with %s\n", r.Plan.Namespace, r.clean(signingKey(signer)))
+	fmt.Fprintf(r.out, "Signed for %s with %s\n", r.Plan.Namespace, r.clean(signingKey(signer)))
 	return signature, nil
 }
 
@@ -44,14 +44,15 @@ func (r *runOpRun) deliver(ctx context.Context, signature []byte) error {
 	}
 	switch r.f.destination() {
 	case submit.Checkout:
-		fmt.Fprintf(r.out, "%s and its signature are written; nothing is committed\n", r.clean(receipt.Path))
-		fmt.Fprintf(r.out, "commit these two files, as they are, and push them to the branch that the agent watches: git add %s %s%s\n",
+		fmt.Fprintf(r.out, "Wrote %s and its signature; nothing was committed\n", r.clean(receipt.Path))
+		fmt.Fprintf(r.out, "Commit both files unchanged and push them to the watched branch: git add %s %s%s\n",
 			r.clean(r.Draft.Path), r.clean(r.Draft.Path), operation.SignatureSuffix)
 	case submit.Inbox:
 		if receipt.NotifyErr != nil {
-			fmt.Fprintf(r.err, "warning: %s; it finds the operation within the hour, or sooner when this is run again with the right to write there\n", receipt.NotifyErr)
+			fmt.Fprintf(r.err, "warning: %s; the agent finds the operation within an hour, or sooner if you rerun "+
+				"this with write access there\n", receipt.NotifyErr)
 		}
-		fmt.Fprintf(r.out, "%s and its signature are in the inbox of %s\n", receipt.Path, r.Draft.Target.Cluster.Name())
+		fmt.Fprintf(r.out, "Added %s and its signature to the inbox of %s\n", receipt.Path, r.Draft.Target.Cluster.Name())
 		r.printNext()
 	case submit.Git:
 		r.afterPush(ctx, receipt)
@@ -62,18 +63,18 @@ func (r *runOpRun) deliver(ctx context.Context, signature []byte) error {
 func (r *runOpRun) afterPush(ctx context.Context, receipt submit.Receipt) {
 	where := fmt.Sprintf("branch %s of %s", r.Branch, r.workspace.Server())
 	if receipt.Commit == "" {
-		fmt.Fprintf(r.out, "%s holds %s already\n", r.clean(where), r.clean(receipt.Path))
+		fmt.Fprintf(r.out, "Nothing to push: %s already contains %s\n", r.clean(where), r.clean(receipt.Path))
 	} else {
-		fmt.Fprintf(r.out, "pushed %.12s to %s: %s and its signature\n", receipt.Commit, r.clean(where), r.clean(receipt.Path))
+		fmt.Fprintf(r.out, "Pushed %.12s to %s: %s and its signature\n", receipt.Commit, r.clean(where), r.clean(receipt.Path))
 	}
 	if r.Branch != r.workspace.Watched {
-		fmt.Fprintf(r.out, "merge it into %s, unchanged, before %s: the agent watches that branch\n",
+		fmt.Fprintf(r.out, "Merge it unchanged into the watched branch %s before %s\n",
 			r.clean(r.workspace.Watched), r.Draft.Operation.Spec.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z"))
 		return
 	}
 	// Without the new commit, the user's next push would be rejected.
 	if dir := r.workspace.Dir(); dir != "" && receipt.Commit != "" && !(worktree.Tree{Dir: dir}).FastForward(ctx, r.Branch, receipt.Commit) {
-		fmt.Fprintf(r.out, "run 'git pull --rebase' on %s before your next push\n", r.clean(r.Branch))
+		fmt.Fprintf(r.out, "Run 'git pull --rebase' on %s before your next push\n", r.clean(r.Branch))
 	}
 	r.printNext()
 }
@@ -91,5 +92,5 @@ func (r *runOpRun) printNext() {
 	if resumed := r.Draft.Operation.Spec.Resume; resumed != nil {
 		name = resumed.Operation
 	}
-	fmt.Fprintf(r.out, "'ichor op show %s --state %s --follow' shows how it goes on; so does the agent's status page\n", name, r.clean(state))
+	fmt.Fprintf(r.out, "To watch progress, run 'ichor op show %s --state %s --follow' or open the status page\n", name, r.clean(state))
 }

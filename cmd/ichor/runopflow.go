@@ -57,7 +57,8 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 		if _, err := a.out.Write(r.Draft.Data); err != nil {
 			return err
 		}
-		fmt.Fprintf(a.err, "save it as %s; 'ichor op sign %s' signs it; commit both files, and push them to the branch that the agent watches\n", a.clean(r.Draft.Path), a.clean(r.Draft.Path))
+		fmt.Fprintf(a.err, "Save this as %s, sign it with 'ichor op sign %s', then commit both files and push them "+
+			"to the watched branch\n", a.clean(r.Draft.Path), a.clean(r.Draft.Path))
 		return nil
 	}
 	signature, err := r.signDraft(ctx, signers)
@@ -143,14 +144,14 @@ func (r *runOpRun) showPlan() error {
 		}
 	}
 	fmt.Fprintf(to, "  fleet: %s\n", r.clean(r.workspace.ReadAt))
-	r.list(to, "what is restored:", r.Plan.Restores, false)
-	r.list(to, "what is done:", r.Plan.Steps, true)
-	r.list(to, "what is lost:", r.Plan.Lost, false)
-	r.list(to, "what to know:", r.Plan.Warnings, false)
+	r.list(to, "Restores:", r.Plan.Restores, false)
+	r.list(to, "Steps:", r.Plan.Steps, true)
+	r.list(to, "Data loss:", r.Plan.Lost, false)
+	r.list(to, "Warnings:", r.Plan.Warnings, false)
 	if r.Plan.WayOut != "" {
-		r.list(to, "the way out, if it stops half way (write it down):", []string{r.Plan.WayOut}, false)
+		r.list(to, "If the operation is interrupted (save this):", []string{r.Plan.WayOut}, false)
 	}
-	r.list(to, "blocked:", r.Plan.Blockers, false)
+	r.list(to, "Blocked:", r.Plan.Blockers, false)
 	return nil
 }
 
@@ -187,7 +188,7 @@ func (r *runOpRun) goal() string {
 	case r.f.noPush:
 		return "sign it and write it into the checkout"
 	case r.f.viaState:
-		return "sign it and put it into the state's inbox"
+		return "sign it and add it to the state inbox"
 	}
 	return fmt.Sprintf("sign it and push it to %s of %s", r.Branch, r.workspace.Server())
 }
@@ -206,9 +207,10 @@ func (r *runOpRun) ask(ctx context.Context) error {
 	case r.f.yes, r.f.print:
 		return nil
 	case !r.interactive:
-		return cannot(errors.New("there is nobody to ask, and nothing was signed"), "give --yes to "+r.goal()+" without being asked")
+		return cannot(errors.New("cannot confirm without a terminal; nothing was signed"), "pass --yes to "+r.goal()+" without a prompt")
 	}
-	fmt.Fprintf(r.err, "%s? [y/N] ", r.clean(r.goal()))
+	goal := r.clean(r.goal())
+	fmt.Fprintf(r.err, "%s%s? [y/N] ", strings.ToUpper(goal[:1]), goal[1:])
 	answer, err := r.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return cannot(fmt.Errorf("nothing was signed: %w", err), "")
@@ -224,16 +226,16 @@ func (r *runOpRun) askName(ctx context.Context, name string) error {
 	given := r.f.confirm
 	if given == "" {
 		if !r.interactive {
-			return cannot(fmt.Errorf("this needs the name %s typed, and there is nobody to ask; nothing was signed", name), "give --confirm "+name+" (--yes doesn't replace it)")
+			return cannot(fmt.Errorf("cannot confirm the name %s without a terminal; nothing was signed", name), "pass --confirm "+name+" (--yes does not replace it)")
 		}
-		fmt.Fprintf(r.err, "type %s to %s: ", name, r.clean(r.goal()))
+		fmt.Fprintf(r.err, "Type %s to %s: ", name, r.clean(r.goal()))
 		var err error
 		if given, err = r.readLine(ctx); err != nil && !errors.Is(err, io.EOF) {
 			return cannot(fmt.Errorf("nothing was signed: %w", err), "")
 		}
 	}
 	if given != name {
-		return answerNo(fmt.Errorf("%q is not %s; nothing was signed", given, name), "")
+		return answerNo(fmt.Errorf("%q does not match %s; nothing was signed", given, name), "")
 	}
 	return nil
 }

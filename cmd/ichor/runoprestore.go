@@ -48,12 +48,13 @@ func (f *restoreOpFlags) add(cmd *cobra.Command) {
 func (f *restoreOpFlags) check() error {
 	switch {
 	case f.localDataLoss != "" && f.localDataLoss != "accepted":
-		return usageError(fmt.Errorf("--local-data-loss %q says nothing", f.localDataLoss), "give --local-data-loss accepted, or leave it out and be asked")
+		return usageError(fmt.Errorf("invalid --local-data-loss %q", f.localDataLoss), "use --local-data-loss accepted, or omit "+
+			"it to be prompted")
 	case f.digest != "" && f.snapshot == "":
-		return usageError(errors.New("--sha256 is of one snapshot, and which one was not said"), "give --snapshot NAME")
+		return usageError(errors.New("--sha256 requires --snapshot"), "set --snapshot NAME")
 	}
 	if _, ok := backup.ParseName(f.snapshot); f.snapshot != "" && !ok {
-		return usageError(fmt.Errorf("%q is not the name of a snapshot; one is like etcd-20261129T100000Z.snapshot.age", f.snapshot), "'ichor backup list' names them")
+		return usageError(fmt.Errorf("invalid snapshot name %q; expected a name such as etcd-20261129T100000Z.snapshot.age", f.snapshot), "run 'ichor backup list' to see the snapshots")
 	}
 	return nil
 }
@@ -95,14 +96,15 @@ func (r *runOpRun) recoverFlags() string {
 
 // askLocalDataLoss has it typed that what pods keep on control planes may be lost.
 func (r *runOpRun) askLocalDataLoss(ctx context.Context) error {
-	fmt.Fprintf(r.err, "pods may run on the control planes of %s, and what they keep on the disks of those that are wiped is lost, as said above under what is lost.\n"+
-		"type accepted to go on: ", r.clean(r.Draft.Target.Cluster.Name()))
+	fmt.Fprintf(r.err, "Pods may run on the control planes of %s. Their local data on the wiped nodes will be erased "+
+		"(see \"Data loss\" above).\nType accepted to continue: ", r.clean(r.Draft.Target.Cluster.Name()))
 	answer, err := r.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return cannot(fmt.Errorf("nothing was signed: %w", err), "")
 	}
 	if strings.TrimSpace(answer) != "accepted" {
-		return answerNo(errors.New("that is not accepted; nothing was signed"), "move what they keep first; without it nothing can be restored live")
+		return answerNo(errors.New("local data loss was not accepted; nothing was signed"), "move the data first; a live restore "+
+			"cannot preserve it")
 	}
 	return nil
 }
@@ -121,9 +123,9 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 		return backup.Snapshot{}, err
 	}
 	if more := len(list) - len(shown); more > 0 {
-		fmt.Fprintf(r.err, "and %d more: 'ichor backup list' names them, and --snapshot takes one\n", more)
+		fmt.Fprintf(r.err, "%d more not shown; see 'ichor backup list' and select one with --snapshot\n", more)
 	}
-	fmt.Fprintf(r.err, "which one? [%d] ", preset+1)
+	fmt.Fprintf(r.err, "Snapshot to restore [%d]: ", preset+1)
 	answer, err := r.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return backup.Snapshot{}, cannot(fmt.Errorf("nothing was signed: %w", err), "")
@@ -134,7 +136,8 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 	}
 	n, err := strconv.Atoi(answer)
 	if err != nil || n < 1 || n > len(shown) {
-		return backup.Snapshot{}, answerNo(fmt.Errorf("%q is none of these; nothing was signed", answer), "give its number, or its name with --snapshot")
+		return backup.Snapshot{}, answerNo(fmt.Errorf("invalid choice %q; nothing was signed", answer), "enter a number from the list, or pass "+
+			"--snapshot NAME")
 	}
 	return shown[n-1], nil
 }

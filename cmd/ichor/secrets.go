@@ -131,24 +131,26 @@ standard input. Delete the original afterwards; do not commit it.`,
 				return err
 			}
 			if f.out == "" && args[0] == "-" {
-				return usageError(errors.New("standard input has no name to derive the sealed file's from"), "give --out FILE")
+				return usageError(errors.New("cannot derive an output file name from standard input"), "set --out FILE")
 			}
 			if f.out == "" {
 				f.out = strings.TrimSuffix(args[0], filepath.Ext(args[0])) + ".age"
 			}
 			if sameFile(args[0], f.out) {
-				return usageError(fmt.Errorf("%s would be written over itself", args[0]), "give another file with --out, or rename it first: the ending .age is for sealed files")
+				return usageError(fmt.Errorf("the output would overwrite the input file %s", args[0]), "set --out, or rename the input; the "+
+					".age extension is for encrypted files")
 			}
 			data, err := a.readSecret(args[0])
 			if err != nil {
 				return err
 			}
 			if sealed.IsSealed(data) {
-				return answerNo(fmt.Errorf("%s is sealed already", args[0]), "to seal it to those that recipients.txt names now, use 'ichor secrets rekey'")
+				return answerNo(fmt.Errorf("%s is already encrypted", args[0]), "to re-encrypt it for the current "+
+					"recipients.txt, run 'ichor secrets rekey'")
 			}
 			if _, err := os.Lstat(f.out); err == nil && !f.force {
-				return answerNo(fmt.Errorf("%s exists, and what is in it may be the only copy", f.out),
-					"to rotate the secret, replace the file with --force; or write to another file with --out")
+				return answerNo(fmt.Errorf("%s already exists and may be the only copy of its secret", f.out),
+					"use --force to replace it and rotate the secret, or --out to write another file")
 			}
 			count, err := f.write(data)
 			if err != nil {
@@ -193,7 +195,7 @@ func (a *app) saySealed(f *secretsFlags, answer secretsAnswer) error {
 	if f.output == "json" {
 		return json.NewEncoder(a.out).Encode(answer)
 	}
-	fmt.Fprintf(a.err, "%s is sealed to %s\n", a.clean(answer.File), counted(answer.Recipients, "recipient"))
+	fmt.Fprintf(a.err, "Encrypted %s for %s\n", a.clean(answer.File), counted(answer.Recipients, "recipient"))
 	if answer.ID != "" {
 		fmt.Fprintf(a.out, "spec.id: %s\n", answer.ID)
 	}
@@ -205,7 +207,7 @@ func (a *app) saySealed(f *secretsFlags, answer secretsAnswer) error {
 
 func (a *app) warnPlain(file string, wasSealed bool) {
 	if file != "-" && !wasSealed {
-		fmt.Fprintf(a.err, "%s still holds it in the clear: delete it, and never commit it\n", a.clean(file))
+		fmt.Fprintf(a.err, "%s still contains the plaintext; delete it and never commit it\n", a.clean(file))
 	}
 }
 
@@ -213,7 +215,7 @@ func (a *app) warnPlain(file string, wasSealed bool) {
 func (f *secretsFlags) write(data []byte) (int, error) {
 	if !f.force {
 		if _, err := os.Lstat(f.out); err == nil {
-			return 0, answerNo(fmt.Errorf("%s exists, and what is in it may be the only copy", f.out), "write to another file with --out, or move it away")
+			return 0, answerNo(fmt.Errorf("%s already exists and may be the only copy of its secret", f.out), "move it away, or use --out to write another file")
 		}
 	}
 	list := f.recipients
@@ -222,7 +224,7 @@ func (f *secretsFlags) write(data []byte) (int, error) {
 	}
 	text, err := os.ReadFile(list)
 	if err != nil {
-		return 0, cannot(fmt.Errorf("to whom %s is to be sealed isn't known: %w", f.out, err), "put one age public key a line into "+list+", or name a file with --recipients")
+		return 0, cannot(fmt.Errorf("cannot read the recipients for %s: %w", f.out, err), "add one age public key per line to "+list+", or set --recipients")
 	}
 	recipients, err := sealed.ParseRecipients(list, text)
 	if err != nil {
@@ -263,7 +265,7 @@ func (a *app) readSecret(name string) ([]byte, error) {
 		return nil, cannot(fmt.Errorf("reading %s: %w", name, err), "")
 	}
 	if len(data) > maxSecretFile {
-		return nil, cannot(fmt.Errorf("%s has more than %d MiB", name, maxSecretFile>>20), "")
+		return nil, cannot(fmt.Errorf("%s is larger than %d MiB", name, maxSecretFile>>20), "")
 	}
 	if len(strings.TrimSpace(string(data))) == 0 {
 		return nil, cannot(fmt.Errorf("%s is empty", name), "")

@@ -82,7 +82,7 @@ func (a *app) secretsRekey(ctx context.Context, f *rekeyFlags, path string) erro
 		return err
 	}
 	a.printRekey(r)
-	if err := a.agree(ctx, f.yes, fmt.Sprintf("seal %s anew?", counted(len(r.Files), "file"))); err != nil {
+	if err := a.agree(ctx, f.yes, fmt.Sprintf("Re-encrypt %s?", counted(len(r.Files), "file"))); err != nil {
 		return err
 	}
 	if err := r.Apply(ctx); err != nil {
@@ -95,12 +95,12 @@ func (a *app) secretsRekey(ctx context.Context, f *rekeyFlags, path string) erro
 func (a *app) printRekey(r *rekey.Plan) {
 	removed := false
 	for _, file := range r.Files {
-		fmt.Fprintf(a.err, "%s is sealed to %s, and %s names %d\n", a.clean(file.Name), counted(file.RecipientsBefore, "recipient"), a.clean(file.RecipientsFile), len(file.Recipients))
+		fmt.Fprintf(a.err, "%s is encrypted for %s; %s lists %d\n", a.clean(file.Name), counted(file.RecipientsBefore, "recipient"), a.clean(file.RecipientsFile), len(file.Recipients))
 		switch {
 		case file.HistoryProblem != "":
-			fmt.Fprintf(a.err, "  to whom isn't known: %s\n", a.clean(file.HistoryProblem))
+			fmt.Fprintf(a.err, "  previous recipients unknown: %s\n", a.clean(file.HistoryProblem))
 		case len(file.Added)+len(file.Removed) == 0:
-			fmt.Fprintf(a.err, "  the same as when it was sealed (%.12s)\n", file.Since)
+			fmt.Fprintf(a.err, "  recipients unchanged since it was encrypted (%.12s)\n", file.Since)
 		}
 		for _, one := range file.Added {
 			fmt.Fprintf(a.err, "  added:   %s\n", a.clean(one))
@@ -109,7 +109,7 @@ func (a *app) printRekey(r *rekey.Plan) {
 			fmt.Fprintf(a.err, "  removed: %s\n", a.clean(one))
 		}
 		if !file.Verified {
-			fmt.Fprintf(a.err, "  none of the identities given is among those recipients: you could not open it afterwards\n")
+			fmt.Fprintf(a.err, "  none of your identities is a new recipient; you will not be able to decrypt it\n")
 		}
 		removed = removed || len(file.Removed) > 0
 	}
@@ -117,7 +117,8 @@ func (a *app) printRekey(r *rekey.Plan) {
 		fmt.Fprintln(a.err, a.clean(one))
 	}
 	if removed {
-		fmt.Fprintln(a.err, "who is removed can still open what is in Git's history: replace the secrets themselves if they must not know them")
+		fmt.Fprintln(a.err, "Removed recipients can still decrypt the versions in Git history; rotate the secrets to "+
+			"revoke their access")
 	}
 }
 
@@ -127,12 +128,12 @@ func (a *app) agree(ctx context.Context, yes bool, question string) error {
 		return nil
 	}
 	if !a.interactive {
-		return cannot(errors.New("nobody is there to be asked, and nothing was changed"), "give --yes")
+		return cannot(errors.New("cannot confirm without a terminal; nothing was changed"), "pass --yes")
 	}
 	fmt.Fprintf(a.err, "%s [y/N] ", question)
 	answer, err := a.readLine(ctx)
 	if err != nil {
-		return cannot(fmt.Errorf("there was no answer, and nothing was changed: %w", err), "")
+		return cannot(fmt.Errorf("cannot read the answer; nothing was changed: %w", err), "")
 	}
 	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)) {
 		return answerNo(errors.New("nothing was changed"), "")
@@ -151,11 +152,11 @@ func (a *app) printRekeyed(f *rekeyFlags, r *rekey.Plan, inGit bool) error {
 		if f.output == "json" {
 			continue
 		}
-		checked := "it opens to the same bytes as before"
+		checked := "verified that the contents are unchanged"
 		if !file.Verified {
-			checked = "whether it opens can't be tried with these identities"
+			checked = "not verified, because your identities cannot decrypt it"
 		}
-		fmt.Fprintf(a.out, "%s is sealed to %s; %s\n", a.clean(file.Name), counted(len(file.Recipients), "recipient"), checked)
+		fmt.Fprintf(a.out, "Encrypted %s for %s; %s\n", a.clean(file.Name), counted(len(file.Recipients), "recipient"), checked)
 	}
 	if f.output == "json" {
 		encoder := json.NewEncoder(a.out)
@@ -163,7 +164,7 @@ func (a *app) printRekeyed(f *rekeyFlags, r *rekey.Plan, inGit bool) error {
 		return encoder.Encode(answers)
 	}
 	if inGit {
-		fmt.Fprintln(a.err, "commit the sealed files together with recipients.txt")
+		fmt.Fprintln(a.err, "Commit the encrypted files together with recipients.txt")
 	}
 	return nil
 }

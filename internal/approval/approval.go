@@ -64,7 +64,7 @@ func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation
 	case seen.Mode == talos.ModeConfigured || seen.ClientCertificateRequired:
 		problem, hint = "is already configured", "reset it to maintenance mode, or use 'ichor import' for a running cluster"
 	case seen.Mode != talos.ModeMaintenance || seen.UUID == "" || seen.Fingerprint == "":
-		problem, hint = "did not answer: "+cmp.Or(seen.DialProblem, seen.Problem), "boot it from a Talos image, and check spec.endpoint and access to port 50000"
+		problem, hint = "is unreachable: "+cmp.Or(seen.DialProblem, seen.Problem), "boot it from a Talos image, and check spec.endpoint and access to port 50000"
 	case m.Spec.UUID == "":
 		problem, hint = "has UUID "+seen.UUID+", but spec.uuid is not set", "compare it with the console and add it to "+m.Source.File
 	case !strings.EqualFold(seen.UUID, m.Spec.UUID):

@@ -18,7 +18,7 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-var errLayout = errors.New("its YAML uses anchors, tags or multi-line values where the approval goes")
+var errLayout = errors.New("the fields to edit use YAML anchors, tags or multi-line values")
 
 // rewrite copies a machine's approval fields into its document. It splices text, because
 // re-encoding would reformat the rest of the file.

@@ -74,8 +74,8 @@ func (p *Proposal) Blocked() error {
 	if len(p.Plan.Blockers) == 0 {
 		return nil
 	}
-	count := plural.Of(len(p.Plan.Blockers), "thing", "things")
-	return failure.Refuse(fmt.Errorf("%s is not done: %s in the way", p.Draft.Operation.Metadata.Name, count), "see what is blocked above")
+	count := plural.Of(len(p.Plan.Blockers), "problem", "problems")
+	return failure.Refuse(fmt.Errorf("%s is blocked by %s", p.Draft.Operation.Metadata.Name, count), "resolve the problems listed under \"Blocked\"")
 }
 
 // preparer holds the intermediate results of one call to Prepare.
@@ -96,7 +96,7 @@ type preparer struct {
 func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, error) {
 	w := sources.Workspace
 	if request.Destination == Checkout && w.checkout == nil {
-		return nil, failure.New(errors.New("--no-push writes into a checkout, and the repository was given by its URL"), "name a checkout with --repo, or use --print")
+		return nil, failure.New(errors.New("--no-push requires a checkout, but --repo is a URL"), "set --repo to a checkout, or use --print")
 	}
 	if request.Destination == Inbox && sources.State == nil {
 		return nil, errors.New("cannot use the inbox without a state backend")
@@ -178,7 +178,7 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 	cluster := p.target.Cluster
 	sealer, err := access.FleetSealer(p.Workspace.Fleet, cluster.Object, p.IdentityFiles)
 	if err != nil {
-		p.warnf("the seal of the state of %s is not checked: %s", cluster.Name(), err)
+		p.warnf("cannot check the integrity of the state of %s: %s", cluster.Name(), err)
 	}
 	handle, err := statefile.OpenCluster(p.store, statefile.Options{Name: cluster.Name(), Sealer: sealer, Clock: p.Clock})
 	if err == nil {
@@ -186,9 +186,10 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 	}
 	switch {
 	case errors.Is(err, statefile.ErrNotFound):
-		p.warnf("the state holds nothing of %s yet", cluster.Name())
+		p.warnf("cluster %s has no state yet", cluster.Name())
 	case err != nil:
-		return failure.New(p.Scrubber.Error(err), "mend that, or leave --state out and go on without knowing what runs or is paused")
+		return failure.New(p.Scrubber.Error(err), "fix the error, or omit --state to continue without checking for "+
+			"running operations and pauses")
 	}
 	return nil
 }

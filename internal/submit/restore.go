@@ -45,10 +45,12 @@ func (p *preparer) prepareRestore(ctx context.Context) error {
 	p.known = &reconcile.RestoreKnown{Now: p.Clock.Now(), RecoverFlags: p.Restore.RecoverFlags}
 	bundle, identities, err := p.openSecrets()
 	if err != nil && p.request.Restore.Snapshot.SHA256 == "" {
-		return failure.New(fmt.Errorf("the snapshots can't be read without the cluster's secrets: %w", p.Scrubber.Error(err)),
-			"give --age-identity FILE; or --snapshot NAME with --sha256 HEX, as 'ichor backup list -o json' says elsewhere")
+		return failure.New(fmt.Errorf("cannot read the snapshots without the cluster's secrets: %w", p.Scrubber.Error(err)),
+			"set --age-identity FILE, or set --snapshot NAME and --sha256 HEX from 'ichor backup list -o json' on a "+
+				"host with access")
 	}
-	p.known.NotAsked, p.known.NotOpened = "the cluster's secrets can't be opened here", "the cluster's secrets can't be opened here"
+	p.known.NotAsked, p.known.NotOpened = "cannot decrypt the cluster's secrets on this host", "cannot decrypt the cluster's secrets on "+
+		"this host"
 	if bundle != nil {
 		if err := p.readSnapshot(ctx, bundle, identities); err != nil {
 			return p.Scrubber.Error(err)
@@ -85,8 +87,9 @@ func (p *preparer) checkStoreLocations() {
 	alone := &schema.Fleet{Clusters: []*schema.TalosCluster{cluster.Object}, Machines: cluster.Machines}
 	if s3 := p.target.Backup.Spec.Destination.S3; s3 != nil {
 		if is := validate.Inside(alone, s3.Endpoint); is != "" {
-			p.known.Inside = append(p.known.Inside, fmt.Sprintf("the snapshots are kept at %s, which is %s: it goes away in the restore, and the restore can't read them then; "+
-				"copy the snapshot elsewhere first ('ichor backup get') and use ichor restore --recover-cluster --file", s3.Endpoint, is))
+			p.known.Inside = append(p.known.Inside, fmt.Sprintf("the snapshots are stored at %s, which is %s and "+
+				"will be unavailable during the restore; download the snapshot first with 'ichor backup get' and use "+
+				"'ichor restore --recover-cluster --file'", s3.Endpoint, is))
 		}
 	}
 	if p.store == nil {
@@ -94,7 +97,8 @@ func (p *preparer) checkStoreLocations() {
 	}
 	if host := access.StoreHost(p.store); host != "" {
 		if is := validate.Inside(alone, host); is != "" {
-			p.known.Inside = append(p.known.Inside, fmt.Sprintf("the state is kept at %s, which is %s: it goes away in the restore, and the agent stops until it is back; keep it outside",
+			p.known.Inside = append(p.known.Inside, fmt.Sprintf("the state is stored at %s, which is %s and will be "+
+				"unavailable during the restore, stopping the agent; move the state outside the cluster",
 				host, is))
 		}
 	}
@@ -126,7 +130,7 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 			return
 		}
 	}
-	p.known.NotAsked = "no control plane answers this machine"
+	p.known.NotAsked = "no control plane is reachable from this host"
 }
 
 // observeWithRetry retries incomplete observations once, so one slow reply does not change the plan.
@@ -142,7 +146,7 @@ func (p *preparer) observeWithRetry(ctx context.Context, nodes reconcile.Observe
 	if len(again) == 0 || ctx.Err() != nil {
 		return observed
 	}
-	p.warnf("%s didn't tell all: asked once more", targetNames(again))
+	p.warnf("incomplete response from %s; retrying once", targetNames(again))
 	for name, o := range observe(again) {
 		if o.Mode != talos.ModeUnknown || observed[name].Mode == talos.ModeUnknown { // keep a partial observation over none
 			observed[name] = o

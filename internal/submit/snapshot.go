@@ -28,7 +28,7 @@ func (p *preparer) readSnapshot(ctx context.Context, bundle *talos.Bundle, ident
 		return p.withoutBucket(err)
 	}
 	if contents.Marker {
-		p.warnf("warning: a restore's marker stands beside the snapshots (%s): one is under way, or was broken off; 'ichor status' says which", backup.DisplayLocation(destination.Location()))
+		p.warnf("warning: found a restore marker in %s; a restore is running or was interrupted; see 'ichor status'", backup.DisplayLocation(destination.Location()))
 	}
 	if contents.MarkerEnded {
 		if p.known.Previous, err = access.ReadMarker(ctx, destination.Marker()); err != nil {
@@ -45,10 +45,11 @@ func (p *preparer) readSnapshot(ctx context.Context, bundle *talos.Bundle, ident
 func (p *preparer) withoutBucket(err error) error {
 	err = p.Scrubber.Error(err)
 	if p.request.Restore.Snapshot.SHA256 == "" {
-		return failure.New(fmt.Errorf("the snapshots can't be read: %w", err), "mend that; or give --snapshot NAME with --sha256 HEX, as 'ichor backup list -o json' says elsewhere")
+		return failure.New(fmt.Errorf("cannot read the snapshots: %w", err), "fix the error, or set --snapshot NAME "+
+			"and --sha256 HEX from 'ichor backup list -o json' on a host with access")
 	}
-	p.known.Unlisted = "the bucket can't be read from here: " + err.Error()
-	p.known.NotOpened = "the bucket can't be read from here"
+	p.known.Unlisted = "cannot read the bucket from this host: " + err.Error()
+	p.known.NotOpened = "cannot read the bucket from this host"
 	return nil
 }
 
@@ -84,11 +85,12 @@ func (p *preparer) pickSnapshot(ctx context.Context, destination *backup.Opened,
 	switch {
 	case ref.Name != "":
 	case contents.IndexProblem != nil:
-		return failure.Refuse(fmt.Errorf("which snapshot is the newest of this cluster can't be told: %w", contents.IndexProblem), "find out who can write the bucket (docs/backups.md); name one with --snapshot to use it all the same")
+		return failure.Refuse(fmt.Errorf("cannot determine the cluster's newest snapshot: %w", contents.IndexProblem), "check who can write to the bucket "+
+			"(docs/backups.md); to continue anyway, set --snapshot")
 	case len(list) == 0:
-		return failure.Refuse(fmt.Errorf("%s holds no snapshot of this cluster that its index lists", backup.DisplayLocation(destination.Location())), "'ichor backup list' says what is there")
+		return failure.Refuse(fmt.Errorf("%s contains no indexed snapshot of this cluster", backup.DisplayLocation(destination.Location())), "run 'ichor backup list' to see its contents")
 	case err != nil:
-		return failure.Refuse(err, "name one from 'ichor backup list' with --snapshot")
+		return failure.Refuse(err, "set --snapshot to a name from 'ichor backup list'")
 	case p.Restore.Choose != nil && ref.SHA256 == "" && len(list) > 1:
 		found, err = p.Restore.Choose(ctx, list)
 		if err != nil {
@@ -97,11 +99,11 @@ func (p *preparer) pickSnapshot(ctx context.Context, destination *backup.Opened,
 	}
 	switch {
 	case err == nil && ref.SHA256 != "" && ref.SHA256 != found.SHA256:
-		return failure.Refuse(fmt.Errorf("the index lists %s with the SHA-256 %s, and --sha256 is %s", found.Name, found.SHA256, ref.SHA256), "leave --sha256 out, or name the snapshot that is meant")
+		return failure.Refuse(fmt.Errorf("the index lists %s with SHA-256 %s, but --sha256 is %s", found.Name, found.SHA256, ref.SHA256), "omit --sha256, or correct --snapshot")
 	case err == nil:
 		ref.Name, ref.SHA256, p.known.Snapshot = found.Name, found.SHA256, &found
 	case backup.Bad(err):
-		return failure.Refuse(fmt.Errorf("%s: %w", ref.Name, err), "take another snapshot: 'ichor backup list' names them")
+		return failure.Refuse(fmt.Errorf("%s: %w", ref.Name, err), "choose another snapshot from 'ichor backup list'")
 	default:
 		if err := p.useUnlisted(ctx, destination, contents); err != nil {
 			return err
@@ -139,9 +141,10 @@ func restorable(contents backup.Contents) []backup.Snapshot {
 func (p *preparer) useUnlisted(ctx context.Context, destination *backup.Opened, contents backup.Contents) error {
 	ref := &p.request.Restore.Snapshot
 	if _, there := contents.Sizes[ref.Name]; !there {
-		return failure.Refuse(fmt.Errorf("%s holds no snapshot %s", backup.DisplayLocation(destination.Location()), ref.Name), "'ichor backup list' names what is there; retention may have let it go")
+		return failure.Refuse(fmt.Errorf("%s contains no snapshot %s", backup.DisplayLocation(destination.Location()), ref.Name), "retention may have deleted it; see "+
+			"'ichor backup list'")
 	}
-	p.known.Unlisted = "the index doesn't list it"
+	p.known.Unlisted = "it is not in the index"
 	switch {
 	case contents.IndexProblem != nil:
 		p.known.Unlisted = p.Scrubber.Text(contents.IndexProblem.Error())
@@ -158,7 +161,7 @@ func (p *preparer) useUnlisted(ctx context.Context, destination *backup.Opened, 
 	checked := backup.Check(p.progress(ref.Name, contents.Sizes[ref.Name], body), "")
 	defer func() { _ = checked.Close() }()
 	if _, _, err := backup.VerifySealed(checked, p.passphrase); err != nil {
-		return failure.Refuse(fmt.Errorf("%s: %w", ref.Name, err), "take another snapshot: 'ichor backup list' names them")
+		return failure.Refuse(fmt.Errorf("%s: %w", ref.Name, err), "choose another snapshot from 'ichor backup list'")
 	}
 	ref.SHA256 = checked.SHA256()
 	return nil
@@ -180,7 +183,8 @@ func (p *preparer) verifySnapshot(ctx context.Context, destination *backup.Opene
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.As(err, &bad), backup.Bad(err):
-		return failure.Refuse(fmt.Errorf("%s: %w", ref.Name, err), "take another snapshot: 'ichor backup list' names them, and 'ichor backup drill' proves one")
+		return failure.Refuse(fmt.Errorf("%s: %w", ref.Name, err), "choose another snapshot from 'ichor backup list' "+
+			"and test it with 'ichor backup drill'")
 	}
 	p.known.NotOpened = p.Scrubber.Text(err.Error())
 	return nil
@@ -189,7 +193,7 @@ func (p *preparer) verifySnapshot(ctx context.Context, destination *backup.Opene
 // inspectSnapshot downloads and decrypts the snapshot and returns a summary of its contents.
 func (p *preparer) inspectSnapshot(ctx context.Context, destination *backup.Opened, ref schema.SnapshotRef) (revision.Contents, error) {
 	if p.Restore.SpoolDir == "" {
-		return revision.Contents{}, errors.New("no cache folder is known to work in: give --spool FOLDER")
+		return revision.Contents{}, errors.New("cannot find a cache directory; set --spool DIR")
 	}
 	spool, err := backup.OpenSpool(p.Restore.SpoolDir)
 	if err != nil {

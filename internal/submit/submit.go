@@ -77,9 +77,9 @@ func (p *Proposal) push(ctx context.Context, signature Signature) (Receipt, erro
 		p.Draft.Path: p.Draft.Data, p.Draft.Path + operation.SignatureSuffix: signature.Document}})
 	switch {
 	case errors.Is(err, gitsource.ErrTaken):
-		return Receipt{}, failure.Refuse(fmt.Errorf("nothing was pushed: %w", err), "run it again: it takes another name")
+		return Receipt{}, failure.Refuse(fmt.Errorf("nothing was pushed: %w", err), "rerun the command to generate a new name")
 	case err != nil:
-		return Receipt{}, failure.New(err, "run it again; --branch pushes to another branch, and --via-state needs no Git")
+		return Receipt{}, failure.New(err, "retry, use --branch to push to another branch, or use --via-state to bypass Git")
 	}
 	return Receipt{Path: p.Draft.Path, Commit: added.Commit}, nil
 }
@@ -90,7 +90,8 @@ func (p *Proposal) putInbox(ctx context.Context, signature []byte) (Receipt, err
 	err := statefile.PutInbox(ctx, p.store, cluster, name, p.Draft.Data, signature)
 	switch {
 	case errors.Is(err, statefile.ErrInInbox):
-		return Receipt{}, failure.Refuse(fmt.Errorf("the inbox of %s holds another operation %s since a moment ago; nothing was replaced", cluster, name), "run it again: it takes another name")
+		return Receipt{}, failure.Refuse(fmt.Errorf("the inbox of %s already contains a different operation named "+
+			"%s; nothing was replaced", cluster, name), "rerun the command to generate a new name")
 	case errors.Is(err, statefile.ErrNotRung):
 		receipt.NotifyErr = p.scrubber.Error(err)
 	case err != nil:

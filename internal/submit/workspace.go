@@ -59,7 +59,7 @@ type Workspace struct {
 }
 
 var (
-	errNoSuchBranch = errors.New("there is no such branch")
+	errNoSuchBranch = errors.New("branch not found")
 	scpLike         = regexp.MustCompile(`^[^/\\]+@[^/\\]+:.`)
 )
 
@@ -74,7 +74,7 @@ func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) 
 		}
 	}
 	if o.Offline && o.Push {
-		return nil, failure.New(errors.New("nothing can be pushed with --offline"), "give --via-state, --no-push, --print or --dry-run too")
+		return nil, failure.New(errors.New("cannot push with --offline"), "add --via-state, --no-push, --print or --dry-run")
 	}
 	if err := w.findRemote(ctx, &o); err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) 
 	}
 	if errors.Is(w.remoteErr, errNoSuchBranch) {
 		w.Close()
-		return nil, failure.New(w.remoteErr, "name the one that the agent watches with --watched")
+		return nil, failure.New(w.remoteErr, "set --watched to the branch that the agent watches")
 	}
 	if w.remoteErr != nil {
 		if w.remote != nil {
@@ -92,17 +92,18 @@ func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) 
 			w.remote = nil
 		}
 		if o.Push || w.checkout == nil {
-			return nil, failure.New(w.remoteErr, "mend that; where Git is down, --via-state puts the operation into the state's inbox instead")
+			return nil, failure.New(w.remoteErr, "fix the error; if Git is down, use --via-state to submit through "+
+				"the state backend")
 		}
 		if err := w.readCheckout(&o); err != nil {
 			return nil, err
 		}
-		w.Warnings = append(w.Warnings, fmt.Sprintf("the server was not asked (%s), so the fleet is read at %s, which may be old", w.remoteErr, w.ReadAt))
+		w.Warnings = append(w.Warnings, fmt.Sprintf("the Git server was not queried (%s); using %s, which may be out of date", w.remoteErr, w.ReadAt))
 	}
 	var problems []schema.Problem
 	w.Fleet, problems = schema.Load(w.revision.Tree, w.roots)
 	if len(problems) > 0 {
-		w.Warnings = append(w.Warnings, fmt.Sprintf("%s of the fleet can't be read; the first is %s: %s", plural.Of(len(problems), "place", "places"), problems[0].File, problems[0].Message))
+		w.Warnings = append(w.Warnings, fmt.Sprintf("the fleet has %s; the first is in %s: %s", plural.Of(len(problems), "error", "errors"), problems[0].File, problems[0].Message))
 	}
 	return w, nil
 }
@@ -136,7 +137,7 @@ func (w *Workspace) operationsDir() string { return path.Join(w.roots[0], "opera
 func (w *Workspace) findRemote(ctx context.Context, o *WorkspaceOptions) error {
 	if strings.Contains(o.Repo, "://") || scpLike.MatchString(o.Repo) {
 		if o.Offline {
-			return failure.New(errors.New("--offline reads a checkout, and the repository was given by its URL"), "name a checkout with --repo")
+			return failure.New(errors.New("--offline requires a checkout, but --repo is a URL"), "set --repo to a checkout")
 		}
 		o.Git.URL = o.Repo
 		err := w.openURL(ctx, o)
@@ -147,7 +148,7 @@ func (w *Workspace) findRemote(ctx context.Context, o *WorkspaceOptions) error {
 	}
 	checkout, err := gitsource.OpenCheckout(o.Repo)
 	if errors.Is(err, gitsource.ErrNoCheckout) {
-		return failure.New(err, "start it in a checkout of the fleet repository, or name one, or the repository's URL, with --repo")
+		return failure.New(err, "run this in a checkout of the fleet repository, or set --repo to a checkout or URL")
 	}
 	if err != nil {
 		return failure.New(err, "")
