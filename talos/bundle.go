@@ -44,16 +44,17 @@ func LoadBundle(data []byte) (*Bundle, error) {
 		return nil, errSOPSBundle
 	}
 	if len(data) > maxBundle {
-		return nil, fmt.Errorf("the secrets bundle has more than %d bytes, which none has", maxBundle)
+		return nil, fmt.Errorf("the secrets bundle is larger than %d bytes", maxBundle)
 	}
 	loaded := &secrets.Bundle{}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	decoder.KnownFields(true)
 	if err := decoder.Decode(loaded); err != nil {
-		return nil, errors.New("the secrets bundle is not in the format of 'talosctl gen secrets' (cluster, secrets, trustdinfo, certs); 'ichor secrets import' takes it from a control plane's config")
+		return nil, errors.New("the secrets bundle is not in the format of 'talosctl gen secrets' (cluster, secrets, " +
+			"trustdinfo, certs); use 'ichor secrets import' to extract it from a control plane's config")
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, errors.New("the secrets bundle is more than one YAML document")
+		return nil, errors.New("the secrets bundle must be a single YAML document")
 	}
 	return newBundle(loaded)
 }
@@ -73,7 +74,7 @@ func validateBundle(loaded *secrets.Bundle) error {
 	}
 	for name, pair := range authorities(loaded) {
 		if _, err := tls.X509KeyPair(pair.Crt, pair.Key); err != nil {
-			return fmt.Errorf("certs.%s: certificate and key don't belong together", name)
+			return fmt.Errorf("certs.%s: the certificate and key do not match", name)
 		}
 		if _, err := certificateOf(pair); err != nil {
 			return fmt.Errorf("certs.%s: %w", name, err)
@@ -102,10 +103,10 @@ func bundleProblem(b *secrets.Bundle) string {
 			return "certs." + name + " is required"
 		}
 		if _, err := tls.X509KeyPair(pair.Crt, pair.Key); err != nil {
-			return "certs." + name + " is no certificate with its key"
+			return "certs." + name + " is not a valid certificate and key pair"
 		}
 	}
-	return "certs.k8sserviceaccount is no private key"
+	return "certs.k8sserviceaccount is not a private key"
 }
 
 func authorities(b *secrets.Bundle) map[string]*siderox509.PEMEncodedCertificateAndKey {
@@ -126,14 +127,14 @@ func authorities(b *secrets.Bundle) map[string]*siderox509.PEMEncodedCertificate
 func certificateOf(pair *siderox509.PEMEncodedCertificateAndKey) (*x509.Certificate, error) {
 	block, _ := pem.Decode(pair.Crt)
 	if block == nil || block.Type != "CERTIFICATE" {
-		return nil, errors.New("it holds no PEM certificate")
+		return nil, errors.New("no PEM certificate found")
 	}
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
-		return nil, errors.New("its certificate can't be read")
+		return nil, errors.New("cannot parse the certificate")
 	}
 	if !certificate.IsCA {
-		return nil, errors.New("its certificate is no authority's")
+		return nil, errors.New("the certificate is not a CA")
 	}
 	return certificate, nil
 }
@@ -158,10 +159,10 @@ func parseContract(contract string) (*config.VersionContract, error) {
 	}
 	version, err := config.ParseContractFromVersion(contract)
 	if err != nil {
-		return nil, fmt.Errorf("contract %q is not a Talos version; write it as in v1.13", contract)
+		return nil, fmt.Errorf("contract %q is not a Talos version; use a value such as v1.13", contract)
 	}
 	if version.Greater(config.TalosVersion1_14) {
-		return nil, fmt.Errorf("contract %s is newer than v1.14, the newest that this program generates configs for", version)
+		return nil, fmt.Errorf("contract %s is not supported; the newest supported contract is v1.14", version)
 	}
 	return version, nil
 }
@@ -173,16 +174,17 @@ func ImportBundle(data []byte) (*Bundle, error) {
 	}
 	provider, err := configloader.NewFromBytes(data)
 	if err != nil || provider.RawV1Alpha1() == nil || provider.RawV1Alpha1().MachineConfig == nil || provider.RawV1Alpha1().ClusterConfig == nil {
-		return nil, errors.New("this is neither a Talos secrets bundle nor a machine config")
+		return nil, errors.New("the input is neither a Talos secrets bundle nor a machine config")
 	}
 	raw := provider.RawV1Alpha1()
 	if !provider.Machine().Type().IsControlPlane() {
-		return nil, errors.New("this is a worker's config, which lacks the keys; take a control plane's (talosctl get machineconfig v1alpha1 -o jsonpath='{.spec}')")
+		return nil, errors.New("a worker's config does not contain the keys; use a control plane's config (talosctl " +
+			"get machineconfig v1alpha1 -o jsonpath='{.spec}')")
 	}
 	kubernetes, aggregator := provider.K8sAPIServerCAConfig(), provider.K8sAggregatorCAConfig()
 	if len(raw.MachineConfig.MachineAcceptedCAs) > 0 || kubernetes != nil && len(kubernetes.AcceptedCAs()) > 1 ||
 		aggregator != nil && len(aggregator.AcceptedCAs()) > 1 {
-		return nil, errors.New("this config accepts further authorities (acceptedCAs), which a bundle can't hold: a rotation of the authorities is under way; finish it first")
+		return nil, errors.New("the config has acceptedCAs, which a secrets bundle cannot hold; finish the CA rotation first")
 	}
 	if raw.ClusterConfig.EtcdConfig == nil {
 		return nil, errors.New("the secrets bundle is incomplete or damaged: certs.etcd is required")
@@ -215,7 +217,7 @@ func (b *Bundle) Marshal() ([]byte, error) {
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(4)
 	if err := encoder.Encode(b.secrets); err != nil {
-		return nil, errors.New("encoding the secrets bundle failed")
+		return nil, errors.New("cannot encode the secrets bundle")
 	}
 	return out.Bytes(), nil
 }
@@ -303,7 +305,7 @@ func (b *Bundle) Scalars() []string {
 func (b *Bundle) osRoots() (*x509.CertPool, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(b.secrets.Certs.OS.Crt) {
-		return nil, errors.New("the bundle's Talos API authority can't be read")
+		return nil, errors.New("cannot parse the Talos API CA in the secrets bundle")
 	}
 	return roots, nil
 }

@@ -58,7 +58,7 @@ func NewClient(bundle *Bundle, options ClientOptions) *Client {
 }
 
 // errAnotherMachine is in the error of a dial that met a machine with another fingerprint or certificate authority.
-var errAnotherMachine = errors.New("another machine answers there")
+var errAnotherMachine = errors.New("a different machine responds at this address")
 
 // Dial connects to a configured machine with a short-lived certificate for role. The machine's
 // certificate must be signed by the bundle's CA.

@@ -26,7 +26,7 @@ func (c boundedCodec) Unmarshal(data mem.BufferSlice, into any) error {
 		whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
 		defer whole.Free()
 		if wirecount.Values(whole.ReadOnlyData(), maxReplyValues) > maxReplyValues {
-			return fmt.Errorf("it holds more than %d values", maxReplyValues)
+			return fmt.Errorf("the response has more than %d values", maxReplyValues)
 		}
 	}
 	return c.CodecV2.Unmarshal(data, into)

@@ -99,11 +99,11 @@ func fieldsOf(provider config.Provider) (map[string]any, error) {
 	}
 	text, err := encoder.NewEncoder(provider.RawV1Alpha1(), encoder.WithComments(encoder.CommentsDisabled)).Encode()
 	if err != nil {
-		return nil, errors.New("the config can't be encoded")
+		return nil, errors.New("cannot encode the config")
 	}
 	fields := map[string]any{}
 	if err := yaml.Unmarshal(text, &fields); err != nil {
-		return nil, errors.New("the config can't be read back")
+		return nil, errors.New("cannot decode the encoded config")
 	}
 	return fields, nil
 }

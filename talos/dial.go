@@ -23,7 +23,7 @@ const maxReply = 8 << 20
 // ErrNotSent matches the error of a call that was rejected locally and never sent.
 var ErrNotSent = errors.New("not sent")
 
-var errReconnect = errors.New("the connection broke and is not made again")
+var errReconnect = errors.New("the connection was lost and will not be reopened")
 
 // dialOnce makes one TCP connection to address, does the TLS handshake and gives a gRPC channel over it which never
 // reconnects: once the connection is gone every call fails. Proxy settings of the environment are not used, calls are
@@ -124,10 +124,10 @@ func overConnection(conn net.Conn) (*grpc.ClientConn, error) {
 // mayCall refuses what no call to a node may be: without an end in time, or routed by another node.
 func mayCall(ctx context.Context, method string) error {
 	if _, ok := ctx.Deadline(); !ok {
-		return fmt.Errorf("%s was called without a deadline, and nodes may never answer: %w", method, ErrNotSent)
+		return fmt.Errorf("%s was called without a deadline: %w", method, ErrNotSent)
 	}
 	if key := Routed(ctx); key != "" {
-		return fmt.Errorf("%s was called with %q metadata, but nodes are only called directly: %w", method, key, ErrNotSent)
+		return fmt.Errorf("%s was called with %q metadata, but proxied calls are not allowed: %w", method, key, ErrNotSent)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func awaitReady(ctx context.Context, channel *grpc.ClientConn, conn *watchedConn
 			if err := conn.firstError(); err != nil {
 				return err
 			}
-			return errors.New("the server doesn't speak the Talos API")
+			return errors.New("the server does not serve the Talos API")
 		}
 		waiting, done := context.WithTimeout(ctx, lookAgain)
 		channel.WaitForStateChange(waiting, state)

@@ -37,7 +37,7 @@ func Diff(active config.Provider, wanted *Rendered) (string, error) {
 // shown, because they are already in Git.
 func DiffSince(active config.Provider, wanted, before *Rendered) (string, error) {
 	if wanted == nil || wanted.Config == nil {
-		return "", errors.New("there is no wanted config to compare with")
+		return "", errors.New("there is no desired config to compare with")
 	}
 	mask := newMasker(&wanted.hidden)
 	if before != nil {
@@ -63,7 +63,7 @@ func DiffSince(active config.Provider, wanted, before *Rendered) (string, error)
 	}
 	text, err := textdiff.DiffWithCustomPaths(current, after, "active", "wanted")
 	if err != nil {
-		return "", errors.New("the configs can't be compared")
+		return "", errors.New("cannot compare the configs")
 	}
 	return printable.Lines(text), nil
 }
@@ -99,7 +99,7 @@ func (m *masker) text(provider config.Provider, isActive bool) (string, error) {
 		return "", err
 	}
 	if len(real) != len(redacted) {
-		return "", errors.New("the config can't be redacted, so it isn't shown")
+		return "", errors.New("the config is not shown because it cannot be redacted")
 	}
 	var out bytes.Buffer
 	for n, document := range real {
@@ -110,7 +110,7 @@ func (m *masker) text(provider config.Provider, isActive bool) (string, error) {
 		m.walk(root, shadow, yamlID(root), isActive)
 		text, err := yaml.Marshal(document)
 		if err != nil {
-			return "", errors.New("the config can't be encoded")
+			return "", errors.New("cannot encode the config")
 		}
 		if out.Len() > 0 {
 			out.WriteString("---\n")
@@ -123,7 +123,7 @@ func (m *masker) text(provider config.Provider, isActive bool) (string, error) {
 func documentsOf(provider config.Provider) ([]*yaml.Node, error) {
 	text, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
-		return nil, errors.New("the config can't be encoded")
+		return nil, errors.New("cannot encode the config")
 	}
 	var documents []*yaml.Node
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
@@ -134,7 +134,7 @@ func documentsOf(provider config.Provider) ([]*yaml.Node, error) {
 			return documents, nil
 		}
 		if err != nil {
-			return nil, errors.New("the config can't be read back")
+			return nil, errors.New("cannot decode the encoded config")
 		}
 		documents = append(documents, document)
 	}

@@ -35,7 +35,7 @@ func canonical(provider config.Provider) ([]byte, error) {
 	}
 	encoded, err := text.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
-		return nil, errors.New("the config can't be encoded")
+		return nil, errors.New("cannot encode the config")
 	}
 	return stableyaml.NormalizeQuotes(encoded), nil
 }
@@ -45,7 +45,7 @@ func ordered(provider config.Provider) (config.Provider, error) {
 	slices.SortStableFunc(documents, func(a, b coreconfig.Document) int { return strings.Compare(documentID(a), documentID(b)) })
 	sorted, err := container.New(documents...)
 	if err != nil {
-		return nil, errors.New("the config holds a document twice")
+		return nil, errors.New("the config contains a duplicate document")
 	}
 	return sorted, nil
 }

@@ -64,16 +64,16 @@ func callError(scrubber *scrub.Scrubber, target Target, doing string, err error)
 		failure.Message = sane(scrubber, err.Error())
 	case errors.Is(err, context.DeadlineExceeded), failure.Code == codes.DeadlineExceeded:
 		failure.Code = codes.DeadlineExceeded
-		failure.Message = "no answer in time"
+		failure.Message = "timed out"
 	case noConnection(err, context.DeadlineExceeded.Error()):
-		failure.Message = "it could not be reached in time"
+		failure.Message = "connection timed out"
 	case errors.Is(err, context.Canceled):
 		failure.Code = codes.Canceled
-		failure.Message = "stopped before an answer came"
+		failure.Message = "cancelled before a response arrived"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
 		noConnection(err, errReconnect.Error(), "error reading server preface", io.ErrClosedPipe.Error()):
 		failure.Code = codes.Unavailable
-		failure.Message = "the connection broke"
+		failure.Message = "connection lost"
 	default:
 		failure.Message = nodeText(scrubber, err)
 	}
@@ -135,7 +135,7 @@ func asciiLower(text string) string {
 
 // dialError says in a sentence why a machine could not be reached.
 func dialError(scrubber *scrub.Scrubber, target Target, err error) error {
-	return fmt.Errorf("%s can't be reached at %s: %w", target.Name, target.Address(), &dialFailure{text: dialText(scrubber, err), err: err})
+	return fmt.Errorf("cannot reach %s at %s: %w", target.Name, target.Address(), &dialFailure{text: dialText(scrubber, err), err: err})
 }
 
 type dialFailure struct {
@@ -155,25 +155,25 @@ func dialText(scrubber *scrub.Scrubber, err error) string {
 	)
 	switch {
 	case errors.As(err, &authority):
-		return "its certificate is of another authority than this cluster's bundle: it is in maintenance mode or belongs to another cluster"
+		return "its certificate is not signed by this cluster's CA; it is in maintenance mode or belongs to another cluster"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "its certificate is expired or not yet valid; compare its clock with this machine's"
+		return "its certificate has expired or is not yet valid; compare its clock with the local clock"
 	case errors.As(err, &host):
-		return "its certificate is not for this address; add the address to machine.certSANs by a patch"
+		return "its certificate is not valid for this address; add the address to machine.certSANs in a patch"
 	case isCertificateDemand(err):
-		return "it wants a client certificate of its own authority: it is configured, and not by this cluster's bundle"
+		return "it requires a client certificate from another CA; it was configured with a different secrets bundle"
 	case errors.As(err, &dns):
-		return "the name doesn't resolve: " + sane(scrubber, dns.Err)
+		return "cannot resolve the name: " + sane(scrubber, dns.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "it refuses the connection: it is starting, stopping, or waits for its certificate"
+		return "connection refused; it may be starting, stopping or waiting for its certificate"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return "there is no route to it"
+		return "no route to host"
 	case errors.Is(err, context.DeadlineExceeded), isTimeout(err):
-		return "no answer in time"
+		return "timed out"
 	case errors.Is(err, context.Canceled):
-		return "stopped before an answer came"
+		return "cancelled before a response arrived"
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return "the connection broke during the handshake"
+		return "connection lost during the handshake"
 	}
 	return sane(scrubber, err.Error())
 }

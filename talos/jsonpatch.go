@@ -19,12 +19,12 @@ func listProblem(provider config.Provider, patch *loadedPatch, root *yaml.Node) 
 	for _, item := range root.Content {
 		if lookUp(item, []string{"op"}) != nil {
 			if patch.sealed {
-				return patch.words(nil, "JSON patches (RFC 6902) are not applied; write a strategic-merge patch")
+				return patch.words(nil, "JSON patches (RFC 6902) are not supported; write a strategic-merge patch")
 			}
 			return jsonPatchProblem(provider, root)
 		}
 	}
-	return errors.New("a patch is one mapping, or several documents with --- between them, and this is a list")
+	return errors.New("a patch must be a mapping, or several documents separated by ---, not a list")
 }
 
 // jsonPatchProblem refuses a JSON patch (RFC 6902) and shows the strategic-merge patch that does the same, as far as
@@ -41,19 +41,22 @@ func jsonPatchProblem(provider config.Provider, root *yaml.Node) error {
 		merged = mergeNodes(merged, cloneNode(step))
 	}
 	if merged == nil {
-		return errors.New("JSON patches (RFC 6902) are not applied, because Talos refuses them on configs of several documents; write the fields as they stand in the config (strategic merge), and '$patch: delete' in the place of what is to go")
+		return errors.New("JSON patches (RFC 6902) are not supported, because Talos rejects them for multi-document " +
+			"configs; write a strategic-merge patch, with '$patch: delete' to remove a field")
 	}
 	for _, field := range slices.Sorted(keysOf(owned)) { // whose values are not repeated
 		if key, _ := locate(merged, strings.SplitN(field, ".", 3)); key != nil {
-			return fmt.Errorf("JSON patches (RFC 6902) are not applied, and %s comes from %s; a patch may not set or delete it", field, owned[field])
+			return fmt.Errorf("JSON patches (RFC 6902) are not supported, and %s comes from %s; a patch may not set "+
+				"or delete it", field, owned[field])
 		}
 	}
 	text, err := yaml.Marshal(merged)
 	if err != nil || expected == nil || !reflect.DeepEqual(expected, applyStrategic(provider, text)) {
-		return errors.New("JSON patches (RFC 6902) are not applied, and this one has no direct strategic-merge form; " +
-			"write one by hand, and check the result with 'ichor plan'")
+		return errors.New("JSON patches (RFC 6902) are not supported, and this one has no direct strategic-merge " +
+			"form; write one by hand, and check the result with 'ichor plan'")
 	}
-	return fmt.Errorf("JSON patches (RFC 6902) are not applied, because Talos refuses them on configs of several documents; write instead: %s", oneLine(text))
+	return fmt.Errorf("JSON patches (RFC 6902) are not supported, because Talos rejects them for multi-document "+
+		"configs; write instead: %s", oneLine(text))
 }
 
 // oneLine writes YAML in flow style, since an error is one line.

@@ -22,7 +22,7 @@ const certificateLife = 10 * time.Minute
 
 func (c *Client) dial(ctx context.Context, target Target, role Role) (*Session, error) {
 	if c.bundle == nil {
-		return nil, fmt.Errorf("%s can't be reached as a configured machine: the secrets bundle isn't open", target.Name)
+		return nil, fmt.Errorf("cannot connect to %s as a configured machine: the secrets bundle is not decrypted", target.Name)
 	}
 	certificate, err := c.certificate(role)
 	if err != nil {
@@ -44,7 +44,8 @@ func (c *Client) dialMaintenance(ctx context.Context, target Target, fingerprint
 		VerifyConnection: func(state tls.ConnectionState) error {
 			shown := fingerprintOf(state)
 			if fingerprint != "" && subtle.ConstantTimeCompare([]byte(shown), []byte(fingerprint)) != 1 {
-				return fmt.Errorf("its certificate's fingerprint is %s, not %s as spec.fingerprint says; read the console and correct it if it is the right machine: %w", shown, fingerprint, errAnotherMachine)
+				return fmt.Errorf("its certificate fingerprint is %s, but spec.fingerprint is %s; check the console, "+
+					"and update spec.fingerprint if this is the right machine: %w", shown, fingerprint, errAnotherMachine)
 			}
 			return nil
 		},

@@ -43,7 +43,7 @@ func (b *Bundle) mint(role Role, life time.Duration, now time.Time) (*x509.Certi
 	switch role {
 	case RoleReader, RoleEtcdBackup, RoleOperator, RoleAdmin:
 	default:
-		return nil, nil, fmt.Errorf("role %q is not known; want os:reader, os:etcd:backup, os:operator or os:admin", role)
+		return nil, nil, fmt.Errorf("unknown role %q; use os:reader, os:etcd:backup, os:operator or os:admin", role)
 	}
 	return issue(b.secrets.Certs.OS, "Talos API", pkix.Name{Organization: []string{string(role)}}, life, now)
 }
@@ -53,18 +53,21 @@ func (b *Bundle) mint(role Role, life time.Duration, now time.Time) (*x509.Certi
 func (b *Bundle) MintKubernetes(user string, groups []string, life time.Duration, now time.Time) (tls.Certificate, error) {
 	switch {
 	case user == "":
-		return tls.Certificate{}, errors.New("a client certificate for Kubernetes names a user, and none is given")
+		return tls.Certificate{}, errors.New("a Kubernetes client certificate requires a user name")
 	case strings.HasPrefix(user, "system:"):
-		return tls.Certificate{}, fmt.Errorf("the user %q is one of Kubernetes's own parts (system:), and a certificate names a person", printable.Text(user))
+		return tls.Certificate{}, fmt.Errorf("the user %q is reserved for Kubernetes components (system:); use a "+
+			"person's name", printable.Text(user))
 	}
 	for _, name := range append([]string{user}, groups...) {
 		if printable.Text(name) != name || strings.TrimSpace(name) != name || name == "" || len(name) > maxName {
-			return tls.Certificate{}, fmt.Errorf("%q can't stand in a certificate; write 1 to %d characters that can be read, without blanks around", printable.Text(name), maxName)
+			return tls.Certificate{}, fmt.Errorf("%q is not a valid name for a certificate; use 1 to %d printable "+
+				"characters without leading or trailing spaces", printable.Text(name), maxName)
 		}
 	}
 	for _, group := range groups {
 		if strings.HasPrefix(group, "system:") && group != GroupMasters {
-			return tls.Certificate{}, fmt.Errorf("the group %q is one of Kubernetes's own (system:); of these only %s is given", printable.Text(group), GroupMasters)
+			return tls.Certificate{}, fmt.Errorf("the group %q is reserved for Kubernetes (system:); the only system "+
+				"group allowed is %s", printable.Text(group), GroupMasters)
 		}
 	}
 	leaf, key, err := issue(b.secrets.Certs.K8s, "Kubernetes", pkix.Name{CommonName: user, Organization: groups}, life, now)
@@ -86,21 +89,21 @@ func (b *Bundle) KubernetesCA() []byte { return bytes.Clone(b.secrets.Certs.K8s.
 // issue makes a client certificate of an authority.
 func issue(pair *siderox509.PEMEncodedCertificateAndKey, which string, subject pkix.Name, life time.Duration, now time.Time) (*x509.Certificate, any, error) {
 	failed := func(err error) (*x509.Certificate, any, error) {
-		return nil, nil, fmt.Errorf("minting a client certificate: %w", err)
+		return nil, nil, fmt.Errorf("cannot issue a client certificate: %w", err)
 	}
 	if life <= 0 || life > maxCertificateLife {
-		return nil, nil, fmt.Errorf("a client certificate lives up to %s, not %s", maxCertificateLife, life)
+		return nil, nil, fmt.Errorf("a client certificate's lifetime must be positive and at most %s, not %s", maxCertificateLife, life)
 	}
 	authority, err := certificateOf(pair)
 	if err != nil {
-		return failed(fmt.Errorf("the %s authority: %w", which, err))
+		return failed(fmt.Errorf("the %s CA: %w", which, err))
 	}
 	if now.After(authority.NotAfter) {
-		return failed(fmt.Errorf("the %s authority ended at %s; rotate it", which, authority.NotAfter.UTC().Format(time.RFC3339)))
+		return failed(fmt.Errorf("the %s CA expired at %s; rotate it", which, authority.NotAfter.UTC().Format(time.RFC3339)))
 	}
 	signer, err := tls.X509KeyPair(pair.Crt, pair.Key)
 	if err != nil {
-		return failed(fmt.Errorf("the %s authority's key can't be read", which))
+		return failed(fmt.Errorf("cannot parse the key of the %s CA", which))
 	}
 	public, private, err := newKey(signer.PrivateKey)
 	if err != nil {
@@ -158,7 +161,7 @@ func (b *Bundle) Talosconfig(options TalosconfigOptions) ([]byte, error) {
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("minting a client certificate: %w", err)
+		return nil, fmt.Errorf("cannot issue a client certificate: %w", err)
 	}
 	blockType := "PRIVATE KEY"
 	if _, ok := key.(ed25519.PrivateKey); ok {

@@ -32,7 +32,7 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 	observation := Observation{At: c.clock.Now()}
 	defer c.scrubber.Recover(func(text string) {
 		c.forget(target)
-		seen = Observation{At: observation.At, Problem: unhandled(target, "looking at it", text).Error()}
+		seen = Observation{At: observation.At, Problem: unhandled(target, "observing the machine", text).Error()}
 	})
 	session, err := c.reach(ctx, target)
 	if err != nil {
@@ -55,7 +55,7 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 		c.forget(target)
 	}
 	if err != nil {
-		return Observation{At: observation.At, Problem: "it went away while it was looked at: " + err.Error()}
+		return Observation{At: observation.At, Problem: "it became unreachable during the observation: " + err.Error()}
 	}
 	observation.Problem = strings.Join(look.problems, "; ")
 	return observation
@@ -170,7 +170,7 @@ func (l *look) unhandled(doing string) func(panicked string) {
 
 func unhandled(target Target, doing, panicked string) error {
 	line, _, _ := strings.Cut(panicked, "\n")
-	return fmt.Errorf("%s: %s: what it sent could not be handled (%s)", target.Name, doing, line)
+	return fmt.Errorf("%s: %s: cannot process the response (%s)", target.Name, doing, line)
 }
 
 // problem notes why something could not be read, and whether the connection may be at fault.

@@ -86,7 +86,7 @@ func (l *look) admin(ctx context.Context) {
 // etcd reads the etcd side of a control plane. Talos's etcd calls hang until their deadline while etcd doesn't run, so they are
 // made only where the service does, or where that is not known.
 func (l *look) etcd(ctx context.Context) {
-	l.read(ctx, "looking for etcd's data", l.client.limits.read, l.session.readData)
+	l.read(ctx, "checking for etcd data", l.client.limits.read, l.session.readData)
 	l.wg.Go(func() {
 		var first look
 		first.client, first.target, first.session, first.observation = l.client, l.target, l.session, &Observation{}
@@ -99,7 +99,7 @@ func (l *look) etcd(ctx context.Context) {
 		l.observation.Etcd.ServiceHealthy, l.observation.Services = seen.ServiceHealthy, first.observation.Services
 		known := len(first.problems) == 0
 		if known && seen.Service != "Running" {
-			l.observation.Etcd.MembersProblem = "its etcd doesn't run"
+			l.observation.Etcd.MembersProblem = "etcd is not running"
 		}
 		l.mu.Unlock()
 		if !known || seen.Service == "Running" {

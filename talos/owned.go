@@ -30,7 +30,7 @@ var owned = map[string]string{
 	"cluster.aggregatorCA":                       "the secrets bundle",
 	"cluster.serviceAccount":                     "the secrets bundle",
 	"cluster.etcd.ca":                            "the secrets bundle",
-	"machine.nodeAnnotations." + AnnotationState: "the agent, as a mark of who manages the machine",
+	"machine.nodeAnnotations." + AnnotationState: "the agent, which uses it to mark the machines that it manages",
 }
 
 // ownedProblem refuses a patch that sets or deletes what it may not.
@@ -47,11 +47,12 @@ func ownedProblem(patch *loadedPatch, document *yaml.Node) error {
 	// Deleting what holds an owned field deletes it as well.
 	for _, above := range []string{"machine", "cluster", "cluster.etcd"} {
 		if key, _ := locate(root, append(strings.Split(above, "."), "$patch")); key != nil {
-			return patch.problem(spotOf(key), fmt.Errorf("%s holds what comes from the secrets bundle; a patch may not delete it", above))
+			return patch.problem(spotOf(key), fmt.Errorf("%s contains values from the secrets bundle; a patch may "+
+				"not delete it", above))
 		}
 	}
 	if key, _ := locate(root, []string{"$patch"}); key != nil {
-		return patch.problem(spotOf(key), errors.New("a patch may not delete the machine config itself"))
+		return patch.problem(spotOf(key), errors.New("a patch may not delete the whole machine config"))
 	}
 	return nil
 }
@@ -105,10 +106,11 @@ func keysOf(fields map[string]string) func(func(string) bool) {
 func (r *renderer) checkOwned(base, patched config.Provider) error {
 	want, got := base.RawV1Alpha1(), patched.RawV1Alpha1()
 	if got == nil || got.MachineConfig == nil || got.ClusterConfig == nil {
-		return errors.New("the patches took the machine config itself away")
+		return errors.New("the patches deleted the whole machine config")
 	}
 	if !reflect.DeepEqual(ownedValues(want), ownedValues(got)) || !reflect.DeepEqual(ownedDocuments(base), ownedDocuments(patched)) {
-		return errors.New("a patch changes what comes from the secrets bundle or from spec.role (authorities, tokens, encryption secrets, cluster ID and secret, machine type); take that out of the patches")
+		return errors.New("a patch changes a value that comes from the secrets bundle or spec.role (CAs, tokens, " +
+			"encryption secrets, cluster ID and secret, machine type); remove that change")
 	}
 	return nil
 }

@@ -144,11 +144,11 @@ func (r *renderer) loadOnce(source schema.Source, field string, one schema.Patch
 func (r *renderer) load(source schema.Source, field string, one schema.Patch) (*loadedPatch, error) {
 	switch {
 	case one.File != "" && one.Inline != nil:
-		return nil, at(source, field, errors.New("file and inline exclude each other; keep one"))
+		return nil, at(source, field, errors.New("file and inline are mutually exclusive; remove one"))
 	case one.Inline != nil:
 		text, err := yaml.Marshal(one.Inline)
 		if err != nil {
-			return nil, at(source, field, errors.New("the inline patch can't be written as YAML"))
+			return nil, at(source, field, errors.New("cannot encode the inline patch as YAML"))
 		}
 		position := positionOf(source, field+".inline")
 		return parsePatch(&loadedPatch{name: position.File, inline: &inlinePatch{at: position, source: source, read: r.options.Read}, text: text})
@@ -171,14 +171,14 @@ func (r *renderer) load(source schema.Source, field string, one schema.Patch) (*
 // parsePatch reads the YAML and refuses what no patch may be.
 func parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 	if len(patch.text) > maxPatch {
-		return nil, patch.problem(spot{}, fmt.Errorf("the patch has more than %d MiB", maxPatch>>20))
+		return nil, patch.problem(spot{}, fmt.Errorf("the patch is larger than %d MiB", maxPatch>>20))
 	}
 	var err error
 	if patch.nodes, err = yamlDocuments(patch.text); err != nil {
-		said := fmt.Errorf("the patch is not YAML: %s", yamlErrorText(err))
+		said := fmt.Errorf("the patch is not valid YAML: %s", yamlErrorText(err))
 		// The parser reports an unexpected end on the line after the last.
 		last := bytes.Count(bytes.TrimRight(patch.text, "\n"), []byte("\n")) + 1
-		return nil, patch.problem(spot{line: min(lineIn(said.Error()), last)}, patch.words(said, "the patch is not YAML"))
+		return nil, patch.problem(spot{line: min(lineIn(said.Error()), last)}, patch.words(said, "the patch is not valid YAML"))
 	}
 	if hasSOPSMetadata(patch.nodes) {
 		return nil, patch.problem(patch.fieldSpot("sops"), errSOPSPatch)
@@ -221,7 +221,7 @@ func content(document *yaml.Node) *yaml.Node {
 // words gives the parser's or patcher's own words, but not of a sealed patch: they may quote it.
 func (p *loadedPatch) words(err error, instead string) error {
 	if p.sealed {
-		return fmt.Errorf("%s (what exactly is not said because the file is sealed; 'age -d -i IDENTITY %s' shows it to you)", instead, path.Base(p.name))
+		return fmt.Errorf("%s (details are hidden because the file is encrypted; view it with 'age -d -i IDENTITY %s')", instead, path.Base(p.name))
 	}
 	return err
 }
@@ -242,8 +242,8 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 			return nil, patch.problem(spotOf(escaped), errors.New(doubledDollar))
 		}
 		where, said := loaderProblem(patch, err)
-		return nil, patch.problem(where, patch.words(fmt.Errorf("the patch is no Talos config: %s", said),
-			"the patch is no Talos config: an unknown or misspelt field, or a wrong type"))
+		return nil, patch.problem(where, patch.words(fmt.Errorf("the patch is not a valid Talos config: %s", said),
+			"the patch is not a valid Talos config: it has an unknown field or a value of the wrong type"))
 	}
 	if err := r.checkKinds(loaded, patch); err != nil {
 		return nil, err
@@ -254,7 +254,7 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 	patched, err := configpatcher.StrategicMerge(provider, configpatcher.NewStrategicMergePatch(loaded))
 	if err != nil {
 		where, said := mergeProblem(patch, err)
-		return nil, patch.problem(where, patch.words(errors.New(said), "the patch can't be applied"))
+		return nil, patch.problem(where, patch.words(errors.New(said), "cannot apply the patch"))
 	}
 	if patch.sealed {
 		for _, document := range patch.nodes {
@@ -269,9 +269,10 @@ var deletedPath = regexp.MustCompile(`failed to delete path '([^']*)'`)
 // mergeProblem says in plain words, and where, why a patch can't be laid over the config.
 func mergeProblem(patch *loadedPatch, err error) (spot, string) {
 	if match := deletedPath.FindStringSubmatch(err.Error()); match != nil && errors.Is(err, configloader.ErrLookupFailed) {
-		return patch.fieldSpot(match[1]), fmt.Sprintf("the patch deletes %s, which the config doesn't have; take the '$patch: delete' out", match[1])
+		return patch.fieldSpot(match[1]), fmt.Sprintf("the patch deletes %s, which is not in the config; remove the "+
+			"'$patch: delete'", match[1])
 	}
-	return patch.spotOfValue(err.Error()), fmt.Sprintf("the patch can't be applied: %s", oneSentence(err))
+	return patch.spotOfValue(err.Error()), fmt.Sprintf("cannot apply the patch: %s", oneSentence(err))
 }
 
 // nothingToDelete refuses to delete in a document that the config doesn't have: the machinery would add the deletion itself
@@ -291,7 +292,8 @@ func (r *renderer) nothingToDelete(provider, loaded config.Provider, patch *load
 		if id == v1alpha1.Version || have[id] {
 			continue
 		}
-		return patch.problem(patch.documentSpot(id), fmt.Errorf("the patch deletes from %s, and the config has no such document (contract %s doesn't generate it); take the '$patch: delete' out",
+		return patch.problem(patch.documentSpot(id), fmt.Errorf("the patch deletes from %s, but the config has no "+
+			"such document (contract %s does not generate it); remove the '$patch: delete'",
 			id, r.cluster.Spec.ContractVersion()))
 	}
 	return nil

@@ -150,7 +150,7 @@ func (p *loadedPatch) problem(where spot, err error) error {
 	case p.sealed:
 		position.Line, position.Column = 0, 0
 		if where.line > 0 {
-			return &RenderError{Position: position, Message: err.Error() + " (line " + strconv.Itoa(where.line) + " of what it opens to)", Err: err}
+			return &RenderError{Position: position, Message: err.Error() + " (line " + strconv.Itoa(where.line) + " of the decrypted file)", Err: err}
 		}
 	}
 	return &RenderError{Position: position, Message: err.Error(), Err: err}

@@ -29,24 +29,24 @@ func platformMode(name string) (validation.RuntimeMode, error) {
 	case "container":
 		return platform{"container", false, true}, nil
 	}
-	return nil, fmt.Errorf("platform %q is not known; want metal, cloud or container", name)
+	return nil, fmt.Errorf("unknown platform %q; use metal, cloud or container", name)
 }
 
 // diskSelector reads Talos's own form of an install disk selector, strictly.
 func diskSelector(fields map[string]any) (*v1alpha1.InstallDiskSelector, error) {
 	text, err := yaml.Marshal(fields)
 	if err != nil {
-		return nil, errors.New("it can't be written as YAML")
+		return nil, errors.New("cannot encode it as YAML")
 	}
 	selector := &v1alpha1.InstallDiskSelector{}
 	known := map[string]bool{"size": true, "name": true, "model": true, "serial": true, "modalias": true, "uuid": true, "wwid": true, "type": true, "busPath": true}
 	for field := range fields {
 		if !known[field] {
-			return nil, fmt.Errorf("field %q is not known; want size, name, model, serial, modalias, uuid, wwid, type or busPath", field)
+			return nil, fmt.Errorf("unknown field %q; use size, name, model, serial, modalias, uuid, wwid, type or busPath", field)
 		}
 	}
 	if err := yaml.Unmarshal(text, selector); err != nil {
-		return nil, fmt.Errorf("it is not in Talos's form: %w", err)
+		return nil, fmt.Errorf("invalid value: %w", err)
 	}
 	return selector, nil
 }

@@ -47,16 +47,16 @@ func decode[T resource.Resource](message *cosiv1alpha1.Resource) (T, error) {
 	}
 	raw, err := protobuf.Unmarshal(message)
 	if err != nil {
-		return none, errors.New("the node sent a resource that can't be decoded")
+		return none, errors.New("cannot decode the resource that the node sent")
 	}
 	decoded, err := protobuf.UnmarshalResource(raw)
 	if err != nil {
 		// The decoder's own words may quote what it read.
-		return none, errors.New("the node sent a resource that can't be decoded")
+		return none, errors.New("cannot decode the resource that the node sent")
 	}
 	typed, ok := decoded.(T)
 	if !ok {
-		return none, errors.New("the node sent a resource of another type than asked for")
+		return none, errors.New("the node sent a resource of the wrong type")
 	}
 	return typed, nil
 }
@@ -80,7 +80,7 @@ func list[T resource.Resource](ctx context.Context, client cosiv1alpha1.StateCli
 		}
 		size += proto.Size(reply) // all of it: labels and annotations are kept too
 		if len(found) == maxResources || size > maxBytesRead {
-			return nil, fmt.Errorf("the node lists more than %d of %s", maxResources, kind)
+			return nil, fmt.Errorf("the node lists more than %d resources of type %s", maxResources, kind)
 		}
 		typed, err := decode[T](reply.GetResource())
 		if err != nil {
@@ -117,7 +117,7 @@ func single[M message](messages []M, err error) (M, error) {
 		return none, err
 	}
 	if len(messages) != 1 {
-		return none, fmt.Errorf("the node sent %d messages, want one", len(messages))
+		return none, fmt.Errorf("the node sent %d messages instead of one", len(messages))
 	}
 	return messages[0], inMessage(messages[0].GetMetadata())
 }

@@ -119,7 +119,8 @@ func Render(cluster *schema.TalosCluster, target *schema.TalosMachine, bundle *B
 func (r *renderer) guarded(render func() (*Rendered, error)) (rendered *Rendered, err error) {
 	defer func() {
 		if recover() != nil {
-			rendered, err = nil, errors.New("the patches give a config that Talos's own code can't handle; look for null and empty entries in them")
+			rendered, err = nil, errors.New("Talos cannot process the patched config; check the patches for null and "+
+				"empty entries")
 		}
 	}()
 	return render()
@@ -185,7 +186,7 @@ func (r *renderer) settle() (*Rendered, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, errors.New("the patches took the machine config itself away")
+		return nil, errors.New("the patches deleted the whole machine config")
 	}
 	text, err := finished.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
@@ -194,7 +195,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	// What a machine makes of the text is what counts, so the text is read back.
 	loaded, err := configloader.NewFromBytes(text)
 	if err != nil {
-		return nil, fmt.Errorf("the rendered config can't be read back: %s", r.hidden.words(err.Error()))
+		return nil, fmt.Errorf("cannot decode the rendered config: %s", r.hidden.words(err.Error()))
 	}
 	warnings, err := r.validate(loaded, mode)
 	if err != nil {
@@ -222,7 +223,7 @@ func hostnameProblem(m *schema.TalosMachine, patched string) error {
 	if declared == "" || patched == declared {
 		return nil
 	}
-	return at(m.Source, "spec.hostname", fmt.Errorf("it says %q and a patch sets another hostname; keep one", declared))
+	return at(m.Source, "spec.hostname", fmt.Errorf("the hostname is %q, but a patch sets a different one; remove one of them", declared))
 }
 
 // generate makes the config before patches.
@@ -237,7 +238,8 @@ func (r *renderer) generate() (config.Provider, error) {
 		return nil, at(r.cluster.Source, "spec.contract", errors.New("a secrets bundle with an AES-CBC key needs the contract that the cluster was created with"))
 	}
 	if endpoint, err := url.Parse(spec.Endpoint); err != nil || endpoint.Host == "" {
-		return nil, at(r.cluster.Source, "spec.endpoint", fmt.Errorf("%q is no URL of a Kubernetes API; write it as in https://10.0.0.10:6443", spec.Endpoint))
+		return nil, at(r.cluster.Source, "spec.endpoint", fmt.Errorf("%q is not a Kubernetes API URL; use a value "+
+			"such as https://10.0.0.10:6443", spec.Endpoint))
 	}
 	kind, err := machineType(r.machine.Spec.Role)
 	if err != nil {
@@ -255,7 +257,8 @@ func (r *renderer) generate() (config.Provider, error) {
 	switch spec.Network.CNI {
 	case "", "flannel", "none":
 	default:
-		return nil, at(r.cluster.Source, "spec.network.cni", fmt.Errorf("cni %q is not known; want flannel or none, and bring another one as manifests by a patch", spec.Network.CNI))
+		return nil, at(r.cluster.Source, "spec.network.cni", fmt.Errorf("unknown cni %q; use flannel, or use none "+
+			"and add another CNI's manifests in a patch", spec.Network.CNI))
 	}
 	input, err := generate.NewInput(r.cluster.Metadata.Name, spec.Endpoint, strings.TrimPrefix(spec.KubernetesVersion, "v"), options...)
 	if err != nil {
@@ -329,5 +332,5 @@ func machineType(role schema.Role) (machine.Type, error) {
 	case schema.RoleWorker:
 		return machine.TypeWorker, nil
 	}
-	return machine.TypeUnknown, fmt.Errorf("role %q is not known; want controlplane or worker", role)
+	return machine.TypeUnknown, fmt.Errorf("unknown role %q; use controlplane or worker", role)
 }

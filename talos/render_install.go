@@ -47,7 +47,7 @@ func (r *renderer) installSettings(install *v1alpha1.InstallConfig) error {
 		return nil
 	}
 	if own.Disk != "" && len(own.DiskSelector) > 0 {
-		return at(r.machine.Source, "spec.install", errors.New("disk and diskSelector exclude each other; keep one"))
+		return at(r.machine.Source, "spec.install", errors.New("disk and diskSelector are mutually exclusive; remove one"))
 	}
 	if own.Disk != "" {
 		install.InstallDisk = own.Disk

@@ -28,7 +28,8 @@ func (r *renderer) declareNode(d *draft) error {
 			return at(r.machine.Source, fmt.Sprintf("spec.taints[%d]", n), err)
 		}
 		if _, twice := taints[key]; twice {
-			return at(r.machine.Source, fmt.Sprintf("spec.taints[%d]", n), fmt.Errorf("taint %q stands here twice, and Talos holds one a key", key))
+			return at(r.machine.Source, fmt.Sprintf("spec.taints[%d]", n), fmt.Errorf("duplicate taint %q; Talos allows one "+
+				"taint per key", key))
 		}
 		taints[key] = value
 	}
@@ -75,7 +76,7 @@ func (r *renderer) registerWithTaints(d *draft) {
 func splitTaint(taint string) (key, value string, err error) {
 	head, effect, ok := strings.Cut(taint, ":")
 	if !ok || head == "" || effect == "" {
-		return "", "", fmt.Errorf("%q is no taint; write it as in key=value:NoSchedule", taint)
+		return "", "", fmt.Errorf("%q is not a valid taint; use the form key=value:NoSchedule", taint)
 	}
 	key, value, _ = strings.Cut(head, "=")
 	return key, value + ":" + effect, nil

@@ -14,7 +14,7 @@ func (r *renderer) pin(d *draft, enabled Images, desiredTalos string) (pending [
 	if reported == desiredTalos {
 		running.Installer = ""
 	} else if reported != "" {
-		pending = append(pending, fmt.Sprintf("Talos %s, wanted %s", reported, desiredTalos))
+		pending = append(pending, fmt.Sprintf("Talos %s, desired %s", reported, desiredTalos))
 	}
 	fields := d.imageFields()
 	for _, c := range components {
@@ -33,7 +33,7 @@ func (r *renderer) pin(d *draft, enabled Images, desiredTalos string) (pending [
 		}
 		_, wanted := splitImage(desired)
 		if _, got := splitImage(*image); got != wanted && enabled.Of(c) != "" && (!installer || reported == "") {
-			pending = append(pending, fmt.Sprintf("%s %s, wanted %s", c, got, wanted))
+			pending = append(pending, fmt.Sprintf("%s %s, desired %s", c, got, wanted))
 		}
 	}
 	return pending

@@ -53,7 +53,8 @@ func (r *renderer) blame(invalid error, base config.Provider, patches []*loadedP
 	said := sentences(invalid)
 	message := fmt.Errorf("the rendered config is not valid: %s", r.hidden.words(strings.Join(said, "; ")))
 	if slices.ContainsFunc(said, func(s string) bool { return strings.Contains(s, "hostname is already set") }) {
-		message = fmt.Errorf("%w; a patch names the machine in another place than its config does: take that out, and set spec.hostname of the TalosMachine", message)
+		message = fmt.Errorf("%w; a patch sets the hostname in a different field than the generated config; remove "+
+			"it, and set spec.hostname of the TalosMachine", message)
 	}
 	if len(said) == 0 {
 		return message

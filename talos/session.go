@@ -81,11 +81,11 @@ type ResetRequest struct {
 
 func (r ResetRequest) check() error {
 	if len(r.Partitions) == 0 {
-		return fmt.Errorf("a reset without partitions would wipe the whole disk; name STATE, EPHEMERAL or both: %w", ErrNotSent)
+		return fmt.Errorf("a reset without partitions would wipe the whole disk; specify STATE, EPHEMERAL or both: %w", ErrNotSent)
 	}
 	for _, label := range r.Partitions {
 		if label != "STATE" && label != "EPHEMERAL" {
-			return fmt.Errorf("a reset of partition %q is never sent; name STATE, EPHEMERAL or both: %w", label, ErrNotSent)
+			return fmt.Errorf("resetting partition %q is not allowed; specify STATE, EPHEMERAL or both: %w", label, ErrNotSent)
 		}
 	}
 	return nil
@@ -102,7 +102,7 @@ const (
 
 func (m RebootMode) check() error {
 	if m != RebootDefault && m != RebootPowercycle {
-		return fmt.Errorf("mode %q is never sent; want DEFAULT or POWERCYCLE: %w", m, ErrNotSent)
+		return fmt.Errorf("mode %q is not allowed; use DEFAULT or POWERCYCLE: %w", m, ErrNotSent)
 	}
 	return nil
 }

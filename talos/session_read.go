@@ -42,7 +42,7 @@ func (s *Session) uuid(ctx context.Context) (string, error) {
 	}
 	uuid := strings.ToLower(s.fact(found.TypedSpec().UUID))
 	if uuid == "" {
-		return "", errors.New("its system information holds no UUID")
+		return "", errors.New("its system information has no UUID")
 	}
 	return uuid, nil
 }
@@ -60,7 +60,7 @@ func (s *Session) bootID(ctx context.Context) (string, error) {
 	}
 	id := strings.TrimSpace(text)
 	if id == "" || strings.ContainsFunc(id, func(r rune) bool { return r != '-' && !strings.ContainsRune("0123456789abcdefABCDEF", r) }) {
-		return "", errors.New("its boot ID is not one")
+		return "", errors.New("its boot ID is invalid")
 	}
 	return id, nil
 }
@@ -140,10 +140,10 @@ func (s *Session) readConfig(ctx context.Context, id string) (knownConfig, error
 	}
 	var spec configpb.MachineConfigSpec
 	if err := proto.Unmarshal(reply.GetResource().GetSpec().GetProtoSpec(), &spec); err != nil || len(spec.GetYamlMarshalled()) == 0 {
-		return knownConfig{}, errors.New("the node sent a resource that can't be decoded")
+		return knownConfig{}, errors.New("cannot decode the resource that the node sent")
 	}
 	if schema.Marks(spec.GetYamlMarshalled()) > maxConfigMarks {
-		return knownConfig{}, fmt.Errorf("it holds a config with more than %d names and values, which is not read", maxConfigMarks)
+		return knownConfig{}, fmt.Errorf("its config is too large to read (more than %d names and values)", maxConfigMarks)
 	}
 	sum := sha256.Sum256(spec.GetYamlMarshalled())
 	s.mu.Lock()
@@ -157,7 +157,7 @@ func (s *Session) readConfig(ctx context.Context, id string) (knownConfig, error
 	provider, err := configloader.NewFromBytes(spec.GetYamlMarshalled())
 	if err != nil {
 		// The loader's own words may quote the config.
-		return knownConfig{}, errors.New("it holds a config that this program can't read; a newer Talos may have written it")
+		return knownConfig{}, errors.New("cannot parse its config; a newer Talos may have written it")
 	}
 	digest, err := Digest(provider)
 	if err != nil {
@@ -223,7 +223,7 @@ func (s *Session) etcdStatus(ctx context.Context, into *EtcdObservation) error {
 	}
 	member := one.GetMemberStatus()
 	if member.GetMemberId() == 0 {
-		return errors.New("etcd's status names no member")
+		return errors.New("etcd's status has no member")
 	}
 	into.MemberID, into.Leader, into.Learner = member.GetMemberId(), member.GetLeader(), member.GetIsLearner()
 	into.DBSize, into.DBSizeInUse = member.GetDbSize(), member.GetDbSizeInUse()
@@ -276,7 +276,7 @@ func (s *Session) EtcdData(ctx context.Context) (Fact, error) {
 		return Unknown, s.failed("reading its stage", err)
 	}
 	data, err := s.etcdData(ctx, stage.Name)
-	return data, s.failed("looking for etcd's data", err)
+	return data, s.failed("checking for etcd data", err)
 }
 
 // etcdData looks before and after: a machine may leave its stage while it is being asked.

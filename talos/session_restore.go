@@ -27,7 +27,7 @@ const (
 // read error aborts the call so that a partial upload is not treated as complete. Memory use is
 // constant.
 func (s *Session) UploadSnapshot(ctx context.Context, snapshot io.Reader) error {
-	const doing = "uploading a snapshot of etcd"
+	const doing = "uploading an etcd snapshot"
 	if err := s.configuredOnly(); err != nil {
 		return s.failed(doing, err)
 	}
@@ -44,7 +44,7 @@ func (s *Session) UploadSnapshot(ctx context.Context, snapshot io.Reader) error 
 		n, err := io.CopyN(&piece, snapshot, uploadPiece)
 		ended = errors.Is(err, io.EOF)
 		if err != nil && !ended {
-			return fmt.Errorf("%s: %s: reading it here: %w", s.target.Name, doing, err)
+			return fmt.Errorf("%s: %s: cannot read the local copy: %w", s.target.Name, doing, err)
 		}
 		if n == 0 {
 			break
@@ -94,7 +94,7 @@ func (s *Session) LeaveEtcd(ctx context.Context) error {
 func RestoredMemberID(peerURLs []string) (uint64, error) {
 	urls, err := types.NewURLs(peerURLs)
 	if err != nil {
-		return 0, fmt.Errorf("the peer URLs %q: %w", peerURLs, err)
+		return 0, fmt.Errorf("invalid peer URLs %q: %w", peerURLs, err)
 	}
 	return uint64(membership.NewMember("", urls, "", nil).ID), nil
 }

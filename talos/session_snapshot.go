@@ -22,7 +22,7 @@ func (s *Session) EtcdSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	stream, err := s.machine.EtcdSnapshot(ctx, &machineapi.EtcdSnapshotRequest{})
 	if err != nil {
 		cancel()
-		return nil, s.failed("asking for a snapshot of etcd", err)
+		return nil, s.failed("requesting an etcd snapshot", err)
 	}
 	return &snapshotStream{session: s, stream: stream, cancel: cancel}, nil
 }
@@ -50,7 +50,7 @@ func (s *snapshotStream) Read(p []byte) (int, error) {
 		case errors.Is(err, io.EOF):
 			s.err = io.EOF
 		case err != nil:
-			s.err = s.session.failed("streaming a snapshot of etcd", err)
+			s.err = s.session.failed("streaming an etcd snapshot", err)
 		default:
 			s.left = s.message.GetBytes()
 		}

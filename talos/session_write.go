@@ -38,10 +38,10 @@ func (s *Session) ApplyConfig(ctx context.Context, request ApplyRequest) error {
 			message.TryModeTimeout = durationpb.New(request.TryFor)
 		}
 	default:
-		return s.failed(doing, fmt.Errorf("mode %q is never sent; want NO_REBOOT, STAGED or TRY: %w", request.Mode, ErrNotSent))
+		return s.failed(doing, fmt.Errorf("mode %q is not allowed; use NO_REBOOT, STAGED or TRY: %w", request.Mode, ErrNotSent))
 	}
 	if s.maintenance && request.Mode != ApplyNoReboot {
-		return s.failed(doing, fmt.Errorf("a machine in maintenance mode has no config to stage or try against: %w", ErrNotSent))
+		return s.failed(doing, fmt.Errorf("cannot stage or try a config in maintenance mode: %w", ErrNotSent))
 	}
 	if len(request.Config) == 0 {
 		return s.failed(doing, fmt.Errorf("the config is empty: %w", ErrNotSent))
@@ -68,7 +68,7 @@ func (s *Session) sendConfig(ctx context.Context, doing string, message *machine
 	}
 	if err == nil && !legacy && !message.GetDryRun() && answer.GetMode() != message.GetMode() {
 		// What the machine did is then to be read from the machine.
-		err = fmt.Errorf("the machine answered with mode %s to %s", answer.GetMode(), message.GetMode())
+		err = fmt.Errorf("the machine used mode %s instead of %s", answer.GetMode(), message.GetMode())
 	}
 	return s.failed(doing, err)
 }
@@ -80,7 +80,7 @@ func (s *Session) sendConfig(ctx context.Context, doing string, message *machine
 // ApplyStaged only when none is being tried. The machine's description of the change is discarded
 // because it contains the entire config.
 func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
-	const doing = "asking what it would say to the config"
+	const doing = "applying the config as a dry run"
 	message := &machineapi.ApplyConfigurationRequest{Data: request.Config, DryRun: true}
 	if s.maintenance && request.Mode == ApplyNoReboot {
 		message.Mode = machineapi.ApplyConfigurationRequest_NO_REBOOT
@@ -92,7 +92,7 @@ func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 	case ApplyTry:
 		message.Mode = machineapi.ApplyConfigurationRequest_TRY
 	default:
-		return s.failed(doing, fmt.Errorf("mode %q is never sent for a dry run; want TRY or STAGED: %w", request.Mode, ErrNotSent))
+		return s.failed(doing, fmt.Errorf("mode %q is not allowed for a dry run; use TRY or STAGED: %w", request.Mode, ErrNotSent))
 	}
 	if err := s.configuredOnly(); err != nil {
 		return s.failed(doing, err)
@@ -116,7 +116,7 @@ func (s *Session) Bootstrap(ctx context.Context) error {
 func (s *Session) RemoveMember(ctx context.Context, id uint64) error {
 	doing := fmt.Sprintf("removing etcd member %016x", id)
 	if id == 0 {
-		return s.failed(doing, fmt.Errorf("zero is no member: %w", ErrNotSent))
+		return s.failed(doing, fmt.Errorf("the member ID is zero: %w", ErrNotSent))
 	}
 	if err := s.configuredOnly(); err != nil {
 		return s.failed(doing, err)

@@ -45,14 +45,14 @@ func loaderProblem(patch *loadedPatch, err error) (spot, string) {
 	}
 	if match := unregistered.FindStringSubmatch(text); match != nil {
 		return patch.spotOfValue(fmt.Sprintf("%q", match[1])),
-			fmt.Sprintf("Talos has no documents of kind %q with apiVersion %q", match[1], match[2])
+			fmt.Sprintf("unknown Talos document kind %q with apiVersion %q", match[1], match[2])
 	}
 	where := patch.spotOfLine(lineIn(text))
 	switch {
 	case strings.Contains(text, "missing apiVersion"):
-		return where, "the document has a kind and no apiVersion; Talos's own is v1alpha1"
+		return where, "the document has a kind but no apiVersion; Talos uses v1alpha1"
 	case strings.Contains(text, "missing kind"):
-		return where, "the document has no kind; only the machine config itself, with machine: and cluster:, has none"
+		return where, "the document has no kind; only the main machine config (machine: and cluster:) may omit it"
 	}
 	for _, list := range []string{"construct errors:", "unmarshal errors:"} {
 		if _, listed, ok := strings.Cut(text, list); ok {
@@ -72,7 +72,7 @@ func typeProblems(listed string) string {
 			head, rest = "", line
 		}
 		if match := wrongType.FindStringSubmatch(rest); match != nil {
-			rest = fmt.Sprintf("%s stands where %s is due", yamlName(match[1], match[2]), goName(match[3]))
+			rest = fmt.Sprintf("found %s, expected %s", yamlName(match[1], match[2]), goName(match[3]))
 		}
 		if len(said) > 0 && head != "" {
 			rest += " (" + head + ")"
@@ -84,7 +84,7 @@ func typeProblems(listed string) string {
 
 func yamlName(tag, value string) string {
 	names := map[string]string{"seq": "a list", "map": "a mapping", "int": "the number", "float": "the number", "bool": "the boolean",
-		"str": "the text", "null": "nothing", "timestamp": "the time"}
+		"str": "the string", "null": "nothing", "timestamp": "the time"}
 	name, ok := names[tag]
 	if !ok {
 		name = "!!" + tag
@@ -139,9 +139,9 @@ func unknownProblem(patch *loadedPatch) (spot, string) {
 		if id := yamlID(root); id != "" {
 			of = id
 		}
-		return found[0].spot, fmt.Sprintf("Talos knows no field %s%s in %s", strings.Join(names, ", "), more, of)
+		return found[0].spot, fmt.Sprintf("unknown field %s%s in %s", strings.Join(names, ", "), more, of)
 	}
-	return patch.firstSpot(), "it has fields that Talos doesn't know"
+	return patch.firstSpot(), "it has unknown fields"
 }
 
 // documentType gives the type that Talos reads a document into; nil when it has none.
