@@ -68,13 +68,13 @@ func (c *Cluster) Accept(ctx context.Context, by, reason string) (*Acceptance, e
 	event := Event{Action: "StateAccepted", Message: reason, Details: details}
 	err = c.commit(ctx, next, accepted.Now, IfMatch(object.ETag), []Event{event})
 	if errors.Is(err, errLostRace) {
-		return nil, fmt.Errorf("accepting the state of %s: it was written meanwhile; look at it again: %w", c.opts.Name, ErrConflict)
+		return nil, fmt.Errorf("cannot accept the state of %s: it has just changed; check it again: %w", c.opts.Name, ErrConflict)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if err := c.flush(ctx); err != nil {
-		return nil, fmt.Errorf("the state of %s is accepted, but not yet in the audit: %w", c.opts.Name, err)
+		return nil, fmt.Errorf("the state of %s was accepted, but the audit event is not written yet: %w", c.opts.Name, err)
 	}
 	return accepted, nil
 }
@@ -87,7 +87,8 @@ func pauseOperations(state *State) {
 			continue
 		}
 		op.Phase, op.Pause = OperationPaused, op.Pause+1
-		op.FailureReason = "the state was put back to a time when this operation ran, and accepted: how far it came since is not in it; look at " +
+		op.FailureReason = "the state was rolled back to a time when this operation was running, so its later " +
+			"progress is unknown; check " +
 			op.Target + " before you resume it"
 		op.Message = op.FailureReason
 		if state.Lock != nil && state.Lock.Holder == op.lockHolder() && !op.Marked {

@@ -43,7 +43,7 @@ func (b *boundedAnswer) Read(p []byte) (int, error) {
 	b.read += n
 	b.elements += bytes.Count(p[:n], []byte("<"))
 	if b.read > maxAnswer || b.elements > maxElements {
-		return 0, fmt.Errorf("the answer has more than %d MiB or %d elements, which none of S3 has", maxAnswer>>20, maxElements)
+		return 0, fmt.Errorf("the S3 response is too large (more than %d MiB or %d elements)", maxAnswer>>20, maxElements)
 	}
 	return n, err
 }

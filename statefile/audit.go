@@ -62,7 +62,8 @@ func (c *Cluster) queue(head *AuditHead, writer Writer, generation uint64, at ti
 		}
 	}
 	if len(events) > 0 && len(pending) > 0 && len(pending)+len(events) > maxPending {
-		return fmt.Errorf("%d events of %s wait for the audit, which can't be written (%s); nothing that needs an event is done until it can",
+		return fmt.Errorf("%d audit events of %s are pending because the audit log cannot be written (%s); audited "+
+			"actions are blocked until it can",
 			len(pending), c.opts.Name, auditKey(c.opts.Name, sequenceOf(pending[0].Content)))
 	}
 	for _, event := range events {
@@ -86,7 +87,8 @@ func (c *Cluster) makeRoom(ctx context.Context, more int) error {
 		return nil
 	}
 	if err := c.flush(ctx); err != nil {
-		return fmt.Errorf("%d events of %s wait for the audit, which can't be written; nothing that needs an event is done until it can: %w",
+		return fmt.Errorf("%d audit events of %s are pending because the audit log cannot be written; audited "+
+			"actions are blocked until it can: %w",
 			len(c.state.Audit.Pending), c.opts.Name, err)
 	}
 	return nil
@@ -166,7 +168,7 @@ func (c *Cluster) create(ctx context.Context, key string, data []byte) error {
 	if _, err := DecodeRecord(c.opts.Sealer, key, object.Data); err != nil {
 		return err
 	}
-	return &StateRolledBackError{Cluster: c.opts.Name, Why: fmt.Sprintf("the audit already holds another event %s", key)}
+	return &StateRolledBackError{Cluster: c.opts.Name, Why: fmt.Sprintf("the audit log already has a different event at %s", key)}
 }
 
 // checkTip says whether the audit holds events that the state, as it was read last, does not know. errLostRace: the state has
@@ -184,7 +186,7 @@ func (c *Cluster) checkTip(ctx context.Context) error {
 		return errLostRace
 	}
 	return &StateRolledBackError{Cluster: c.opts.Name,
-		Why: fmt.Sprintf("the audit holds %s, and the state knows of %d events only", newest, c.state.Audit.Sequence)}
+		Why: fmt.Sprintf("the audit log contains %s, but the state records only %d events", newest, c.state.Audit.Sequence)}
 }
 
 // newestEvent is the key of the last event after a number, or empty.
@@ -197,7 +199,7 @@ func newestEvent(ctx context.Context, store Store, cluster string, after uint64)
 		return nil
 	})
 	if err != nil {
-		return "", fmt.Errorf("looking for the newest audit event of %s: %w", cluster, err)
+		return "", fmt.Errorf("finding the newest audit event of %s: %w", cluster, err)
 	}
 	return newest, nil
 }
@@ -227,10 +229,10 @@ func readEvent(ctx context.Context, store Store, sealer *Sealer, key string) (*E
 	}
 	var event Event
 	if err := decodeStrict(record.Content, &event); err != nil {
-		return nil, nil, fmt.Errorf("%s holds what this ichor does not know (%w): %w", key, err, ErrNewerSchema)
+		return nil, nil, fmt.Errorf("%s has content that this ichor does not recognize (%w): %w", key, err, ErrNewerSchema)
 	}
 	if event.Sequence != record.Generation {
-		return nil, nil, &StateForgedError{Key: key, Why: fmt.Sprintf("it says that it is event %d", event.Sequence)}
+		return nil, nil, &StateForgedError{Key: key, Why: fmt.Sprintf("it claims to be event %d", event.Sequence)}
 	}
 	return &event, record.Content, nil
 }

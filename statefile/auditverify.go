@@ -66,7 +66,7 @@ func (r *AuditReport) problem(format string, args ...any) {
 func (r *AuditReport) readHead(ctx context.Context, store Store, sealer *Sealer, cluster string) (*AuditHead, error) {
 	object, err := store.Get(ctx, stateKey(cluster), "")
 	if errors.Is(err, ErrNotFound) {
-		r.problem("%s is gone, so the end of the audit can't be checked: its last events may be missing", stateKey(cluster))
+		r.problem("%s is missing, so the end of the audit log cannot be verified; the last events may be missing", stateKey(cluster))
 		return nil, nil
 	}
 	if err != nil {
@@ -93,7 +93,7 @@ func (r *AuditReport) readEvents(ctx context.Context, store Store, sealer *Seale
 		return nil
 	})
 	if err != nil {
-		return "", fmt.Errorf("listing the audit of %s: %w", cluster, err)
+		return "", fmt.Errorf("listing the audit log of %s: %w", cluster, err)
 	}
 	var mu sync.Mutex
 	group, ctx := errgroup.WithContext(ctx) // a store that doesn't answer isn't asked for each of the others
@@ -136,7 +136,7 @@ func (r *AuditReport) addWaiting(cluster string, head *AuditHead, found map[uint
 	for _, waiting := range head.Pending {
 		var event Event
 		if err := decodeStrict(waiting.Content, &event); err != nil {
-			r.problem("an event that waits in the state of %s can't be read: %v", cluster, err)
+			r.problem("cannot read a pending event in the state of %s: %v", cluster, err)
 			continue
 		}
 		object, there := found[event.Sequence]
@@ -145,7 +145,7 @@ func (r *AuditReport) addWaiting(cluster string, head *AuditHead, found map[uint
 			found[event.Sequence] = foundEvent{event: &event, hash: hashOf(waiting.Content)}
 			r.Waiting++
 		case object.event != nil && object.hash != hashOf(waiting.Content):
-			r.problem("%s is another event than the one that the state holds", auditKey(cluster, event.Sequence))
+			r.problem("%s differs from the event recorded in the state", auditKey(cluster, event.Sequence))
 		}
 	}
 }
@@ -166,7 +166,8 @@ func (r *AuditReport) checkChain(cluster string, head *AuditHead, found map[uint
 			continue
 		}
 		if known && entry.event.Previous != previous {
-			r.problem("%s does not follow the event before it: that one was changed, or this one was made for another chain",
+			r.problem("%s does not follow the previous event: either that event was changed, or this one belongs to "+
+				"another chain",
 				auditKey(cluster, sequence))
 		}
 		r.Events = append(r.Events, *entry.event)
@@ -177,9 +178,9 @@ func (r *AuditReport) checkChain(cluster string, head *AuditHead, found map[uint
 	case last < head.Sequence:
 		r.missing(cluster, last+1, head.Sequence)
 	case last > head.Sequence:
-		r.problem("the audit of %s goes on to event %d, and the state knows of %d: the state was rolled back", cluster, last, head.Sequence)
+		r.problem("the audit log of %s ends at event %d, but the state records only %d: the state was rolled back", cluster, last, head.Sequence)
 	case known && previous != head.Hash:
-		r.problem("the last event of %s, %d, is not the one that the state names", cluster, last)
+		r.problem("the last event of %s (%d) does not match the state", cluster, last)
 	}
 }
 

@@ -21,9 +21,9 @@ import (
 // credentialTimeout bounds a request for credentials, which hangs where no service answers.
 const credentialTimeout = 5 * time.Second
 
-const credentialHint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give a credentials file"
+const credentialHint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or specify a credentials file"
 
-var errNoKeys = errors.New("there are no S3 credentials; " + credentialHint)
+var errNoKeys = errors.New("no S3 credentials found; " + credentialHint)
 
 // awsChain adapts the AWS SDK's default credential chain to minio-go, which serializes its calls.
 type awsChain struct {
@@ -104,7 +104,7 @@ func (c *awsChain) RetrieveWithCredContext(caller *credentials.CredContext) (cre
 		err = errors.New("its credential_process failed or printed invalid credentials")
 	}
 	if err != nil {
-		return credentials.Value{}, fmt.Errorf("S3 credentials are needed, and %s gave none; %s: %w", c.source, credentialHint, err)
+		return credentials.Value{}, fmt.Errorf("cannot get S3 credentials from %s; %s: %w", c.source, credentialHint, err)
 	}
 	return credentials.Value{AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken,
 		SignerType: credentials.SignatureV4}, nil

@@ -14,7 +14,7 @@ const bellKey = leasesFolder + "/inbox.json"
 
 // ErrNotRung means that an operation is in the inbox but the agent could not be notified. The agent
 // finds it when it next lists the inbox, within an hour.
-var ErrNotRung = errors.New("the agent could not be told")
+var ErrNotRung = errors.New("cannot notify the agent")
 
 // ring tells agents that something was put into an inbox. It comes after the files, so that who hears it finds them.
 func ring(ctx context.Context, store Store, cluster string) error {
@@ -27,7 +27,7 @@ func ring(ctx context.Context, store Store, cluster string) error {
 		return fmt.Errorf("encoding %s: %w", bellKey, err)
 	}
 	if _, err := store.Put(ctx, bellKey, data, If{}); err != nil {
-		return fmt.Errorf("%w, because %s can't be written: %w", ErrNotRung, bellKey, err)
+		return fmt.Errorf("%w: cannot write %s: %w", ErrNotRung, bellKey, err)
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func (b *Bell) Rings(ctx context.Context) (uint64, error) {
 		b.etag = ""
 		b.rings++
 	case err != nil:
-		return 0, fmt.Errorf("asking whether something was put into an inbox: %w", err)
+		return 0, fmt.Errorf("checking for inbox notifications: %w", err)
 	default:
 		b.etag = object.ETag
 		b.rings++

@@ -83,13 +83,13 @@ type Stat struct {
 // [ErrPermission].
 func (b *Bucket) Stat(ctx context.Context, key string) (Stat, error) {
 	var found Stat
-	err := b.s3.read(ctx, "looking at", key, func(ctx context.Context) error {
+	err := b.s3.read(ctx, "checking", key, func(ctx context.Context) error {
 		info, err := b.s3.client.StatObject(ctx, b.s3.bucket, b.s3.prefix+key, minio.StatObjectOptions{})
 		if err != nil {
 			return headError(err)
 		}
 		if info.Size < 0 { // then nothing could tell a whole object from a part of one
-			return errors.New("the store doesn't say how large the object is")
+			return errors.New("the store did not report the object's size")
 		}
 		found = Stat{Size: info.Size, ETag: info.ETag, Modified: info.LastModified, Metadata: map[string]string{}}
 		for name, value := range info.UserMetadata {
@@ -121,7 +121,7 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 	}
 	sum := sha256.New()
 	if _, err := io.Copy(sum, io.NewSectionReader(content, 0, content.Size())); err != nil {
-		return Stat{}, fmt.Errorf("reading what is to be uploaded: %w", err)
+		return Stat{}, fmt.Errorf("reading the data to upload: %w", err)
 	}
 	digest := hex.EncodeToString(sum.Sum(nil))
 	all := map[string]string{digestMetadata: digest}
@@ -145,9 +145,10 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 	case statErr != nil && err != nil:
 		return Stat{}, err
 	case statErr != nil:
-		return Stat{}, fmt.Errorf("the upload was answered OK, and could not be looked at: %w", statErr)
+		return Stat{}, fmt.Errorf("the upload was acknowledged, but cannot be verified: %w", statErr)
 	case stat.Size != content.Size() || stat.Metadata[digestMetadata] != digest:
-		return Stat{}, fmt.Errorf("uploading %s: another object of %d bytes stands there, not the one of %d bytes that was sent: %w",
+		return Stat{}, fmt.Errorf("uploading %s: found a different object of %d bytes instead of the %d bytes that "+
+			"were sent: %w",
 			b.s3.name(key), stat.Size, content.Size(), ErrConflict)
 	}
 	return stat, nil
@@ -262,7 +263,7 @@ func (b *Bucket) Remove(ctx context.Context, key string) error {
 // locked asks first, because deleting a locked object would hide it all the same: a versioned bucket puts a marker over it. Keys that may
 // not see locks (s3:GetObjectRetention, s3:GetObjectLegalHold) see none, and the store itself refuses to delete what is locked for good.
 func (b *Bucket) locked(ctx context.Context, key string) error {
-	return b.s3.read(ctx, "asking for the lock of", key, func(ctx context.Context) error {
+	return b.s3.read(ctx, "reading the lock of", key, func(ctx context.Context) error {
 		info, err := b.s3.client.StatObject(ctx, b.s3.bucket, b.s3.prefix+key, minio.StatObjectOptions{})
 		if err != nil {
 			if response := answer(err); response != nil && (response.StatusCode == http.StatusNotFound || isDenied(response)) {
@@ -271,7 +272,7 @@ func (b *Bucket) locked(ctx context.Context, key string) error {
 			return err
 		}
 		if strings.EqualFold(info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold"), "ON") {
-			return fmt.Errorf("%w by a legal hold, for as long as that stands", ErrLocked)
+			return fmt.Errorf("%w by a legal hold", ErrLocked)
 		}
 		until, err := time.Parse(time.RFC3339, info.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date"))
 		if err == nil && until.After(time.Now()) {

@@ -16,7 +16,7 @@ import (
 var (
 	// ErrOtherWriter means that another agent took over the state. The caller must stop and discard
 	// what it has cached.
-	ErrOtherWriter = errors.New("another agent is the writer of this state now")
+	ErrOtherWriter = errors.New("another agent has taken over this state")
 	// ErrNotWriter means that this process has not become the writer through TakeOver or Create.
 	ErrNotWriter = errors.New("this process is not the writer of this state")
 )
@@ -79,7 +79,7 @@ type shown struct {
 // OpenCluster returns a handle to a cluster's state without reading from the store.
 func OpenCluster(store Store, opts Options) (*Cluster, error) {
 	if !clusterName.MatchString(opts.Name) || opts.Name == leasesFolder {
-		return nil, fmt.Errorf("%.80q can't be the name of a cluster's state: names are RFC 1123 labels other than %q", opts.Name, leasesFolder)
+		return nil, fmt.Errorf("invalid cluster name %.80q for a state: it must be an RFC 1123 label other than %q", opts.Name, leasesFolder)
 	}
 	if opts.Clock == nil {
 		opts.Clock = clock.RealClock{}
@@ -162,18 +162,18 @@ func (c *Cluster) Traces(ctx context.Context) ([]string, error) {
 	defer leave()
 	var traces []string
 	if c.water.generation > 0 {
-		traces = append(traces, fmt.Sprintf("this machine's cache remembers a state of generation %d", c.water.generation))
+		traces = append(traces, fmt.Sprintf("the local cache records a state of generation %d", c.water.generation))
 	}
 	const enough = 10
 	err = c.store.List(ctx, c.opts.Name+"/", "", func(info ObjectInfo) error {
-		traces = append(traces, "the state's store holds "+info.Key)
+		traces = append(traces, "the state store contains "+info.Key)
 		if len(traces) >= enough {
 			return errEnough
 		}
 		return nil
 	})
 	if err != nil && !errors.Is(err, errEnough) {
-		return nil, fmt.Errorf("looking for what is left of %s: %w", c.opts.Name, err)
+		return nil, fmt.Errorf("checking for earlier objects of %s: %w", c.opts.Name, err)
 	}
 	return traces, nil
 }
@@ -230,7 +230,7 @@ func (c *Cluster) adopt(record *Record, state *State, etag string) error {
 	// Which of another's events are objects isn't known; creating one again does no harm.
 	c.flushed = state.Audit.Sequence - min(state.Audit.Sequence, uint64(len(state.Audit.Pending)))
 	if c.writer.ID != "" && (state.Writer.ID != c.writer.ID || state.Writer.Epoch != c.writer.Epoch) {
-		c.lost = fmt.Errorf("the state of %s: %w (%.64q, writer number %d); this process was number %d",
+		c.lost = fmt.Errorf("the state of %s: %w (%.64q, epoch %d); this process had epoch %d",
 			c.opts.Name, ErrOtherWriter, state.Writer.ID, state.Writer.Epoch, c.writer.Epoch)
 		c.writer = Writer{}
 	}
@@ -259,28 +259,28 @@ func decodeState(sealer *Sealer, key string, data []byte) (*Record, *State, erro
 		return nil, nil, err
 	}
 	if !record.Checked && (bytes.Count(record.Content, []byte("{")) > mostEntries || bytes.Count(record.Content, []byte(",")) > mostFields) {
-		return nil, nil, fmt.Errorf("%s holds more than any state does, and is not read without its seal (at most %d entries)", key, mostEntries)
+		return nil, nil, fmt.Errorf("%s is too large to read without authentication (more than %d entries)", key, mostEntries)
 	}
 	var version struct {
 		SchemaVersion int `json:"schemaVersion"`
 	}
 	if err := json.Unmarshal(record.Content, &version); err != nil {
-		return nil, nil, fmt.Errorf("%s holds no state: %w", key, err)
+		return nil, nil, fmt.Errorf("%s is not a valid state: %w", key, err)
 	}
 	switch {
 	case version.SchemaVersion > SchemaVersion:
-		return nil, nil, fmt.Errorf("%s has schemaVersion %d: %w; this one knows %d, and leaves it as it is",
+		return nil, nil, fmt.Errorf("%s has schemaVersion %d: %w; this ichor supports %d and will not modify it",
 			key, version.SchemaVersion, ErrNewerSchema, SchemaVersion)
 	case version.SchemaVersion < 1:
-		return nil, nil, fmt.Errorf("%s holds no state: its schemaVersion is %d", key, version.SchemaVersion)
+		return nil, nil, fmt.Errorf("%s is not a valid state: its schemaVersion is %d", key, version.SchemaVersion)
 	}
 	var state State
 	if err := decodeStrict(record.Content, &state); err != nil {
 		// A field that is not known here would be lost by rewriting, and with it what it protects.
-		return nil, nil, fmt.Errorf("%s holds what this ichor does not know (%w): %w", key, err, ErrNewerSchema)
+		return nil, nil, fmt.Errorf("%s has content that this ichor does not recognize (%w): %w", key, err, ErrNewerSchema)
 	}
 	if hole := state.hole(); hole != "" {
-		return nil, nil, fmt.Errorf("%s holds no state that an agent wrote: there is nothing where %s should be", key, hole)
+		return nil, nil, fmt.Errorf("%s is not a valid state: the entry for %s is null", key, hole)
 	}
 	return record, &state, nil
 }

@@ -66,7 +66,7 @@ func (d *download) open() error {
 	body, _, _, err := d.bucket.s3.core.GetObject(ctx, d.bucket.s3.bucket, d.bucket.s3.prefix+d.key, opts)
 	if err != nil {
 		if response := answer(err); response != nil && response.StatusCode == 412 {
-			err = fmt.Errorf("it was replaced while it was read: %w", ErrConflict)
+			err = fmt.Errorf("it was replaced during the download: %w", ErrConflict)
 		} else {
 			err = classifyRead(err)
 		}
@@ -134,7 +134,7 @@ func (d *download) some(p []byte) (int, error) {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
-	return 0, d.wrap(fmt.Errorf("%w: it broke off after %d of %d bytes: %w", ErrUnavailable, d.offset, d.stat.Size, hint(err)))
+	return 0, d.wrap(fmt.Errorf("%w: the download stopped after %d of %d bytes: %w", ErrUnavailable, d.offset, d.stat.Size, hint(err)))
 }
 
 // Close ends the download.

@@ -71,21 +71,21 @@ func OpenFolder(folder string, opts FolderOptions) (Store, error) {
 func openFolder(folder string, opts FolderOptions, network func(path string) string) (*folderStore, error) {
 	absolute, err := filepath.Abs(folder)
 	if err != nil {
-		return nil, fmt.Errorf("opening the state folder %s: %w", folder, err)
+		return nil, fmt.Errorf("opening the state directory %s: %w", folder, err)
 	}
 	if err := os.MkdirAll(absolute, 0o700); err != nil {
-		return nil, fmt.Errorf("making the state folder %s: %w", absolute, plain(err))
+		return nil, fmt.Errorf("creating the state directory %s: %w", absolute, plain(err))
 	}
 	if resolved, err := filepath.EvalSymlinks(absolute); err == nil {
 		absolute = resolved
 	}
 	if kind := network(absolute); kind != "" {
-		return nil, fmt.Errorf("the state folder %s is on a network file system (%s), where locks can't be trusted; "+
-			"use a local folder, or s3://bucket/prefix", absolute, kind)
+		return nil, fmt.Errorf("the state directory %s is on a network file system (%s), where locks are unreliable; "+
+			"use a local directory or s3://bucket/prefix", absolute, kind)
 	}
 	root, err := os.OpenRoot(absolute)
 	if err != nil {
-		return nil, fmt.Errorf("opening the state folder %s: %w", absolute, plain(err))
+		return nil, fmt.Errorf("opening the state directory %s: %w", absolute, plain(err))
 	}
 	store := &folderStore{path: absolute, root: root}
 	store.create = func(name string) (tempFile, error) {
@@ -116,7 +116,7 @@ func (s *folderStore) lockFile(name string) (*flock.Flock, error) {
 		return nil, err
 	}
 	if !os.SameFile(created, found) {
-		return nil, errors.New("the folder was replaced while in use")
+		return nil, errors.New("the directory was replaced while in use")
 	}
 	return flock.New(s.name(name), flock.SetFlag(os.O_RDWR)), nil
 }
@@ -125,15 +125,16 @@ func (s *folderStore) lockFile(name string) (*flock.Flock, error) {
 func (s *folderStore) lockForAgent() error {
 	file, err := s.lockFile(agentLockName)
 	if err != nil {
-		return fmt.Errorf("locking the state folder %s: %w", s.path, plain(err))
+		return fmt.Errorf("locking the state directory %s: %w", s.path, plain(err))
 	}
 	locked, err := file.TryLock()
 	if err != nil || !locked {
 		_ = file.Close()
 		if err != nil {
-			return fmt.Errorf("locking the state folder %s: %w", s.path, plain(err))
+			return fmt.Errorf("locking the state directory %s: %w", s.path, plain(err))
 		}
-		return fmt.Errorf("another agent works with the state folder %s; a folder is for one agent: stop the other, or use s3://bucket/prefix",
+		return fmt.Errorf("another agent is using the state directory %s; stop it, or use s3://bucket/prefix to run "+
+			"several agents",
 			s.path)
 	}
 	s.agent = file
@@ -197,14 +198,14 @@ func (s *folderStore) read(key string) ([]byte, time.Time, error) {
 	case err != nil:
 		return nil, time.Time{}, plain(err)
 	case int64(len(data)) != info.Size():
-		return nil, time.Time{}, fmt.Errorf("%d bytes came of %d: %w", len(data), info.Size(), ErrUnavailable)
+		return nil, time.Time{}, fmt.Errorf("read only %d of %d bytes: %w", len(data), info.Size(), ErrUnavailable)
 	}
 	return data, info.ModTime(), nil
 }
 
 func (s *folderStore) Put(ctx context.Context, key string, data []byte, cond If) (string, error) {
 	if err := checkCall(ctx, key); err != nil {
-		return "", fmt.Errorf("writing %s was not begun: %w", s.name(key), err)
+		return "", fmt.Errorf("did not start writing %s: %w", s.name(key), err)
 	}
 	if len(data) > MaxObject {
 		return "", fmt.Errorf("writing %s: %w", s.name(key), ErrTooLarge)
@@ -234,7 +235,7 @@ func (s *folderStore) meets(key string, cond If) error {
 		if cond.absent {
 			return nil
 		}
-		return fmt.Errorf("%w (it is gone)", ErrConflict)
+		return fmt.Errorf("%w (it was deleted)", ErrConflict)
 	case err != nil:
 		return err
 	case cond.absent || etagOf(data) != cond.etag:
@@ -259,7 +260,7 @@ func (s *folderStore) replace(key string, data []byte) error {
 		return fmt.Errorf("nothing was written: %w", plain(err))
 	}
 	if err := s.syncDir(dir); err != nil {
-		return fmt.Errorf("%w: syncing its folder: %w", ErrUnacknowledged, plain(err))
+		return fmt.Errorf("%w: syncing its directory: %w", ErrUnacknowledged, plain(err))
 	}
 	return nil
 }
@@ -396,7 +397,7 @@ func (s *folderStore) lockForWrite(ctx context.Context) (release func(), err err
 	file, err := s.lockFile(writeLockName)
 	if err != nil {
 		s.mu.Unlock()
-		return nil, fmt.Errorf("locking the state folder %s for a write: %w", s.path, plain(err))
+		return nil, fmt.Errorf("locking the state directory %s for a write: %w", s.path, plain(err))
 	}
 	for {
 		locked, err := file.TryLock()

@@ -18,7 +18,8 @@ type StateRolledBackError struct {
 }
 
 func (e *StateRolledBackError) Error() string {
-	return fmt.Sprintf("the state of %s was rolled back: %s; nothing is done for it until `ichor state accept %s` says to go on from here",
+	return fmt.Sprintf("the state of %s was rolled back: %s; the cluster is not reconciled until you run `ichor "+
+		"state accept %s`",
 		e.Cluster, e.Why, e.Cluster)
 }
 
@@ -58,12 +59,12 @@ func (w *highWater) load() (highWaterFile, error) {
 		return highWaterFile{}, nil
 	}
 	if err != nil {
-		return highWaterFile{}, fmt.Errorf("reading the highest generation seen of %s from the cache: %w", w.cluster, err)
+		return highWaterFile{}, fmt.Errorf("reading the highest known generation of %s from the cache: %w", w.cluster, err)
 	}
 	var saved highWaterFile
 	if err := decodeStrict(data, &saved); err != nil {
-		return highWaterFile{}, fmt.Errorf("the highest generation seen of %s can't be read from %s (%w); "+
-			"removing the file gives up the guard against a rolled-back state, once", w.cluster, w.file, err)
+		return highWaterFile{}, fmt.Errorf("cannot read the highest known generation of %s from %s (%w); you can "+
+			"remove the file, which skips the rollback check once", w.cluster, w.file, err)
 	}
 	return saved, nil
 }
@@ -73,10 +74,10 @@ func (w *highWater) check(record *Record) error {
 	switch {
 	case record.Generation < w.generation:
 		return &StateRolledBackError{Cluster: w.cluster,
-			Why: fmt.Sprintf("it has generation %d, and generation %d was seen before", record.Generation, w.generation)}
+			Why: fmt.Sprintf("it has generation %d, but generation %d was seen earlier", record.Generation, w.generation)}
 	case record.Generation == w.generation && record.Checked && w.nonce != "" && record.Nonce != w.nonce:
 		return &StateRolledBackError{Cluster: w.cluster,
-			Why: fmt.Sprintf("its generation %d is another one than was seen before, so it was rolled back and written again", record.Generation)}
+			Why: fmt.Sprintf("its generation %d differs from the one seen earlier, so it was rolled back and rewritten", record.Generation)}
 	}
 	return nil
 }
@@ -108,7 +109,7 @@ func (w *highWater) retry() error {
 		}
 		if saved.Generation <= w.generation { // another process may have seen more
 			if err := w.save(); err != nil {
-				return fmt.Errorf("saving the highest generation seen of %s in %s: %w", w.cluster, w.file, plain(err))
+				return fmt.Errorf("saving the highest known generation of %s in %s: %w", w.cluster, w.file, plain(err))
 			}
 		}
 	}

@@ -21,7 +21,7 @@ const (
 )
 
 // ErrInInbox means that the inbox has different content under the same name.
-var ErrInInbox = errors.New("the inbox holds another operation of that name")
+var ErrInInbox = errors.New("the inbox has a different operation with that name")
 
 // InboxFile is an operation submitted through the inbox instead of Git.
 type InboxFile struct {
@@ -47,7 +47,7 @@ func InboxKey(cluster, name string) string { return inboxPrefix(cluster) + name 
 // [ErrNotRung], the operation was stored.
 func PutInbox(ctx context.Context, store Store, cluster, name string, data, signature []byte) error {
 	if !clusterName.MatchString(cluster) || !clusterName.MatchString(name) {
-		return fmt.Errorf("the inbox takes no operation %.80q of cluster %.80q: both names must be RFC 1123 labels", name, cluster)
+		return fmt.Errorf("cannot add operation %.80q of cluster %.80q to the inbox: both names must be RFC 1123 labels", name, cluster)
 	}
 	key := InboxKey(cluster, name)
 	if _, err := store.Get(ctx, key, ""); err != nil {
@@ -66,14 +66,14 @@ func putOnce(ctx context.Context, store Store, key string, data []byte) error {
 	_, err := store.Put(ctx, key, data, IfAbsent())
 	if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
 		if err != nil {
-			return fmt.Errorf("putting %s into the inbox: %w", key, err)
+			return fmt.Errorf("adding %s to the inbox: %w", key, err)
 		}
 		return nil
 	}
 	object, readErr := store.Get(ctx, key, "")
 	switch {
 	case readErr != nil:
-		return fmt.Errorf("putting %s into the inbox: %w (reading it back: %w)", key, err, readErr)
+		return fmt.Errorf("adding %s to the inbox: %w (reading it back: %w)", key, err, readErr)
 	case !bytes.Equal(object.Data, data):
 		return fmt.Errorf("%s: %w", key, ErrInInbox)
 	}
@@ -131,7 +131,7 @@ func (f *InboxFile) read(ctx context.Context, store Store, sizes map[string]int6
 	case err != nil:
 		return false, fmt.Errorf("reading the inbox: %w", err)
 	case object == nil:
-		f.Problem = fmt.Sprintf("it has %d bytes, and at most %d are read", size, inboxLargest)
+		f.Problem = fmt.Sprintf("it has %d bytes; the limit is %d", size, inboxLargest)
 		return true, nil
 	}
 	f.Data, f.Modified = object.Data, object.Modified
@@ -141,7 +141,7 @@ func (f *InboxFile) read(ctx context.Context, store Store, sizes map[string]int6
 	case err != nil:
 		return false, fmt.Errorf("reading the inbox: %w", err)
 	case signature == nil:
-		f.Problem = fmt.Sprintf("its signature has %d bytes, and at most %d are read", size, inboxLargest)
+		f.Problem = fmt.Sprintf("its signature has %d bytes; the limit is %d", size, inboxLargest)
 	default:
 		f.Signature = signature.Data
 	}

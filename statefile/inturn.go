@@ -31,7 +31,7 @@ func (s *inTurn) take(ctx context.Context, verb, key string) (done func(), err e
 	case s.turns <- struct{}{}:
 		return func() { <-s.turns }, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%s %s was not begun, for other calls had their turn: %w: %w", verb, key, ErrUnavailable, ctx.Err())
+		return nil, fmt.Errorf("did not start %s %s while waiting for other calls: %w: %w", verb, key, ErrUnavailable, ctx.Err())
 	}
 }
 

@@ -200,7 +200,7 @@ func (l *Lease) look(ctx context.Context) (changed bool, err error) {
 		l.set(nil, "", false)
 		return true, nil
 	case err != nil:
-		return false, fmt.Errorf("looking at the lease of shard %d: %w", l.opts.Shard, err)
+		return false, fmt.Errorf("reading the lease of shard %d: %w", l.opts.Shard, err)
 	}
 	record, err := decodeLease(l.key, object.Data)
 	if err != nil {
@@ -308,7 +308,7 @@ func (l *Lease) Release(ctx context.Context) error {
 	defer l.mu.Unlock()
 	l.mine = false
 	if err != nil && !errors.Is(err, errLostRace) {
-		return fmt.Errorf("giving the lease back, which then ends by itself in %s: %w", LeaseTTL, err)
+		return fmt.Errorf("cannot release the lease, which expires in %s: %w", LeaseTTL, err)
 	}
 	return unpublished
 }
@@ -347,7 +347,7 @@ func ReadLease(ctx context.Context, store Store, shard int) (*LeaseStatus, error
 func readLease(ctx context.Context, store Store, shard int) (*leaseRecord, time.Time, error) {
 	object, err := store.Get(ctx, leaseKey(shard), "")
 	if err != nil {
-		return nil, time.Time{}, fmt.Errorf("looking at the lease of shard %d: %w", shard, err)
+		return nil, time.Time{}, fmt.Errorf("reading the lease of shard %d: %w", shard, err)
 	}
 	record, err := decodeLease(object.Key, object.Data)
 	return record, object.Modified, err
@@ -363,7 +363,7 @@ func decodeLease(key string, data []byte) (*leaseRecord, error) {
 		return nil, err
 	}
 	if key != leaseKey(record.Shard) || record.Nonce == "" {
-		return nil, fmt.Errorf("%s is not the lease of its shard; remove it when no agent runs", key)
+		return nil, fmt.Errorf("%s is not a valid lease for its shard; stop all agents and remove it", key)
 	}
 	return &record, nil
 }
@@ -374,13 +374,13 @@ func decodeVersioned(key string, data []byte, into any) error {
 		SchemaVersion int `json:"schemaVersion"`
 	}
 	if err := json.Unmarshal(data, &version); err != nil {
-		return fmt.Errorf("%s can't be read (%w); remove it when no agent runs", key, err)
+		return fmt.Errorf("cannot read %s (%w); stop all agents and remove it", key, err)
 	}
 	if version.SchemaVersion > SchemaVersion {
-		return fmt.Errorf("%s has schemaVersion %d: %w; this one knows %d", key, version.SchemaVersion, ErrNewerSchema, SchemaVersion)
+		return fmt.Errorf("%s has schemaVersion %d: %w; this ichor supports %d", key, version.SchemaVersion, ErrNewerSchema, SchemaVersion)
 	}
 	if err := decodeStrict(data, into); err != nil {
-		return fmt.Errorf("%s can't be read (%w); remove it when no agent runs", key, err)
+		return fmt.Errorf("cannot read %s (%w); stop all agents and remove it", key, err)
 	}
 	return nil
 }
@@ -397,7 +397,7 @@ const shardsKey = leasesFolder + "/shards.json"
 // matches. Agents with different counts could claim the same cluster.
 func AgreeShards(ctx context.Context, store Store, shards int) error {
 	if shards < 1 || shards > MaxShards {
-		return fmt.Errorf("the number of shards must be 1 to %d, and is %d (--shards)", MaxShards, shards)
+		return fmt.Errorf("--shards must be between 1 and %d, not %d", MaxShards, shards)
 	}
 	there, err := ReadShards(ctx, store)
 	if errors.Is(err, ErrNotFound) {
@@ -423,7 +423,8 @@ func AgreeShards(ctx context.Context, store Store, shards int) error {
 		if there == 1 {
 			noun = "shard"
 		}
-		return fmt.Errorf("this state has %d %s, and --shards says %d; start with --shards %d, or stop every agent and remove %s to change it",
+		return fmt.Errorf("this state has %d %s, but --shards is %d; start with --shards %d, or stop all agents and "+
+			"remove %s to change the number",
 			there, noun, shards, there, shardsKey)
 	}
 	return nil
@@ -439,7 +440,7 @@ func ReadShards(ctx context.Context, store Store) (int, error) {
 		return 0, err
 	}
 	if record.Shards < 1 || record.Shards > MaxShards {
-		return 0, fmt.Errorf("%s says %d shards, and 1 to %d are possible; remove it when no agent runs", shardsKey, record.Shards, MaxShards)
+		return 0, fmt.Errorf("%s specifies %d shards, but the valid range is 1 to %d; stop all agents and remove it", shardsKey, record.Shards, MaxShards)
 	}
 	return record.Shards, nil
 }

@@ -30,10 +30,11 @@ type AlreadyBegunError struct {
 
 func (e *AlreadyBegunError) Error() string {
 	if e.Forged != "" {
-		return fmt.Sprintf("%s is there and can't be believed (%s), so the operation may have run; find out who can write the bucket, and write a new operation",
+		return fmt.Sprintf("%s exists but cannot be verified (%s), so the operation may have run; check who can "+
+			"write to the bucket, and create a new operation",
 			e.Key, e.Forged)
 	}
-	return fmt.Sprintf("it was begun before, at %s by agent %.12s (%s): an operation runs once; write a new one", e.Once.At.Format(time.RFC3339),
+	return fmt.Sprintf("the operation was already started at %s by agent %.12s (%s) and runs only once; create a new one", e.Once.At.Format(time.RFC3339),
 		e.Once.Writer.ID, e.Key)
 }
 
@@ -53,7 +54,7 @@ func (c *Cluster) Begin(ctx context.Context, name, digest, nonce string) error {
 	}
 	defer leave()
 	if !sha256Name.MatchString(digest) || nonce == "" {
-		return fmt.Errorf("beginning the operation %.80q of %s: its digest %.80q is no SHA-256, or it has no nonce", name, c.opts.Name, digest)
+		return fmt.Errorf("cannot start operation %.80q of %s: its digest %.80q is not a SHA-256 hash, or it has no nonce", name, c.opts.Name, digest)
 	}
 	if err := c.ready(ctx); err != nil {
 		return err
@@ -71,14 +72,14 @@ func (c *Cluster) Begin(ctx context.Context, name, digest, nonce string) error {
 	if _, err := c.store.Get(ctx, key, ""); err == nil {
 		return c.begunBy(ctx, key, nonce, ErrConflict)
 	} else if !errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("beginning the operation %s of %s: %w", name, c.opts.Name, err)
+		return fmt.Errorf("starting operation %s of %s: %w", name, c.opts.Name, err)
 	}
 	_, err = c.store.Put(ctx, key, data, IfAbsent())
 	if err == nil {
 		return nil
 	}
 	if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
-		return fmt.Errorf("beginning the operation %s of %s: %w", name, c.opts.Name, err)
+		return fmt.Errorf("starting operation %s of %s: %w", name, c.opts.Name, err)
 	}
 	return c.begunBy(ctx, key, nonce, err)
 }
@@ -87,7 +88,7 @@ func (c *Cluster) Begin(ctx context.Context, name, digest, nonce string) error {
 func (c *Cluster) begunBy(ctx context.Context, key, nonce string, cause error) error {
 	object, err := c.store.Get(ctx, key, "")
 	if err != nil {
-		return fmt.Errorf("%s could not be made (%w) nor read: %w", key, cause, err)
+		return fmt.Errorf("cannot create %s (%w) or read it: %w", key, cause, err)
 	}
 	record, err := DecodeRecord(c.opts.Sealer, key, object.Data)
 	var forged *StateForgedError

@@ -13,7 +13,7 @@ import (
 
 // ErrNoConditions means that the store ignores or rejects If-Match or If-None-Match, so two agents
 // could overwrite each other's writes.
-var ErrNoConditions = errors.New("the store does not honour conditional writes")
+var ErrNoConditions = errors.New("the store does not support conditional writes")
 
 const probeKey = leasesFolder + "/probe.json"
 
@@ -54,7 +54,7 @@ type probe struct {
 // write or list permissions, or a request error. A missing delete permission is not an error,
 // because agents do not need it.
 func Probe(ctx context.Context, store Store) (*ProbeResult, error) {
-	return ProbeKey(ctx, store, probeKey, "the state's store")
+	return ProbeKey(ctx, store, probeKey, "the state store")
 }
 
 // ProbeKey is like [Probe] but uses the given key. Error messages refer to the store as what.
@@ -62,7 +62,7 @@ func ProbeKey(ctx context.Context, store Store, key, what string) (*ProbeResult,
 	p := &probe{store: store, key: key, result: &ProbeResult{}}
 	for _, step := range []func(context.Context) error{p.list, p.conditions, p.read, p.remove} {
 		if err := step(ctx); err != nil {
-			return p.result, fmt.Errorf("trying %s: %w", what, err)
+			return p.result, fmt.Errorf("testing %s: %w", what, err)
 		}
 	}
 	var needed []string
@@ -72,11 +72,11 @@ func ProbeKey(ctx context.Context, store Store, key, what string) (*ProbeResult,
 		}
 	}
 	if len(needed) > 0 {
-		return p.result, fmt.Errorf("%s refuses to %s; give these credentials the right to read, write and list: %w",
+		return p.result, fmt.Errorf("%s denies permission to %s; grant these credentials read, write and list permissions: %w",
 			what, strings.Join(needed, " and to "), p.refusal)
 	}
 	if p.unconditional != nil {
-		return p.result, fmt.Errorf("trying %s: %w", what, p.unconditional)
+		return p.result, fmt.Errorf("testing %s: %w", what, p.unconditional)
 	}
 	return p.result, nil
 }
@@ -110,7 +110,7 @@ func (p *probe) refused(err error, permission string) bool {
 func (p *probe) folder() string { return p.key[:strings.LastIndexByte(p.key, '/')+1] }
 
 func (p *probe) list(ctx context.Context) error {
-	enough := errors.New("one object is proof enough")
+	enough := errors.New("one object is enough")
 	err := p.store.List(ctx, p.folder(), "", func(ObjectInfo) error { return enough })
 	if errors.Is(err, enough) {
 		return nil
@@ -152,13 +152,13 @@ func (p *probe) write(ctx context.Context) error {
 	if len(slices.Compact(p.etags)) == 1 {
 		return fmt.Errorf("the store does not replace %s although If-Match has its current ETag; check whether a proxy caches objects or rewrites ETags", p.key)
 	}
-	return fmt.Errorf("%s was written by others %d times meanwhile: %w", p.key, probeTries, ErrUnavailable)
+	return fmt.Errorf("%s was modified concurrently %d times: %w", p.key, probeTries, ErrUnavailable)
 }
 
 // swap does one round; done is false when another agent came between.
 func (p *probe) swap(ctx context.Context) (done bool, err error) {
 	if _, _, err := p.put(ctx, p.key, IfAbsent()); err == nil {
-		return true, fmt.Errorf("%w: it created %s although it was there (If-None-Match: *)", ErrNoConditions, p.key)
+		return true, fmt.Errorf("%w: it overwrote the existing object %s (If-None-Match: *)", ErrNoConditions, p.key)
 	} else if !errors.Is(err, ErrConflict) {
 		return true, err
 	}
@@ -178,7 +178,7 @@ func (p *probe) swap(ctx context.Context) (done bool, err error) {
 		return true, err
 	}
 	if _, _, err := p.put(ctx, p.key, IfMatch(before.ETag)); err == nil {
-		return true, fmt.Errorf("%w: it replaced %s under a stale ETag (If-Match)", ErrNoConditions, p.key)
+		return true, fmt.Errorf("%w: it replaced %s despite a stale ETag (If-Match)", ErrNoConditions, p.key)
 	} else if !errors.Is(err, ErrConflict) {
 		return true, err
 	}
@@ -198,7 +198,7 @@ func (p *probe) swapAbsent(ctx context.Context, etag string) error {
 	_, _, err := p.put(ctx, absent, IfMatch(etag))
 	if err == nil {
 		_ = p.store.Delete(ctx, absent)
-		return fmt.Errorf("%w: it made an object that a swap should have found (If-Match)", ErrNoConditions)
+		return fmt.Errorf("%w: it created an object on a write that required an existing one (If-Match)", ErrNoConditions)
 	}
 	if !errors.Is(err, ErrConflict) {
 		return err

@@ -23,7 +23,8 @@ var (
 	ErrNewerSchema = errors.New("written by a newer ichor")
 	// ErrNoSealer means that records cannot be authenticated or written because the cluster's
 	// secrets bundle is unavailable.
-	ErrNoSealer = errors.New("without the cluster's secrets bundle nothing can be sealed, so nothing is written; give the agent an identity that opens it (--age-identity)")
+	ErrNoSealer = errors.New("cannot write without the cluster's secrets bundle, which authenticates the records; " +
+		"give the agent an identity that decrypts it (--age-identity)")
 )
 
 // StateForgedError reports a record that was not written by a holder of the cluster's secrets
@@ -34,8 +35,8 @@ type StateForgedError struct {
 }
 
 func (e *StateForgedError) Error() string {
-	return fmt.Sprintf("%s: %s: someone without this cluster's secrets bundle wrote it, or it was sealed with another bundle; "+
-		"find out who can write the bucket, then put a good version back", e.Key, e.Why)
+	return fmt.Sprintf("%s: %s: it was written without this cluster's secrets bundle, or with a different one; check "+
+		"who can write to the bucket, then restore a good version", e.Key, e.Why)
 }
 
 // Record is the envelope of a state, marker, index or audit event. Its MAC authenticates it, and
@@ -77,17 +78,17 @@ func EncodeRecord(sealer *Sealer, key string, generation uint64, nonce string, c
 		return nil, ErrNoSealer
 	}
 	if !json.Valid(content) || bytes.ContainsAny(content, "\n\r") {
-		return nil, fmt.Errorf("sealing %s: the content is not JSON in one line", key)
+		return nil, fmt.Errorf("authenticating %s: the content is not single-line JSON", key)
 	}
 	if generation == 0 || generation > maxGeneration {
-		return nil, fmt.Errorf("sealing %s: the generation %d is out of range", key, generation)
+		return nil, fmt.Errorf("authenticating %s: generation %d is out of range", key, generation)
 	}
 	header, err := json.Marshal(recordHeader{
 		Format: recordFormat, Key: key, Generation: generation, Nonce: nonce,
 		Seal: sealer.Seal(key, generation, nonce, content),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("sealing %s: %w", key, err)
+		return nil, fmt.Errorf("authenticating %s: %w", key, err)
 	}
 	var out bytes.Buffer
 	out.Write(bytes.TrimSuffix(header, []byte("}")))
@@ -104,18 +105,18 @@ func DecodeRecord(sealer *Sealer, key string, data []byte) (*Record, error) {
 	var file recordFile
 	if err := decodeStrict(data, &file); err != nil {
 		if newer := newerFormat(data); newer != "" {
-			return nil, fmt.Errorf("%s has the format %q: %w; this one knows %s", key, newer, ErrNewerSchema, recordFormat)
+			return nil, fmt.Errorf("%s has format %q: %w; this ichor supports %s", key, newer, ErrNewerSchema, recordFormat)
 		}
-		return nil, &StateForgedError{Key: key, Why: "it is no record: " + err.Error()}
+		return nil, &StateForgedError{Key: key, Why: "it is not a valid record: " + err.Error()}
 	}
 	switch {
 	case file.Format != recordFormat:
 		if newer := newerFormat(data); newer != "" {
-			return nil, fmt.Errorf("%s has the format %q: %w; this one knows %s", key, newer, ErrNewerSchema, recordFormat)
+			return nil, fmt.Errorf("%s has format %q: %w; this ichor supports %s", key, newer, ErrNewerSchema, recordFormat)
 		}
-		return nil, &StateForgedError{Key: key, Why: fmt.Sprintf("it has the format %.60q", file.Format)}
+		return nil, &StateForgedError{Key: key, Why: fmt.Sprintf("it has the unknown format %.60q", file.Format)}
 	case file.Key != key:
-		return nil, &StateForgedError{Key: key, Why: fmt.Sprintf("it is the record of %.120q", file.Key)}
+		return nil, &StateForgedError{Key: key, Why: fmt.Sprintf("it was written for the key %.120q", file.Key)}
 	case file.Generation == 0 || file.Generation > maxGeneration:
 		return nil, &StateForgedError{Key: key, Why: "its generation is out of range"}
 	case len(file.Content) == 0:
@@ -126,7 +127,7 @@ func DecodeRecord(sealer *Sealer, key string, data []byte) (*Record, error) {
 		return record, nil
 	}
 	if !sealer.Check(file.Seal, key, file.Generation, file.Nonce, file.Content) {
-		return nil, &StateForgedError{Key: key, Why: "its seal is wrong"}
+		return nil, &StateForgedError{Key: key, Why: "it failed the integrity check"}
 	}
 	record.Checked = true
 	return record, nil
@@ -155,7 +156,7 @@ func decodeStrict(data []byte, into any) error {
 		return err
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("something follows the JSON value")
+		return errors.New("unexpected data after the JSON value")
 	}
 	return nil
 }

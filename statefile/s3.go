@@ -84,7 +84,7 @@ func OpenS3(_ context.Context, config S3Config) (Store, error) {
 // openS3 is OpenS3 over a transport.
 func openS3(config S3Config, transport http.RoundTripper) (*s3Store, error) {
 	if config.Bucket == "" {
-		return nil, errors.New("the S3 state has no bucket; write it as s3://bucket/prefix")
+		return nil, errors.New("the S3 location has no bucket; use s3://bucket/prefix")
 	}
 	endpoint, err := s3Endpoint(config.Endpoint)
 	if err != nil {
@@ -97,7 +97,7 @@ func openS3(config S3Config, transport http.RoundTripper) (*s3Store, error) {
 	prefix := strings.Trim(config.Prefix, "/")
 	if prefix != "" {
 		if err := CheckKey(prefix); err != nil {
-			return nil, fmt.Errorf("the prefix in the bucket %s: %w", config.Bucket, err)
+			return nil, fmt.Errorf("invalid prefix in bucket %s: %w", config.Bucket, err)
 		}
 		prefix += "/"
 	}
@@ -171,7 +171,7 @@ func (s *s3Store) getOnce(ctx context.Context, key, known string) (*Object, erro
 	case len(data) > MaxObject:
 		return nil, ErrTooLarge
 	case info.Size >= 0 && int64(len(data)) != info.Size:
-		return nil, fmt.Errorf("%d bytes came of %d: %w", len(data), info.Size, io.ErrUnexpectedEOF)
+		return nil, fmt.Errorf("read only %d of %d bytes: %w", len(data), info.Size, io.ErrUnexpectedEOF)
 	case info.ETag == "" && len(data) == 0 && s.unlisted(ctx, key): // SeaweedFS answers so for a directory.
 		return nil, ErrNotFound
 	case info.ETag == "":
@@ -256,7 +256,7 @@ func (s *s3Store) listPage(ctx context.Context, prefix, after string) (page []Ob
 	}
 	more = seen == listPageSize
 	if more && last <= after { // else what comes later would count as not there
-		return nil, "", false, errors.New("the store lists from the beginning again what comes after a key (start-after), so its list can't be read to the end")
+		return nil, "", false, errors.New("cannot list all objects: the store ignores start-after and restarts the listing")
 	}
 	return page, last, more, nil
 }
@@ -325,7 +325,7 @@ func (s *s3Store) wrap(verb, key string, err error) error {
 	if access, ok := errors.AsType[*accessError](err); ok {
 		text += access.advice(verb)
 		if access.message != "" { // Redact first: truncation could split a key.
-			text += fmt.Sprintf("; the server said: %.500s", s.creds.redact(access.message))
+			text += fmt.Sprintf("; server message: %.500s", s.creds.redact(access.message))
 		}
 	}
 	return &storeError{text: s.creds.redact(text), cause: err}
@@ -340,7 +340,7 @@ func s3Endpoint(endpoint string) (*url.URL, error) {
 	parsed, err := url.Parse(endpoint)
 	if err != nil || (parsed.Scheme != "https" && parsed.Scheme != "http") || parsed.Host == "" || parsed.User != nil ||
 		strings.Trim(parsed.Path, "/") != "" || parsed.RawQuery != "" || parsed.Fragment != "" {
-		return nil, errors.New("the S3 endpoint must be a URL with a host and nothing more, like https://s3.example.com")
+		return nil, errors.New("the S3 endpoint must be a URL with only a scheme and host, such as https://s3.example.com")
 	}
 	return parsed, nil
 }
@@ -371,7 +371,7 @@ func bucketLookup(addressing string) (minio.BucketLookupType, error) {
 	case "host":
 		return minio.BucketLookupDNS, nil
 	default:
-		return 0, fmt.Errorf("the S3 addressing %.20q is none of auto, path and host", addressing)
+		return 0, fmt.Errorf("unknown S3 addressing %.20q; use auto, path or host", addressing)
 	}
 }
 
@@ -383,7 +383,7 @@ func s3Transport(ca []byte) (*http.Transport, error) {
 			pool = x509.NewCertPool()
 		}
 		if !pool.AppendCertsFromPEM(ca) {
-			return nil, errors.New("the S3 CA holds no PEM certificate")
+			return nil, errors.New("the S3 CA contains no PEM certificate")
 		}
 		config.RootCAs = pool
 	}

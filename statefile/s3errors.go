@@ -33,13 +33,14 @@ func (e *storeError) Is(target error) bool {
 	return false
 }
 
-var errNoETag = errors.New("the store gave no ETag, which conditional writes need; check whether a proxy removes that header")
+var errNoETag = errors.New("the store returned no ETag, which conditional writes need; check whether a proxy removes " +
+	"that header")
 
 // lateError is a call that took longer than one may.
 type lateError struct{ limit time.Duration }
 
 func (e *lateError) Error() string {
-	return fmt.Sprintf("no answer in time: one call may take %s", e.limit)
+	return fmt.Sprintf("timed out after %s", e.limit)
 }
 func (e *lateError) Unwrap() error { return context.DeadlineExceeded }
 
@@ -77,7 +78,7 @@ func classifyRead(err error) error {
 	case status == http.StatusNotModified:
 		return ErrUnchanged
 	case response.Code == minio.NoSuchBucket:
-		return errors.New("there is no such bucket; make it, or mend the bucket's name")
+		return errors.New("the bucket does not exist; create it, or correct its name")
 	case noSuchKey(response):
 		return ErrNotFound
 	case isDenied(response):
@@ -85,9 +86,9 @@ func classifyRead(err error) error {
 	case otherRegion(response):
 		return elsewhere(response)
 	case status == http.StatusTooManyRequests, status >= 500 && status != http.StatusNotImplemented:
-		return fmt.Errorf("%w: it answered %d %s", ErrUnavailable, status, response.Code)
+		return fmt.Errorf("%w: HTTP %d %s", ErrUnavailable, status, response.Code)
 	default:
-		return fmt.Errorf("the store answered %d %s: %w", status, response.Code, err)
+		return fmt.Errorf("the store returned HTTP %d %s: %w", status, response.Code, err)
 	}
 }
 
@@ -103,22 +104,22 @@ func classifyWrite(err error, connected bool) error {
 	}
 	switch status := response.StatusCode; {
 	case response.Code == minio.NoSuchBucket:
-		return errors.New("there is no such bucket; make it, or mend the bucket's name")
+		return errors.New("the bucket does not exist; create it, or correct its name")
 	case isDenied(response):
 		return denied(response)
 	case otherRegion(response):
 		return elsewhere(response)
 	case noSuchKey(response), status == http.StatusConflict, status == http.StatusPreconditionFailed:
-		return fmt.Errorf("%w (the store answered %d %s)", ErrConflict, status, response.Code)
+		return fmt.Errorf("%w (HTTP %d %s)", ErrConflict, status, response.Code)
 	case status == http.StatusTooManyRequests:
-		return fmt.Errorf("nothing was written: %w: it answered %d %s", ErrUnavailable, status, response.Code)
+		return fmt.Errorf("nothing was written: %w: HTTP %d %s", ErrUnavailable, status, response.Code)
 	case status == http.StatusNotImplemented, status == http.StatusBadRequest && response.Code == "NotImplemented":
-		return fmt.Errorf("%w (it answered %d %s)", ErrNoConditions, status, response.Code)
+		return fmt.Errorf("%w (HTTP %d %s)", ErrNoConditions, status, response.Code)
 	case status >= 500, status < 300:
 		// A gateway before the store may say so after the store did its work.
-		return fmt.Errorf("%w: it answered %d %s", ErrUnacknowledged, status, response.Code)
+		return fmt.Errorf("%w: HTTP %d %s", ErrUnacknowledged, status, response.Code)
 	default:
-		return fmt.Errorf("nothing was written: the store answered %d %s: %w", status, response.Code, err)
+		return fmt.Errorf("nothing was written: the store returned HTTP %d %s: %w", status, response.Code, err)
 	}
 }
 
@@ -153,9 +154,9 @@ func otherRegion(response *minio.ErrorResponse) bool {
 
 func elsewhere(response *minio.ErrorResponse) error {
 	if response.Region != "" {
-		return fmt.Errorf("the bucket is in the region %.40s; give that region (it answered %d %s)", response.Region, response.StatusCode, response.Code)
+		return fmt.Errorf("the bucket is in region %.40s; specify that region (HTTP %d %s)", response.Region, response.StatusCode, response.Code)
 	}
-	return fmt.Errorf("the bucket is in another region, or behind another endpoint; give its region and its endpoint (it answered %d %s)",
+	return fmt.Errorf("the bucket is in another region or at another endpoint; specify its region and endpoint (HTTP %d %s)",
 		response.StatusCode, response.Code)
 }
 
@@ -169,13 +170,13 @@ func unknownKeys(response *minio.ErrorResponse) bool {
 
 func denied(response *minio.ErrorResponse) error {
 	if unknownKeys(response) {
-		return fmt.Errorf("%w: it does not know these keys (%s)", ErrPermission, response.Code)
+		return fmt.Errorf("%w: the access key or secret key is invalid (%s)", ErrPermission, response.Code)
 	}
 	switch {
 	case response.Code == minio.RequestTimeTooSkewed:
-		return fmt.Errorf("%w: this machine's clock and the store's are too far apart; set this machine's clock right", ErrPermission)
+		return fmt.Errorf("%w: the local clock differs too much from the store's; correct the local clock", ErrPermission)
 	case badToken(response):
-		return fmt.Errorf("%w: the session token has expired or is wrong (%s)", ErrPermission, response.Code)
+		return fmt.Errorf("%w: the session token is expired or invalid (%s)", ErrPermission, response.Code)
 	}
 	return &accessError{response.StatusCode, response.Code, response.Message}
 }
@@ -188,7 +189,7 @@ type accessError struct {
 }
 
 func (e *accessError) Error() string {
-	return fmt.Sprintf("%v (it answered %d %s)", ErrPermission, e.status, e.code)
+	return fmt.Sprintf("%v (HTTP %d %s)", ErrPermission, e.status, e.code)
 }
 
 func (e *accessError) Unwrap() error { return ErrPermission }
@@ -199,15 +200,15 @@ func (e *accessError) advice(verb string) string {
 	case e.code == "InvalidObjectState":
 		return "; the object is archived: restore it from its storage class first"
 	case strings.HasPrefix(e.code, "KMS"), strings.Contains(e.message, "kms:"):
-		return "; these keys need kms:Decrypt and, to write, kms:GenerateDataKey on the bucket's KMS key"
+		return "; the credentials need kms:Decrypt and, to write, kms:GenerateDataKey on the bucket's KMS key"
 	case rights[verb] != "" && (e.code == "AccessDenied" || e.message == ""):
-		return "; these keys need the right " + rights[verb]
+		return "; the credentials need the permission " + rights[verb]
 	}
 	return ""
 }
 
 // rights names S3's right that is needed to do what a text of this package calls by these verbs.
-var rights = map[string]string{"listing": "s3:ListBucket", "reading": "s3:GetObject", "looking at": "s3:GetObject", "downloading": "s3:GetObject",
+var rights = map[string]string{"listing": "s3:ListBucket", "reading": "s3:GetObject", "checking": "s3:GetObject", "downloading": "s3:GetObject",
 	"writing": "s3:PutObject", "uploading": "s3:PutObject", "deleting": "s3:DeleteObject"}
 
 // hint says what to do about a failed connection where the reason is a common one.
@@ -218,9 +219,9 @@ func hint(err error) error {
 	case errors.As(err, &late):
 		return late
 	case errors.As(err, &untrusted):
-		return fmt.Errorf("its certificate is not trusted here; give its authority (ca.crt): %w", untrusted.Err)
+		return fmt.Errorf("its certificate is not trusted; specify its CA (ca.crt): %w", untrusted.Err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no answer in time: %w", context.DeadlineExceeded)
+		return fmt.Errorf("timed out: %w", context.DeadlineExceeded)
 	}
 	// What was asked for is said by who asked; the address stays in what lies below.
 	var request *url.Error

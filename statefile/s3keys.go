@@ -61,7 +61,8 @@ func ParseS3Credentials(data []byte) (*S3Credentials, error) {
 	return given, nil
 }
 
-var errNoS3Credentials = errors.New("the S3 credentials are not YAML with accessKeyID, secretAccessKey and optionally sessionToken and ca.crt, and nothing else")
+var errNoS3Credentials = errors.New("the S3 credentials must be YAML with only accessKeyID, secretAccessKey, and " +
+	"optionally sessionToken and ca.crt")
 
 // s3Keys gives the client its keys, and keeps them out of texts.
 type s3Keys struct {
@@ -83,7 +84,7 @@ func newS3Keys(given *S3Credentials, endpoint *url.URL, region string) (*s3Keys,
 	case access != "" && secret != "":
 		keys.minio = credentials.NewStaticV4(access, secret, os.Getenv("AWS_SESSION_TOKEN"))
 	case access != "" || secret != "":
-		return nil, errors.New("of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY only one is set; set both")
+		return nil, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set; set both")
 	default:
 		chain := &awsChain{region: region, onAWS: isAWS(endpoint)}
 		if err := chain.load(); err != nil {

@@ -33,7 +33,7 @@ func (s *s3Store) Put(ctx context.Context, key string, data []byte, cond If) (st
 		return "", fmt.Errorf("writing %s: %w", s.name(key), ErrTooLarge)
 	}
 	if err := ctx.Err(); err != nil {
-		return "", fmt.Errorf("writing %s was not begun: %w", s.name(key), err)
+		return "", fmt.Errorf("did not start writing %s: %w", s.name(key), err)
 	}
 	if _, err := s.creds.get(ctx); err != nil {
 		return "", s.wrap("writing", key, err)
@@ -98,7 +98,7 @@ type checksums struct{ md5, sha256 string }
 func checksumsOf(content io.Reader) (checksums, error) {
 	weak, strong := md5.New(), sha256.New()
 	if _, err := io.Copy(io.MultiWriter(weak, strong), content); err != nil {
-		return checksums{}, fmt.Errorf("reading what is to be uploaded: %w", err)
+		return checksums{}, fmt.Errorf("reading the data to upload: %w", err)
 	}
 	return checksums{base64.StdEncoding.EncodeToString(weak.Sum(nil)), hex.EncodeToString(strong.Sum(nil))}, nil
 }

@@ -32,12 +32,12 @@ func NewSealer(clusterID, secretboxSecret, aescbcSecret string) (*Sealer, error)
 		secret = aescbcSecret
 	}
 	if clusterID == "" || secret == "" {
-		return nil, errors.New("the secrets bundle has no cluster ID or no encryption secret (secretbox or aescbc), so the state can't be sealed; " +
-			"import the bundle of the running cluster with `ichor secrets import`")
+		return nil, errors.New("cannot authenticate the state: the secrets bundle has no cluster ID or no encryption " +
+			"secret (secretbox or aescbc); import the running cluster's bundle with `ichor secrets import`")
 	}
 	key, err := hkdf.Key(sha256.New, []byte(secret), []byte(clusterID), sealInfo, sha256.Size)
 	if err != nil {
-		return nil, fmt.Errorf("deriving the key that seals the state: %w", err)
+		return nil, fmt.Errorf("deriving the state's authentication key: %w", err)
 	}
 	return &Sealer{key: key}, nil
 }

@@ -14,20 +14,20 @@ const MaxObject = 16 << 20
 // Errors returned by a [Store]. They are wrapped with the action and the object key.
 var (
 	// ErrNotFound means that the object does not exist.
-	ErrNotFound = errors.New("there is no such object")
+	ErrNotFound = errors.New("object not found")
 	// ErrUnchanged means that the object still has the caller's ETag.
 	ErrUnchanged = errors.New("the object has not changed")
 	// ErrConflict means that a write condition failed (S3 status 404, 409 or 412). The call wrote
 	// nothing unless its request was delivered twice; read back the nonce to find out.
-	ErrConflict = errors.New("someone else wrote the object first")
+	ErrConflict = errors.New("another writer changed the object first")
 	// ErrUnacknowledged means that the response to a write was missing or inconclusive. The write
 	// may have been applied, or may be applied later or never. Only reading back its nonce proves
 	// success.
 	ErrUnacknowledged = errors.New("the store did not acknowledge the write")
 	// ErrUnavailable means that the store is temporarily unreachable or rejecting requests.
-	ErrUnavailable = errors.New("the store can't be reached")
+	ErrUnavailable = errors.New("the store is unreachable")
 	// ErrPermission means that the credentials or user may not perform the action.
-	ErrPermission = errors.New("the store does not permit it")
+	ErrPermission = errors.New("the store denied access")
 	// ErrTooLarge means that the object exceeds [MaxObject].
 	ErrTooLarge = errors.New("the object is larger than 16 MiB")
 )

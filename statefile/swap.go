@@ -10,7 +10,7 @@ import (
 )
 
 // errLostRace: someone else's write, or an earlier one of this process, stands where this one should. It never leaves the package.
-var errLostRace = errors.New("the race for the state was lost")
+var errLostRace = errors.New("another writer updated the state first")
 
 // Create writes the initial state with this process as its writer, or returns [ErrConflict] if a
 // state exists. The generation exceeds any in the local cache or audit log. An existing audit log
@@ -26,7 +26,7 @@ func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) err
 	}
 	switch err := c.read(ctx); {
 	case err == nil:
-		return fmt.Errorf("making the state of %s: %w", c.opts.Name, ErrConflict)
+		return fmt.Errorf("creating the state of %s: %w", c.opts.Name, ErrConflict)
 	case !errors.Is(err, ErrNotFound):
 		return err
 	}
@@ -50,7 +50,7 @@ func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) err
 	}
 	err = c.commit(ctx, next, generation, IfAbsent(), events)
 	if errors.Is(err, errLostRace) {
-		return fmt.Errorf("making the state of %s: %w", c.opts.Name, ErrConflict)
+		return fmt.Errorf("creating the state of %s: %w", c.opts.Name, ErrConflict)
 	}
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (c *Cluster) TakeOver(ctx context.Context) (*State, error) {
 		}
 		before := next.Writer
 		next.Writer = Writer{ID: c.opts.WriterID, Epoch: before.Epoch + 1, Since: c.opts.Clock.Now().UTC()}
-		event := Event{Action: "WriterChanged", Message: fmt.Sprintf("the writer is %s, after %s", next.Writer.ID, before.ID)}
+		event := Event{Action: "WriterChanged", Message: fmt.Sprintf("the writer is now %s (was %s)", next.Writer.ID, before.ID)}
 		err = c.commit(ctx, next, c.record.Generation+1, IfMatch(c.etag), []Event{event})
 		if errors.Is(err, errLostRace) {
 			continue
@@ -101,7 +101,7 @@ func (c *Cluster) TakeOver(ctx context.Context) (*State, error) {
 		c.flushQuietly(ctx)
 		return c.copyState()
 	}
-	return nil, fmt.Errorf("taking the state of %s over: others wrote it %d times meanwhile: %w", c.opts.Name, maxRaces, ErrConflict)
+	return nil, fmt.Errorf("taking over the state of %s: it was modified concurrently %d times: %w", c.opts.Name, maxRaces, ErrConflict)
 }
 
 // Swap updates the state by compare-and-swap. It calls change with a copy of the state, and again
@@ -149,7 +149,7 @@ func (c *Cluster) Swap(ctx context.Context, change func(*State) error, events ..
 		c.flushQuietly(ctx)
 		return nil
 	}
-	return fmt.Errorf("swapping the state of %s: others wrote it %d times meanwhile: %w", c.opts.Name, maxRaces, ErrConflict)
+	return fmt.Errorf("updating the state of %s: it was modified concurrently %d times: %w", c.opts.Name, maxRaces, ErrConflict)
 }
 
 // canWrite says whether this handle could ever write.
@@ -158,7 +158,7 @@ func (c *Cluster) canWrite() error {
 	case c.opts.Sealer == nil:
 		return ErrNoSealer
 	case c.opts.WriterID == "":
-		return fmt.Errorf("the state of %s was opened without a writer's ID: %w", c.opts.Name, ErrNotWriter)
+		return fmt.Errorf("the state of %s was opened without a writer ID: %w", c.opts.Name, ErrNotWriter)
 	}
 	return nil
 }
@@ -242,10 +242,10 @@ func (c *Cluster) resolve(ctx context.Context, next *State, generation uint64, n
 		if errors.Is(cause, ErrUnacknowledged) && before == "" {
 			return unknown
 		}
-		return fmt.Errorf("the state of %s is gone: %w", c.opts.Name, err)
+		return fmt.Errorf("the state of %s is missing: %w", c.opts.Name, err)
 	}
 	if err != nil {
-		return fmt.Errorf("the state of %s: %w (%w), and it could not be read back: %w", c.opts.Name, ErrUnacknowledged, cause, err)
+		return fmt.Errorf("the state of %s: %w (%w), and reading it back failed: %w", c.opts.Name, ErrUnacknowledged, cause, err)
 	}
 	record, state, err := decodeState(c.opts.Sealer, c.key, object.Data)
 	if err == nil {

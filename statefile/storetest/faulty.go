@@ -62,7 +62,7 @@ const (
 )
 
 // ErrCrashed is returned by every call after a crash.
-var ErrCrashed = errors.New("the process has crashed here")
+var ErrCrashed = errors.New("simulated crash")
 
 // Faulty is a store that injects faults.
 type Faulty struct {
@@ -178,9 +178,9 @@ func (f *Faulty) Get(ctx context.Context, key, known string) (*statefile.Object,
 	}
 	switch fault {
 	case Unavailable:
-		return nil, fmt.Errorf("reading %s: %w: it answered 503", key, statefile.ErrUnavailable)
+		return nil, fmt.Errorf("reading %s: %w: HTTP 503", key, statefile.ErrUnavailable)
 	case ShortRead:
-		return nil, fmt.Errorf("reading %s: %w: it came up short", key, statefile.ErrUnavailable)
+		return nil, fmt.Errorf("reading %s: %w: short read", key, statefile.ErrUnavailable)
 	case CrashAfter:
 		f.crash()
 		return nil, ErrCrashed
@@ -244,10 +244,10 @@ func (f *Faulty) List(ctx context.Context, prefix, after string, fn func(statefi
 	if err != nil {
 		return err
 	}
-	brokeOff := fmt.Errorf("listing %s: %w: it broke off", prefix, statefile.ErrUnavailable)
+	brokeOff := fmt.Errorf("listing %s: %w: connection lost", prefix, statefile.ErrUnavailable)
 	switch fault {
 	case Unavailable:
-		return fmt.Errorf("listing %s: %w: it answered 503", prefix, statefile.ErrUnavailable)
+		return fmt.Errorf("listing %s: %w: HTTP 503", prefix, statefile.ErrUnavailable)
 	case ShortRead:
 		shown := false
 		err := f.Store.List(ctx, prefix, after, func(info statefile.ObjectInfo) error {

@@ -20,20 +20,20 @@ func Suite(t *testing.T, open func(t *testing.T) statefile.Store) {
 		name string
 		run  func(t *testing.T, store statefile.Store)
 	}{
-		{"what is written is read back, with the ETag that the write gave", testReadBack},
-		{"an absent object is not found, and deleting it is no error", testAbsent},
+		{"a read returns the written data and its ETag", testReadBack},
+		{"a missing object is not found, and deleting it succeeds", testAbsent},
 		{"an object is created once", testCreateOnce},
-		{"an object is swapped only by who knows its ETag", testSwap},
-		{"an absent object can't be swapped", testSwapAbsent},
-		{"of eight that create one object, one succeeds", testCreateRace},
-		{"writers that swap one object lose no update", testNoLostUpdate},
-		{"a reader never sees half of a write", testNoTornRead},
-		{"a read of what is known is unchanged", testUnchanged},
-		{"a listing shows what a prefix holds, in order, after a key", testList},
-		{"a listing goes past a thousand objects", testListMany},
-		{"an object larger than the limit is refused and nothing is written", testTooLarge},
-		{"a key that is no key is refused", testBadKeys},
-		{"a call whose context has ended does nothing", testEndedContext},
+		{"a swap requires the current ETag", testSwap},
+		{"a missing object cannot be swapped", testSwapAbsent},
+		{"only one of eight concurrent creates succeeds", testCreateRace},
+		{"concurrent swaps lose no update", testNoLostUpdate},
+		{"a reader never sees a partial write", testNoTornRead},
+		{"a read with the current ETag reports no change", testUnchanged},
+		{"a listing is ordered and honours the prefix and start key", testList},
+		{"a listing continues past a thousand objects", testListMany},
+		{"an oversized object is rejected and not written", testTooLarge},
+		{"an invalid key is rejected", testBadKeys},
+		{"a call with a cancelled context does nothing", testEndedContext},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			store := open(t)
@@ -87,7 +87,7 @@ func testReadBack(t *testing.T, store statefile.Store) {
 	object, err := store.Get(t.Context(), "prod/state.json", "")
 	require.NoError(t, err)
 	clear(object.Data)
-	require.Equal(t, "mine", read(t, store, "prod/state.json"), "what was written, and what was read, is the caller's")
+	require.Equal(t, "mine", read(t, store, "prod/state.json"), "the store must not share buffers with the caller")
 }
 
 func testAbsent(t *testing.T, store statefile.Store) {
@@ -102,7 +102,7 @@ func testAbsent(t *testing.T, store statefile.Store) {
 	_, err = store.Get(t.Context(), "prod/state.json", "")
 	require.ErrorIs(t, err, statefile.ErrNotFound)
 	_, err = store.Get(t.Context(), "prod", "")
-	require.ErrorIs(t, err, statefile.ErrNotFound, "a folder is no object")
+	require.ErrorIs(t, err, statefile.ErrNotFound, "a directory is not an object")
 }
 
 func testCreateOnce(t *testing.T, store statefile.Store) {
@@ -300,12 +300,12 @@ func testEndedContext(t *testing.T, store statefile.Store) {
 	cancel()
 	_, err := store.Put(ctx, "a.json", []byte("x"), statefile.If{})
 	require.ErrorIs(t, err, context.Canceled)
-	require.NotErrorIs(t, err, statefile.ErrUnacknowledged, "nothing was sent, and that is known")
+	require.NotErrorIs(t, err, statefile.ErrUnacknowledged, "an unsent write has a known outcome")
 	_, err = store.Get(ctx, "there.json", "")
 	require.Error(t, err)
 	require.Error(t, store.Delete(ctx, "there.json"))
 	require.Error(t, store.List(ctx, "", "", func(statefile.ObjectInfo) error {
-		t.Error("it shows an object")
+		t.Error("the listing returned an object")
 		return nil
 	}))
 	require.Equal(t, []string{"there.json"}, list(t, store, "", ""))
