@@ -74,7 +74,7 @@ func agentOf(pod *corev1.Pod, daemonSet string) Agent {
 func (c *Client) DeleteAgent(ctx context.Context, agent Agent) error {
 	doing := "deleting the pod " + metav1.NamespaceSystem + "/" + agent.Name
 	if agent.UID == "" {
-		return errors.New(doing + ": its UID isn't known")
+		return errors.New(doing + ": its UID is unknown")
 	}
 	ctx, cancel := c.call(ctx)
 	defer cancel()

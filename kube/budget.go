@@ -33,11 +33,11 @@ func heldBy(budgets []Budget) string {
 	}
 	switch len(names) {
 	case 0:
-		return "is held by a disruption budget that is gone by now"
+		return "was blocked by a PodDisruptionBudget that no longer exists"
 	case 1:
-		return "is held by " + names[0]
+		return "is blocked by " + names[0]
 	}
-	return "can't be evicted because several budgets cover it, which Kubernetes refuses: " + strings.Join(names, " and ")
+	return "cannot be evicted because more than one PodDisruptionBudget covers it: " + strings.Join(names, " and ")
 }
 
 // budgetsOf reads the budgets of each namespace once a round.
@@ -84,7 +84,7 @@ func problemOf(budget *policyv1.PodDisruptionBudget) string {
 	case condition != nil && condition.Reason == policyv1.SyncFailedReason:
 		return clean(condition.Message)
 	case budget.Status.ObservedGeneration < budget.Generation:
-		return "it was changed, and Kubernetes has yet to look at it"
+		return "Kubernetes has not processed its latest change yet"
 	}
 	return ""
 }

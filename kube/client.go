@@ -54,14 +54,14 @@ type Client struct {
 // New returns a Client without connecting.
 func New(options Options) (*Client, error) {
 	if len(options.Servers) == 0 {
-		return nil, errors.New("no address of a Kubernetes API server is known")
+		return nil, errors.New("no Kubernetes API server address is known")
 	}
 	if options.Certificate == nil {
-		return nil, errors.New("a client of the Kubernetes API needs a certificate")
+		return nil, errors.New("a Kubernetes client requires a certificate")
 	}
 	authorities := x509.NewCertPool()
 	if !authorities.AppendCertsFromPEM(options.CA) {
-		return nil, errors.New("the certificate of the Kubernetes authority can't be read")
+		return nil, errors.New("cannot parse the Kubernetes CA certificate")
 	}
 	timeout := options.Timeout
 	if timeout <= 0 {
@@ -89,7 +89,7 @@ func New(options Options) (*Client, error) {
 		UserAgent:      "ichor",
 	}, web)
 	if err != nil {
-		return nil, fmt.Errorf("making a client of the Kubernetes API: %w", err)
+		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
 	return &Client{api: api, timeout: timeout, transport: transport}, nil
 }
@@ -100,7 +100,7 @@ func hostPort(given string) (string, error) {
 	if strings.Contains(given, "://") {
 		parsed, err := url.Parse(given)
 		if err != nil || parsed.Scheme != "https" || parsed.Host == "" || strings.Trim(parsed.Path, "/") != "" {
-			return "", fmt.Errorf("%q is no address of a Kubernetes API server; want https://HOST:PORT", printable.Text(given))
+			return "", fmt.Errorf("%q is not a Kubernetes API server address; use https://HOST:PORT", printable.Text(given))
 		}
 		address = parsed.Host
 		if parsed.Port() == "" {
@@ -112,7 +112,7 @@ func hostPort(given string) (string, error) {
 	}
 	address = strings.TrimSuffix(strings.TrimPrefix(address, "["), "]")
 	if address == "" || strings.ContainsAny(address, "/ ") {
-		return "", fmt.Errorf("%q is no address of a Kubernetes API server; want HOST or HOST:PORT", printable.Text(given))
+		return "", fmt.Errorf("%q is not a Kubernetes API server address; use HOST or HOST:PORT", printable.Text(given))
 	}
 	return net.JoinHostPort(address, defaultPort), nil
 }
@@ -133,9 +133,9 @@ func (c *Client) Ready(ctx context.Context) error {
 		return nil
 	}
 	if failing := failingChecks(string(body)); failing != "" {
-		return fmt.Errorf("asking the Kubernetes API whether it is ready: %w: it isn't ready (%s)", ErrUnavailable, failing)
+		return fmt.Errorf("checking Kubernetes API readiness: %w: not ready (%s)", ErrUnavailable, failing)
 	}
-	return failure("asking the Kubernetes API whether it is ready", err)
+	return failure("checking Kubernetes API readiness", err)
 }
 
 // failingChecks gives the names of the checks that fail in the text of /readyz: lines like "[-]etcd failed: reason withheld".
@@ -153,7 +153,7 @@ func failingChecks(text string) string {
 // Revision returns the current etcd revision according to the API server. A restore must start
 // above it, because clients may have seen it.
 func (c *Client) Revision(ctx context.Context) (int64, error) {
-	const doing = "asking the Kubernetes API for etcd's revision"
+	const doing = "reading the etcd revision from the Kubernetes API"
 	ctx, cancel := c.call(ctx)
 	defer cancel()
 	list, err := c.api.CoreV1().Namespaces().List(ctx, metav1.ListOptions{Limit: 1})
@@ -162,7 +162,7 @@ func (c *Client) Revision(ctx context.Context) (int64, error) {
 	}
 	revision, err := strconv.ParseInt(list.ResourceVersion, 10, 64)
 	if err != nil || revision <= 0 {
-		return 0, fmt.Errorf("%s: it says %q", doing, clean(list.ResourceVersion))
+		return 0, fmt.Errorf("%s: invalid resource version %q", doing, clean(list.ResourceVersion))
 	}
 	return revision, nil
 }

@@ -20,7 +20,7 @@ const maxTries = 5
 // cordon is left unchanged; if it belongs to someone else, the error is a [*CordonedError].
 func (c *Client) Cordon(ctx context.Context, node Node, owner string) error {
 	if owner == "" {
-		return errors.New("a cordon needs an owner")
+		return errors.New("cannot cordon without an owner")
 	}
 	_, err := c.change(ctx, "cordoning "+node.Name, node, func(object *corev1.Node) (nodePatch, error) {
 		by := object.Annotations[cordonAnnotation]
@@ -40,7 +40,7 @@ func (c *Client) Cordon(ctx context.Context, node Node, owner string) error {
 // the node was uncordoned manually, only the owner annotation is removed.
 func (c *Client) Uncordon(ctx context.Context, node Node, owner string) (bool, error) {
 	if owner == "" {
-		return false, errors.New("a cordon has an owner, and none is given")
+		return false, errors.New("cannot uncordon without an owner")
 	}
 	lifted := false
 	_, err := c.change(ctx, "uncordoning "+node.Name, node, func(object *corev1.Node) (nodePatch, error) {
@@ -119,5 +119,5 @@ func (c *Client) patchNode(ctx context.Context, name string, body []byte) (*core
 
 // replaced says that a node of this name is another object.
 func replaced(object *corev1.Node, uid string) error {
-	return fmt.Errorf("%w: the Node %s was made anew (its UID is %s and was %s)", ErrChanged, clean(object.Name), clean(string(object.UID)), clean(uid))
+	return fmt.Errorf("%w: Node %s was recreated (its UID is %s, was %s)", ErrChanged, clean(object.Name), clean(string(object.UID)), clean(uid))
 }

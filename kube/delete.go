@@ -15,11 +15,11 @@ import (
 // Node counts as success. If the Node has a different UID, as when a running kubelet registers
 // again, DeleteNode keeps it and returns [ErrChanged].
 func (c *Client) DeleteNode(ctx context.Context, name, uid string) error {
-	doing := "deleting the Node " + clean(name)
+	doing := "deleting Node " + clean(name)
 	if uid == "" {
-		return errors.New(doing + ": its UID isn't known")
+		return errors.New(doing + ": its UID is unknown")
 	}
-	last := errors.New("it is still there after it was deleted")
+	last := errors.New("it still exists after deletion")
 	for range maxTries {
 		object, err := c.node(ctx, name)
 		switch {
@@ -49,7 +49,7 @@ func waitsFor(finalizers []string) error {
 	for _, name := range finalizers {
 		names = append(names, clean(name))
 	}
-	return fmt.Errorf("it was deleted and stays until those that put the finalizers on it take them off (%s)", strings.Join(names, ", "))
+	return fmt.Errorf("deletion is waiting for finalizers (%s)", strings.Join(names, ", "))
 }
 
 func (c *Client) deleteNode(ctx context.Context, name, uid string) error {

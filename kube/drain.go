@@ -41,9 +41,9 @@ type Budget struct {
 
 func (b Budget) String() string {
 	if b.Problem != "" {
-		return fmt.Sprintf("the budget %s/%s, which isn't counted: %s", b.Namespace, b.Name, b.Problem)
+		return fmt.Sprintf("PodDisruptionBudget %s/%s, whose status is out of date: %s", b.Namespace, b.Name, b.Problem)
 	}
-	return fmt.Sprintf("the budget %s/%s (%s allowed, %d of %d pods are healthy and %d must be)",
+	return fmt.Sprintf("PodDisruptionBudget %s/%s (%s allowed, %d of %d pods healthy, %d required)",
 		b.Namespace, b.Name, counted(int(b.Allowed), "disruption"), b.Healthy, b.Expected, b.Wanted)
 }
 
@@ -57,7 +57,7 @@ const maxNamed = 5
 // blocked pods and then terminating ones.
 func (d Drain) Sentence() string {
 	if d.Done() {
-		return "nothing is left to be moved"
+		return "no pods are left to evict"
 	}
 	if len(d.Blocked) > 0 {
 		return some(d.Blocked)
@@ -72,11 +72,11 @@ func (d Drain) Sentence() string {
 	}
 	switch {
 	case len(held) > 0 && len(going) > 0:
-		return some(held) + "; " + counted(len(going), "other pod") + " on the way out"
+		return some(held) + "; " + counted(len(going), "other pod") + " terminating"
 	case len(held) > 0:
 		return some(held)
 	case len(going) > 0:
-		return counted(len(going), "pod") + " on the way out: " + strings.Join(firstOf(going), ", ")
+		return counted(len(going), "pod") + " terminating: " + strings.Join(firstOf(going), ", ")
 	}
 	return counted(len(d.Volumes), "volume") + " still attached to the node: " + strings.Join(firstOf(d.Volumes), ", ")
 }

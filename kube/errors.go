@@ -12,14 +12,14 @@ import (
 
 // ErrUnavailable means that no API server responded. It implies nothing about the cluster's state,
 // and the call may be retried.
-var ErrUnavailable = errors.New("the Kubernetes API gives no answer")
+var ErrUnavailable = errors.New("the Kubernetes API is unavailable")
 
 // ErrChanged means that an object differs from the one observed: it has another UID or was modified
 // concurrently. Read it again before deciding what to do.
-var ErrChanged = errors.New("it is not what was looked at")
+var ErrChanged = errors.New("the object changed since it was read")
 
 // ErrNotFound means that the object does not exist.
-var ErrNotFound = errors.New("it is not there")
+var ErrNotFound = errors.New("not found")
 
 // CordonedError reports that someone else had cordoned a node, which was left unchanged. A drain
 // can still proceed.
@@ -31,9 +31,9 @@ type CordonedError struct {
 
 func (e *CordonedError) Error() string {
 	if e.By == "" {
-		return fmt.Sprintf("%s was cordoned already, and not by Ichor: it stays cordoned until the one who did it lifts it (kubectl uncordon %s)", e.Node, e.Node)
+		return fmt.Sprintf("%s was already cordoned outside Ichor and stays cordoned until you run kubectl uncordon %s", e.Node, e.Node)
 	}
-	return fmt.Sprintf("%s was cordoned already, by %s: it stays cordoned until that is over", e.Node, e.By)
+	return fmt.Sprintf("%s was already cordoned by %s and stays cordoned until that finishes", e.Node, e.By)
 }
 
 // maxText bounds a text that comes from the cluster, in runes.
@@ -62,13 +62,14 @@ func failure(doing string, err error) error {
 	case errors.Is(err, ErrUnavailable), errors.Is(err, ErrChanged), errors.Is(err, ErrNotFound):
 		return fmt.Errorf("%s: %w", doing, err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%s: %w in time: %w", doing, ErrUnavailable, context.DeadlineExceeded)
+		return fmt.Errorf("%s: %w: %w", doing, ErrUnavailable, context.DeadlineExceeded)
 	case apierrors.IsNotFound(err):
 		return fmt.Errorf("%s: %w", doing, ErrNotFound)
 	case apierrors.IsConflict(err):
 		return fmt.Errorf("%s: %w: %s", doing, ErrChanged, clean(err.Error()))
 	case apierrors.IsUnauthorized(err):
-		return fmt.Errorf("%s: the API server doesn't accept the certificate that Ichor minted; are the secrets bundle and the clock right? (%s)", doing, clean(err.Error()))
+		return fmt.Errorf("%s: the API server rejected Ichor's client certificate; check the secrets bundle and the "+
+			"clock (%s)", doing, clean(err.Error()))
 	case mayPass(err):
 		return fmt.Errorf("%s: %w: %s", doing, ErrUnavailable, clean(err.Error()))
 	}

@@ -37,7 +37,7 @@ func (c *Client) Evict(ctx context.Context, node Node, options EvictOptions) (Dr
 		return Drain{}, failure(doing, replaced(object, node.UID))
 	}
 	if !object.Spec.Unschedulable {
-		return Drain{Blocked: []string{clean(object.Name) + " isn't cordoned (any more), so that what is evicted could come back to it at once"}}, nil
+		return Drain{Blocked: []string{clean(object.Name) + " is not cordoned, so evicted pods could be scheduled on it again"}}, nil
 	}
 	leaving, blocked, err := c.leaving(ctx, object.Name, options.Force)
 	if err != nil {
@@ -114,9 +114,10 @@ func unread(list *drain.PodDeleteList, failures []error) error {
 func alone(pod *corev1.Pod) string {
 	name := clean(pod.Namespace) + "/" + clean(pod.Name)
 	if owner := metav1.GetControllerOf(pod); owner != nil {
-		return fmt.Sprintf("%s belongs to the %s %s, which is gone, so that nothing would make it anew; delete it, or set spec.rollout.drain.force", name, clean(owner.Kind), clean(owner.Name))
+		return fmt.Sprintf("%s would not be recreated because its owner, %s %s, no longer exists; delete it, or set "+
+			"spec.rollout.drain.force", name, clean(owner.Kind), clean(owner.Name))
 	}
-	return name + " has no controller that would make it anew elsewhere; delete it, or set spec.rollout.drain.force"
+	return name + " has no controller to recreate it; delete it, or set spec.rollout.drain.force"
 }
 
 // listed asks kubectl's drain which pods of the node have to go. The whole of it has one deadline.
@@ -141,7 +142,7 @@ func (c *Client) listed(ctx context.Context, node string, force bool) (*drain.Po
 func leftOver(pod *corev1.Pod) Pod {
 	left := Pod{Namespace: clean(pod.Namespace), Name: clean(pod.Name), Terminating: pod.DeletionTimestamp != nil}
 	if left.Terminating && len(pod.Finalizers) > 0 {
-		left.Why = "was deleted and stays until its finalizers are taken off (" + clean(strings.Join(pod.Finalizers, ", ")) + ")"
+		left.Why = "is terminating and waiting for finalizers (" + clean(strings.Join(pod.Finalizers, ", ")) + ")"
 	}
 	return left
 }
@@ -162,10 +163,10 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, budgets *budgetsOf)
 		if gone, err = c.gone(ctx, pod); gone || err != nil {
 			return left, gone, err
 		}
-		left.Why = "can't be evicted: " + refused
+		left.Why = "cannot be evicted: " + refused
 		return left, false, nil
 	case apierrors.IsForbidden(err) && apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
-		left.Why = "can't be evicted because its namespace is being deleted; it goes with that"
+		left.Why = "cannot be evicted because its namespace is terminating; it will be deleted with the namespace"
 		return left, false, nil
 	}
 	if !heldBack(err) {
@@ -173,7 +174,7 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, budgets *budgetsOf)
 			return left, false, err
 		}
 		// An admission webhook that says no, or that fails: it is about this pod, and the next round asks again.
-		left.Why = "can't be evicted: " + clean(err.Error())
+		left.Why = "cannot be evicted: " + clean(err.Error())
 		return left, false, nil
 	}
 	left.Budgets, err = budgets.over(ctx, pod)

@@ -47,7 +47,7 @@ func Match(machines []Identity, nodes []Node) (of map[string]Node, strangers []N
 			its = having(claims, m.isCalled)
 		}
 		if !take(m.Name, its) && len(claims) > 1 {
-			doubts[m.Name] = fmt.Sprintf("%d Nodes report the UUID of %s (%s), and which is its own isn't known; delete those that aren't", len(claims), m.Name, namesOf(claims))
+			doubts[m.Name] = fmt.Sprintf("%d Nodes report the UUID of %s (%s); delete those that do not belong to it", len(claims), m.Name, namesOf(claims))
 		}
 	}
 	for _, m := range machines {
@@ -56,8 +56,8 @@ func Match(machines []Identity, nodes []Node) (of map[string]Node, strangers []N
 		}
 		called := having(nodes, func(n Node) bool { return !claiming[n.Name] && !taken[n.Name] && m.isCalled(n) })
 		if !take(m.Name, having(called, m.declares)) && len(called) > 0 {
-			doubts[m.Name] = fmt.Sprintf("the Node %s is called like %s, and reports neither its UUID nor its address; if it is its Node, give that name in spec.hostname "+
-				"or the Node's address in spec.endpoint", called[0].Name, m.Name)
+			doubts[m.Name] = fmt.Sprintf("Node %s matches the name of %s but not its UUID or address; if it is the "+
+				"right Node, set spec.hostname to that name or spec.endpoint to the Node's address", called[0].Name, m.Name)
 		}
 	}
 	return of, having(nodes, func(n Node) bool { return !taken[n.Name] }), doubts

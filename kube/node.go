@@ -123,7 +123,7 @@ func pages[T any](ctx context.Context, c *Client, list func(context.Context, met
 			return nil, err
 		}
 		if len(items) > pageSize {
-			return nil, fmt.Errorf("a page of the list holds %d objects, and %d were asked for", len(items), pageSize)
+			return nil, fmt.Errorf("a list page has %d objects, but the limit was %d", len(items), pageSize)
 		}
 		all = append(all, items...)
 		if next == "" {
@@ -131,7 +131,7 @@ func pages[T any](ctx context.Context, c *Client, list func(context.Context, met
 		}
 		options.Continue = next
 	}
-	return nil, fmt.Errorf("the list is longer than %d objects", maxPages*pageSize)
+	return nil, fmt.Errorf("the list has more than %d objects", maxPages*pageSize)
 }
 
 // nodeOf gives what a Node object says; renewed is its Lease's last renewal, zero without one.

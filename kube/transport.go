@@ -211,7 +211,7 @@ func (r *reply) fetch() (*bytes.Reader, error) {
 	case err != nil:
 		return nil, r.broken(err)
 	case replyValues(r.kind, data) > maxReplyValues:
-		return nil, fmt.Errorf("the reply holds more than %d names and values", maxReplyValues)
+		return nil, fmt.Errorf("the reply has more than %d names and values", maxReplyValues)
 	}
 	return bytes.NewReader(data), nil
 }
@@ -238,17 +238,17 @@ func cause(err error) string {
 	)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
-		return "breaks the connection off"
+		return "closed the connection"
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "refuses connections"
+		return "refused the connection"
 	case errors.As(err, &authority):
-		return "shows a certificate of another authority"
+		return "has a certificate from another CA"
 	case errors.As(err, &hostname):
-		return "shows a certificate of another name"
+		return "has a certificate for another name"
 	case errors.As(err, &invalid):
-		return "shows a certificate that isn't valid: " + clean(invalid.Error())
+		return "has an invalid certificate: " + clean(invalid.Error())
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.As(err, &network) && network.Timeout():
-		return "doesn't answer in time"
+		return "timed out"
 	}
 	return clean(err.Error())
 }
