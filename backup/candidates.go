@@ -42,11 +42,11 @@ func candidates(members []asked) (order []Node, reasons []string) {
 	for _, a := range members {
 		switch {
 		case a.err != nil:
-			reasons = append(reasons, fmt.Sprintf("%s didn't say how its etcd is: %v", a.node.Name(), a.err))
+			reasons = append(reasons, fmt.Sprintf("cannot read the etcd status of %s: %v", a.node.Name(), a.err))
 		case a.status.Learner:
 			reasons = append(reasons, fmt.Sprintf("%s is a learner and may lag behind", a.node.Name()))
 		case a.status.Leader == 0:
-			reasons = append(reasons, fmt.Sprintf("%s knows no leader: its etcd has no quorum, or was cut off from it%s", a.node.Name(),
+			reasons = append(reasons, fmt.Sprintf("%s has no etcd leader: quorum is lost, or the member is partitioned%s", a.node.Name(),
 				inBrackets(a.status.Errors)))
 		default:
 			fit = append(fit, a)

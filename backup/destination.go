@@ -173,7 +173,8 @@ func (d *Destination) Look(ctx context.Context) (Contents, error) {
 	err := d.objects.List(ctx, namePrefix, "", func(o statefile.ObjectInfo) error {
 		if _, ok := ParseName(o.Key); ok {
 			if len(found) == mostObjects {
-				return fmt.Errorf("more than %d objects in %s are called like snapshots, which no cluster stored: find out who can write there, and delete them",
+				return fmt.Errorf("more than %d objects in %s are named like snapshots; "+
+					"check who can write there, and delete the extra objects",
 					mostObjects, DisplayLocation(d.Location()))
 			}
 			found[o.Key] = o
@@ -301,8 +302,9 @@ func (d *Destination) owner(ctx context.Context, o statefile.ObjectInfo) (string
 type ClockBehindError struct{ Name, Newest string }
 
 func (e *ClockBehindError) Error() string {
-	return fmt.Sprintf("the new snapshot would be called %s, and %s is there already: this machine's clock, or that of an earlier agent, is wrong; "+
-		"set it right, or if it was the earlier one, wait until that time has passed or move the snapshot away", e.Name, e.Newest)
+	return fmt.Sprintf("the new snapshot %s would not be newer than the existing %s: the local clock or an earlier "+
+		"agent's clock is wrong; correct the local clock, or else wait until that time or move the existing "+
+		"snapshot away", e.Name, e.Newest)
 }
 
 // Describe returns the index entry for t, so that the caller can persist it before the upload.
@@ -355,7 +357,7 @@ func (d *Destination) list(ctx context.Context, s Snapshot) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("the snapshot %s is stored and could not be listed: %w", s.Name, err)
+		return fmt.Errorf("snapshot %s was stored but could not be added to the index: %w", s.Name, err)
 	}
 	return nil
 }

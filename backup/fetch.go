@@ -14,8 +14,8 @@ import (
 )
 
 // ErrReplaced means that an object differs from the one that was stored.
-var ErrReplaced = errors.New("it is not the object that the index lists: its SHA-256 differs, so it was replaced or damaged; take another snapshot, " +
-	"and find out who can write the bucket")
+var ErrReplaced = errors.New("its SHA-256 does not match the index, so it was replaced or damaged; use another " +
+	"snapshot, and check who can write to the bucket")
 
 // digest reads an object whole and gives the SHA-256 (hex), size and ETag of what is stored.
 func (d *Destination) digest(ctx context.Context, name string) (digest string, size int64, etag string, err error) {
@@ -212,13 +212,13 @@ func (c Contents) Find(name string) (Snapshot, error) {
 		case name == s.Name && s.Missing:
 			size, there := c.Sizes[name]
 			if there && size == s.SealedSize {
-				return Snapshot{}, fmt.Errorf("the snapshot %s: %w", name, ErrReplaced)
+				return Snapshot{}, fmt.Errorf("snapshot %s: %w", name, ErrReplaced)
 			}
 			if there {
-				return Snapshot{}, fmt.Errorf("the snapshot %s has %d bytes in the bucket, and %d in the index: %w", name, size, s.SealedSize, ErrReplaced)
+				return Snapshot{}, fmt.Errorf("snapshot %s has %d bytes in the bucket but %d in the index: %w", name, size, s.SealedSize, ErrReplaced)
 			}
-			return Snapshot{}, fmt.Errorf("the snapshot %s is listed, and the bucket doesn't hold it any more; take another from the list, and find out who "+
-				"can delete from the bucket: %w", name, statefile.ErrNotFound)
+			return Snapshot{}, fmt.Errorf("snapshot %s is in the index but missing from the bucket; use another "+
+				"snapshot, and check who can delete from the bucket: %w", name, statefile.ErrNotFound)
 		case name == s.Name, name == "" && !s.Missing && !s.Deleting && !s.PreRestore:
 			return s, nil
 		}
@@ -229,5 +229,5 @@ func (c Contents) Find(name string) (Snapshot, error) {
 	if name == "" {
 		return Snapshot{}, fmt.Errorf("there is no snapshot yet: %w", statefile.ErrNotFound)
 	}
-	return Snapshot{}, fmt.Errorf("the index lists no snapshot %s: %w", name, statefile.ErrNotFound)
+	return Snapshot{}, fmt.Errorf("snapshot %s is not in the index: %w", name, statefile.ErrNotFound)
 }

@@ -22,7 +22,7 @@ const (
 )
 
 // errIndex: the index was read, and is of no use here.
-var errIndex = errors.New("the index can't be used")
+var errIndex = errors.New("the index is unusable")
 
 // index is the content of etcd-index.json.
 type index struct {
@@ -86,8 +86,8 @@ func (d *Destination) readIndex(ctx context.Context) (*indexAt, error) {
 		return nil, fmt.Errorf("reading %s: %w: %w", indexKey, errIndex, err)
 	}
 	if k.ClusterID != d.clusterID {
-		return nil, fmt.Errorf("%w: %s lists snapshots of the cluster with the ID %.40q, not of %s: two clusters must not share a prefix; give this "+
-			"backup one of its own", errIndex, indexKey, k.ClusterID, d.clusterID)
+		return nil, fmt.Errorf("%w: %s belongs to the cluster with ID %.40q, not %s; clusters cannot share a prefix, "+
+			"so give this backup its own", errIndex, indexKey, k.ClusterID, d.clusterID)
 	}
 	return k, nil
 }
@@ -107,7 +107,7 @@ func decodeIndex(content []byte, into *index) error {
 		return err
 	}
 	if probe.SchemaVersion > indexVersion {
-		return fmt.Errorf("it has the version %d: %w; this one knows %d", probe.SchemaVersion, statefile.ErrNewerSchema, indexVersion)
+		return fmt.Errorf("it has version %d: %w; this ichor supports %d", probe.SchemaVersion, statefile.ErrNewerSchema, indexVersion)
 	}
 	decoder := json.NewDecoder(strings.NewReader(string(content)))
 	decoder.DisallowUnknownFields()
@@ -146,7 +146,7 @@ func (d *Destination) swapIndex(ctx context.Context, change func(*index) error) 
 			return err
 		}
 	}
-	return fmt.Errorf("writing %s: others wrote it %d times meanwhile: %w", indexKey, indexRaces, statefile.ErrConflict)
+	return fmt.Errorf("writing %s: it was modified concurrently %d times: %w", indexKey, indexRaces, statefile.ErrConflict)
 }
 
 // writeIndex makes one write; done is false when another came first. After a write that got no answer, only a read that shows its
@@ -171,7 +171,7 @@ func (d *Destination) writeIndex(ctx context.Context, have *indexAt, content []b
 	now, readErr := d.readIndex(ctx)
 	switch {
 	case readErr != nil:
-		return false, fmt.Errorf("%w; and it could not be read back: %w", err, readErr)
+		return false, fmt.Errorf("%w; reading it back failed: %w", err, readErr)
 	case now.record != nil && now.record.Nonce == nonce:
 		return true, nil
 	case errors.Is(err, statefile.ErrUnacknowledged) && sameRecord(have.record, now.record):

@@ -50,7 +50,7 @@ func (m *Marker) Location() string { return m.store.Location() + "/" + MarkerKey
 func (m *Marker) Read(ctx context.Context) (json.RawMessage, error) {
 	m.read, m.written = false, logEntry{}
 	if err := m.load(ctx); err != nil {
-		return nil, fmt.Errorf("reading the restore's marker: %w", err)
+		return nil, fmt.Errorf("reading the restore marker: %w", err)
 	}
 	if m.read = true; m.record == nil {
 		return nil, nil
@@ -92,11 +92,11 @@ func (m *Marker) encode(key string, generation uint64, content json.RawMessage) 
 // next Swap.
 func (m *Marker) Swap(ctx context.Context, content json.RawMessage) error {
 	if !m.read {
-		return errors.New("the restore's marker is swapped without having been read")
+		return errors.New("the restore marker must be read before it is updated")
 	}
 	m.read = false
 	if err := m.swap(ctx, content); err != nil {
-		return fmt.Errorf("writing the restore's marker: %w", err)
+		return fmt.Errorf("writing the restore marker: %w", err)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func NewOwner(clusterID, clusterSecret, encryptionSecret string) (Owner, error) 
 func BucketOf(fleet *schema.Fleet, b *schema.TalosEtcdBackup, identities *sealed.Identities) (statefile.S3Config, error) {
 	s3 := b.Spec.Destination.S3
 	if s3 == nil {
-		return statefile.S3Config{}, fmt.Errorf("the backup %s has no destination.s3", b.Metadata.Name)
+		return statefile.S3Config{}, fmt.Errorf("backup %s has no destination.s3", b.Metadata.Name)
 	}
 	config := statefile.S3Config{Endpoint: s3.Endpoint, Region: s3.Region, Bucket: s3.Bucket, Prefix: s3.Prefix, Addressing: s3.Addressing}
 	read := func(ref schema.FileRef) (string, []byte, error) {
@@ -44,17 +44,17 @@ func BucketOf(fleet *schema.Fleet, b *schema.TalosEtcdBackup, identities *sealed
 	if s3.Credentials != nil {
 		name, data, err := read(*s3.Credentials)
 		if err != nil {
-			return statefile.S3Config{}, fmt.Errorf("the credentials of the backup %s: %w", b.Metadata.Name, err)
+			return statefile.S3Config{}, fmt.Errorf("the credentials of backup %s: %w", b.Metadata.Name, err)
 		}
 		if config.Credentials, err = statefile.ParseS3Credentials(data); err != nil {
-			return statefile.S3Config{}, fmt.Errorf("the credentials of the backup %s: %s: %w", b.Metadata.Name, name, err)
+			return statefile.S3Config{}, fmt.Errorf("the credentials of backup %s: %s: %w", b.Metadata.Name, name, err)
 		}
 		config.CA = config.Credentials.CA
 	}
 	if s3.CA != nil {
 		_, data, err := read(*s3.CA)
 		if err != nil {
-			return statefile.S3Config{}, fmt.Errorf("the authority of the backup %s: %w", b.Metadata.Name, err)
+			return statefile.S3Config{}, fmt.Errorf("the CA of backup %s: %w", b.Metadata.Name, err)
 		}
 		config.CA = data
 	}
@@ -73,11 +73,11 @@ func (o *Opened) Close() error { return o.bucket.Close() }
 // OpenDestination opens a destination without sending a request.
 func OpenDestination(ctx context.Context, config statefile.S3Config, owner Owner) (*Opened, error) {
 	if owner.ClusterID == "" {
-		return nil, errors.New("a backup's destination can't be opened without the cluster's secrets bundle")
+		return nil, errors.New("cannot open a backup destination without the cluster's secrets bundle")
 	}
 	bucket, err := statefile.OpenBucket(ctx, config)
 	if err != nil {
-		return nil, fmt.Errorf("opening the bucket of the backup: %w", err)
+		return nil, fmt.Errorf("opening the backup bucket: %w", err)
 	}
 	return &Opened{NewDestination(bucket, config.Prefix, owner), bucket}, nil
 }

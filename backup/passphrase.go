@@ -19,12 +19,12 @@ type Passphrase struct{ text string }
 // the bundle, without decoding.
 func NewPassphrase(clusterID, clusterSecret string) (Passphrase, error) {
 	if clusterID == "" || clusterSecret == "" {
-		return Passphrase{}, errors.New("the secrets bundle lacks cluster.id or cluster.secret, from which the passphrase of its snapshots is computed; " +
-			"import the bundle of the running cluster with `ichor secrets import`")
+		return Passphrase{}, errors.New("cannot derive the snapshot passphrase: the secrets bundle lacks cluster.id " +
+			"or cluster.secret; import the running cluster's bundle with `ichor secrets import`")
 	}
 	key, err := hkdf.Key(sha256.New, []byte(clusterSecret), []byte(clusterID), passphraseInfo, sha256.Size)
 	if err != nil {
-		return Passphrase{}, fmt.Errorf("computing the passphrase of the snapshots: %w", err)
+		return Passphrase{}, fmt.Errorf("deriving the snapshot passphrase: %w", err)
 	}
 	return Passphrase{hex.EncodeToString(key)}, nil
 }

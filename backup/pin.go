@@ -43,7 +43,7 @@ func (d *Destination) Pin(ctx context.Context, spool *Spool, name, digest, pinne
 // Unpin deletes a pinned copy if it exists.
 func (d *Destination) Unpin(ctx context.Context, pinned string) error {
 	if err := d.objects.Remove(ctx, pinned); err != nil && !errors.Is(err, statefile.ErrNotFound) {
-		return fmt.Errorf("taking away %s: %w", pinned, err)
+		return fmt.Errorf("deleting %s: %w", pinned, err)
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ type Pruned struct {
 type ForeignError struct{ Names []string }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%s not this cluster's, first %s: nothing is pruned; move them away, or give this backup a prefix "+
-		"of its own",
+	return fmt.Sprintf("%s not from this cluster (first: %s), so nothing is pruned; move them away, or give this "+
+		"backup its own prefix",
 		plural.Of(len(e.Names), "snapshot under the prefix is", "snapshots under the prefix are"), e.Names[0])
 }
 
@@ -64,7 +64,7 @@ func (d *Destination) Prune(ctx context.Context, retention Retention, guard Guar
 		case ctx.Err() != nil:
 			return result, err
 		}
-		result.Problems = append(result.Problems, fmt.Sprintf("%s could not be pruned: %v", name, err))
+		result.Problems = append(result.Problems, fmt.Sprintf("cannot prune %s: %v", name, err))
 	}
 	err = d.swapIndex(ctx, func(i *index) error {
 		for _, name := range result.Deleted {

@@ -42,15 +42,16 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 			doomed = append(doomed, s.Name)
 		case wanted[s.Name]:
 		case g.Named[s.Name] != "":
-			kept = append(kept, fmt.Sprintf("%s stays: %s is to restore it", s.Name, g.Named[s.Name]))
+			kept = append(kept, fmt.Sprintf("keeping %s: %s will restore it", s.Name, g.Named[s.Name]))
 		case s.Name == newest, s.PreRestore && s.Name > newest:
-			kept = append(kept, fmt.Sprintf("%s stays: it is the newest", s.Name))
+			kept = append(kept, fmt.Sprintf("keeping %s: it is the newest", s.Name))
 		case s.PreUpgrade && newestFirst[0].Time.Sub(s.Time) < preUpgradeLife:
-			kept = append(kept, fmt.Sprintf("%s stays until %s: it precedes an upgrade", s.Name, s.Time.Add(preUpgradeLife).UTC().Format(time.RFC3339)))
+			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes an upgrade", s.Name, s.Time.Add(preUpgradeLife).UTC().Format(time.RFC3339)))
 		case s.Name == drilled:
-			kept = append(kept, fmt.Sprintf("%s stays: it is the newest that a drill has proved", s.Name))
+			kept = append(kept, fmt.Sprintf("keeping %s: it is the newest that passed a drill", s.Name))
 		case s.Time.Before(g.Past) && !provedSince(newestFirst, g.Past):
-			kept = append(kept, fmt.Sprintf("%s stays: it is older than the last bootstrap or restore (%s), and no newer one has been drilled",
+			kept = append(kept, fmt.Sprintf("keeping %s: it is older than the last bootstrap or restore (%s), and no "+
+				"newer one has been drilled",
 				s.Name, g.Past.UTC().Format(time.RFC3339)))
 		default:
 			doomed = append(doomed, s.Name)

@@ -36,7 +36,7 @@ const (
 	firstRevision = 1
 )
 
-var errNoRevision = errors.New("no revision can be read from the snapshot: it isn't a bbolt file of etcd")
+var errNoRevision = errors.New("cannot read the snapshot's revision: it is not an etcd database")
 
 // revisionReader finds the revision of an etcd snapshot while its bytes pass, so that the plaintext needn't be stored to be asked. It
 // notes where the last element of each page leads, and at the end goes down the right edge of the key space. It keeps 8 bytes a page of the

@@ -22,7 +22,7 @@ type Schedule struct{ schedule cron.Schedule }
 func ParseSchedule(text string) (Schedule, error) {
 	schedule, err := schema.ParseCron(text)
 	if err != nil {
-		return Schedule{}, fmt.Errorf("the schedule %.60q is not five cron fields: %w", text, err)
+		return Schedule{}, fmt.Errorf("the schedule %.60q is not a five-field cron expression: %w", text, err)
 	}
 	return Schedule{schedule}, nil
 }

@@ -21,27 +21,28 @@ const headerLimit = 4 << 10
 // Snapshot decryption errors. They are wrapped with the name of the snapshot.
 var (
 	// ErrOtherBundle means that the passphrase does not decrypt the snapshot.
-	ErrOtherBundle = errors.New("it was not sealed with this cluster's secrets bundle: it is another cluster's, or of a bundle from before the cluster " +
-		"was made anew; give the bundle that the cluster had when it was taken")
+	ErrOtherBundle = errors.New("it was not encrypted with this secrets bundle, so it belongs to another cluster or " +
+		"predates a rebuild of this one; use the bundle that the cluster had when the snapshot was taken")
 	// ErrNoSnapshot means that the input is not a passphrase-encrypted age file.
-	ErrNoSnapshot = errors.New("it is no sealed snapshot")
+	ErrNoSnapshot = errors.New("it is not an encrypted snapshot")
 	// ErrDamaged means that the snapshot was encrypted for this cluster but is truncated or
 	// corrupt.
-	ErrDamaged = errors.New("it is damaged: it ends early, or bytes of it were changed; take another snapshot from the list")
+	ErrDamaged = errors.New("it is truncated or corrupt; use another snapshot")
 	// ErrHeavier means that the scrypt work factor exceeds the one that Ichor uses.
-	ErrHeavier = errors.New("it asks for more work than a snapshot of Ichor's does, so it is not opened; it was sealed by something else")
+	ErrHeavier = errors.New("its scrypt work factor is higher than Ichor uses, so Ichor did not encrypt it and will " +
+		"not decrypt it")
 )
 
 // Seal returns a writer that encrypts to w. Closing it finishes the age file but does not close w.
 func Seal(w io.Writer, passphrase Passphrase) (io.WriteCloser, error) {
 	recipient, err := age.NewScryptRecipient(passphrase.text)
 	if err != nil {
-		return nil, fmt.Errorf("sealing: %w", err)
+		return nil, fmt.Errorf("encrypting: %w", err)
 	}
 	recipient.SetWorkFactor(workFactor)
 	sealing, err := age.Encrypt(w, recipient)
 	if err != nil {
-		return nil, fmt.Errorf("sealing: %w", err)
+		return nil, fmt.Errorf("encrypting: %w", err)
 	}
 	return sealing, nil
 }
@@ -56,7 +57,7 @@ func Open(r io.Reader, passphrase Passphrase) (io.Reader, error) {
 	}
 	identity, err := age.NewScryptIdentity(passphrase.text)
 	if err != nil {
-		return nil, fmt.Errorf("opening: %w", err)
+		return nil, fmt.Errorf("decrypting: %w", err)
 	}
 	identity.SetMaxWorkFactor(workFactor)
 	opened, err := age.Decrypt(buffered, identity)

@@ -44,12 +44,12 @@ func (s *Snapshot) PreRestoreWarning() string {
 }
 
 // errDiffers: an entry of the index is wrong although the digest in it is right.
-var errDiffers = errors.New("the entry was not written by who stored it")
+var errDiffers = errors.New("the index entry does not match the snapshot")
 
 // Agrees returns an error if size or revision differs from the index entry.
 func (s *Snapshot) Agrees(size, revision int64) error {
 	if size != s.Size || revision != s.Revision {
-		return fmt.Errorf("the index says %d bytes at revision %d, and it holds %d bytes at revision %d: %w", s.Size, s.Revision, size, revision, errDiffers)
+		return fmt.Errorf("the index lists %d bytes at revision %d, but the snapshot has %d bytes at revision %d: %w", s.Size, s.Revision, size, revision, errDiffers)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ const (
 // by the current user.
 func OpenSpool(dir string) (*Spool, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("spool: making the folder: %w", err)
+		return nil, fmt.Errorf("spool: creating the directory: %w", err)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -54,7 +54,7 @@ func OpenSpool(dir string) (*Spool, error) {
 		}
 		err := sweep(filepath.Join(dir, entry.Name()))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) { // what isn't ours is left alone
-			return nil, fmt.Errorf("spool: removing what an earlier process left: %w", err)
+			return nil, fmt.Errorf("spool: removing leftover files: %w", err)
 		}
 	}
 	return &Spool{dir: dir, free: diskspace.Free}, nil
@@ -105,7 +105,8 @@ func (s *Spool) Free() (int64, error) {
 func (s *Spool) Need(work string, bytes int64) error {
 	free, err := s.Free()
 	if err == nil && free < bytes {
-		err = fmt.Errorf("%s needs %d MiB of disk and the spool folder has %d MiB left: make room, or give another folder", work, bytes>>20+1, free>>20)
+		err = fmt.Errorf("%s needs %d MiB of disk, but the spool directory has %d MiB free; free up space, or use "+
+			"another directory", work, bytes>>20+1, free>>20)
 	}
 	return err
 }
@@ -145,7 +146,7 @@ func (f *SpoolFolder) Write(name string, content io.Reader) (path string, err er
 		return "", source.err
 	}
 	if err != nil {
-		return "", fmt.Errorf("spool: writing the snapshot to disk: %w; make room in the spool folder", err)
+		return "", fmt.Errorf("spool: writing the snapshot to disk: %w; free up space in the spool directory", err)
 	}
 	return path, nil
 }

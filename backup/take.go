@@ -61,9 +61,9 @@ type MemberError struct {
 
 func (e *MemberError) Error() string {
 	if len(e.Reasons) == 0 {
-		return "no member of etcd could be asked for a snapshot: the cluster has no control plane that is approved and not being removed"
+		return "cannot request a snapshot: the cluster has no approved control plane that is not being removed"
 	}
-	return "no member of etcd gave a snapshot: " + strings.Join(e.Reasons, "; ")
+	return "no etcd member provided a snapshot: " + strings.Join(e.Reasons, "; ")
 }
 
 // Unwrap returns the errors of the failed streams, such as [ErrTorn].
@@ -128,7 +128,7 @@ func takeFrom(ctx context.Context, node Node, spool *Spool, passphrase Passphras
 	taken := &Taken{Member: node.Name(), At: clock.Now(), file: file}
 	// The watch begins with the call: a node whose etcd hangs may never answer at all.
 	idle := clock.AfterFunc(idleTimeout, func() {
-		cancel(fmt.Errorf("its stream brought nothing for %s", idleTimeout))
+		cancel(fmt.Errorf("its stream stalled for %s", idleTimeout))
 	})
 	defer idle.Stop()
 	caused := func(err error) error {
@@ -197,7 +197,7 @@ func copyStream(check, sealing io.Writer, stream io.Reader, room func() error) e
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("its stream broke off: %w", err)
+			return fmt.Errorf("its stream was interrupted: %w", err)
 		}
 	}
 }
@@ -206,14 +206,14 @@ func copyStream(check, sealing io.Writer, stream io.Reader, room func() error) e
 func (s *Spool) room() error {
 	free, err := s.Free()
 	if err == nil && free < keptFree {
-		err = fmt.Errorf("spool: the snapshot is given up, because it left %d MiB free on the disk, and %d are kept for what else is there; make room in the spool folder, "+
-			"or give another disk with --spool", free>>20, keptFree>>20)
+		err = fmt.Errorf("spool: aborted the snapshot because only %d MiB of disk is free and %d MiB is reserved; "+
+			"free up space in the spool directory, or use another disk with --spool", free>>20, keptFree>>20)
 	}
 	return err
 }
 
 func onDisk(err error) error {
-	return fmt.Errorf("spool: writing the sealed snapshot to disk: %w; make room in the spool folder", err)
+	return fmt.Errorf("spool: writing the encrypted snapshot to disk: %w; free up space in the spool directory", err)
 }
 
 // watchdog puts a timer off with each read that brings something.

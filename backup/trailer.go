@@ -14,7 +14,7 @@ const pageAlign = 512
 
 // ErrTorn means that a snapshot is truncated or corrupt. Only the trailer reveals this, because
 // Talos ends the stream normally even if its own read fails.
-var ErrTorn = errors.New("the stream ended early, or was changed on its way: its SHA-256 trailer doesn't match")
+var ErrTorn = errors.New("the stream is truncated or corrupt: its SHA-256 trailer does not match")
 
 // trailer checks a snapshot while it is written: the last 32 bytes are the SHA-256 of all before them.
 type trailer struct {
@@ -49,9 +49,9 @@ func (t *trailer) Write(p []byte) (int, error) {
 func (t *trailer) check() error {
 	switch {
 	case t.size == 0:
-		return fmt.Errorf("%w (not a byte came)", ErrTorn)
+		return fmt.Errorf("%w (received no data)", ErrTorn)
 	case t.size%pageAlign != sha256.Size, t.filled != len(t.held), !bytes.Equal(t.sum.Sum(nil), t.held[:]):
-		return fmt.Errorf("%w (%d bytes came)", ErrTorn, t.size)
+		return fmt.Errorf("%w (received %d bytes)", ErrTorn, t.size)
 	}
 	return nil
 }

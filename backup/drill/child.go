@@ -30,7 +30,7 @@ func RunIfChild() {
 	childprocess.RunIfChild(work, func(encoded []byte) (any, error) {
 		var asked order
 		if err := json.Unmarshal(encoded, &asked); err != nil {
-			return nil, fmt.Errorf("the order doesn't parse: %w", err)
+			return nil, fmt.Errorf("cannot parse the request: %w", err)
 		}
 		return restore(asked)
 	})
@@ -43,7 +43,7 @@ func restore(asked order) (Counts, error) {
 		SnapshotPath: asked.File, Name: "drill", OutputDataDir: asked.Dir, PeerURLs: []string{peer}, InitialCluster: "drill=" + peer, InitialClusterToken: "drill",
 	})
 	if err != nil {
-		return Counts{}, fmt.Errorf("etcd would not restore it: %w", err)
+		return Counts{}, fmt.Errorf("etcd cannot restore it: %w", err)
 	}
 	db, err := bbolt.Open(filepath.Join(asked.Dir, "member", "snap", "db"), 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {

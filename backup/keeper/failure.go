@@ -22,7 +22,8 @@ func (p *problem) Unwrap() error { return p.err }
 
 // ofMember, ofStore and ofSpool say which part failed, why, and what to do.
 func ofMember(err error) *problem {
-	return &problem{"Failed", fmt.Errorf("member: %w; see to these control planes (talosctl etcd status), it is tried again by itself", err)}
+	return &problem{"Failed", fmt.Errorf("member: %w; check these control planes (talosctl etcd status); the backup "+
+		"will be retried", err)}
 }
 
 func ofSpool(err error) *problem { return &problem{"Failed", err} }
@@ -35,14 +36,15 @@ func ofStore(err error) *problem {
 	case errors.As(err, &known):
 		return known
 	case errors.As(err, &forged):
-		return &problem{"IndexForged", fmt.Errorf("store: %w; nothing is taken or pruned here: find out who can write the bucket, and put the newest sealed "+
-			"etcd-index.json back", err)}
+		return &problem{"IndexForged", fmt.Errorf("store: %w; snapshots and pruning are stopped until you restore "+
+			"the newest authentic etcd-index.json", err)}
 	case errors.As(err, &behind):
 		return &problem{"ClockBehind", fmt.Errorf("store: %w", err)}
 	case errors.Is(err, statefile.ErrPermission):
-		return &problem{"DestinationUnusable", fmt.Errorf("store: %w; correct the credentials, or give them the right to read, write and list there", err)}
+		return &problem{"DestinationUnusable", fmt.Errorf("store: %w; correct the credentials, or grant them read, "+
+			"write and list permissions", err)}
 	case errors.Is(err, statefile.ErrUnavailable), errors.Is(err, statefile.ErrUnacknowledged):
-		return &problem{"Failed", fmt.Errorf("store: %w; see whether it is up and can be reached from here, it is tried again by itself", err)}
+		return &problem{"Failed", fmt.Errorf("store: %w; check that the store is up and reachable; the backup will be retried", err)}
 	}
 	return &problem{"Failed", fmt.Errorf("store: %w", err)}
 }

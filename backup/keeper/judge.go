@@ -67,37 +67,39 @@ func (s situation) verdict() (bool, Verdict) {
 	missing, lost := marked(m.Snapshots)
 	switch {
 	case s.Order.Suspended:
-		return false, Verdict{"Suspended", "it is suspended in Git: no snapshot is taken, drilled or pruned" + s.newest()}
+		return false, Verdict{"Suspended", "suspended in Git: no snapshots, drills or pruning" + s.newest()}
 	case s.Hold.Reason != "":
 		return false, s.Hold
 	case s.Seen.Problem.Reason != "":
 		return false, s.Seen.Problem
 	case s.Seen.Marker:
-		return false, Verdict{"RestoreInProgress", "a restore's marker stands beside the snapshots: nothing is taken, drilled or pruned until the restore has ended"}
+		return false, Verdict{"RestoreInProgress", "a restore is in progress: snapshots, drills and pruning are " +
+			"paused until it ends"}
 	case len(s.Seen.Foreign) > 0:
-		return false, Verdict{"ForeignSnapshots", fmt.Sprintf("%s not this cluster's, first %s: snapshots are taken and "+
-			"none is pruned; move them away, or give this backup a prefix of its own",
+		return false, Verdict{"ForeignSnapshots", fmt.Sprintf("%s not from this cluster (first: %s), so snapshots "+
+			"continue but pruning is stopped; move them away, or give this backup its own prefix",
 			plural.Of(len(s.Seen.Foreign), "snapshot under the prefix is", "snapshots under the prefix are"), s.Seen.Foreign[0])}
 	case len(lost) > 0:
-		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("the index no longer lists %s, first %s, and nothing pruned them: "+
-			"an older index was put in its place; find out who can write the bucket, and put the newest version of the index back",
-			plural.Of(len(lost), "snapshot that was stored", "snapshots that were stored"), lost[0])}
+		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("the index no longer lists %s (first: %s) that Ichor "+
+			"did not prune, so it was replaced by an older version; check who can write to the bucket, and "+
+			"restore the newest version of the index",
+			plural.Of(len(lost), "stored snapshot", "stored snapshots"), lost[0])}
 	case len(missing) > 0:
-		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("%s gone from the bucket or replaced, first %s: find out "+
-			"who can write there; what is missing is forgotten once the retention would let it go",
-			plural.Of(len(missing), "snapshot that was stored is", "snapshots that were stored are"), missing[0])}
+		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("%s missing from the bucket or replaced (first: %s); "+
+			"check who can write to the bucket; this is reported until retention would have pruned them",
+			plural.Of(len(missing), "stored snapshot is", "stored snapshots are"), missing[0])}
 	case s.Clock.Add(behind).Before(s.Latest):
-		return false, Verdict{"ClockBehind", fmt.Sprintf("this machine's clock says %s and the state has seen %s: nothing is due until it has caught up; "+
-			"set it right, or if that of an earlier agent was wrong, wait", stamped(s.Clock), stamped(s.Latest))}
+		return false, Verdict{"ClockBehind", fmt.Sprintf("the local clock (%s) is behind the state (%s), so no "+
+			"snapshot is due until it catches up; correct the clock, or wait if an earlier agent's clock was wrong", stamped(s.Clock), stamped(s.Latest))}
 	case s.stale():
 		return false, Verdict{"Stale", s.staleness()}
 	case m.LastError != "":
 		return false, Verdict{m.LastReason, m.LastError + s.newest()}
 	case m.Drill != nil && !m.Drill.Passed:
-		return false, Verdict{"DrillFailed", fmt.Sprintf("the snapshot %s could not be restored: %s; drill an older one (ichor backup drill), and find out "+
-			"what is wrong before one is needed", m.Drill.Snapshot, m.Drill.Problem)}
+		return false, Verdict{"DrillFailed", fmt.Sprintf("the drill could not restore snapshot %s: %s; drill an "+
+			"older one (ichor backup drill), and find the cause before you need a restore", m.Drill.Snapshot, m.Drill.Problem)}
 	case m.LastSuccess.IsZero():
-		return false, Verdict{"Pending", "no snapshot has been stored yet; the first is being taken"}
+		return false, Verdict{"Pending", "no snapshot is stored yet; taking the first one"}
 	}
 	return true, Verdict{"Succeeded", s.wellDone()}
 }
@@ -123,29 +125,29 @@ func (s situation) newest() string {
 	if s.Memory.LastSuccess.IsZero() {
 		return "; there is no snapshot yet"
 	}
-	return "; the newest snapshot is of " + stamped(s.Memory.LastSuccess)
+	return "; the newest snapshot is from " + stamped(s.Memory.LastSuccess)
 }
 
 func (s situation) wellDone() string {
 	m := s.Memory
-	parts := []string{"the newest snapshot is of " + stamped(m.LastSuccess)}
+	parts := []string{"the newest snapshot is from " + stamped(m.LastSuccess)}
 	switch {
 	case m.Drill != nil:
-		parts = append(parts, fmt.Sprintf("a drill proved %s (%d keys)", m.Drill.Snapshot, m.Drill.Keys))
+		parts = append(parts, fmt.Sprintf("a drill restored %s (%d keys)", m.Drill.Snapshot, m.Drill.Keys))
 	case s.Order.Drill == nil:
-		parts = append(parts, "none was drilled")
+		parts = append(parts, "no drill has run")
 	}
 	if m.DrillProblem != "" {
-		parts = append(parts, "the last drill could not be made: "+m.DrillProblem)
+		parts = append(parts, "the last drill could not run: "+m.DrillProblem)
 	}
 	if m.PruneProblem != "" {
-		parts = append(parts, "not all could be pruned: "+m.PruneProblem)
+		parts = append(parts, "pruning is incomplete: "+m.PruneProblem)
 	}
 	if s.Seen.NoDelete {
-		parts = append(parts, "the keys may not delete, so nothing is pruned")
+		parts = append(parts, "pruning is off because the credentials cannot delete")
 	}
 	if n := len(s.Seen.Unlisted); n > 0 {
-		parts = append(parts, fmt.Sprintf("ignoring %s marked as this cluster's but not in the index, first %s", plural.Of(n, "object", "objects"), s.Seen.Unlisted[0]))
+		parts = append(parts, fmt.Sprintf("ignoring %s marked as this cluster's but not in the index (first: %s)", plural.Of(n, "object", "objects"), s.Seen.Unlisted[0]))
 	}
 	return strings.Join(parts, "; ")
 }

@@ -190,16 +190,16 @@ func (k *Keeper) forget(ctx context.Context) {
 		if wanted[name] {
 			continue
 		}
-		message := "the TalosEtcdBackup " + name + " is no longer in Git; its snapshots stay where they are"
+		message := "TalosEtcdBackup " + name + " is no longer in Git; its snapshots are kept"
 		if m.Attempt != nil {
-			message += "; an attempt was under way, and what became of it is not looked at"
+			message += "; an attempt was in progress, and its result is unknown"
 		}
 		err := k.options.State.Swap(ctx, func(s *statefile.State) error {
 			delete(s.Backups, name)
 			return nil
 		}, statefile.Event{Action: "BackupForgotten", Message: message})
 		if err != nil && ctx.Err() == nil {
-			k.options.Log.Warn("a backup that is gone could not be forgotten", "backup", name, "error", err)
+			k.options.Log.Warn("cannot remove a deleted backup from the state", "backup", name, "error", err)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func ParseOwn(list []string) ([]statefile.StoreURL, error) {
 	for _, text := range list {
 		where, err := statefile.ParseStoreURL(text)
 		if err != nil || where.Bucket == "" {
-			return nil, fmt.Errorf("the destination %s is no bucket; write it as s3://bucket/prefix", text)
+			return nil, fmt.Errorf("the destination %s is not a bucket; use s3://bucket/prefix", text)
 		}
 		own = append(own, where)
 	}
@@ -62,17 +62,18 @@ func ParseOwn(list []string) ([]statefile.StoreURL, error) {
 func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosEtcdBackup, owner backup.Owner) (*Place, error) {
 	identities, err := p.Identities()
 	if err != nil {
-		return nil, &problem{"CredentialsUnreadable", fmt.Errorf("the age identity can't be used: %w", err)}
+		return nil, &problem{"CredentialsUnreadable", fmt.Errorf("cannot use the age identity: %w", err)}
 	}
 	config, err := backup.BucketOf(fleet, b, identities)
 	p.Scrubber.Add(identities.Values()...)
 	if err != nil {
-		return nil, &problem{"CredentialsUnreadable", fmt.Errorf("the destination can't be opened: %w", err)}
+		return nil, &problem{"CredentialsUnreadable", fmt.Errorf("cannot open the destination: %w", err)}
 	}
 	if config.Credentials == nil {
 		if !slices.Contains(p.Own, statefile.StoreURL{Bucket: config.Bucket, Prefix: strings.Trim(config.Prefix, "/")}) {
-			return nil, &problem{"CredentialsUnreadable", fmt.Errorf("the backup names no credentials, and this agent's own serve only where it was told "+
-				"so: give spec.destination.s3.credentials, or start the agent with --backup-destination s3://%s/%s", config.Bucket, config.Prefix)}
+			return nil, &problem{"CredentialsUnreadable", fmt.Errorf("the backup has no credentials, and the agent's "+
+				"own are not allowed for this destination; set spec.destination.s3.credentials, or start the agent "+
+				"with --backup-destination s3://%s/%s", config.Bucket, config.Prefix)}
 		}
 		config.Credentials = p.Keys
 	}
@@ -85,8 +86,8 @@ func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosE
 		return nil, &problem{"DestinationUnusable", err}
 	}
 	if Within(opened.Location(), p.StateLocation) {
-		return nil, &problem{"DestinationUnusable", errors.Join(fmt.Errorf("the destination %s is where the agent's state is: whoever may write snapshots could "+
-			"write the state; give another bucket, or another prefix", backup.DisplayLocation(opened.Location())), opened.Close())}
+		return nil, &problem{"DestinationUnusable", errors.Join(fmt.Errorf("the destination %s overlaps the agent's "+
+			"state, so anyone who can write snapshots could write the state; use another bucket or prefix", backup.DisplayLocation(opened.Location())), opened.Close())}
 	}
 	return &Place{Destination: opened.Destination, Key: key(config), Close: opened.Close}, nil
 }

@@ -114,7 +114,7 @@ func (t *tender) finish(ctx context.Context) error {
 	m := t.memory()
 	if m.Drilling != "" {
 		return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
-			m.Drilling, m.DrillProblem = "", "the agent that began it ended before it was done"
+			m.Drilling, m.DrillProblem = "", "the agent stopped before the drill finished"
 		})
 	}
 	a := m.Attempt
@@ -122,14 +122,14 @@ func (t *tender) finish(ctx context.Context) error {
 	case a == nil:
 		return nil
 	case a.Snapshot == nil:
-		return t.fail(ctx, Verdict{"Failed", "the agent that began it ended before a member's snapshot had come"})
+		return t.fail(ctx, Verdict{"Failed", "the agent stopped before it received a snapshot"})
 	}
 	place, _, err := t.contents(ctx)
 	if err == nil {
 		defer func() { _ = place.Close() }()
 		if place.Location() != a.Destination {
-			return t.fail(ctx, Verdict{"Failed", "the agent that began it ended, and the destination was changed before anyone could see whether it was stored: " +
-				"look at " + backup.DisplayLocation(a.Destination)})
+			return t.fail(ctx, Verdict{"Failed", "the agent stopped and the destination changed, so it is unknown " +
+				"whether the snapshot was stored; check " + backup.DisplayLocation(a.Destination)})
 		}
 		var stored bool
 		if stored, err = place.Finish(ctx, described(a.Snapshot)); err == nil {
@@ -157,7 +157,7 @@ func (t *tender) settle(ctx context.Context, a *statefile.BackupAttempt, stored 
 	case a.Problem != "":
 		return t.fail(ctx, Verdict{a.Reason, a.Problem})
 	}
-	return t.fail(ctx, Verdict{"Failed", "store: the agent that stored it ended before " + a.Snapshot.Name + " was there"})
+	return t.fail(ctx, Verdict{"Failed", "store: the agent stopped before " + a.Snapshot.Name + " was uploaded"})
 }
 
 // fail records that the attempt under way came to nothing. The first failure of a row is an audit event.
@@ -312,7 +312,7 @@ func (t *tender) unpinUnbegun(ctx context.Context, place *Place) {
 			continue
 		}
 		if err := place.Unpin(ctx, pinned); err != nil {
-			t.log.Warn("the copy of a restore that never began could not be taken away; the next backup tries again", "copy", pinned, "operation", op.Name,
+			t.log.Warn("cannot delete the snapshot copy of a restore that never started; the next backup will retry", "copy", pinned, "operation", op.Name,
 				"error", t.keeper.options.Scrubber.Text(err.Error()))
 			continue
 		}
@@ -331,7 +331,7 @@ func (t *tender) unpin(ctx context.Context, place *Place) error {
 		return nil
 	}
 	if err := place.Unpin(ctx, last.Pinned); err != nil {
-		t.log.Warn("the copy that the last restore rested on could not be taken away; the next backup tries again", "copy", last.Pinned,
+		t.log.Warn("cannot delete the snapshot copy of the last restore; the next backup will retry", "copy", last.Pinned,
 			"error", t.keeper.options.Scrubber.Text(err.Error()))
 		return nil
 	}
@@ -457,7 +457,7 @@ func (t *tender) restore(ctx context.Context, place *Place, snapshot backup.Snap
 	}
 	var events []statefile.Event
 	if err != nil && bounded.Err() != nil {
-		err = fmt.Errorf("the drill of %s took longer than %s, its limit, and was broken off: %w", snapshot.Name, limit, err)
+		err = fmt.Errorf("the drill of %s timed out after %s: %w", snapshot.Name, limit, err)
 	}
 	if err != nil {
 		trouble = t.verdict(&problem{err: err}).Message

@@ -116,7 +116,7 @@ func (t *tender) once(ctx context.Context) { _, _ = t.round(ctx) }
 // round does steps until none is due, and says for how long there is nothing to do. An error is one of writing down; it ends the round.
 func (t *tender) round(ctx context.Context) (wait time.Duration, err error) {
 	wait = breath
-	defer t.keeper.options.Scrubber.Recover(func(text string) { t.log.Error("keeping the backup failed", "panic", text) })
+	defer t.keeper.options.Scrubber.Recover(func(text string) { t.log.Error("backup worker panicked", "panic", text) })
 	for range roundLimit {
 		if ctx.Err() != nil {
 			return wait, ctx.Err()
@@ -146,7 +146,7 @@ func (t *tender) round(ctx context.Context) (wait time.Duration, err error) {
 func (t *tender) complain(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil && err.Error() != t.complained {
 		t.complained = err.Error()
-		t.log.Warn("what is done for the backup could not be written down; it waits", "error", err)
+		t.log.Warn("cannot record backup progress; waiting", "error", err)
 	}
 }
 

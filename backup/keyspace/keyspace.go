@@ -54,13 +54,13 @@ func CountUpTo(db *bbolt.DB, upTo int64) (Counts, error) {
 	err := db.View(func(tx *bbolt.Tx) error {
 		bucket := tx.Bucket([]byte(keySpace))
 		if bucket == nil {
-			return fmt.Errorf("the database holds no key space of etcd")
+			return fmt.Errorf("the database has no etcd key space")
 		}
 		entries := int64(0)
 		cursor := bucket.Cursor()
 		for k, _ := cursor.First(); k != nil; k, _ = cursor.Next() {
 			if len(k) != revisionKeySize && len(k) != revisionKeySize+1 {
-				return fmt.Errorf("the key space has an entry whose key has %d bytes", len(k))
+				return fmt.Errorf("the key space has an entry with an invalid key length of %d bytes", len(k))
 			}
 			if at := int64(binary.BigEndian.Uint64(k)); at <= upTo {
 				counts.Revision = at
@@ -128,11 +128,11 @@ func (c *Counts) addAPIServer(pod []byte) {
 func keyOf(entry []byte) ([]byte, error) {
 	const fieldKey = 1<<3 | 2
 	if len(entry) == 0 || entry[0] != fieldKey {
-		return nil, fmt.Errorf("it doesn't begin with a key")
+		return nil, fmt.Errorf("it does not start with a key")
 	}
 	length, n := binary.Uvarint(entry[1:])
 	if n <= 0 || length > uint64(len(entry)-1-n) {
-		return nil, fmt.Errorf("its key is longer than itself")
+		return nil, fmt.Errorf("its key is longer than the entry")
 	}
 	return entry[1+n : 1+n+int(length)], nil
 }

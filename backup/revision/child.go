@@ -41,7 +41,7 @@ func RunIfChild() {
 	childprocess.RunIfChild(work, func(encoded []byte) (any, error) {
 		var todo order
 		if err := json.Unmarshal(encoded, &todo); err != nil {
-			return nil, fmt.Errorf("the order doesn't parse: %w", err)
+			return nil, fmt.Errorf("cannot parse the request: %w", err)
 		}
 		return do(todo)
 	})
@@ -76,7 +76,7 @@ func do(todo order) (Contents, error) {
 		return Contents{}, fmt.Errorf("after its revision was raised: %w", err)
 	}
 	if after.Keys != before.Keys || after.Revision != todo.Target {
-		return Contents{}, fmt.Errorf("raising its revision left %d keys of %d, at revision %d: its list of free pages lies", after.Keys, before.Keys, after.Revision)
+		return Contents{}, fmt.Errorf("raising its revision left %d of %d keys, at revision %d: its free-page list is corrupt", after.Keys, before.Keys, after.Revision)
 	}
 	after.Size, err = seal(copied)
 	return after, err
@@ -95,7 +95,7 @@ func readChecked(path string, copied *os.File) (int64, error) {
 		return 0, err
 	}
 	if info.Size()%sectorSize != sha256.Size || info.Size() < sectorSize {
-		return 0, fmt.Errorf("it has %d bytes and so no trailer: it is not what Talos or etcdctl streams", info.Size())
+		return 0, fmt.Errorf("it has %d bytes, so it has no checksum trailer and did not come from Talos or etcdctl", info.Size())
 	}
 	sum := sha256.New()
 	into := io.Writer(sum)
@@ -110,7 +110,7 @@ func readChecked(path string, copied *os.File) (int64, error) {
 		return 0, err
 	}
 	if !bytes.Equal(trailer, sum.Sum(nil)) {
-		return 0, errors.New("its SHA-256 trailer doesn't match: it ends early, or was changed")
+		return 0, errors.New("its SHA-256 trailer does not match: it is truncated or modified")
 	}
 	return info.Size(), nil
 }
@@ -149,14 +149,14 @@ func raise(path string, target int64) error {
 	err = db.Update(func(tx *bbolt.Tx) error {
 		keys := tx.Bucket(schema.Key.Name())
 		if keys == nil || tx.Bucket(schema.Meta.Name()) == nil {
-			return errors.New("it is no database of etcd: it has no key space")
+			return errors.New("it is not an etcd database: it has no key space")
 		}
 		newest := mvcc.Revision{Main: 1}
 		if last, _ := keys.Cursor().Last(); last != nil {
 			newest = mvcc.BytesToRev(last)
 		}
 		if target <= newest.Main {
-			return fmt.Errorf("it is at revision %d already, and is not wound back to %d", newest.Main, target)
+			return fmt.Errorf("it is already at revision %d and cannot be lowered to %d", newest.Main, target)
 		}
 		writer := writer{tx: tx}
 		writer.UnsafePut(schema.Key, mvcc.RevToBytes(mvcc.Revision{Main: target}, mvcc.NewRevBytes()), []byte{})

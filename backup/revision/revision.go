@@ -30,7 +30,7 @@ type Contents struct {
 // BadError reports an invalid snapshot. Other errors leave its validity unknown.
 type BadError struct{ Problem string }
 
-func (e *BadError) Error() string { return "the snapshot can't be used: " + e.Problem }
+func (e *BadError) Error() string { return "cannot use the snapshot: " + e.Problem }
 
 // Look verifies the trailer and keyspace of a snapshot file and counts its contents. It fails with
 // a [*BadError], a local error or a context error.
@@ -50,10 +50,10 @@ func LookUpTo(ctx context.Context, path string, upTo int64) (Contents, error) {
 // error or a context error, and then leaves no new file.
 func Rewrite(ctx context.Context, from, to string, target int64) (Contents, error) {
 	if target < 1 || target > ceiling {
-		return Contents{}, fmt.Errorf("raising a snapshot to revision %d: no etcd comes to it", target)
+		return Contents{}, fmt.Errorf("cannot raise a snapshot to revision %d: it is out of range", target)
 	}
 	if _, err := os.Lstat(to); err == nil {
-		return Contents{}, fmt.Errorf("rewriting a snapshot to %s: it is there already", to)
+		return Contents{}, fmt.Errorf("cannot write the snapshot to %s: the file already exists", to)
 	}
 	contents, err := run(ctx, order{From: from, To: to, Target: target})
 	if err != nil {
@@ -94,7 +94,7 @@ func (p *Prepared) Close() error { return p.folder.Close() }
 // fail if the snapshot is incomplete, as with [backup.Destination.Open]. Errors include
 // [*BadError], those of choose and plain, local errors and context errors.
 func Prepare(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool, choose func(own int64) (int64, error)) (_ *Prepared, err error) {
-	if err := spool.Need("making the snapshot ready", 2*size+room); err != nil {
+	if err := spool.Need("preparing the snapshot", 2*size+room); err != nil {
 		return nil, err
 	}
 	folder, err := spool.Folder()

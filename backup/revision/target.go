@@ -28,7 +28,7 @@ type Known struct {
 // that clients never see the revision decrease, even across repeated restores.
 func Target(known Known) (int64, error) {
 	if known.Snapshot < 1 {
-		return 0, errors.New("the revision of the snapshot is not known, so none above it can be chosen")
+		return 0, errors.New("cannot choose a higher revision: the snapshot's revision is unknown")
 	}
 	highest := int64(0)
 	for _, one := range []struct {
@@ -39,7 +39,7 @@ func Target(known Known) (int64, error) {
 		{"the Kubernetes API", known.APIServer},
 	} {
 		if one.revision < 0 || one.revision > ceiling-Step {
-			return 0, fmt.Errorf("%s gives the revision %d, which no etcd comes to", one.of, one.revision)
+			return 0, fmt.Errorf("%s reports revision %d, which is out of range", one.of, one.revision)
 		}
 		highest = max(highest, one.revision)
 	}
