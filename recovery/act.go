@@ -65,7 +65,7 @@ type Fence interface {
 }
 
 // errMoved: the machine is no longer what was decided on, so nothing was sent.
-var errMoved = errors.New("it changed since it was looked at")
+var errMoved = errors.New("it changed since it was observed")
 
 func target(m Machine) talos.Target {
 	return talos.Target{Name: m.Name, Endpoint: m.Endpoint, ControlPlane: true}
@@ -160,7 +160,7 @@ func (r *Run) dial(ctx context.Context, a *action) (Session, error) {
 // recheck reads again what the action rests on, and gives the facts for its intent.
 func (r *Run) recheck(ctx context.Context, s Session, a *action) (map[string]string, error) {
 	moved := func(what, is, was string) error {
-		return fmt.Errorf("%s: its %s is %s, and was %s: %w", a.Machine, what, is, was, errMoved)
+		return fmt.Errorf("%s: its %s is %s, but was %s: %w", a.Machine, what, is, was, errMoved)
 	}
 	uuid, err := s.UUID(ctx)
 	if err != nil {
@@ -221,7 +221,7 @@ func stillUnjoined(ctx context.Context, s Session, a *action) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("member %s is gone, or has joined: %w", hexID(a.Member), errMoved)
+	return fmt.Errorf("member %s was removed or has joined: %w", hexID(a.Member), errMoved)
 }
 
 // send makes the one call.
@@ -230,7 +230,7 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 	case ActConfig:
 		config, problem := r.config(a.Machine)
 		if problem != "" || config.Digest != a.Facts["config"] {
-			return fmt.Errorf("the config of %s is another one by now: %w", a.Machine, talos.ErrNotSent)
+			return fmt.Errorf("the config of %s has changed: %w", a.Machine, talos.ErrNotSent)
 		}
 		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: config.Bytes, Mode: talos.ApplyNoReboot})
 	case ActReset:
@@ -253,14 +253,14 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 		defer func() { _ = file.Close() }()
 		return s.UploadSnapshot(ctx, file)
 	}
-	return fmt.Errorf("%s is no call that is known: %w", a.Kind, talos.ErrNotSent)
+	return fmt.Errorf("unknown action %s: %w", a.Kind, talos.ErrNotSent)
 }
 
 // settleUnsent says in the marker of calls that this process did not make that they weren't sent. The next write of the marker keeps it.
 func (r *Run) settleUnsent() {
 	for n := range r.marker.Intents {
 		if i := &r.marker.Intents[n]; i.Outcome == "" && slices.Contains(r.unsent, i.Nonce) {
-			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged"), r.now()
+			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("the store did not acknowledge its intent"), r.now()
 		}
 	}
 }
@@ -284,7 +284,7 @@ func (r *Run) writeOutcome(ctx context.Context, nonce string, outcome statefile.
 	return r.write(ctx, func(m *Marker) error {
 		i := m.find(nonce)
 		if i == nil {
-			return errors.New("the intent is gone from the marker")
+			return errors.New("the intent is missing from the marker")
 		}
 		i.Outcome, i.Message, i.OutcomeAt = outcome, message, r.now()
 		return nil

@@ -64,17 +64,17 @@ func Assess(a Assessment) Plan {
 		p.Blockers = append(p.Blockers, "there is no control plane to recover on")
 	}
 	if same := sameMachine(p.Machines); same != "" {
-		p.Blockers = append(p.Blockers, same+": correct the address of one of them, or leave it out")
+		p.Blockers = append(p.Blockers, same+"; correct one of the addresses, or omit one name")
 	}
 	for name, seen := range a.Strangers {
-		p.beside(fmt.Sprintf("discovery knows %s as a control plane", name), seen)
+		p.beside(fmt.Sprintf("discovery lists %s as a control plane", name), seen)
 	}
 	for name, seen := range a.Others {
-		p.beside(fmt.Sprintf("Git declares %s as a control plane, which isn't one of those to recover on", name), seen)
+		p.beside(fmt.Sprintf("Git declares %s as a control plane outside this recovery", name), seen)
 	}
 	slices.Sort(p.Blockers)
 	slices.Sort(p.Warnings)
-	p.Lines = append(p.Lines, fmt.Sprintf("%s recovers etcd from the snapshot; the others join it, one at a time", p.Target))
+	p.Lines = append(p.Lines, fmt.Sprintf("%s will recover etcd from the snapshot; the others will join one at a time", p.Target))
 	return p
 }
 
@@ -85,7 +85,7 @@ func sameMachine(machines []Machine) string {
 	for _, m := range machines {
 		uuid := strings.ToLower(m.UUID)
 		if other, is := named[uuid]; is && uuid != "" {
-			return fmt.Sprintf("%s (%s) and %s (%s) are one machine, with the UUID %s", other.Name, other.Endpoint, m.Name, m.Endpoint, uuid)
+			return fmt.Sprintf("%s (%s) and %s (%s) are the same machine (UUID %s)", other.Name, other.Endpoint, m.Name, m.Endpoint, uuid)
 		}
 		named[uuid] = m
 	}
@@ -96,12 +96,15 @@ func sameMachine(machines []Machine) string {
 func (p *Plan) beside(known string, seen Seen) {
 	switch {
 	case seen.Mode == talos.ModeUnknown:
-		p.Warnings = append(p.Warnings, known+", and it doesn't answer: if it comes back with the old etcd on it, that lives beside the recovered one; keep it off until it is wiped")
+		p.Warnings = append(p.Warnings, known+", but it is unreachable; keep it off until it is wiped, or it may run "+
+			"the old etcd alongside the recovered one")
 	case seen.Mode != talos.ModeConfigured || seen.MachineType == "worker":
 	case seen.Etcd.Data == talos.No:
-		p.Warnings = append(p.Warnings, known+", and it answers and holds no etcd data: it joins the recovered etcd by itself, unless it is powered off")
+		p.Warnings = append(p.Warnings, known+", and it is reachable with no etcd data; it will join the recovered "+
+			"etcd unless you power it off")
 	default:
-		p.Blockers = append(p.Blockers, known+", and it answers: it would run the old etcd beside the recovered one; name it as a control plane too, or power it off")
+		p.Blockers = append(p.Blockers, known+", and it is reachable, so it would run the old etcd alongside the "+
+			"recovered one; include it as a control plane, or power it off")
 	}
 }
 
@@ -112,13 +115,13 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 	later := func(format string, args ...any) { p.Waits = append(p.Waits, fmt.Sprintf(format, args...)) }
 	switch {
 	case seen.Mode == talos.ModeUnknown:
-		later("%s doesn't answer: %s", where, nameOr(seen.Problem, "no look at it succeeded"))
+		later("%s is unreachable: %s", where, nameOr(seen.Problem, "no response"))
 		return
 	case seen.UUID == "":
-		later("%s doesn't say its UUID: %s", where, nameOr(seen.Problem, "it is booting"))
+		later("%s has not reported its UUID: %s", where, nameOr(seen.Problem, "it is booting"))
 		return
 	case m.UUID != "" && !strings.EqualFold(m.UUID, seen.UUID):
-		block("the machine that answers at %s has the UUID %s, and %s has %s; correct the address or the UUID", m.Endpoint, seen.UUID, m.Name, m.UUID)
+		block("the machine at %s has UUID %s, but %s has %s; correct the address or the UUID", m.Endpoint, seen.UUID, m.Name, m.UUID)
 		return
 	}
 	m.UUID = strings.ToLower(seen.UUID)
@@ -127,24 +130,26 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 			block("%s", seen.ConfigProblem)
 			return
 		}
-		p.Lines = append(p.Lines, where+" is in maintenance mode: it gets its config")
+		p.Lines = append(p.Lines, where+" is in maintenance mode and will receive its config")
 		return
 	}
 	switch {
 	case seen.MachineType == "worker":
-		block("%s is a worker: etcd is recovered on control planes only", where)
+		block("%s is a worker; etcd can only be recovered on control planes", where)
 	case seen.Owner != "" && a.Mark != "" && seen.Owner != a.Mark:
-		block("%s is managed by an Ichor with another state than --state names; give that one", where)
+		block("%s is managed by an Ichor with a different state; specify that state with --state", where)
 	case seen.Stage != "booting" && seen.Stage != "running":
 		later("%s is %s", where, nameOr(seen.Stage, "in an unknown stage"))
 	case seen.Etcd.Data == talos.No:
-		p.Lines = append(p.Lines, where+" is configured and its etcd is empty")
+		p.Lines = append(p.Lines, where+" is configured and has no etcd data")
 	case seen.Etcd.Data == talos.Unknown:
-		later("whether %s holds etcd data is not known: %s", where, nameOr(seen.Problem, "it is booting"))
+		later("cannot tell whether %s has etcd data: %s", where, nameOr(seen.Problem, "it is booting"))
 	case slices.Contains(a.Wipe, m.Name):
-		p.Lines = append(p.Lines, where+" is WIPED: its EPHEMERAL partition, with its etcd data and all that pods keep on it, is lost")
+		p.Lines = append(p.Lines, where+" will be WIPED: its EPHEMERAL partition is erased, including etcd data and "+
+			"pods' local data")
 		if len(seen.Etcd.Members) > 0 {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("the etcd on %s answers, with %s: it is not lost; take a snapshot of it before it is", where,
+			p.Warnings = append(p.Warnings, fmt.Sprintf("etcd on %s still responds, with %s; take a snapshot before "+
+				"it is wiped", where,
 				plural.Of(len(seen.Etcd.Members), "member", "members")))
 		}
 	default:

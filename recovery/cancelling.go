@@ -47,9 +47,11 @@ func (d *decision) cancel() nextStep {
 	case undo == UndoRejoin:
 		return nextStep{Phase: PhaseCancelling}
 	case undo == UndoEnd:
-		return nextStep{Phase: PhaseDone, Note: "it was cancelled after etcd had recovered: what has not joined yet is left to the agent"}
+		return nextStep{Phase: PhaseDone, Note: "cancelled after etcd was recovered; the agent will join the " +
+			"remaining control planes"}
 	}
-	return stop("it can't be cancelled any more: the wipe of %s was begun, and etcd has not recovered yet, so that there is none to go back to; it must go on", d.first())
+	return stop("cannot cancel: the wipe of %s has started and etcd is not recovered yet, so there is no etcd to "+
+		"return to; the restore must continue", d.first())
 }
 
 // first names the machines whose wipe ends the time in which a restore can be cancelled.
@@ -64,11 +66,11 @@ func (d *decision) first() string {
 func (d *decision) cancelling() nextStep {
 	holder := d.Seen[d.m.Holder]
 	if holder.Mode != talos.ModeConfigured || holder.Etcd.Members == nil {
-		return wait("the etcd on %s, which the others join again, doesn't answer: %s", d.m.Holder,
-			nameOr(holder.Problem, nameOr(holder.Etcd.MembersProblem, "no look at it succeeded")))
+		return wait("etcd on %s, which the others must rejoin, is not responding: %s", d.m.Holder,
+			nameOr(holder.Problem, nameOr(holder.Etcd.MembersProblem, "no response")))
 	}
 	if holder.Etcd.MemberID == 0 { // by its member it is told who is in another etcd, and would be wiped
-		return wait("the etcd on %s, which the others join again, doesn't say which member it is", d.m.Holder)
+		return wait("etcd on %s, which the others must rejoin, has not reported its member ID", d.m.Holder)
 	}
 	if step := d.unjam(d.m.Holder, holder.Etcd.Members); !step.none() {
 		return step
@@ -82,7 +84,7 @@ func (d *decision) cancelling() nextStep {
 		}
 	}
 	if holder.Etcd.ServiceHealthy != talos.Yes {
-		return wait("the etcd on %s is not healthy yet", d.m.Holder)
+		return wait("etcd on %s is not healthy yet", d.m.Holder)
 	}
 	return nextStep{Phase: PhaseDone}
 }
@@ -95,12 +97,12 @@ func (d *decision) rejoin(name string, members []talos.EtcdMember) nextStep {
 	seen, last := d.Seen[name], d.m.last(ActLeave, name)
 	undecided := last != nil && last.BootID == seen.BootID && last.Outcome != statefile.OutcomeOK && !neverSent(last)
 	if undecided && seen.Etcd.Data != talos.No && d.certainly(last) < d.Timing.Again {
-		return wait("%s was told to leave etcd, and may still do it; that is waited for, %s at most", name, d.Timing.Again)
+		return wait("%s was asked to leave etcd and may still do so; waiting up to %s", name, d.Timing.Again)
 	}
 	return d.join(name, hexID(d.Seen[d.m.Holder].Etcd.MemberID), members)
 }
 
 // cancelled is the sentence of a restore that was turned round.
 func (m *Marker) cancelled() string {
-	return fmt.Sprintf("it was cancelled before anything was lost: every control plane is a member of the old etcd, of which %s was the last", m.Holder)
+	return fmt.Sprintf("cancelled with no data lost: every control plane is a member of the old etcd, which %s kept running", m.Holder)
 }

@@ -172,13 +172,13 @@ func decide(in input) nextStep {
 	case PhaseReconciling:
 		return d.reconciling()
 	}
-	return stop("the marker is in the phase %q, which this ichor doesn't know", d.m.Phase)
+	return stop("the marker has phase %q, which this ichor does not support", d.m.Phase)
 }
 
 // limited ends a wait that has become too long.
 func (d *decision) limited(step nextStep, limit time.Duration) nextStep {
 	if spent := d.spent(); step.Wait != "" && spent > limit {
-		return stop("after %s it still waits (%s is its limit): %s", spent.Round(time.Minute), limit, step.Wait)
+		return stop("timed out after %s (limit %s): %s", spent.Round(time.Minute), limit, step.Wait)
 	}
 	return step
 }
@@ -190,11 +190,12 @@ func (in input) spent() time.Duration { return max(in.Now.Sub(in.Marker.counts()
 // identity stops when another machine answers than the one that was meant, or one that is meant by two names.
 func (d *decision) identity() nextStep {
 	if same := sameMachine(d.m.Machines); same != "" {
-		return stop("%s: nothing is sent to it; leave one of the names out", same)
+		return stop("%s, so nothing is sent to it; omit one of the names", same)
 	}
 	for _, m := range d.m.Machines {
 		if seen := d.Seen[m.Name]; seen.UUID != "" && m.UUID != "" && !strings.EqualFold(seen.UUID, m.UUID) {
-			return stop("the machine that answers at %s has the UUID %s, and %s has %s: nothing is sent to it; correct the address or the UUID",
+			return stop("the machine at %s has UUID %s, but %s has %s, so nothing is sent to it; correct the address "+
+				"or the UUID",
 				m.Endpoint, seen.UUID, m.Name, m.UUID)
 		}
 	}
@@ -208,7 +209,7 @@ func (d *decision) settle() nextStep {
 	}
 	i := d.m.Intents[len(d.m.Intents)-1]
 	if i.Outcome == "" && d.foreign(&i) && d.Driven < d.Timing.Settle {
-		return wait("an earlier run had begun a call (%s on %s): it is given %s to arrive or be lost", i.Action, i.Machine, d.Timing.Settle)
+		return wait("an earlier run started a call (%s on %s); waiting %s in case it still arrives", i.Action, i.Machine, d.Timing.Settle)
 	}
 	return nextStep{}
 }
@@ -328,17 +329,17 @@ func (d *decision) empty(name string) nextStep {
 		if !slices.Contains(d.m.Wipe, name) {
 			return stop("%s; %s", holds(name, seen), mayWipe(name))
 		}
-		return d.reset(name, "old", fmt.Sprintf("%s holds the data of an etcd that is given up", name), maxResets)
+		return d.reset(name, "old", fmt.Sprintf("wiping %s, which has data from the old etcd", name), maxResets)
 	}
-	return wait("whether %s holds etcd data is not known yet: %s", name, nameOr(seen.Problem, "it is "+nameOr(seen.Stage, "booting")))
+	return wait("cannot tell yet whether %s has etcd data: %s", name, nameOr(seen.Problem, "it is "+nameOr(seen.Stage, "booting")))
 }
 
 // holds says what a machine that isn't empty holds.
 func holds(name string, seen Seen) string {
-	text := name + " runs an etcd with data"
+	text := name + " has etcd data"
 	switch {
 	case len(seen.Etcd.Members) > 0:
-		text += fmt.Sprintf(", and that answers: it has %s",
+		text += fmt.Sprintf(", and its etcd responds with %s",
 			plural.Of(len(seen.Etcd.Members), "member", "members"))
 	case seen.Etcd.MemberID != 0:
 		text += fmt.Sprintf(" (member %s)", hexID(seen.Etcd.MemberID))
@@ -347,7 +348,7 @@ func holds(name string, seen Seen) string {
 }
 
 func mayWipe(name string) string {
-	return fmt.Sprintf("if that may be lost, name it: --wipe %s", name)
+	return fmt.Sprintf("to erase it, add --wipe %s", name)
 }
 
 // configured is what must be done until a machine runs a config.
@@ -358,7 +359,7 @@ func (d *decision) configured(name string) nextStep {
 		return d.configure(name)
 	case talos.ModeConfigured:
 	default:
-		return wait("%s doesn't answer: %s", name, nameOr(seen.Problem, "no look at it succeeded"))
+		return wait("%s is unreachable: %s", name, nameOr(seen.Problem, "no response"))
 	}
 	if seen.Stage != "booting" && seen.Stage != "running" {
 		return wait("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))
@@ -371,27 +372,28 @@ func (d *decision) configure(name string) nextStep {
 	last := d.m.last(ActConfig, name)
 	if last != nil && last.Outcome == statefile.OutcomeOK && d.since(last) < d.Timing.Trace {
 		// The config's hostname or address can change the fingerprint without a reboot.
-		return wait("%s was given its config and has not left maintenance mode yet", name)
+		return wait("%s received its config; waiting for it to leave maintenance mode", name)
 	}
 	if seen.ConfigProblem != "" {
 		return stop("%s", seen.ConfigProblem)
 	}
 	if last == nil || last.BootID != seen.Fingerprint {
-		return d.act(ActConfig, name, map[string]string{"config": seen.ConfigDigest}, name+" is in maintenance mode: it gets its config")
+		return d.act(ActConfig, name, map[string]string{"config": seen.ConfigDigest}, name+" is in maintenance mode; applying its config")
 	}
 	again := d.Timing.Config
 	switch {
 	case last.Outcome == statefile.OutcomeRefused && !neverSent(last):
-		return stop("%s would not take its config: %s", name, last.Message)
+		return stop("%s rejected its config: %s", name, last.Message)
 	case last.Attempt >= maxConfigs && d.since(last) > again:
-		return stop("%s took its config %d times and is in maintenance mode still: look at its console", name, last.Attempt)
+		return stop("%s received its config %d times but is still in maintenance mode; check its console", name, last.Attempt)
 	case last.Outcome != statefile.OutcomeOK:
 		again = d.Timing.Retry // nothing tells whether it arrived, and twice does no harm
 	}
 	if d.since(last) < again {
-		return wait("%s was given its config and has not left maintenance mode yet", name)
+		return wait("%s received its config; waiting for it to leave maintenance mode", name)
 	}
-	return d.act(ActConfig, name, map[string]string{"config": seen.ConfigDigest}, name+" is in maintenance mode still: it gets its config again")
+	return d.act(ActConfig, name, map[string]string{"config": seen.ConfigDigest}, name+" is still in maintenance mode; applying "+
+		"its config again")
 }
 
 // reset wipes a machine. It is over when the machine shows another boot and no data, so here it has data or that isn't known.
@@ -405,14 +407,14 @@ func (d *decision) reset(name, reason, why string, most int) nextStep {
 	if last.BootID == seen.BootID {
 		switch {
 		case last.Outcome == statefile.OutcomeRefused && !neverSent(last):
-			return stop("%s would not be reset: %s", name, last.Message)
+			return stop("%s rejected the reset: %s", name, last.Message)
 		case neverSent(last) && d.since(last) >= d.Timing.Retry:
 		case d.certainly(last) < d.Timing.Again:
-			return wait("%s was told to wipe its EPHEMERAL partition and reboot", name)
+			return wait("waiting for %s to wipe its EPHEMERAL partition and reboot", name)
 		}
 	}
 	if last.Attempt >= most && !d.earlier(last) {
-		return stop("%s was reset %d times and holds etcd data again or still: look at its console", name, last.Attempt)
+		return stop("%s was reset %d times but still has etcd data; check its console", name, last.Attempt)
 	}
 	return d.act(ActReset, name, facts, why)
 }

@@ -25,20 +25,20 @@ func (d *decision) drainStep(name string) (step nextStep, undrained string) {
 	k := d.Kubernetes
 	switch {
 	case k == nil:
-		return nextStep{}, "the Kubernetes API is not asked in this phase"
+		return nextStep{}, "the Kubernetes API is not used in this phase"
 	case k.None:
 		return nextStep{}, k.Problem
 	case k.Problem != "" && !k.silent(d.Timing.Serves):
-		return wait("%s is to be rebooted, and before that the Kubernetes API is to answer, so that its pods can be moved away: %s", name, k.Problem), ""
+		return wait("waiting for the Kubernetes API, to drain %s before its reboot: %s", name, k.Problem), ""
 	case k.Problem != "":
-		return nextStep{}, fmt.Sprintf("the Kubernetes API has not answered for %s (%s)", d.Timing.Serves, k.Problem)
+		return nextStep{}, fmt.Sprintf("the Kubernetes API has been unavailable for %s (%s)", d.Timing.Serves, k.Problem)
 	}
 	node, known := k.Nodes[name]
 	switch {
 	case !known:
 		return nextStep{}, k.Doubts[name]
 	case e == nil && !k.podsCanMove(node):
-		return nextStep{}, "no other node could take them"
+		return nextStep{}, "no other node can run its pods"
 	}
 	// A drain that an earlier driver started counts from the takeover, since clocks may differ.
 	var elapsed time.Duration
@@ -53,13 +53,13 @@ func (d *decision) drainStep(name string) (step nextStep, undrained string) {
 	timeout := cmp.Or(max(d.DrainLimit, 0), defaultDrain)
 	switch drain.Next(node, last, elapsed, timeout) {
 	case drain.Cordon:
-		return d.onNode(ActCordon, name, node, fmt.Sprintf("%s is to take no more pods, since it is rebooted next", name)), ""
+		return d.onNode(ActCordon, name, node, fmt.Sprintf("cordoning %s before its reboot", name)), ""
 	case drain.CordonTimedOut:
-		return nextStep{}, fmt.Sprintf("it could not be kept from taking pods within %s", timeout)
+		return nextStep{}, fmt.Sprintf("it could not be cordoned within %s", timeout)
 	case drain.EvictTimedOut:
 		return nextStep{}, drain.Remaining(last)
 	}
-	return d.onNode(ActEvict, name, node, fmt.Sprintf("the pods on %s are moved away: %s", name, drain.Remaining(last))), ""
+	return d.onNode(ActEvict, name, node, fmt.Sprintf("draining %s: %s", name, drain.Remaining(last))), ""
 }
 
 // uncordonStep returns the next step to uncordon a machine that has joined.
@@ -69,7 +69,7 @@ func (d *decision) uncordonStep(name string) nextStep {
 	}
 	if k := d.Kubernetes; k.Problem != "" {
 		if !k.silent(d.Timing.Serves) {
-			return wait("%s has joined and is to take pods again, and the Kubernetes API can't be asked: %s", name, k.Problem)
+			return wait("%s has joined; waiting for the Kubernetes API to uncordon it: %s", name, k.Problem)
 		}
 		return nextStep{} // the cordon is left to be lifted later
 	}
@@ -77,7 +77,7 @@ func (d *decision) uncordonStep(name string) nextStep {
 	if !known || !drain.MayUncordon(node, d.m.ID) {
 		return nextStep{}
 	}
-	return d.onNode(ActUncordon, name, node, name+" takes pods again")
+	return d.onNode(ActUncordon, name, node, "uncordoning "+name)
 }
 
 func (d *decision) onNode(kind ActionKind, name string, node kube.Node, why string) nextStep {

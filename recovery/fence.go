@@ -53,30 +53,30 @@ func Standing(ctx context.Context, cluster *statefile.Cluster) (id string, inten
 // Take makes this process the state's writer and acquires the cluster lock. If there is no state,
 // it creates one from identity so that an agent that starts later finds the lock.
 func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentity, now time.Time) error {
-	lock := &statefile.Lock{Holder: f.ID, Reason: "the cluster is recovered from a snapshot", Since: now}
+	lock := &statefile.Lock{Holder: f.ID, Reason: "recovering the cluster from a snapshot", Since: now}
 	state, err := f.State.TakeOver(ctx)
 	if errors.Is(err, statefile.ErrNotFound) {
 		return f.State.Create(ctx, &statefile.State{SchemaVersion: statefile.SchemaVersion, Cluster: identity, Origin: statefile.OriginLost, Lock: lock,
 			RaisedRevision: f.Revision},
-			statefile.Event{Action: "StateCreated", Message: "made for a recovery: there was none"})
+			statefile.Event{Action: "StateCreated", Message: "created for a recovery, because no state existed"})
 	}
 	if err != nil {
 		return err
 	}
 	if state.Cluster.BundleFingerprint != "" && state.Cluster.BundleFingerprint != identity.BundleFingerprint {
-		return &FenceError{fmt.Sprintf("the state of %s is of another secrets bundle: its machines and snapshots are not this bundle's; give the one that the "+
-			"cluster had", identity.Name)}
+		return &FenceError{fmt.Sprintf("the state of %s belongs to a different secrets bundle, as do its machines "+
+			"and snapshots; use the cluster's original bundle", identity.Name)}
 	}
 	return f.State.Swap(ctx, func(s *statefile.State) error {
 		if s.Lock != nil && strings.HasPrefix(s.Lock.Holder, lockPrefix) && s.Lock.Holder != f.ID && s.Lock.Holder != f.Replaces {
-			return &FenceError{fmt.Sprintf("the cluster's lock is held by another recovery (%s, since %s)", s.Lock.Holder, s.Lock.Since.Format(time.RFC3339))}
+			return &FenceError{fmt.Sprintf("the cluster lock is held by another recovery (%s, since %s)", s.Lock.Holder, s.Lock.Since.Format(time.RFC3339))}
 		}
 		if s.Lock == nil || s.Lock.Holder != f.ID {
 			s.Lock = lock
 		}
 		s.RaisedRevision = max(s.RaisedRevision, f.Revision)
 		return nil
-	}, statefile.Event{Action: "RecoveryBegun", Message: f.ID + " holds the cluster lock: agents only look"})
+	}, statefile.Event{Action: "RecoveryBegun", Message: f.ID + " holds the cluster lock; agents only observe"})
 }
 
 // Hold returns an error unless the recovery holds the lock. If an agent has become the writer in
@@ -85,18 +85,18 @@ func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentit
 func (f *StateFence) Hold(ctx context.Context) error {
 	state, err := f.State.Load(ctx)
 	if err != nil {
-		return fmt.Errorf("the cluster lock could not be looked at: %w", err)
+		return fmt.Errorf("cannot read the cluster lock: %w", err)
 	}
 	if state.Lock == nil || state.Lock.Holder != f.ID {
 		holder := "nobody"
 		if state.Lock != nil {
 			holder = state.Lock.Holder
 		}
-		return &FenceError{fmt.Sprintf("the cluster lock is held by %s by now, and not by this recovery (%s)", holder, f.ID)}
+		return &FenceError{fmt.Sprintf("the cluster lock is now held by %s, not by this recovery (%s)", holder, f.ID)}
 	}
 	if !f.State.IsWriter() {
 		if _, err := f.State.TakeOver(ctx); err != nil {
-			return fmt.Errorf("the cluster lock could not be held: %w", err)
+			return fmt.Errorf("cannot keep the cluster lock: %w", err)
 		}
 	}
 	return nil

@@ -14,13 +14,13 @@ func (d *decision) joining() nextStep {
 	name := d.m.Target
 	etcd := d.Seen[name].Etcd
 	if d.Seen[name].Mode != talos.ModeConfigured || etcd.Members == nil {
-		return wait("the recovered etcd on %s doesn't answer: %s", name, nameOr(d.Seen[name].Problem, nameOr(etcd.MembersProblem, "no look at it succeeded")))
+		return wait("the recovered etcd on %s is not responding: %s", name, nameOr(d.Seen[name].Problem, nameOr(etcd.MembersProblem, "no response")))
 	}
 	if !slices.ContainsFunc(etcd.Members, func(m talos.EtcdMember) bool { return hexID(m.ID) == d.m.Recovered.Member }) {
-		return stop("the recovered etcd is gone from %s: its member %s is not in the list any more", name, d.m.Recovered.Member)
+		return stop("the recovered etcd is gone from %s: member %s is no longer listed", name, d.m.Recovered.Member)
 	}
 	if d.m.Recovered.Verified == "" {
-		return d.act(ActVerify, name, nil, "what was recovered is compared with the snapshot")
+		return d.act(ActVerify, name, nil, "comparing the recovered etcd with the snapshot")
 	}
 	if step := d.unjam(name, etcd.Members); !step.none() {
 		return step
@@ -78,22 +78,22 @@ func (d *decision) join(name, reference string, members []talos.EtcdMember) next
 		if etcd.Service == "Failed" || etcd.Service == "Finished" {
 			return d.reboot(name)
 		}
-		return wait("%s joins (%s: %s)", name, nameOr(etcd.Service, "no service yet"), etcd.ServiceMessage)
+		return wait("%s is joining etcd (%s: %s)", name, nameOr(etcd.Service, "no service yet"), etcd.ServiceMessage)
 	case talos.Unknown:
-		return wait("whether %s holds etcd data is not known yet: %s", name, nameOr(d.Seen[name].Problem, "it is booting"))
+		return wait("cannot tell yet whether %s has etcd data: %s", name, nameOr(d.Seen[name].Problem, "it is booting"))
 	}
 	at := slices.IndexFunc(members, func(m talos.EtcdMember) bool { return m.ID == etcd.MemberID })
 	switch {
 	case at < 0 && d.stranger(name, reference):
 		return d.straggler(name)
 	case etcd.MemberID == 0:
-		return wait("%s joins: its etcd doesn't say yet which member it is (%s: %s)", name, etcd.Service, etcd.ServiceMessage)
+		return wait("%s is joining etcd and has not reported its member ID yet (%s: %s)", name, etcd.Service, etcd.ServiceMessage)
 	case at < 0:
-		return wait("%s is member %s, which the etcd that it is to join does not list yet", name, hexID(etcd.MemberID))
+		return wait("%s is member %s, which is not in the member list yet", name, hexID(etcd.MemberID))
 	case members[at].Learner || etcd.Learner:
-		return wait("%s is a learner and catches up; they join one at a time", name)
+		return wait("%s is catching up as a learner; members join one at a time", name)
 	case etcd.ServiceHealthy != talos.Yes:
-		return wait("%s is a member and not healthy yet", name)
+		return wait("%s has joined etcd but is not healthy yet", name)
 	}
 	return d.uncordonStep(name)
 }
@@ -122,11 +122,12 @@ func (d *decision) removed(name string) bool {
 func (d *decision) straggler(name string) nextStep {
 	seen := d.Seen[name]
 	if last := d.m.last(ActReset, name); last != nil && !neverSent(last) && last.BootID != seen.BootID && d.since(last) < d.Timing.Again {
-		return wait("%s holds the data of another etcd again; it is wiped again %s after the last time", name, d.Timing.Again)
+		return wait("%s has data from another etcd again; it will be wiped %s after the last wipe", name, d.Timing.Again)
 	}
-	step := d.reset(name, "straggler", fmt.Sprintf("%s holds the data of an etcd that it is not to belong to (member %s)", name, hexID(seen.Etcd.MemberID)), maxResets)
+	step := d.reset(name, "straggler", fmt.Sprintf("wiping %s, which has data from another etcd (member %s)", name, hexID(seen.Etcd.MemberID)), maxResets)
 	if step.Action != nil && d.m.Phase == PhaseCancelling {
-		step.Action.Note = fmt.Sprintf("%s had been taken out of etcd and kept its data, so that its EPHEMERAL was wiped for it to join again", name)
+		step.Action.Note = fmt.Sprintf("%s had been removed from etcd but kept its data, so its EPHEMERAL partition "+
+			"was wiped to let it rejoin", name)
 	}
 	return step
 }
@@ -159,17 +160,18 @@ func (d *decision) unjam(on string, members []talos.EtcdMember) nextStep {
 		}
 		switch {
 		case tries >= maxRemovals:
-			return stop("member %s did not come to be one within %s, and could not be removed %d times: the others can't join beside it; look at %s", id, grace, tries,
-				nameOr(d.machineOf(member), "the machine that it is"))
+			return stop("member %s did not finish joining within %s, and %d attempts to remove it failed, which "+
+				"blocks other joins; check %s", id, grace, tries,
+				nameOr(d.machineOf(member), "its machine"))
 		case tries > 0 && last < d.Timing.Again:
-			return wait("member %s is removed, since it did not come to be one within %s", id, grace)
+			return wait("removing member %s, which did not finish joining within %s", id, grace)
 		}
 		what := "a learner"
 		if member.Name == "" {
-			what = "a member without a name"
+			what = "an unnamed member"
 		}
 		step := d.act(ActRemoveMember, on, map[string]string{factMember: id, factOf: d.machineOf(member)},
-			fmt.Sprintf("member %s of %s has been %s for %s: it is removed, so that it and the others can join", id, nameOr(d.machineOf(member), "an unknown machine"), what, grace))
+			fmt.Sprintf("removing member %s of %s to unblock joins: it has been %s for %s", id, nameOr(d.machineOf(member), "an unknown machine"), what, grace))
 		step.Action.Member, step.Action.Attempt = member.ID, tries+1
 		return step
 	}
@@ -193,30 +195,33 @@ func (d *decision) reboot(name string) nextStep {
 		switch {
 		case d.certainly(last) <= d.Timing.Again:
 		case d.earlier(last):
-			return d.act(ActReboot, name, map[string]string{"data": "absent"}, name+" shows no trace of the reboot that it was told before the pause: it is rebooted now")
+			return d.act(ActReboot, name, map[string]string{"data": "absent"}, name+" did not reboot as requested before the "+
+				"pause; rebooting it now")
 		case last.Outcome == "" && last.Epoch != d.m.Driver.Epoch && last.Attempt < maxReboots:
 			// Its process died over it, and what that had not sent by then never comes.
-			return d.act(ActReboot, name, map[string]string{"data": "absent"}, name+" shows no trace of a reboot that an earlier run had begun: it is rebooted now")
+			return d.act(ActReboot, name, map[string]string{"data": "absent"}, name+" did not reboot as an earlier run "+
+				"requested; rebooting it now")
 		default:
-			return stop("%s was told to reboot and has not: power-cycle it", name)
+			return stop("%s did not reboot as requested; power-cycle it", name)
 		}
-		return wait("%s reboots, to join anew", name)
+		return wait("%s is rebooting to rejoin etcd", name)
 	}
 	if last != nil && last.Attempt >= maxReboots && !d.earlier(last) {
-		return stop("%s was rebooted %d times and its etcd still gives up joining: %s", name, last.Attempt, d.Seen[name].Etcd.ServiceMessage)
+		return stop("%s was rebooted %d times but still fails to join etcd: %s", name, last.Attempt, d.Seen[name].Etcd.ServiceMessage)
 	}
 	if last != nil && d.since(last) < d.Timing.Retry {
-		return wait("%s reboots, to join anew", name)
+		return wait("%s is rebooting to rejoin etcd", name)
 	}
 	step, undrained := d.drainStep(name)
 	if !step.none() {
 		return step
 	}
-	step = d.act(ActReboot, name, map[string]string{"data": "absent"}, fmt.Sprintf("%s joins once it boots anew (its etcd: %s)", name, d.Seen[name].Etcd.ServiceMessage))
+	step = d.act(ActReboot, name, map[string]string{"data": "absent"}, fmt.Sprintf("rebooting %s so that it joins etcd "+
+		"(etcd service: %s)", name, d.Seen[name].Etcd.ServiceMessage))
 	if undrained != "" {
 		step.Action.Undrained = undrained
-		step.Action.Why += "; it is rebooted with its pods on it: " + undrained
-		step.Action.Note = fmt.Sprintf("%s was rebooted with its pods on it: %s", name, undrained)
+		step.Action.Why += "; it was not drained: " + undrained
+		step.Action.Note = fmt.Sprintf("%s was rebooted without being drained: %s", name, undrained)
 	}
 	return step
 }

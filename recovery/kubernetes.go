@@ -104,7 +104,7 @@ func (r *Run) lookAtKubernetes(ctx context.Context) *kubernetesSeen {
 		return nil
 	}
 	if r.Kubernetes == nil {
-		return &kubernetesSeen{None: true, Problem: "no way to the Kubernetes API is known here", Away: r.passed()}
+		return &kubernetesSeen{None: true, Problem: "no Kubernetes client is configured", Away: r.passed()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()

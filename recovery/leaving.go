@@ -16,10 +16,10 @@ func (d *decision) leaving() nextStep {
 	holder := d.Seen[d.m.Holder]
 	if holder.Mode != talos.ModeConfigured || holder.Etcd.Members == nil {
 		if d.deserted() {
-			return d.served(fmt.Sprintf("the etcd on %s did not answer any more once all others had left it", d.m.Holder))
+			return d.served(fmt.Sprintf("etcd on %s stopped responding after all other members left", d.m.Holder))
 		}
-		return wait("the etcd on %s, which the others leave, doesn't answer: %s", d.m.Holder,
-			nameOr(holder.Problem, nameOr(holder.Etcd.MembersProblem, "no look at it succeeded")))
+		return wait("etcd on %s, which the others must leave, is not responding: %s", d.m.Holder,
+			nameOr(holder.Problem, nameOr(holder.Etcd.MembersProblem, "no response")))
 	}
 	for _, m := range d.m.Machines {
 		if m.Name == d.m.Holder {
@@ -30,7 +30,7 @@ func (d *decision) leaving() nextStep {
 		}
 	}
 	if len(holder.Etcd.Members) != 1 {
-		return wait("the etcd on %s has %d members still, of which nobody knows all", d.m.Holder, len(holder.Etcd.Members))
+		return wait("etcd on %s still has %d members, some of them unknown", d.m.Holder, len(holder.Etcd.Members))
 	}
 	return d.served("")
 }
@@ -66,11 +66,12 @@ func (d *decision) served(note string) nextStep {
 		switch server := d.Seen[m.Name].APIServer; {
 		case m.Name == d.m.Holder || last == nil || server == talos.No:
 		case d.sinceEnd(last) < d.Timing.Servers:
-			says := "runs still"
+			says := "is still running"
 			if server == talos.Unknown {
-				says = "may run still"
+				says = "may still be running"
 			}
-			return wait("%s left etcd; its API server %s, and is given %s to end, so that none serves old lists", m.Name, says, d.Timing.Servers)
+			return wait("%s left etcd, but its API server %s; waiting up to %s for it to stop, so that it cannot "+
+				"serve stale data", m.Name, says, d.Timing.Servers)
 		default:
 			unseen = append(unseen, m.Name)
 		}
@@ -81,8 +82,8 @@ func (d *decision) served(note string) nextStep {
 	if note != "" {
 		note += "; "
 	}
-	return nextStep{Phase: PhaseConfiguring, Note: note + fmt.Sprintf("the API servers of %s were not seen to end within %s: what reads through them may see the past until they "+
-		"start anew", strings.Join(unseen, ", "), d.Timing.Servers)}
+	return nextStep{Phase: PhaseConfiguring, Note: note + fmt.Sprintf("the API servers of %s were not seen to stop "+
+		"within %s; they may serve stale data until they restart", strings.Join(unseen, ", "), d.Timing.Servers)}
 }
 
 // leave is what must be done until a machine is out of the old etcd. Another member's list says so, not the answer to the call.
@@ -99,12 +100,12 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 	case seen.Etcd.Data == talos.No && !member:
 		return nextStep{}
 	case seen.Etcd.Data != talos.Yes:
-		return wait("%s leaves etcd; whether its data is gone is not known yet: %s", name, nameOr(seen.Problem, nameOr(seen.Etcd.ServiceMessage, "it is stopping")))
+		return wait("%s is leaving etcd; cannot tell yet whether its data is deleted: %s", name, nameOr(seen.Problem, nameOr(seen.Etcd.ServiceMessage, "it is stopping")))
 	case last == nil:
 	case last.Outcome == statefile.OutcomeOK && d.since(last) < d.Timing.Again, d.since(last) < d.growing(last.Attempt), last.Outcome == "" && d.since(last) < d.Timing.Again:
-		return wait("%s was told to leave etcd: %s", name, nameOr(last.Message, nameOr(seen.Etcd.ServiceMessage, "it does")))
+		return wait("%s was asked to leave etcd: %s", name, nameOr(last.Message, nameOr(seen.Etcd.ServiceMessage, "in progress")))
 	case last.Attempt >= maxLeaves && !d.died(last) && !d.earlier(last):
-		return stop("%s was told to leave etcd %d times and has not: %s", name, last.Attempt, nameOr(last.Message, "it gave no reason"))
+		return stop("%s did not leave etcd after %d attempts: %s", name, last.Attempt, nameOr(last.Message, "no reason given"))
 	}
 	facts := map[string]string{"data": "present"}
 	if !slices.ContainsFunc(members, func(m talos.EtcdMember) bool {
@@ -112,7 +113,7 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 	}) {
 		facts[factLast] = "yes"
 	}
-	return d.act(ActLeave, name, facts, fmt.Sprintf("%s leaves the etcd that is given up; %s holds it to the end", name, d.m.Holder))
+	return d.act(ActLeave, name, facts, fmt.Sprintf("%s is leaving the old etcd; %s stays as its last member", name, d.m.Holder))
 }
 
 // growing is the pause after a call that was made so many times: etcd refuses to let a member go until those that are left were connected for

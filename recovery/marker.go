@@ -246,7 +246,7 @@ type Intent struct {
 
 // ErrOtherRestore means that the marker belongs to a kind of restore that this program cannot
 // resume.
-var ErrOtherRestore = errors.New("the marker is of another restore")
+var ErrOtherRestore = errors.New("the marker belongs to another kind of restore")
 
 // DecodeMarker parses a marker. Errors include [ErrOtherRestore] and [statefile.ErrNewerSchema].
 func DecodeMarker(content json.RawMessage) (*Marker, error) {
@@ -256,22 +256,22 @@ func DecodeMarker(content json.RawMessage) (*Marker, error) {
 		Phase         string `json:"phase"`
 	}
 	if err := json.Unmarshal(content, &probe); err != nil {
-		return nil, fmt.Errorf("the restore's marker can't be read: %w", err)
+		return nil, fmt.Errorf("cannot read the restore marker: %w", err)
 	}
 	if probe.Kind != markerKind {
-		return nil, fmt.Errorf("%w: %.40q, in the phase %.40q", ErrOtherRestore, probe.Kind, probe.Phase)
+		return nil, fmt.Errorf("%w: %.40q, in phase %.40q", ErrOtherRestore, probe.Kind, probe.Phase)
 	}
 	if probe.SchemaVersion > markerVersion {
-		return nil, fmt.Errorf("the restore's marker has the version %d: %w; this one knows %d", probe.SchemaVersion, statefile.ErrNewerSchema, markerVersion)
+		return nil, fmt.Errorf("the restore marker has version %d: %w; this ichor supports %d", probe.SchemaVersion, statefile.ErrNewerSchema, markerVersion)
 	}
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	decoder.DisallowUnknownFields()
 	var m Marker
 	if err := decoder.Decode(&m); err != nil {
-		return nil, fmt.Errorf("the restore's marker can't be read: %w: %w", err, statefile.ErrNewerSchema)
+		return nil, fmt.Errorf("cannot read the restore marker: %w: %w", err, statefile.ErrNewerSchema)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("the restore's marker can't be read: something follows it")
+		return nil, errors.New("cannot read the restore marker: it has trailing data")
 	}
 	return &m, nil
 }
@@ -367,10 +367,11 @@ func (m *Marker) Leave(names []string) error {
 			return i.Action == ActRecover && i.Machine == name && i.Outcome != statefile.OutcomeRefused
 		})
 		if name == m.Target && begun {
-			return fmt.Errorf("%s was told to recover: no other control plane may, as long as it can come back with what it recovered", name)
+			return fmt.Errorf("cannot exclude %s: it was asked to recover etcd and could come back with that data, "+
+				"so no other control plane may recover", name)
 		}
 		if name == m.Holder && m.Phase == PhaseLeaving {
-			return fmt.Errorf("%s holds the old etcd while the others leave it: it is the last that may be left out", name)
+			return fmt.Errorf("cannot exclude %s: it runs the old etcd while the others leave", name)
 		}
 		m.Machines = slices.DeleteFunc(m.Machines, func(one Machine) bool { return one.Name == name })
 		if len(m.Machines) == 0 {

@@ -22,13 +22,14 @@ func (d *decision) reconciling() nextStep {
 	k := d.Kubernetes
 	switch {
 	case k == nil:
-		return d.limited(wait("the Kubernetes API has not been asked yet"), d.Timing.All)
+		return d.limited(wait("the Kubernetes API has not been checked yet"), d.Timing.All)
 	case k.None:
-		return nextStep{Phase: PhaseDone, Note: k.Problem + ", so nothing is known of the machines' kubelets: restart those that lived through this"}
+		return nextStep{Phase: PhaseDone, Note: k.Problem + ", so the kubelets were not checked; restart those that " +
+			"ran during the restore"}
 	case k.Problem != "":
-		return d.limited(wait("the Kubernetes API doesn't answer: %s", k.Problem), d.Timing.All)
+		return d.limited(wait("waiting for the Kubernetes API: %s", k.Problem), d.Timing.All)
 	case k.Revision < d.m.Snapshot.at():
-		return d.limited(wait("the Kubernetes API serves revision %d, which is from before the recovery", k.Revision), d.Timing.All)
+		return d.limited(wait("the Kubernetes API still serves revision %d, from before the recovery", k.Revision), d.Timing.All)
 	case d.m.Survivors == nil:
 		return nextStep{Survivors: d.survey()}
 	}
@@ -41,8 +42,8 @@ func (d *decision) reconciling() nextStep {
 		if unhealthy != "" && d.StopIfUnhealthy {
 			return stop("etcd is restored, but %s; if the fix is a config change, end this restore first with 'ichor run-op cancel', which keeps the restored etcd", unhealthy)
 		}
-		return nextStep{Phase: PhaseDone, Unhealthy: unhealthy, Note: fmt.Sprintf("%s not right after %s without progress: %s",
-			plural.Of(len(open), "thing was", "things were"), d.Stuck.Round(time.Minute),
+		return nextStep{Phase: PhaseDone, Unhealthy: unhealthy, Note: fmt.Sprintf("%s unresolved after %s without progress: %s",
+			plural.Of(len(open), "problem is", "problems are"), d.Stuck.Round(time.Minute),
 			strings.Join(append(open, d.remarks()...), "; "))}
 	}
 	if next.none() {
@@ -141,9 +142,9 @@ func (s nextStep) says() string {
 	case s.Action == nil:
 		return s.Wait
 	case s.Action.Kind == ActReplace:
-		return fmt.Sprintf("the pod %s on %s lived through the restore and is not replaced", s.Action.Pod.Name, s.Action.Machine)
+		return fmt.Sprintf("pod %s on %s predates the restore and has not been replaced", s.Action.Pod.Name, s.Action.Machine)
 	}
-	return s.Action.Machine + " lived through the restore and its kubelet is not restarted"
+	return s.Action.Machine + " has a kubelet that predates the restore and has not been restarted"
 }
 
 // kubelet is what must be done until a kubelet that lived through the restore has begun anew and been heard of since. It is restarted once a
@@ -154,20 +155,20 @@ func (d *decision) kubelet(s SurvivingKubelet) nextStep {
 	case m == nil: // it was taken out
 		return nextStep{}
 	case seen.Mode != talos.ModeConfigured || seen.BootID == "":
-		return wait("%s doesn't answer, and its kubelet may have lived through the restore: %s", name, nameOr(seen.Problem, "no look at it succeeded"))
+		return wait("%s is unreachable, and its kubelet may need a restart: %s", name, nameOr(seen.Problem, "no response"))
 	case seen.UUID != "" && !strings.EqualFold(seen.UUID, m.UUID):
-		return wait("%s is not looked after: the machine that answers at %s has the UUID %s, and it has %s", name, m.Endpoint, seen.UUID, m.UUID)
+		return wait("skipping %s: the machine at %s has UUID %s, not %s", name, m.Endpoint, seen.UUID, m.UUID)
 	case s.BootID != "" && s.BootID != seen.BootID:
 		return nextStep{} // it has rebooted since
 	}
 	last := d.m.last(ActRestart, name)
 	switch {
 	case last == nil:
-		return d.act(ActRestart, name, nil, name+" lived through the restore: its kubelet is restarted, so that it reads everything anew")
+		return d.act(ActRestart, name, nil, "restarting the kubelet on "+name+" to refresh its caches")
 	case last.BootID != seen.BootID:
 		return nextStep{}
 	case last.Outcome == statefile.OutcomeRefused && d.since(last) >= d.Timing.Retry:
-		return d.act(ActRestart, name, nil, fmt.Sprintf("%s did not restart its kubelet (%s): it is asked again", name, last.Message))
+		return d.act(ActRestart, name, nil, fmt.Sprintf("%s did not restart its kubelet (%s); retrying", name, last.Message))
 	case last.Outcome == statefile.OutcomeRefused:
 		return wait("%s did not restart its kubelet: %s", name, last.Message)
 	}
@@ -175,9 +176,9 @@ func (d *decision) kubelet(s SurvivingKubelet) nextStep {
 	node, has := d.Kubernetes.Nodes[name]
 	switch {
 	case service.Started.IsZero() || started(service) == last.Facts[factKubelet]:
-		return wait("%s was told to restart its kubelet, and that is %s (%s); if it stays so, reboot %s", name, nameOr(service.State, "not there"), nameOr(last.Message, service.Message), name)
+		return wait("waiting for the kubelet on %s to restart: it is %s (%s); if this persists, reboot %s", name, nameOr(service.State, "missing"), nameOr(last.Message, service.Message), name)
 	case !has:
-		return wait("%s has no Node: its kubelet has restarted and not registered yet", name)
+		return wait("%s has no Node: its kubelet has restarted but not registered yet", name)
 	case !node.Heartbeat.After(service.Started):
 		return wait("%s has sent no heartbeat since its kubelet restarted", name)
 	}
@@ -210,21 +211,21 @@ func (d *decision) pod(p SurvivingPod) nextStep {
 		agent := &d.Kubernetes.Agents[n]
 		switch {
 		case agent.UID == p.UID && agent.Going:
-			return wait("the pod %s was deleted and has not ended on %s yet", p.Name, p.Machine)
+			return wait("pod %s is still terminating on %s", p.Name, p.Machine)
 		case agent.UID == p.UID && d.Kubernetes.ManagerDown:
-			return wait("the pod %s on %s is not deleted until kube-controller-manager, which replaces it, renews its lease", p.Name, p.Machine)
+			return wait("waiting to replace pod %s on %s until kube-controller-manager renews its lease", p.Name, p.Machine)
 		case agent.UID == p.UID:
 			return nextStep{Action: &action{Kind: ActReplace, Machine: p.Machine, Pod: p,
-				Why: fmt.Sprintf("the pod %s on %s lived through the restore: it is deleted, and %s makes it anew", p.Name, p.Machine, p.DaemonSet)}}
+				Why: fmt.Sprintf("deleting pod %s on %s, which predates the restore, so that %s recreates it", p.Name, p.Machine, p.DaemonSet)}}
 		case agent.DaemonSet == p.DaemonSet && agent.Node == p.Node && !agent.Going && (after == nil || agent.Ready):
 			after = agent
 		}
 	}
 	switch {
 	case after == nil:
-		return wait("the DaemonSet %s has not made its pod on %s anew yet", p.DaemonSet, p.Machine)
+		return wait("DaemonSet %s has not recreated its pod on %s yet", p.DaemonSet, p.Machine)
 	case !after.Ready:
-		return wait("the pod %s on %s is not ready yet", after.Name, p.Machine)
+		return wait("pod %s on %s is not ready yet", after.Name, p.Machine)
 	}
 	return nextStep{}
 }
@@ -238,13 +239,13 @@ func (d *decision) unready(m Machine) string {
 	case seen.Mode == talos.ModeMaintenance:
 		return ""
 	case seen.Mode != talos.ModeConfigured:
-		return fmt.Sprintf("%s doesn't answer: %s", m.Name, nameOr(seen.Problem, "no look at it succeeded"))
+		return fmt.Sprintf("%s is unreachable: %s", m.Name, nameOr(seen.Problem, "no response"))
 	case !has:
 		return m.Name + " has no Node"
 	case node.BootID != "" && seen.BootID != "" && node.BootID != seen.BootID:
-		return fmt.Sprintf("%s has not registered its Node in this boot yet (its kubelet is %s)", m.Name, nameOr(service.State, "not there"))
+		return fmt.Sprintf("%s has not registered its Node since it booted (its kubelet is %s)", m.Name, nameOr(service.State, "missing"))
 	case node.Ready != kube.Yes:
-		return fmt.Sprintf("%s is not Ready: %s", m.Name, nameOr(node.ReadyReason, "its Node doesn't say why"))
+		return fmt.Sprintf("%s is not Ready: %s", m.Name, nameOr(node.ReadyReason, "no reason given"))
 	case !service.Started.IsZero() && !node.Heartbeat.After(service.Started):
 		return m.Name + " has sent no heartbeat since its kubelet started"
 	}
@@ -258,13 +259,13 @@ func (d *decision) remarks() []string {
 		seen := d.Seen[m.Name]
 		switch {
 		case seen.Mode == talos.ModeMaintenance:
-			list = append(list, m.Name+" is in maintenance mode: the agent gives it its config")
+			list = append(list, m.Name+" is in maintenance mode; the agent will apply its config")
 		case seen.ActiveDigest != "" && seen.PersistentDigest != "" && seen.ActiveDigest != seen.PersistentDigest:
-			list = append(list, m.Name+" has a config that takes effect with its next reboot: reboot it")
+			list = append(list, m.Name+" has a staged config; reboot it to apply the config")
 		}
 	}
 	if len(d.Kubernetes.Strangers) > 0 {
-		list = append(list, "of these Nodes no machine is known, and their kubelets were not restarted: "+strings.Join(d.Kubernetes.Strangers, ", "))
+		list = append(list, "these Nodes match no known machine, so their kubelets were not restarted: "+strings.Join(d.Kubernetes.Strangers, ", "))
 	}
 	return list
 }

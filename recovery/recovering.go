@@ -44,7 +44,7 @@ func (d *decision) recovering() nextStep {
 		if seen.Mode == talos.ModeMaintenance {
 			return d.configure(name)
 		}
-		return wait("%s doesn't answer: %s", name, nameOr(seen.Problem, "no look at it succeeded"))
+		return wait("%s is unreachable: %s", name, nameOr(seen.Problem, "no response"))
 	}
 	switch {
 	case seen.Stage != "booting" && seen.Stage != "running":
@@ -54,7 +54,7 @@ func (d *decision) recovering() nextStep {
 	case begun != nil && begun.BootID == seen.BootID && seen.Etcd.Data == talos.No:
 		return d.restoring(begun)
 	case begun != nil && seen.Etcd.Data == talos.Unknown:
-		return wait("whether %s holds etcd data is not known yet: %s", name, nameOr(seen.Problem, "it is booting"))
+		return wait("cannot tell yet whether %s has etcd data: %s", name, nameOr(seen.Problem, "it is booting"))
 	}
 	// Nothing is under way in this boot.
 	if step := d.all(d.empty); !step.none() {
@@ -72,12 +72,12 @@ func (d *decision) quiet() nextStep {
 	case !d.spared(name) || d.m.machine(name) == nil || seen.Etcd.Data == talos.No:
 		return nextStep{}
 	case seen.Mode != talos.ModeConfigured:
-		return wait("%s, which keeps the old etcd's data to the end, doesn't answer: %s", name, nameOr(seen.Problem, "no look at it succeeded"))
+		return wait("%s, which keeps the old etcd data until the end, is unreachable: %s", name, nameOr(seen.Problem, "no response"))
 	case seen.Etcd.Members != nil || seen.Etcd.ServiceHealthy == talos.Yes:
-		return wait("the old etcd on %s answers still, and nothing is recovered beside it", name)
+		return wait("the old etcd on %s still responds; recovery waits until it stops", name)
 	case seen.Etcd.ServiceHealthy == talos.Unknown && !slices.Contains([]string{"Failed", "Finished"}, seen.Etcd.Service):
-		return wait("whether the old etcd on %s answers still is not known (%s), and nothing is recovered beside it", name,
-			nameOr(seen.Problem, "its service is "+nameOr(seen.Etcd.Service, "not seen")))
+		return wait("cannot tell whether the old etcd on %s still responds (%s); recovery waits until it stops", name,
+			nameOr(seen.Problem, "its service is "+nameOr(seen.Etcd.Service, "missing")))
 	}
 	return nextStep{}
 }
@@ -92,19 +92,19 @@ func (d *decision) send(after string) nextStep {
 	seen := d.Seen[name]
 	up, tried := d.m.last(ActUpload, name), d.m.last(ActRecover, name)
 	if tried != nil && tried.Attempt >= maxRecoveries && tried.Outcome != statefile.OutcomeRefused && !d.died(tried) && !d.earlier(tried) {
-		return stop("%s was told to recover %d times%s", name, tried.Attempt, nameOr(after, "; look at its console"))
+		return stop("%s did not recover etcd after %d attempts%s", name, tried.Attempt, nameOr(after, "; check its console"))
 	}
 	if tried != nil && tried.Outcome == statefile.OutcomeRefused && d.since(tried) < d.Timing.Retry {
-		return wait("%s can't recover yet: %s", name, tried.Message)
+		return wait("%s cannot recover etcd yet: %s", name, tried.Message)
 	}
 	facts := map[string]string{"data": "absent"}
 	if d.uploaded(up) {
-		return d.act(ActRecover, name, facts, name+" has the snapshot: it recovers etcd from it")
+		return d.act(ActRecover, name, facts, name+" has the snapshot and is recovering etcd from it")
 	}
 	if up != nil && up.Outcome != statefile.OutcomeOK && up.BootID == seen.BootID && d.since(up) < d.Timing.Retry {
-		return wait("the snapshot could not be uploaded to %s: %s", name, nameOr(up.Message, "the upload was broken off"))
+		return wait("cannot upload the snapshot to %s: %s", name, nameOr(up.Message, "the upload was interrupted"))
 	}
-	return d.act(ActUpload, name, facts, name+" is configured and empty, and so are all the others: it gets the snapshot")
+	return d.act(ActUpload, name, facts, "uploading the snapshot to "+name)
 }
 
 // uploaded says whether the target holds the snapshot, whole, for this process to use.
@@ -125,16 +125,16 @@ func (d *decision) restoring(begun *Intent) nextStep {
 	untouched := service(seen.Services) == begun.Facts[factService]
 	switch {
 	case untouched && d.certainly(begun) < d.Timing.Trace:
-		return wait("%s was told to recover; its etcd service has not moved yet", name)
+		return wait("%s was asked to recover etcd; waiting for its etcd service to react", name)
 	case untouched: // it never arrived
 		return d.send("")
 	case etcd.Service == "Failed":
 		if d.since(begun) < d.Timing.Retry {
-			return wait("the recovery on %s failed (%s) and is tried again", name, etcd.ServiceMessage)
+			return wait("the recovery on %s failed (%s) and will be retried", name, etcd.ServiceMessage)
 		}
-		return d.send(", and its etcd service says: " + etcd.ServiceMessage)
+		return d.send("; its etcd service reports: " + etcd.ServiceMessage)
 	}
-	return wait("%s recovers: its etcd service is %s (%s)", name, nameOr(etcd.Service, "not there yet"), etcd.ServiceMessage)
+	return wait("%s is recovering etcd: the service is %s (%s)", name, nameOr(etcd.Service, "not started yet"), etcd.ServiceMessage)
 }
 
 // restored is a target that holds data since its recovery was begun.
@@ -146,8 +146,8 @@ func (d *decision) restored() nextStep {
 			continue
 		}
 		if !member.Restored() {
-			return stop("%s is member %s of an etcd that was not recovered from the snapshot (it has %s): another control plane runs the "+
-				"old one still; find it, and power it off or wipe it", name, hexID(member.ID),
+			return stop("%s is member %s of an etcd that was not recovered from the snapshot (it has %s): another "+
+				"control plane still runs the old etcd; find it, and power it off or wipe it", name, hexID(member.ID),
 				plural.Of(len(etcd.Members), "member", "members"))
 		}
 		if etcd.ServiceHealthy == talos.Yes {
@@ -158,9 +158,9 @@ func (d *decision) restored() nextStep {
 	case etcd.Service == "Failed":
 		return d.broken(etcd.ServiceMessage)
 	case d.Silent > d.Timing.Broken:
-		return d.broken(fmt.Sprintf("it holds data and its etcd doesn't answer: the service is %s (%s)", nameOr(etcd.Service, "not there"), etcd.ServiceMessage))
+		return d.broken(fmt.Sprintf("it has data but etcd is not responding: the service is %s (%s)", nameOr(etcd.Service, "missing"), etcd.ServiceMessage))
 	}
-	return wait("%s has recovered; its etcd does not answer yet (%s: %s)", name, nameOr(etcd.Service, "no service"), etcd.ServiceMessage)
+	return wait("%s has recovered the data; waiting for etcd to respond (%s: %s)", name, nameOr(etcd.Service, "no service"), etcd.ServiceMessage)
 }
 
 // broken wipes a target whose recovery came to nothing: what it holds is a part of the snapshot, and keeps every other try out.
@@ -173,7 +173,7 @@ func (d *decision) broken(why string) nextStep {
 		}
 	}
 	if resets >= maxBroken {
-		return stop("the recovery on %s came to nothing %d times: %s", name, resets+1, strings.TrimSpace(why))
+		return stop("the recovery on %s failed %d times: %s", name, resets+1, strings.TrimSpace(why))
 	}
-	return d.reset(name, "broken", fmt.Sprintf("the recovery on %s came to nothing (%s): what it left is wiped", name, why), maxResets)
+	return d.reset(name, "broken", fmt.Sprintf("the recovery on %s failed (%s); wiping its partial data", name, why), maxResets)
 }

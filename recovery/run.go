@@ -107,7 +107,7 @@ type StoppedError struct{ Why string }
 func (e *StoppedError) Error() string { return e.Why }
 
 // ErrOtherDriver means that another process has taken over the recovery.
-var ErrOtherDriver = errors.New("another process has taken this recovery over, and goes on with it")
+var ErrOtherDriver = errors.New("another process has taken over this recovery")
 
 func (r *Run) now() time.Time { return r.Clock.Now().UTC().Round(0).Truncate(time.Millisecond) }
 
@@ -126,7 +126,7 @@ func (r *Run) Begin(ctx context.Context, marker *Marker) error {
 	}
 	content, err := json.Marshal(next)
 	if err != nil {
-		return fmt.Errorf("encoding the restore's marker: %w", err)
+		return fmt.Errorf("encoding the restore marker: %w", err)
 	}
 	if err := r.Marker.Swap(ctx, content); err != nil {
 		return err
@@ -146,7 +146,7 @@ func (r *Run) write(ctx context.Context, change func(*Marker) error) error {
 	}
 	content, err := json.Marshal(next)
 	if err != nil {
-		return fmt.Errorf("encoding the restore's marker: %w", err)
+		return fmt.Errorf("encoding the restore marker: %w", err)
 	}
 	if err := r.Marker.Swap(ctx, content); err != nil {
 		if again := r.reread(ctx); again != nil {
@@ -165,7 +165,7 @@ func (r *Run) reread(ctx context.Context) error {
 		return err
 	}
 	if content == nil {
-		return errors.New("the restore's marker is gone from the store: someone deleted it; nothing more is done without it")
+		return errors.New("the restore marker was deleted from the store; the restore cannot continue without it")
 	}
 	now, err := DecodeMarker(content)
 	if err != nil {
@@ -465,7 +465,7 @@ func (r *Run) askServers(ctx context.Context) {
 // config renders the config of a machine as it was last seen.
 func (r *Run) config(name string) (Config, string) {
 	if r.Config == nil {
-		return Config{}, "no config can be made for " + name
+		return Config{}, "cannot render a config for " + name
 	}
 	return r.Config(name, r.seen[name].Observation)
 }
@@ -483,7 +483,8 @@ func lookAt(ctx context.Context, nodes Nodes, machines []Machine, target func(Ma
 		group.Go(func() {
 			seen := Seen{Observation: nodes.Observe(ctx, target(m))}
 			if seen.Mode == talos.ModeMaintenance {
-				seen.ConfigProblem = m.Name + " is in maintenance mode, and without a fleet checkout no config can be made for it: give --fleet"
+				seen.ConfigProblem = m.Name + " is in maintenance mode, and its config cannot be rendered without a " +
+					"fleet checkout; specify --fleet"
 				if config != nil {
 					var rendered Config
 					rendered, seen.ConfigProblem = config(m.Name, seen.Observation)

@@ -14,7 +14,7 @@ import (
 )
 
 // errVerified: the comparison says that the recovered etcd is not what the snapshot was.
-var errVerified = errors.New("what was recovered is not what the snapshot holds")
+var errVerified = errors.New("the recovered etcd does not match the snapshot")
 
 // verify takes a snapshot of the recovered etcd and compares what it held when it began with what was uploaded. It changes nothing.
 func (r *Run) verify(ctx context.Context, a *action) error {
@@ -50,11 +50,11 @@ func (r *Run) verify(ctx context.Context, a *action) error {
 func compare(s Snapshot, held revision.Contents) (string, error) {
 	switch {
 	case held.Compacted > s.at():
-		return fmt.Sprintf("not compared: the Kubernetes API has compacted it since (revision %d)", held.Compacted), nil
+		return fmt.Sprintf("not verified, because Kubernetes has already compacted etcd (revision %d)", held.Compacted), nil
 	case held.Keys != s.Keys:
-		return "", fmt.Errorf("%w: it began with %d keys, and the snapshot has %d", errVerified, held.Keys, s.Keys)
+		return "", fmt.Errorf("%w: it started with %d keys, but the snapshot has %d", errVerified, held.Keys, s.Keys)
 	}
-	return fmt.Sprintf("it began with the snapshot's %d keys, at revision %d", s.Keys, s.at()), nil
+	return fmt.Sprintf("etcd started with the snapshot's %d keys at revision %d", s.Keys, s.at()), nil
 }
 
 // CountIn returns a [Run.Count] function that spools the snapshot and counts it in a child process.
