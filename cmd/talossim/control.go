@@ -34,11 +34,11 @@ func control(ctx context.Context, dir string, board switchboard) (stop func(), e
 	if conn, err := net.Dial("unix", path); err == nil {
 		conn.Close() //nolint:errcheck,gosec // it was only to see
 
-		return nil, fmt.Errorf("another talossim runs on %s", dir)
+		return nil, fmt.Errorf("another talossim is running on %s", dir)
 	}
 
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("removing the socket of a talossim that is gone: %w", err)
+		return nil, fmt.Errorf("removing a stale talossim socket: %w", err)
 	}
 
 	old := syscall.Umask(0o077)
@@ -47,7 +47,7 @@ func control(ctx context.Context, dir string, board switchboard) (stop func(), e
 	syscall.Umask(old)
 
 	if err != nil {
-		return nil, fmt.Errorf("listening on %s (a socket's path may be about 100 characters long): %w", path, err)
+		return nil, fmt.Errorf("listening on %s (socket paths are limited to about 100 characters): %w", path, err)
 	}
 
 	mux := http.NewServeMux()
@@ -94,7 +94,7 @@ func post(ctx context.Context, dir, target string, body []byte) error {
 
 	resp, err := client.Do(req)
 	if err != nil {
-		return fmt.Errorf("no talossim answers on %s; start one with talossim up --dir %s: %w", path, dir, err)
+		return fmt.Errorf("no talossim is listening on %s; start one with talossim up --dir %s: %w", path, dir, err)
 	}
 
 	defer resp.Body.Close() //nolint:errcheck // only read from
@@ -105,7 +105,7 @@ func post(ctx context.Context, dir, target string, body []byte) error {
 
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 4096))
 	if err != nil {
-		return fmt.Errorf("reading the answer: %w", err)
+		return fmt.Errorf("reading the response: %w", err)
 	}
 
 	return errors.New(string(text[:max(0, len(text)-1)]))

@@ -20,21 +20,21 @@ import (
 // actions are what can be done to a machine, with what it does.
 func actions() map[string]string {
 	return map[string]string{
-		"power-cycle": "cut a machine's power and start it again at once",
-		"power-off":   "cut a machine's power",
-		"power-on":    "start a machine that is off",
-		"partition":   "pull a machine's network cable: nothing passes and nobody is told",
-		"heal":        "plug the cable in again and make it fast",
-		"slow":        "delay everything that a machine sends",
+		"power-cycle": "Power a machine off and on again",
+		"power-off":   "Cut a machine's power",
+		"power-on":    "Power on a machine",
+		"partition":   "Disconnect a machine from the network, silently dropping its traffic",
+		"heal":        "Reconnect a machine and remove any delay",
+		"slow":        "Delay everything that a machine sends",
 	}
 }
 
 func newCtl() *cobra.Command {
-	cmd := &cobra.Command{Use: "ctl", Short: "Do something to a machine of a running talossim or to its etcd, or read its journal"}
+	cmd := &cobra.Command{Use: "ctl", Short: "Control and inspect the machines of a running talossim"}
 
 	var dir string
 
-	cmd.PersistentFlags().StringVar(&dir, "dir", "", "folder of the running talossim")
+	cmd.PersistentFlags().StringVar(&dir, "dir", "", "directory of the running talossim")
 	cmd.MarkPersistentFlagRequired("dir") //nolint:errcheck // the flag exists
 
 	for action, short := range actions() {
@@ -42,14 +42,14 @@ func newCtl() *cobra.Command {
 
 		sub := &cobra.Command{
 			Use:   action + " NODE",
-			Short: strings.ToUpper(short[:1]) + short[1:],
+			Short: short,
 			Args:  cobra.ExactArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return ask(cmd.Context(), dir, args[0], action, delay)
 			},
 		}
 		if action == "slow" {
-			sub.Flags().DurationVar(&delay, "delay", 200*time.Millisecond, "how long each write takes")
+			sub.Flags().DurationVar(&delay, "delay", 200*time.Millisecond, "delay of each write")
 		}
 
 		cmd.AddCommand(sub)
@@ -69,16 +69,16 @@ func newJournal(dir *string) *cobra.Command {
 
 	cmd := &cobra.Command{
 		Use:   "journal NODE",
-		Short: "Every call that a node got: caller, answer, and whether the node took it",
+		Short: "List the calls that a node received, with caller, response and whether it accepted them",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] != filepath.Base(args[0]) || strings.HasPrefix(args[0], ".") {
-				return fmt.Errorf("%s is not a machine's name", printable.Text(args[0]))
+				return fmt.Errorf("%s is not a valid machine name", printable.Text(args[0]))
 			}
 
 			entries, err := apid.ReadJournal(filepath.Join(*dir, args[0], apid.JournalFile))
 			if errors.Is(err, os.ErrNotExist) {
-				return fmt.Errorf("%s has no machine %s that was ever called", *dir, printable.Text(args[0]))
+				return fmt.Errorf("%s has no journal for machine %s", *dir, printable.Text(args[0]))
 			}
 
 			if err != nil {
@@ -92,9 +92,9 @@ func newJournal(dir *string) *cobra.Command {
 			return printJournal(cmd, output, entries)
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json (one object a line)")
-	cmd.Flags().StringVar(&method, "method", "", "only calls of this method, for example Reset")
-	cmd.Flags().BoolVar(&accepted, "accepted", false, "only calls that changed something")
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json (one object per line)")
+	cmd.Flags().StringVar(&method, "method", "", "show only calls of this method, such as Reset")
+	cmd.Flags().BoolVar(&accepted, "accepted", false, "show only calls that changed something")
 
 	return cmd
 }
@@ -112,7 +112,7 @@ func printJournal(cmd *cobra.Command, output string, entries []apid.Entry) error
 		return nil
 	case "text":
 	default:
-		return fmt.Errorf("--output is text or json, not %s", printable.Text(output))
+		return fmt.Errorf("--output must be text or json, not %s", printable.Text(output))
 	}
 
 	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 4, 2, ' ', 0)

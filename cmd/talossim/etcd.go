@@ -20,7 +20,7 @@ const etcdLimit = 5 * time.Second
 // newEtcd makes the commands that look into the etcd of the control planes and change it past Kubernetes: what is written, lost and
 // brought back by a restore can be seen without an API server.
 func newEtcd(dir *string) *cobra.Command {
-	cmd := &cobra.Command{Use: "etcd", Short: "Write, read, list and delete keys in the etcd of the control planes"}
+	cmd := &cobra.Command{Use: "etcd", Short: "Write, read, list and delete keys in the cluster's etcd"}
 
 	ask := func(use, short, example string, args cobra.PositionalArgs, do func(*cobra.Command, context.Context, *clientv3.Client, []string) error) {
 		cmd.AddCommand(&cobra.Command{Use: use, Short: short, Example: example, Args: args, RunE: func(cmd *cobra.Command, args []string) error {
@@ -28,13 +28,14 @@ func newEtcd(dir *string) *cobra.Command {
 		}})
 	}
 
-	ask("put KEY VALUE", "Write a key", "  talossim ctl --dir nodes etcd put /registry/configmaps/default/precious 'what nobody has a copy of'", cobra.ExactArgs(2),
+	ask("put KEY VALUE", "Write a key", "  talossim ctl --dir nodes etcd put /registry/configmaps/default/example "+
+		"'some value'", cobra.ExactArgs(2),
 		func(_ *cobra.Command, ctx context.Context, client *clientv3.Client, args []string) error {
 			_, err := client.Put(ctx, args[0], args[1])
 
 			return err
 		})
-	ask("get KEY", "Print what a key has", "", cobra.ExactArgs(1),
+	ask("get KEY", "Print a key's value", "", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, ctx context.Context, client *clientv3.Client, args []string) error {
 			answer, err := client.Get(ctx, args[0])
 			if err != nil {
@@ -49,7 +50,7 @@ func newEtcd(dir *string) *cobra.Command {
 
 			return err
 		})
-	ask("list [PREFIX]", "Print the keys, or those that begin with PREFIX", "", cobra.MaximumNArgs(1),
+	ask("list [PREFIX]", "List all keys, or those that start with PREFIX", "", cobra.MaximumNArgs(1),
 		func(cmd *cobra.Command, ctx context.Context, client *clientv3.Client, args []string) error {
 			answer, err := client.Get(ctx, append(args, "")[0], clientv3.WithPrefix(), clientv3.WithKeysOnly())
 			if err != nil {
@@ -80,7 +81,7 @@ func newEtcd(dir *string) *cobra.Command {
 // keyError says that etcd has nothing at a key: an answer, and no reason to ask another control plane.
 type keyError struct{ key string }
 
-func (e *keyError) Error() string { return fmt.Sprintf("there is no key %s", printable.Text(e.key)) }
+func (e *keyError) Error() string { return fmt.Sprintf("key %s not found", printable.Text(e.key)) }
 
 // withEtcd asks one control plane after the other until the etcd of one answers.
 func withEtcd(ctx context.Context, dir string, do func(context.Context, *clientv3.Client) error) error {
@@ -103,10 +104,11 @@ func withEtcd(ctx context.Context, dir string, do func(context.Context, *clientv
 			return err
 		}
 
-		failed = append(failed, fmt.Errorf("the etcd of %s: %w", n.Name, err))
+		failed = append(failed, fmt.Errorf("etcd on %s: %w", n.Name, err))
 	}
 
-	return errors.Join(append(failed, errors.New("no control plane's etcd answers; it does once the cluster is bootstrapped"))...)
+	return errors.Join(append(failed, errors.New("etcd is not responding on any control plane; check that the "+
+		"cluster is bootstrapped"))...)
 }
 
 func askEtcd(ctx context.Context, n talossim.NodeSpec, do func(context.Context, *clientv3.Client) error) error {

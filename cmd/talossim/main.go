@@ -39,7 +39,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "talossim",
-		Short:         "Simulated Talos nodes, and an S3 server, on this machine",
+		Short:         "Run simulated Talos nodes and an S3 server locally",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}

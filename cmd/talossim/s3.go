@@ -30,7 +30,7 @@ func newS3() *cobra.Command {
 
 	cmd := &cobra.Command{
 		Use:   "s3 --dir DIR",
-		Short: "Serve a folder as S3, with conditional writes, until stopped",
+		Short: "Serve a directory as S3, with conditional writes, until stopped",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			abs, err := filepath.Abs(dir)
@@ -51,9 +51,9 @@ func newS3() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "folder for buckets and keys; made if it isn't there")
+	cmd.Flags().StringVar(&dir, "dir", "", "directory for buckets and keys; created if missing")
 	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:9000", "host:port to listen on")
-	cmd.Flags().StringArrayVar(&buckets, "bucket", []string{"ichor"}, "bucket to make if it isn't there; may be given several times")
+	cmd.Flags().StringArrayVar(&buckets, "bucket", []string{"ichor"}, "bucket to create if missing; repeatable")
 	cmd.MarkFlagRequired("dir") //nolint:errcheck // the flag exists
 
 	return cmd
@@ -76,7 +76,7 @@ func credentials(dir string) (s3Credentials, error) {
 		}
 
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return keys, fmt.Errorf("making the S3 server's folder: %w", err)
+			return keys, fmt.Errorf("creating the S3 server's directory: %w", err)
 		}
 
 		if err := os.WriteFile(path, append(data, '\n'), 0o600); err != nil {
@@ -89,7 +89,7 @@ func credentials(dir string) (s3Credentials, error) {
 	}
 
 	if err := json.Unmarshal(data, &keys); err != nil || keys.AccessKeyID == "" || keys.SecretAccessKey == "" {
-		return keys, fmt.Errorf("%s doesn't hold accessKeyID and secretAccessKey; delete it to have new keys made", path)
+		return keys, fmt.Errorf("%s lacks accessKeyID or secretAccessKey; delete it to generate new keys", path)
 	}
 
 	return keys, nil

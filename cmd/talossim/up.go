@@ -38,9 +38,9 @@ func newUp() *cobra.Command {
 		Short: "Run simulated Talos nodes until stopped",
 		Long: `Run simulated Talos nodes, each on its own loopback address, port 50000, until stopped.
 
-They wait in maintenance mode for a config, as new machines do; those of a folder that was used before go on where a power
-cut left them. DIR/nodes.json lists them, DIR/NODE/journal.jsonl holds every call that one got. The time scale divides Talos's
-own times: 1 is Talos's pace, 20 is pleasant.`,
+New machines start in maintenance mode. If DIR was used before, its machines boot as after a power cut.
+DIR/nodes.json lists the machines, and DIR/NODE/journal.jsonl records every call that a node received.
+--time-scale divides Talos's delays: 1 is real time, and 20 suits interactive use.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := filepath.Abs(options.Dir)
@@ -51,7 +51,7 @@ own times: 1 is Talos's pace, 20 is pleasant.`,
 			options.Dir, options.Platform = dir, talossim.Platform(platform)
 
 			if options.Platform != talossim.Metal && options.Platform != talossim.Container {
-				return fmt.Errorf("--platform is metal or container, not %s", platform)
+				return fmt.Errorf("--platform must be metal or container, not %s", platform)
 			}
 
 			if verbose {
@@ -61,14 +61,15 @@ own times: 1 is Talos's pace, 20 is pleasant.`,
 			return up(cmd.Context(), cmd.OutOrStdout(), options)
 		},
 	}
-	cmd.Flags().StringVar(&options.Dir, "dir", "", "folder for the machines' disks; made if it isn't there")
-	cmd.Flags().IntVar(&options.ControlPlanes, "control-planes", 3, "how many machines are meant as control planes, cp-1, cp-2, …")
-	cmd.Flags().IntVar(&options.Workers, "workers", 1, "how many machines are meant as workers, w-1, w-2, …")
-	cmd.Flags().StringVar(&options.First, "first", "127.0.10.1", "loopback address of the first machine; the next ones follow")
-	cmd.Flags().Float64Var(&options.TimeScale, "time-scale", 1, "what Talos's own times are divided by")
+	cmd.Flags().StringVar(&options.Dir, "dir", "", "directory for the machines' disks; created if missing")
+	cmd.Flags().IntVar(&options.ControlPlanes, "control-planes", 3, "number of control plane machines (cp-1, cp-2, …)")
+	cmd.Flags().IntVar(&options.Workers, "workers", 1, "number of worker machines (w-1, w-2, …)")
+	cmd.Flags().StringVar(&options.First, "first", "127.0.10.1", "loopback address of the first machine; the others "+
+		"follow in order")
+	cmd.Flags().Float64Var(&options.TimeScale, "time-scale", 1, "speed-up factor for Talos's delays and timeouts")
 	cmd.Flags().StringVar(&platform, "platform", string(talossim.Metal), "metal or container")
 	cmd.Flags().StringVar(&options.TalosVersion, "talos-version", "", "Talos version that the machines boot before they are installed (default "+machined.Version+")")
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "log what the machines do to stderr")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "log machine activity to stderr")
 	cmd.MarkFlagRequired("dir") //nolint:errcheck // the flag exists
 
 	return cmd
@@ -77,7 +78,7 @@ own times: 1 is Talos's pace, 20 is pleasant.`,
 // up runs a farm until the context ends.
 func up(ctx context.Context, out io.Writer, options talossim.Options) (err error) {
 	if err := os.MkdirAll(options.Dir, 0o700); err != nil {
-		return fmt.Errorf("making the machines' folder: %w", err)
+		return fmt.Errorf("creating the machines' directory: %w", err)
 	}
 
 	board := &board{}
@@ -109,7 +110,7 @@ func up(ctx context.Context, out io.Writer, options talossim.Options) (err error
 	}
 
 	<-ctx.Done()
-	console.line("Stopping: the machines' power is cut; their disks stay in %s", options.Dir)
+	console.line("Powering off the machines; their disks are kept in %s", options.Dir)
 
 	return nil
 }
@@ -131,14 +132,14 @@ func (c *console) table(farm *talossim.Farm, options talossim.Options) {
 	var b strings.Builder
 
 	w := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tADDRESS\tUUID\tMEANT AS") //nolint:errcheck // a builder takes everything
+	fmt.Fprintln(w, "NAME\tADDRESS\tUUID\tROLE") //nolint:errcheck // a builder takes everything
 
 	for _, n := range farm.Nodes() {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", n.Name(), n.Address(), n.UUID(), n.Role()) //nolint:errcheck // likewise
 	}
 
 	w.Flush() //nolint:errcheck // likewise
-	c.line("%sTime scale %g; the list is in %s", b.String(), options.TimeScale, filepath.Join(options.Dir, talossim.NodesFile))
+	c.line("%sTime scale %g; the machines are listed in %s", b.String(), options.TimeScale, filepath.Join(options.Dir, talossim.NodesFile))
 }
 
 // watch prints a machine's certificate fingerprint whenever it waits in maintenance mode with a new one.
@@ -150,7 +151,7 @@ func (c *console) watch(ctx context.Context, node *talossim.Node) {
 		if now := maintenanceFingerprint(ctx, node.Endpoint()); now != "" && now != shown {
 			shown = now
 
-			c.line("%s waits in maintenance mode; its certificate's fingerprint is %s", node.Name(), now)
+			c.line("%s is in maintenance mode; its certificate fingerprint is %s", node.Name(), now)
 		}
 
 		select {
@@ -187,7 +188,7 @@ func maintenanceFingerprint(ctx context.Context, endpoint string) string {
 	return x509.SPKIFingerprint(certs[0]).String()
 }
 
-var errStarting = errors.New("the machines aren't there yet; ask again in a moment")
+var errStarting = errors.New("the machines are still starting; try again shortly")
 
 // board is the switchboard of a farm.
 type board struct {
@@ -230,7 +231,7 @@ func (b *board) Do(_ context.Context, machine, action string, delay time.Duratio
 			names = append(names, n.Name())
 		}
 
-		return fmt.Errorf("there is no machine %q; there are %s", machine, strings.Join(names, ", "))
+		return fmt.Errorf("unknown machine %q; the machines are %s", machine, strings.Join(names, ", "))
 	}
 
 	switch action {
@@ -247,7 +248,7 @@ func (b *board) Do(_ context.Context, machine, action string, delay time.Duratio
 	case "slow":
 		node.Slow(delay)
 	default:
-		return fmt.Errorf("%q is nothing that can be done to a machine", action)
+		return fmt.Errorf("unknown action %q", action)
 	}
 
 	return nil
