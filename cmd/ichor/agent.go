@@ -186,7 +186,7 @@ func (f *agentFlags) check() ([]netip.Prefix, error) {
 
 func (f *agentFlags) checkServedShards() error {
 	if f.once && len(f.served) > 0 {
-		return usageError(errors.New("--shard cannot be used with --once"), "omit --shard; a single pass covers every cluster")
+		return usageError(errors.New("--shard cannot be used with --once"), "omit --shard; --once reconciles every cluster")
 	}
 	for _, shard := range f.served {
 		if shard < 0 || shard >= f.shards {

@@ -78,7 +78,7 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 		}
 	}
 	if len(clusters) == 0 {
-		return answerNo(errors.New("the state holds no cluster"), "name one to check what is left of its audit")
+		return answerNo(errors.New("the state contains no cluster"), "specify a cluster name to verify its remaining audit log")
 	}
 	answer := auditAnswer{Clusters: []clusterAudit{}}
 	problems := 0
@@ -104,7 +104,7 @@ func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name str
 	if !f.unsealed {
 		var err error
 		if sealer, err = f.sealer(name); err != nil {
-			return nil, fmt.Errorf("its seals can't be checked: %w (--without-seals checks the rest)", err)
+			return nil, fmt.Errorf("cannot authenticate the audit log: %w (use --without-seals to check only the hash chain)", err)
 		}
 	}
 	report, err := statefile.VerifyAudit(ctx, store, sealer, name)
@@ -135,11 +135,11 @@ func (a *app) printAudits(f *auditFlags, answer auditAnswer) error {
 			fmt.Fprintf(a.out, "%6d  %s  %s  %s  %s\n", event.Sequence, event.At.UTC().Format(time.RFC3339), a.clean(event.Action),
 				a.clean(event.Machine), a.clean(eventText(event.Message, event.Details)))
 		}
-		verdict := "whole"
+		verdict := "intact"
 		if len(one.Problems) > 0 {
-			verdict = "NOT whole"
+			verdict = "NOT intact"
 		}
-		fmt.Fprintf(a.out, "%s: %s, %s; seal %s\n", a.clean(one.Name), counted(one.Events, "event"), verdict, one.Seal)
+		fmt.Fprintf(a.out, "%s: %s, %s; authenticity %s\n", a.clean(one.Name), counted(one.Events, "event"), verdict, one.Seal)
 		for _, problem := range one.Problems {
 			fmt.Fprintf(a.out, "  %s\n", a.clean(problem))
 		}

@@ -63,13 +63,13 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 	if f.spool == "" {
 		cache, err := cacheFolder("")
 		if err != nil {
-			return cannot(errors.New("no cache folder is known to work in"), "give --spool FOLDER")
+			return cannot(errors.New("cannot find a cache directory"), "set --spool DIR")
 		}
 		f.spool = filepath.Join(cache, "spool")
 	}
 	spool, err := backup.OpenSpool(f.spool)
 	if err != nil {
-		return cannot(err, "give another folder with --spool")
+		return cannot(err, "set --spool to another directory")
 	}
 	snapshot, err := f.open(a, cmd, args)
 	if err != nil {
@@ -78,7 +78,7 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 	defer snapshot.Close()
 	result, err := snapshot.Drill(cmd.Context(), spool, a.clock.Now)
 	if err != nil {
-		return f.source.Fail(fmt.Errorf("drilling %s: %w", snapshot.Name, err))
+		return f.source.Fail(fmt.Errorf("restore test of %s: %w", snapshot.Name, err))
 	}
 	answer := drillAnswer{Name: snapshot.Name, Drill: result, Listed: snapshot.Listed != nil}
 	var unrecorded error
@@ -91,14 +91,14 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 	}
 	switch {
 	case !result.Passed:
-		err = answerNo(fmt.Errorf("the drill of %s failed: %s", snapshot.Name, result.Problem), "take another snapshot from 'ichor backup list', and drill that")
+		err = answerNo(fmt.Errorf("restore test of %s failed: %s", snapshot.Name, result.Problem), "try another snapshot from 'ichor backup list'")
 		if unrecorded != nil {
-			err = answerNo(fmt.Errorf("the drill of %s failed: %s; and that could not be written into the index: %w", snapshot.Name, result.Problem, unrecorded), "")
+			err = answerNo(fmt.Errorf("restore test of %s failed: %s; cannot record the result in the index: %w", snapshot.Name, result.Problem, unrecorded), "")
 		}
 		return f.source.Fail(err)
 	case unrecorded != nil:
-		return f.source.Fail(cannot(fmt.Errorf("the drill of %s passed, and that could not be written into the index: %w", snapshot.Name, unrecorded),
-			"with keys that may only read, give --no-record"))
+		return f.source.Fail(cannot(fmt.Errorf("restore test of %s passed, but cannot record the result in the index: %w", snapshot.Name, unrecorded),
+			"use --no-record with read-only credentials"))
 	}
 	return nil
 }
@@ -110,12 +110,12 @@ func (a *app) printDrill(output string, answer drillAnswer) error {
 	if !answer.Drill.Passed {
 		return nil // what is wrong is said as the error
 	}
-	fmt.Fprintf(a.out, "%s was restored: revision %d, %d keys", a.clean(answer.Name), answer.Drill.Revision, answer.Drill.Keys)
+	fmt.Fprintf(a.out, "Restore test of %s passed (revision %d, %d keys); the cluster was not changed", a.clean(answer.Name), answer.Drill.Revision, answer.Drill.Keys)
 	switch {
 	case answer.Recorded:
-		fmt.Fprintln(a.out, "; the index says so now")
+		fmt.Fprintln(a.out, "; result recorded in the index")
 	default:
-		fmt.Fprintln(a.out, "; the index was not changed")
+		fmt.Fprintln(a.out, "; result not recorded")
 	}
 	table := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
 	for _, name := range slices.Sorted(maps.Keys(answer.Drill.Resources)) {

@@ -59,16 +59,18 @@ func (f *backupFlags) check(cmd *cobra.Command) error {
 	changed := cmd.Flags().Changed
 	for _, name := range []string{"s3-endpoint", "s3-region", "s3-ca", "s3-addressing"} {
 		if changed(name) && f.From == "" {
-			return usageError(fmt.Errorf("--%s goes with --from; a checkout's TalosEtcdBackup says it itself", name), "give --from s3://bucket/prefix as well")
+			return usageError(fmt.Errorf("--%s requires --from; otherwise the TalosEtcdBackup sets it", name), "add --from s3://bucket/prefix")
 		}
 	}
 	switch {
 	case f.From != "" && f.BundleFile == "" && f.Cluster == "" && !changed("fleet"):
-		return usageError(errors.New("the snapshots of --from can't be opened without the cluster's secrets bundle"), "give --bundle FILE, or a checkout that holds it with --fleet")
+		return usageError(errors.New("--from requires the cluster's secrets bundle to decrypt snapshots"), "set --bundle FILE, or set --fleet to a "+
+			"checkout that contains it")
 	case f.File != "" && f.From != "":
-		return usageError(errors.New("--file and --from exclude each other: one is a snapshot on this machine, the other is a bucket"), "give one of them")
+		return usageError(errors.New("--file and --from are mutually exclusive"), "use --file for a local snapshot or "+
+			"--from for a bucket")
 	case f.Backup != "" && (f.From != "" || f.File != ""):
-		return usageError(errors.New("--backup names a bucket, and so does --from or --file"), "give one of them")
+		return usageError(errors.New("--backup cannot be used with --from or --file"), "use only one of them")
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ restore'. It contains the cluster's Secrets.`,
 
 func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) error {
 	if f.File != "" && !f.decrypt {
-		return usageError(errors.New("--file without --decrypt would only copy the file"), "give --decrypt")
+		return usageError(errors.New("--file requires --decrypt"), "add --decrypt")
 	}
 	if err := refuseExisting(f.out); err != nil {
 		return err
@@ -92,15 +92,15 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 		return err
 	})
 	if err != nil {
-		return f.source.Fail(fmt.Errorf("getting %s, of which nothing was kept: %w", snapshot.Name, err))
+		return f.source.Fail(fmt.Errorf("cannot download %s; nothing was saved: %w", snapshot.Name, err))
 	}
 	answer.SHA256 = snapshot.SHA256()
 	if f.output == "json" {
 		return json.NewEncoder(a.out).Encode(answer)
 	}
-	what := "sealed as it is stored"
+	what := "encrypted"
 	if f.decrypt {
-		what = "IN THE CLEAR, with every Secret of the cluster"
+		what = "UNENCRYPTED, contains every Secret of the cluster"
 	}
 	fmt.Fprintf(a.out, "%s: %s; SHA-256 of the stored object %s%s\n", a.clean(f.out), what, answer.SHA256, listedText(answer.Listed))
 	return nil
@@ -111,7 +111,7 @@ func refuseExisting(file string) error {
 		return nil
 	}
 	if _, err := os.Lstat(file); err == nil {
-		return answerNo(fmt.Errorf("%s exists, and is not replaced", file), "write to another file with --out, or move it away")
+		return answerNo(fmt.Errorf("%s already exists", file), "move it away, or use --out to write another file")
 	}
 	return nil
 }
@@ -120,10 +120,11 @@ func refuseExisting(file string) error {
 func needRoom(folder string, size int64) error {
 	free, err := diskspace.Free(folder)
 	if err != nil {
-		return cannot(err, "name a folder that is there with --out")
+		return cannot(err, "set --out to a file in an existing directory")
 	}
 	if free < size {
-		return cannot(fmt.Errorf("the snapshot has %s, and %s has room for %s", bytesize.Text(size), folder, bytesize.Text(free)), "make room, or write elsewhere with --out")
+		return cannot(fmt.Errorf("the snapshot needs %s, but %s has only %s free", bytesize.Text(size), folder, bytesize.Text(free)), "free some space, or set --out to "+
+			"another location")
 	}
 	return nil
 }

@@ -115,21 +115,24 @@ func problemOf(answer backupList, contents backup.Contents) error {
 	if contents.IndexProblem != nil {
 		problems = append(problems, answer.Index)
 	} else if !contents.Indexed && len(answer.Snapshots) > 0 {
-		problems = append(problems, "the index etcd-index.json is gone, which proves what is this cluster's: find out who can write the bucket")
+		problems = append(problems, "the index etcd-index.json is missing, so the snapshots cannot be authenticated; "+
+			"check who can write to the bucket")
 	}
 	if missing := contents.Missing(); len(missing) > 0 {
-		problems = append(problems, fmt.Sprintf("%s changed, first %s: find out who can write the bucket",
-			plural.Of(len(missing), "listed snapshot is gone or was", "listed snapshots are gone or were"), missing[0]))
+		problems = append(problems, fmt.Sprintf("%s missing or modified (first: %s); check who can write to the bucket",
+			plural.Of(len(missing), "indexed snapshot is", "indexed snapshots are"), missing[0]))
 	}
 	if foreign := contents.Foreign; len(foreign) > 0 {
-		problems = append(problems, fmt.Sprintf("%s not this cluster's, first %s: move them away, or give this backup a prefix of its own",
+		problems = append(problems, fmt.Sprintf("%s not from this cluster (first: %s); move them away, or give this "+
+			"backup its own prefix",
 			plural.Of(len(foreign), "snapshot is", "snapshots are"), foreign[0]))
 	}
 	switch {
 	case len(problems) > 0:
-		return answerNo(errors.New(strings.Join(problems, "; ")), "docs/backups.md says what each means")
+		return answerNo(errors.New(strings.Join(problems, "; ")), "see docs/backups.md")
 	case len(answer.Snapshots) == 0:
-		return answerNo(fmt.Errorf("%s holds no snapshot", backup.DisplayLocation(answer.Location)), "is this the bucket and the prefix? Without a slash at the end, prod and prod-2 are two prefixes")
+		return answerNo(fmt.Errorf("%s contains no snapshots", backup.DisplayLocation(answer.Location)), "check the bucket and prefix; prod and "+
+			"prod-2 are different prefixes")
 	}
 	return nil
 }
@@ -178,7 +181,7 @@ func (a *app) printBackups(answer backupList) error {
 		return err
 	}
 	if answer.Restoring {
-		fmt.Fprintln(a.err, "a restore's marker (etcd-restore.marker.json) stands beside the snapshots")
+		fmt.Fprintln(a.err, "the bucket contains a restore marker (etcd-restore.marker.json)")
 	}
 	return nil
 }

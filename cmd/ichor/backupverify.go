@@ -65,13 +65,13 @@ func (a *app) verifyBackup(cmd *cobra.Command, f *backupFlags, args []string, ou
 	if output == "json" {
 		return json.NewEncoder(a.out).Encode(answer)
 	}
-	fmt.Fprintf(a.out, "%s is whole: %s, revision %d, SHA-256 of the stored object %s%s\n", a.clean(answer.Name), bytesize.Text(size), revision, answer.SHA256, listedText(answer.Listed))
+	fmt.Fprintf(a.out, "%s is intact: %s, revision %d, SHA-256 of the stored object %s%s\n", a.clean(answer.Name), bytesize.Text(size), revision, answer.SHA256, listedText(answer.Listed))
 	return nil
 }
 
 func listedText(listed bool) string {
 	if listed {
-		return ", as the index lists it"
+		return " (matches the index)"
 	}
-	return "; it is not in the index"
+	return " (not in the index)"
 }

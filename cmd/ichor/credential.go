@@ -25,14 +25,16 @@ func (a *app) openCluster(folder, name string, files []string) (*schema.Fleet, *
 	fleet, _ := loadTree(folder)
 	cluster := fleet.Cluster(name)
 	if cluster == nil {
-		return nil, nil, nil, cannot(fmt.Errorf("%s holds no TalosCluster %s that can be read", folder, a.clean(name)), "name a checkout with --fleet; 'ichor validate' says what can't be read")
+		return nil, nil, nil, cannot(fmt.Errorf("%s contains no valid TalosCluster %s", folder, a.clean(name)), "set --fleet to a checkout, or run "+
+			"'ichor validate' to find errors")
 	}
 	bundle, err := bundleFromCheckout(folder, name, identities)
 	if err != nil {
 		return nil, nil, nil, cannot(err, "")
 	}
 	if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
-		return nil, nil, nil, answerNo(fmt.Errorf("the bundle is of cluster %s, and %s says spec.id: %s", id, cluster.Source.File, a.clean(cluster.Spec.ID)), "put the bundle of this cluster there, or correct spec.id")
+		return nil, nil, nil, answerNo(fmt.Errorf("the secrets bundle belongs to cluster %s, but %s has spec.id: %s", id, cluster.Source.File, a.clean(cluster.Spec.ID)), "restore this cluster's bundle, or "+
+			"correct spec.id")
 	}
 	return fleet, cluster, bundle, nil
 }
@@ -51,7 +53,7 @@ type credential struct {
 // keyNeedsFile refuses to print a key to a terminal, before anything is asked or opened.
 func (a *app) keyNeedsFile(out, what string) error {
 	if out == "" && a.printsToTerminal() {
-		return usageError(fmt.Errorf("a %s holds a key, and keys are not printed to a terminal", what), "give --out FILE")
+		return usageError(fmt.Errorf("refusing to print a %s to a terminal, because it contains a private key", what), "set --out FILE")
 	}
 	return nil
 }
@@ -69,20 +71,20 @@ func (a *app) writeCredential(c credential) error {
 	}
 	old, err := readAtMost(c.out, maxSecretFile) // a pipe would be waited for
 	if err == nil && !c.replaces(old, c.cluster) {
-		return answerNo(fmt.Errorf("%s exists and is not a %s of %s alone", c.out, c.what, a.clean(c.cluster)), "write to another file, and "+c.merge)
+		return answerNo(fmt.Errorf("%s already exists and is not a %s for %s only", c.out, c.what, a.clean(c.cluster)), "write to another file, and "+c.merge)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return cannot(fmt.Errorf("what stands in %s can't be read: %w", c.out, err), "write to another file")
+		return cannot(fmt.Errorf("cannot read %s: %w", c.out, err), "write to another file")
 	}
 	if err := wholefile.Save(c.out, c.text, 0o600, err == nil); err != nil {
 		return cannot(fmt.Errorf("writing %s: %w", c.out, err), "")
 	}
 	if full, err := filepath.Abs(c.out); err == nil {
 		if checkout, err := gitsource.OpenCheckout(filepath.Dir(full)); err == nil && within(checkout.Dir, full) {
-			fmt.Fprintf(a.err, "%s is in the repository %s and holds a key: don't commit it\n", a.clean(c.out), a.clean(checkout.Dir))
+			fmt.Fprintf(a.err, "%s is inside the repository %s and contains a private key; do not commit it\n", a.clean(c.out), a.clean(checkout.Dir))
 		}
 	}
-	fmt.Fprintf(a.err, "%s serves until %s\n", a.clean(c.out), a.clock.Now().Add(c.life).UTC().Format(time.RFC3339))
+	fmt.Fprintf(a.err, "%s expires at %s\n", a.clean(c.out), a.clock.Now().Add(c.life).UTC().Format(time.RFC3339))
 	return nil
 }
 

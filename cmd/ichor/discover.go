@@ -84,11 +84,11 @@ func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) 
 	}
 	switch {
 	case f.role != "" && f.role != string(schema.RoleControlPlane) && f.role != string(schema.RoleWorker):
-		return usageError(fmt.Errorf("--role %s is not known", f.role), "use controlplane or worker")
+		return usageError(fmt.Errorf("unknown --role %s", f.role), "use controlplane or worker")
 	case f.parallel < 1 || f.parallel > 1024:
-		return usageError(fmt.Errorf("--parallel %d is not possible", f.parallel), "give a number from 1 to 1024")
+		return usageError(fmt.Errorf("--parallel %d is out of range", f.parallel), "use a number from 1 to 1024")
 	case f.timeout <= 0:
-		return usageError(fmt.Errorf("--timeout %s is not possible", f.timeout), "give a time, as in 2s")
+		return usageError(fmt.Errorf("--timeout %s must be positive", f.timeout), "use a duration such as 2s")
 	}
 	if err := f.takeNames(args); err != nil {
 		return err
@@ -105,8 +105,8 @@ func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) 
 		return err
 	}
 	if len(found) == 0 {
-		return answerNo(fmt.Errorf("no machine waits in maintenance mode at %s", addressCount(len(list))),
-			"a machine does after it booted from Talos's image and before it has a config; check that port 50000 is open to here, or give it longer with --timeout")
+		return answerNo(fmt.Errorf("no machine in maintenance mode found at %s", addressCount(len(list))),
+			"boot the machines from a Talos image, check that port 50000 is reachable, or increase --timeout")
 	}
 	return nil
 }
@@ -146,7 +146,8 @@ func (a *app) askAll(ctx context.Context, f *discoverFlags, list []addresses.Add
 			continue
 		}
 		if other, twice := uuids[answer.UUID]; twice {
-			fmt.Fprintf(a.err, "%s and %s have the same UUID %s: they are one machine, or machines of a board that gives all the same\n", a.clean(other), a.clean(where), answer.UUID)
+			fmt.Fprintf(a.err, "%s and %s have the same UUID %s: they are the same machine, or their firmware does "+
+				"not set unique UUIDs\n", a.clean(other), a.clean(where), answer.UUID)
 		}
 		uuids[answer.UUID] = where
 		found = append(found, a.describe(where, answer))
@@ -159,12 +160,12 @@ func (a *app) askAll(ctx context.Context, f *discoverFlags, list []addresses.Add
 
 // silentText says how many addresses of networks took no connection.
 func (f *discoverFlags) silentText(silent int, once bool) string {
-	text := fmt.Sprintf("%s took no connection within %s", addressCount(silent), f.timeout)
+	text := fmt.Sprintf("%s did not respond within %s", addressCount(silent), f.timeout)
 	if once {
-		return text + fmt.Sprintf(" and were asked only once, since asking them again takes %s: nothing is there, or they are slow; "+
-			"--parallel asks more at once, and --timeout gives them longer", f.duration(silent))
+		return text + fmt.Sprintf("; skipped the retry, which would take %s; for slow hosts, increase --timeout and "+
+			"--parallel", f.duration(silent))
 	}
-	return text + ", asked twice: nothing is there, or it is slow; --timeout gives it longer"
+	return text + " (tried twice); for slow hosts, increase --timeout"
 }
 
 // againAtMost is how long it may take to ask those once more that took no connection. In a large network most are nobody's, and each takes the whole
@@ -198,7 +199,7 @@ func (a *app) askTwice(ctx context.Context, f *discoverFlags, list []addresses.A
 	if once = f.duration(count) > againAtMost; once {
 		due = slices.DeleteFunc(due, silent)
 	}
-	return answers, once, a.askEach(ctx, f.parallel, list, due, " once more", answers, ask)
+	return answers, once, a.askEach(ctx, f.parallel, list, due, " (retry)", answers, ask)
 }
 
 // askEach asks those of a list that are due, and says how far it is.
@@ -222,7 +223,7 @@ func (a *app) askEach(ctx context.Context, parallel int, list []addresses.Addres
 	close(done)
 	<-reported
 	if ctx.Err() != nil {
-		return cannot(fmt.Errorf("it was stopped after %d of %s were asked%s", asked.Load(), addressCount(len(due)), again), "")
+		return cannot(fmt.Errorf("interrupted after probing %d of %s%s", asked.Load(), addressCount(len(due)), again), "")
 	}
 	return nil
 }
@@ -321,7 +322,7 @@ func notes(m discoveredMachine) []string {
 			line += ", read-only"
 		}
 		if len(d.Contents) > 0 {
-			line += ", holds " + strings.Join(d.Contents, ", ")
+			line += ", contains " + strings.Join(d.Contents, ", ")
 		} else {
 			line += ", empty"
 		}
@@ -349,9 +350,9 @@ func (a *app) reportProgress(done <-chan struct{}, asked *atomic.Int64, all int,
 			case <-ticker.C():
 				said = true
 				if a.interactive {
-					fmt.Fprintf(a.err, "\r\x1b[Kasked %d of %d addresses%s", asked.Load(), all, again)
+					fmt.Fprintf(a.err, "\r\x1b[Kprobed %d of %d addresses%s", asked.Load(), all, again)
 				} else {
-					fmt.Fprintf(a.err, "asked %d of %d addresses%s\n", asked.Load(), all, again)
+					fmt.Fprintf(a.err, "probed %d of %d addresses%s\n", asked.Load(), all, again)
 				}
 			}
 		}

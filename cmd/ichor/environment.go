@@ -52,7 +52,7 @@ func outputApart(cmd *cobra.Command, flag *pflag.Flag, value string) (bool, erro
 		return flag.Annotations[onlyWithNote] != nil && !given(onlyWithNote) || given(notWithNote), nil
 	}
 	if all := allForms(cmd.Root()); !slices.Contains(all, value) {
-		return false, usageError(fmt.Errorf("%s: -o %s is not known to any command", environmentName(flag.Name), value), "use "+listed(all)+", or unset the variable")
+		return false, usageError(fmt.Errorf("%s: unknown output format %s", environmentName(flag.Name), value), "use "+listed(all)+", or unset the variable")
 	}
 	return true, nil
 }

@@ -73,7 +73,7 @@ func (f *followFlags) askAgent(cluster string) runop.Look {
 	return func(ctx context.Context) (*reconcile.ClusterStatus, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(f.agent, "/")+"/api/v1/clusters/"+url.PathEscape(cluster), nil)
 		if err != nil || request.URL.Host == "" {
-			return nil, fmt.Errorf("--agent is no URL; give it as in http://127.0.0.1:4246")
+			return nil, fmt.Errorf("--agent must be a URL such as http://127.0.0.1:4246")
 		}
 		if f.tokenFile != "" {
 			token, err := os.ReadFile(f.tokenFile)
@@ -85,18 +85,18 @@ func (f *followFlags) askAgent(cluster string) runop.Look {
 		}
 		answer, err := client.Do(request)
 		if err != nil {
-			return nil, fmt.Errorf("the agent at %s doesn't answer: %w", request.URL.Host, errors.Unwrap(err))
+			return nil, fmt.Errorf("the agent at %s is unreachable: %w", request.URL.Host, errors.Unwrap(err))
 		}
 		defer answer.Body.Close()
 		if answer.StatusCode == http.StatusNotFound {
 			return &reconcile.ClusterStatus{Name: cluster}, nil
 		}
 		if answer.StatusCode != http.StatusOK {
-			return nil, fmt.Errorf("the agent at %s answers %s", request.URL.Host, answer.Status)
+			return nil, fmt.Errorf("the agent at %s returned %s", request.URL.Host, answer.Status)
 		}
 		var status reconcile.ClusterStatus
 		if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(&status); err != nil {
-			return nil, fmt.Errorf("the agent at %s gives no status: %w", request.URL.Host, err)
+			return nil, fmt.Errorf("cannot read the status from the agent at %s: %w", request.URL.Host, err)
 		}
 		return &status, nil
 	}
@@ -110,13 +110,13 @@ func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Lo
 	}}
 	op, err := follower.Follow(ctx, digest)
 	if err != nil {
-		return cannot(fmt.Errorf("following %s was stopped; the operation goes on", name), "'ichor op show "+name+" --follow' follows it again")
+		return cannot(fmt.Errorf("stopped following %s; the operation continues", name), "to follow it again, run 'ichor op show "+name+" --follow'")
 	}
 	switch statefile.OperationPhase(op.Phase) {
 	case statefile.OperationCompleted, statefile.OperationShutDown:
 		return nil
 	case statefile.OperationPaused:
-		fmt.Fprintln(a.err, "to go on with it, or to end it:")
+		fmt.Fprintln(a.err, "To resume or cancel it:")
 		for _, command := range runop.Next(cluster, *op) {
 			fmt.Fprintf(a.err, "  %s\n", a.clean(command))
 		}

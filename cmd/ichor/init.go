@@ -117,7 +117,7 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 	}
 	place := filepath.Join(dir, "clusters", f.cluster)
 	if _, err := os.Lstat(place); err == nil {
-		return cannot(fmt.Errorf("%s is there already, and nothing is overwritten", place), "give another --cluster, or another folder")
+		return cannot(fmt.Errorf("%s already exists", place), "choose another --cluster or directory")
 	}
 	keys, err := a.initKeys(f, dir)
 	if err != nil {
@@ -154,10 +154,10 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 // check refuses what makes no sense before anything is asked or made.
 func (f *initFlags) check() error {
 	if f.cluster == "" {
-		return usageError(errors.New("the cluster has no name"), "give one by --cluster, as in --cluster prod")
+		return usageError(errors.New("the cluster name is required"), "set --cluster, for example --cluster prod")
 	}
 	if !regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`).MatchString(f.cluster) {
-		return usageError(fmt.Errorf("--cluster %q is no name", f.cluster), "use lower-case letters, digits and dashes, as in prod-1")
+		return usageError(fmt.Errorf("invalid cluster name %q", f.cluster), "use lower-case letters, digits and dashes, as in prod-1")
 	}
 	if f.count == 0 {
 		f.count = max(len(f.controlPlanes), 1)
@@ -166,13 +166,14 @@ func (f *initFlags) check() error {
 		}
 	}
 	if !slices.Contains([]int{1, 3, 5}, f.count) {
-		return usageError(fmt.Errorf("a cluster has 1, 3 or 5 control planes, not %d", f.count), "give --control-plane-count 1, 3 or 5; machines can be added later")
+		return usageError(fmt.Errorf("a cluster must have 1, 3 or 5 control planes, not %d", f.count), "set --control-plane-count to 1, 3 or 5; "+
+			"you can add the machines later")
 	}
 	if _, err := f.workflows(); err != nil {
 		return err
 	}
 	if f.approvedBy != "" && !f.approve {
-		return usageError(errors.New("--approved-by says who approves, and nothing is approved"), "give --approve too")
+		return usageError(errors.New("--approved-by requires --approve"), "add --approve")
 	}
 	return nil
 }
@@ -189,7 +190,7 @@ func (f *initFlags) workflows() ([]scaffold.CI, error) {
 	for _, name := range f.ci {
 		system := scaffold.CI(name)
 		if !slices.Contains(scaffold.CIs(), system) {
-			return nil, usageError(fmt.Errorf("--ci %q is not known", name), "give github, gitlab, both (github,gitlab) or none alone")
+			return nil, usageError(fmt.Errorf("unknown --ci %q", name), "use github, gitlab, both (github,gitlab) or none")
 		}
 		if !slices.Contains(systems, system) {
 			systems = append(systems, system)
@@ -218,7 +219,8 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 			name, rest, found := strings.Cut(text, "=")
 			endpoint, uuid, _ := strings.Cut(rest, ",")
 			if !found || name == "" || endpoint == "" {
-				return nil, usageError(fmt.Errorf("%s %q is no machine", group.flag, text), "write NAME=ADDRESS,UUID, as in cp-1=10.0.0.11,4c4c4544-0039-3310-8052-b4c04f4a3258")
+				return nil, usageError(fmt.Errorf("invalid %s %q", group.flag, text), "use NAME=ADDRESS,UUID, as in "+
+					"cp-1=10.0.0.11,4c4c4544-0039-3310-8052-b4c04f4a3258")
 			}
 			machines = append(machines, initMachine{name: name, endpoint: endpoint, uuid: uuid, role: group.role})
 		}
@@ -229,8 +231,8 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 		}
 		found := retryOnce(func() probe { return a.observeMaintenance(ctx, machines[i].endpoint) })
 		if found.UUID == "" {
-			return nil, cannot(fmt.Errorf("the UUID of %s can't be asked of %s: %s", machines[i].name, machines[i].endpoint, probeFailure(found)),
-				fmt.Sprintf("boot it into maintenance mode, or give its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))
+			return nil, cannot(fmt.Errorf("cannot read the UUID of %s from %s: %s", machines[i].name, machines[i].endpoint, probeFailure(found)),
+				fmt.Sprintf("boot it into maintenance mode, or specify its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))
 		}
 		machines[i].fingerprint = found.Fingerprint
 		machines[i].uuid = found.UUID
@@ -242,8 +244,8 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 		f.endpoint = "https://" + net6(schema.MachineSpec{Endpoint: machines[0].endpoint}.Host()) + ":6443"
 	}
 	if f.endpoint == "" {
-		return nil, usageError(errors.New("the cluster has no endpoint for its Kubernetes API"),
-			"give one by --endpoint, as in https://10.0.0.10:6443: a virtual IP, load balancer or DNS name of all control planes")
+		return nil, usageError(errors.New("the Kubernetes API endpoint is required"),
+			"set --endpoint to a virtual IP, load balancer or DNS name for the control planes, as in https://10.0.0.10:6443")
 	}
 	return machines, nil
 }
@@ -269,7 +271,7 @@ func (a *app) initKeys(f *initFlags, dir string) (*initKeys, error) {
 	if len(f.recipients) > 0 {
 		parsed, err := sealed.ParseRecipients("--recipient", []byte(strings.Join(f.recipients, "\n")))
 		if err != nil {
-			return nil, usageError(err, "give a public key: age1... (age-keygen -y prints yours), or an SSH one")
+			return nil, usageError(err, "use an age public key (age1..., from 'age-keygen -y') or an SSH public key")
 		}
 		keys.recipients = parsed
 	}
@@ -280,7 +282,7 @@ func (a *app) initKeys(f *initFlags, dir string) (*initKeys, error) {
 		}
 		base, err := os.UserConfigDir()
 		if err != nil {
-			return nil, cannot(fmt.Errorf("no folder for the age identity is known: %w", err), "give --age-identity-out FILE, or --recipient")
+			return nil, cannot(fmt.Errorf("cannot find a directory for the age identity: %w", err), "set --age-identity-out FILE or --recipient")
 		}
 		out = filepath.Join(base, "ichor", f.cluster+".agekey")
 	}
@@ -289,15 +291,17 @@ func (a *app) initKeys(f *initFlags, dir string) (*initKeys, error) {
 		return nil, cannot(err, "")
 	}
 	if _, err := os.Lstat(out); err == nil {
-		return nil, cannot(fmt.Errorf("%s is there already, and nothing is overwritten", out),
-			"give another file by --age-identity-out, or seal to the identity that you have by --recipient")
+		return nil, cannot(fmt.Errorf("%s already exists", out),
+			"set --age-identity-out to a new file, or set --recipient to use an existing identity")
 	}
 	if top := repositoryAround(dir); within(top, out) {
-		return nil, usageError(fmt.Errorf("%s is inside of the repository %s: who can read that could open every secret", out, top), "give a file elsewhere by --age-identity-out")
+		return nil, usageError(fmt.Errorf("%s is inside the repository %s, so anyone with read access could decrypt "+
+			"the secrets", out, top), "set --age-identity-out to a file "+
+			"outside the repository")
 	}
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
-		return nil, cannot(fmt.Errorf("making an age identity: %w", err), "")
+		return nil, cannot(fmt.Errorf("generating an age identity: %w", err), "")
 	}
 	recipient := identity.Recipient().String()
 	keys.out = out
@@ -347,11 +351,11 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	}
 	bundle, err := talos.GenerateBundle(contract)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("making the Talos secrets: %w", err), "give a version of Talos that this ichor knows by --talos-version")
+		return nil, cannot(fmt.Errorf("generating the Talos secrets: %w", err), "set --talos-version to a supported version")
 	}
 	secrets, err := bundle.Marshal()
 	if err != nil {
-		return nil, cannot(fmt.Errorf("making the Talos secrets: %w", err), "")
+		return nil, cannot(fmt.Errorf("generating the Talos secrets: %w", err), "")
 	}
 	files := map[string][]byte{}
 	if files["secrets.age"], err = sealed.Seal(keys.recipients, secrets); err != nil {
@@ -381,7 +385,8 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		}
 		name := "machines/" + m.name + ".yaml"
 		if files[name] != nil || strings.ContainsAny(m.name, `/\`) {
-			return nil, usageError(fmt.Errorf("two machines are named %q, or it is no name", m.name), "give each machine a name of its own: lower-case letters, digits and dashes")
+			return nil, usageError(fmt.Errorf("machine name %q is invalid or used twice", m.name), "use unique names of lower-case letters, "+
+				"digits and dashes")
 		}
 		if files[name], err = document.YAML(); err != nil {
 			return nil, cannot(err, "")
@@ -394,7 +399,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 func contractOf(version string) (string, error) {
 	match := regexp.MustCompile(`^v?(\d+\.\d+)\.\d+`).FindStringSubmatch(version)
 	if match == nil {
-		return "", usageError(fmt.Errorf("--talos-version %q is no version", version), "write it as in "+defaultTalosVersion)
+		return "", usageError(fmt.Errorf("invalid --talos-version %q", version), "use a version such as "+defaultTalosVersion)
 	}
 	return "v" + match[1], nil
 }

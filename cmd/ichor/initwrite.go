@@ -42,7 +42,7 @@ func (a *app) writeFleet(ctx context.Context, f *initFlags, dir string, keys *in
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, cannot(fmt.Errorf("it was stopped: %w", err), "nothing was written")
+		return nil, cannot(fmt.Errorf("interrupted: %w", err), "nothing was written")
 	}
 	if written, err = a.writeBeside(undo, f, dir, keys); err != nil {
 		return nil, notWritten(err)
@@ -92,7 +92,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 		err := undo.write(name, file.data, 0o644)
 		switch {
 		case errors.Is(err, fs.ErrExist):
-			fmt.Fprintf(a.err, "%s is there already and stays as it is\n", a.clean(name))
+			fmt.Fprintf(a.err, "%s already exists; left unchanged\n", a.clean(name))
 			if existing, _ := os.ReadFile(name); file.name == ".gitattributes" && !bytes.Contains(existing, file.data) {
 				fmt.Fprintf(a.err, "add these lines to it, so that Git does not change signed files:\n%s", file.data)
 			}
@@ -112,13 +112,13 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 func checkFleet(dir string) error {
 	engine, err := validate.New()
 	if err != nil {
-		return cannot(err, "this is a fault of ichor itself; please report it")
+		return cannot(err, "this is a bug in ichor; please report it")
 	}
 	fleet, problems := schema.Load(os.DirFS(dir), []string{"."})
 	findings := append(validate.FromProblems(problems), engine.Check(nil, fleet, validate.WithProblems(problems))...)
 	for _, finding := range findings {
 		if finding.Severity == validate.Error {
-			return usageError(fmt.Errorf("what would be written is not valid: %s: %s", finding.File, finding.Message), "correct the flags; nothing was written")
+			return usageError(fmt.Errorf("the generated files would be invalid: %s: %s", finding.File, finding.Message), "correct the flags; nothing was written")
 		}
 	}
 	return nil
@@ -178,7 +178,7 @@ func (u *undoing) write(name string, data []byte, mode fs.FileMode) error {
 func (u *undoing) makeFolder(name string) error {
 	if info, err := os.Stat(name); err == nil {
 		if !info.IsDir() {
-			return fmt.Errorf("%s is a file and not a folder", name)
+			return fmt.Errorf("%s is not a directory", name)
 		}
 		return nil
 	}

@@ -68,7 +68,7 @@ func (a *app) kubeconfig(f *kubeconfigFlags, name string) error {
 		return cannot(err, "")
 	}
 	return a.writeCredential(credential{out: f.out, what: "kubeconfig", cluster: name, life: f.life, text: text, replaces: onlyKubernetes,
-		merge: "name both in KUBECONFIG, divided by a colon"})
+		merge: "list both in KUBECONFIG, separated by a colon"})
 }
 
 // kubeconfigText gives a kubeconfig with one context, called USER@CLUSTER as Talos's own are.

@@ -35,11 +35,11 @@ func mistyped(cmd *cobra.Command, given []string, err error) error {
 	wants = strings.TrimSpace(wants)
 	switch {
 	case wants == "":
-		err = fmt.Errorf("%s takes no arguments, and got %s", cmd.CommandPath(), quotedAll(given))
+		err = fmt.Errorf("%s takes no arguments, got %s", cmd.CommandPath(), quotedAll(given))
 	case len(given) == 0:
-		err = fmt.Errorf("%s wants %s, and got nothing", cmd.CommandPath(), wants)
+		err = fmt.Errorf("%s requires %s", cmd.CommandPath(), wants)
 	default:
-		err = fmt.Errorf("%s wants %s, and got %s", cmd.CommandPath(), wants, quotedAll(given))
+		err = fmt.Errorf("%s requires %s, got %s", cmd.CommandPath(), wants, quotedAll(given))
 	}
 	return usageError(err, hint)
 }

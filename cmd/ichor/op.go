@@ -31,7 +31,7 @@ To create, sign and push one in a single step, use 'ichor node', 'ichor etcd' or
 func readOperation(file string) ([]byte, error) {
 	data, err := readAtMost(file, maxOperation)
 	if err != nil {
-		return nil, cannot(err, "give the file of an operation, as in operations/20261129-reboot-w1.yaml")
+		return nil, cannot(err, "specify an operation file, such as operations/20261129-reboot-w1.yaml")
 	}
 	return data, nil
 }
@@ -42,9 +42,9 @@ func readAtMost(file string, limit int64) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is no file", file)
+		return nil, fmt.Errorf("%s is not a regular file", file)
 	case info.Size() > limit:
-		return nil, fmt.Errorf("%s has %d bytes, and may have %d", file, info.Size(), limit)
+		return nil, fmt.Errorf("%s is %d bytes; the limit is %d", file, info.Size(), limit)
 	}
 	return os.ReadFile(file)
 }
@@ -74,7 +74,7 @@ func kindOf(spec schema.OperationSpec) string {
 func untilThen(d time.Duration) string {
 	switch {
 	case d <= 0:
-		return "over"
+		return "expired"
 	case d < time.Minute:
 		return "in less than a minute"
 	}
@@ -95,43 +95,44 @@ func refusedError(file string, refusal *operation.Refusal) error {
 func wayOut(reason operation.Reason) string {
 	switch reason {
 	case operation.Malformed:
-		return "correct the file, and sign it then"
+		return "correct the file, then sign it"
 	case operation.FileNameDiffers:
-		return "rename the file; its signature, if it has one, stays good under the new name with .sig"
+		return "rename the file and its .sig; the signature stays valid"
 	case operation.SignatureMissing:
 		return "sign it with 'ichor op sign FILE'"
 	case operation.SignatureMalformed:
-		return "take the .sig as it was made (Git changes line ends unless .gitattributes says '*.sig -text'), or sign anew"
+		return "restore the original .sig (Git may change line endings unless .gitattributes has '*.sig -text'), or " +
+			"sign again"
 	case operation.SignatureWrong:
-		return "read what the file says now, and sign that with 'ichor op sign --force FILE'"
+		return "review the file, then sign it with 'ichor op sign --force FILE'"
 	case operation.NamespaceWrong:
-		return "sign anew with 'ichor op sign --force FILE', which picks the namespace by what the operation does"
+		return "sign again with 'ichor op sign --force FILE', which selects the right namespace"
 	case operation.KeyUnknown:
-		return "sign with a key that the allowed signers hold, or have its public half added to them, with namespaces="
+		return "use a key listed in the allowed signers, or have your public key added with namespaces="
 	case operation.KeyWeak:
-		return "make a new key with 'ssh-keygen -t ed25519', and have it added to the allowed signers"
+		return "create a key with 'ssh-keygen -t ed25519' and have it added to the allowed signers"
 	case operation.KeyUntouched:
 		return "sign again, and touch the security key when it blinks"
 	case operation.KeyRevoked:
-		return "sign with another key; if you did not revoke this one, ask who did"
+		return "sign with another key; if you did not revoke this one, find out who did"
 	case operation.KeyNotYetValid, operation.KeyExpired:
-		return "sign with a key whose line holds now, or have valid-after= and valid-before= of the line changed"
+		return "use a key that is currently valid, or have its valid-after= and valid-before= updated in the allowed signers"
 	case operation.CertificateRefused:
-		return "have a certificate made with ssh-keygen -s CA -I ID -n PRINCIPAL -V +8h, without other options"
+		return "request a certificate issued with 'ssh-keygen -s CA -I ID -n PRINCIPAL -V +8h' and no other options"
 	case operation.CertificateNotYetValid, operation.CertificateExpired:
-		return "have the certificate made anew, and sign with that one"
+		return "request a new certificate and sign with it"
 	case operation.NamespacesMissing, operation.NamespaceNotAllowed:
-		return "have namespaces= of the line extended by who keeps the allowed signers, or let someone else sign"
+		return "have the key's namespaces= extended in the allowed signers, or ask someone else to sign"
 	case operation.ClusterUnknown, operation.ClusterDiffers:
-		return "write a new operation with the cluster's name and its spec.id"
+		return "create a new operation with the cluster's name and spec.id"
 	case operation.CreatedAhead:
-		return "look at the clocks, wait until then, or write a new operation"
+		return "check the clocks, wait until its creation time, or create a new operation"
 	case operation.Expired, operation.LivesTooLong:
-		return "write a new operation, with another name and other times, and sign that"
+		return "create and sign a new operation with a new name and new times"
 	case operation.AlreadyAccepted, operation.NameUsed:
-		return "write a new operation under another name"
+		return "create a new operation with a different name"
 	case operation.BytesChanged:
-		return "put the file back as it was, or cancel the operation and write a new one"
+		return "revert the file, or cancel the operation and create a new one"
 	}
 	return ""
 }

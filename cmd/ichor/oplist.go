@@ -91,7 +91,7 @@ func (l *opLook) fleet() *schema.Fleet {
 func (l *opLook) sealer(f *stateFlags) func(string) (*statefile.Sealer, error) {
 	return func(name string) (*statefile.Sealer, error) {
 		if l.workspace == nil || l.workspace.Fleet.Cluster(name) == nil {
-			return nil, fmt.Errorf("there is no TalosCluster %s here; give --repo CHECKOUT", name)
+			return nil, fmt.Errorf("TalosCluster %s not found; set --repo to a checkout", name)
 		}
 		return access.FleetSealer(l.workspace.Fleet, l.workspace.Fleet.Cluster(name), f.identities)
 	}
@@ -109,7 +109,7 @@ func (a *app) lookAtOperations(ctx context.Context, f *opLookFlags) (*opLook, er
 		return nil, err
 	}
 	if f.state.url == "" {
-		fmt.Fprintln(a.err, "the state was not read, so only files in Git are known; --state URL shows what became of them")
+		fmt.Fprintln(a.err, "Showing only the files in Git; set --state URL to see their status")
 		return l, nil
 	}
 	if err := l.readState(ctx, f); err != nil {
@@ -163,7 +163,7 @@ func (a *app) opList(ctx context.Context, f *opListFlags) error {
 		return a.encode(f.output, opList{entries})
 	}
 	if len(entries) == 0 {
-		fmt.Fprintln(a.err, "there are no operations")
+		fmt.Fprintln(a.err, "No operations found")
 		return nil
 	}
 	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)

@@ -69,7 +69,7 @@ func (a *app) opRights(f *opRightsFlags) error {
 		slices.Sort(clusters)
 	}
 	if len(clusters) == 0 {
-		return cannot(fmt.Errorf("%s holds no TalosCluster that can be read, so there is no cluster to ask about", f.fleet), "name clusters with --cluster, or a checkout with --fleet")
+		return cannot(fmt.Errorf("%s contains no valid TalosCluster", f.fleet), "set --cluster, or set --fleet to a checkout")
 	}
 	now := a.clock.Now()
 	rights := []opRight{}
@@ -98,7 +98,7 @@ func (a *app) sayPowerless(clusters []string, rights []opRight) error {
 	failed := false
 	for _, cluster := range clusters {
 		if !slices.ContainsFunc(rights, func(r opRight) bool { return r.Cluster == cluster && r.Now }) {
-			fmt.Fprintf(a.err, "nobody may sign anything on %s now\n", a.clean(cluster))
+			fmt.Fprintf(a.err, "no key can currently sign operations for %s\n", a.clean(cluster))
 			failed = true
 		}
 	}
@@ -123,9 +123,9 @@ func timely(right operation.Right, now time.Time) string {
 	second := now.Truncate(time.Second)
 	switch {
 	case !right.From.IsZero() && second.Before(right.From):
-		return ", which is not yet"
+		return " (not yet valid)"
 	case !right.Until.IsZero() && second.After(right.Until):
-		return ", which is over"
+		return " (expired)"
 	}
 	return ""
 }

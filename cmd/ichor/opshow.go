@@ -40,10 +40,11 @@ commands that resume or cancel it.`,
 
 func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 	if f.follow.follow && f.state.url == "" && f.follow.agent == "" {
-		return usageError(fmt.Errorf("--follow reads the state, and where that is was not said"), "give --state URL, or --agent URL of a running agent, as in http://127.0.0.1:4246")
+		return usageError(fmt.Errorf("--follow requires --state or --agent"), "set --state URL, or --agent to a "+
+			"running agent such as http://127.0.0.1:4246")
 	}
 	if f.follow.follow && f.output != "text" {
-		return usageError(fmt.Errorf("--follow prints a line a step, and not %s", f.output), "leave --follow or -o out")
+		return usageError(fmt.Errorf("--follow cannot be used with -o %s", f.output), "omit --follow or -o")
 	}
 	l, err := a.lookAtOperations(ctx, &f.opLookFlags)
 	if err != nil {
@@ -63,7 +64,7 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 		sealer, _ := l.sealer(&f.state)(entry.Cluster) // without one it is not checked, as for the state
 		report, err := statefile.VerifyAudit(ctx, l.store, sealer, entry.Cluster)
 		if err != nil {
-			fmt.Fprintf(a.err, "the audit can't be read: %s\n", a.clean(l.scrubber.Error(err).Error()))
+			fmt.Fprintf(a.err, "cannot read the audit log: %s\n", a.clean(l.scrubber.Error(err).Error()))
 		} else {
 			events = report.Events
 		}
@@ -97,7 +98,7 @@ func (l *opLook) find(a *app, f *opLookFlags, name string) (runop.Entry, error) 
 	}
 	switch len(found) {
 	case 0:
-		return runop.Entry{}, answerNo(fmt.Errorf("there is no operation %s", a.clean(name)), "'ichor op list' names those that there are")
+		return runop.Entry{}, answerNo(fmt.Errorf("operation %s not found", a.clean(name)), "run 'ichor op list' to see the operations")
 	case 1:
 		return found[0], nil
 	}
@@ -108,7 +109,7 @@ func (l *opLook) find(a *app, f *opLookFlags, name string) (runop.Entry, error) 
 	if len(slices.Compact(slices.Sorted(slices.Values(clustersOf(found))))) == 1 {
 		return found[len(found)-1], nil // the newest file of that name
 	}
-	return runop.Entry{}, usageError(fmt.Errorf("%d operations are called %s: %s", len(found), a.clean(name), a.clean(strings.Join(clusters, ", "))), "name the cluster with --cluster")
+	return runop.Entry{}, usageError(fmt.Errorf("%d operations are named %s: %s", len(found), a.clean(name), a.clean(strings.Join(clusters, ", "))), "select one with --cluster")
 }
 
 func clustersOf(entries []runop.Entry) []string {
@@ -134,17 +135,17 @@ func (a *app) printOperation(d runop.Detail) {
 		title += ": " + kind + " " + d.Target
 	}
 	fmt.Fprintln(a.out, a.clean(title))
-	line("does", d.Does)
+	line("action", d.Does)
 	if d.Seen {
-		line("stands", runop.Sentence(d.OperationStatus))
+		line("status", runop.Sentence(d.OperationStatus))
 		if d.Phase == string(statefile.OperationRefused) {
-			line("way out", wayOut(operation.Reason(d.FailureReason)))
+			line("fix", wayOut(operation.Reason(d.FailureReason)))
 		}
 	} else {
-		line("stands", "no agent has taken it in yet")
+		line("status", "no agent has seen it yet")
 	}
 	if d.WayOut != "" {
-		line("by hand", "stop the agent and type: "+d.WayOut)
+		line("manual", "stop the agent and run: "+d.WayOut)
 	}
 	line("file", strings.TrimSpace(d.Source+" "+d.File))
 	line("digest", d.Digest)
@@ -181,6 +182,6 @@ func (a *app) printCourse(d runop.Detail) {
 		}
 	}
 	if d.Intent != nil {
-		fmt.Fprintf(a.out, "under way: %s on %s since %s\n", a.clean(d.Intent.Action), a.clean(d.Intent.Machine), a.clean(d.Intent.Since))
+		fmt.Fprintf(a.out, "in progress: %s on %s since %s\n", a.clean(d.Intent.Action), a.clean(d.Intent.Machine), a.clean(d.Intent.Since))
 	}
 }

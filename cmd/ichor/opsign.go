@@ -62,7 +62,8 @@ func (a *app) opSign(ctx context.Context, f *opSignFlags, file string) error {
 	}
 	target := file + operation.SignatureSuffix
 	if _, err := os.Lstat(target); err == nil && !f.force {
-		return answerNo(fmt.Errorf("%s exists, and may be someone else's signature", target), "look at it with 'ichor op verify', or replace it with --force")
+		return answerNo(fmt.Errorf("%s already exists and may be someone else's signature", target), "inspect it with 'ichor op verify', or "+
+			"replace it with --force")
 	}
 	for _, line := range describeOperation(op, a.clock.Now()) {
 		fmt.Fprintln(a.out, a.clean(line))
@@ -74,13 +75,13 @@ func (a *app) opSign(ctx context.Context, f *opSignFlags, file string) error {
 	namespace := operation.Namespaces(op.Spec, override)[0]
 	armoured, err := operation.Sign(data, namespace, signer)
 	if stopped := ctx.Err(); stopped != nil {
-		return cannot(fmt.Errorf("it was stopped, and nothing was written: %w", stopped), "")
+		return cannot(fmt.Errorf("interrupted; nothing was written: %w", stopped), "")
 	}
 	if err != nil {
 		return cannot(err, "")
 	}
 	if now, err := readOperation(file); err != nil || !bytes.Equal(now, data) {
-		return answerNo(fmt.Errorf("%s changed while it was being signed, and nothing was written", file), "read it again, and sign what it says now")
+		return answerNo(fmt.Errorf("%s changed during signing; nothing was written", file), "review it and sign again")
 	}
 	if err := wholefile.Save(target, armoured, 0o644, f.force); err != nil {
 		return cannot(fmt.Errorf("writing %s: %w", target, err), "")
@@ -92,16 +93,17 @@ func (a *app) opSign(ctx context.Context, f *opSignFlags, file string) error {
 // signingKey names the key that signs, and its certificate.
 func signingKey(signer ssh.Signer) string {
 	if certificate, ok := signer.PublicKey().(*ssh.Certificate); ok {
-		return fmt.Sprintf("the key %s and its certificate %q of %s", ssh.FingerprintSHA256(certificate.Key), certificate.KeyId, ssh.FingerprintSHA256(certificate.SignatureKey))
+		return fmt.Sprintf("key %s and certificate %q issued by %s", ssh.FingerprintSHA256(certificate.Key), certificate.KeyId, ssh.FingerprintSHA256(certificate.SignatureKey))
 	}
-	return "the key " + ssh.FingerprintSHA256(signer.PublicKey())
+	return "key " + ssh.FingerprintSHA256(signer.PublicKey())
 }
 
 func (a *app) saySigned(op *schema.TalosOperation, file, namespace string, signer ssh.Signer, sure bool) {
-	fmt.Fprintf(a.out, "signed for %s with %s\n", namespace, a.clean(signingKey(signer)))
-	fmt.Fprintf(a.out, "%s is written; commit both files, and no other version of the first\n", a.clean(file+operation.SignatureSuffix))
+	fmt.Fprintf(a.out, "Signed for %s with %s\n", namespace, a.clean(signingKey(signer)))
+	fmt.Fprintf(a.out, "Wrote %s; commit it together with the unchanged operation file\n", a.clean(file+operation.SignatureSuffix))
 	if !sure {
-		fmt.Fprintf(a.err, "the operation that %s names isn't beside it, so what it needs isn't known; if it wipes or rewinds, sign again with --override --force\n", a.clean(op.Metadata.Name))
+		fmt.Fprintf(a.err, "the operation that %s refers to is not in the same directory; if it wipes data or "+
+			"restores etcd, sign again with --override --force\n", a.clean(op.Metadata.Name))
 	}
 }
 
@@ -135,11 +137,11 @@ func (a *app) signer(ctx context.Context, f *opSignFlags) (ssh.Signer, error) {
 	}
 	certificate, err := readAtMost(f.certificate, maxOperation)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--certificate: %w", err), "give a file such as ~/.ssh/id_ed25519-cert.pub")
+		return nil, cannot(fmt.Errorf("--certificate: %w", err), "use a file such as ~/.ssh/id_ed25519-cert.pub")
 	}
 	with, err := operation.CertificateSigner(signer, certificate)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--certificate: %w", err), "give the certificate that was made for this key")
+		return nil, cannot(fmt.Errorf("--certificate: %w", err), "use the certificate issued for this key")
 	}
 	return with, nil
 }
@@ -150,7 +152,7 @@ func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error
 	}
 	text, err := readAtMost(f.key, maxOperation)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--key: %w", err), "give a private key, or a public key of the SSH agent")
+		return nil, cannot(fmt.Errorf("--key: %w", err), "use a private key, or a public key that is in the SSH agent")
 	}
 	if public, _, _, _, err := ssh.ParseAuthorizedKey(text); err == nil {
 		return a.agentSigner(ctx, public, text)
@@ -159,9 +161,9 @@ func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error
 		return signer, nil
 	}
 	signer, err := operation.KeySigner(text, func() ([]byte, error) {
-		passphrase, err := a.askPassphrase(ctx, fmt.Sprintf("passphrase of %s: ", a.clean(f.key)))
+		passphrase, err := a.askPassphrase(ctx, fmt.Sprintf("Passphrase for %s: ", a.clean(f.key)))
 		if errors.Is(err, errNoTerminal) {
-			err = fmt.Errorf("%w; add the key to the SSH agent with ssh-add, and give its public key with --key", err)
+			err = fmt.Errorf("%w; add the key to the SSH agent with ssh-add, and set --key to its public key", err)
 		}
 		return passphrase, err
 	})
@@ -175,11 +177,12 @@ func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error
 func (a *app) agentSigner(ctx context.Context, public ssh.PublicKey, text []byte) (ssh.Signer, error) {
 	socket := a.getenv("SSH_AUTH_SOCK")
 	if socket == "" {
-		return nil, cannot(errors.New("no SSH agent is running here (SSH_AUTH_SOCK is not set)"), "name a private key with --key FILE, or start an agent and add a key with ssh-add")
+		return nil, cannot(errors.New("no SSH agent is running (SSH_AUTH_SOCK is not set)"), "set --key to a private key, or start an "+
+			"agent and run ssh-add")
 	}
 	connection, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("the SSH agent doesn't answer: %w", err), "name a private key with --key FILE, or start an agent")
+		return nil, cannot(fmt.Errorf("cannot connect to the SSH agent: %w", err), "set --key to a private key, or start an agent")
 	}
 	// It is asked for the signature later, and hung up on with the end of the program, or when that is stopped: an agent that waits for a touch
 	// of a security key, or hangs, gives no answer by itself.
@@ -211,9 +214,9 @@ func (a *app) agentSigner(ctx context.Context, public ssh.PublicKey, text []byte
 func agentRefused(ctx context.Context, err error, public ssh.PublicKey) error {
 	switch {
 	case ctx.Err() != nil:
-		return cannot(fmt.Errorf("it was stopped while the SSH agent was asked, and nothing was signed: %w", ctx.Err()), "")
+		return cannot(fmt.Errorf("interrupted while waiting for the SSH agent; nothing was signed: %w", ctx.Err()), "")
 	case public == nil:
-		return cannot(err, "pick one with --key and its public key, as in --key ~/.ssh/id_ed25519.pub, or name a private key")
+		return cannot(err, "set --key to one of its public keys, such as ~/.ssh/id_ed25519.pub, or to a private key")
 	}
-	return cannot(err, "add it with ssh-add, or name the private key with --key")
+	return cannot(err, "add it with ssh-add, or set --key to the private key")
 }

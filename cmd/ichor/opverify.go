@@ -88,7 +88,7 @@ func (a *app) opVerify(f *opVerifyFlags, file string) error {
 	if f.at != "" {
 		at, err := time.Parse(time.RFC3339, f.at)
 		if err != nil {
-			return usageError(fmt.Errorf("--at %q is no time", f.at), "write it as in 2026-11-29T12:00:00Z")
+			return usageError(fmt.Errorf("invalid --at %q", f.at), "use a time such as 2026-11-29T12:00:00Z")
 		}
 		now = at
 	}
@@ -115,7 +115,8 @@ func (a *app) opVerify(f *opVerifyFlags, file string) error {
 		a.sayVerified(answer, op, now)
 	}
 	if !sure {
-		fmt.Fprintln(a.err, "the operation that it names isn't beside it, so an ordinary namespace was taken for enough; --override asks for more")
+		fmt.Fprintln(a.err, "the operation it refers to is not in the same directory, so an ordinary namespace was "+
+			"accepted; use --override to require the override namespace")
 	}
 	if !answer.Accepted {
 		return errNo
@@ -160,9 +161,9 @@ func (a *app) sayVerified(answer opVerifyAnswer, op *schema.TalosOperation, now 
 		}
 	}
 	if s := answer.Signer; s != nil {
-		text := fmt.Sprintf("signed by %s with the key %s for %s; line %d of the allowed signers allows it", s.Principal, s.Fingerprint, s.Namespace, s.Line)
+		text := fmt.Sprintf("signed by %s with key %s for %s; authorized by line %d of the allowed signers", s.Principal, s.Fingerprint, s.Namespace, s.Line)
 		if c := s.Certificate; c != nil {
-			text += fmt.Sprintf(", by the certificate %q (serial %d) of %s, which ends at %s", c.KeyID, c.Serial, c.Authority, c.ValidBefore.UTC().Format(time.RFC3339))
+			text += fmt.Sprintf(", using certificate %q (serial %d) issued by %s, which expires at %s", c.KeyID, c.Serial, c.Authority, c.ValidBefore.UTC().Format(time.RFC3339))
 		}
 		fmt.Fprintln(a.out, a.clean(text))
 	}

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 )
 
-var errNoTerminal = errors.New("there is no terminal to ask on")
+var errNoTerminal = errors.New("cannot prompt without a terminal")
 
 // keyTerminal returns the prompts for protected age keys. The agent has none: it must restart
 // without a person.
@@ -34,7 +34,7 @@ func (a *app) askPassphrase(ctx context.Context, prompt string) ([]byte, error) 
 	defer out.Close()
 	before, err := term.GetState(int(in.Fd()))
 	if err != nil {
-		return nil, fmt.Errorf("the terminal: %w", err)
+		return nil, fmt.Errorf("terminal: %w", err)
 	}
 	fmt.Fprint(out, prompt)
 	type answer struct {

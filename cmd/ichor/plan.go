@@ -79,7 +79,7 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 		"json": (*plan.Report).WriteJSON}[f.output]
 	// One that the environment gives is for the commands that need it.
 	if f.state.url != "" && !f.live && !a.isDefault("state") {
-		return usageError(errors.New("--state is read only with --live"), "give --live too")
+		return usageError(errors.New("--state requires --live"), "add --live")
 	}
 	scrubber := scrub.New()
 	identities, err := f.state.load()
@@ -112,7 +112,7 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 		asked.BaseCommit = c.Base.Tip.Commit
 	}
 	if asked.Findings, err = judge(engine, c, identities, runningVersions(ctx, options, asked.Proposed)); err != nil {
-		return cannot(err, "this is a fault of ichor itself; please report it")
+		return cannot(err, "this is a bug in ichor; please report it")
 	}
 	report, err := plan.Of(ctx, asked, options)
 	if err != nil {

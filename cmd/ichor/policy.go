@@ -106,14 +106,15 @@ func (a *app) runPolicyTests(r *policyReport, engine *validate.Engine, at string
 	switch isFolder := folder == wanted; {
 	case ran > 0 || len(r.Findings) > 0:
 	case isFolder:
-		fmt.Fprintf(a.err, "%s holds no PolicyTest, so no case was run; docs/kinds/policytest.md shows one\n", a.clean(at))
+		fmt.Fprintf(a.err, "%s contains no PolicyTest; no cases were run (see docs/kinds/policytest.md)\n", a.clean(at))
 	default:
-		return cannot(fmt.Errorf("%s holds no PolicyTest, so there is nothing to run", at), "docs/kinds/policytest.md shows one")
+		return cannot(fmt.Errorf("%s contains no PolicyTest", at), "see docs/kinds/policytest.md for an example")
 	}
 	for _, p := range fleet.Policies {
 		if within(p.Source.File) && !tested[p.Metadata.Name] {
 			r.Findings = append(r.Findings, validate.Finding{Rule: validate.RulePolicy, Severity: validate.Warning, Position: p.Source.Position,
-				Kind: schema.KindPolicy, Name: p.Metadata.Name, Message: fmt.Sprintf("no PolicyTest names the policy %s; write one beside it", p.Metadata.Name)})
+				Kind: schema.KindPolicy, Name: p.Metadata.Name, Message: fmt.Sprintf("no PolicyTest covers the policy %s; add "+
+					"one next to it", p.Metadata.Name)})
 		}
 	}
 	return nil
@@ -173,7 +174,7 @@ func (a *app) printCases(r *policyReport) {
 			line("      expected: nothing")
 		}
 		if len(c.NotAsked) > 0 {
-			line("      not asked, because the case has no old and they speak of it: %s", strings.Join(c.NotAsked, ", "))
+			line("      skipped, because they use old and the case has none: %s", strings.Join(c.NotAsked, ", "))
 		}
 	}
 	for _, f := range r.Findings {
@@ -213,6 +214,6 @@ func (a *app) explainRule(engine *validate.Engine, rule, at string) error {
 	if own := validate.PolicyRules(fleet); len(own) > 0 {
 		known = append(own, known...)
 	}
-	return usageError(errors.New("there is no rule "+printable.Text(rule)), "the rules are "+printable.Text(strings.Join(known, ", "))+
-		"; those of policies are looked for under PATH")
+	return usageError(errors.New("unknown rule "+printable.Text(rule)), "known rules: "+printable.Text(strings.Join(known, ", "))+
+		"; policy rules are read from PATH")
 }

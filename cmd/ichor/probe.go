@@ -72,17 +72,17 @@ func (a *app) observeMaintenance(ctx context.Context, address string) probe {
 func probeFailure(answer probe) string {
 	switch {
 	case answer.Mode == talos.ModeMaintenance && answer.UUID == "":
-		return "it waits in maintenance mode and tells no UUID: " + answer.Problem
+		return "the machine is in maintenance mode but reports no UUID: " + answer.Problem
 	case answer.Mode == talos.ModeMaintenance:
-		return "it waits in maintenance mode and tells a UUID that is none"
+		return "the machine is in maintenance mode but reports an invalid UUID"
 	case answer.port == portClosed:
-		return "nothing answers on the port of the Talos API"
+		return "cannot connect to the Talos API port"
 	case answer.port == portTimedOut:
-		return "nothing answers on the port of the Talos API in time, asked twice; --timeout gives it longer"
+		return "the connection to the Talos API port timed out twice; try a longer --timeout"
 	case answer.Problem == "":
-		return "what answers there is no machine in maintenance mode"
+		return "the host is not a Talos machine in maintenance mode"
 	case answer.ClientCertificateRequired:
-		return "a machine is there, and it is configured already"
+		return "the machine is already configured"
 	}
-	return "no machine in maintenance mode was seen there: " + cmp.Or(answer.DialProblem, answer.Problem)
+	return "no machine in maintenance mode found: " + cmp.Or(answer.DialProblem, answer.Problem)
 }

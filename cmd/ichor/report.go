@@ -27,11 +27,11 @@ func (a *app) printReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 		return err
 	}
 	errorCount, warnings := report.Count()
-	fmt.Fprintf(a.err, "%s, %s; checked: %s, %s, %s by %s, %d of %d rules\n", counted(errorCount, "error"), counted(warnings, "warning"),
+	fmt.Fprintf(a.err, "%s, %s; checked %s, %s, %s (%s), %d of %d rules\n", counted(errorCount, "error"), counted(warnings, "warning"),
 		counted(report.Checked.Files, "file"), counted(report.Checked.Objects, "object"),
 		counted(report.Checked.Rendered, "config"), counted(report.Checked.Renderings, "rendering"), report.Checked.Rules, engine.RulesEvaluated(fleet, true))
 	if f.noRender {
-		fmt.Fprintln(a.err, "no config was rendered (--no-render), so a patch that Talos would refuse was not looked for")
+		fmt.Fprintln(a.err, "configs were not rendered (--no-render), so patches that Talos would reject may go undetected")
 	}
 	a.printAround(c.Repo)
 	a.printBase(c.Base)
@@ -69,7 +69,7 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 		err = wholefile.Save(f.outputFile, text.Bytes(), 0o644, true)
 	}
 	if err != nil {
-		return cannot(fmt.Errorf("the findings can't be written to %s: %w", f.outputFile, err), "give another --output-file")
+		return cannot(fmt.Errorf("cannot write the findings to %s: %w", f.outputFile, err), "choose another --output-file")
 	}
 	return nil
 }

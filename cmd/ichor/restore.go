@@ -48,8 +48,8 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case f.recover == f.live:
-				return usageError(errors.New("which restore is meant was not said"),
-					"give --live where etcd or an agent works, or --recover-cluster where the cluster's etcd is lost; docs/recovery.md says which")
+				return usageError(errors.New("specify --live or --recover-cluster"),
+					"use --live if etcd or an agent is working, or --recover-cluster if etcd is lost; see docs/recovery.md")
 			case f.live:
 				return a.restoreLive(cmd.Context(), cmd, live)
 			}
@@ -91,7 +91,7 @@ func (f *restoreFlags) withRetryHint(cmd *cobra.Command, err error) error {
 		err = f.source.Scrub(err)
 	}
 	if failed, ok := errors.AsType[*failure.Error](err); ok && failed.Hint == "" {
-		failed.Hint = "when that is mended, go on with: " + commandLine(cmd)
+		failed.Hint = "fix the error, then resume with: " + commandLine(cmd)
 	}
 	return err
 }

@@ -54,7 +54,7 @@ func (l *liveRestore) only(restore *cobra.Command, name string) bool {
 
 // refuseLive refuses what only --live takes.
 func (l *liveRestore) refuseLive(restore *cobra.Command) error {
-	return l.refuse(restore, func(name string) bool { return l.only(restore, name) }, "--live, a restore that the agent makes")
+	return l.refuse(restore, func(name string) bool { return l.only(restore, name) }, "--live")
 }
 
 // refuse refuses the first flag given on the command line that belongs to the other restore. One that the environment gives is for whoever
@@ -69,12 +69,13 @@ func (l *liveRestore) refuse(restore *cobra.Command, belongs func(name string) b
 	if wrong == "" {
 		return nil
 	}
-	return usageError(fmt.Errorf("--%s goes with %s", wrong, to), "leave it out; docs/recovery.md says which of the two restores it is")
+	return usageError(fmt.Errorf("--%s requires %s", wrong, to), "omit it; docs/recovery.md explains the two kinds "+
+		"of restore")
 }
 
 // run takes the flags over and runs the operation.
 func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRestore) error {
-	if err := l.refuse(restore, func(name string) bool { return slices.Contains(recoverOnly, name) }, "--recover-cluster, for a cluster that is gone"); err != nil {
+	if err := l.refuse(restore, func(name string) bool { return slices.Contains(recoverOnly, name) }, "--recover-cluster"); err != nil {
 		return err
 	}
 	var failed error
@@ -106,8 +107,9 @@ func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRe
 		f.follow.follow = !ends
 	}
 	if f.follow.follow && !ends && f.state.url == "" && f.follow.agent == "" {
-		return usageError(errors.New("a restore is followed to its end, and where the state is was not said"),
-			"give --state URL, or --agent URL of a running agent, as in http://127.0.0.1:4246; --follow=false only hands it in")
+		return usageError(errors.New("following the restore requires --state or --agent"),
+			"set --state URL, or --agent to a running agent such as http://127.0.0.1:4246; use --follow=false to "+
+				"submit without waiting")
 	}
 	return a.runOp(ctx, f)
 }

@@ -37,7 +37,8 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 	}
 	if proposal.Action != disaster.ReleaseLock {
 		if f.state.url == "" {
-			fmt.Fprintln(a.err, "WARNING: without --state nothing keeps an agent from acting meanwhile: no agent may be running for this cluster")
+			fmt.Fprintln(a.err, "WARNING: without --state the cluster cannot be locked; make sure that no agent is "+
+				"running for it")
 		}
 		if err := a.confirmName(ctx, r.Name, f.confirm, "recover it"); err != nil {
 			return err
@@ -54,10 +55,10 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 	o := &f.options
 	if f.File != "" && cmd.Flags().Changed("snapshot") {
-		return usageError(errors.New("--file and --snapshot exclude each other"), "give one of them")
+		return usageError(errors.New("--file and --snapshot are mutually exclusive"), "use only one of them")
 	}
 	if o.MinRevision < 0 || o.MinRevision > 0 && !o.BumpRevision {
-		return usageError(errors.New("--min-revision must be positive, and cannot be combined with --revision-bump=false"), "correct it, or leave it out")
+		return usageError(errors.New("--min-revision must be positive, and cannot be combined with --revision-bump=false"), "correct or omit the flag")
 	}
 	if err := f.load(a, cmd); err != nil {
 		return err
@@ -85,7 +86,7 @@ func (f *restoreFlags) defaultDirs() error {
 	}
 	cache, err := cacheFolder("")
 	if err != nil {
-		return cannot(errors.New("no cache folder is known to work in"), "give --spool FOLDER and --work FOLDER")
+		return cannot(errors.New("cannot find a cache directory"), "set --spool DIR and --work DIR")
 	}
 	if f.options.SpoolDir == "" {
 		f.options.SpoolDir = filepath.Join(cache, "spool")

@@ -22,26 +22,26 @@ type recoveryReport struct {
 
 func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 	plan, ready := p.Plan, p.Snapshot
-	fmt.Fprintf(w, "\nrecover %s from %s: %d keys, revision %d", r.clean(r.Name), r.clean(ready.Name), ready.Before.Keys, ready.Before.Revision)
+	fmt.Fprintf(w, "\nRecover %s from %s: %d keys, revision %d", r.clean(r.Name), r.clean(ready.Name), ready.Before.Keys, ready.Before.Revision)
 	if at, ok := backup.ParseName(ready.Name); ok {
 		fmt.Fprintf(w, ", taken %s ago", r.Clock.Since(at).Round(time.Minute))
 	}
-	fmt.Fprintln(w, "\n  everything that changed in Kubernetes since then is lost")
+	fmt.Fprintln(w, "\n  all Kubernetes changes since the snapshot will be lost")
 	if ready.After.Revision != ready.Before.Revision {
-		fmt.Fprintf(w, "  its revision is raised to %d: clients that lived through the loss read everything anew\n", ready.After.Revision)
+		fmt.Fprintf(w, "  the etcd revision will be raised to %d, so running clients reload their data\n", ready.After.Revision)
 	} else {
-		fmt.Fprintln(w, "  its revision is not raised: clients that lived through the loss may be wrong without noticing; restart them all")
+		fmt.Fprintln(w, "  the etcd revision will not be raised, so running clients may keep stale data; restart them all")
 	}
 	for n, s := range p.Listed {
 		switch {
 		case s.PreRestore && s.Name == ready.Name:
 			plan.Warnings = append(plan.Warnings, s.PreRestoreWarning())
 		case s.PreRestore && n == 0:
-			fmt.Fprintf(w, "  the newer %s is a pre-restore snapshot, which is restored only by name\n", s.Name)
+			fmt.Fprintf(w, "  skipped the newer pre-restore snapshot %s; use --snapshot to select it\n", s.Name)
 		}
 	}
 	if r.source.File == "" && !r.ReadOnly() {
-		plan.Lines = append(plan.Lines, "a snapshot of the recovered etcd is stored")
+		plan.Lines = append(plan.Lines, "store a snapshot of the recovered etcd")
 	}
 	for _, line := range plan.Lines {
 		fmt.Fprintf(w, "  %s\n", r.clean(line))
@@ -57,34 +57,34 @@ func (r *recoveryReport) dryRun(p *disaster.Proposal) error {
 	case disaster.Start:
 		r.plan(r.out, p)
 	case disaster.Resume:
-		fmt.Fprintf(r.out, "resume the recovery of %s from %s on %s, in the phase %s\n", r.Name, r.clean(m.Snapshot.Name), r.clean(m.Target), m.Phase)
+		fmt.Fprintf(r.out, "Resume the recovery of %s from %s on %s at phase %s\n", r.Name, r.clean(m.Snapshot.Name), r.clean(m.Target), m.Phase)
 		if len(m.Wipe) > 0 {
-			fmt.Fprintf(r.out, "  WIPED if they still hold the old etcd's data: %s\n", r.clean(strings.Join(m.Wipe, ", ")))
+			fmt.Fprintf(r.out, "  will be WIPED if they still have the old etcd data: %s\n", r.clean(strings.Join(m.Wipe, ", ")))
 		}
 	case disaster.ReleaseLock:
-		fmt.Fprintf(r.out, "the recovery of %s has already ended; only its lock would be released\n", r.Name)
+		fmt.Fprintf(r.out, "The recovery of %s has already finished; only its lock would be released\n", r.Name)
 	}
-	_, err := fmt.Fprintln(r.out, "dry run: nothing was changed")
+	_, err := fmt.Fprintln(r.out, "Dry run: nothing was changed")
 	return err
 }
 
 func (r *recoveryReport) result(action disaster.Action, ended *recovery.Marker) error {
 	if action == disaster.ReleaseLock {
-		what := "was recovered"
+		what := "was already recovered"
 		if ended.Recovered == nil {
-			what = "was given back to its old etcd, by a cancel,"
+			what = "was already returned to its old etcd by a cancellation"
 		}
-		fmt.Fprintf(r.out, "%s %s at %s already; its lock is given back now\n", r.Name, what, ended.Ended.Format(time.RFC3339))
+		fmt.Fprintf(r.out, "%s %s at %s; released its lock\n", r.Name, what, ended.Ended.Format(time.RFC3339))
 		return nil
 	}
 	if ended.Recovered == nil {
-		fmt.Fprintf(r.out, "%s is not restored: a cancel of the restore from %s had been begun, and is at its end\n", r.Name, r.clean(ended.Snapshot.Name))
+		fmt.Fprintf(r.out, "%s was not restored: finished cancelling the restore from %s\n", r.Name, r.clean(ended.Snapshot.Name))
 	} else {
-		fmt.Fprintf(r.out, "%s is recovered from %s: %s; %s joined\n", r.Name, r.clean(ended.Snapshot.Name), ended.Recovered.Verified,
-			plural.Of(len(ended.Machines), "control plane has", "control planes have"))
+		fmt.Fprintf(r.out, "Recovered %s from %s: %s; %s joined\n", r.Name, r.clean(ended.Snapshot.Name), ended.Recovered.Verified,
+			plural.Of(len(ended.Machines), "control plane", "control planes"))
 	}
 	if ended.Survivors != nil {
-		fmt.Fprintf(r.out, "its Kubernetes API answers; %s and %s needed a restart\n",
+		fmt.Fprintf(r.out, "The Kubernetes API is ready; restarted %s and %s\n",
 			counted(len(ended.Survivors.Kubelets), "kubelet"), counted(len(ended.Survivors.Pods), "network pod"))
 	}
 	for _, note := range ended.Notes {
@@ -92,12 +92,13 @@ func (r *recoveryReport) result(action disaster.Action, ended *recovery.Marker) 
 	}
 	for _, name := range r.Without {
 		if r.Declares(name) {
-			fmt.Fprintf(r.out, "%[1]s was left out; once the agent runs, remove it with 'ichor run-op node remove %[1]s --gone'\n", name)
+			fmt.Fprintf(r.out, "%[1]s was skipped; once the agent is running, remove it with 'ichor node remove "+
+				"%[1]s --gone'\n", name)
 		}
 	}
 	if ended.Unhealthy != "" {
 		return answerNo(fmt.Errorf("etcd is recovered, but %s", ended.Unhealthy), "do not recover again: fix the machine or its config in Git, start the agent, and check 'ichor status'")
 	}
-	fmt.Fprintln(r.out, "now start the agent; one that ran meanwhile goes on by itself")
+	fmt.Fprintln(r.out, "Start the agent now; an agent that is already running resumes automatically")
 	return nil
 }

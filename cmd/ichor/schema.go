@@ -56,7 +56,7 @@ func kindSchema(kind string) ([]byte, error) {
 // writeSchemas writes KIND.json for each kind. A file is there whole, or as it was.
 func writeSchemas(dir string, kinds []string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return cannot(fmt.Errorf("make the folder for the schemas: %w", err), "")
+		return cannot(fmt.Errorf("create the schema directory: %w", err), "")
 	}
 	for _, kind := range kinds {
 		text, err := kindSchema(kind)

@@ -26,26 +26,28 @@ func (f *signerFlags) add(flags *pflag.FlagSet) {
 func (f *signerFlags) load() (*operation.AllowedSigners, error) {
 	if f.allowed == "" {
 		if f.revoked != "" {
-			return nil, usageError(errors.New("--revoked-signers takes rights away, and nobody has any without --allowed-signers"), "give --allowed-signers FILE too")
+			return nil, usageError(errors.New("--revoked-signers requires --allowed-signers"), "add --allowed-signers FILE")
 		}
 		return nil, nil
 	}
 	data, err := os.ReadFile(f.allowed)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "give a file as docs/operations/signing.md describes it")
+		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "see docs/operations/signing.md for the file format")
 	}
 	signers, err := operation.ParseAllowedSigners(f.allowed, data)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "mend the line; nobody may sign anything until the whole file can be read")
+		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "fix the line; no signature is accepted until "+
+			"the whole file is valid")
 	}
 	if f.revoked == "" {
 		return signers, nil
 	}
 	if data, err = os.ReadFile(f.revoked); err != nil {
-		return nil, cannot(fmt.Errorf("--revoked-signers: %w", err), "give a file of public keys, one a line; it may be empty")
+		return nil, cannot(fmt.Errorf("--revoked-signers: %w", err), "use a file with one public key per line; it "+
+			"may be empty")
 	}
 	if err := signers.Revoke(f.revoked, data); err != nil {
-		return nil, cannot(fmt.Errorf("--revoked-signers: %w", err), "give a file of public keys, one a line")
+		return nil, cannot(fmt.Errorf("--revoked-signers: %w", err), "use a file with one public key per line")
 	}
 	return signers, nil
 }
@@ -66,10 +68,10 @@ func (f *commitFlags) add(flags *pflag.FlagSet) {
 func (f *commitFlags) check(signers *signerFlags) error {
 	switch {
 	case f.verify && f.keyring == "" && signers.allowed == "":
-		return usageError(errors.New("--verify-commits asks for signatures, and nobody was said to be allowed to make them"),
-			"give --allowed-signers FILE, --git-keyring FILE, or both")
+		return usageError(errors.New("--verify-commits requires a list of trusted keys"),
+			"set --allowed-signers FILE, --git-keyring FILE or both")
 	case f.keyring != "" && !f.verify:
-		return usageError(errors.New("--git-keyring says who may sign commits, and without --verify-commits none need be signed"), "give --verify-commits too")
+		return usageError(errors.New("--git-keyring requires --verify-commits"), "add --verify-commits")
 	}
 	return nil
 }
@@ -81,7 +83,7 @@ func (f *commitFlags) load() (*signedcommit.Keyring, error) {
 	}
 	data, err := os.ReadFile(f.keyring)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--git-keyring: %w", err), "give a file as gpg --armor --export writes it")
+		return nil, cannot(fmt.Errorf("--git-keyring: %w", err), "use a file written by 'gpg --armor --export'")
 	}
 	keyring, err := signedcommit.ParseKeyring(f.keyring, data)
 	if err != nil {
@@ -92,12 +94,12 @@ func (f *commitFlags) load() (*signedcommit.Keyring, error) {
 
 // loader keeps the allowed signers that were loaded until one of their files changes.
 func (f signerFlags) loader() *fileLoader[*operation.AllowedSigners] {
-	return &fileLoader[*operation.AllowedSigners]{what: "the files of who may sign", files: []string{f.allowed, f.revoked}, read: f.load}
+	return &fileLoader[*operation.AllowedSigners]{what: "loading the allowed signers", files: []string{f.allowed, f.revoked}, read: f.load}
 }
 
 // loader is the same for who may sign commits.
 func (f commitFlags) loader(signers signerFlags) *fileLoader[reconcile.CommitSigners] {
-	return &fileLoader[reconcile.CommitSigners]{what: "the files of who may sign", files: []string{signers.allowed, signers.revoked, f.keyring}, read: func() (reconcile.CommitSigners, error) {
+	return &fileLoader[reconcile.CommitSigners]{what: "loading the allowed signers", files: []string{signers.allowed, signers.revoked, f.keyring}, read: func() (reconcile.CommitSigners, error) {
 		var all reconcile.CommitSigners
 		var err error
 		if all.SSH, err = signers.load(); err != nil {
@@ -112,7 +114,7 @@ func (f commitFlags) loader(signers signerFlags) *fileLoader[reconcile.CommitSig
 func (f *signerFlags) mustLoad() (*operation.AllowedSigners, error) {
 	signers, err := f.load()
 	if err == nil && signers == nil {
-		err = usageError(errors.New("who may sign isn't known"), "give --allowed-signers FILE")
+		err = usageError(errors.New("no allowed signers specified"), "set --allowed-signers FILE")
 	}
 	return signers, err
 }
@@ -126,7 +128,7 @@ func (a *app) checkOperations(engine *validate.Engine, f *signerFlags, old *sche
 	signatures := validate.CheckOperations(old, proposal.Fleet, signers, a.clock.Now())
 	switch {
 	case signatures.Unchecked > 0:
-		fmt.Fprintf(a.err, "not checked, because nobody said who may sign: %s; --allowed-signers FILE has them checked\n",
+		fmt.Fprintf(a.err, "%s not verified; set --allowed-signers FILE to verify\n",
 			counted(signatures.Unchecked, "signature"))
 	case signers != nil:
 		fmt.Fprintf(a.err, "checked against %s: %s\n", a.clean(f.allowed), counted(signatures.Checked, "signature"))

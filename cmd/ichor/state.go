@@ -68,7 +68,8 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 	defer store.Close()
 	sealer, err := f.sealer(name)
 	if err != nil {
-		return cannot(fmt.Errorf("the state of %s can't be sealed: %w", name, scrubber.Error(err)), "give --age-identity, and --fleet with a checkout")
+		return cannot(fmt.Errorf("cannot derive the integrity key for the state of %s: %w", name, scrubber.Error(err)), "set --age-identity, and set --fleet to "+
+			"a checkout")
 	}
 	open := func(cache string) (*statefile.Cluster, error) {
 		return statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: sealer, WriterID: statefile.NewNonce(), CacheDir: cache, Clock: a.clock})
@@ -80,7 +81,8 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 	}
 	state, err := plain.Load(ctx)
 	if errors.Is(err, statefile.ErrNotFound) {
-		return answerNo(fmt.Errorf("%s has no state, so there is nothing to accept", name), "the agent makes a new one, and adopts what runs")
+		return answerNo(fmt.Errorf("%s has no state to accept", name), "the agent creates a new state and "+
+			"adopts the running cluster")
 	}
 	if err != nil {
 		return cannot(scrubber.Error(err), "")
@@ -98,39 +100,39 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 	if err != nil {
 		return cannot(scrubber.Error(err), "")
 	}
-	fmt.Fprintf(a.out, "accepted the state of %s: generation %d, now %d (the highest that is known of was %d); agents go on from it by themselves\n",
+	fmt.Fprintf(a.out, "Accepted the state of %s: generation %d is now %d (highest known: %d); agents resume automatically\n",
 		name, accepted.Found, accepted.Now, accepted.Highest)
 	return nil
 }
 
 // showOldState says on standard error what the state is that would be gone on from.
 func (a *app) showOldState(name string, state *statefile.State, generation uint64) {
-	fmt.Fprintf(a.err, "the state of %s: generation %d, last written %s, revision %s applied, %s, audit event %d\n", a.clean(name), generation,
+	fmt.Fprintf(a.err, "State of %s: generation %d, last written %s, revision %s applied, %s, audit event %d\n", a.clean(name), generation,
 		state.Latest.UTC().Format(time.RFC3339), shortCommit(state.Revision.Applied), counted(len(state.Machines), "machine"), state.Audit.Sequence)
 	if state.Intent != nil {
-		fmt.Fprintf(a.err, "  begun: %s on %s, at %s\n", a.clean(state.Intent.Action), a.clean(state.Intent.Machine), state.Intent.At.UTC().Format(time.RFC3339))
+		fmt.Fprintf(a.err, "  in progress: %s on %s since %s\n", a.clean(state.Intent.Action), a.clean(state.Intent.Machine), state.Intent.At.UTC().Format(time.RFC3339))
 	}
 	if state.Bootstrap == nil {
-		fmt.Fprintln(a.err, "  it knows of no bootstrap: if the cluster was bootstrapped since, put a newer state back instead")
+		fmt.Fprintln(a.err, "  no bootstrap is recorded; if the cluster was bootstrapped later, restore a newer state instead")
 	}
 }
 
 // confirmName goes on only when the name was typed, on the command line or now.
 func (a *app) confirmName(ctx context.Context, name, given, what string) error {
 	if given == "" && a.interactive {
-		fmt.Fprintf(a.err, "type the cluster's name to %s: ", what)
+		fmt.Fprintf(a.err, "Type the cluster name to %s: ", what)
 		var err error
 		if given, err = a.readLine(ctx); err != nil {
-			return cannot(fmt.Errorf("no name was typed, and nothing was changed: %w", err), "")
+			return cannot(fmt.Errorf("cannot read the cluster name; nothing was changed: %w", err), "")
 		}
 	}
 	switch given {
 	case name:
 		return nil
 	case "":
-		return cannot(fmt.Errorf("this needs the cluster's name to %s", what), "give --confirm "+name)
+		return cannot(fmt.Errorf("confirm the cluster name to %s", what), "pass --confirm "+name)
 	}
-	return cannot(fmt.Errorf("%q is not the cluster's name %s; nothing was changed", given, name), "")
+	return cannot(fmt.Errorf("%q does not match the cluster name %s; nothing was changed", given, name), "")
 }
 
 // readLine waits for a line, or for Ctrl-C.

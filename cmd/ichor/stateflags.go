@@ -63,15 +63,17 @@ func (f *stateFlags) typed() string {
 // open opens the store. As agent it takes what only one agent may hold. The keys become known to the scrubber.
 func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent bool) (statefile.Store, error) {
 	if f.url == "" {
-		return nil, cannot(fmt.Errorf("where the state is was not said"), "give --state s3://bucket/prefix, or --state file:///path to try it")
+		return nil, cannot(fmt.Errorf("no state backend specified"), "set --state s3://bucket/prefix, or "+
+			"--state file:///path for a trial")
 	}
 	where, err := statefile.ParseStoreURL(f.url)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--state %s: %w", f.url, err), "write it as s3://bucket/prefix or file:///path")
+		return nil, cannot(fmt.Errorf("--state %s: %w", f.url, err), "use s3://bucket/prefix or file:///path")
 	}
 	if where.Folder != "" {
 		if _, err := os.Stat(where.Folder); err != nil && !agent { // who only looks makes no folder out of a slip in its name
-			return nil, cannot(fmt.Errorf("--state: %w", err), "name the folder that the agent is started with, or make it where no agent has run so far")
+			return nil, cannot(fmt.Errorf("--state: %w", err), "use the agent's state directory, or create it if no "+
+				"agent has run yet")
 		}
 		store, err := statefile.OpenFolder(where.Folder, statefile.FolderOptions{Agent: agent})
 		if err != nil {
@@ -107,7 +109,7 @@ func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent b
 
 // keys reads --state-credentials. The result follows later changes of the file.
 func (f *stateFlags) keys(scrubber *scrub.Scrubber) (*statefile.S3Credentials, error) {
-	loader := &fileLoader[*statefile.S3Credentials]{what: "reading it", files: []string{f.credentials}}
+	loader := &fileLoader[*statefile.S3Credentials]{what: "reading the file", files: []string{f.credentials}}
 	loader.read = func() (*statefile.S3Credentials, error) {
 		identities, err := f.load()
 		if err != nil {

@@ -45,10 +45,10 @@ A status that no agent has confirmed for a minute is Unknown. The result of a co
 				return err
 			}
 			if f.maxAge < 0 {
-				return usageError(fmt.Errorf("--max-age %s is negative", f.maxAge), "give a duration such as 5m")
+				return usageError(fmt.Errorf("--max-age %s is negative", f.maxAge), "use a duration such as 5m")
 			}
 			if f.wait < 0 || f.wait > 0 && f.follow {
-				return usageError(errors.New("--wait needs a positive duration and excludes --follow"), "use --wait 15m")
+				return usageError(errors.New("--wait requires a positive duration and cannot be used with --follow"), "use --wait 15m")
 			}
 			if f.wait > 0 {
 				return a.waitForStatus(cmd.Context(), f, args)
@@ -141,7 +141,7 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 		}
 	}
 	if len(clusters) == 0 {
-		return nil, answerNo(errors.New("the state holds no cluster"), "start ichor agent on it first")
+		return nil, answerNo(errors.New("the state contains no cluster"), "start 'ichor agent' with this --state first")
 	}
 	status, err := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge}.Read(ctx, clusters)
 	if err != nil {
@@ -153,7 +153,7 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 // sealer makes the sealer of a cluster from a checkout and an identity.
 func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
 	if len(f.state.identities) == 0 {
-		return nil, errors.New("no --age-identity was given")
+		return nil, errors.New("--age-identity is not set")
 	}
 	identities, err := f.state.load()
 	if err != nil {
@@ -171,7 +171,7 @@ func bundleFromCheckout(folder, name string, identities *sealed.Identities) (*ta
 	fleet, _ := loadTree(folder)
 	cluster := fleet.Cluster(name)
 	if cluster == nil {
-		return nil, fmt.Errorf("%s holds no TalosCluster %s; give --fleet CHECKOUT", folder, name)
+		return nil, fmt.Errorf("%s contains no TalosCluster %s; set --fleet to a checkout", folder, name)
 	}
 	file, data, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
 	if err != nil {

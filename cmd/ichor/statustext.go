@@ -21,11 +21,11 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	}
 	fmt.Fprintf(a.out, "  revision %s applied", shortCommit(c.Revision.Applied))
 	if c.Revision.Observed != c.Revision.Applied {
-		fmt.Fprintf(a.out, ", %s is the newest", shortCommit(c.Revision.Observed))
+		fmt.Fprintf(a.out, ", latest is %s", shortCommit(c.Revision.Observed))
 	}
-	fmt.Fprintf(a.out, "; seal %s\n", a.clean(c.Seal))
+	fmt.Fprintf(a.out, "; state integrity %s\n", a.clean(c.Seal))
 	if r := c.Revision.Refused; r != nil {
-		fmt.Fprintf(a.out, "  commit %s is refused:\n", shortCommit(r.Commit))
+		fmt.Fprintf(a.out, "  commit %s was refused:\n", shortCommit(r.Commit))
 		for _, finding := range r.Findings {
 			fmt.Fprintf(a.out, "    %s\n", a.clean(finding))
 		}
@@ -95,7 +95,7 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 	slices.Reverse(shown)
 	fmt.Fprintln(a.out)
 	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(table, "  OPERATION\tWHAT\tTARGET\tPHASE\tSTEP\tSTARTED")
+	fmt.Fprintln(table, "  OPERATION\tTYPE\tTARGET\tPHASE\tSTEP\tSTARTED")
 	for _, op := range shown {
 		phase, step := op.Phase, op.Step
 		if statefile.OperationPhase(op.Phase).Over() {
@@ -113,23 +113,15 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 			fmt.Fprintf(a.out, "  %s: %s\n", a.clean(op.Name), a.clean(op.Message))
 		}
 		if op.WayOut != "" {
-			fmt.Fprintf(a.out, "  %s: to end it by hand, stop the agent and type: %s\n", a.clean(op.Name), a.clean(op.WayOut))
+			fmt.Fprintf(a.out, "  %s: to finish it manually, stop the agent and run: %s\n", a.clean(op.Name), a.clean(op.WayOut))
 		}
 	}
 	if ended > mostOperations {
-		fmt.Fprintf(a.out, "  %s over; 'ichor op list' names all\n", isOrAre(ended-mostOperations, "more operation"))
+		fmt.Fprintf(a.out, "  %s not shown; see 'ichor op list'\n", counted(ended-mostOperations, "more finished operation"))
 	}
 	if c.OperationsRefusedMore > 0 {
-		fmt.Fprintf(a.out, "  %s refused longer ago; they are only counted, and the audit names them\n", isOrAre(c.OperationsRefusedMore, "more operation"))
+		fmt.Fprintf(a.out, "  %s not shown; see the audit log\n", counted(c.OperationsRefusedMore, "older refused operation"))
 	}
-}
-
-// isOrAre is "1 pod is" and "2 pods are".
-func isOrAre(n int, what string) string {
-	if n == 1 {
-		return counted(n, what) + " is"
-	}
-	return counted(n, what) + " are"
 }
 
 // printBackupStatus prints a line a backup, and its sentence.

@@ -70,7 +70,7 @@ func (a *app) talosconfig(f *talosconfigFlags, name string) error {
 		return cannot(err, "")
 	}
 	return a.writeCredential(credential{out: f.out, what: "talosconfig", cluster: name, life: f.life, text: text, replaces: onlyCluster,
-		merge: "'talosctl config merge' it"})
+		merge: "merge it with 'talosctl config merge'"})
 }
 
 func onlyCluster(text []byte, name string) bool {
@@ -93,5 +93,5 @@ func parseRole(text string) (talos.Role, error) {
 	case "admin":
 		return talos.RoleAdmin, nil
 	}
-	return "", fmt.Errorf("role %q is not known", text)
+	return "", fmt.Errorf("unknown role %q", text)
 }

@@ -76,5 +76,5 @@ func checkOutput(output string, forms ...string) error {
 	if slices.Contains(forms, output) {
 		return nil
 	}
-	return usageError(fmt.Errorf("-o %s is not known", output), "use "+listed(forms))
+	return usageError(fmt.Errorf("unknown output format %s", output), "use "+listed(forms))
 }

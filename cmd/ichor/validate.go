@@ -126,19 +126,20 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change) (validate.Render
 	}
 	identities, err := sealed.LoadIdentities(f.identities...)
 	if err != nil {
-		return validate.Rendering{}, cannot(fmt.Errorf("--age-identity: %w", err), "give files with an age identity each, as age-keygen writes them, or SSH keys")
+		return validate.Rendering{}, cannot(fmt.Errorf("--age-identity: %w", err), "use age identity files, as written by "+
+			"age-keygen, or SSH keys")
 	}
 	fleet := c.Proposal.Fleet
 	configs, err := validate.RenderChange(c.Old, fleet, identities, c.History)
 	if err != nil {
-		return configs, cannot(err, "this is a fault of ichor itself; please report it")
+		return configs, cannot(err, "this is a bug in ichor; please report it")
 	}
 	configs.Findings = append(configs.Findings, validate.CheckCredentials(fleet, identities)...)
 	if configs.Sealed > 0 {
-		fmt.Fprintf(a.err, "not rendered, because patches of theirs are sealed and could not be opened: %s; --age-identity FILE opens them\n", counted(configs.Sealed, "config"))
+		fmt.Fprintf(a.err, "%s not rendered because of encrypted patches; set --age-identity FILE to decrypt them\n", counted(configs.Sealed, "config"))
 	}
 	if made := len(fleet.Clusters) - len(configs.Opened); made > 0 && identities.Len() > 0 {
-		fmt.Fprintf(a.err, "rendered with secrets made up for it, because none of the identities opens its own: %s\n", counted(made, "cluster"))
+		fmt.Fprintf(a.err, "%s rendered with placeholder secrets, because no identity decrypts the real ones\n", counted(made, "cluster"))
 	}
 	return configs, nil
 }
@@ -146,10 +147,10 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change) (validate.Render
 // judgeSecrets gives the findings of the search for secrets in the clear. What Git leaves out can't be pushed, and is said alone.
 func (a *app) judgeSecrets(c *change.Change, found validate.Secrets) ([]validate.Finding, error) {
 	for _, name := range found.Partly {
-		fmt.Fprintf(a.err, "searched for secrets at its beginning only, because it is so large: %s\n", a.clean(name))
+		fmt.Fprintf(a.err, "%s is too large; only its beginning was scanned for secrets\n", a.clean(name))
 	}
 	for _, name := range found.Unread {
-		fmt.Fprintf(a.err, "not searched for secrets, because it can't be read: %s\n", a.clean(name))
+		fmt.Fprintf(a.err, "cannot read %s; it was not scanned for secrets\n", a.clean(name))
 	}
 	if c.Repo.Checkout == nil || len(found.Findings) == 0 {
 		return found.Findings, nil
@@ -160,12 +161,13 @@ func (a *app) judgeSecrets(c *change.Change, found validate.Secrets) ([]validate
 	}
 	leftOut, err := c.Repo.Checkout.LeftOut(names)
 	if err != nil {
-		return nil, cannot(err, "check the repository with git status")
+		return nil, cannot(err, "check the repository with 'git status'")
 	}
 	var kept []validate.Finding
 	for _, finding := range found.Findings {
 		if leftOut[finding.File] {
-			fmt.Fprintf(a.err, "a secret stands in the clear in %s, which Git leaves out by .gitignore: keep it so, or better keep the file elsewhere\n", a.clean(finding.File))
+			fmt.Fprintf(a.err, "%s contains a plaintext secret and is excluded by .gitignore; keep it ignored, or "+
+				"move it out of the repository\n", a.clean(finding.File))
 			continue
 		}
 		kept = append(kept, finding)
