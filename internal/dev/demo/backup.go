@@ -66,7 +66,7 @@ spec:
 	if err != nil {
 		return err
 	}
-	d.say("%s, %s after the push: %d KiB at etcd's revision %d", snapshot.Name, time.Since(began).Round(100*time.Millisecond), snapshot.Size>>10, snapshot.Revision)
+	d.say("Stored %s, %s after the push: %d KiB at etcd revision %d", snapshot.Name, time.Since(began).Round(100*time.Millisecond), snapshot.Size>>10, snapshot.Revision)
 	return d.proveBackup(ctx, snapshot)
 }
 
@@ -80,7 +80,7 @@ func (d *demo) backupStatus(ctx context.Context) (reconcile.BackupStatus, error)
 			return b, nil
 		}
 	}
-	return reconcile.BackupStatus{}, errors.New("the status knows no backup yet")
+	return reconcile.BackupStatus{}, errors.New("the status has no backup yet")
 }
 
 // proveBackup lists, verifies and drills with the bucket and the bundle alone.
@@ -91,7 +91,7 @@ func (d *demo) proveBackup(ctx context.Context, snapshot reconcile.SnapshotStatu
 			return err
 		}
 		if !strings.Contains(string(out), snapshot.Name) {
-			return fmt.Errorf("ichor backup %s doesn't speak of %s: %s", command, snapshot.Name, out)
+			return fmt.Errorf("ichor backup %s does not mention %s: %s", command, snapshot.Name, out)
 		}
 		for line := range strings.Lines(string(out)) {
 			d.say("backup %-6s  %s", command, strings.TrimRight(line, "\n"))
@@ -102,8 +102,8 @@ func (d *demo) proveBackup(ctx context.Context, snapshot reconcile.SnapshotStatu
 		return err
 	}
 	if !json.Valid(out) || !strings.Contains(string(out), `"passed": true`) && !strings.Contains(string(out), `"passed":true`) {
-		return fmt.Errorf("the index doesn't say that the drill passed: %s", out)
+		return fmt.Errorf("the index does not record a passed drill: %s", out)
 	}
-	d.say("the sealed index says that a drill has proved it")
+	d.say("The index records the passed restore test")
 	return nil
 }

@@ -58,7 +58,7 @@ func (d *demo) node(ctx context.Context, address string, do func(context.Context
 
 // checkCluster looks at etcd and at the nodes' journals: one etcd of three voters, made by exactly one bootstrap.
 func (d *demo) checkCluster(ctx context.Context) error {
-	if err := waitFor(ctx, changeLimit, "an etcd of three voters", d.alive, d.checkEtcd); err != nil {
+	if err := waitFor(ctx, changeLimit, "three etcd voters", d.alive, d.checkEtcd); err != nil {
 		return err
 	}
 	bootstraps, err := d.accepted("Bootstrap")
@@ -66,9 +66,9 @@ func (d *demo) checkCluster(ctx context.Context) error {
 		return err
 	}
 	if bootstraps != 1 {
-		return fmt.Errorf("the nodes' journals show %d accepted bootstraps and not 1", bootstraps)
+		return fmt.Errorf("the node journals show %d accepted bootstraps, want 1", bootstraps)
 	}
-	d.say("the nodes' journals show exactly 1 accepted bootstrap")
+	d.say("The node journals show exactly 1 bootstrap")
 	return nil
 }
 
@@ -85,9 +85,9 @@ func (d *demo) checkEtcd(ctx context.Context) error {
 			}
 		}
 		if len(voters) != 3 {
-			return fmt.Errorf("etcd has %d voters (%s) and not 3", len(voters), strings.Join(voters, ", "))
+			return fmt.Errorf("etcd has %d voters (%s), want 3", len(voters), strings.Join(voters, ", "))
 		}
-		d.say("etcd answers with 3 voters: %s", strings.Join(voters, ", "))
+		d.say("etcd has 3 voters: %s", strings.Join(voters, ", "))
 		return nil
 	})
 }
@@ -134,7 +134,7 @@ func (d *demo) everyNodeRuns(ctx context.Context, want string) error {
 			return err
 		}
 		if got != want {
-			return fmt.Errorf("%s runs %s=%q and not %q", n.Name, setting, got, want)
+			return fmt.Errorf("%s runs %s=%q, want %q", n.Name, setting, got, want)
 		}
 	}
 	return nil
@@ -155,13 +155,13 @@ func (d *demo) pushChange(ctx context.Context) error {
 	if err := d.edit("clusters/"+cluster+"/cluster.yaml", "\nspec:\n", "\nspec:\n"+patches); err != nil {
 		return err
 	}
-	if err := d.applied(ctx, "All machines get "+setting+" = "+wantedNow, wantedNow); err != nil {
+	if err := d.applied(ctx, "Set "+setting+" = "+wantedNow, wantedNow); err != nil {
 		return err
 	}
 	if err := d.edit(patchFile, wantedNow, wantedNext); err != nil {
 		return err
 	}
-	return d.applied(ctx, "All machines get "+setting+" = "+wantedNext, wantedNext)
+	return d.applied(ctx, "Set "+setting+" = "+wantedNext, wantedNext)
 }
 
 // applied pushes what is in the checkout and waits until every node runs it.
@@ -176,7 +176,7 @@ func (d *demo) applied(ctx context.Context, subject, want string) error {
 	if err != nil {
 		return err
 	}
-	d.say("pushed %.8s: %s", commit, subject)
+	d.say("Pushed %.8s: %s", commit, subject)
 	began := time.Now()
 	err = waitFor(ctx, changeLimit, "the change on every machine", d.alive, func(ctx context.Context) error {
 		return d.allReady(ctx, commit)
@@ -190,7 +190,7 @@ func (d *demo) applied(ctx context.Context, subject, want string) error {
 	if err != nil {
 		return err
 	}
-	d.say("every node runs it, %s after the push", time.Since(began).Round(100*time.Millisecond))
+	d.say("Every node runs it %s after the push", time.Since(began).Round(100*time.Millisecond))
 	return nil
 }
 
@@ -201,9 +201,9 @@ func (d *demo) mendDrift(ctx context.Context) error {
 	if err := d.meddle(ctx, victim); err != nil {
 		return err
 	}
-	d.say("someone sets %s = %s on %s, past Git", setting, meddled, victim.Name)
+	d.say("Set %s = %s directly on %s, bypassing Git", setting, meddled, victim.Name)
 	began := time.Now()
-	err := waitFor(ctx, changeLimit, "the setting put back", d.alive, func(ctx context.Context) error {
+	err := waitFor(ctx, changeLimit, "the drift repair", d.alive, func(ctx context.Context) error {
 		got, err := d.settingOf(ctx, victim, config.PersistentID)
 		if err == nil && got != wantedNext {
 			err = fmt.Errorf("%s has stored %s=%q", victim.Name, setting, got)
@@ -213,8 +213,8 @@ func (d *demo) mendDrift(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.say("%s runs %s = %s again after %s", victim.Name, setting, wantedNext, time.Since(began).Round(100*time.Millisecond))
-	return waitFor(ctx, changeLimit, "the cluster Ready", d.alive, func(ctx context.Context) error { return d.allReady(ctx, "") })
+	d.say("%s is back to %s = %s after %s", victim.Name, setting, wantedNext, time.Since(began).Round(100*time.Millisecond))
+	return waitFor(ctx, changeLimit, "the cluster to be Ready", d.alive, func(ctx context.Context) error { return d.allReady(ctx, "") })
 }
 
 // meddle changes the setting on a node, and sees it run there: what the agent puts back at once would not be found afterwards.
@@ -254,7 +254,7 @@ func (d *demo) meddle(ctx context.Context, victim talossim.NodeSpec) error {
 					return nil
 				}
 			case <-ctx.Done():
-				return fmt.Errorf("the meddling did not take: %s never ran %s=%q: %w", victim.Name, setting, meddled, ctx.Err())
+				return fmt.Errorf("the manual change had no effect: %s never ran %s=%q: %w", victim.Name, setting, meddled, ctx.Err())
 			}
 		}
 	})
@@ -274,9 +274,9 @@ func (d *demo) refuseChange(ctx context.Context) error {
 		return err
 	}
 	if err := d.validate(ctx); err == nil {
-		return errors.New("ichor validate takes a control plane count of 4")
+		return errors.New("ichor validate accepted a control plane count of 4")
 	}
-	d.say("ichor validate refuses a control plane count of 4; it is pushed all the same")
+	d.say("ichor validate rejects a control plane count of 4; pushing it anyway")
 	if err := d.push(ctx, "Four control planes"); err != nil {
 		return err
 	}
@@ -292,9 +292,9 @@ func (d *demo) refuseChange(ctx context.Context) error {
 		case status.Revision.Refused == nil || status.Revision.Refused.Commit != bad:
 			return fmt.Errorf("revision %.8s is not refused yet", bad)
 		case status.Revision.Applied != good:
-			return fmt.Errorf("revision %.8s is applied and not %.8s", status.Revision.Applied, good)
+			return fmt.Errorf("revision %.8s is applied, want %.8s", status.Revision.Applied, good)
 		}
-		d.say("refused, and %.8s stays in force: %s", good, strings.Join(status.Revision.Refused.Findings, "; "))
+		d.say("The agent refused it and stays on %.8s: %s", good, strings.Join(status.Revision.Refused.Findings, "; "))
 		return nil
 	})
 	if err != nil {
@@ -322,8 +322,8 @@ func (d *demo) takeBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.say("the mistake is taken back")
-	return waitFor(ctx, changeLimit, "the corrected revision in force", d.alive, func(ctx context.Context) error {
+	d.say("Reverted the commit")
+	return waitFor(ctx, changeLimit, "the corrected revision", d.alive, func(ctx context.Context) error {
 		return d.allReady(ctx, commit)
 	})
 }

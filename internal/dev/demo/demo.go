@@ -52,34 +52,34 @@ func run(ctx context.Context, opts options) (err error) {
 			return fmt.Errorf("part %d failed (%s): %w", i+1, s.title, err)
 		}
 	}
-	fmt.Fprintf(d.out, "\nAll %d parts were seen to work, in %s.\n", len(d.scenes()), d.since().Round(time.Second))
+	fmt.Fprintf(d.out, "\nAll %d parts passed in %s.\n", len(d.scenes()), d.since().Round(time.Second))
 	if !opts.keep {
 		return nil
 	}
 	if err := d.stayUp(ctx); err != nil {
 		return err
 	}
-	fmt.Fprintf(d.out, "\nIt is stopped, and %s is taken away.\n", d.dir)
+	fmt.Fprintf(d.out, "\nStopped the demo and removed %s.\n", d.dir)
 	return nil
 }
 
 func (d *demo) scenes() []scene {
 	return []scene{
-		{"A real S3 server starts over a folder", d.startBucket},
-		{fmt.Sprintf("Three control planes and a worker start in maintenance mode (their waits are %d times shorter than Talos's)", d.opts.timeScale), d.startNodes},
-		{"A fleet repository is made and pushed", d.makeRepository},
-		{"Who may order reboots is written down, outside of the repository", d.makeKeys},
-		{"The agent starts, and the cluster comes up from nothing", d.bringUp},
-		{"A change is pushed, and every machine runs it", d.pushChange},
-		{"A bad commit stops at one machine and is rolled back, and its revert gets through", d.stopBadChange},
-		{"A backup is asked for in Git: a snapshot of etcd is stored, and listed, verified and drilled from the bucket alone", d.takeBackup},
-		{"A setting is changed behind Git's back, and put back", d.mendDrift},
-		{"A change that would break a rule is pushed, and refused without touching anything", d.refuseChange},
-		{"A reboot of a control plane is signed, pushed and followed to its end", d.signReboot},
-		{"A reboot under a stranger's key is pushed, and refused without touching anything", d.refuseForgery},
-		{"An entry is deleted, and a snapshot restored into the living cluster brings it back", d.restoreLive},
-		{"A version bump is pushed, and Talos is upgraded one machine at a time", d.upgrade},
-		{"The agent stops, and leaves nothing half done", d.stopAgent},
+		{"Start a local S3 server", d.startBucket},
+		{fmt.Sprintf("Start three simulated control planes and a worker in maintenance mode (%d times faster than Talos)", d.opts.timeScale), d.startNodes},
+		{"Create and push a fleet repository", d.makeRepository},
+		{"Authorize a signing key, outside the repository", d.makeKeys},
+		{"Start the agent and bootstrap the cluster", d.bringUp},
+		{"Push a config change to every machine", d.pushChange},
+		{"Push a bad config: the rollout stops at one machine and rolls back", d.stopBadChange},
+		{"Add a backup, then list, verify and test its snapshot", d.takeBackup},
+		{"Change a setting outside Git: the agent repairs the drift", d.mendDrift},
+		{"Push a change that breaks a rule: the agent refuses it", d.refuseChange},
+		{"Reboot a control plane with a signed operation", d.signReboot},
+		{"Request a reboot with an unknown key: the agent refuses it", d.refuseForgery},
+		{"Delete an etcd key and bring it back with a live restore", d.restoreLive},
+		{"Upgrade Talos one machine at a time", d.upgrade},
+		{"Stop the agent gracefully", d.stopAgent},
 	}
 }
 
@@ -132,7 +132,7 @@ func (d *demo) startNodes(ctx context.Context) error {
 	err = waitFor(ctx, bringUpLimit, "every node in maintenance mode", d.sim.alive, func(ctx context.Context) error {
 		found, err := d.discover(ctx)
 		if err == nil && len(found) != len(d.nodes) {
-			err = fmt.Errorf("%d of %d nodes answer", len(found), len(d.nodes))
+			err = fmt.Errorf("%d of %d nodes respond", len(found), len(d.nodes))
 		}
 		return err
 	})
@@ -140,7 +140,7 @@ func (d *demo) startNodes(ctx context.Context) error {
 		return err
 	}
 	for _, n := range d.nodes {
-		d.say("%s at %s waits for a config (UUID %s)", n.Name, n.Address, n.UUID)
+		d.say("%s at %s is waiting for a config (UUID %s)", n.Name, n.Address, n.UUID)
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (d *demo) bringUp(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	err := waitFor(ctx, bringUpLimit, "the cluster Ready", d.alive, func(ctx context.Context) error {
+	err := waitFor(ctx, bringUpLimit, "the cluster to be Ready", d.alive, func(ctx context.Context) error {
 		return d.allReady(ctx, "")
 	})
 	if err != nil {
@@ -210,7 +210,7 @@ func (d *demo) stopAgent(ctx context.Context) error {
 	if err := d.agent.stop(); err != nil {
 		return err
 	}
-	d.say("the agent ended %s after SIGTERM, with exit code 0", time.Since(began).Round(10*time.Millisecond))
+	d.say("The agent exited with code 0, %s after SIGTERM", time.Since(began).Round(10*time.Millisecond))
 	status, err := d.status(ctx)
 	if err != nil {
 		return err
@@ -218,9 +218,9 @@ func (d *demo) stopAgent(ctx context.Context) error {
 	if status.Lease.Holder != "" {
 		return fmt.Errorf("the lease is still held by %s", status.Lease.Holder)
 	}
-	d.say("its lease is free for the next one")
+	d.say("Its lease is released")
 	if d.opts.keep {
-		d.say("and it is started again, since this demo stays up")
+		d.say("Restarted the agent, because the demo keeps running")
 		return d.startAgent()
 	}
 	return nil

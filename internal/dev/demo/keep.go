@@ -54,36 +54,36 @@ func shellQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'"
 // whereabouts says what a person can do now, in the order in which it is worth doing.
 func (d *demo) whereabouts() string {
 	return strings.NewReplacer("{env}", d.path(environmentFile), "{log}", d.path("agent.log"), "{dir}", d.dir, "{key}", precious).Replace(`
-It stays up until Ctrl-C, which ends it and takes {dir} away. In another terminal:
+The demo keeps running. Ctrl-C stops it and removes {dir}. In another terminal:
 
     . {env}
     cd {dir}/fleet
 
-The first sets ICHOR_STATE, ICHOR_AGE_IDENTITY and ICHOR_KEY, which spare the flags. The second is a checkout; the agent watches what is pushed from it.
+This sets ICHOR_STATE, ICHOR_AGE_IDENTITY and ICHOR_KEY and enters a checkout of the watched repository.
 
-  How it stands, also at http://127.0.0.1:4246/:
+  Show the status, also served at http://127.0.0.1:4246/:
     ichor status
 
-  A change, looked at before it is pushed (the pull brings what the commands below have pushed):
+  Preview and push a change (pull first, because the commands below also push):
     git pull
     $EDITOR clusters/demo/patches/sysctls.yaml
     git commit -am "More memory maps" && ichor validate --base origin/main && ichor plan --base origin/main
     git push && ichor status --follow
 
-  A snapshot, and whether it is whole:
+  Take and verify a snapshot:
     ichor backup now --follow
     ichor backup verify
 
-  A reboot, signed and followed (` + operatorKey + ` may, ` + strangerKey + ` may not):
+  Reboot a node (` + operatorKey + ` is authorized, ` + strangerKey + ` is not):
     ichor run-op node reboot w-1 --follow
     ichor run-op node reboot w-1 --follow --key $DEMO/` + strangerKey + `
 
-  Something lost, and brought back from a snapshot:
+  Delete an etcd key and restore it from a snapshot:
     talossim ctl --dir $DEMO/nodes etcd delete {key}
     ichor restore --live
     talossim ctl --dir $DEMO/nodes etcd get {key}
 
-  A power cut, and what the agent makes of it (its log is {log}):
+  Cut the power to a node (the agent logs to {log}):
     talossim ctl --dir $DEMO/nodes power-cycle cp-3
 `)
 }

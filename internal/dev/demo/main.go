@@ -14,11 +14,11 @@ import (
 // Exit codes: 0 every part was seen to work, 1 a part failed (and is named), 2 its flags make no sense.
 func main() {
 	var opts options
-	flag.StringVar(&opts.binaries, "bin", "bin", "folder that holds ichor and talossim")
-	flag.StringVar(&opts.state, "state", "file", "where the agent keeps its state: file, or s3 (a real S3 server over a folder)")
-	flag.BoolVar(&opts.keep, "keep", false, "stay up at the end, and print the paths and addresses")
+	flag.StringVar(&opts.binaries, "bin", "bin", "directory that contains ichor and talossim")
+	flag.StringVar(&opts.state, "state", "file", "state backend: file, or s3 for a local S3 server")
+	flag.BoolVar(&opts.keep, "keep", false, "keep running at the end, and print the paths and addresses")
 	flag.StringVar(&opts.first, "first", "127.0.10.1", "address of the first simulated node")
-	flag.IntVar(&opts.timeScale, "time-scale", 10, "how many times faster than Talos the nodes wait")
+	flag.IntVar(&opts.timeScale, "time-scale", 10, "speed-up factor of the simulated nodes")
 	flag.Parse()
 	if err := opts.check(flag.Args()); err != nil {
 		fmt.Fprintf(os.Stderr, "demo: %v\n", err)
@@ -56,11 +56,11 @@ type options struct {
 func (o options) check(rest []string) error {
 	switch {
 	case o.state != "file" && o.state != "s3":
-		return fmt.Errorf("-state %s is not known; give file or s3", o.state)
+		return fmt.Errorf("unknown -state %s; use file or s3", o.state)
 	case o.timeScale < 1:
-		return fmt.Errorf("-time-scale %d is not possible; give 1 or more", o.timeScale)
+		return fmt.Errorf("-time-scale %d must be at least 1", o.timeScale)
 	case len(rest) > 0:
-		return fmt.Errorf("%s is no flag", rest[0])
+		return fmt.Errorf("unexpected argument %s", rest[0])
 	}
 	return nil
 }

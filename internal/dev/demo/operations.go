@@ -44,7 +44,7 @@ func (d *demo) makeKeys(context.Context) error {
 	if err := os.WriteFile(d.path(signersFile), []byte(line), 0o644); err != nil {
 		return err
 	}
-	d.say("%s lets %s order what is done to %s, and nobody else", signersFile, operatorKey, cluster)
+	d.say("%s allows only %s to sign operations for %s", signersFile, operatorKey, cluster)
 	return nil
 }
 
@@ -72,7 +72,7 @@ func (d *demo) runOp(ctx context.Context, key string, args ...string) (completed
 // handIn runs a command that signs an operation and follows it, and says every line that it prints. An exit code of 1 is no error: the command
 // ran, and what became of the operation is not good.
 func (d *demo) handIn(ctx context.Context, key, label string, args ...string) (completed bool, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, operationLimit, fmt.Errorf("the operation did not end within %s", operationLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, operationLimit, fmt.Errorf("the operation did not finish within %s", operationLimit))
 	defer cancel()
 	args = append(args, "--repo", d.path("fleet"), "--age-identity", d.path("age.key"), "--key", d.path(key), "--follow")
 	args = append(args, d.stateArguments()...)
@@ -114,9 +114,9 @@ func (d *demo) signReboot(ctx context.Context) error {
 		return err
 	}
 	if !completed {
-		return errors.New("the signed reboot was not completed")
+		return errors.New("the signed reboot did not complete")
 	}
-	err = waitFor(ctx, changeLimit, "the cluster Ready", d.alive, func(ctx context.Context) error { return d.allReady(ctx, "") })
+	err = waitFor(ctx, changeLimit, "the cluster to be Ready", d.alive, func(ctx context.Context) error { return d.allReady(ctx, "") })
 	if err != nil {
 		return err
 	}
@@ -125,17 +125,17 @@ func (d *demo) signReboot(ctx context.Context) error {
 		return err
 	}
 	if before == after {
-		return fmt.Errorf("%s still runs boot %s", target, before)
+		return fmt.Errorf("%s still has boot ID %s", target, before)
 	}
-	d.say("%s runs another boot: %.8s and no longer %.8s", target, after, before)
+	d.say("%s rebooted: its boot ID is %.8s (was %.8s)", target, after, before)
 	reboots, err := d.accepted("Reboot")
 	if err != nil {
 		return err
 	}
 	if reboots != 1 {
-		return fmt.Errorf("the nodes' journals show %d accepted reboots and not 1", reboots)
+		return fmt.Errorf("the node journals show %d accepted reboots, want 1", reboots)
 	}
-	d.say("the nodes' journals show exactly 1 accepted reboot")
+	d.say("The node journals show exactly 1 reboot")
 	return d.pull(ctx)
 }
 
@@ -146,7 +146,7 @@ func (d *demo) refuseForgery(ctx context.Context) error {
 		return err
 	}
 	if completed {
-		return errors.New("a reboot under a stranger's key was carried out")
+		return errors.New("a reboot signed by an unknown key was executed")
 	}
 	status, err := d.status(ctx)
 	if err != nil {
@@ -159,17 +159,17 @@ func (d *demo) refuseForgery(ctx context.Context) error {
 		}
 	}
 	if refused == nil {
-		return errors.New("the status doesn't show the stranger's reboot as refused")
+		return errors.New("the status does not show the unauthorized reboot as refused")
 	}
-	d.say("the status says %s: %s", refused.FailureReason, refused.Message)
+	d.say("The status shows %s: %s", refused.FailureReason, refused.Message)
 	reboots, err := d.accepted("Reboot")
 	if err != nil {
 		return err
 	}
 	if reboots != 1 {
-		return fmt.Errorf("the nodes' journals show %d accepted reboots and not 1", reboots)
+		return fmt.Errorf("the node journals show %d accepted reboots, want 1", reboots)
 	}
-	d.say("no node was asked for anything")
+	d.say("No node was rebooted")
 	return d.pull(ctx)
 }
 
@@ -184,7 +184,7 @@ func (d *demo) bootOf(ctx context.Context, name string) (string, error) {
 			return m.BootID, nil
 		}
 	}
-	return "", fmt.Errorf("the status shows no boot of %s", name)
+	return "", fmt.Errorf("the status shows no boot ID for %s", name)
 }
 
 // pull brings the checkout to where run-op brought the branch, and sees that run-op left it as it was.
@@ -197,7 +197,7 @@ func (d *demo) pull(ctx context.Context) error {
 		return err
 	}
 	if text := strings.TrimSpace(string(changed)); text != "" {
-		return fmt.Errorf("the checkout was touched: %s", text)
+		return fmt.Errorf("the checkout was modified: %s", text)
 	}
 	return nil
 }

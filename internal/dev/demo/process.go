@@ -51,7 +51,7 @@ func start(dir, name, program string, args ...string) (*process, error) {
 func (p *process) alive() error {
 	select {
 	case <-p.exited:
-		return fmt.Errorf("%s ended by itself (%v); the end of %s:\n%s", p.name, p.err, p.logPath, p.tail(15))
+		return fmt.Errorf("%s exited unexpectedly (%v); last lines of %s:\n%s", p.name, p.err, p.logPath, p.tail(15))
 	default:
 		return nil
 	}
@@ -73,7 +73,7 @@ func (p *process) stop() error {
 		return fmt.Errorf("%s did not stop within %s of SIGTERM", p.name, stopGrace)
 	}
 	if p.err != nil {
-		return fmt.Errorf("%s: %w; the end of its log:\n%s", p.name, p.err, p.tail(15))
+		return fmt.Errorf("%s: %w; last lines of its log:\n%s", p.name, p.err, p.tail(15))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func output(ctx context.Context, dir, program string, args ...string) ([]byte, e
 
 // waitFor asks until the answer is nil; what doesn't come within limit is an error with the last answer.
 func waitFor(ctx context.Context, limit time.Duration, what string, alive func() error, ask func(context.Context) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s was not seen within %s", what, limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %s waiting for %s", limit, what))
 	defer cancel()
 	ticker := time.NewTicker(250 * time.Millisecond)
 	defer ticker.Stop()

@@ -46,18 +46,18 @@ func (d *demo) makeRepository(ctx context.Context) error {
 	if _, err := d.ichor(ctx, args...); err != nil {
 		return err
 	}
-	d.say("ichor init wrote cluster.yaml, %d machines and a sealed secrets bundle", len(d.nodes))
+	d.say("ichor init wrote cluster.yaml, %d machines and an encrypted secrets bundle", len(d.nodes))
 	if err := d.makeCheckout(ctx); err != nil {
 		return err
 	}
 	if err := d.validate(ctx); err != nil {
 		return err
 	}
-	d.say("ichor validate finds nothing wrong")
+	d.say("ichor validate passed")
 	if err := d.push(ctx, "A cluster of three control planes and a worker"); err != nil {
 		return err
 	}
-	d.say("pushed to %s", d.path("fleet.git"))
+	d.say("Pushed to %s", d.path("fleet.git"))
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (d *demo) edit(file, old, replacement string) error {
 		return err
 	}
 	if n := strings.Count(string(data), old); n != 1 {
-		return fmt.Errorf("%s holds %q %d times and not once", file, old, n)
+		return fmt.Errorf("%s contains %q %d times, want once", file, old, n)
 	}
 	return os.WriteFile(path, []byte(strings.Replace(string(data), old, replacement, 1)), 0o644)
 }

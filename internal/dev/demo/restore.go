@@ -15,7 +15,7 @@ import (
 // What somebody deletes: a ConfigMap, as Kubernetes names its key.
 const (
 	precious      = "/registry/configmaps/default/precious"
-	preciousValue = "what nobody has a copy of"
+	preciousValue = "irreplaceable data"
 )
 
 // etcd runs do with a client of one node's etcd.
@@ -49,7 +49,7 @@ func (d *demo) writePrecious(ctx context.Context) error {
 		return err
 	})
 	if err == nil {
-		d.say("%s is written", precious)
+		d.say("Wrote %s", precious)
 	}
 	return err
 }
@@ -66,30 +66,30 @@ func (d *demo) restoreLive(ctx context.Context) error {
 	if got, err := d.valueOf(ctx, d.nodes[1], precious); err != nil || got != "" {
 		return errors.Join(err, fmt.Errorf("%s has %q at %s after it was deleted", d.nodes[1].Name, got, precious))
 	}
-	d.say("somebody deletes it, and it is gone")
+	d.say("Deleted it")
 	began := time.Now()
 	completed, err := d.handIn(ctx, operatorKey, "restore", "restore", "--live", "--confirm", cluster, "--local-data-loss", "accepted", "--time-scale", fmt.Sprint(d.opts.timeScale))
 	if err != nil || !completed {
-		return errors.Join(err, errors.New("the restore was not completed"))
+		return errors.Join(err, errors.New("the restore did not complete"))
 	}
-	d.say("restored in %s", time.Since(began).Round(time.Second))
+	d.say("Restored in %s", time.Since(began).Round(time.Second))
 	for _, n := range d.nodes[:3] {
 		got, err := d.valueOf(ctx, n, precious)
 		if err != nil {
 			return err
 		}
 		if got != preciousValue {
-			return fmt.Errorf("%s has %q at %s and not %q", n.Name, got, precious, preciousValue)
+			return fmt.Errorf("%s has %q at %s, want %q", n.Name, got, precious, preciousValue)
 		}
 	}
-	d.say("it is back, in the etcd of each control plane")
+	d.say("The key is back on every control plane")
 	for method, want := range map[string]int{"EtcdLeaveCluster": 2, "Reset": 1} {
 		if got, err := d.accepted(method); err != nil || got != want {
-			return errors.Join(err, fmt.Errorf("the nodes' journals show %d accepted %s and not %d", got, method, want))
+			return errors.Join(err, fmt.Errorf("the node journals show %d accepted %s, want %d", got, method, want))
 		}
 	}
-	d.say("the nodes' journals show 2 that left etcd and 1 that was wiped")
-	if err := waitFor(ctx, changeLimit, "the cluster Ready", d.alive, func(ctx context.Context) error { return d.allReady(ctx, "") }); err != nil {
+	d.say("The node journals show that 2 nodes left etcd and 1 was wiped")
+	if err := waitFor(ctx, changeLimit, "the cluster to be Ready", d.alive, func(ctx context.Context) error { return d.allReady(ctx, "") }); err != nil {
 		return err
 	}
 	return d.pull(ctx)

@@ -25,7 +25,7 @@ func (d *demo) stopBadChange(ctx context.Context) error {
 	if err := d.push(ctx, "Keep events for two hours"); err != nil {
 		return err
 	}
-	d.say("pushed an API server flag with a typo: --event-tll for --event-ttl")
+	d.say("Pushed an API server flag with a typo: --event-tll instead of --event-ttl")
 
 	var failed []string
 	atMostOneFailed := func() error {
@@ -40,7 +40,7 @@ func (d *demo) stopBadChange(ctx context.Context) error {
 			err := server.Discovery().RESTClient().Get().AbsPath("/readyz").Do(ctx).Error()
 			if err != nil && !slices.Contains(failed, name) {
 				failed = append(failed, name)
-				d.say("the API server of %s is down", name)
+				d.say("The API server of %s is down", name)
 			}
 			down = errors.Join(down, err)
 		}
@@ -52,7 +52,7 @@ func (d *demo) stopBadChange(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.say("%s is rolled back and serves again; the other two API servers stayed ready", failed[0])
+	d.say("%s was rolled back and is ready again; the other two API servers stayed ready", failed[0])
 
 	if _, err := output(ctx, d.path("fleet"), "git", "revert", "--no-commit", "HEAD"); err != nil {
 		return err

@@ -45,7 +45,7 @@ func (d *demo) status(ctx context.Context) (reconcile.ClusterStatus, error) {
 	}
 	var status reconcile.Status
 	if len(data) == 0 {
-		return reconcile.ClusterStatus{}, errors.New("the state holds no cluster yet")
+		return reconcile.ClusterStatus{}, errors.New("the state contains no cluster yet")
 	}
 	if err := json.Unmarshal(data, &status); err != nil {
 		return reconcile.ClusterStatus{}, fmt.Errorf("ichor status: %w", err)
@@ -55,7 +55,7 @@ func (d *demo) status(ctx context.Context) (reconcile.ClusterStatus, error) {
 			return c, nil
 		}
 	}
-	return reconcile.ClusterStatus{}, errors.New("the state holds no cluster yet")
+	return reconcile.ClusterStatus{}, errors.New("the state contains no cluster yet")
 }
 
 // head is the commit at the tip of the checkout.
@@ -77,7 +77,7 @@ func (d *demo) allReady(ctx context.Context, commit string) error {
 		}
 	}
 	if commit != "" && status.Revision.Applied != commit {
-		return fmt.Errorf("revision %.8s is applied and not %.8s", status.Revision.Applied, commit)
+		return fmt.Errorf("revision %.8s is applied, want %.8s", status.Revision.Applied, commit)
 	}
 	if !status.Ready {
 		return fmt.Errorf("%s: %s", status.Reason, status.Message)

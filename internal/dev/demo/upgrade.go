@@ -48,6 +48,6 @@ func (d *demo) upgrade(ctx context.Context) error {
 			return err
 		}
 	}
-	d.say("all %d nodes report Talos %s", len(d.nodes), talosAfter)
+	d.say("All %d nodes report Talos %s", len(d.nodes), talosAfter)
 	return d.checkEtcd(ctx)
 }
