@@ -116,9 +116,9 @@ const GitAttributes = "**/operations/** -text\n*.age -text\n"
 // named in it.
 func Readme(cluster, identity, fleet string, cis []CI) ([]byte, error) {
 	files := [][2]string{
-		{"clusters/" + cluster + "/cluster.yaml", "the cluster: versions, how many control planes, secrets"},
-		{"clusters/" + cluster + "/machines/*.yaml", "its machines, one a file"},
-		{"clusters/" + cluster + "/secrets.age", "its Talos secrets, sealed to whom recipients.txt names"},
+		{"clusters/" + cluster + "/cluster.yaml", "cluster versions, control plane count and secrets"},
+		{"clusters/" + cluster + "/machines/*.yaml", "one file per machine"},
+		{"clusters/" + cluster + "/secrets.age", "Talos secrets, encrypted for the keys in recipients.txt"},
 	}
 	for _, ci := range cis {
 		files = append(files, [2]string{ci.FileFrom(fleet), "runs ichor on every proposed change"})
@@ -141,7 +141,7 @@ func columns(rows [][2]string) []string {
 
 // Recipients gives recipients.txt.
 func Recipients(recipients []string) []byte {
-	text := "# Who can open the sealed files (*.age) beside this file: age or SSH public keys, one a line.\n"
+	text := "# Public keys (age or SSH, one per line) that can decrypt the *.age files in this directory.\n"
 	return []byte(text + strings.Join(recipients, "\n") + "\n")
 }
 
@@ -154,7 +154,7 @@ func renderBetween(left, right, name string, values any) ([]byte, error) {
 	}
 	var out bytes.Buffer
 	if err := parsed.Execute(&out, values); err != nil {
-		return nil, fmt.Errorf("filling in the template %s: %w", name, err)
+		return nil, fmt.Errorf("rendering the template %s: %w", name, err)
 	}
 	return out.Bytes(), nil
 }
