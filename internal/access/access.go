@@ -38,7 +38,7 @@ func Sealer(bundle *talos.Bundle) (*statefile.Sealer, error) {
 // FleetSealer decrypts a cluster's secrets bundle and returns its [Sealer].
 func FleetSealer(fleet *schema.Fleet, cluster *schema.TalosCluster, identityFiles []string) (*statefile.Sealer, error) {
 	if len(identityFiles) == 0 {
-		return nil, errors.New("no --age-identity was given")
+		return nil, errors.New("--age-identity is not set")
 	}
 	identities, err := LoadIdentities(identityFiles)
 	if err != nil {

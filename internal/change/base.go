@@ -28,14 +28,14 @@ func findBase(name string, repo *Repository, getenv func(string) string) (*Base,
 	}
 	if repo.Checkout == nil {
 		if name == "" {
-			return nil, failure.New(fmt.Errorf("the base can't be read%s: there is no Git checkout", candidates[0].origin()), "check the repository out with git")
+			return nil, failure.New(fmt.Errorf("cannot read the base%s: not in a Git checkout", candidates[0].origin()), "clone the repository with git")
 		}
-		return nil, failure.New(errors.New("--base needs a Git checkout, and there is none"), "check the repository out with git")
+		return nil, failure.New(errors.New("--base requires a Git checkout"), "clone the repository with git")
 	}
 	repo.Checkout.AllowFetch()
 	head, err := repo.Checkout.Revision("HEAD")
 	if err != nil {
-		return nil, failure.New(err, "commit something first, or leave --base out")
+		return nil, failure.New(err, "make a commit first, or omit --base")
 	}
 	for _, c := range candidates {
 		var tip *gitsource.Revision
@@ -52,7 +52,7 @@ func findBase(name string, repo *Repository, getenv func(string) string) (*Base,
 		return base, nil
 	}
 	last := candidates[len(candidates)-1]
-	return nil, failure.New(fmt.Errorf("the base can't be read%s: %w", last.origin(), err), last.fetchHint(repo.Checkout))
+	return nil, failure.New(fmt.Errorf("cannot read the base%s: %w", last.origin(), err), last.fetchHint(repo.Checkout))
 }
 
 // load returns the fleets at the tip and the merge base, and the problems at the tip.
@@ -92,6 +92,6 @@ func (c *Change) CheckBase() error {
 	if c.Base == nil || !c.Repo.Checkout.Incomplete() {
 		return nil
 	}
-	return failure.New(errors.New("the base can't be read: Git objects are missing or corrupt"),
+	return failure.New(errors.New("cannot read the base: Git objects are missing or corrupt"),
 		"in a partial clone, run `git fetch --refetch --no-filter origin` or clone without --filter; otherwise run `git fsck`")
 }

@@ -43,7 +43,7 @@ func Load(path, baseName string, getenv func(string) string, options ...schema.L
 	}
 	if fleet.Files == 0 && (c.Old == nil || c.Old.Files == 0) && len(problems) == 0 {
 		c.Close()
-		return nil, failure.New(fmt.Errorf("%s holds no .yaml or .yml file, so there is nothing to check", path), "give the path of a fleet repository")
+		return nil, failure.New(fmt.Errorf("%s contains no .yaml or .yml files", path), "specify the path of a fleet repository")
 	}
 	return c, nil
 }

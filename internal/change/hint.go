@@ -18,7 +18,8 @@ func (c candidate) fetchHint(checkout *gitsource.Checkout) string {
 	case c.branch != "":
 		return fmt.Sprintf("run `git fetch %sorigin +refs/heads/%s:refs/remotes/origin/%s`%s", deepen, c.branch, c.branch, fetchDepthHint(shallow))
 	case c.pushed:
-		return "run `git fetch --depth=1 origin " + c.revision + "`; if the server doesn't have it any more (after a forced push), say with --base what is to be compared"
+		return "run `git fetch --depth=1 origin " + c.revision + "`; if the server no longer has it (after a force " +
+			"push), set --base"
 	case shallow:
 		return "run `git fetch --unshallow " + fetchArguments(checkout, c.revision) + "`" + fetchDepthHint(shallow)
 	}

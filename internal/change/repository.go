@@ -32,7 +32,7 @@ func OpenRepository(path string) (*Repository, error) {
 		full, err = filepath.EvalSymlinks(full)
 	}
 	if err != nil {
-		return nil, failure.New(fmt.Errorf("%s can't be read: %w", path, err), "give the path of a fleet repository")
+		return nil, failure.New(fmt.Errorf("cannot read %s: %w", path, err), "specify the path of a fleet repository")
 	}
 	folder := full
 	if info, err := os.Stat(full); err == nil && !info.IsDir() {
@@ -46,12 +46,12 @@ func OpenRepository(path string) (*Repository, error) {
 		return nil, failure.New(err, "")
 	default:
 		if top, err = filepath.EvalSymlinks(checkout.Dir); err != nil {
-			return nil, failure.New(fmt.Errorf("%s can't be read: %w", checkout.Dir, err), "")
+			return nil, failure.New(fmt.Errorf("cannot read %s: %w", checkout.Dir, err), "")
 		}
 	}
 	below, err := filepath.Rel(top, full)
 	if err != nil {
-		return nil, failure.New(fmt.Errorf("%s can't be read: %w", path, err), "")
+		return nil, failure.New(fmt.Errorf("cannot read %s: %w", path, err), "")
 	}
 	if checkout == nil {
 		if err := checkEntryCount(path, top, maxEntriesOutsideGit); err != nil {
@@ -60,7 +60,7 @@ func OpenRepository(path string) (*Repository, error) {
 	}
 	tree, err := foldertree.Open(top)
 	if err != nil {
-		return nil, failure.New(fmt.Errorf("%s can't be read: %w", top, err), "")
+		return nil, failure.New(fmt.Errorf("cannot read %s: %w", top, err), "")
 	}
 	part := filepath.ToSlash(below)
 	return &Repository{Dir: top, Tree: tree, Roots: []string{part}, Around: validate.Around(tree, part), Checkout: checkout, Close: tree.Close}, nil
@@ -79,11 +79,12 @@ func checkEntryCount(path, top string, limit int) error {
 		return nil // the loader reports unreadable entries
 	})
 	if err != nil {
-		return failure.New(fmt.Errorf("%s can't be read: %w", path, err), "")
+		return failure.New(fmt.Errorf("cannot read %s: %w", path, err), "")
 	}
 	if entries > limit {
-		return failure.New(fmt.Errorf("%s is in no Git checkout and holds more than %d files and folders, so it is hardly a fleet repository; nothing was read", path, limit),
-			"start it in a checkout of the fleet repository, or give the path of one")
+		return failure.New(fmt.Errorf("%s does not look like a fleet repository: it is not in a Git checkout and has "+
+			"more than %d files and directories", path, limit),
+			"run this in a checkout of the fleet repository, or specify its path")
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func run(work Work, order []byte, out io.Writer) int {
 func attempt(work Work, order []byte, into *said) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("it broke off: %v", p)
+			err = fmt.Errorf("panicked: %v", p)
 		}
 	}()
 	answer, err := work(order)

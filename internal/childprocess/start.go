@@ -25,11 +25,11 @@ func (e *FailedError) Error() string { return e.Problem }
 func Run(ctx context.Context, name string, order, answer any) error {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("finding this program to start it for the %s: %w", name, err)
+		return fmt.Errorf("cannot find the executable for the %s: %w", name, err)
 	}
 	encoded, err := json.Marshal(order)
 	if err != nil {
-		return fmt.Errorf("encoding the order of the %s: %w", name, err)
+		return fmt.Errorf("encoding the request for the %s: %w", name, err)
 	}
 	cmd := exec.CommandContext(ctx, self)
 	// Of the environment it gets nothing else: no credentials.
@@ -46,19 +46,19 @@ func Run(ctx context.Context, name string, order, answer any) error {
 	}
 	var said said
 	if err := json.Unmarshal(out.Bytes(), &said); err != nil {
-		return fmt.Errorf("the process of the %s said nothing that can be read: %w", name, err)
+		return fmt.Errorf("invalid output from the process for the %s: %w", name, err)
 	}
 	if said.Problem != "" {
 		if said.Machine && !strings.Contains(said.Problem, syscall.ENOSPC.Error()) {
-			return fmt.Errorf("the %s could not be done: %s", name, said.Problem)
+			return fmt.Errorf("cannot complete the %s: %s", name, said.Problem)
 		}
 		if strings.Contains(said.Problem, syscall.ENOSPC.Error()) {
-			return fmt.Errorf("spool: %s; make room in the spool folder", said.Problem)
+			return fmt.Errorf("spool: %s; free some space in the spool directory", said.Problem)
 		}
 		return &FailedError{said.Problem}
 	}
 	if err := json.Unmarshal(said.Answer, answer); err != nil {
-		return fmt.Errorf("the answer of the %s can't be read: %w", name, err)
+		return fmt.Errorf("invalid result from the process for the %s: %w", name, err)
 	}
 	return nil
 }
@@ -68,14 +68,14 @@ func ended(ctx context.Context, name string, err error, output *limited) error {
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("the %s was broken off: %w", name, ctx.Err())
+		return fmt.Errorf("the %s was interrupted: %w", name, ctx.Err())
 	case !errors.As(err, &exit):
 		return fmt.Errorf("starting the %s: %w", name, err)
 	case exit.ExitCode() < 0:
-		return fmt.Errorf("the process of the %s was killed (%s): the machine may be out of memory", name, exit)
+		return fmt.Errorf("the process for the %s was killed (%s); the host may be out of memory", name, exit)
 	}
 	first, _, _ := strings.Cut(strings.TrimSpace(output.String()), "\n")
-	return &FailedError{fmt.Sprintf("the database can't be read: the process that opened it broke down (%s)", first)}
+	return &FailedError{fmt.Sprintf("cannot read the database: the process that opened it crashed (%s)", first)}
 }
 
 // limited keeps the beginning of what is written to it.

@@ -82,7 +82,7 @@ func Open(ctx context.Context, source *snapshots.Source, options Options) (*Reco
 			return nil, err
 		}
 	} else if r.Name == "" {
-		return nil, failure.New(errors.New("without a checkout the cluster's name isn't known"), "give --cluster NAME")
+		return nil, failure.New(errors.New("the cluster name is required without a checkout"), "set --cluster NAME")
 	}
 	if err := r.chooseMachines(); err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func (r *Recovery) openMarker(ctx context.Context) (*markerStore, error) {
 	if r.source.File != "" {
 		folder, err := statefile.OpenFolder(r.WorkDir, statefile.FolderOptions{})
 		if err != nil {
-			return nil, failure.New(err, "give another folder with --work")
+			return nil, failure.New(err, "set --work to another directory")
 		}
 		return &markerStore{Marker: backup.NewMarker(folder, r.source.Owner.Sealer), close: folder.Close}, nil
 	}
@@ -198,7 +198,7 @@ func (r *Recovery) openMarker(ctx context.Context) (*markerStore, error) {
 	contents, err := destination.Look(ctx)
 	if err != nil {
 		_ = destination.Close()
-		return nil, failure.New(fmt.Errorf("the snapshots can't be listed: %w", err), "with a snapshot on this machine, give --file")
+		return nil, failure.New(fmt.Errorf("cannot list the snapshots: %w", err), "use --file to recover from a local snapshot")
 	}
 	marker.snapshots = contents.Snapshots
 	return marker, nil

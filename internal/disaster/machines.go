@@ -26,11 +26,11 @@ func (r *Recovery) loadFleet() error {
 		return err
 	}
 	if id := r.source.Owner.ClusterID; cluster.Spec.ID != "" && cluster.Spec.ID != id {
-		return failure.Refuse(fmt.Errorf("the bundle is of the cluster %s, and the cluster's YAML says spec.id: %s", id, cluster.Spec.ID), "give the bundle of this cluster")
+		return failure.Refuse(fmt.Errorf("the secrets bundle belongs to cluster %s, but the TalosCluster has spec.id: %s", id, cluster.Spec.ID), "use this cluster's bundle")
 	}
 	r.Name, r.declared = cluster.Metadata.Name, map[string]*schema.TalosMachine{}
 	for _, problem := range problems {
-		r.source.Noticef("warning: the checkout: %s", problem.Message)
+		r.source.Noticef("warning: in the checkout: %s", problem.Message)
 	}
 	for _, m := range tree.Machines {
 		if m.Spec.ClusterRef.Name != r.Name {
@@ -67,9 +67,10 @@ func (r *Recovery) chooseMachines() error {
 		}
 		switch {
 		case name == "" || m.Endpoint == "":
-			return failure.New(fmt.Errorf("--control-plane %s doesn't say where it is", text), "write it as NAME=ADDRESS, or name one that is in the checkout")
+			return failure.New(fmt.Errorf("--control-plane %s has no address", text), "use NAME=ADDRESS, or a control plane "+
+				"from the checkout")
 		case slices.ContainsFunc(r.machines, func(o recovery.Machine) bool { return o.Name == name || o.Endpoint == m.Endpoint }):
-			return failure.New(fmt.Errorf("--control-plane %s is named twice, by its name or its address", text), "")
+			return failure.New(fmt.Errorf("--control-plane %s repeats a name or address", text), "")
 		}
 		if !slices.Contains(r.Without, name) {
 			r.machines = append(r.machines, m)
@@ -77,7 +78,8 @@ func (r *Recovery) chooseMachines() error {
 	}
 	slices.SortFunc(r.machines, func(a, b recovery.Machine) int { return strings.Compare(a.Name, b.Name) })
 	if len(r.machines) == 0 {
-		return failure.New(errors.New("no control plane is named"), "give --control-plane NAME=ADDRESS for each, or a checkout with --fleet")
+		return failure.New(errors.New("no control planes specified"), "set --control-plane NAME=ADDRESS for each, or "+
+			"set --fleet to a checkout")
 	}
 	return nil
 }
@@ -104,13 +106,13 @@ func (r *Recovery) checkNames(machines []recovery.Machine) error {
 	}
 	for _, name := range r.Wipe {
 		if !slices.ContainsFunc(machines, is(name)) || slices.Contains(r.Without, name) {
-			return failure.New(fmt.Errorf("--wipe %s names none of the control planes", name), "")
+			return failure.New(fmt.Errorf("--wipe %s matches no control plane", name), "")
 		}
 	}
 	for _, name := range r.Without {
 		named := slices.ContainsFunc(r.ControlPlanes, func(text string) bool { return text == name || strings.HasPrefix(text, name+"=") })
 		if !named && r.declared[name] == nil && !slices.ContainsFunc(machines, is(name)) {
-			r.source.Noticef("WARNING: --without %s names none of the control planes, so nothing is left out by it: is it written right?", name)
+			r.source.Noticef("WARNING: --without %s matches no control plane and has no effect; check the spelling", name)
 		}
 	}
 	return nil
@@ -130,7 +132,8 @@ func (r *Recovery) firstConfigs(comparer *reconcile.Comparer) func(string, talos
 	return func(name string, seen talos.Observation) (recovery.Config, string) {
 		m := r.declared[name]
 		if m == nil {
-			return recovery.Config{}, fmt.Sprintf("%s is in maintenance mode and not in the fleet checkout: no config can be made for it", name)
+			return recovery.Config{}, fmt.Sprintf("cannot render a config for %s: it is in maintenance mode and not "+
+				"in the fleet checkout", name)
 		}
 		if why := reconcile.Untrusted(m, seen, r.Trusted); why != "" {
 			return recovery.Config{}, why
@@ -138,9 +141,9 @@ func (r *Recovery) firstConfigs(comparer *reconcile.Comparer) func(string, talos
 		view := comparer.View(m, seen)
 		switch {
 		case view.Problem != "":
-			return recovery.Config{}, fmt.Sprintf("the config of %s can't be rendered: %s", name, view.Problem)
+			return recovery.Config{}, fmt.Sprintf("cannot render the config of %s: %s", name, view.Problem)
 		case view.DiskProblem != "":
-			return recovery.Config{}, fmt.Sprintf("%s is not installed: %s", name, view.DiskProblem)
+			return recovery.Config{}, fmt.Sprintf("cannot install %s: %s", name, view.DiskProblem)
 		case seen.Preinstalled == talos.Yes:
 		case view.Installer.LosesSecureBoot(seen.Installation):
 			return recovery.Config{}, fmt.Sprintf("%s uses Secure Boot and could not boot %s; set spec.install.image to a Secure Boot installer", name, view.Installer.Image)
@@ -151,7 +154,7 @@ func (r *Recovery) firstConfigs(comparer *reconcile.Comparer) func(string, talos
 		}
 		rendered, err := comparer.Render(m, seen.Active, true)
 		if err != nil {
-			return recovery.Config{}, fmt.Sprintf("the config of %s can't be rendered: %s", name, err)
+			return recovery.Config{}, fmt.Sprintf("cannot render the config of %s: %s", name, err)
 		}
 		return recovery.Config{Bytes: rendered.Bytes, Digest: rendered.Digest, Releases: restorecheck.Installed(seen, rendered)}, ""
 	}

@@ -27,7 +27,8 @@ func (r *Recovery) pin(ctx context.Context, m *recovery.Marker, ready *snapshots
 		err = r.marker.destination.Pin(ctx, spool, ready.Name, ready.Digest, pinned)
 	}
 	if err != nil {
-		return r.source.Fail(fmt.Errorf("the snapshot's copy, which the recovery would rest on, can't be made, and nothing was sent to any machine: %w", err))
+		return r.source.Fail(fmt.Errorf("cannot pin a copy of the snapshot for the recovery; nothing was sent to any "+
+			"machine: %w", err))
 	}
 	m.Pinned = pinned
 	return nil
@@ -44,7 +45,7 @@ func (r *Recovery) prepareAgain(ctx context.Context, found *recovery.Marker, spo
 		if !errors.Is(err, statefile.ErrNotFound) {
 			return ready, err
 		}
-		r.source.Noticef("warning: %s, the copy that this recovery rests on, is gone; %s itself is taken", found.Pinned, found.Snapshot.Name)
+		r.source.Noticef("warning: the pinned copy %s is missing; using the original %s", found.Pinned, found.Snapshot.Name)
 	}
 	ready, err := r.source.Prepare(ctx, found.Snapshot.Name, spool, raised)
 	if err != nil {
@@ -52,8 +53,9 @@ func (r *Recovery) prepareAgain(ctx context.Context, found *recovery.Marker, spo
 	}
 	if ready.Digest != found.Snapshot.SHA256 {
 		_ = ready.Close()
-		return nil, failure.Refuse(fmt.Errorf("%s is not the snapshot that this recovery began with: its SHA-256 is %s, and was %s", ready.Name, ready.Digest, found.Snapshot.SHA256),
-			"give the one that it began with, or --start-over to begin anew")
+		return nil, failure.Refuse(fmt.Errorf("%s is not the snapshot that this recovery started with: its SHA-256 "+
+			"is %s, expected %s", ready.Name, ready.Digest, found.Snapshot.SHA256),
+			"use the original snapshot, or add --start-over")
 	}
 	return ready, nil
 }
@@ -70,7 +72,7 @@ func (r *Recovery) openPinned(ctx context.Context, found *recovery.Marker, spool
 			return &snapshots.Prepared{Prepared: ready, Name: found.Snapshot.Name, Digest: found.Snapshot.SHA256}, nil
 		}
 	}
-	err = fmt.Errorf("%s, the copy that this recovery rests on: %w", found.Pinned, err)
+	err = fmt.Errorf("pinned copy %s: %w", found.Pinned, err)
 	if errors.Is(err, statefile.ErrNotFound) {
 		return nil, err
 	}

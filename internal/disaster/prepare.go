@@ -63,15 +63,15 @@ func (r *Recovery) Prepare(ctx context.Context) (*Proposal, error) {
 	found, err := r.findMarker(ctx)
 	switch {
 	case errors.Is(err, errReadOnlyMarker):
-		return nil, failure.Refuse(err, "use keys that can write; if the bucket is a replica and nothing runs that restore any more, "+
-			"download a snapshot with 'ichor backup get' and recover from it with --file")
+		return nil, failure.Refuse(err, "use credentials with write access; if the bucket is a replica and that "+
+			"restore is no longer running, download a snapshot with 'ichor backup get' and recover with --file")
 	case errors.Is(err, recovery.ErrOtherRestore):
-		return nil, failure.Refuse(err, "let the agent finish it, or follow what its status says")
+		return nil, failure.Refuse(err, "let the agent finish it, or follow the instructions in 'ichor status'")
 	case err != nil:
 		return nil, failure.New(err, "")
 	case found != nil && found.Cluster.Name != r.Name && (!r.UseFleet || found.Phase != recovery.PhaseDone):
-		return nil, failure.Refuse(fmt.Errorf("%s is of a recovery of %s, and the cluster's name is given as %s", backup.DisplayLocation(r.marker.Location()), found.Cluster.Name, r.Name),
-			"give --cluster "+found.Cluster.Name)
+		return nil, failure.Refuse(fmt.Errorf("%s belongs to a recovery of %s, not %s", backup.DisplayLocation(r.marker.Location()), found.Cluster.Name, r.Name),
+			"set --cluster "+found.Cluster.Name)
 	case found != nil && found.Phase != recovery.PhaseDone && !r.StartOver:
 		return r.prepareResume(ctx, found)
 	case found != nil && found.Phase == recovery.PhaseDone && r.state != nil:
@@ -89,12 +89,13 @@ func (r *Recovery) Prepare(ctx context.Context) (*Proposal, error) {
 func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*Proposal, error) {
 	switch {
 	case found.Cluster.ID != r.source.Owner.ClusterID:
-		return nil, failure.Refuse(fmt.Errorf("%s is of a recovery of another cluster", backup.DisplayLocation(r.marker.Location())), "give the bundle of that cluster")
+		return nil, failure.Refuse(fmt.Errorf("%s belongs to a recovery of another cluster", backup.DisplayLocation(r.marker.Location())), "use that cluster's bundle")
 	case r.Snapshot != "latest" && r.Snapshot != found.Snapshot.Name:
-		return nil, failure.Refuse(fmt.Errorf("a recovery from %s is under way", found.Snapshot.Name), "leave --snapshot out to go on with it, or give --start-over to begin anew")
+		return nil, failure.Refuse(fmt.Errorf("a recovery from %s is in progress", found.Snapshot.Name), "omit --snapshot to resume it, or add "+
+			"--start-over")
 	}
 	if !r.DryRun {
-		r.source.Noticef("a recovery of %s from %s, begun at %s, is under way (%s); it is gone on with", r.Name, found.Snapshot.Name,
+		r.source.Noticef("Resuming the recovery of %s from %s, started at %s (%s)", r.Name, found.Snapshot.Name,
 			found.Began.Format(time.RFC3339), found.Phase)
 	}
 	if found.Problem != "" {
@@ -115,12 +116,12 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 		return nil, failure.New(err, "")
 	}
 	if max(found.Snapshot.Raised, found.Snapshot.Revision) < r.MinRevision {
-		return nil, failure.Refuse(errors.New("the recovery in progress can no longer be raised to --min-revision"), "leave the flag out, or add --start-over")
+		return nil, failure.Refuse(errors.New("--min-revision can no longer be applied to the recovery in progress"), "omit the flag, or add --start-over")
 	}
 	found.Resume(r.Clock.Now(), found.Pause)
 	spool, err := backup.OpenSpool(r.SpoolDir)
 	if err != nil {
-		return nil, failure.New(err, "give another folder with --spool")
+		return nil, failure.New(err, "set --spool to another directory")
 	}
 	ready, err := r.prepareAgain(ctx, found, spool)
 	if err != nil {
@@ -151,13 +152,13 @@ func (r *Recovery) adjust(m *recovery.Marker) error {
 		return err
 	}
 	if err := m.Leave(r.Without); err != nil {
-		return failure.Refuse(err, "power it off for good, and give --start-over with --without")
+		return failure.Refuse(err, "power it off permanently, then rerun with --start-over and --without")
 	}
 	if len(r.ControlPlanes) > 0 {
 		for _, given := range r.machines {
 			at := slices.IndexFunc(m.Machines, func(one recovery.Machine) bool { return one.Name == given.Name })
 			if at < 0 {
-				return failure.Refuse(fmt.Errorf("the recovery that is under way is not of %s", given.Name), "give --start-over to begin anew with it")
+				return failure.Refuse(fmt.Errorf("the recovery in progress does not use %s", given.Name), "add --start-over to recover from this snapshot")
 			}
 			m.Machines[at].Endpoint = given.Endpoint
 		}
@@ -176,7 +177,7 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 	}
 	spool, err := backup.OpenSpool(r.SpoolDir)
 	if err != nil {
-		return nil, failure.New(err, "give another folder with --spool")
+		return nil, failure.New(err, "set --spool to another directory")
 	}
 	state, err := r.loadState(ctx)
 	if err != nil {
@@ -194,9 +195,9 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 	if len(plan.Blockers) > 0 {
 		hint := ""
 		if plan.EtcdAnswers {
-			hint = "an etcd that answers is not lost: 'ichor restore --live' puts a snapshot in its place; to give it up all the same, go on with --wipe: " + r.RetryCommand
+			hint = "etcd is still responding, so use 'ichor restore --live'; to discard its data anyway, add --wipe to: " + r.RetryCommand
 		}
-		return nil, failure.Refuse(fmt.Errorf("the recovery can't begin, and nothing was changed: %s", strings.Join(plan.Blockers, "; ")), hint)
+		return nil, failure.Refuse(fmt.Errorf("cannot start the recovery; nothing was changed: %s", strings.Join(plan.Blockers, "; ")), hint)
 	}
 	known := r.revisions(ctx, state, before)
 	ready, err := r.source.Prepare(ctx, r.Snapshot, spool, func(own int64) (int64, error) {
@@ -211,7 +212,8 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 	}
 	if err := plan.Releases.Check(restorecheck.SnapshotOf(ready.Before, ready.Listed), r.AcceptOlder); err != nil {
 		_ = ready.Close()
-		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "'ichor backup list' shows the versions of each snapshot")
+		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see each "+
+			"snapshot's versions")
 	}
 	m := &recovery.Marker{
 		Cluster:  recovery.Cluster{Name: r.Name, ID: r.source.Owner.ClusterID},
@@ -247,7 +249,8 @@ func (r *Recovery) assess(ctx context.Context, assessment recovery.Assessment) (
 			r.progress("waiting: " + line)
 		}
 		if r.Clock.Since(began) > limit {
-			return plan, failure.Refuse(fmt.Errorf("nothing was changed: after %s it is still so: %s", limit, said), "power on what doesn't answer, or leave it out with --without NAME")
+			return plan, failure.Refuse(fmt.Errorf("timed out after %s; nothing was changed: %s", limit, said), "power on the unreachable machines, or "+
+				"skip them with --without NAME")
 		}
 		if err := r.sleep(ctx, r.Timing.Look); err != nil {
 			return plan, err

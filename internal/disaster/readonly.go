@@ -54,7 +54,8 @@ func (r *Recovery) findMarker(ctx context.Context) (*recovery.Marker, error) {
 	return access.ReadMarker(ctx, r.marker.Marker)
 }
 
-var errReadOnlyMarker = errors.New("the bucket has the marker of an unfinished restore, and these keys cannot write it")
+var errReadOnlyMarker = errors.New("the bucket has the marker of an unfinished restore, and these credentials cannot " +
+	"update it")
 
 func unfinished(m *recovery.Marker) bool { return m != nil && m.Phase != recovery.PhaseDone }
 

@@ -24,7 +24,7 @@ func (r *Recovery) revisions(ctx context.Context, state *statefile.State, before
 	known.LastRestore = r.MinRevision
 	known.AddState(state)
 	if state.SchemaVersion == 0 && r.MinRevision == 0 {
-		warn("the state", errors.New("there is none"))
+		warn("the state", errors.New("not available"))
 	}
 	for _, m := range []*recovery.Marker{before, r.marker.shared} {
 		if m != nil {

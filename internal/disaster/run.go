@@ -17,7 +17,7 @@ import (
 func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, error) {
 	m := p.Marker
 	if p.Action == ReleaseLock {
-		if err := r.release(ctx, m, "it was at its end already", r.fence(m.ID)); err != nil {
+		if err := r.release(ctx, m, "the recovery had already finished", r.fence(m.ID)); err != nil {
 			return nil, r.stateError(err)
 		}
 		return m, nil
@@ -59,10 +59,10 @@ func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, erro
 	}
 	what := "the cluster was recovered from " + ended.Snapshot.Name
 	if ended.Recovered == nil {
-		what = "the restore was cancelled, and the old etcd lives on"
+		what = "the restore was cancelled and the old etcd is still in use"
 	}
 	if err := r.release(ctx, ended, what, fence); err != nil {
-		return nil, failure.New(fmt.Errorf("%s: %s, and its lock could not be given back: %w", r.Name, what, err), "")
+		return nil, failure.New(fmt.Errorf("%s: %s, but cannot release the lock: %w", r.Name, what, err), "")
 	}
 	return ended, nil
 }
@@ -86,15 +86,15 @@ func (r *Recovery) interrupted(err error) error {
 	var stopped *recovery.StoppedError
 	var fenced *recovery.FenceError
 	if errors.As(err, &stopped) || errors.As(err, &fenced) || errors.Is(err, recovery.ErrOtherDriver) {
-		return failure.Refuse(fmt.Errorf("the recovery of %s is not at its end: %w", r.Name, err), "it goes on with: "+r.ResumeCommand)
+		return failure.Refuse(fmt.Errorf("the recovery of %s did not finish: %w", r.Name, err), "resume with: "+r.ResumeCommand)
 	}
-	return failure.New(fmt.Errorf("the recovery of %s was broken off: %w", r.Name, err), "it goes on with: "+r.ResumeCommand)
+	return failure.New(fmt.Errorf("the recovery of %s was interrupted: %w", r.Name, err), "resume with: "+r.ResumeCommand)
 }
 
 // snapshotAfter stores a snapshot of the recovered etcd, so that the default snapshot is not one of
 // the data that was just replaced. A failure does not fail the recovery.
 func (r *Recovery) snapshotAfter(ctx context.Context, ended *recovery.Marker, spool *backup.Spool) {
-	why := "--file names no destination"
+	why := "--file has no backup destination"
 	if r.marker.destination != nil {
 		name, err := r.storeSnapshot(ctx, ended.Machines, spool)
 		if err == nil {
@@ -103,9 +103,9 @@ func (r *Recovery) snapshotAfter(ctx context.Context, ended *recovery.Marker, sp
 		}
 		why = err.Error()
 	}
-	next := "run 'ichor backup now' once the agent runs"
+	next := "run 'ichor backup now' once the agent is running"
 	if r.state != nil {
-		next = "the agent takes one as soon as it runs"
+		next = "the agent takes one when it starts"
 	}
 	r.progress(fmt.Sprintf("no snapshot of the recovered etcd was stored (%s); %s", why, next))
 }

@@ -31,7 +31,8 @@ func (r *Recovery) stateError(err error) error {
 	if errors.As(err, &fenced) {
 		return failure.Refuse(err, "")
 	}
-	return failure.New(fmt.Errorf("the state of %s: %w", r.Name, err), "if it is lost or read-only, leave --state out and stop every agent first")
+	return failure.New(fmt.Errorf("state of %s: %w", r.Name, err), "if it is lost or read-only, stop every agent "+
+		"and omit --state")
 }
 
 // checkClusterName refuses a mistyped cluster name, which would take a lock that no agent checks.
@@ -59,8 +60,9 @@ func (r *Recovery) checkClusterName(ctx context.Context) error {
 		case err != nil:
 			return r.stateError(err)
 		case state.Cluster.ID == r.source.Owner.ClusterID:
-			return failure.Refuse(fmt.Errorf("--state has no state of %s, and that of %s is of this secrets bundle: under another name no agent of %s would be kept from acting",
-				r.Name, name, name), "give --cluster "+name+", or a checkout with --fleet where both are clusters")
+			return failure.Refuse(fmt.Errorf("--state has no state for %s, but %s uses the same secrets bundle; "+
+				"recovering under another name would not lock out the agents of %s",
+				r.Name, name, name), "set --cluster "+name+", or set --fleet to a checkout that declares both clusters")
 		}
 	}
 	return nil
@@ -75,7 +77,7 @@ func (r *Recovery) fence(id string) *recovery.StateFence {
 func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.Fence, error) {
 	suffix, err := r.ownSuffix(ctx)
 	if err != nil {
-		return nil, failure.New(err, "give another directory with --work")
+		return nil, failure.New(err, "set --work to another directory")
 	}
 	if r.state == nil {
 		if m.ID == "" {
@@ -120,7 +122,7 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 	}
 	if left := r.Timing.Standing - r.Clock.Since(intent.At); left > 0 {
 		left = min(left, r.Timing.Standing)
-		r.progress(fmt.Sprintf("an agent had begun %s on %s at %s: its end is waited for, %s", intent.Action, intent.Machine, intent.At.Format(time.RFC3339), left.Round(time.Second)))
+		r.progress(fmt.Sprintf("an agent started %s on %s at %s; waiting up to %s for it to finish", intent.Action, intent.Machine, intent.At.Format(time.RFC3339), left.Round(time.Second)))
 		return fence, r.sleep(ctx, left)
 	}
 	return fence, nil

@@ -18,11 +18,11 @@ func (p *Plan) Apply(ctx context.Context) error {
 	for _, file := range p.Files {
 		now, err := fs.ReadFile(p.repo.Tree, file.Name)
 		if err != nil || !bytes.Equal(now, file.old) {
-			return failure.Refuse(fmt.Errorf("%s changed meanwhile; nothing was changed by this command", file.Name), "run it again")
+			return failure.Refuse(fmt.Errorf("%s was modified during the rekey; nothing was changed", file.Name), "run the command again")
 		}
 	}
 	if err := ctx.Err(); err != nil {
-		return failure.New(fmt.Errorf("it was stopped, and nothing was changed: %w", err), "")
+		return failure.New(fmt.Errorf("interrupted; nothing was changed: %w", err), "")
 	}
 	for n, file := range p.Files {
 		err := wholefile.Save(p.path(file), file.encrypted, file.mode, true)
@@ -43,7 +43,7 @@ func (p *Plan) verify(file *File) error {
 		return err
 	}
 	if !bytes.Equal(written, file.encrypted) {
-		return errors.New("what stands there is not what was written")
+		return errors.New("the file on disk differs from what was written")
 	}
 	if !file.Verified {
 		return nil
@@ -53,18 +53,18 @@ func (p *Plan) verify(file *File) error {
 		return err
 	}
 	if !bytes.Equal(plain, file.plain) {
-		return errors.New("it opens to something else than before")
+		return errors.New("the decrypted contents differ from the original")
 	}
 	return nil
 }
 
 // rollBack restores as many of the old files as it can.
 func (p *Plan) rollBack(files []*File, cause error) error {
-	hint := "all files are as they were"
+	hint := "all files are unchanged"
 	for _, file := range files {
 		if err := wholefile.Save(p.path(file), file.old, file.mode, true); err != nil {
-			cause = fmt.Errorf("%w; and %s can't be put back: %w", cause, file.Name, err)
-			hint = "take the old files that are named from Git ('git checkout'); the others are as they were"
+			cause = fmt.Errorf("%w; cannot roll back %s: %w", cause, file.Name, err)
+			hint = "restore the listed files with 'git checkout'; the others are unchanged"
 		}
 	}
 	return failure.New(cause, hint)

@@ -35,16 +35,17 @@ func (p *Plan) checkBundles() error {
 		used[name] = true
 		bundle := bundles[name]
 		if bundle == nil {
-			return failure.Refuse(fmt.Errorf("%s is the secrets bundle of %s and doesn't open to one; nothing was changed", name, cluster.Metadata.Name), "take it from Git's history")
+			return failure.Refuse(fmt.Errorf("%s is not a valid secrets bundle for %s; nothing was changed", name, cluster.Metadata.Name), "restore it from Git history")
 		}
 		if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
-			return failure.Refuse(fmt.Errorf("%s is of cluster %s, and %s says spec.id: %s; nothing was changed", name, id, cluster.Source.File, cluster.Spec.ID),
-				"put the bundle of this cluster there: with another one none of its backups can be opened")
+			return failure.Refuse(fmt.Errorf("%s belongs to cluster %s, but %s has spec.id: %s; nothing was changed", name, id, cluster.Source.File, cluster.Spec.ID),
+				"restore this cluster's bundle; no other bundle can decrypt its backups")
 		}
 	}
 	for name := range bundles {
 		if !used[name] {
-			p.Notes = append(p.Notes, fmt.Sprintf("%s is a secrets bundle that no cluster here refers to, so its cluster was not compared with a spec.id", name))
+			p.Notes = append(p.Notes, fmt.Sprintf("%s is a secrets bundle that no cluster refers to, so its ID was "+
+				"not checked", name))
 		}
 	}
 	slices.Sort(p.Notes)
@@ -72,12 +73,14 @@ func (p *Plan) compareBundle(file *File, bundle *talos.Bundle) error {
 		}
 	}
 	if err != nil {
-		p.Notes = append(p.Notes, fmt.Sprintf("%s differs from the committed one, which can't be opened to compare the cluster's secret: %s", file.Name, err))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s differs from the committed version, which cannot be decrypted to "+
+			"compare the cluster secret: %s", file.Name, err))
 		return nil
 	}
 	if was.Fingerprint() != bundle.Fingerprint() {
-		return failure.Refuse(fmt.Errorf("%s holds another cluster ID, cluster secret or encryption secret than the one that is committed; nothing was changed", file.Name),
-			"put the committed one back ('git checkout'): with another one none of the cluster's backups can be opened")
+		return failure.Refuse(fmt.Errorf("%s has a different cluster ID, cluster secret or encryption secret than "+
+			"the committed version; nothing was changed", file.Name),
+			"restore the committed version with 'git checkout'; no other bundle can decrypt the cluster's backups")
 	}
 	return nil
 }

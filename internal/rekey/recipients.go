@@ -19,7 +19,8 @@ import (
 func (p *Plan) recipientsFor(name string) (string, []sealed.Recipient, error) {
 	list, text, err := nearestRecipients(p.repo.Tree, name)
 	if err != nil {
-		return "", nil, failure.New(fmt.Errorf("to whom %s is to be sealed isn't known: %w", name, err), "put one age public key a line into recipients.txt beside it")
+		return "", nil, failure.New(fmt.Errorf("cannot read the recipients for %s: %w", name, err), "add one age public key per line to "+
+			"recipients.txt in the same directory")
 	}
 	recipients, err := sealed.ParseRecipients(list, text)
 	if err != nil {
@@ -36,7 +37,7 @@ func nearestRecipients(tree fs.FS, name string) (string, []byte, error) {
 			return list, text, err
 		}
 		if folder == "." {
-			return "", nil, errors.New("there is no recipients.txt beside it or above")
+			return "", nil, errors.New("no recipients.txt in its directory or any parent")
 		}
 	}
 }
@@ -59,11 +60,11 @@ func (p *Plan) committedRecipients(ctx context.Context, file *File) ([]sealed.Re
 	}
 	head, err := p.repo.Checkout.Revision("HEAD")
 	if err != nil {
-		return nil, "", errors.New("nothing is committed yet")
+		return nil, "", errors.New("the repository has no commits")
 	}
 	committed, err := fs.ReadFile(head.Tree, file.Name)
 	if err != nil || !bytes.Equal(committed, file.old) {
-		return nil, "", errors.New("it isn't committed as it stands here")
+		return nil, "", errors.New("this version of the file is not committed")
 	}
 	commit, err := p.repo.Checkout.UnchangedSince(ctx, head, file.Name)
 	if err != nil {
@@ -71,14 +72,14 @@ func (p *Plan) committedRecipients(ctx context.Context, file *File) ([]sealed.Re
 	}
 	list, text, err := nearestRecipients(commit.Tree, file.Name)
 	if err != nil {
-		return nil, "", fmt.Errorf("the commit that brought it (%.12s) has no recipients.txt for it", commit.Commit)
+		return nil, "", fmt.Errorf("the commit that added it (%.12s) has no recipients.txt for it", commit.Commit)
 	}
 	then, err := sealed.ParseRecipients(list, text)
 	if err != nil {
-		return nil, "", fmt.Errorf("%s can't be read in the commit that brought it (%.12s)", list, commit.Commit)
+		return nil, "", fmt.Errorf("cannot read %s in the commit that added the file (%.12s)", list, commit.Commit)
 	}
 	if len(then) != file.RecipientsBefore {
-		return nil, "", fmt.Errorf("the commit that brought it (%.12s) names %d in %s, so it was sealed to others", commit.Commit, len(then), list)
+		return nil, "", fmt.Errorf("the commit that added it (%.12s) lists %d in %s, so it was encrypted for other recipients", commit.Commit, len(then), list)
 	}
 	return then, commit.Commit, nil
 }

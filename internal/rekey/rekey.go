@@ -50,7 +50,8 @@ func Prepare(ctx context.Context, repo *change.Repository, label string, identit
 		return nil, failure.New(err, "")
 	}
 	if len(names) == 0 {
-		return nil, failure.New(fmt.Errorf("%s holds no *.age file, so there is nothing to seal anew", label), "give the path of a fleet repository or a folder of it")
+		return nil, failure.New(fmt.Errorf("%s contains no *.age files", label), "specify the path of a fleet repository "+
+			"or a directory in it")
 	}
 	for _, name := range names {
 		file, err := p.decrypt(name)
@@ -83,7 +84,7 @@ func (p *Plan) find() ([]string, error) {
 		case entry.IsDir() || hidden || path.Ext(name) != ".age":
 			return nil
 		case !entry.Type().IsRegular():
-			p.Notes = append(p.Notes, fmt.Sprintf("%s is a link and was left out; what it leads to is sealed anew where it stands", name))
+			p.Notes = append(p.Notes, fmt.Sprintf("skipped the symbolic link %s; rekey its target instead", name))
 			return nil
 		}
 		names = append(names, name)
@@ -107,20 +108,22 @@ func (p *Plan) decrypt(name string) (*File, error) {
 		return nil, failure.New(err, "")
 	}
 	if info.Size() > MaxFileSize {
-		return nil, failure.New(fmt.Errorf("%s has %d bytes, and a sealed file may have %d MiB", name, info.Size(), MaxFileSize>>20), "move it away, or rename it if it is something else")
+		return nil, failure.New(fmt.Errorf("%s is %d bytes; the limit for an encrypted file is %d MiB", name, info.Size(), MaxFileSize>>20), "move it away, or rename it if it is not a secret")
 	}
 	file.mode = info.Mode().Perm()
 	if file.old, err = fs.ReadFile(p.repo.Tree, name); err != nil {
 		return nil, failure.New(err, "")
 	}
 	if !sealed.IsSealed(file.old) {
-		return nil, failure.Refuse(fmt.Errorf("%s is not sealed, whatever its name says; nothing was changed", name), "seal it with 'ichor secrets seal', and replace what is inside if it was ever pushed")
+		return nil, failure.Refuse(fmt.Errorf("%s is not encrypted; nothing was changed", name), "encrypt it with 'ichor secrets seal', "+
+			"and rotate the secret if it was ever pushed")
 	}
 	if file.RecipientsBefore, err = sealed.CountRecipients(file.old); err != nil {
-		return nil, failure.New(fmt.Errorf("%s can't be opened: %w", name, err), "take it from Git's history, or move it away; nothing was changed")
+		return nil, failure.New(fmt.Errorf("cannot decrypt %s: %w", name, err), "restore it from Git history, or move it "+
+			"away; nothing was changed")
 	}
 	if file.plain, _, err = p.identities.Open(name, file.old); err != nil {
-		return nil, failure.New(err, "nothing was changed: files are sealed anew all together or not at all")
+		return nil, failure.New(err, "nothing was changed; rekey must be able to decrypt every file")
 	}
 	if file.RecipientsFile, file.Recipients, err = p.recipientsFor(name); err != nil {
 		return nil, err
@@ -139,9 +142,9 @@ func (p *Plan) encrypt(file *File) error {
 	case errors.Is(err, sealed.ErrOtherRecipients):
 		return nil
 	case err != nil:
-		return failure.New(fmt.Errorf("sealing %s anew: what came out doesn't open: %w", file.Name, err), "nothing was changed")
+		return failure.New(fmt.Errorf("re-encrypting %s: cannot decrypt the result: %w", file.Name, err), "nothing was changed")
 	case !bytes.Equal(again, file.plain):
-		return failure.New(fmt.Errorf("sealing %s anew: what came out opens to something else", file.Name), "nothing was changed")
+		return failure.New(fmt.Errorf("re-encrypting %s: the result differs from the original", file.Name), "nothing was changed")
 	}
 	file.Verified = true
 	return nil

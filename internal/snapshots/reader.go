@@ -33,7 +33,8 @@ func (s *Source) Open(ctx context.Context, name string) (*Reader, error) {
 		return nil, s.Fail(err)
 	}
 	if r.Listed == nil {
-		s.Noticef("warning: %s is not in the index (%s): what proves that it is the cluster's own backup is missing, since every node of the cluster can make one that opens",
+		s.Noticef("warning: %s is not in the index (%s), so it cannot be authenticated; any node of the cluster "+
+			"could have created it",
 			r.Name, r.unlisted)
 	}
 	body, err := r.fetch(ctx, s.File)
@@ -52,16 +53,18 @@ func (s *Source) Open(ctx context.Context, name string) (*Reader, error) {
 func (s *Source) find(ctx context.Context, name string) (*Reader, error) {
 	if s.File != "" {
 		if name != "" {
-			return nil, failure.New(errors.New("a name in the bucket and --file exclude each other"), "give one of them")
+			return nil, failure.New(errors.New("a snapshot name and --file are mutually exclusive"), "use only one of them")
 		}
 		info, err := os.Stat(s.File)
 		if err != nil {
 			return nil, failure.New(fmt.Errorf("--file: %w", err), "")
 		}
-		return &Reader{source: s, Name: filepath.Base(s.File), Size: info.Size(), unlisted: "it is read from a file"}, nil
+		return &Reader{source: s, Name: filepath.Base(s.File), Size: info.Size(), unlisted: "read from a file"}, nil
 	}
 	if _, ok := backup.ParseName(name); name != "" && !ok {
-		return nil, failure.New(fmt.Errorf("%q is not the name of a snapshot; one is like etcd-20261129T100000Z.snapshot.age", name), "'ichor backup list' names them; a file is given with --file")
+		return nil, failure.New(fmt.Errorf("invalid snapshot name %q; expected a name such as "+
+			"etcd-20261129T100000Z.snapshot.age", name), "run 'ichor backup list' to see the "+
+			"snapshots, or use --file for a local file")
 	}
 	destination, err := s.Destination(ctx)
 	if err != nil {
@@ -89,16 +92,16 @@ func (r *Reader) locate(ctx context.Context) error {
 	case backup.Bad(err):
 		return err
 	case errors.Is(err, backup.ErrOnlyPreRestore):
-		return failure.Refuse(err, "name one from 'ichor backup list' to use it")
+		return failure.Refuse(err, "specify a name from 'ichor backup list'")
 	case there: // An unlisted snapshot can be used by name.
-		r.Size, r.unlisted = size, "the index doesn't list it"
+		r.Size, r.unlisted = size, "no entry for it"
 	case r.Name == "" && len(contents.Sizes) > 0 && contents.IndexProblem == nil:
-		return failure.Refuse(fmt.Errorf("%s holds %s, and none that its index lists", backup.DisplayLocation(r.Destination.Location()),
+		return failure.Refuse(fmt.Errorf("%s contains %s, but none is in the index", backup.DisplayLocation(r.Destination.Location()),
 			plural.Of(len(contents.Sizes), "snapshot", "snapshots")),
-			"'ichor backup list' names them; name one to use it all the same")
+			"to use one anyway, specify a name from 'ichor backup list'")
 	case contents.IndexProblem != nil && r.Name == "":
-		return failure.Refuse(fmt.Errorf("which snapshot is the newest of this cluster can't be told: %w", contents.IndexProblem),
-			"'ichor backup list' names what is there; name one to use it all the same")
+		return failure.Refuse(fmt.Errorf("cannot determine the cluster's newest snapshot: %w", contents.IndexProblem),
+			"to use one anyway, specify a name from 'ichor backup list'")
 	default:
 		return fmt.Errorf("%s: %w", backup.DisplayLocation(r.Destination.Location()), err)
 	}

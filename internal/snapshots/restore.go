@@ -73,7 +73,7 @@ func (s *Source) Prepare(ctx context.Context, name string, spool *backup.Spool, 
 	}
 	ready, err := revision.Prepare(ctx, plain, r.plainSize(), spool, choose)
 	if _, bad := errors.AsType[*revision.BadError](err); bad {
-		return nil, s.Scrub(failure.Refuse(fmt.Errorf("%s: %w", r.Name, err), "take another snapshot: 'ichor backup list' names them"))
+		return nil, s.Scrub(failure.Refuse(fmt.Errorf("%s: %w", r.Name, err), "choose another snapshot from 'ichor backup list'"))
 	}
 	if err != nil {
 		return nil, s.Fail(fmt.Errorf("%s: %w", r.Name, err))

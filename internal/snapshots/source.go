@@ -81,7 +81,7 @@ func (s *Source) loadOwner() error {
 	}
 	plain, _, err := s.Identities.Open(name, data)
 	if err != nil {
-		return failure.New(err, "give --age-identity FILE with the key of one of its recipients")
+		return failure.New(err, "set --age-identity to the key of one of its recipients")
 	}
 	s.Scrubber.Add(sealed.Scalars(plain)...)
 	bundle, err := talos.LoadBundle(plain)
@@ -95,8 +95,8 @@ func (s *Source) loadOwner() error {
 	}
 	s.Scrubber.Add(s.Owner.Passphrase.Secret())
 	if want != "" && want != s.Owner.ClusterID {
-		return failure.Refuse(fmt.Errorf("the bundle %s is of the cluster %s, and the cluster's YAML says spec.id: %s", name, s.Owner.ClusterID, want),
-			"put the bundle of this cluster there, or correct spec.id")
+		return failure.Refuse(fmt.Errorf("the secrets bundle %s belongs to cluster %s, but the TalosCluster has spec.id: %s", name, s.Owner.ClusterID, want),
+			"restore this cluster's bundle, or correct spec.id")
 	}
 	return nil
 }
@@ -132,12 +132,13 @@ func (s *Source) FindCluster() (*schema.TalosCluster, error) {
 	}
 	switch {
 	case len(names) == 0:
-		return nil, failure.New(fmt.Errorf("%s holds no TalosCluster that can be read", s.Dir),
-			"name a checkout with --fleet, or give --bundle FILE and --from s3://bucket/prefix; 'ichor validate' says what can't be read")
+		return nil, failure.New(fmt.Errorf("%s contains no valid TalosCluster", s.Dir),
+			"set --fleet to a checkout, or set --bundle FILE and --from s3://bucket/prefix; run 'ichor validate' to "+
+				"find errors")
 	case s.Cluster == "":
-		return nil, failure.New(fmt.Errorf("%s holds %d clusters: %s", s.Dir, len(names), strings.Join(names, ", ")), "name one with --cluster")
+		return nil, failure.New(fmt.Errorf("%s contains %d clusters: %s", s.Dir, len(names), strings.Join(names, ", ")), "select one with --cluster")
 	}
-	return nil, failure.New(fmt.Errorf("%s holds no TalosCluster %s; it holds %s", s.Dir, s.Cluster, strings.Join(names, ", ")), "name one of them with --cluster")
+	return nil, failure.New(fmt.Errorf("%s contains no TalosCluster %s; found %s", s.Dir, s.Cluster, strings.Join(names, ", ")), "select one with --cluster")
 }
 
 func (s *Source) loadBucket() (err error) {
@@ -163,7 +164,8 @@ func (s *Source) loadBucket() (err error) {
 func (s *Source) bucketOfURL() error {
 	where, err := statefile.ParseStoreURL(s.From)
 	if err != nil || where.Bucket == "" {
-		return failure.New(fmt.Errorf("--from %s is not the place of a bucket", s.From), "write it as s3://bucket/prefix; a snapshot on this machine is given with --file")
+		return failure.New(fmt.Errorf("--from %s is not an S3 URL", s.From), "use s3://bucket/prefix, or --file for a "+
+			"local snapshot")
 	}
 	s.config = statefile.S3Config{Endpoint: s.Endpoint, Region: s.Region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: s.Addressing}
 	if s.CA != "" {
@@ -191,11 +193,11 @@ func (s *Source) bucketOfFleet() error {
 	}
 	switch {
 	case len(names) == 0:
-		return failure.New(fmt.Errorf("the cluster %s has no TalosEtcdBackup", cluster.Metadata.Name), "write one, or give --from s3://bucket/prefix")
+		return failure.New(fmt.Errorf("cluster %s has no TalosEtcdBackup", cluster.Metadata.Name), "add one, or set --from s3://bucket/prefix")
 	case len(found) == 0:
-		return failure.New(fmt.Errorf("the cluster %s has no TalosEtcdBackup %s; it has %s", cluster.Metadata.Name, s.Backup, strings.Join(names, ", ")), "name one of them with --backup")
+		return failure.New(fmt.Errorf("cluster %s has no TalosEtcdBackup %s; found %s", cluster.Metadata.Name, s.Backup, strings.Join(names, ", ")), "select one with --backup")
 	case len(found) > 1:
-		return failure.New(fmt.Errorf("the cluster %s has %d backups: %s", cluster.Metadata.Name, len(names), strings.Join(names, ", ")), "name one with --backup")
+		return failure.New(fmt.Errorf("cluster %s has %d backups: %s", cluster.Metadata.Name, len(names), strings.Join(names, ", ")), "select one with --backup")
 	}
 	s.Backup = found[0].Metadata.Name
 	if s.config, err = backup.BucketOf(s.Fleet, found[0], s.Identities); err != nil && s.KeyFile == "" {

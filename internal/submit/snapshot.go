@@ -144,7 +144,7 @@ func (p *preparer) useUnlisted(ctx context.Context, destination *backup.Opened, 
 		return failure.Refuse(fmt.Errorf("%s contains no snapshot %s", backup.DisplayLocation(destination.Location()), ref.Name), "retention may have deleted it; see "+
 			"'ichor backup list'")
 	}
-	p.known.Unlisted = "it is not in the index"
+	p.known.Unlisted = "no entry for it"
 	switch {
 	case contents.IndexProblem != nil:
 		p.known.Unlisted = p.Scrubber.Text(contents.IndexProblem.Error())
