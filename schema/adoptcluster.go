@@ -22,6 +22,6 @@ func AdoptionOf(machines []*TalosMachine) AdoptClusterOperation {
 }
 
 func summarizeAdoptCluster(s OperationSpec) string {
-	return fmt.Sprintf("lets Ichor change all of %s: %s with the digest %s", s.ClusterRef.Name,
+	return fmt.Sprintf("adopts the cluster %s: %s with the digest %s", s.ClusterRef.Name,
 		plural.Of(s.AdoptCluster.Machines, "approved machine", "approved machines"), s.AdoptCluster.Digest)
 }

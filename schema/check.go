@@ -47,13 +47,13 @@ func (d *decoder) checkMeta(meta ObjectMeta) {
 		at := join("metadata.annotations", name)
 		switch {
 		case name == AnnotationPaused && strings.TrimSpace(meta.Annotations[name]) == "":
-			d.problem(d.at(at), "%s gives no reason; write why, since everyone who wonders will read it", at)
+			d.problem(d.at(at), "%s is empty; set it to the reason for the pause", at)
 		case strings.HasPrefix(name, AnnotationDomain) && !slices.Contains(known, name):
 			hint := didYouMean(name, known)
 			if hint == "" {
-				hint = "; they are " + strings.Join(known, " and ")
+				hint = "; the known annotations are " + strings.Join(known, " and ")
 			}
-			d.problem(d.at(at), "there is no annotation %s%s", shown(name), hint)
+			d.problem(d.at(at), "unknown annotation %s%s", shown(name), hint)
 		}
 	}
 }
@@ -61,14 +61,15 @@ func (d *decoder) checkMeta(meta ObjectMeta) {
 // checkNoID keeps the cluster's ID to operations: elsewhere it would be accepted and ignored.
 func (d *decoder) checkNoID(ref ClusterRef) {
 	if ref.ID != "" {
-		d.problem(d.at("spec.clusterRef.id"), "spec.clusterRef.id is for operations only; leave it out")
+		d.problem(d.at("spec.clusterRef.id"), "spec.clusterRef.id is only for operations; remove it")
 	}
 }
 
 // checkClusterName keeps the names of clusters apart from what else stands beside their folders in the state (docs/formats.md).
 func (d *decoder) checkClusterName(name string) {
 	if name == "leases" {
-		d.problem(d.at("metadata.name"), "a cluster can't be named leases: its folder in the state would be that of the agents' leases; name it otherwise")
+		d.problem(d.at("metadata.name"), "the cluster name leases is reserved for the agents' leases in the state; "+
+			"choose another name")
 	}
 }
 
@@ -116,9 +117,9 @@ func (d *decoder) checkPatches(at string, patches []Patch) {
 		file, inline := d.has(here+".file"), d.has(here+".inline")
 		switch {
 		case file && inline:
-			d.problem(d.at(here), "%s has both file and inline; give one of them", here)
+			d.problem(d.at(here), "%s has both file and inline; remove one of them", here)
 		case !file && !inline && d.has(here):
-			d.problem(d.at(here), "%s has neither file nor inline; give one of them", here)
+			d.problem(d.at(here), "%s has neither file nor inline; set one of them", here)
 		}
 	}
 }
@@ -129,16 +130,17 @@ func (d *decoder) checkMachine(spec MachineSpec) {
 		d.checkInstaller(spec.Install.Image)
 	}
 	if d.has("spec.install.disk") && d.has("spec.install.diskSelector") {
-		d.problem(d.at("spec.install.diskSelector"), "spec.install has both disk and diskSelector; give one of them")
+		d.problem(d.at("spec.install.diskSelector"), "spec.install has both disk and diskSelector; remove one of them")
 	}
 	if d.has("spec.install.diskSelector") && spec.Install != nil && len(spec.Install.DiskSelector) == 0 {
-		d.problem(d.at("spec.install.diskSelector"), "spec.install.diskSelector is empty, and would match any disk; say which one, or leave it out")
+		d.problem(d.at("spec.install.diskSelector"), "spec.install.diskSelector is empty and would match any disk; "+
+			"select a disk, or remove the field")
 	}
 	seen := map[string]bool{}
 	for i, taint := range spec.Taints {
 		if seen[taint] && taint != "" {
 			at := fmt.Sprintf("spec.taints[%d]", i)
-			d.problem(d.at(at), "%s repeats %s; leave it out", at, shown(taint))
+			d.problem(d.at(at), "%s repeats %s; remove the duplicate", at, shown(taint))
 		}
 		seen[taint] = true
 	}
@@ -147,19 +149,20 @@ func (d *decoder) checkMachine(spec MachineSpec) {
 // checkRetention refuses to keep nothing.
 func (d *decoder) checkRetention(spec BackupSpec) {
 	if last, daily, weekly := spec.Kept(); last == 0 && daily == 0 && weekly == 0 {
-		d.problem(d.at("spec.retention.keepLast"), "spec.retention keeps nothing; keep at least one, or suspend the backup")
+		d.problem(d.at("spec.retention.keepLast"), "spec.retention keeps no snapshots; keep at least one, or suspend "+
+			"the backup")
 	}
 }
 
 func (d *decoder) checkRules(spec PolicySpec) {
 	if d.has("spec.rules") && len(spec.Rules) == 0 {
-		d.problem(d.at("spec.rules"), "spec.rules is empty; give a rule, or delete the policy")
+		d.problem(d.at("spec.rules"), "spec.rules is empty; add a rule, or delete the policy")
 	}
 	first := map[string]int{}
 	for i, rule := range spec.Rules {
 		at := fmt.Sprintf("spec.rules[%d].name", i)
 		if before, twice := first[rule.Name]; twice && rule.Name != "" {
-			d.problem(d.at(at), "%s is %s, as spec.rules[%d].name is; give each rule its own name", at, shown(rule.Name), before)
+			d.problem(d.at(at), "%s is %s, the same as spec.rules[%d].name; give each rule its own name", at, shown(rule.Name), before)
 			continue
 		}
 		first[rule.Name] = i
@@ -169,13 +172,13 @@ func (d *decoder) checkRules(spec PolicySpec) {
 // checkCases refuses a test that shows nothing, and two cases of one name.
 func (d *decoder) checkCases(spec PolicyTestSpec) {
 	if d.has("spec.cases") && len(spec.Cases) == 0 {
-		d.problem(d.at("spec.cases"), "spec.cases is empty; give a case, or delete the test")
+		d.problem(d.at("spec.cases"), "spec.cases is empty; add a case, or delete the test")
 	}
 	first := map[string]int{}
 	for i, c := range spec.Cases {
 		at := fmt.Sprintf("spec.cases[%d].name", i)
 		if before, twice := first[c.Name]; twice && c.Name != "" {
-			d.problem(d.at(at), "%s is that of spec.cases[%d] too; say what each shows", at, before)
+			d.problem(d.at(at), "%s is the same as in spec.cases[%d]; give each case its own name", at, before)
 			continue
 		}
 		first[c.Name] = i

@@ -15,7 +15,8 @@ const (
 
 func (d *decoder) checkOperation(spec OperationSpec) {
 	if !d.has("spec.clusterRef.id") && d.has("spec.clusterRef") {
-		d.problem(d.at("spec.clusterRef"), "spec.clusterRef.id is missing; it is the cluster's spec.id, so that the operation can reach no other")
+		d.problem(d.at("spec.clusterRef"), "spec.clusterRef.id is missing; set it to the cluster's spec.id, which "+
+			"binds the operation to that cluster")
 	}
 	d.checkBody(spec)
 	d.checkTimes(spec)
@@ -27,7 +28,7 @@ func (d *decoder) checkOperation(spec OperationSpec) {
 	}
 	if given, want := spec.Confirmation(); given != "" && want != "" && given != want {
 		at := "spec." + spec.Type().Body + ".confirm"
-		d.problem(d.at(at), "%s is %s, and the %s is %s; they must be the same", at, shown(given), spec.Type().Confirm, shown(want))
+		d.problem(d.at(at), "%s is %s, but the %s is %s; they must match", at, shown(given), spec.Type().Confirm, shown(want))
 	}
 }
 
@@ -38,11 +39,11 @@ func (d *decoder) checkBody(spec OperationSpec) {
 		return // the kind has a problem of its own
 	}
 	if !d.has("spec." + body) {
-		d.problem(d.at("spec.kind"), "spec.kind is %s, and spec.%s is missing", spec.Kind, body)
+		d.problem(d.at("spec.kind"), "spec.kind is %s, but spec.%s is missing", spec.Kind, body)
 	}
 	for _, kind := range operationKinds() {
 		if other := OperationKind(kind).Body(); other != body && d.has("spec."+other) {
-			d.problem(d.at("spec."+other), "spec.%s doesn't belong to spec.kind %s; leave it out", other, spec.Kind)
+			d.problem(d.at("spec."+other), "spec.%s is not allowed with spec.kind %s; remove it", other, spec.Kind)
 		}
 	}
 }
@@ -51,16 +52,16 @@ func (d *decoder) checkTimes(spec OperationSpec) {
 	if spec.CreatedAt.IsZero() || spec.ExpiresAt.IsZero() {
 		return
 	}
-	age, most, why := spec.ExpiresAt.Sub(spec.CreatedAt), maxOperationAge, "an operation waits at most 7 days"
+	age, most, why := spec.ExpiresAt.Sub(spec.CreatedAt), maxOperationAge, "an operation must expire within 7 days"
 	if spec.NeedsOverride() {
-		most, why = maxOverrideAge, "an operation that needs the override namespace waits at most 24 hours"
+		most, why = maxOverrideAge, "an operation that needs the override namespace must expire within 24 hours"
 	}
 	at := d.at("spec.expiresAt")
 	switch {
 	case age <= 0:
-		d.problem(at, "spec.expiresAt is not after spec.createdAt")
+		d.problem(at, "spec.expiresAt must be after spec.createdAt")
 	case age > most:
-		d.problem(at, "spec.expiresAt is %s after spec.createdAt, and %s", age, why)
+		d.problem(at, "spec.expiresAt is %s after spec.createdAt, but %s", age, why)
 	}
 }
 
@@ -73,7 +74,7 @@ func (d *decoder) checkNode(node NodeOperation) {
 		required := slices.ContainsFunc(t.Options, func(o OperationOption) bool { return o.Field == f.name && o.Required })
 		switch at := "spec.node." + f.name; {
 		case d.has(at) && !f.required && !t.accepts(f.name):
-			d.problem(d.at(at), "%s is for action %s, and the action is %s; leave it out", at, either(nodeActions(f.name)), node.Action)
+			d.problem(d.at(at), "%s is only for action %s, not %s; remove it", at, either(nodeActions(f.name)), node.Action)
 		case !d.has(at) && required:
 			d.problem(d.at("spec.node.action"), "%s is missing; it must be %s", at, f.form.want)
 		}
@@ -82,18 +83,21 @@ func (d *decoder) checkNode(node NodeOperation) {
 		d.problem(d.at("spec.node.action"), "spec.node.confirm is missing; it must be the machine's name, because %s wipes it", node.Action)
 	}
 	if node.Action == ActionRemove && node.Gone && d.has("spec.node.then") {
-		d.problem(d.at("spec.node.then"), "spec.node.then says what the machine does, and spec.node.gone that it is off for good; leave one out")
+		d.problem(d.at("spec.node.then"), "spec.node.then cannot be combined with spec.node.gone, which means that "+
+			"the machine is permanently off; remove one of them")
 	}
 }
 
 func (d *decoder) checkRestore(restore RestoreOperation) {
 	if d.has("spec.etcdRestore.controlPlanes") && len(restore.ControlPlanes) == 0 {
-		d.problem(d.at("spec.etcdRestore.controlPlanes"), "spec.etcdRestore.controlPlanes is empty; name those that you saw, with their UUIDs")
+		d.problem(d.at("spec.etcdRestore.controlPlanes"), "spec.etcdRestore.controlPlanes is empty; list the control "+
+			"planes to restore, with their UUIDs")
 	}
 	for _, name := range slices.Sorted(maps.Keys(restore.Without)) {
 		if restore.ControlPlanes[name] != "" {
 			at := join("spec.etcdRestore.without", name)
-			d.problem(d.at(at), "%s also stands in spec.etcdRestore.controlPlanes; a control plane is restored or off for good, not both", at)
+			d.problem(d.at(at), "%s is also listed in spec.etcdRestore.controlPlanes; a control plane is either "+
+				"restored or permanently off", at)
 		}
 	}
 }

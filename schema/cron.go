@@ -24,7 +24,7 @@ func expandMacro(text string) string { return cmp.Or(cronMacros[text], text) }
 // rejects @every and time zones.
 func ParseCron(text string) (cron.Schedule, error) {
 	if text = expandMacro(text); strings.ContainsAny(text, "=@") {
-		return nil, errors.New("it names an unknown macro or a time zone")
+		return nil, errors.New("unknown macro or unsupported time zone")
 	}
 	if fields := strings.Fields(text); len(fields) == 5 {
 		days := strings.Split(fields[4], ",")
@@ -73,10 +73,10 @@ func sundayAsZero(item string) string {
 func cronFires(s string) error {
 	schedule, err := ParseCron(s)
 	if err != nil {
-		return fmt.Errorf("it doesn't parse: %w", err)
+		return fmt.Errorf("cannot parse it: %w", err)
 	}
 	if schedule.Next(time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)).IsZero() {
-		return fmt.Errorf("no day ever meets it")
+		return fmt.Errorf("it never matches a date")
 	}
 	return nil
 }

@@ -75,11 +75,12 @@ func (d *decoder) spend(n *yaml.Node, depth int) bool {
 	message := ""
 	switch {
 	case depth > MaxDepth:
-		message = fmt.Sprintf("the document nests more than %d levels deep; make it flatter", MaxDepth)
+		message = fmt.Sprintf("the document is nested more than %d levels deep; reduce the nesting", MaxDepth)
 	case d.budget.document < 0:
-		message = fmt.Sprintf("the document holds more than %d names and values once its aliases are followed; split it, or use fewer aliases", MaxValues)
+		message = fmt.Sprintf("the document has more than %d keys and values after expanding aliases; split it, or "+
+			"use fewer aliases", MaxValues)
 	case d.budget.text < 0:
-		message = fmt.Sprintf("the document holds more than %d bytes once its aliases are followed; split it, or use fewer aliases", MaxExpandedSize)
+		message = fmt.Sprintf("the document exceeds %d bytes after expanding aliases; split it, or use fewer aliases", MaxExpandedSize)
 	case d.budget.file < 0:
 		d.over = true // the file's problem, and said there
 		return false
@@ -187,7 +188,7 @@ func (d *decoder) unknown(e entry, at string, shape *layout) string {
 		return nearest(e.name, shape.names)
 	}
 	if elsewhere := d.layouts.whereIs(d.root, e.name); elsewhere != "" {
-		d.problem(d.position(e.key), "%s has no field %s; it belongs to %s", where, name, parentPath(elsewhere))
+		d.problem(d.position(e.key), "%s has no field %s; it belongs in %s", where, name, parentPath(elsewhere))
 		return ""
 	}
 	d.problem(d.position(e.key), "%s has no field %s; its fields are %s", where, name, listed(shape.names, "and"))
@@ -220,9 +221,9 @@ func (d *decoder) refer(into reflect.Value, at string) {
 
 func (d *decoder) list(n *yaml.Node, into reflect.Value, form field, at string, depth int) {
 	if n.Kind != yaml.SequenceNode {
-		hint := "write it in brackets"
+		hint := "enclose it in brackets"
 		if n.Kind == yaml.MappingNode {
-			hint = "begin each item with a dash"
+			hint = "start each item with a dash"
 		}
 		d.problem(d.position(n), "%s must be a list, not %s; %s", at, described(n), hint)
 		d.lost = d.lost || mayHoldPatches(into.Type())
@@ -232,7 +233,7 @@ func (d *decoder) list(n *yaml.Node, into reflect.Value, form field, at string, 
 	for i, item := range n.Content {
 		here := at + "[" + strconv.Itoa(i) + "]"
 		if isNull(item) {
-			d.problem(d.position(item), "%s is empty; leave it out", here)
+			d.problem(d.position(item), "%s is empty; remove it", here)
 			continue
 		}
 		d.value(item, item, items.Index(i), form, here, depth+1)
@@ -262,7 +263,7 @@ func (d *decoder) mapping(n *yaml.Node, into reflect.Value, form field, at strin
 		here := join(at, e.name)
 		if form.keys != nil {
 			if err := form.keys.test(e.name); err != nil {
-				d.problem(d.position(e.key), "the key %s in %s can't stand; %s", shown(e.name), at, err)
+				d.problem(d.position(e.key), "invalid key %s in %s; %s", shown(e.name), at, err)
 				continue
 			}
 		}
@@ -286,7 +287,7 @@ func (d *decoder) scalar(n *yaml.Node, into reflect.Value, form field, at string
 		return
 	}
 	if n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str" {
-		d.problem(d.position(n), "%s bears the tag %s, and tags are not read; leave it out", at, shown(n.Tag))
+		d.problem(d.position(n), "%s has the YAML tag %s, and tags are not supported; remove it", at, shown(n.Tag))
 		return
 	}
 	var err error
@@ -337,9 +338,9 @@ func (d *decoder) plainScalar(n *yaml.Node, into reflect.Value, form *format, at
 		if n.ShortTag() != "!!int" && !quoted || err != nil || strconv.Itoa(number) != n.Value {
 			hint := ""
 			if n.ShortTag() == "!!str" && err == nil && d.signed() {
-				hint = "; write it without quotes"
+				hint = "; remove the quotes"
 			}
-			d.problem(d.position(n), "%s must be a whole number, not %s%s", at, described(n), hint)
+			d.problem(d.position(n), "%s must be an integer, not %s%s", at, described(n), hint)
 			return
 		}
 		if form != nil {
@@ -352,7 +353,7 @@ func (d *decoder) plainScalar(n *yaml.Node, into reflect.Value, form *format, at
 	case reflect.String:
 		d.text(n, into, form, at)
 	default:
-		panic(fmt.Sprintf("no kind has a field of type %s", into.Type()))
+		panic(fmt.Sprintf("unsupported field type %s", into.Type()))
 	}
 }
 
@@ -362,7 +363,7 @@ func (d *decoder) text(n *yaml.Node, into reflect.Value, form *format, at string
 		if form != nil && form.test(n.Value) != nil {
 			hint = "it must be " + form.want // quotes alone would not mend it
 		}
-		d.problem(d.position(n), "%s must be a text, not %s; %s", at, described(n), hint)
+		d.problem(d.position(n), "%s must be a string, not %s; %s", at, described(n), hint)
 		return
 	}
 	value := n.Value

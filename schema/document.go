@@ -31,17 +31,18 @@ func parse(file string, data []byte) ([]document, *located) {
 	}
 	if at := oddBreak(data); at >= 0 {
 		where := Position{File: file, Line: bytes.Count(data[:at], []byte("\n")) + 1, Column: 1}
-		return nil, &located{where, "the file holds a line break that YAML knows and editors don't (a bare carriage return, U+0085, U+2028 or U+2029); end lines with a line feed"}
+		return nil, &located{where, "the file contains an unsupported line break (a bare carriage return, U+0085, " +
+			"U+2028 or U+2029); end lines with a line feed"}
 	}
 	loader, err := yaml.NewLoader(bytes.NewReader(data))
 	if err != nil {
-		return nil, &located{whole, "the file can't be read as YAML: " + printable.Text(err.Error())}
+		return nil, &located{whole, "cannot read the file as YAML: " + printable.Text(err.Error())}
 	}
 	var documents []document
 	in := newLines(data)
 	for count := 0; ; count++ {
 		if count == MaxDocuments {
-			return documents, &located{whole, fmt.Sprintf("the file holds more than %d documents; split it", MaxDocuments)}
+			return documents, &located{whole, fmt.Sprintf("the file has more than %d documents; split it", MaxDocuments)}
 		}
 		var node yaml.Node
 		err := load(loader, &node)
@@ -75,7 +76,7 @@ func notText(data []byte) (at int, message string) {
 		r, size := utf8.DecodeRune(data[i:])
 		switch {
 		case r == 0:
-			return i, "the file holds a NUL byte, as UTF-16 text and binary files do; save it as UTF-8 text"
+			return i, "the file contains a NUL byte, so it may be UTF-16 or binary; save it as UTF-8 text"
 		case r == utf8.RuneError && size == 1:
 			return i, "the file is not UTF-8 text; save it as UTF-8"
 		}
@@ -103,7 +104,7 @@ func oddBreak(data []byte) int {
 func load(loader *yaml.Loader, into *yaml.Node) (err error) {
 	defer func() {
 		if thrown := recover(); thrown != nil {
-			err = fmt.Errorf("the parser gave up: %v", thrown)
+			err = fmt.Errorf("the parser panicked: %v", thrown)
 		}
 	}()
 	return loader.Load(into)
@@ -115,16 +116,16 @@ func syntaxProblem(file string, data []byte, err error) *located {
 	at.File = file
 	switch {
 	case strings.Contains(text, "exceeded max depth"):
-		text = fmt.Sprintf("the document nests more than %d levels deep; make it flatter", MaxDepth)
+		text = fmt.Sprintf("the document is nested more than %d levels deep; reduce the nesting", MaxDepth)
 	case conflict(data) > 0:
 		at.Line, at.Column = conflict(data), 1
-		return &located{at, "the file holds the marks of a merge conflict; choose one of the two sides, and take the marks out"}
+		return &located{at, "the file contains merge conflict markers; resolve the conflict"}
 	default:
 		if hint := slip(data, at, text); hint != "" {
-			return &located{at, "the file is not YAML: " + cutTo(printable.Text(text), 300) + "; " + hint}
+			return &located{at, "invalid YAML: " + cutTo(printable.Text(text), 300) + "; " + hint}
 		}
 	}
-	return &located{at, "the file is not YAML: " + cutTo(printable.Text(text), 300)}
+	return &located{at, "invalid YAML: " + cutTo(printable.Text(text), 300)}
 }
 
 // place returns the position and the message of a parser error.
@@ -140,7 +141,7 @@ func place(err error, data []byte) (Position, string) {
 	at, context := Position{Line: failed.Mark.Line, Column: max(1, failed.Mark.Column)}, failed.ContextMark
 	text, around := failed.Message, failed.ContextMsg
 	if around != "" && context.Line != at.Line {
-		return at, fmt.Sprintf("%s, %s that begins in line %d", text, around, context.Line)
+		return at, fmt.Sprintf("%s, %s that starts on line %d", text, around, context.Line)
 	}
 	if around != "" {
 		return at, text + ", " + around
@@ -224,11 +225,11 @@ func (id identity) wrongKind(doc document) (string, Position) {
 	case id.apiVersion == APIVersion && id.kind == "":
 		return fmt.Sprintf("kind is missing; it must be %s", either(Kinds())), doc.at
 	case id.apiVersion == APIVersion:
-		return fmt.Sprintf("there is no kind %s%s", shown(id.kind), suggestedKind(id.kind)), id.kindAt
+		return fmt.Sprintf("unknown kind %s%s", shown(id.kind), suggestedKind(id.kind)), id.kindAt
 	case id.apiVersion == "" && (isKind(id.kind) || nearest(id.kind, Kinds()) != ""):
-		return fmt.Sprintf("apiVersion is missing; write apiVersion: %s", APIVersion), doc.at
+		return fmt.Sprintf("apiVersion is missing; add apiVersion: %s", APIVersion), doc.at
 	case id.isOurs():
-		return fmt.Sprintf("apiVersion is %s; the only one that is read is %s", shown(id.apiVersion), APIVersion), id.apiVersionAt
+		return fmt.Sprintf("apiVersion is %s; it must be %s", shown(id.apiVersion), APIVersion), id.apiVersionAt
 	case id.apiVersion == "" && id.kind == "":
 		return "the document has neither apiVersion nor kind, so it is not one of Ichor's kinds; " + foreignHint, doc.at
 	default:
@@ -237,7 +238,7 @@ func (id identity) wrongKind(doc document) (string, Position) {
 	}
 }
 
-const foreignHint = "if it is a Talos patch, name its file in a list of patches; else leave it out with " + IgnoreFile
+const foreignHint = "if it is a Talos patch, add its file to a list of patches; otherwise exclude it in " + IgnoreFile
 
 func suggestedKind(kind string) string {
 	if hint := didYouMean(kind, Kinds()); hint != "" {

@@ -20,7 +20,7 @@ func (d *decoder) entries(n *yaml.Node, at string, depth int) ([]entry, bool) {
 		return nil, false
 	}
 	if n.Style&yaml.TaggedStyle != 0 {
-		d.problem(d.position(n), "%s bears the tag %s, and tags are not read; leave it out", orDocument(at), shown(n.Tag))
+		d.problem(d.position(n), "%s has the YAML tag %s, and tags are not supported; remove it", orDocument(at), shown(n.Tag))
 		return nil, false
 	}
 	own := make([]entry, 0, len(n.Content)/2)
@@ -38,13 +38,13 @@ func (d *decoder) entries(n *yaml.Node, at string, depth int) ([]entry, bool) {
 		case name.Kind == yaml.ScalarNode && name.ShortTag() == "!!merge":
 			merges = append(merges, value)
 		case name.Kind != yaml.ScalarNode || isNull(name):
-			d.problem(d.position(key), "a field's name in %s must be a text, not %s", orDocument(at), described(name))
+			d.problem(d.position(key), "a key in %s must be a string, not %s", orDocument(at), described(name))
 		case glued && (twice || name.Value == "apiVersion"):
 		case at == "" && (twice && name.Value == "apiVersion" || strings.HasPrefix(name.Value, "---")):
 			glued = true
-			d.problem(d.position(key), "another document seems to begin here; put --- on a line of its own before it")
+			d.problem(d.position(key), "another document seems to start here; add a --- line before it")
 		case twice:
-			d.problem(d.position(key), "%s is given twice; the first is in line %d", cut(join(at, name.Value)), before.Line)
+			d.problem(d.position(key), "%s is set twice; the first is on line %d", cut(join(at, name.Value)), before.Line)
 		default:
 			have[name.Value] = key
 			own = append(own, entry{name.Value, key, value})
@@ -61,7 +61,7 @@ func (d *decoder) merge(own []entry, have map[string]*yaml.Node, merged *yaml.No
 	if !d.spend(merged, depth) {
 		return own
 	}
-	const want = "the merge key << in %s takes a mapping or a list of them, not %s"
+	const want = "the merge key << in %s must be a mapping or a list of mappings, not %s"
 	switch from := target(merged); from.Kind {
 	case yaml.SequenceNode:
 		for _, each := range from.Content {

@@ -39,12 +39,12 @@ type format struct {
 func (f *format) test(value string) error {
 	if f.enum != nil && !slices.Contains(f.enum, value) {
 		if slices.Contains(f.later, value) {
-			return fmt.Errorf("that isn't built yet (not-yet)")
+			return fmt.Errorf("it is not supported yet (not-yet)")
 		}
 		return fmt.Errorf("it must be %s%s", f.want, didYouMean(value, f.enum))
 	}
 	if f.longest > 0 && len(value) > f.longest {
-		return fmt.Errorf("it has %d bytes, and may have %d", len(value), f.longest)
+		return fmt.Errorf("it is %d bytes long, and the limit is %d", len(value), f.longest)
 	}
 	if f.regexp != nil && !f.regexp.MatchString(value) {
 		return fmt.Errorf("it must be %s", f.want)
@@ -96,56 +96,58 @@ func newFormats() map[string]*format {
 
 func nameFormats() map[string]*format {
 	return map[string]*format{
-		"label": {want: `lower-case letters, digits and "-", at most 63, beginning and ending with a letter or digit`,
+		"label": {want: `at most 63 lower-case letters, digits and "-", starting and ending with a letter or digit`,
 			pattern: `^` + labelPattern + `$`},
-		"labelKey": {want: `a Kubernetes label key, as in "example.com/rack"`, pattern: `^` + labelKeyPattern + `$`, longest: 317},
-		"labelValue": {want: `empty, or letters, digits, "-", "_" and ".", at most 63, beginning and ending with a letter or digit`,
+		"labelKey": {want: `a Kubernetes label key, such as "example.com/rack"`, pattern: `^` + labelKeyPattern + `$`, longest: 317},
+		"labelValue": {want: `empty, or at most 63 letters, digits, "-", "_" and ".", starting and ending with a letter or digit`,
 			pattern: `^(` + labelValuePattern + `)?$`},
-		"taint": {want: "key=value:Effect with NoSchedule, PreferNoSchedule or NoExecute, as in \"dedicated=gpu:NoSchedule\"",
+		"taint": {want: "key=value:Effect with NoSchedule, PreferNoSchedule or NoExecute, such as " +
+			"\"dedicated=gpu:NoSchedule\"",
 			pattern: `^` + labelKeyPattern + `(=(` + labelValuePattern + `)?)?:(NoSchedule|PreferNoSchedule|NoExecute)$`, longest: 400},
-		"dnsName": {want: "a DNS name in lower case, as in \"cp-1\" or \"cp-1.example.com\"", pattern: `^` + dnsPattern + `\.?$`, longest: 253,
+		"dnsName": {want: "a lower-case DNS name, such as \"cp-1\" or \"cp-1.example.com\"", pattern: `^` + dnsPattern + `\.?$`, longest: 253,
 			normal: withoutRootDot},
-		"clusterID": {want: "16 lower-case hex digits, as \"ichor secrets generate\" prints them: they follow from the secrets bundle",
+		"clusterID": {want: "the 16 lower-case hex digits that \"ichor secrets generate\" derives from the secrets bundle",
 			pattern: `^[0-9a-f]{16}$`},
-		"uuid": {want: "a UUID, as in 4c4c4544-0039-3510-8052-b4c04f4e3732", pattern: `^` + uuidPattern + `$`,
+		"uuid": {want: "a UUID, such as 4c4c4544-0039-3510-8052-b4c04f4e3732", pattern: `^` + uuidPattern + `$`,
 			check: ownUUID, normal: strings.ToLower},
 		"sha256": {want: "a SHA-256 as 64 lower-case hex digits", pattern: `^[0-9a-f]{64}$`},
-		"fingerprint": {want: "base64 of a SHA-256 (44 characters), as the machine's console shows it",
+		"fingerprint": {want: "a base64 SHA-256 (44 characters), as shown on the machine's console",
 			pattern: `^[A-Za-z0-9+/]{43}=$`, check: digestBase64},
 		"version":  {want: "a full version: vMAJOR.MINOR.PATCH", pattern: `^v?` + versionPattern + `$`, normal: withV},
-		"contract": {want: "major and minor of a Talos version, as in v1.13", pattern: `^v?1\.[1-9][0-9]{0,2}$`, normal: withV},
+		"contract": {want: "a Talos major and minor version, such as v1.13", pattern: `^v?1\.[1-9][0-9]{0,2}$`, normal: withV},
 		"line":     {want: "one line of at most 1024 characters", pattern: `^[^\x00-\x1f\x7f]*$`, longest: 1024},
-		"snapshot": {want: "a snapshot's name, as in etcd-20261129T100000Z.snapshot.age",
+		"snapshot": {want: "a snapshot name, such as etcd-20261129T100000Z.snapshot.age",
 			pattern: `^etcd-[0-9]{8}T[0-9]{6}Z\.snapshot\.age$`, check: snapshotTime},
-		"apiVersion": {want: "a Kubernetes API version, as in v1 or apps/v1", pattern: `^(` + dnsPattern + `/)?v[0-9][a-z0-9]*$`, longest: 317},
-		"objectKind": {want: "a Kubernetes kind, as in StatefulSet", pattern: `^[A-Z][A-Za-z0-9]{0,62}$`},
+		"apiVersion": {want: "a Kubernetes API version, such as v1 or apps/v1", pattern: `^(` + dnsPattern + `/)?v[0-9][a-z0-9]*$`, longest: 317},
+		"objectKind": {want: "a Kubernetes kind, such as StatefulSet", pattern: `^[A-Z][A-Za-z0-9]{0,62}$`},
 		"objectName": {want: "the name of a Kubernetes object", pattern: `^[A-Za-z0-9][-A-Za-z0-9_.:]*$`, longest: 253},
-		"cephCheck":  {want: "a Ceph health check code, as in RECENT_CRASH", pattern: `^[A-Z][A-Z0-9_]{0,127}$`},
+		"cephCheck":  {want: "a Ceph health check code, such as RECENT_CRASH", pattern: `^[A-Z][A-Z0-9_]{0,127}$`},
 		"expression": {want: "a CEL expression", pattern: `\S`, longest: 16384},
-		"cron": {want: `five cron fields in UTC, as in "0 2 * * SAT", or a macro such as "@daily"`, longest: 256,
+		"cron": {want: `five cron fields in UTC, such as "0 2 * * SAT", or a macro such as "@daily"`, longest: 256,
 			pattern: `^([^\s@=]+( +[^\s=]+){4}|@(hourly|daily|midnight|weekly|monthly|yearly|annually))$`, check: cronFires, normal: expandMacro},
 	}
 }
 
 func placeFormats() map[string]*format {
 	return map[string]*format{
-		"clusterEndpoint": {want: "an https URL without a path, as in https://10.0.0.10:6443", pattern: `^https://[^/?#@\s]+/?$`, longest: 300,
+		"clusterEndpoint": {want: "an https URL without a path, such as https://10.0.0.10:6443", pattern: `^https://[^/?#@\s]+/?$`, longest: 300,
 			check: func(s string) error { return plainURL(s) }},
-		"s3Endpoint": {want: "an http or https URL without a path, as in https://s3.example.com", pattern: `^https?://[^/?#@\s]+/?$`, longest: 300,
+		"s3Endpoint": {want: "an http or https URL without a path, such as https://s3.example.com", pattern: `^https?://[^/?#@\s]+/?$`, longest: 300,
 			check: func(s string) error { return plainURL(s) }},
-		"machineEndpoint": {want: "an IP address or DNS name, with a port or without, as in 10.0.0.11 or [fd00::11]:50000",
+		"machineEndpoint": {want: "an IP address or DNS name with an optional port, such as 10.0.0.11 or [fd00::11]:50000",
 			pattern: `^[0-9A-Za-z.:\[\]-]+$`, longest: 300, check: hostAndPort, normal: withoutRootDot},
-		"image": {want: "an image without tag or digest, as in factory.talos.dev/metal-installer/<schematic>: the tag is talosVersion",
+		"image": {want: "an image without a tag or digest, such as factory.talos.dev/metal-installer/<schematic> " +
+			"(talosVersion is the tag)",
 			pattern: `^` + imagePattern + `$`, longest: 300},
-		"taggedImage": {want: "an installer image with a version as its tag, as in ghcr.io/siderolabs/installer:v1.13.6",
+		"taggedImage": {want: "an installer image tagged with a version, such as ghcr.io/siderolabs/installer:v1.13.6",
 			pattern: `^` + imagePattern + `:v` + versionPattern + `$`, longest: 400},
-		"device": {want: `a device, as in /dev/sda`, pattern: `^/dev/[A-Za-z0-9][-A-Za-z0-9_.:+@/]*$`, longest: 300, check: cleanPath},
-		"cidr":   {want: "a network, as in 10.244.0.0/16", pattern: `^[0-9A-Fa-f.:]+/[0-9]{1,3}$`, check: network},
-		"path":   {want: "a path relative to the file it stands in, with forward slashes, as in patches/time.yaml", pattern: `^[^/\\\x00-\x1f\x7f][^\\\x00-\x1f\x7f]*$`, longest: 1024},
-		"region": {want: "a region's name, as in eu-1", pattern: `^[A-Za-z0-9][-A-Za-z0-9]{0,62}$`},
-		"bucket": {want: "a bucket's name: 3 to 63 lower-case letters, digits, \"-\" and \".\"",
+		"device": {want: `a device path, such as /dev/sda`, pattern: `^/dev/[A-Za-z0-9][-A-Za-z0-9_.:+@/]*$`, longest: 300, check: cleanPath},
+		"cidr":   {want: "a network in CIDR notation, such as 10.244.0.0/16", pattern: `^[0-9A-Fa-f.:]+/[0-9]{1,3}$`, check: network},
+		"path":   {want: "a path relative to this file, with forward slashes, such as patches/time.yaml", pattern: `^[^/\\\x00-\x1f\x7f][^\\\x00-\x1f\x7f]*$`, longest: 1024},
+		"region": {want: "a region name, such as eu-1", pattern: `^[A-Za-z0-9][-A-Za-z0-9]{0,62}$`},
+		"bucket": {want: "a bucket name: 3 to 63 lower-case letters, digits, \"-\" and \".\"",
 			pattern: `^[a-z0-9][-a-z0-9.]{1,61}[a-z0-9]$`},
-		"prefix": {want: "folders divided by single slashes, with none at the start, as in backups/prod",
+		"prefix": {want: "a path with single slashes and no leading slash, such as backups/prod",
 			pattern: `^[-A-Za-z0-9_.=]+(/[-A-Za-z0-9_.=]+)*/?$`, longest: 512, check: cleanPrefix,
 			normal: func(s string) string { return strings.TrimSuffix(s, "/") }},
 	}
@@ -156,7 +158,7 @@ func choiceFormats() map[string]*format {
 	operations := choice(operationKinds()...)
 	operations.later = []string{"shutdown", "ca-rotation"}
 	return map[string]*format{
-		"controlPlanes": {want: "1, 3 or 5: an even number bears no more failures than one less", ints: []int{1, 3, 5}},
+		"controlPlanes": {want: "1, 3 or 5 (an even number adds no fault tolerance)", ints: []int{1, 3, 5}},
 		"kept":          {want: "0 or more", least: 0},
 		"positive":      {want: "1 or more", least: 1},
 		"role":          choice(string(RoleControlPlane), string(RoleWorker)),
@@ -189,28 +191,28 @@ func listed(values []string, word string) string {
 
 // ownUUID refuses the UUIDs that many boards share: another machine with the same one would pass for this one.
 func ownUUID(s string) error {
-	const wayOut = "give the board its own with its vendor's tool"
+	const wayOut = "set a unique UUID with the board vendor's tool"
 	switch strings.ToLower(s) {
 	case "00000000-0000-0000-0000-000000000000":
-		return fmt.Errorf("all zeros is what boards without a UUID report, so it names no machine; %s", wayOut)
+		return fmt.Errorf("boards without a UUID report all zeros, so it does not identify a machine; %s", wayOut)
 	case "ffffffff-ffff-ffff-ffff-ffffffffffff":
-		return fmt.Errorf("all F is what boards without a UUID report, so it names no machine; %s", wayOut)
+		return fmt.Errorf("boards without a UUID report all Fs, so it does not identify a machine; %s", wayOut)
 	case "03000200-0400-0500-0006-000700080009", "00020003-0004-0005-0006-000700080009":
-		return fmt.Errorf("it is a firmware maker's placeholder that many boards share, so it names no machine; %s", wayOut)
+		return fmt.Errorf("many boards share this firmware placeholder, so it does not identify a machine; %s", wayOut)
 	}
 	return nil
 }
 
 func digestBase64(s string) error {
 	if _, err := base64.StdEncoding.Strict().DecodeString(s); err != nil {
-		return fmt.Errorf("it is not base64; copy it whole from the machine's console")
+		return fmt.Errorf("it is not valid base64; copy the whole value from the machine's console")
 	}
 	return nil
 }
 
 func snapshotTime(s string) error {
 	if _, err := time.Parse("etcd-20060102T150405Z.snapshot.age", s); err != nil {
-		return fmt.Errorf("its date or time doesn't exist")
+		return fmt.Errorf("its date or time is invalid")
 	}
 	return nil
 }
@@ -249,7 +251,7 @@ func hostAndPort(s string) error {
 		return fmt.Errorf("its port is missing after the colon")
 	}
 	if strings.ContainsAny(name, "[]") || strings.Contains(s, "[") != strings.Contains(name, ":") {
-		return fmt.Errorf("an IPv6 address with a port stands in brackets, as in [fd00::11]:50000")
+		return fmt.Errorf("an IPv6 address with a port must be in brackets, such as [fd00::11]:50000")
 	}
 	if err := host(name); err != nil {
 		return err
@@ -262,9 +264,9 @@ func host(s string) error {
 	if address, err := netip.ParseAddr(s); err == nil {
 		switch {
 		case address.Zone() != "":
-			return fmt.Errorf("an address with a zone means another machine elsewhere; use one without")
+			return fmt.Errorf("an IPv6 zone is valid on one host only; use an address without a zone")
 		case address.IsUnspecified() || address.IsMulticast():
-			return fmt.Errorf("%s is no machine's address", address)
+			return fmt.Errorf("%s is not a unicast address", address)
 		}
 		return nil
 	}
@@ -273,9 +275,9 @@ func host(s string) error {
 	case s == "":
 		return fmt.Errorf("its host is missing")
 	case last == "":
-		return fmt.Errorf("write its host without the final dot, as %s", shown(strings.TrimRight(s, ".")))
+		return fmt.Errorf("remove the trailing dot from its host: %s", shown(strings.TrimRight(s, ".")))
 	case strings.Trim(last, "0123456789") == "":
-		return fmt.Errorf("it is not an IP address; each of its four numbers is at most 255")
+		return fmt.Errorf("it is not a valid IP address; IPv4 needs four numbers from 0 to 255")
 	case len(s) > 253 || !isDNSName(strings.ToLower(s)):
 		return fmt.Errorf("its host is neither an IP address nor a DNS name")
 	}
@@ -310,17 +312,17 @@ func port(s string) error {
 func network(s string) error {
 	prefix, err := netip.ParsePrefix(s)
 	if err != nil {
-		return fmt.Errorf("it must be a network, as in 10.244.0.0/16")
+		return fmt.Errorf("it must be a network in CIDR notation, such as 10.244.0.0/16")
 	}
 	if prefix.Masked() != prefix {
-		return fmt.Errorf("it has bits set beyond its length; did you mean %s?", prefix.Masked())
+		return fmt.Errorf("it has host bits set; did you mean %s?", prefix.Masked())
 	}
 	return nil
 }
 
 func cleanPath(s string) error {
 	if path.Clean(s) != s {
-		return fmt.Errorf("it must be written without detours, as %s", path.Clean(s))
+		return fmt.Errorf("it must be a clean path: %s", path.Clean(s))
 	}
 	return nil
 }
@@ -328,7 +330,7 @@ func cleanPath(s string) error {
 func cleanPrefix(s string) error {
 	for _, part := range strings.Split(s, "/") {
 		if part == "." || part == ".." {
-			return fmt.Errorf("%q in it is no folder's name", part)
+			return fmt.Errorf("it must not contain the path element %q", part)
 		}
 	}
 	return nil

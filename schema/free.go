@@ -67,7 +67,7 @@ func (d *decoder) free(n *yaml.Node, at string, depth int) any {
 
 func (d *decoder) freeScalar(n *yaml.Node, at string) any {
 	if n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str" {
-		d.problem(d.position(n), "%s bears the tag %s, and tags are not read; leave it out", cut(at), shown(n.Tag))
+		d.problem(d.position(n), "%s has the YAML tag %s, and tags are not supported; remove it", cut(at), shown(n.Tag))
 		return nil
 	}
 	switch n.ShortTag() {
@@ -76,7 +76,7 @@ func (d *decoder) freeScalar(n *yaml.Node, at string) any {
 	case "!!bool", "!!int", "!!float":
 		var made any
 		if err := n.Decode(&made); err != nil {
-			d.problem(d.position(n), "%s can't be read as a number or truth value; put it in quotes", cut(at))
+			d.problem(d.position(n), "%s is not a valid number or boolean; put it in quotes", cut(at))
 			return nil
 		}
 		if read := fmt.Sprint(made); read != n.Value && len(d.literals) < maxLiterals {
@@ -97,7 +97,7 @@ func (d *decoder) jsonNumber(n *yaml.Node, made any, at string) any {
 		return v.Uint()
 	case reflect.Float64:
 		if math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0) {
-			d.problem(d.position(n), "%s is %s, which no config can hold; put it in quotes if it is a text", cut(at), shown(n.Value))
+			d.problem(d.position(n), "%s is %s, which is not a finite number; put it in quotes if it is a string", cut(at), shown(n.Value))
 			return nil
 		}
 		return v.Float()

@@ -29,7 +29,7 @@ func (d *decoder) wanted(of reflect.Type, f field) string {
 	if len(needed) == 0 {
 		return ""
 	}
-	return "; what belongs to it stands below it, indented: " + listed(needed, "and")
+	return "; indent its fields below it: " + listed(needed, "and")
 }
 
 // mayHoldPatches says whether patches may be named in a field, so that what they name is unknown when it can't be read.
@@ -56,11 +56,11 @@ func meantTruth(n *yaml.Node) string {
 func (d *decoder) asWritten(of reflect.Type, n *yaml.Node) string {
 	switch of {
 	case reflect.TypeFor[Patch]():
-		return "; write it as in file: patches/time.yaml"
+		return "; for example, file: patches/time.yaml"
 	case reflect.TypeFor[FileRef]():
-		return "; write it as in {file: secrets.age}"
+		return "; for example, {file: secrets.age}"
 	case reflect.TypeFor[ClusterRef](), reflect.TypeFor[NameRef]():
-		return "; write it as in {name: prod}"
+		return "; for example, {name: prod}"
 	}
 	if n.Kind == yaml.SequenceNode {
 		return "; write its fields without dashes"
@@ -72,19 +72,19 @@ func (d *decoder) asWritten(of reflect.Type, n *yaml.Node) string {
 func kindOf(into reflect.Value) string {
 	switch into.Interface().(type) {
 	case time.Time:
-		return `a time, as in 2026-11-29T10:00:00Z`
+		return `a time, such as 2026-11-29T10:00:00Z`
 	case Duration:
-		return `a duration, as in 10m`
+		return `a duration, such as 10m`
 	case IntOrPercent:
-		return `a number or a percentage, as in 1 or "25%"`
+		return `a number or a percentage, such as 1 or "25%"`
 	}
 	switch into.Kind() {
 	case reflect.Bool:
 		return "true or false"
 	case reflect.Int:
-		return "a whole number"
+		return "an integer"
 	}
-	return "a text"
+	return "a string"
 }
 
 // described says what a node is, for a problem. A text isn't shown: what stands at the wrong place may be a secret.
@@ -104,9 +104,9 @@ func described(n *yaml.Node) string {
 		return n.Value
 	case "!!str", "!!timestamp":
 		if count := len([]rune(n.Value)); count != 1 {
-			return fmt.Sprintf("a text of %d characters", count)
+			return fmt.Sprintf("a string of %d characters", count)
 		}
-		return "a text of 1 character"
+		return "a string of 1 character"
 	}
 	return "a value with the tag " + shown(n.Tag)
 }

@@ -38,7 +38,7 @@ func Kinds() []string {
 // fields, which Load treats as absent.
 func JSONSchema(kind string) ([]byte, error) {
 	if !isKind(kind) {
-		return nil, fmt.Errorf("there is no kind %s%s", shown(kind), suggestedKind(kind))
+		return nil, fmt.Errorf("unknown kind %s%s", shown(kind), suggestedKind(kind))
 	}
 	described, err := descriptions(typesSource, operationSource, policySource, rolloutSource)
 	if err != nil {
@@ -66,7 +66,7 @@ func (m *schemaMaker) make(kind string) ([]byte, error) {
 	for name, definition := range made.Definitions {
 		m.refine(definition, m.types[name])
 	}
-	fixed(made, "apiVersion", APIVersion, "The version of the kinds.")
+	fixed(made, "apiVersion", APIVersion, "The API version of this document.")
 	fixed(made, "kind", kind, "The kind of this document.")
 	if operation := made.Definitions["OperationSpec"]; operation != nil {
 		operation.AllOf = bodyConditions()
@@ -90,7 +90,7 @@ func (m *schemaMaker) make(kind string) ([]byte, error) {
 	}
 	text, err := json.MarshalIndent(made, "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("can't write the JSON Schema of %s: %w", kind, err)
+		return nil, fmt.Errorf("cannot write the JSON Schema of %s: %w", kind, err)
 	}
 	return append(text, '\n'), nil
 }
@@ -244,7 +244,7 @@ func descriptions(sources ...string) (map[string]string, error) {
 	for _, source := range sources {
 		file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.ParseComments)
 		if err != nil {
-			return nil, fmt.Errorf("can't read the descriptions of the kinds: %w", err)
+			return nil, fmt.Errorf("cannot read the field descriptions: %w", err)
 		}
 		for _, declaration := range file.Decls {
 			if general, ok := declaration.(*ast.GenDecl); ok && general.Tok == token.TYPE {

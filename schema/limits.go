@@ -44,7 +44,7 @@ const (
 
 // totalMessage is the problem of what passes MaxTotalValues.
 func totalMessage() string {
-	return fmt.Sprintf("the documents hold more than %d names and values together; give fewer roots", MaxTotalValues)
+	return fmt.Sprintf("the documents have more than %d keys and values in total; use fewer roots", MaxTotalValues)
 }
 
 // Marks counts the characters in YAML text that can introduce a value; see [MaxMarks].

@@ -91,11 +91,13 @@ func (l *loading) file(read fileRead) {
 	l.marks += read.marks
 	switch {
 	case l.size > MaxTotalSize:
-		l.stop(Position{File: read.name}, fmt.Sprintf("the YAML files have more than %d bytes together; give fewer roots, or leave files out with %s",
+		l.stop(Position{File: read.name}, fmt.Sprintf("the YAML files exceed %d bytes in total; use fewer roots, or "+
+			"exclude files in %s",
 			MaxTotalSize, IgnoreFile))
 		return
 	case l.marks > MaxTotalMarks:
-		l.stop(Position{File: read.name}, fmt.Sprintf("the YAML files hold more than %d commas, colons, brackets, quotes, list items and line breaks together; give fewer roots, or leave files out with %s",
+		l.stop(Position{File: read.name}, fmt.Sprintf("the YAML files have more than %d commas, colons, brackets, "+
+			"quotes, list items and line breaks in total; use fewer roots, or exclude files in %s",
 			MaxTotalMarks, IgnoreFile))
 		return
 	}
@@ -143,7 +145,7 @@ func (l *loading) document(doc documentRead) {
 	case l.values > MaxTotalValues:
 		l.stop(doc.at, totalMessage())
 	case len(l.troubles)-l.foreign > maxTotalProblems:
-		l.stop(doc.at, fmt.Sprintf("there are more than %d problems; what comes after this document was not read", maxTotalProblems))
+		l.stop(doc.at, fmt.Sprintf("there are more than %d problems; stopped reading after this document", maxTotalProblems))
 	}
 }
 
@@ -195,7 +197,8 @@ func (l *loading) finish() (*Fleet, []Problem) {
 	for _, ref := range l.refs {
 		referred[ref.to] = true
 		if first, holds := l.kinds[ref.to]; holds {
-			l.add(trouble{located: located{ref.at, fmt.Sprintf("the reference points to %s, which holds one of Ichor's kinds in line %d; put what it refers to into a file of its own",
+			l.add(trouble{located: located{ref.at, fmt.Sprintf("the referenced file %s contains an Ichor document on "+
+				"line %d; move the referenced content to a separate file",
 				cut(ref.to), first.Line)}, id: identity{clusterRef: l.fleet.ClusterFor(ref.from, "")}})
 		}
 	}

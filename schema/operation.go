@@ -2,7 +2,7 @@ package schema
 
 import "time"
 
-// TalosOperation is a one-off action, signed, done once.
+// TalosOperation is a signed action that runs once.
 type TalosOperation struct {
 	APIVersion string        `json:"apiVersion"`
 	Kind       string        `json:"kind"`
@@ -29,7 +29,7 @@ const (
 	OperationAdoptCluster OperationKind = "adopt-cluster"
 )
 
-// OperationSpec says what its signer saw and wants done. Exactly the body that belongs to kind is present.
+// OperationSpec describes the requested action. Only the body that matches kind may be set.
 type OperationSpec struct {
 	// ClusterRef names the cluster, with its ID.
 	ClusterRef ClusterRef `json:"clusterRef"`
@@ -43,15 +43,15 @@ type OperationSpec struct {
 	Reason string `json:"reason,omitempty" is:"line"`
 	// Node is an action on one machine, for kind: node.
 	Node *NodeOperation `json:"node,omitempty"`
-	// EtcdBackup asks for a snapshot, for kind: etcd-backup.
+	// EtcdBackup requests a snapshot, for kind: etcd-backup.
 	EtcdBackup *EtcdBackupOperation `json:"etcdBackup,omitempty"`
-	// EtcdRestore puts a snapshot in the place of a live etcd, for kind: etcd-restore.
+	// EtcdRestore restores a snapshot into a running cluster, for kind: etcd-restore.
 	EtcdRestore *RestoreOperation `json:"etcdRestore,omitempty"`
 	// Adopt lets Ichor change a machine that it did not configure, for kind: adopt.
 	Adopt *MachineOperation `json:"adopt,omitempty"`
-	// Bootstrap permits a bootstrap where there may be a past, for kind: bootstrap.
+	// Bootstrap permits the bootstrap of a cluster that may have run before, for kind: bootstrap.
 	Bootstrap *BootstrapOperation `json:"bootstrap,omitempty"`
-	// Resume goes on with a paused operation, for kind: resume.
+	// Resume continues a paused operation, for kind: resume.
 	Resume *ResumeOperation `json:"resume,omitempty"`
 	// Cancel ends a pending or paused operation, for kind: cancel.
 	Cancel *CancelOperation `json:"cancel,omitempty"`
@@ -82,17 +82,17 @@ const (
 type NodeOperation struct {
 	// MachineRef names the machine.
 	MachineRef MachineRef `json:"machineRef"`
-	// Action is what is done to the machine.
+	// Action is the action to perform on the machine.
 	Action string `json:"action" is:"nodeAction"`
 	// Service is kubelet, containerd or cri, for restart-service.
 	Service string `json:"service,omitempty" is:"service"`
-	// AllowLeader permits etcd-defrag on the leader of several members.
+	// AllowLeader permits etcd-defrag on the leader of a multi-member cluster.
 	AllowLeader bool `json:"allowLeader,omitempty"`
 	// SkipDrain leaves the pods on the machine, for reboot, shutdown and upgrade. PodDisruptionBudgets are not consulted.
 	SkipDrain bool `json:"skipDrain,omitempty"`
 	// Confirm is the machine's name, for remove.
 	Confirm string `json:"confirm,omitempty" is:"label"`
-	// Gone states, for remove, that the machine is off for good: only its member and its Node are removed.
+	// Gone states, for remove, that the machine is permanently off: only its etcd member and its Node are removed.
 	Gone bool `json:"gone,omitempty"`
 	// Then is what the machine does at the end of a remove: powerOff (the default) or reboot.
 	Then string `json:"then,omitempty" is:"then"`
@@ -104,7 +104,7 @@ type NodeOperation struct {
 	SkipGates bool `json:"skipGates,omitempty"`
 }
 
-// EtcdBackupOperation asks for one snapshot now.
+// EtcdBackupOperation requests one snapshot now.
 type EtcdBackupOperation struct {
 	// BackupRef names the TalosEtcdBackup.
 	BackupRef NameRef `json:"backupRef"`
@@ -116,23 +116,23 @@ type NameRef struct {
 	Name string `json:"name" is:"label"`
 }
 
-// RestoreOperation puts a snapshot in the place of a live etcd.
+// RestoreOperation restores a snapshot into a running cluster.
 type RestoreOperation struct {
 	// BackupRef names the TalosEtcdBackup whose destination holds the snapshot.
 	BackupRef NameRef `json:"backupRef"`
-	// Snapshot is the snapshot, and the digest that its signer saw.
+	// Snapshot identifies the snapshot by name and digest.
 	Snapshot SnapshotRef `json:"snapshot"`
 	// Confirm is the cluster's name.
 	Confirm string `json:"confirm" is:"label"`
-	// ControlPlanes are the control planes that the signer saw: their UUIDs by name.
+	// ControlPlanes maps the names of the control planes to restore to their UUIDs.
 	ControlPlanes map[string]string `json:"controlPlanes" keys:"label" is:"uuid"`
-	// Without are control planes that are off for good: their UUIDs by name.
+	// Without maps the names of control planes that are permanently off to their UUIDs.
 	Without map[string]string `json:"without,omitempty" keys:"label" is:"uuid"`
-	// LocalDataLoss is "accepted" where local volumes on control planes are lost.
+	// LocalDataLoss is "accepted" to allow erasing local volumes on the control planes.
 	LocalDataLoss string `json:"localDataLoss,omitempty" is:"accepted"`
-	// RevisionBump makes the snapshot revision-safe before it is uploaded. Default true.
+	// RevisionBump raises the snapshot's revision before upload, so that clients never see it decrease. Default true.
 	RevisionBump *bool `json:"revisionBump,omitempty"`
-	// AcceptUnlisted permits a snapshot that the index doesn't list.
+	// AcceptUnlisted permits a snapshot that is not listed in the index.
 	AcceptUnlisted bool `json:"acceptUnlisted,omitempty"`
 	// AcceptOlder permits a snapshot from more than one Kubernetes minor version ago.
 	AcceptOlder bool `json:"acceptOlder,omitempty"`
@@ -142,7 +142,7 @@ type RestoreOperation struct {
 type SnapshotRef struct {
 	// Name is the snapshot's name ("etcd-20261129T100000Z.snapshot.age").
 	Name string `json:"name" is:"snapshot"`
-	// SHA256 is of the stored object as it is, sealed.
+	// SHA256 is the digest of the stored, encrypted object.
 	SHA256 string `json:"sha256" is:"sha256"`
 }
 
@@ -152,7 +152,7 @@ type MachineOperation struct {
 	MachineRef MachineRef `json:"machineRef"`
 }
 
-// BootstrapOperation permits a bootstrap where there may be a past.
+// BootstrapOperation permits the bootstrap of a cluster that may have run before.
 type BootstrapOperation struct {
 	// MachineRef names the control plane whose etcd is started.
 	MachineRef MachineRef `json:"machineRef"`
@@ -160,13 +160,13 @@ type BootstrapOperation struct {
 	Confirm string `json:"confirm" is:"label"`
 }
 
-// ResumeOperation goes on with a paused operation.
+// ResumeOperation continues a paused operation.
 type ResumeOperation struct {
 	// Operation is the paused operation's name.
 	Operation string `json:"operation" is:"label"`
 	// Digest is the SHA-256 of the paused operation's file.
 	Digest string `json:"digest" is:"sha256"`
-	// Pause counts the operation's pauses from 1.
+	// Pause is the number of the pause to end, starting at 1.
 	Pause int `json:"pause" is:"positive"`
 }
 

@@ -26,7 +26,7 @@ type operationFile struct {
 func checkOperationFile(name string, data []byte, root *yaml.Node) []located {
 	f := &operationFile{name: name, data: data, lines: []int{0}}
 	if len(data) > MaxOperationSize {
-		f.problem(Position{File: name}, "the file has %d bytes, and the file of an operation may have %d", len(data), MaxOperationSize)
+		f.problem(Position{File: name}, "the file has %d bytes, and the limit for an operation is %d", len(data), MaxOperationSize)
 		return f.found
 	}
 	for i, c := range data {
@@ -64,17 +64,17 @@ func (f *operationFile) bytes() {
 		case c == '\n' || c >= ' ' && c <= '~':
 			continue
 		case c == '\r':
-			what = "a carriage return; end lines with a line feed alone"
+			what = "a carriage return; end lines with a line feed only"
 		case c == '\t':
 			what = "a tab; use spaces"
 		case i == 0 && bytes.HasPrefix(f.data, []byte("\ufeff")):
 			what = "a byte order mark; save it without one"
 		case c > '~'+1:
-			what = fmt.Sprintf("a character beyond ASCII (byte 0x%02x); leave it out, or write it in double quotes as \\u and four digits", c)
+			what = fmt.Sprintf("a non-ASCII character (byte 0x%02x); remove it, or escape it as \\uXXXX in double quotes", c)
 		default:
-			what = fmt.Sprintf("a control character (byte 0x%02x); leave it out", c)
+			what = fmt.Sprintf("a control character (byte 0x%02x); remove it", c)
 		}
-		f.problem(f.at(i), "the file of an operation is printable ASCII and line feeds, and this is %s", what)
+		f.problem(f.at(i), "an operation file allows only printable ASCII and line feeds, but contains %s", what)
 		return
 	}
 }
@@ -87,10 +87,11 @@ func (f *operationFile) markers(root *yaml.Node) {
 		case i == 0 && bytes.HasPrefix(line, []byte("---\n")):
 		case bytes.HasPrefix(line, []byte("---")), bytes.HasPrefix(line, []byte("...")):
 			f.problem(Position{File: f.name, Line: root.Line, Column: root.Column},
-				"an operation is alone in its file, and line %d begins or ends a document; give each operation a file of its own", i+1)
+				"an operation file must contain one document, but line %d is a document marker; put each operation "+
+					"in its own file", i+1)
 			return
 		case bytes.HasPrefix(line, []byte("%")):
-			f.problem(f.at(begin), "the file of an operation has no directives; leave the line out")
+			f.problem(f.at(begin), "an operation file cannot contain YAML directives; remove the line")
 			return
 		}
 	}
@@ -105,23 +106,23 @@ var (
 // nodes refuses anchors, aliases, tags, merge keys and values that readers differ on.
 func (f *operationFile) nodes(n *yaml.Node) {
 	at := Position{File: f.name, Line: n.Line, Column: n.Column}
-	const means = "the file of an operation means what it says where it says it"
+	const means = "an operation file cannot contain"
 	switch {
 	case n.Kind == yaml.AliasNode:
-		f.problem(at, "%s, so it has no aliases; write the value of *%s out", means, cut(n.Value))
+		f.problem(at, "%s aliases; replace *%s with its value", means, cut(n.Value))
 		return // what it points to is looked at where it stands
 	case n.Anchor != "":
-		f.problem(at, "%s, so it has no anchors; leave &%s out", means, cut(n.Anchor))
+		f.problem(at, "%s anchors; remove &%s", means, cut(n.Anchor))
 	case n.Style&yaml.TaggedStyle != 0:
-		f.problem(at, "%s, so it has no tags; leave %s out", means, shown(n.Tag))
+		f.problem(at, "%s tags; remove %s", means, shown(n.Tag))
 	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!merge":
-		f.problem(at, "%s, so it has no merge keys; write the fields out", means)
+		f.problem(at, "%s merge keys; list the fields explicitly", means)
 	case n.Kind == yaml.ScalarNode && isPlain(n) && otherBoolean.MatchString(n.Value):
-		f.problem(at, "%s is a boolean to some readers of YAML and a text to others; write true or false, or put it in quotes", shown(n.Value))
+		f.problem(at, "%s is a boolean in some YAML parsers and a string in others; write true or false, or put it in quotes", shown(n.Value))
 	case n.Kind == yaml.ScalarNode && isPlain(n) && otherNumber.MatchString(n.Value):
-		f.problem(at, "%s is a number to some readers of YAML and a text to others; put it in quotes", shown(n.Value))
+		f.problem(at, "%s is a number in some YAML parsers and a string in others; put it in quotes", shown(n.Value))
 	case n.Kind == yaml.ScalarNode && n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 && f.indicator(n):
-		f.problem(at, "the file of an operation doesn't say how far a text is indented; leave the digit out, or put the text in quotes")
+		f.problem(at, "an operation file cannot contain indentation indicators; remove the digit, or put the string in quotes")
 	}
 	for _, child := range n.Content {
 		f.nodes(child)
@@ -153,7 +154,8 @@ func (f *operationFile) comments(root *yaml.Node) {
 			continue
 		}
 		if i == 0 || inText[i-1] || strings.IndexByte(" \n,[]{}:?-+&*!|>%@`'\"", f.data[i-1]) >= 0 {
-			f.problem(f.at(i), "the file of an operation has no comments, since nothing acts on them; leave it out, or put a text with # in quotes")
+			f.problem(f.at(i), "an operation file cannot contain comments; remove the comment, or put a string that "+
+				"contains # in quotes")
 			return
 		}
 	}

@@ -16,9 +16,9 @@ func (s OperationSpec) Summary() string {
 	case t.summary != nil:
 		return t.summary(s)
 	case s.Node != nil:
-		return fmt.Sprintf("does nothing that is known (action %q) to %s", printable.Text(s.Node.Action), s.subject())
+		return fmt.Sprintf("applies the unknown action %q to %s", printable.Text(s.Node.Action), s.subject())
 	}
-	return fmt.Sprintf("does nothing that is known (kind %q)", printable.Text(string(s.Kind)))
+	return fmt.Sprintf("has the unknown kind %q", printable.Text(string(s.Kind)))
 }
 
 // subject names the machine of a node operation and the safeguards that are skipped.
@@ -44,19 +44,19 @@ func summarizeRestart(s OperationSpec) string {
 
 func summarizeDefrag(s OperationSpec) string {
 	if s.Node.AllowLeader {
-		return "defragments the etcd database of " + s.subject() + ", even while it leads"
+		return "defragments the etcd database of " + s.subject() + ", even if it is the leader"
 	}
-	return "defragments the etcd database of " + s.subject() + ", unless it leads"
+	return "defragments the etcd database of " + s.subject() + ", unless it is the leader"
 }
 
 func summarizeRemove(s OperationSpec) string {
 	switch {
 	case s.Node.Gone:
-		return "takes " + s.subject() + " out of the cluster without touching it, because it is off for good"
+		return "removes " + s.subject() + " from the cluster without touching it, because it is permanently off"
 	case s.Node.Then == "reboot":
-		return "takes " + s.subject() + " out of the cluster, wipes it, and reboots it"
+		return "removes " + s.subject() + " from the cluster, wipes it, and reboots it"
 	}
-	return "takes " + s.subject() + " out of the cluster, wipes it, and powers it off"
+	return "removes " + s.subject() + " from the cluster, wipes it, and powers it off"
 }
 
 func summarizeUpgrade(s OperationSpec) string {
@@ -68,7 +68,7 @@ func summarizeUpgrade(s OperationSpec) string {
 }
 
 func summarizeBackup(s OperationSpec) string {
-	return fmt.Sprintf("takes a snapshot of the etcd of %s for the backup %s", s.ClusterRef.Name, s.EtcdBackup.BackupRef.Name)
+	return fmt.Sprintf("takes an etcd snapshot of %s for the backup %s", s.ClusterRef.Name, s.EtcdBackup.BackupRef.Name)
 }
 
 func summarizeAdopt(s OperationSpec) string {
@@ -76,32 +76,33 @@ func summarizeAdopt(s OperationSpec) string {
 }
 
 func summarizeBootstrap(s OperationSpec) string {
-	return fmt.Sprintf("permits that the etcd of %s begins anew on %s, where there may have been one", s.ClusterRef.Name, machineLabel(s.Bootstrap.MachineRef))
+	return fmt.Sprintf("allows a new, empty etcd for %s to be bootstrapped on %s, even if the cluster has run before", s.ClusterRef.Name, machineLabel(s.Bootstrap.MachineRef))
 }
 
 func summarizeResume(s OperationSpec) string {
-	return fmt.Sprintf("goes on with the operation %s (digest %s) of %s after its pause number %d", s.Resume.Operation, s.Resume.Digest, s.ClusterRef.Name, s.Resume.Pause)
+	return fmt.Sprintf("resumes the operation %s (digest %s) of %s from pause %d", s.Resume.Operation, s.Resume.Digest, s.ClusterRef.Name, s.Resume.Pause)
 }
 
 func summarizeCancel(s OperationSpec) string {
-	return fmt.Sprintf("ends the operation %s (digest %s) of %s", s.Cancel.Operation, s.Cancel.Digest, s.ClusterRef.Name)
+	return fmt.Sprintf("cancels the operation %s (digest %s) of %s", s.Cancel.Operation, s.Cancel.Digest, s.ClusterRef.Name)
 }
 
 func summarizeRestore(s OperationSpec) string {
 	restore := s.EtcdRestore
-	text := fmt.Sprintf("puts the snapshot %s (sha256 %s) of the backup %s in the place of the etcd of %s, and what was written since is lost; its control planes are %s",
+	text := fmt.Sprintf("restores the snapshot %s (sha256 %s) of the backup %s into %s, discarding everything "+
+		"written since; the control planes are %s",
 		restore.Snapshot.Name, restore.Snapshot.SHA256, restore.BackupRef.Name, s.ClusterRef.Name, machineLabels(restore.ControlPlanes))
 	if len(restore.Without) > 0 {
-		text += "; off for good are " + machineLabels(restore.Without)
+		text += "; permanently off: " + machineLabels(restore.Without)
 	}
 	if restore.LocalDataLoss != "" {
-		text += "; that local volumes on them are lost is accepted"
+		text += "; local volumes on the control planes may be erased"
 	}
 	if restore.RevisionBump != nil && !*restore.RevisionBump {
 		text += "; revisions are not bumped, so clients may see them go back"
 	}
 	if restore.AcceptUnlisted {
-		text += "; the snapshot may be one that the index doesn't list"
+		text += "; the snapshot need not be listed in the index"
 	}
 	if restore.AcceptOlder {
 		text += "; the snapshot may be more than one Kubernetes minor version old"

@@ -76,7 +76,7 @@ others the operation pauses with the error from Talos.`,
 }, {
 	Kind: OperationNode, Action: ActionEtcdForfeit, Body: "node", Target: TargetMachine, ControlPlane: true,
 	Short:   "Transfer etcd leadership to another control plane",
-	summary: summaryOf("has another member lead etcd in the place of %s"),
+	summary: summaryOf("transfers etcd leadership away from %s"),
 }, {
 	Kind: OperationNode, Action: ActionRemove, Body: "node", Target: TargetMachine, Confirm: TargetMachine, Override: true,
 	Options: []OperationOption{

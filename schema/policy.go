@@ -1,6 +1,6 @@
 package schema
 
-// Policy is a team's own set of rules.
+// Policy is a set of user-defined rules.
 type Policy struct {
 	APIVersion string     `json:"apiVersion"`
 	Kind       string     `json:"kind"`
@@ -11,29 +11,29 @@ type Policy struct {
 
 // PolicySpec lists rules.
 type PolicySpec struct {
-	// Rules are checked one by one.
+	// Rules are evaluated independently.
 	Rules []Rule `json:"rules"`
 }
 
 // Rule is one check, in CEL. The built-in rules have the same form.
 type Rule struct {
-	// Name is what a finding of this rule is called.
+	// Name identifies the rule in findings.
 	Name string `json:"name" is:"label"`
-	// Scope is cluster, machine, backup or operation: what self is.
+	// Scope is the type of self: cluster, machine, backup or operation.
 	Scope string `json:"scope" is:"scope"`
-	// Field is the path of the field that a finding points at ("spec.approved"); when not given, the object as a whole.
+	// Field is the path of the field that a finding points at ("spec.approved"). The default is the whole object.
 	Field string `json:"field,omitempty" is:"line"`
-	// When is a CEL expression: the rule is asked only where it is true.
+	// When is a CEL expression. The rule applies only to objects for which it is true.
 	When string `json:"when,omitempty" is:"expression"`
-	// Expr is a CEL expression: the rule is kept where it is true.
+	// Expr is a CEL expression that must be true for the rule to pass.
 	Expr string `json:"expr" is:"expression"`
-	// Message is a CEL expression that gives a string.
+	// Message is a CEL expression that returns the finding's message.
 	Message string `json:"message" is:"expression"`
 	// Severity is error (the default) or warning.
 	Severity string `json:"severity,omitempty" is:"severity"`
 }
 
-// PolicyTest holds cases for the rules of a policy, kept beside it. `ichor policy test` runs them; nothing else acts on them.
+// PolicyTest holds test cases for a policy. Only `ichor policy test` runs them.
 type PolicyTest struct {
 	APIVersion string         `json:"apiVersion"`
 	Kind       string         `json:"kind"`
@@ -44,9 +44,9 @@ type PolicyTest struct {
 
 // PolicyTestSpec lists cases.
 type PolicyTestSpec struct {
-	// PolicyRef names the policy whose rules are asked. It stands in the same folder, or below it.
+	// PolicyRef names the policy to test, which must be in the same directory or below it.
 	PolicyRef PolicyRef `json:"policyRef"`
-	// Cases are run one by one.
+	// Cases are run independently.
 	Cases []PolicyCase `json:"cases"`
 }
 
@@ -56,24 +56,24 @@ type PolicyRef struct {
 	Name string `json:"name" is:"label"`
 }
 
-// PolicyCase is a small fleet, and what the policy says of it.
+// PolicyCase is a set of objects and the findings expected for them.
 type PolicyCase struct {
-	// Name says in a sentence what is shown.
+	// Name describes the case.
 	Name string `json:"name" is:"line"`
-	// Old are the objects of the base. When it isn't given there is no base, and rules that speak of one are not asked.
+	// Old lists the objects before the change. Without it, rules that need a base are skipped.
 	Old []map[string]any `json:"old,omitempty"`
-	// New are the objects of the proposal. What an object needs and doesn't say is filled in.
+	// New lists the objects after the change. Missing required fields are filled in.
 	New []map[string]any `json:"new"`
-	// Expect are the findings, all of them and no others. An empty list says that everything passes.
+	// Expect lists all expected findings. An empty list means that every rule passes.
 	Expect []ExpectedFinding `json:"expect"`
 }
 
-// ExpectedFinding is a finding that a case must give.
+// ExpectedFinding is a finding that a case must produce.
 type ExpectedFinding struct {
-	// Rule is the name of the rule that refuses.
+	// Rule is the name of the rule that fails.
 	Rule string `json:"rule" is:"label"`
-	// Name is the metadata.name of the object that is refused; when not given, any.
+	// Name is the metadata.name of the rejected object. By default any object matches.
 	Name string `json:"name,omitempty" is:"label"`
-	// Message is a part of the finding's message; when not given, any message will do.
+	// Message is a substring of the finding's message. By default any message matches.
 	Message string `json:"message,omitempty" is:"line"`
 }

@@ -109,7 +109,7 @@ func (r *fileReader) file(name string) fileRead {
 	data, err := readBounded(r.tree, name, MaxFileSize)
 	if err != nil {
 		return fileRead{name: name, unread: &trouble{
-			located: located{Position{File: name}, fmt.Sprintf("can't read the file: %s", err)}, foreign: true, unread: true,
+			located: located{Position{File: name}, fmt.Sprintf("cannot read the file: %s", err)}, foreign: true, unread: true,
 		}}
 	}
 	if r.watch != nil {
@@ -125,7 +125,8 @@ func (r *fileReader) documents(name string, data []byte) fileRead {
 		read.unread = &trouble{located: p, foreign: true, unread: true, mentions: mentionedClusters(data)}
 	}
 	if len(data) > MaxFileSize || read.marks > MaxMarks {
-		unread(located{Position{File: name}, fmt.Sprintf("the file holds more than %d bytes, or %d commas, colons, brackets, quotes, list items and line breaks; split it",
+		unread(located{Position{File: name}, fmt.Sprintf("the file has more than %d bytes, or more than %d commas, "+
+			"colons, brackets, quotes, list items and line breaks; split it",
 			MaxFileSize, MaxMarks)})
 		return read
 	}
@@ -136,7 +137,8 @@ func (r *fileReader) documents(name string, data []byte) fileRead {
 		got := r.document(doc, data)
 		read.documents = append(read.documents, got)
 		if r.budget.file < 0 {
-			problem = &located{doc.at, fmt.Sprintf("the file's documents hold more than %d names and values once their aliases are followed; split it, or use fewer aliases", MaxFileValues)}
+			problem = &located{doc.at, fmt.Sprintf("the file has more than %d keys and values after expanding "+
+				"aliases; split it, or use fewer aliases", MaxFileValues)}
 			break
 		}
 		if problems += len(got.problems); problems > maxTotalProblems {

@@ -52,7 +52,7 @@ func (g HealthGate) Limit() time.Duration { return cmp.Or(time.Duration(g.Timeou
 
 // GateResource selects Kubernetes objects of one kind.
 type GateResource struct {
-	// APIVersion is the group and version, as in apps/v1.
+	// APIVersion is the group and version, such as apps/v1.
 	APIVersion string `json:"apiVersion" is:"apiVersion"`
 	// Kind is the kind of the objects. It cannot be Secret.
 	Kind string `json:"kind" is:"objectKind"`
@@ -95,7 +95,7 @@ func (l LonghornSpec) EvictPolicy() string { return cmp.Or(l.Evict, EvictOnRemov
 type RookCephSpec struct {
 	// Namespace is where the CephCluster is. Default rook-ceph.
 	Namespace string `json:"namespace,omitempty" is:"label"`
-	// Ignore lists the Ceph health warnings that do not block, as in RECENT_CRASH.
+	// Ignore lists the Ceph health warnings that do not block, such as RECENT_CRASH.
 	Ignore []string `json:"ignore,omitempty" is:"cephCheck"`
 }
 

@@ -18,11 +18,11 @@ type Duration time.Duration
 func (d *Duration) UnmarshalJSON(data []byte) error {
 	var text string
 	if err := json.Unmarshal(data, &text); err != nil {
-		return fmt.Errorf("a duration is a string with a unit, as in \"10m\"")
+		return fmt.Errorf("a duration must be a string with a unit, such as \"10m\"")
 	}
 	parsed, err := time.ParseDuration(text)
 	if err != nil {
-		return fmt.Errorf("%q is not a duration; write it as in \"10m\" or \"4h\"", text)
+		return fmt.Errorf("%q is not a duration, such as \"10m\" or \"4h\"", text)
 	}
 	*d = Duration(parsed)
 	return nil
@@ -43,7 +43,7 @@ func (v *IntOrPercent) UnmarshalJSON(data []byte) error {
 	}
 	var text string
 	if err := json.Unmarshal(data, &text); err != nil {
-		return fmt.Errorf("want a number or a percentage, as in 1 or \"25%%\"")
+		return fmt.Errorf("expected a number or a percentage, such as 1 or \"25%%\"")
 	}
 	*v = IntOrPercent(text)
 	return nil
@@ -70,7 +70,7 @@ func (v IntOrPercent) Of(total int) (int, error) {
 func parseTime(text string) (time.Time, error) {
 	read, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("it must be a time with its zone, as in 2026-11-29T10:00:00Z")
+		return time.Time{}, fmt.Errorf("it must be a time with a zone, such as 2026-11-29T10:00:00Z")
 	}
 	return read, nil
 }
@@ -82,9 +82,9 @@ func parseDuration(n *yaml.Node) (Duration, error) {
 	read, err := time.ParseDuration(n.Value)
 	switch {
 	case err != nil || n.ShortTag() != "!!str":
-		return 0, fmt.Errorf("it must be a duration with its unit, as in 10m or 4h")
+		return 0, fmt.Errorf("it must be a duration with a unit, such as 10m or 4h")
 	case read <= 0:
-		return 0, fmt.Errorf("it must be more than zero")
+		return 0, fmt.Errorf("it must be greater than zero")
 	case read > longest:
 		return 0, fmt.Errorf("it must be at most a year")
 	}
@@ -93,7 +93,7 @@ func parseDuration(n *yaml.Node) (Duration, error) {
 
 func parseIntOrPercent(n *yaml.Node) (IntOrPercent, error) {
 	if tag := n.ShortTag(); tag != "!!int" && tag != "!!str" {
-		return "", fmt.Errorf("it must be a number or a percentage, as in 1 or \"25%%\"")
+		return "", fmt.Errorf("it must be a number or a percentage, such as 1 or \"25%%\"")
 	}
 	share, isShare := strings.CutSuffix(n.Value, "%")
 	number, err := strconv.Atoi(share)

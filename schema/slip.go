@@ -13,29 +13,29 @@ func slip(data []byte, at Position, text string) string {
 	line := lineOf(data, at.Line)
 	switch {
 	case startsWithTab(line):
-		return "a tab can't indent YAML, use spaces"
+		return "indent with spaces, not tabs"
 	case strings.Contains(indentOf(line), "\u00a0"):
-		return fmt.Sprintf("line %d is indented with no-break spaces, as text from a web page is; use plain ones", at.Line)
+		return fmt.Sprintf("line %d is indented with no-break spaces, perhaps copied from a web page; use plain spaces", at.Line)
 	case strings.Contains(indentOf(lineOf(data, at.Line-1)), "\u00a0"):
-		return fmt.Sprintf("line %d is indented with no-break spaces, as text from a web page is; use plain ones", at.Line-1)
+		return fmt.Sprintf("line %d is indented with no-break spaces, perhaps copied from a web page; use plain spaces", at.Line-1)
 	case strings.Contains(text, "cannot start any token"):
-		return fmt.Sprintf("put a text that begins with %s in quotes", firstMark(line))
+		return fmt.Sprintf("quote a string that starts with %s", firstMark(line))
 	case strings.Contains(text, "scanning an alias"), strings.HasPrefix(text, "unknown anchor"):
-		return "put a text that begins with * in quotes"
+		return "quote a string that starts with *"
 	case strings.Contains(text, "scanning an anchor"):
-		return "put a text that begins with & in quotes"
+		return "quote a string that starts with &"
 	case strings.Contains(text, "scanning a quoted scalar"):
 		return "close the quote"
 	case strings.Contains(text, "parsing a flow sequence"):
-		return "close the bracket, and put a text that holds a comma, a bracket or a colon in quotes"
-	case strings.Contains(text, "parsing a flow mapping"):
+		return "close the bracket, and quote any string that contains a comma, a bracket or a colon"
+	case strings.Contains(text, "close the brace, and quote any string that contains a comma, a brace or a colon"):
 		return "close the brace, and put a text that holds a comma, a brace or a colon in quotes"
 	case strings.Contains(text, "mapping values are not allowed"):
 		return colonSlip(data, at)
 	case strings.Contains(text, "expected ':'"):
-		return "write a colon and a space behind the name of each field"
+		return "put a colon and a space after each key"
 	case strings.Contains(text, "expected '-' indicator"):
-		return "indent all items of a list alike, each with a dash and a space"
+		return "align all items of the list, and start each with a dash and a space"
 	case strings.Contains(text, "did not find expected key"):
 		return keySlip(line, at.Line)
 	}
@@ -46,20 +46,20 @@ func slip(data []byte, at Position, text string) string {
 func colonSlip(data []byte, at Position) string {
 	line := lineOf(data, at.Line)
 	if name, value, found := strings.Cut(strings.TrimSpace(line), ": "); found && strings.Contains(value, ": ") && !strings.ContainsAny(name, `"'`) {
-		return `put a text that holds a colon and a space in quotes`
+		return `quote a string that contains a colon followed by a space`
 	}
-	return fmt.Sprintf("indent line %d as the lines beside it, and write a colon behind the name in the line before it", at.Line)
+	return fmt.Sprintf("check the indentation of line %d, and that the key on the previous line ends with a colon", at.Line)
 }
 
 // keySlip is about a line that is no field of what it stands in.
 func keySlip(line string, number int) string {
 	if bracketed.MatchString(line) {
-		return "put a text that begins with a bracket or a brace in quotes"
+		return "quote a string that starts with a bracket or a brace"
 	}
 	if quoted.MatchString(line) {
-		return "put the whole text in quotes, and double a quote that stands in it"
+		return "quote the whole string, and escape any quote inside it"
 	}
-	return fmt.Sprintf("indent line %d as the lines beside it", number)
+	return fmt.Sprintf("check the indentation of line %d", number)
 }
 
 var (
@@ -102,5 +102,5 @@ func firstMark(line string) string {
 	if match := regexp.MustCompile("(?:^|[:-] +|^\\s*)([@`%])").FindStringSubmatch(line); match != nil {
 		return match[1]
 	}
-	return "a mark"
+	return "a special character"
 }

@@ -21,11 +21,11 @@ func (f *Fleet) ReadRef(fromFile string, ref FileRef) (name string, data []byte,
 		return "", nil, err
 	}
 	if f.Tree == nil {
-		return name, nil, fmt.Errorf("can't read %s, to which %s refers: this file was read without its repository", printable.Text(name), printable.Text(fromFile))
+		return name, nil, fmt.Errorf("cannot read %s, referenced by %s: the file was loaded without its repository", printable.Text(name), printable.Text(fromFile))
 	}
 	data, err = readRegular(f.Tree, name, MaxRefSize)
 	if err != nil {
-		return name, nil, fmt.Errorf("can't read %s, to which %s refers: %w", printable.Text(name), printable.Text(fromFile), err)
+		return name, nil, fmt.Errorf("cannot read %s, referenced by %s: %w", printable.Text(name), printable.Text(fromFile), err)
 	}
 	return name, data, nil
 }
@@ -77,21 +77,21 @@ func resolveRef(fromFile, ref string) (string, error) {
 	shown := printable.Text(ref)
 	switch {
 	case ref == "":
-		return "", errors.New("the reference is empty; name a file relative to the one it stands in")
+		return "", errors.New("the reference is empty; use a path relative to this file")
 	case path.IsAbs(ref) || strings.Contains(ref, "\\"):
-		return "", fmt.Errorf("%q is not a relative path; name a file relative to the one it stands in, with forward slashes", shown)
+		return "", fmt.Errorf("%q is not a relative path; use a path relative to this file, with forward slashes", shown)
 	case strings.ContainsRune(ref, 0):
-		return "", fmt.Errorf("%q holds a NUL byte, which no file name does", shown)
+		return "", fmt.Errorf("%q contains a NUL byte", shown)
 	}
 	name := path.Join(path.Dir(fromFile), ref)
 	if name == ".." || strings.HasPrefix(name, "../") {
-		return "", fmt.Errorf("%q leaves the repository; put the file into it", shown)
+		return "", fmt.Errorf("%q is outside the repository; move the file into it", shown)
 	}
 	if name == "." || strings.HasSuffix(ref, "/") {
-		return "", fmt.Errorf("%q is a folder, not a file", shown)
+		return "", fmt.Errorf("%q is a directory, not a file", shown)
 	}
 	if first, _, _ := strings.Cut(name, "/"); strings.EqualFold(first, ".git") {
-		return "", fmt.Errorf("%q is Git's own folder, which is not part of the repository's files", shown)
+		return "", fmt.Errorf("%q is in the .git directory, which cannot be referenced", shown)
 	}
 	return name, nil
 }
@@ -108,7 +108,7 @@ func readRegular(tree fs.FS, name string, limit int64) ([]byte, error) {
 		}
 		switch {
 		case info.Mode().IsRegular():
-			return nil, fmt.Errorf("%s is not a folder", printable.Text(name[:i]))
+			return nil, fmt.Errorf("%s is not a directory", printable.Text(name[:i]))
 		case !info.IsDir():
 			return nil, notRegular(name[:i], info)
 		}
@@ -126,9 +126,9 @@ func readRegular(tree fs.FS, name string, limit int64) ([]byte, error) {
 func notRegular(name string, info fs.FileInfo) error {
 	switch {
 	case info.Mode()&fs.ModeSymlink != 0:
-		return fmt.Errorf("%s is a symlink, and symlinks are not followed; put the file itself there", printable.Text(name))
+		return fmt.Errorf("%s is a symlink, and symlinks are not followed; replace it with the file", printable.Text(name))
 	case info.IsDir():
-		return fmt.Errorf("%s is a folder, not a file; name a file in it", printable.Text(name))
+		return fmt.Errorf("%s is a directory, not a file; name a file in it", printable.Text(name))
 	default:
 		return fmt.Errorf("%s is not a regular file", printable.Text(name))
 	}
@@ -161,7 +161,7 @@ func readBounded(tree fs.FS, name string, limit int64) (data []byte, err error) 
 }
 
 func tooLarge(size, limit int64) error {
-	return fmt.Errorf("the file has %d bytes or more, and at most %d are read", size, limit)
+	return fmt.Errorf("the file has at least %d bytes, and the limit is %d", size, limit)
 }
 
 // lstat looks at a name without following a symlink, in a tree that need not know how to.

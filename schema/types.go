@@ -39,13 +39,13 @@ const (
 	RoleWorker       Role = "worker"
 )
 
-// ObjectMeta names an object.
+// ObjectMeta identifies an object.
 type ObjectMeta struct {
 	// Name is an RFC 1123 label, unique per kind and cluster.
 	Name string `json:"name" is:"label"`
-	// Labels are the team's own, for its policies.
+	// Labels are user-defined. Policies can read them.
 	Labels map[string]string `json:"labels,omitempty" keys:"labelKey" is:"labelValue"`
-	// Annotations are the team's own, but for those in ichor.maesh.dev/, which Ichor reads.
+	// Annotations are user-defined, except those under ichor.maesh.dev/, which Ichor reads.
 	Annotations map[string]string `json:"annotations,omitempty" keys:"labelKey"`
 }
 
@@ -79,7 +79,7 @@ func (s Source) At(path string) Position {
 	return s.Position
 }
 
-// TalosCluster is a cluster: what every machine of it shares.
+// TalosCluster defines a cluster and the settings that its machines share.
 type TalosCluster struct {
 	APIVersion string      `json:"apiVersion"`
 	Kind       string      `json:"kind"`
@@ -91,7 +91,7 @@ type TalosCluster struct {
 // ClusterSpec is the desired state of a cluster.
 type ClusterSpec struct {
 	// ID is the first 16 hex digits of SHA-256("ichor.maesh.dev/cluster/v1" + bundle.cluster.id). `ichor init` writes it, the
-	// agent checks it against the secrets bundle, and operations name it.
+	// agent checks it against the secrets bundle, and operations refer to it.
 	ID string `json:"id" is:"clusterID"`
 	// Endpoint is the URL of the Kubernetes API: a virtual IP, load balancer or DNS name.
 	Endpoint string `json:"endpoint" is:"clusterEndpoint"`
@@ -99,37 +99,37 @@ type ClusterSpec struct {
 	TalosVersion string `json:"talosVersion" is:"version"`
 	// KubernetesVersion is the version of Kubernetes that the machines run.
 	KubernetesVersion string `json:"kubernetesVersion" is:"version"`
-	// Contract is the Talos version whose config generation is used ("v1.13"). No upgrade moves it. Default v1.13.
+	// Contract is the Talos version that configs are generated for. Upgrades do not change it. Default v1.13.
 	Contract string `json:"contract,omitempty" is:"contract"`
-	// ControlPlane says how many control planes there are and what may run on them.
+	// ControlPlane sets the number of control planes and whether they run workloads.
 	ControlPlane ControlPlaneSpec `json:"controlPlane"`
-	// Secrets names the Talos secrets bundle, sealed with age.
+	// Secrets references the Talos secrets bundle, encrypted with age.
 	Secrets FileRef `json:"secrets"`
-	// Install says what is installed on which disk.
+	// Install selects the installer image and the disk.
 	Install InstallSpec `json:"install,omitempty"`
-	// Network is the cluster's own network.
+	// Network configures the pod and service networks.
 	Network NetworkSpec `json:"network,omitempty"`
 	// Patches are Talos config patches for all machines and for each role.
 	Patches PatchesSpec `json:"patches,omitempty"`
-	// Rollout bounds how changes travel over the machines.
+	// Rollout controls how changes are rolled out to the machines.
 	Rollout RolloutSpec `json:"rollout,omitempty"`
 }
 
-// ControlPlaneSpec says how many control planes the cluster has and whether workloads may run there.
+// ControlPlaneSpec sets the number of control planes and whether they run workloads.
 type ControlPlaneSpec struct {
-	// Count is how many control planes the cluster has: 1, 3 or 5.
+	// Count is the number of control planes: 1, 3 or 5.
 	Count int `json:"count" is:"controlPlanes"`
-	// Schedulable says whether workloads may run on control planes. Default true.
+	// Schedulable allows workloads on control planes. Default true.
 	Schedulable *bool `json:"schedulable,omitempty"`
 }
 
-// FileRef names a file relative to the file it stands in. It never leaves the repository.
+// FileRef references a file inside the repository.
 type FileRef struct {
-	// File is the path, relative to the file it stands in, with forward slashes.
+	// File is the path, relative to this file, with forward slashes.
 	File string `json:"file" is:"path"`
 }
 
-// InstallSpec says what is installed where.
+// InstallSpec selects the installer image and the disk.
 type InstallSpec struct {
 	// Image is the Talos installer without a tag; the tag is talosVersion.
 	Image string `json:"image,omitempty" is:"image"`
@@ -147,11 +147,11 @@ type SchematicRef struct {
 	ID string `json:"-"`
 }
 
-// NetworkSpec is the cluster's own network.
+// NetworkSpec configures the pod and service networks.
 type NetworkSpec struct {
-	// PodSubnets are the networks of the pods.
+	// PodSubnets are the pod networks, in CIDR notation.
 	PodSubnets []string `json:"podSubnets,omitempty" is:"cidr"`
-	// ServiceSubnets are the networks of the services.
+	// ServiceSubnets are the service networks, in CIDR notation.
 	ServiceSubnets []string `json:"serviceSubnets,omitempty" is:"cidr"`
 	// DNSDomain is the domain of the cluster's services. Talos's default is cluster.local.
 	DNSDomain string `json:"dnsDomain,omitempty" is:"dnsName"`
@@ -161,7 +161,7 @@ type NetworkSpec struct {
 
 // Patch is a Talos strategic-merge patch: a file of one or several documents, or one inline document.
 type Patch struct {
-	// File names the patch, relative to the file it stands in; it may be sealed with age.
+	// File is the path of the patch, relative to this file. The patch may be encrypted with age.
 	File string `json:"file,omitempty" is:"path"`
 	// Inline is the patch itself.
 	Inline map[string]any `json:"inline,omitempty"`
@@ -169,11 +169,11 @@ type Patch struct {
 
 // PatchesSpec lists patches; they are applied in the order all, role, machine.
 type PatchesSpec struct {
-	// All are for every machine of the cluster.
+	// All lists the patches for every machine.
 	All []Patch `json:"all,omitempty"`
-	// ControlPlane are for the control planes.
+	// ControlPlane lists the patches for control planes.
 	ControlPlane []Patch `json:"controlPlane,omitempty"`
-	// Worker are for the workers.
+	// Worker lists the patches for workers.
 	Worker []Patch `json:"worker,omitempty"`
 }
 
@@ -187,16 +187,16 @@ const (
 	RebootsManual    RebootPolicy = "manual"
 )
 
-// RolloutSpec bounds how changes travel over the machines.
+// RolloutSpec controls how changes are rolled out to the machines.
 type RolloutSpec struct {
-	// MaxUnavailableWorkers is a number ("2") or a percentage ("25%", rounded down, at least 1). Default 1. Control planes go
-	// one by one.
+	// MaxUnavailableWorkers is a number ("2") or a percentage ("25%", rounded down, at least 1). Default 1. Control planes are
+	// updated one at a time.
 	MaxUnavailableWorkers IntOrPercent `json:"maxUnavailableWorkers,omitempty"`
 	// Reboots is automatic (the default), window or manual.
 	Reboots RebootPolicy `json:"reboots,omitempty" is:"reboots"`
 	// Windows are the times in which reboots may start, for reboots: window.
 	Windows []Window `json:"windows,omitempty"`
-	// Drain bounds the drain before a reboot.
+	// Drain configures the drain before a reboot.
 	Drain DrainSpec `json:"drain,omitempty"`
 	// RebootMode is default, which may use kexec, or powercycle, which boots through the firmware.
 	RebootMode string `json:"rebootMode,omitempty" is:"rebootMode"`
@@ -208,23 +208,23 @@ type RolloutSpec struct {
 	Storage *StorageSpec `json:"storage,omitempty"`
 }
 
-// Window is a time in which reboots may start. A machine that was started is finished.
+// Window is a period in which reboots may start. A reboot in progress continues after it closes.
 type Window struct {
-	// Schedule is a five-field cron expression in UTC: when the window opens.
+	// Schedule is when the window opens, as a five-field cron expression in UTC.
 	Schedule string `json:"schedule" is:"cron"`
 	// Duration is how long the window stays open ("4h").
 	Duration Duration `json:"duration"`
 }
 
-// DrainSpec bounds a drain.
+// DrainSpec configures a drain.
 type DrainSpec struct {
 	// Timeout is how long a drain may take. Default 10m.
 	Timeout Duration `json:"timeout,omitempty"`
-	// Force also evicts pods that no controller would make again.
+	// Force also evicts pods that no controller would recreate.
 	Force bool `json:"force,omitempty"`
 }
 
-// TalosMachine is one machine. A machine that is not approved is looked at and never touched.
+// TalosMachine defines one machine. An unapproved machine is observed but never changed.
 type TalosMachine struct {
 	APIVersion string      `json:"apiVersion"`
 	Kind       string      `json:"kind"`
@@ -235,34 +235,34 @@ type TalosMachine struct {
 
 // MachineSpec is the desired state of a machine.
 type MachineSpec struct {
-	// ClusterRef names the cluster that the machine belongs to. It never changes.
+	// ClusterRef names the cluster that the machine belongs to. It is immutable.
 	ClusterRef ClusterRef `json:"clusterRef"`
-	// Role is controlplane or worker. It never changes.
+	// Role is controlplane or worker. It is immutable.
 	Role Role `json:"role" is:"role"`
-	// Endpoint is the address of the Talos API; the port is 50000 unless given. It is always among the certificate's names.
+	// Endpoint is the address of the Talos API. The default port is 50000. The host is added to the certificate's SANs.
 	Endpoint string `json:"endpoint" is:"machineEndpoint"`
 	// MaintenanceEndpoint is the machine's address before its first config, usually from DHCP, if
 	// that differs from endpoint.
 	MaintenanceEndpoint string `json:"maintenanceEndpoint,omitempty" is:"machineEndpoint"`
-	// UUID is the SMBIOS UUID, in lower case once read. Another machine at the endpoint is refused.
+	// UUID is the SMBIOS UUID, in either case. A machine with another UUID at the endpoint is refused.
 	// Required if approved.
 	UUID string `json:"uuid" is:"uuid"`
-	// Fingerprint is that of the maintenance certificate, as the console shows it (base64 of the SHA-256 of the
-	// leaf's SubjectPublicKeyInfo). It lasts at most 12 hours. Optional.
+	// Fingerprint identifies the maintenance certificate, as shown on the console (base64 of the SHA-256 of the
+	// leaf's SubjectPublicKeyInfo). It is valid for at most 12 hours. Optional.
 	Fingerprint string `json:"fingerprint,omitempty" is:"fingerprint"`
-	// Hostname is what the machine is called; when not given, what Talos reports.
+	// Hostname is the machine's hostname. The default is the one that Talos reports.
 	Hostname string `json:"hostname,omitempty" is:"dnsName"`
-	// Approved lets Ichor touch the machine.
+	// Approved allows Ichor to change the machine.
 	Approved bool `json:"approved,omitempty"`
-	// ApprovalDecision records who approved the machine, and when. A later time asks for a new first config.
+	// ApprovalDecision records who approved the machine, and when. A later time allows a new first config.
 	ApprovalDecision *ApprovalDecision `json:"approvalDecision,omitempty"`
 	// TalosVersion overrides the cluster's version, by at most one minor, for a canary or a hold.
 	TalosVersion string `json:"talosVersion,omitempty" is:"version"`
 	// Install overrides the cluster's install settings.
 	Install *MachineInstall `json:"install,omitempty"`
-	// Labels are put on the Kubernetes node.
+	// Labels are set on the Kubernetes node.
 	Labels map[string]string `json:"labels,omitempty" keys:"labelKey" is:"labelValue"`
-	// Taints are put on the Kubernetes node, each as key=value:Effect.
+	// Taints are set on the Kubernetes node, each as key=value:Effect.
 	Taints []string `json:"taints,omitempty" is:"taint"`
 	// Patches are applied after those of the cluster and the role.
 	Patches []Patch `json:"patches,omitempty"`
@@ -272,13 +272,13 @@ type MachineSpec struct {
 type ClusterRef struct {
 	// Name is the cluster's metadata.name.
 	Name string `json:"name" is:"label"`
-	// ID is the cluster's spec.id. Operations give it, and only they.
+	// ID is the cluster's spec.id. It is required in operations and not allowed elsewhere.
 	ID string `json:"id,omitempty" is:"clusterID"`
 }
 
 // ApprovalDecision records who approved a machine, and when.
 type ApprovalDecision struct {
-	// At is when the machine was approved, as in 2026-11-29T10:00:00Z.
+	// At is when the machine was approved, such as 2026-11-29T10:00:00Z.
 	At time.Time `json:"at"`
 	// By is who approved it.
 	By string `json:"by,omitempty" is:"line"`
@@ -288,7 +288,7 @@ type ApprovalDecision struct {
 type MachineInstall struct {
 	// Disk is the device that Talos is installed on ("/dev/nvme0n1").
 	Disk string `json:"disk,omitempty" is:"device"`
-	// DiskSelector is Talos's own installDiskSelector, in the place of disk.
+	// DiskSelector is a Talos install disk selector, used instead of disk.
 	DiskSelector map[string]any `json:"diskSelector,omitempty"`
 	// Wipe permits an install on a disk that holds partitions or a filesystem.
 	Wipe bool `json:"wipe,omitempty"`
@@ -298,7 +298,7 @@ type MachineInstall struct {
 	Schematic *SchematicRef `json:"schematic,omitempty"`
 }
 
-// TalosEtcdBackup is the standing order to keep snapshots of a cluster's etcd.
+// TalosEtcdBackup schedules snapshots of a cluster's etcd.
 type TalosEtcdBackup struct {
 	APIVersion string     `json:"apiVersion"`
 	Kind       string     `json:"kind"`
@@ -307,25 +307,25 @@ type TalosEtcdBackup struct {
 	Source     Source     `json:"-"`
 }
 
-// BackupSpec says when snapshots are taken, where they go and how long they stay.
+// BackupSpec sets the schedule, destination and retention of snapshots.
 type BackupSpec struct {
-	// ClusterRef names the cluster whose etcd is kept.
+	// ClusterRef names the cluster to back up.
 	ClusterRef ClusterRef `json:"clusterRef"`
 	// Schedule is a five-field cron expression in UTC. Default "0 * * * *", hourly.
 	Schedule string `json:"schedule,omitempty" is:"cron"`
 	// Suspend stops snapshots and pruning.
 	Suspend bool `json:"suspend,omitempty"`
-	// Destination is where snapshots go.
+	// Destination is where snapshots are stored.
 	Destination BackupDestination `json:"destination"`
-	// Retention says how many snapshots are kept.
+	// Retention sets how many snapshots are kept.
 	Retention *Retention `json:"retention,omitempty"`
-	// Drill is the schedule of restore drills. Off unless given.
+	// Drill is the schedule of restore drills. Drills are off by default.
 	Drill *Drill `json:"drill,omitempty"`
 }
 
-// BackupDestination is where snapshots go.
+// BackupDestination is where snapshots are stored.
 type BackupDestination struct {
-	// S3 is a bucket.
+	// S3 stores snapshots in an S3 bucket.
 	S3 *S3Destination `json:"s3"`
 }
 
@@ -337,23 +337,23 @@ type S3Destination struct {
 	Region string `json:"region,omitempty" is:"region"`
 	// Bucket is the bucket's name.
 	Bucket string `json:"bucket" is:"bucket"`
-	// Prefix is put before each key, with a slash between. No two backups share one.
+	// Prefix is prepended to each key, followed by a slash. Backups cannot share a prefix.
 	Prefix string `json:"prefix,omitempty" is:"prefix"`
-	// Credentials names a file sealed with age. Without it the agent's own credentials are used.
+	// Credentials references a file encrypted with age. The default is the agent's own credentials.
 	Credentials *FileRef `json:"credentials,omitempty"`
-	// CA names a file of certificates in PEM that the server's certificate is checked against.
+	// CA references a PEM file of CA certificates that verify the server.
 	CA *FileRef `json:"ca,omitempty"`
 	// Addressing is auto (the default), path or host.
 	Addressing string `json:"addressing,omitempty" is:"addressing"`
 }
 
-// Retention says how many snapshots are kept.
+// Retention sets how many snapshots are kept.
 type Retention struct {
-	// KeepLast is how many of the newest are kept. Default 24.
+	// KeepLast is the number of most recent snapshots to keep. Default 24.
 	KeepLast *int `json:"keepLast,omitempty" is:"kept"`
-	// KeepDaily is for how many days one a day is kept. Default 0.
+	// KeepDaily is the number of days for which one snapshot per day is kept. Default 0.
 	KeepDaily int `json:"keepDaily,omitempty" is:"kept"`
-	// KeepWeekly is for how many weeks one a week is kept. Default 0.
+	// KeepWeekly is the number of weeks for which one snapshot per week is kept. Default 0.
 	KeepWeekly int `json:"keepWeekly,omitempty" is:"kept"`
 }
 

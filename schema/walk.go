@@ -29,7 +29,7 @@ type walker struct {
 }
 
 // errTooMany ends a walk.
-var errTooMany = fmt.Errorf("more than %d files and folders are under the roots; give fewer roots", maxEntries)
+var errTooMany = fmt.Errorf("the roots contain more than %d files and directories; use fewer roots", maxEntries)
 
 // yamlFiles lists every YAML file under the roots, each once, in the order of the roots and then of their paths.
 // Symlinks, names that begin with a dot, and what an ignore file names are left out.
@@ -55,7 +55,7 @@ func yamlFiles(tree fs.FS, roots []string) ([]string, []located) {
 func cleanRoot(root string) (string, error) {
 	name := path.Clean("./" + root)
 	if path.IsAbs(root) || name == ".." || strings.HasPrefix(name, "../") || strings.Contains(root, "\\") {
-		return "", fmt.Errorf("the root %s is not a path inside the repository; give it relative to the repository's top", shown(root))
+		return "", fmt.Errorf("the root %s is not inside the repository; use a path relative to the top of the repository", shown(root))
 	}
 	return name, nil
 }
@@ -68,7 +68,7 @@ func (w *walker) root(name string) error {
 	}
 	if !info.IsDir() {
 		if !isYAML(name) {
-			return fmt.Errorf("the root %s is neither a folder nor a YAML file", printable.Text(name))
+			return fmt.Errorf("the root %s is neither a directory nor a YAML file", printable.Text(name))
 		}
 		w.take(name)
 		return nil
@@ -92,9 +92,9 @@ func (w *walker) plainPath(name string) (fs.FileInfo, error) {
 	info, err := lstat(w.tree, name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("there is no %s in the repository; check the roots that were given", printable.Text(name))
+		return nil, fmt.Errorf("%s does not exist in the repository; check the roots", printable.Text(name))
 	case err != nil:
-		return nil, fmt.Errorf("can't read %s: %w", printable.Text(name), err)
+		return nil, fmt.Errorf("cannot read %s: %w", printable.Text(name), err)
 	case !info.IsDir() && !info.Mode().IsRegular():
 		return nil, notRegular(name, info)
 	}
@@ -135,7 +135,7 @@ func (w *walker) readIgnore(folder string) error {
 	}
 	own, err := readIgnore(w.tree, folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("can't read %s: %w", printable.Text(path.Join(folder, IgnoreFile)), err)
+		return fmt.Errorf("cannot read %s: %w", printable.Text(path.Join(folder, IgnoreFile)), err)
 	}
 	w.ignored[folder] = append(slices.Clip(patterns), own...)
 	return nil
@@ -148,11 +148,11 @@ func (w *walker) folder(name string, depth int) error {
 	}
 	w.seen[name] = true
 	if depth > maxFolders {
-		return fmt.Errorf("folders nest more than %d deep at %s", maxFolders, cut(name))
+		return fmt.Errorf("directories are nested more than %d deep at %s", maxFolders, cut(name))
 	}
 	entries, err := fs.ReadDir(w.tree, name)
 	if err != nil {
-		return fmt.Errorf("can't read the folder %s: %w", printable.Text(name), plainPathError(err))
+		return fmt.Errorf("cannot read the directory %s: %w", printable.Text(name), plainPathError(err))
 	}
 	if w.entries += len(entries); w.entries > maxEntries {
 		return errTooMany
@@ -213,13 +213,13 @@ func readIgnore(tree fs.FS, folder string) ([]ignore.Pattern, error) {
 	for i, line := range bytes.Split(data, []byte("\n")) {
 		p, ok, err := ignore.Parse(folder, strings.TrimSuffix(string(line), "\r"))
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %s is no pattern that can be read", i+1, shown(string(bytes.TrimSpace(line))))
+			return nil, fmt.Errorf("line %d: invalid pattern %s", i+1, shown(string(bytes.TrimSpace(line))))
 		}
 		if ok {
 			patterns = append(patterns, p)
 		}
 		if len(patterns) > maxIgnoreLines {
-			return nil, fmt.Errorf("it holds more than %d patterns", maxIgnoreLines)
+			return nil, fmt.Errorf("it has more than %d patterns", maxIgnoreLines)
 		}
 	}
 	return patterns, nil
