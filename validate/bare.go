@@ -92,7 +92,7 @@ func textIn(m map[string]any, path ...string) string {
 func decodeFilled(file string, object map[string]any) (*schema.Fleet, []schema.Problem, error) {
 	data, err := json.Marshal(object)
 	if err != nil {
-		return nil, nil, fmt.Errorf("write the object as JSON: %w", err)
+		return nil, nil, fmt.Errorf("cannot encode the object as JSON: %w", err)
 	}
 	fleet, problems := schema.Decode(file, data)
 	return fleet, problems, nil

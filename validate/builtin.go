@@ -22,7 +22,7 @@ func builtinRules(c *compiler) ([]*rule, error) {
 	var rules []*rule
 	for _, r := range policy.Spec.Rules {
 		if _, known := scopes()[r.Scope]; !known {
-			return nil, fmt.Errorf("the built-in rule %s has the scope %q, which there is not", r.Name, r.Scope)
+			return nil, fmt.Errorf("the built-in rule %s has the unknown scope %q", r.Name, r.Scope)
 		}
 		rules = append(rules, c.later(r))
 	}
@@ -31,41 +31,40 @@ func builtinRules(c *compiler) ([]*rule, error) {
 
 // rulesInWords explains the rules that are not written in CEL, in the order in which they are listed.
 var rulesInWords = []struct{ name, text string }{
-	{RuleSchema, "# Documents must decode: known kinds and fields, none twice, none missing, and values of the right form.\n" +
-		"# This is no CEL rule; `ichor schema KIND` prints what is allowed.\n"},
-	{RuleConfig, "# A Talos config can be made for each machine from its spec and patches, and Talos's own code finds it valid.\n" +
-		"# This is no CEL rule: configs are rendered for it, unless --no-render is given.\n"},
-	{RuleSecret, "# No secret stands in a file as anyone can read it: no secrets bundle, machine config with keys, S3 credentials, age\n" +
-		"# identity, talosconfig or kubeconfig with a key, and no private key of any kind.\n" +
-		"# This is no CEL rule: every file under the path is searched, whatever its name.\n"},
-	{RulePolicy, "# The rules of policies must be such that they can be asked: they compile, and each has a name of its own.\n" +
-		"# This is no CEL rule: it is asked when the rules are loaded. docs/kinds/policy.md says more.\n"},
-	{RuleOperationTimes, "# A new operation can be accepted now: it is not expired, was not made in the future, and doesn't live too long.\n" +
-		"# This is no CEL rule: it looks at the clock.\n"},
-	{RuleSignature, "# An operation that is new or changed bears the signature of someone who may sign it.\n" +
-		"# This is no CEL rule: it asks the files that --allowed-signers and --revoked-signers name.\n"},
-	{RuleMachineFiles, "# Each machine.files entry has a valid op, and creates files only where Talos allows it. Otherwise the boot fails.\n" +
-		"# This is no CEL rule: it checks the rendered configs.\n"},
-	{RuleNodeRestriction, "# No patch gives a worker taints, or labels that the NodeRestriction admission plugin forbids.\n" +
-		"# This is no CEL rule: it checks the rendered configs.\n"},
-	{RuleVolumeEncryption, "# The encryption provider of STATE and EPHEMERAL does not change on an approved machine.\n" +
-		"# This is no CEL rule: it compares the rendered configs with those of the base.\n"},
-	{ruleUnquotedValue, "# No string in an inline patch or disk selector is changed by being read as a number or boolean.\n" +
-		"# This is no CEL rule: it checks the patches.\n"},
-	{ruleUnfilledVariable, "# No patch contains a variable or template that another tool was meant to fill in.\n" +
-		"# This is no CEL rule: it checks the patches.\n"},
-	{ruleDocumentVersion, "# Each document kind in a patch exists in the machine's Talos version.\n" +
-		"# This is no CEL rule: it checks the patches.\n"},
-	{ruleTalosWarning, "# Talos's validator has no warning.\n" +
-		"# This is no CEL rule: it checks the rendered configs.\n"},
-	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n" +
-		"# This is no CEL rule: it checks the rendered configs.\n"},
-	{ruleCredentials, "# The credentials of each backup parse.\n" +
-		"# This is no CEL rule: it decrypts them with --age-identity.\n"},
-	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n" +
-		"# This is no CEL rule: it compiles spec.rollout.gates.\n"},
-	{RuleBothSides, "# An object that the branch and its base both changed since they parted, each in its own way, has no one meaning.\n" +
-		"# This is no CEL rule: it is asked while the change is laid over the base.\n"},
+	{RuleSchema, "# Documents must have known kinds and fields, no duplicate or missing fields, and valid values.\n# " +
+		"This is not a CEL rule: `ichor schema KIND` prints what is allowed.\n"},
+	{RuleConfig, "# Each machine's spec and patches must render to a config that passes Talos's validator.\n# This " +
+		"is not a CEL rule: it renders the configs, unless --no-render is set.\n"},
+	{RuleSecret, "# No file may contain an unencrypted secret: a secrets bundle, a machine config with keys, S3 " +
+		"credentials, an age\n# identity, a talosconfig or kubeconfig with a key, or any private key.\n# " +
+		"This is not a CEL rule: it searches every file under the path, whatever its name.\n"},
+	{RulePolicy, "# Policy rules must compile and have unique names.\n# This is not a CEL rule: it is checked when " +
+		"policies are loaded. See docs/kinds/policy.md.\n"},
+	{RuleOperationTimes, "# A new operation must not be expired, be created in the future, or exceed the maximum " +
+		"lifetime.\n# This is not a CEL rule: it uses the current time.\n"},
+	{RuleSignature, "# A new or changed operation must be signed by an allowed signer.\n# This is not a CEL rule: it " +
+		"uses --allowed-signers and --revoked-signers.\n"},
+	{RuleMachineFiles, "# Each machine.files entry has a valid op, and creates files only where Talos allows it. " +
+		"Otherwise the boot fails.\n# This is not a CEL rule: it checks the rendered configs.\n"},
+	{RuleNodeRestriction, "# No patch gives a worker taints, or labels that the NodeRestriction admission plugin " +
+		"forbids.\n# This is not a CEL rule: it checks the rendered configs.\n"},
+	{RuleVolumeEncryption, "# The encryption provider of STATE and EPHEMERAL does not change on an approved " +
+		"machine.\n# This is not a CEL rule: it compares the rendered configs with those of the base.\n"},
+	{ruleUnquotedValue, "# No string in an inline patch or disk selector is changed by being read as a number or " +
+		"boolean.\n# This is not a CEL rule: it checks the patches.\n"},
+	{ruleUnfilledVariable, "# No patch contains a variable or template that another tool was meant to fill in.\n# " +
+		"This is not a CEL rule: it checks the patches.\n"},
+	{ruleDocumentVersion, "# Each document kind in a patch exists in the machine's Talos version.\n# This is not a " +
+		"CEL rule: it checks the patches.\n"},
+	{ruleTalosWarning, "# Talos's validator has no warning.\n# This is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n# This " +
+		"is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleCredentials, "# The credentials of each backup parse.\n# This is not a CEL rule: it decrypts them with " +
+		"--age-identity.\n"},
+	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n# This " +
+		"is not a CEL rule: it compiles spec.rollout.gates.\n"},
+	{RuleBothSides, "# The branch and its base must not make conflicting changes to the same object.\n# This is not " +
+		"a CEL rule: it is checked when the change is merged onto the base.\n"},
 }
 
 // Explain returns the source of a built-in rule from rules.yaml, including its comment. A rule that

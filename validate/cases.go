@@ -38,7 +38,8 @@ func (e *Engine) RunTest(f *schema.Fleet, test *schema.PolicyTest) TestResult {
 		}
 	}
 	if len(policies) == 0 {
-		run.problem("spec.policyRef.name", "there is no Policy %s in the folder of this test, or below it; mend the name, or keep the two together",
+		run.problem("spec.policyRef.name", "there is no Policy %s in or below the directory of this test; fix the "+
+			"name, or move the test next to the policy",
 			test.Spec.PolicyRef.Name)
 		return run.result
 	}
@@ -128,19 +129,19 @@ func (t *testRun) fleet(path string, objects []map[string]any) (*schema.Fleet, b
 		at := fmt.Sprintf("%s[%d]", path, i)
 		kind, _ := given["kind"].(string)
 		if !slices.Contains([]string{schema.KindCluster, schema.KindMachine, schema.KindBackup, schema.KindOperation}, kind) {
-			t.problem(at, "the object %d of %s needs a kind: %s, %s, %s or %s", i+1, path,
+			t.problem(at, "object %d of %s needs a kind: %s, %s, %s or %s", i+1, path,
 				schema.KindCluster, schema.KindMachine, schema.KindBackup, schema.KindOperation)
 			good = false
 			continue
 		}
 		one, problems, err := decodeFilled(t.test.Source.File, filled(given, cluster))
 		if err != nil {
-			t.problem(at, "%s can't be read: %s", kind, err)
+			t.problem(at, "cannot read the %s: %s", kind, err)
 			good = false
 			continue
 		}
 		for _, p := range problems {
-			t.problem(at, "%s can't stand so: %s", kind, p.Message)
+			t.problem(at, "invalid %s: %s", kind, p.Message)
 			good = false
 		}
 		add(made, one)
@@ -206,9 +207,9 @@ func (t *testRun) judgeCoverage() {
 		}
 		switch {
 		case o == nil || o.broken == 0:
-			warn("the rule %s refuses nothing in its cases; add one in which it does", r.Name)
+			warn("no case violates the rule %s; add one that does", r.Name)
 		case o.kept+o.spared == 0:
-			warn("the rule %s refuses everything in its cases; add one that passes", r.Name)
+			warn("every case violates the rule %s; add one that passes", r.Name)
 		}
 	}
 }

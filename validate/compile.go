@@ -46,7 +46,7 @@ const maxFaults = 5
 func (c *compiler) compile(r schema.Rule) (*rule, []fault) {
 	info, known := scopes()[r.Scope]
 	if !known {
-		return nil, []fault{{part: "scope", text: fmt.Sprintf("there is no scope %q; use cluster, machine, backup or operation", r.Scope)}}
+		return nil, []fault{{part: "scope", text: fmt.Sprintf("unknown scope %q; use cluster, machine, backup or operation", r.Scope)}}
 	}
 	made := &rule{Rule: r, info: info, severity: Severity(r.SeverityOrError()), costLimit: c.costLimit, needsBase: info.removed}
 	if made.severity != Error && made.severity != Warning {
@@ -89,7 +89,7 @@ func (c *compiler) program(r *rule, part, source string, want *types.Type) (*pro
 		return nil, c.faults(r, part, source, nil, issues)
 	}
 	if nesting(parsed.NativeRep().Expr()) > maxNesting {
-		return nil, wrong(0, "%s nests more than %d macros (all, exists, map, filter, cel.bind, ...) in each other; make it flatter", part, maxNesting)
+		return nil, wrong(0, "%s nests more than %d macros (all, exists, map, filter, cel.bind, ...); reduce the nesting", part, maxNesting)
 	}
 	checked, issues := env.Check(parsed)
 	if issues.Err() != nil {
@@ -97,16 +97,17 @@ func (c *compiler) program(r *rule, part, source string, want *types.Type) (*pro
 	}
 	if id, large := largeRegex(checked); large {
 		location := checked.NativeRep().SourceInfo().GetStartLocation(id)
-		return nil, wrong(offsetOf(source, location.Line(), location.Column()), "%s has a regular expression of more than %d steps; write a smaller one", part, maxRegexProgram)
+		return nil, wrong(offsetOf(source, location.Line(), location.Column()), "%s has a regular expression of more "+
+			"than %d steps; simplify it", part, maxRegexProgram)
 	}
 	// The fields of a gate's object have no types until it is evaluated.
 	if got := checked.OutputType(); !got.IsExactType(want) && (r.Scope != scopeGate || got.Kind() != types.DynKind) {
-		return nil, wrong(0, "%s gives a %s and must give a %s", part, got, want)
+		return nil, wrong(0, "%s has type %s, but must have type %s", part, got, want)
 	}
 	if estimate, err := env.EstimateCost(checked, unknownSizes{}); err != nil {
-		return nil, wrong(0, "nobody can say what %s costs: %v", part, err)
+		return nil, wrong(0, "cannot estimate the cost of %s: %v", part, err)
 	} else if estimate.Min > c.costLimit {
-		return nil, wrong(0, "%s costs at least %d steps whatever it looks at, and %d are allowed; make it do less", part, estimate.Min, c.costLimit)
+		return nil, wrong(0, "%s costs at least %d steps, and the limit is %d; simplify it", part, estimate.Min, c.costLimit)
 	}
 	// Function() would refuse a second implementation of what is declared already; bounding one is a second implementation.
 	//lint:ignore SA1019 there is no other way to put one in the place of another
@@ -203,12 +204,12 @@ func (c *compiler) faults(r *rule, part, source string, parsed *cel.Ast, issues 
 		}
 		if strings.Contains(text, "token recognition error at: '=") {
 			// What comes after it makes no sense either, and isn't the mistake.
-			return append(faults, fault{part, offset, fmt.Sprintf("%s doesn't compile: a single =; two values are compared with ==", part)})
+			return append(faults, fault{part, offset, fmt.Sprintf("%s does not compile: use == instead of = to compare values", part)})
 		}
-		faults = append(faults, fault{part, offset, fmt.Sprintf("%s doesn't compile: %s%s", part, text, quotingHint(part, source))})
+		faults = append(faults, fault{part, offset, fmt.Sprintf("%s does not compile: %s%s", part, text, quotingHint(part, source))})
 	}
 	if len(faults) == 0 {
-		faults = append(faults, fault{part, 0, fmt.Sprintf("%s doesn't compile: %v", part, issues.Err())})
+		faults = append(faults, fault{part, 0, fmt.Sprintf("%s does not compile: %v", part, issues.Err())})
 	}
 	return faults
 }
@@ -223,7 +224,7 @@ func quotingHint(part, source string) string {
 	if runes := []rune(text); len(runes) > longest {
 		text = string(runes[:longest]) + "…"
 	}
-	return fmt.Sprintf("; message is an expression too, so a plain text needs quotes of its own: message: \"'%s'\"", text)
+	return fmt.Sprintf("; message is a CEL expression, so plain text needs inner quotes: message: \"'%s'\"", text)
 }
 
 func quoted(text, before string) (string, bool) {
@@ -273,22 +274,22 @@ func (c *compiler) noField(r *rule, parsed *cel.Ast, id int64, name string) stri
 		}
 	}))
 	if of == nil {
-		return fmt.Sprintf("there is no field %s in %s%s", name, owner, schema.DidYouMean(name, c.set.fieldNames()))
+		return fmt.Sprintf("unknown field %s in %s%s", name, owner, schema.DidYouMean(name, c.set.fieldNames()))
 	}
 	hint := schema.DidYouMean(name, of.names)
 	if hint == "" {
 		hint = "; its fields are " + strings.Join(of.names, ", ")
 	}
-	return fmt.Sprintf("there is no field %s in %s%s", name, owner, hint)
+	return fmt.Sprintf("unknown field %s in %s%s", name, owner, hint)
 }
 
 // noName says that there is no such variable or function, and which one may be meant.
 func (c *compiler) noName(r *rule, name string) string {
 	hint := schema.DidYouMean(name, c.names(r.Scope))
 	if hint == "" {
-		hint = fmt.Sprintf("; a rule of scope %s may name %s", r.Scope, strings.Join(c.variables(r.Scope), ", "))
+		hint = fmt.Sprintf("; a rule of scope %s can use %s", r.Scope, strings.Join(c.variables(r.Scope), ", "))
 	}
-	return fmt.Sprintf("there is nothing called %s%s", name, hint)
+	return fmt.Sprintf("unknown name %s%s", name, hint)
 }
 
 // owner gives the path of an expression that is one, and the type of what stands there.

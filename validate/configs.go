@@ -46,7 +46,7 @@ var standInBundle = sync.OnceValues(func() (*talos.Bundle, error) { return talos
 func renderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (*configs, error) {
 	standIn, err := standInBundle()
 	if err != nil {
-		return nil, fmt.Errorf("making secrets to render configs with: %w", err)
+		return nil, fmt.Errorf("cannot generate temporary secrets for rendering: %w", err)
 	}
 	c := &configs{fleet: fleet, identities: identities, standIn: standIn, tries: make([]renderTry, len(fleet.Machines))}
 	c.renderAll()
@@ -199,7 +199,8 @@ func ownBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *se
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
-		return nil, fmt.Errorf("%s holds the secrets of another cluster: their ID is %s and spec.id says %s; name the file that belongs to this cluster, or correct spec.id if the cluster never ran",
+		return nil, fmt.Errorf("%s contains the secrets of another cluster: their ID is %s, but spec.id is %s; "+
+			"reference this cluster's file, or correct spec.id if the cluster never ran",
 			name, id, cluster.Spec.ID)
 	}
 	return bundle, nil
@@ -285,7 +286,7 @@ func (g *findingGroups) findings() []Finding {
 		machines := slices.Compact(slices.Sorted(slices.Values(g.machines[f])))
 		f.Name, f.Message = machines[0], someOf(machines)+": "+f.cause
 		if f.Rule == RuleConfig {
-			f.Message = "no config can be made for " + f.Message
+			f.Message = "cannot render a config for " + f.Message
 		}
 		findings = append(findings, f)
 	}

@@ -67,12 +67,12 @@ func newEnvs(set *typeSet) (map[string]*cel.Env, error) {
 	options := append([]cel.EnvOption{cel.Types(set.all()...)}, languageOptions()...)
 	base, err := cel.NewEnv(append(options, cel.Lib(&library{set: set, releases: known}), cel.Variable("fleet", fleetType()))...)
 	if err != nil {
-		return nil, fmt.Errorf("make the environment of the rules: %w", err)
+		return nil, fmt.Errorf("create the CEL environment: %w", err)
 	}
 	envs := map[string]*cel.Env{}
 	for name, s := range scopes() {
 		if envs[name], err = base.Extend(variables(set, s)...); err != nil {
-			return nil, fmt.Errorf("make the environment of the rules of scope %s: %w", name, err)
+			return nil, fmt.Errorf("create the CEL environment for scope %s: %w", name, err)
 		}
 	}
 	return envs, nil

@@ -236,7 +236,7 @@ func cronFunctions() []cel.EnvOption {
 				}
 				next := schedule.Next(t.UTC())
 				if next.IsZero() {
-					return types.NewErr("the schedule %q never comes", string(s))
+					return types.NewErr("the schedule %q never matches a date", string(s))
 				}
 				return types.Timestamp{Time: next}
 			}))),
@@ -284,7 +284,7 @@ func alwaysOpen(schedule cron.Schedule, duration time.Duration) bool {
 func parseCron(text string) (cron.Schedule, error) {
 	schedule, err := schema.ParseCron(text)
 	if err != nil {
-		return nil, fmt.Errorf("%q is not a schedule of five fields in UTC, as in \"0 2 * * SAT\": %w", text, err)
+		return nil, fmt.Errorf("%q is not a five-field cron schedule in UTC, such as \"0 2 * * SAT\": %w", text, err)
 	}
 	return schedule, nil
 }

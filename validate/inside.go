@@ -53,11 +53,11 @@ func (p *places) inside(endpoint, cluster string) string {
 		return found
 	}
 	if strings.HasSuffix(host, ".svc") {
-		return "the name of a service in a cluster"
+		return "an in-cluster service name"
 	}
 	for parent, ok := host, true; ok; _, parent, ok = strings.Cut(parent, ".") {
 		if name := p.domains[parent]; name != "" {
-			return fmt.Sprintf("a name in %s, the domain of the services of cluster %s", parent, name)
+			return fmt.Sprintf("a name in %s, the service domain of cluster %s", parent, name)
 		}
 	}
 	for _, c := range p.clusters {
@@ -65,7 +65,7 @@ func (p *places) inside(endpoint, cluster string) string {
 			continue
 		}
 		if network := networkOf(host, networksOf(c.Spec.Network)); network != "" {
-			return fmt.Sprintf("in %s, a network of the pods or services of cluster %s", network, c.Metadata.Name)
+			return fmt.Sprintf("in %s, a pod or service network of cluster %s", network, c.Metadata.Name)
 		}
 	}
 	return ""

@@ -71,7 +71,7 @@ type typeSet struct {
 func newTypeSet() (*typeSet, error) {
 	registry, err := types.NewRegistry()
 	if err != nil {
-		return nil, fmt.Errorf("make a registry of CEL types: %w", err)
+		return nil, fmt.Errorf("create the CEL type registry: %w", err)
 	}
 	set := &typeSet{byGo: map[reflect.Type]*structType{}, byName: map[string]*structType{}, fallbacks: fallbacks(), adapter: registry}
 	for _, root := range []any{
@@ -172,7 +172,7 @@ func (s *typeSet) typeOf(t reflect.Type) (*types.Type, error) {
 		}
 		return added.Type, nil
 	}
-	return nil, fmt.Errorf("a Go %s has no CEL type here", t)
+	return nil, fmt.Errorf("the Go type %s has no CEL type", t)
 }
 
 // ReflectType is nil: objects are made by typeSet.object only.
@@ -192,12 +192,12 @@ func (t *structType) FindFieldType(name string) (*types.FieldType, bool) {
 
 // NewValue refuses: rules look at objects and don't make any.
 func (t *structType) NewValue(types.Adapter, map[string]ref.Val) ref.Val {
-	return types.NewErr("a rule can't make a %s", t.TypeName())
+	return types.NewErr("a rule cannot construct a %s", t.TypeName())
 }
 
 // Adapt is never called, since ReflectType is nil.
 func (t *structType) Adapt(_ types.Adapter, value any) ref.Val {
-	return types.NewErr("a %T can't be used in a rule", value)
+	return types.NewErr("a rule cannot use a %T", value)
 }
 
 // object is a struct as CEL sees it. Fields are converted once, when first read. An object is used by one Check only, by
@@ -303,7 +303,7 @@ func (s *typeSet) convert(v reflect.Value) ref.Val {
 
 // ConvertToNative is refused: objects stay in their rules.
 func (o *object) ConvertToNative(t reflect.Type) (any, error) {
-	return nil, fmt.Errorf("a %s can't be made a %s", o.t.TypeName(), t)
+	return nil, fmt.Errorf("cannot convert %s to %s", o.t.TypeName(), t)
 }
 
 // ConvertToType implements ref.Val.
@@ -314,7 +314,7 @@ func (o *object) ConvertToType(t ref.Type) ref.Val {
 	case o.t.TypeName():
 		return o
 	}
-	return types.NewErr("a %s can't be made a %s", o.t.TypeName(), t.TypeName())
+	return types.NewErr("cannot convert %s to %s", o.t.TypeName(), t.TypeName())
 }
 
 // Equal compares what YAML says, not where it stands.

@@ -13,7 +13,7 @@ type opaque struct{ celType *types.Type }
 
 // ConvertToNative is refused.
 func (o opaque) ConvertToNative(t reflect.Type) (any, error) {
-	return nil, fmt.Errorf("a %s can't be made a %s", o.celType.TypeName(), t)
+	return nil, fmt.Errorf("cannot convert %s to %s", o.celType.TypeName(), t)
 }
 
 // ConvertToType gives the type only.
@@ -21,7 +21,7 @@ func (o opaque) ConvertToType(t ref.Type) ref.Val {
 	if t == types.TypeType {
 		return o.celType
 	}
-	return types.NewErr("a %s can't be made a %s", o.celType.TypeName(), t.TypeName())
+	return types.NewErr("cannot convert %s to %s", o.celType.TypeName(), t.TypeName())
 }
 
 // Type implements ref.Val.

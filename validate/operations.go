@@ -101,7 +101,7 @@ func (c *operationCheck) signature(op *schema.TalosOperation, override bool) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		c.add(op, RuleSignature, op.Source.Position, &operation.Refusal{Reason: operation.SignatureMissing, Message: fmt.Sprintf(
-			"there is no %s; sign it with ssh-keygen -Y sign -n %s -f KEY %s", path.Base(file), namespaces[0], op.Source.File)})
+			"%s is missing; sign the operation with ssh-keygen -Y sign -n %s -f KEY %s", path.Base(file), namespaces[0], op.Source.File)})
 	case err != nil:
 		c.add(op, RuleSignature, op.Source.Position, &operation.Refusal{Reason: operation.SignatureMissing, Message: err.Error()})
 	default:

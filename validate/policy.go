@@ -52,21 +52,23 @@ func (e *Engine) policyRules(f *schema.Fleet) ([]*rule, []Finding) {
 			o := &origin{p, i}
 			if len(first) == maxPolicyRules {
 				return rules, append(findings, o.finding("name", 0,
-					"the policies have more than %d rules together, and this one and those after it are not asked; have fewer", maxPolicyRules))
+					"the policies have more than %d rules in total, so this rule and later ones are not evaluated; "+
+						"remove some rules", maxPolicyRules))
 			}
 			if _, builtin := e.Explain(r.Name); builtin {
-				findings = append(findings, o.finding("name", 0, "the name %s is that of a built-in rule; give this one another", r.Name))
+				findings = append(findings, o.finding("name", 0, "%s is the name of a built-in rule; rename this rule", r.Name))
 				continue
 			}
 			if other := first[r.Name]; other != nil {
-				findings = append(findings, o.finding("name", 0, "the name %s is that of a rule of the policy %s too (%s:%d); give one of them another",
+				findings = append(findings, o.finding("name", 0, "the rule name %s is also used in the policy %s "+
+					"(%s:%d); rename one of them",
 					r.Name, other.policy.Metadata.Name, other.policy.Source.File, other.place("name", 0).Line))
 			} else {
 				first[r.Name] = o
 			}
 			compiled, faults := e.policies.compile(e.compiler, r)
 			for _, fault := range faults {
-				findings = append(findings, o.finding(fault.part, fault.offset, "the rule %s can't be asked: %s", r.Name, fault.text))
+				findings = append(findings, o.finding(fault.part, fault.offset, "invalid rule %s: %s", r.Name, fault.text))
 			}
 			if compiled != nil {
 				own := *compiled
@@ -144,17 +146,18 @@ func (m *meter) findings(r *rule) []Finding {
 	var findings []Finding
 	for _, cluster := range m.order {
 		left := m.refused[cluster]
-		why := fmt.Sprintf("asking it of one after the other costs more than %d steps; make it look at less, or ask it once, of the cluster (scope: cluster)",
+		why := fmt.Sprintf("it exceeded the limit of %d steps per cluster; simplify it, or evaluate it once with "+
+			"scope: cluster",
 			clusterCostLimit)
 		switch {
 		case m.late:
-			why = fmt.Sprintf("it took longer than %s; make it look at less", timeLimit)
+			why = fmt.Sprintf("it took longer than %s; simplify it", timeLimit)
 		case m.spent[cluster] < clusterCostLimit:
-			why = fmt.Sprintf("the rules of all policies cost more than %d steps over this repository; make them look at less", fleetCostLimit)
+			why = fmt.Sprintf("the policies exceeded the limit of %d steps for the repository; simplify them", fleetCostLimit)
 		}
 		findings = append(findings, Finding{
 			Rule: r.Name, Severity: Error, Position: r.origin.place(partExpr, 0), Kind: left[0].kind, Name: left[0].name, Cluster: cluster, failed: true,
-			Message: fmt.Sprintf("%s and %d more could not be judged, so they are refused: this rule was asked of %d, and %s",
+			Message: fmt.Sprintf("%s and %d more are rejected because this rule stopped after checking %d: %s",
 				left[0].name, len(left)-1, m.asked[cluster], why),
 		})
 	}

@@ -125,7 +125,7 @@ func mergeObjects[T any](m *merge, fork, base, branch []*T, of func(*T) *part) [
 		case equal(theirs, was):
 			merged = append(merged, mine)
 		default:
-			m.conflict(of(mine), "changed here and on the base")
+			m.conflict(of(mine), "changed both on this branch and on the base")
 			merged = append(merged, mine)
 		}
 	}
@@ -138,7 +138,7 @@ func mergeObjects[T any](m *merge, fork, base, branch []*T, of func(*T) *part) [
 		case m.unreadable(of(was)):
 			merged = append(merged, theirs)
 		case !equal(theirs, was):
-			m.conflict(of(theirs), "removed here and changed on the base")
+			m.conflict(of(theirs), "removed on this branch and changed on the base")
 			merged = append(merged, theirs)
 		}
 	}
@@ -157,7 +157,7 @@ func (m *merge) conflict(p *part, how string) {
 	}
 	m.findings = append(m.findings, Finding{
 		Rule: RuleBothSides, Severity: Error, Position: p.source.Position, Kind: p.kind, Name: p.name, Cluster: cluster,
-		Message: fmt.Sprintf("%s %s was %s since the two parted; merge the base into the branch, and settle there which is meant",
+		Message: fmt.Sprintf("%s %s was %s; merge the base into the branch and resolve the conflict",
 			p.kind, p.name, how),
 	})
 }

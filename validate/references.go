@@ -76,9 +76,9 @@ func lookUp(f *schema.Fleet, from, file string) string {
 		return ""
 	case name != "" && errors.Is(err, fs.ErrNotExist):
 		if meant := f.MeantRef(from, file); meant != "" {
-			return fmt.Sprintf("there is no file %s; did you mean %q? a reference is relative to the file that it stands in", name, meant)
+			return fmt.Sprintf("%s does not exist; did you mean %q? Paths are relative to the referencing file", name, meant)
 		}
-		return fmt.Sprintf("there is no file %s; add it, or mend the reference", name)
+		return fmt.Sprintf("%s does not exist; add it, or fix the reference", name)
 	}
 	if cause := errors.Unwrap(err); cause != nil {
 		return cause.Error() // who refers to it is said already

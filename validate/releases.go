@@ -26,7 +26,7 @@ func knownReleases() (releases, error) {
 	for minor := range minors {
 		parsed, err := compatibility.ParseKubernetesVersion(fmt.Sprintf("v1.%d.0", minor))
 		if err != nil {
-			return releases{}, fmt.Errorf("read the releases of Kubernetes: %w", err)
+			return releases{}, fmt.Errorf("read the Kubernetes releases: %w", err)
 		}
 		minors[minor] = parsed
 	}
@@ -34,7 +34,7 @@ func knownReleases() (releases, error) {
 		name := fmt.Sprintf("v1.%d", minor)
 		target, err := talosVersion(name + ".0")
 		if err != nil {
-			return releases{}, fmt.Errorf("read the releases of Talos: %w", err)
+			return releases{}, fmt.Errorf("read the Talos releases: %w", err)
 		}
 		taken := kubernetesTakenBy(target, minors)
 		switch {
@@ -69,7 +69,7 @@ func talosVersion(version string) (*compatibility.TalosVersion, error) {
 func releaseOf(version string) (string, error) {
 	parsed, err := parseSemver(version)
 	if err != nil {
-		return "", fmt.Errorf("%q is not a version, as in v1.13.6: %w", version, err)
+		return "", fmt.Errorf("%q is not a version, such as v1.13.6: %w", version, err)
 	}
 	return fmt.Sprintf("v%d.%d", parsed.Major, parsed.Minor), nil
 }
@@ -78,11 +78,11 @@ func releaseOf(version string) (string, error) {
 func upgradeProblem(from, to string) (string, error) {
 	host, err := talosVersion(from)
 	if err != nil {
-		return "", fmt.Errorf("%q is not a version of Talos: %w", from, err)
+		return "", fmt.Errorf("%q is not a Talos version: %w", from, err)
 	}
 	target, err := talosVersion(to)
 	if err != nil {
-		return "", fmt.Errorf("%q is not a version of Talos: %w", to, err)
+		return "", fmt.Errorf("%q is not a Talos version: %w", to, err)
 	}
 	if err := target.UpgradeableFrom(host); err != nil {
 		return err.Error(), nil

@@ -39,7 +39,7 @@ func (e *Engine) CheckRemovals(old, proposed *schema.Fleet, problems []schema.Pr
 	var found []Finding
 	if len(unsigned) > 0 {
 		for _, f := range beyond(unsigned) {
-			f.Message += fmt.Sprintf("; %s nothing away as it stands, because its signature isn't there: sign it, as with 'ichor op sign'", taking(unsigned, f.Cluster))
+			f.Message += fmt.Sprintf("; %s no machine without a signature: run 'ichor op sign'", taking(unsigned, f.Cluster))
 			found = append(found, f)
 		}
 	}
@@ -48,7 +48,8 @@ func (e *Engine) CheckRemovals(old, proposed *schema.Fleet, problems []schema.Pr
 	}
 	for _, f := range beyond(slices.Concat(unsigned, unchecked)) {
 		f.Severity = Warning
-		f.Message = fmt.Sprintf("%s may be approved only if %s a machine away, and nobody checked whether its signer may: give --allowed-signers FILE", f.Name, taking(unchecked, f.Cluster))
+		f.Message = fmt.Sprintf("%s can be approved only if %s a machine, and the signer was not verified; pass "+
+			"--allowed-signers FILE", f.Name, taking(unchecked, f.Cluster))
 		found = append(found, f)
 	}
 	return found
@@ -87,9 +88,9 @@ func taking(operations []*schema.TalosOperation, cluster string) string {
 		}
 	}
 	if len(names) == 1 {
-		return names[0] + " takes"
+		return names[0] + " removes"
 	}
-	return strings.Join(names, " and ") + " take"
+	return strings.Join(names, " and ") + " remove"
 }
 
 // overCap warns about clusters with more than count + 1 approved control planes. One revision cannot

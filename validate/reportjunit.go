@@ -90,7 +90,7 @@ func junitName(f Finding) string {
 		name += " of " + f.Kind + " " + path.Join(f.Cluster, f.Name)
 	}
 	if f.Line > 0 {
-		name += fmt.Sprintf(" in line %d", f.Line)
+		name += fmt.Sprintf(" on line %d", f.Line)
 		if f.Column > 0 {
 			name += fmt.Sprintf(", column %d", f.Column)
 		}

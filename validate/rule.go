@@ -113,7 +113,7 @@ func (r *rule) judge(ctx context.Context, w *world, self *object) (*Finding, uin
 	f := r.finding(w, self)
 	text, ok := message.(types.String)
 	if !ok {
-		return r.failed(w, self, partMessage, r.message, fmt.Errorf("it gave a %s", message.Type().TypeName())), e.cost
+		return r.failed(w, self, partMessage, r.message, fmt.Errorf("it returned a %s", message.Type().TypeName())), e.cost
 	}
 	f.Message = string(text)
 	return f, e.cost
@@ -130,7 +130,7 @@ type evaluation struct {
 func (e *evaluation) eval(part *lazyProgram) (result ref.Val, err error) {
 	defer func() {
 		if thrown := recover(); thrown != nil {
-			err = fmt.Errorf("it broke off: %v", thrown)
+			err = fmt.Errorf("it panicked: %v", thrown)
 		}
 	}()
 	p, err := part.program()
@@ -153,9 +153,9 @@ func (e *evaluation) eval(part *lazyProgram) (result ref.Val, err error) {
 	switch {
 	case errors.As(err, &cancelled) && cancelled.Cause == interpreter.CostLimitExceeded:
 		e.cost += e.rule.costLimit
-		err = fmt.Errorf("it costs more than %d steps; make it look at less", e.rule.costLimit)
+		err = fmt.Errorf("it costs more than %d steps; simplify it", e.rule.costLimit)
 	case err != nil && e.ctx.Err() != nil:
-		err = fmt.Errorf("it took longer than %s; make it look at less", timeLimit)
+		err = fmt.Errorf("it took longer than %s; simplify it", timeLimit)
 	}
 	return result, err
 }
@@ -166,10 +166,10 @@ func (r *rule) failed(w *world, self *object, part string, p *lazyProgram, err e
 	f := r.finding(w, self)
 	f.Severity = Error
 	f.failed = true
-	f.Message = fmt.Sprintf("%s could not be judged, so it is refused: the rule's %s failed: %s", self.name, part, err)
+	f.Message = fmt.Sprintf("%s is rejected because the rule's %s could not be evaluated: %s", self.name, part, err)
 	if r.origin != nil {
 		f.Position = r.origin.place(part, p.offset(err))
-		f.Message = fmt.Sprintf("%s %s could not be judged, so it is refused: the %s of this rule failed: %s%s", self.kind, self.name, part, err, missingHint(err))
+		f.Message = fmt.Sprintf("%s %s is rejected because the rule's %s could not be evaluated: %s%s", self.kind, self.name, part, err, missingHint(err))
 	}
 	return f
 }
@@ -179,7 +179,7 @@ func missingHint(err error) string {
 	if !strings.Contains(err.Error(), "no such key") {
 		return ""
 	}
-	return "; ask for a key that may be missing with a question mark, as in labels[?'tier'].orValue('')"
+	return "; use optional syntax for a key that may be missing, such as labels[?'tier'].orValue('')"
 }
 
 // offset gives the byte of an expression at which it failed; 0 when that isn't known.

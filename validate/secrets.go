@@ -222,24 +222,27 @@ func secretMessage(name string, secret cleartext.Found, isDocument bool) string 
 	}
 	shown := printable.Text(name)
 	if isDocument {
-		return fmt.Sprintf("%s in the clear, among documents of Ichor: take it out, put it into a file of its own, seal that with 'ichor secrets seal FILE', and name the sealed file here; "+
-			"once pushed it must be regarded as leaked, so replace it as well", what)
+		return fmt.Sprintf("%s in plaintext, in a file with Ichor documents: move it to its own file, encrypt that "+
+			"with 'ichor secrets seal FILE', and reference the encrypted file here; if it was pushed, treat it "+
+			"as leaked and replace it", what)
 	}
-	return fmt.Sprintf("%s in the clear: %s; once pushed it must be regarded as leaked, so replace it as well", what, secretWayOut(shown, secret.What))
+	return fmt.Sprintf("%s in plaintext: %s; if it was pushed, treat it as leaked and replace it", what, secretWayOut(shown, secret.What))
 }
 
 func secretWayOut(name string, what cleartext.What) string {
 	switch what {
 	case cleartext.Bundle, cleartext.S3Credentials:
-		return fmt.Sprintf("seal it with 'ichor secrets seal %s', name the sealed file instead, and delete this one", name)
+		return fmt.Sprintf("encrypt it with 'ichor secrets seal %s', reference the encrypted file, and delete this one", name)
 	case cleartext.MachineConfig:
-		return fmt.Sprintf("if it is a patch, seal it with 'ichor secrets seal %s' and name the sealed file; a whole config is rendered from the sealed secrets and doesn't belong here ('ichor secrets import' takes the secrets from it); then delete this file", name)
+		return fmt.Sprintf("if it is a patch, encrypt it with 'ichor secrets seal %s' and reference the encrypted "+
+			"file; if it is a full config, extract its secrets with 'ichor secrets import', because Ichor "+
+			"renders configs itself; then delete this file", name)
 	case cleartext.AgeIdentity:
-		return "keep it outside of the repository, make a new one, and seal the files to that with 'ichor secrets rekey'"
+		return "move it out of the repository, generate a new one, and re-encrypt the files with 'ichor secrets rekey'"
 	case cleartext.Talosconfig:
-		return "delete it; 'ichor talosconfig' makes one that is valid for a short time"
+		return "delete it; 'ichor talosconfig' issues a short-lived one"
 	case cleartext.Kubeconfig:
-		return "delete it, and keep it outside of the repository"
+		return "move it out of the repository"
 	}
-	return "keep it outside of the repository, or seal what it is part of with 'ichor secrets seal'"
+	return "move it out of the repository, or encrypt the file with 'ichor secrets seal'"
 }

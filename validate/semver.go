@@ -70,7 +70,7 @@ func semverFunctions() []cel.EnvOption {
 			}
 			parsed, err := parseSemver(string(s))
 			if err != nil {
-				return types.NewErr("%q is not a version, as in v1.13.6: %v", string(s), err)
+				return types.NewErr("%q is not a version, such as v1.13.6: %v", string(s), err)
 			}
 			return parsed
 		}))),

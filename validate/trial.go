@@ -34,7 +34,7 @@ func (e *Engine) introduced(w *world, rules []*rule, findings []Finding) []Findi
 		w   *world
 	}{
 		{"were new", newWorld(e.compiler.set, nil, w.new.fleet, nil)},
-		{"were as it was", newWorld(e.compiler.set, w.new.fleet, w.new.fleet, nil)},
+		{"were unchanged", newWorld(e.compiler.set, w.new.fleet, w.new.fleet, nil)},
 	}
 	var found []Finding
 	for _, r := range fresh {
@@ -49,7 +49,8 @@ func (e *Engine) introduced(w *world, rules []*rule, findings []Finding) []Findi
 			said = *t.w.outcome(r)
 		}
 		if o := w.outcome(r); w.hasBase && said.kept+said.broken+o.kept+o.broken == 0 {
-			f := r.origin.finding("name", 0, "the rule %s is new here and is asked of nothing: there is no %s for which its when holds; see that it means what it should, as with a PolicyTest",
+			f := r.origin.finding("name", 0, "the new rule %s applies to nothing: no %s matches its when; check it "+
+				"with a PolicyTest",
 				r.Name, r.info.kind)
 			f.Severity = Warning
 			found = append(found, f)
@@ -90,7 +91,8 @@ func (e *Engine) loosened(w *world, rules []*rule, findings []Finding) []Finding
 				continue
 			}
 			f.Severity = Warning
-			f.Message = fmt.Sprintf("by the rule as it was before this change: %s; let the rule change alone, and what it forbade in a later change", f.Message)
+			f.Message = fmt.Sprintf("this violates the previous version of the rule: %s; change the rule first, and "+
+				"the object in a later change", f.Message)
 			found = append(found, f)
 		}
 	}

@@ -41,7 +41,7 @@ func bounded(env *cel.Env) ([]*functions.Overload, error) {
 		}
 		bindings, err := declared.Bindings()
 		if err != nil {
-			return nil, fmt.Errorf("bound the function %s: %w", name, err)
+			return nil, fmt.Errorf("limit the cost of the function %s: %w", name, err)
 		}
 		for _, b := range bindings {
 			all = append(all, boundedOverload(name, b))
@@ -84,8 +84,8 @@ func tooMuch(name string) ref.Val {
 	if shown == "" {
 		shown = name
 	}
-	return types.NewErr("%s would handle or make too much at once: more than %d characters and elements, a text of %d characters, a list of %d elements or "+
-		"a regular expression of %d steps; make it look at less", shown, maxWork, maxText, maxList, maxRegexProgram)
+	return types.NewErr("%s exceeds a size limit: %d characters and elements in total, %d characters per string, %d "+
+		"elements per list or %d steps per regular expression; use smaller values", shown, maxWork, maxText, maxList, maxRegexProgram)
 }
 
 // isHeavy says whether what a function does grows with what it is given.
