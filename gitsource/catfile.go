@@ -78,7 +78,7 @@ func (c *catFile) read(hash plumbing.Hash, kind plumbing.ObjectType, limit int64
 		case name == fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %d\x00%s", kind, size, data))):
 			data = c.shortenNames(kind, data)
 		default:
-			return errors.New("its content has another hash")
+			return errors.New("its content does not match its hash")
 		}
 		return nil
 	})

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrNoCheckout means that a directory is not inside a Git checkout.
-var ErrNoCheckout = errors.New("it is in no Git checkout")
+var ErrNoCheckout = errors.New("not in a Git checkout")
 
 // Checkout provides read-only access to a local Git checkout.
 type Checkout struct {
@@ -106,9 +106,9 @@ func (c *Checkout) Parted(a, b *Revision) (*Revision, error) {
 	}
 	failed := func(err error) error {
 		if c.Shallow() {
-			err = errors.New("the checkout is shallow, so their history isn't here")
+			err = errors.New("the checkout is shallow and lacks their history")
 		}
-		return fmt.Errorf("find where %.12s and %.12s parted: %w", a.Commit, b.Commit, err)
+		return fmt.Errorf("find the merge base of %.12s and %.12s: %w", a.Commit, b.Commit, err)
 	}
 	base, err := c.repository.mergeBase(a.Commit, b.Commit)
 	if err != nil {
@@ -136,7 +136,7 @@ func (c *Checkout) RemoteURL(name string) (string, error) {
 	}
 	url := c.repository.remoteURL(name)
 	if url == "" {
-		return "", fmt.Errorf("the checkout %s has no remote %s, so there is nowhere to push to; add it with 'git remote add origin URL'", c.Dir, printable.Text(name))
+		return "", fmt.Errorf("the checkout %s has no remote %s to push to; add one with 'git remote add origin URL'", c.Dir, printable.Text(name))
 	}
 	return url, nil
 }

@@ -31,7 +31,7 @@ func openWithGoGit(folder string) (*Checkout, error) {
 	}
 	storage, ok := repository.Storer.(*filesystem.Storage)
 	if !ok {
-		return nil, fmt.Errorf("its storage is a %T", repository.Storer)
+		return nil, fmt.Errorf("unsupported storage type %T", repository.Storer)
 	}
 	dir := worktree.Filesystem.Root()
 	return newCheckout(dir, goGitRepository{dir, repository}, &store{storage: storage}), nil

@@ -81,40 +81,40 @@ func (c Config) withDefaults() Config {
 // check refuses what can't be meant, so that it is said at the start and not at some poll.
 func (c Config) check(l location) error {
 	if c.Cache == "" {
-		return errors.New("no cache folder is given; give one by --cache")
+		return errors.New("no cache directory is set; set --cache")
 	}
 	basic := c.Username != "" || c.Password != "" || c.PasswordFile != ""
 	token := c.Token != "" || c.TokenFile != ""
 	switch {
 	case c.Token != "" && c.TokenFile != "":
-		return errors.New("a Git token is given twice, by itself and as a file; give one of them")
+		return errors.New("the Git token is set both directly and as a file; set only one")
 	case c.Password != "" && c.PasswordFile != "":
-		return errors.New("a Git password is given twice, by itself and as a file; give one of them")
+		return errors.New("the Git password is set both directly and as a file; set only one")
 	case c.SSHPassphrase != "" && c.SSHPassphraseFile != "":
-		return errors.New("a passphrase is given twice, by itself and as a file; give one of them")
+		return errors.New("the passphrase is set both directly and as a file; set only one")
 	case token && (c.Password != "" || c.PasswordFile != ""):
-		return errors.New("a Git token and a Git password are given; give one of them")
+		return errors.New("both a Git token and a Git password are set; set only one")
 	case c.Bearer && !token:
-		return errors.New("a bearer token is asked for and no Git token is given; give one by --git-token-file")
+		return errors.New("bearer authentication needs a Git token; set --git-token-file")
 	}
 	web := l.endpoint.Protocol == protocolHTTP || l.endpoint.Protocol == protocolHTTPS
 	if (l.username != "" || l.password != "") && (basic || token) {
-		return errors.New("the repository URL holds a user or password, and others are given beside it; leave them out of the URL")
+		return errors.New("credentials are set both in the repository URL and separately; remove them from the URL")
 	}
 	if (basic || token) && !web {
-		return fmt.Errorf("a Git token, user or password serves only http and https, and the repository is %s", l.shown)
+		return fmt.Errorf("a Git token, user or password works only with http and https, but the repository is %s", l.shown)
 	}
 	if !web && c.CAFile != "" {
-		return fmt.Errorf("a certificate file serves only https, and the repository is %s", l.shown)
+		return fmt.Errorf("a CA file works only with https, but the repository is %s", l.shown)
 	}
 	if l.endpoint.Protocol == protocolHTTP && c.CAFile != "" {
-		return fmt.Errorf("a certificate file serves only https, and the repository is %s; use https there", l.shown)
+		return fmt.Errorf("a CA file works only with https, but the repository is %s; use an https URL", l.shown)
 	}
 	if l.endpoint.Protocol != protocolSSH && (c.SSHKeyFile != "" || c.KnownHostsFile != "" || c.SSHPassphrase != "" || c.SSHPassphraseFile != "") {
-		return fmt.Errorf("an ssh key or known_hosts file serves only ssh, and the repository is %s", l.shown)
+		return fmt.Errorf("an SSH key or known_hosts file works only with ssh, but the repository is %s", l.shown)
 	}
 	if branch := c.Branch; branch != "" && (strings.HasPrefix(branch, "refs/") || strings.ContainsAny(branch, " ~^:?*[\\") || strings.Contains(branch, "..")) {
-		return fmt.Errorf("%q is no branch name; give it as in main or release/1.2", printable.Text(branch))
+		return fmt.Errorf("%q is not a branch name, such as main or release/1.2", printable.Text(branch))
 	}
 	return nil
 }

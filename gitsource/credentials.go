@@ -47,7 +47,7 @@ func secret(what, value, file string) (string, error) {
 	}
 	text := strings.TrimSpace(string(data))
 	if text == "" {
-		return "", fmt.Errorf("%s %s is empty; put it there, it is read again at the next poll", what, file)
+		return "", fmt.Errorf("%s %s is empty; fill it in; it is reloaded at the next poll", what, file)
 	}
 	return text, nil
 }
@@ -59,7 +59,7 @@ func readCredential(what, file string) ([]byte, error) {
 		var data []byte
 		if data, err = io.ReadAll(io.LimitReader(opened, maxCredential+1)); err == nil {
 			if len(data) > maxCredential {
-				return nil, fmt.Errorf("%s %s is bigger than 1 MiB, so it isn't what it should be", what, file)
+				return nil, fmt.Errorf("%s %s is larger than 1 MiB; check the path", what, file)
 			}
 			return data, nil
 		}
@@ -68,7 +68,7 @@ func readCredential(what, file string) ([]byte, error) {
 	if errors.As(err, &pathError) {
 		err = pathError.Err
 	}
-	return nil, fmt.Errorf("%s %s can't be read: %w; it is read again at the next poll", what, file, err)
+	return nil, fmt.Errorf("cannot read %s %s: %w; it is reloaded at the next poll", what, file, err)
 }
 
 func loadCredentials(c Config, l location) (credentials, error) {
@@ -115,14 +115,14 @@ func httpCredentials(c Config, l location) (credentials, error) {
 	if c.CAFile == "" {
 		return out, nil
 	}
-	if out.ca, err = readCredential("the certificate file", c.CAFile); err != nil {
+	if out.ca, err = readCredential("the CA file", c.CAFile); err != nil {
 		return out, err
 	}
 	if out.pool, err = x509.SystemCertPool(); err != nil {
 		out.pool = x509.NewCertPool()
 	}
 	if !out.pool.AppendCertsFromPEM(out.ca) {
-		return out, fmt.Errorf("the certificate file %s holds no PEM certificate; put the certificate of the Git server's CA there", c.CAFile)
+		return out, fmt.Errorf("the CA file %s contains no PEM certificate; add the certificate of the Git server's CA", c.CAFile)
 	}
 	return out, nil
 }
@@ -130,11 +130,11 @@ func httpCredentials(c Config, l location) (credentials, error) {
 func sshCredentials(c Config, l location) (credentials, error) {
 	var out credentials
 	if c.KnownHostsFile == "" {
-		return out, fmt.Errorf("no known_hosts file is given, and a host is never trusted at first sight; get its key with \"ssh-keyscan %s\", "+
-			"compare it with what the server's operator publishes, and give the file by --known-hosts", strings.Trim(l.endpoint.Host, "[]"))
+		return out, fmt.Errorf("no known_hosts file is set, and unknown hosts are never trusted; get the host key "+
+			"with \"ssh-keyscan %s\", compare it with the one that the server's operator publishes, and set --known-hosts", strings.Trim(l.endpoint.Host, "[]"))
 	}
 	if c.SSHKeyFile == "" {
-		return out, fmt.Errorf("no private key is given for %s; give one by --ssh-key", l.shown)
+		return out, fmt.Errorf("no private key is set for %s; set --ssh-key", l.shown)
 	}
 	passphrase, err := secret("the passphrase file", c.SSHPassphrase, c.SSHPassphraseFile)
 	if err != nil {
@@ -153,7 +153,7 @@ func sshCredentials(c Config, l location) (credentials, error) {
 		return out, err
 	}
 	if out.knownHosts, err = knownhosts.NewDB(c.KnownHostsFile); err != nil {
-		return out, fmt.Errorf("the known_hosts file %s can't be understood: %s; mend that line, it is read again at the next poll",
+		return out, fmt.Errorf("cannot parse the known_hosts file %s: %s; fix that line; it is reloaded at the next poll",
 			c.KnownHostsFile, printable.Text(err.Error()))
 	}
 	return out, nil
@@ -164,15 +164,15 @@ func parseKey(key []byte, passphrase, file string) (ssh.Signer, error) {
 	var missing *ssh.PassphraseMissingError
 	if !errors.As(err, &missing) {
 		if err != nil {
-			return nil, fmt.Errorf("%s holds no private key that can be used: %s; make one with \"ssh-keygen -t ed25519\"", file, printable.Text(err.Error()))
+			return nil, fmt.Errorf("%s contains no usable private key: %s; generate one with \"ssh-keygen -t ed25519\"", file, printable.Text(err.Error()))
 		}
 		return signer, nil
 	}
 	if passphrase == "" {
-		return nil, fmt.Errorf("the private key %s has a passphrase and none is given; give it by --ssh-passphrase-file", file)
+		return nil, fmt.Errorf("the private key %s needs a passphrase; set --ssh-passphrase-file", file)
 	}
 	if signer, err = ssh.ParsePrivateKeyWithPassphrase(key, []byte(passphrase)); err != nil {
-		return nil, fmt.Errorf("the passphrase does not open the private key %s", file)
+		return nil, fmt.Errorf("wrong passphrase for the private key %s", file)
 	}
 	return signer, nil
 }

@@ -11,7 +11,7 @@ import (
 // false if ancestor is not in the cache.
 func (s *Source) Descends(ctx context.Context, tip, ancestor string) (bool, error) {
 	if !isHash(tip) || !isHash(ancestor) {
-		return false, fmt.Errorf("%.60q and %.60q are no pair of commits; want 40 lower-case hex digits each", tip, ancestor)
+		return false, fmt.Errorf("invalid commit pair %.60q and %.60q; each must be 40 lower-case hex digits", tip, ancestor)
 	}
 	return s.history.descends(ctx, plumbing.NewHash(tip), plumbing.NewHash(ancestor))
 }

@@ -25,7 +25,8 @@ import (
 type Author struct{ Name, Email string }
 
 // ErrNoAuthor means that no commit author is configured.
-var ErrNoAuthor = errors.New("a commit has an author, and none is known; set it with 'git config --global user.name' and user.email, or GIT_AUTHOR_NAME and GIT_AUTHOR_EMAIL")
+var ErrNoAuthor = errors.New("no commit author is set; set 'git config --global user.name' and user.email, or " +
+	"GIT_AUTHOR_NAME and GIT_AUTHOR_EMAIL")
 
 // direct is the road to a URL without a checkout: a clone in a folder that goes away with it.
 type direct struct {
@@ -46,7 +47,7 @@ type direct struct {
 func OpenRemote(config Config, author Author, clk clock.Clock) (*Remote, error) {
 	folder, err := os.MkdirTemp("", "ichor-git-")
 	if err != nil {
-		return nil, fmt.Errorf("make a folder for the clone: %w", err)
+		return nil, fmt.Errorf("create a directory for the clone: %w", err)
 	}
 	d := &direct{config: config, author: author, clock: clk, folder: folder, sources: map[string]*Source{}}
 	// What is wrong with the URL or the credentials' flags is said before anything is asked for.
@@ -106,7 +107,7 @@ func (d *direct) defaultBranch(ctx context.Context) (string, error) {
 		return "", atOnce(p.explain(ctx, err))
 	}
 	if p.branch == "" {
-		return "", fmt.Errorf("%s names no default branch; name the branch that the agent watches", s.location.shown)
+		return "", fmt.Errorf("%s has no default branch; specify the branch that the agent watches", s.location.shown)
 	}
 	return p.branch, nil
 }
@@ -142,8 +143,7 @@ func atOnce(err error) error {
 		return err
 	}
 	message := explained.Message
-	for _, later := range []string{"; it is tried again at the next poll", ", it is tried again at the next poll", "; the next poll looks again",
-		"; it is read again at the next poll", ", it is read again at the next poll"} {
+	for _, later := range []string{"; retrying at the next poll", "; it is reloaded at the next poll"} {
 		message = strings.ReplaceAll(message, later, "")
 	}
 	return &Error{Reason: explained.Reason, Message: message, cause: explained.cause}
@@ -214,10 +214,11 @@ func (d *direct) send(ctx context.Context, branch string, old, commit plumbing.H
 	case err == nil:
 		return nil
 	case errors.As(err, &refused):
-		return fmt.Errorf("%s refuses the push to branch %s: %s; if the branch is protected, push to another one with --branch, and merge that",
+		return fmt.Errorf("%s rejected the push to branch %s: %s; if the branch is protected, push to another one "+
+			"with --branch, and merge that",
 			d.shown(), branch, p.creds.scrub(refused.text))
 	case errors.Is(err, transport.ErrAuthorizationFailed):
-		return fmt.Errorf("%s forbids these credentials to push (403); give their owner the right to, or push to another branch", d.shown())
+		return fmt.Errorf("%s denied the push (403); grant these credentials write access, or push to another branch", d.shown())
 	}
 	return atOnce(p.explain(ctx, err))
 }
@@ -243,7 +244,7 @@ func (d *direct) sendTo(ctx context.Context, creds credentials, branch string, o
 	}
 	request := packp.NewReferenceUpdateRequestFromCapabilities(refs.Capabilities)
 	if !refs.Capabilities.Supports(capability.ReportStatus) {
-		return errors.New("the server doesn't say what becomes of a push (report-status), so nothing is pushed to it")
+		return errors.New("cannot push: the server does not report the result of a push (report-status)")
 	}
 	request.Commands = []*packp.Command{{Name: name, Old: old, New: commit}}
 	var pack bytes.Buffer

@@ -47,10 +47,10 @@ type RewoundError struct {
 }
 
 func (e *RewoundError) Error() string {
-	way := "or start with --allow-rewind to take the tip as it is"
+	way := "or restart with --allow-rewind to accept the new tip"
 	if e.spent {
-		way = "or start again with --allow-rewind, which lets one rewind pass and has done so since this start"
+		way = "or restart with --allow-rewind again (it accepts one force-push per start, and has already done so)"
 	}
-	return fmt.Sprintf("branch %s was rewound: its tip %.12s does not descend from %.12s, which was seen before; push a commit that "+
-		"descends from %.12s, %s", e.Branch, e.Tip, e.Seen, e.Seen, way)
+	return fmt.Sprintf("branch %s was force-pushed: its tip %.12s does not descend from the previously seen %.12s; "+
+		"push a commit that descends from %.12s, %s", e.Branch, e.Tip, e.Seen, e.Seen, way)
 }

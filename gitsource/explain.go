@@ -66,7 +66,7 @@ func (e *fetchTimeoutError) Unwrap() error { return e.cause }
 // explain makes one sentence with the way out of whatever failed. Only text that went through scrub gets into it.
 func (p *poll) explain(ctx context.Context, err error) error {
 	if ctx.Err() != nil { // the caller's own doing
-		return fmt.Errorf("asking %s was stopped: %w", p.source.location.shown, ctx.Err())
+		return fmt.Errorf("polling %s was interrupted: %w", p.source.location.shown, ctx.Err())
 	}
 	var rewound *RewoundError
 	if errors.As(err, &rewound) {
@@ -84,7 +84,7 @@ func (p *poll) explain(ctx context.Context, err error) error {
 			return &Error{Reason: reason, Message: message, cause: err}
 		}
 	}
-	message := fmt.Sprintf("reading %s failed: %s", p.source.location.shown, p.creds.scrub(err.Error()))
+	message := fmt.Sprintf("cannot read %s: %s", p.source.location.shown, p.creds.scrub(err.Error()))
 	return &Error{Reason: ReasonServer, Message: message, cause: err}
 }
 
@@ -107,27 +107,31 @@ func (p *poll) explainOwn(err error) (Reason, string) {
 	case errors.As(err, &branch):
 		return ReasonBranch, p.noBranch(branch)
 	case errors.As(err, &path):
-		return ReasonPath, fmt.Sprintf("the folder %s (branch %s of %s, commit %.12s)", p.creds.scrub(path.Error()), p.branch, shown, path.commit)
+		return ReasonPath, fmt.Sprintf("the directory %s (branch %s of %s, commit %.12s)", p.creds.scrub(path.Error()), p.branch, shown, path.commit)
 	case errors.As(err, &tree):
-		return ReasonTree, fmt.Sprintf("the newest commit of branch %s of %s is refused: %s; push a commit without that", p.branch, shown, p.creds.scrub(tree.Error()))
+		return ReasonTree, fmt.Sprintf("the latest commit on branch %s of %s is rejected: %s; push a commit that fixes this", p.branch, shown, p.creds.scrub(tree.Error()))
 	case errors.As(err, &tooBig):
-		return ReasonTooBig, fmt.Sprintf("%s is too big: %s; a fleet repository holds text, so remove what doesn't belong there, or use another repository",
+		return ReasonTooBig, fmt.Sprintf("%s is too big: %s; remove the files that are not fleet configuration, or "+
+			"use another repository",
 			shown, tooBig.Error())
 	case errors.As(err, &timeout):
-		return ReasonUnreachable, fmt.Sprintf("fetching from %s took longer than %s and was stopped; it is tried again at the next poll", shown, timeout.limit)
+		return ReasonUnreachable, fmt.Sprintf("fetching from %s timed out after %s; retrying at the next poll", shown, timeout.limit)
 	case errors.As(err, &broken):
-		return ReasonServer, fmt.Sprintf("what %s sent is no whole pack (%s); it is asked again at the next poll: if it stays so, run \"git fsck\" on the server",
+		return ReasonServer, fmt.Sprintf("%s sent an incomplete or corrupt pack (%s); retrying at the next poll; if "+
+			"this persists, run \"git fsck\" on the server",
 			shown, p.creds.scrub(broken.cause.Error()))
 	case errors.As(err, &cache) && p.cloned:
-		return ReasonServer, fmt.Sprintf("%s sent a history with holes (object %.12s is missing); run \"git fsck\" on the server", shown, cache.hash)
+		return ReasonServer, fmt.Sprintf("%s sent an incomplete history (object %.12s is missing); run \"git fsck\" "+
+			"on the server", shown, cache.hash)
 	case errors.As(err, &cache):
 		return ReasonCache, cache.Error()
 	case errors.Is(err, errShallow):
-		return ReasonServer, fmt.Sprintf("%s is itself a shallow clone, without its history; make it whole there by \"git fetch --unshallow\"", shown)
+		return ReasonServer, fmt.Sprintf("%s is a shallow clone; run \"git fetch --unshallow\" there", shown)
 	case errors.Is(err, errMoved):
-		return ReasonServer, fmt.Sprintf("branch %s of %s moved while it was read; the next poll looks again", p.branch, shown)
+		return ReasonServer, fmt.Sprintf("branch %s of %s moved during the fetch; retrying at the next poll", p.branch, shown)
 	case errors.Is(err, errNoGit):
-		return ReasonCache, fmt.Sprintf("%s is read by git, which isn't installed here; install git, or serve the repository over https or ssh", shown)
+		return ReasonCache, fmt.Sprintf("reading %s needs git, which is not installed; install git, or serve the "+
+			"repository over https or ssh", shown)
 	}
 	return "", ""
 }
@@ -141,12 +145,12 @@ func (p *poll) noBranch(e *branchError) string {
 	}
 	has := p.creds.scrub(strings.Join(names, ", ")) + more
 	if has == "" {
-		has = "no branch at all"
+		has = "no branches"
 	}
 	if e.branch == "" {
-		return fmt.Sprintf("%s names no default branch (it has %s); name the branch by --branch", shown, has)
+		return fmt.Sprintf("%s has no default branch (it has %s); set --branch", shown, has)
 	}
-	return fmt.Sprintf("%s has no branch %s (it has %s); push it, or name another by --branch", shown, p.creds.scrub(e.branch), has)
+	return fmt.Sprintf("%s has no branch %s (it has %s); push it, or set --branch", shown, p.creds.scrub(e.branch), has)
 }
 
 // explainDisk is about the cache folder.
@@ -159,10 +163,10 @@ func (p *poll) explainDisk(err error) (Reason, string) {
 		return ReasonCache, explainCache(cache, err).Error()
 	}
 	if errors.Is(err, fs.ErrNotExist) && p.source.location.endpoint.Protocol == protocolFile {
-		return ReasonNotFound, fmt.Sprintf("there is nothing at %s; make the repository there, or mend the URL", p.source.location.shown)
+		return ReasonNotFound, fmt.Sprintf("%s does not exist; create the repository, or fix the URL", p.source.location.shown)
 	}
 	if errors.Is(err, fs.ErrPermission) && p.source.location.endpoint.Protocol == protocolFile {
-		return ReasonUnauthorized, fmt.Sprintf("%s may not be read by this user; give it the right to", p.source.location.shown)
+		return ReasonUnauthorized, fmt.Sprintf("permission denied for %s; grant this user read access", p.source.location.shown)
 	}
 	return "", ""
 }
@@ -177,12 +181,12 @@ func explainCache(cache string, err error) error {
 	if errors.As(err, &explained) {
 		return explained
 	}
-	message := fmt.Sprintf("the cache folder %s can't be used: %s; give the agent a folder that it may write, by --cache", cache, plainCause(err))
+	message := fmt.Sprintf("cannot use the cache directory %s: %s; set --cache to a writable directory", cache, plainCause(err))
 	switch {
 	case isFull(err):
-		message = fmt.Sprintf("the disk of the cache folder %s is full; make room there: it goes on by itself", cache)
+		message = fmt.Sprintf("the disk of the cache directory %s is full; free some space, and polling resumes automatically", cache)
 	case errors.Is(err, syscall.EROFS):
-		message = fmt.Sprintf("the cache folder %s is on a read-only file system; give the agent a folder that it may write, by --cache", cache)
+		message = fmt.Sprintf("the cache directory %s is on a read-only file system; set --cache to a writable directory", cache)
 	}
 	return &Error{Reason: ReasonCache, Message: message, cause: err}
 }
@@ -201,31 +205,33 @@ func (p *poll) explainRefused(err error) (Reason, string) {
 	shown, text := p.source.location.shown, err.Error()
 	switch {
 	case errors.Is(err, transport.ErrAuthenticationRequired) && p.creds.http == nil:
-		return ReasonUnauthorized, fmt.Sprintf("%s wants credentials and none are given (401); give a token by --git-token-file", shown)
+		return ReasonUnauthorized, fmt.Sprintf("%s requires credentials (401); set --git-token-file", shown)
 	case errors.Is(err, transport.ErrAuthenticationRequired):
-		return ReasonUnauthorized, fmt.Sprintf("%s refuses the token or password (401): it is wrong, expired or revoked; put a new one in its place, it is "+
-			"read again at the next poll", shown)
+		return ReasonUnauthorized, fmt.Sprintf("%s rejected the token or password (401): it is wrong, expired or "+
+			"revoked, so replace it; it is reloaded at the next poll", shown)
 	case errors.Is(err, transport.ErrAuthorizationFailed):
-		return ReasonUnauthorized, fmt.Sprintf("%s forbids these credentials to read it (403); give their owner the right to read the repository", shown)
+		return ReasonUnauthorized, fmt.Sprintf("%s denied access (403); grant these credentials read access to the repository", shown)
 	case errors.Is(err, transport.ErrEmptyRemoteRepository):
-		return ReasonEmpty, fmt.Sprintf("%s is empty; push a first commit to it, for example what \"ichor init\" writes", shown)
+		return ReasonEmpty, fmt.Sprintf("%s is empty; push a first commit, such as the files from \"ichor init\"", shown)
 	case strings.Contains(text, "dubious ownership"):
 		return ReasonUnauthorized, fmt.Sprintf("git refuses to read %s, because it belongs to another user; run \"git config --system --add safe.directory %s\"",
 			shown, p.source.location.endpoint.Path)
 	case strings.Contains(text, "unable to authenticate"):
-		return ReasonUnauthorized, fmt.Sprintf("%s refuses the private key %s (%s) for the user %s; add its public half to the repository's deploy keys",
+		return ReasonUnauthorized, fmt.Sprintf("%s rejected the private key %s (%s) for the user %s; add its public "+
+			"key to the repository's deploy keys",
 			shown, p.source.config.SSHKeyFile, ssh.FingerprintSHA256(p.creds.signer.PublicKey()), p.source.location.endpoint.User)
 	}
 	var remote *remoteError
 	if errors.Is(err, transport.ErrRepositoryNotFound) || errors.As(err, &remote) && isNotFound(remote.text) {
-		message := fmt.Sprintf("there is no repository at %s, or these credentials may not see it; mend the URL or give the right to read it", shown)
+		message := fmt.Sprintf("there is no repository at %s, or these credentials cannot access it; fix the URL, or "+
+			"grant read access", shown)
 		if p.source.location.endpoint.Protocol == protocolFile {
-			message = fmt.Sprintf("%s is no Git repository; make it one, or mend the URL", shown)
+			message = fmt.Sprintf("%s is not a Git repository; initialize it, or fix the URL", shown)
 		}
 		return ReasonNotFound, message
 	}
 	if remote != nil {
-		return ReasonServer, fmt.Sprintf("git-upload-pack for %s said: %s", shown, p.creds.scrub(remote.text))
+		return ReasonServer, fmt.Sprintf("git-upload-pack failed for %s: %s", shown, p.creds.scrub(remote.text))
 	}
 	return "", ""
 }
@@ -257,21 +263,24 @@ func (p *poll) explainTrust(err error) (Reason, string) {
 	case errors.As(err, &revoked):
 		return ReasonUntrusted, fmt.Sprintf("the host key of %s is marked as revoked in %s; get its new key from the server's operator", shown, p.source.config.KnownHostsFile)
 	case knownhosts.IsHostKeyChanged(err) && errors.As(err, &keyError):
-		return ReasonUntrusted, fmt.Sprintf("%s shows another host key than %s has for it: someone may be in between; ask the server's operator for its key, "+
-			"and only then put it there", shown, p.source.config.KnownHostsFile)
+		return ReasonUntrusted, fmt.Sprintf("the host key of %s does not match %s: the connection may be "+
+			"intercepted; confirm the key with the server's operator before you update the file", shown, p.source.config.KnownHostsFile)
 	case knownhosts.IsHostUnknown(err):
-		return ReasonUntrusted, fmt.Sprintf("%s isn't in %s, and a host is never trusted at first sight; get its key with \"ssh-keyscan %s\", compare it with what "+
-			"the server's operator publishes, and put it there", shown, p.source.config.KnownHostsFile, sshKeyscan(host, p.source.location.endpoint.Port))
+		return ReasonUntrusted, fmt.Sprintf("%s is not in %s, and unknown hosts are never trusted; get the host key "+
+			"with \"ssh-keyscan %s\", compare it with the one that the server's operator publishes, and add it "+
+			"to the file", shown, p.source.config.KnownHostsFile, sshKeyscan(host, p.source.location.endpoint.Port))
 	case errors.As(err, &authority):
-		return ReasonUntrusted, fmt.Sprintf("the certificate of %s is of a CA that isn't trusted here; give the CA's certificate by --git-ca", shown)
+		return ReasonUntrusted, fmt.Sprintf("the certificate of %s is signed by an unknown CA; set --git-ca to the "+
+			"CA's certificate", shown)
 	case errors.As(err, &hostname):
-		return ReasonUntrusted, fmt.Sprintf("the certificate of %s is for another name than %s; use the name in the certificate", shown, host)
+		return ReasonUntrusted, fmt.Sprintf("the certificate of %s is not valid for %s; use the name in the certificate", shown, host)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return ReasonUntrusted, fmt.Sprintf("the certificate of %s has expired or isn't valid yet; renew it on the server, or set this machine's clock", shown)
+		return ReasonUntrusted, fmt.Sprintf("the certificate of %s has expired or is not yet valid; renew it on the "+
+			"server, or correct this machine's clock", shown)
 	case errors.As(err, &invalid):
-		return ReasonUntrusted, fmt.Sprintf("the certificate of %s can't be trusted: %s", shown, p.creds.scrub(invalid.Error()))
+		return ReasonUntrusted, fmt.Sprintf("the certificate of %s is invalid: %s", shown, p.creds.scrub(invalid.Error()))
 	case errors.As(err, &record) || strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return ReasonUntrusted, fmt.Sprintf("what answers at %s doesn't speak TLS; mend the URL's scheme or port", shown)
+		return ReasonUntrusted, fmt.Sprintf("the server at %s does not use TLS; fix the URL's scheme or port", shown)
 	}
 	return "", ""
 }
@@ -292,23 +301,24 @@ func (p *poll) explainNetwork(err error) (Reason, string) {
 		timeout net.Error
 		network *net.OpError
 	)
-	const wait = "it is tried again at the next poll"
+	const wait = "retrying at the next poll"
 	switch {
 	case errors.As(err, &dns):
-		why := "its name isn't known"
+		why := "unknown host"
 		if dns.IsTimeout || dns.IsTemporary {
-			why = "the name server gave no answer"
+			why = "the DNS server did not respond"
 		}
-		return ReasonUnreachable, fmt.Sprintf("%s can't be reached: %s (%s); check the URL and this machine's name server; %s", shown, why, p.creds.scrub(host), wait)
+		return ReasonUnreachable, fmt.Sprintf("%s is unreachable: %s (%s); check the URL and this machine's DNS settings; %s", shown, why, p.creds.scrub(host), wait)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return ReasonUnreachable, fmt.Sprintf("%s can't be reached: the connection was refused; check that the server runs; %s", shown, wait)
+		return ReasonUnreachable, fmt.Sprintf("%s is unreachable: connection refused; check that the server is running; %s", shown, wait)
 	case errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout():
-		return ReasonUnreachable, fmt.Sprintf("%s gave no answer in time; check that the server runs and that a firewall lets this machine through; %s", shown, wait)
+		return ReasonUnreachable, fmt.Sprintf("%s timed out; check that the server is running and that no firewall "+
+			"blocks this machine; %s", shown, wait)
 	case errors.As(err, &network):
-		return ReasonUnreachable, fmt.Sprintf("%s can't be reached: %s; %s", shown, p.creds.scrub(plainCause(network.Err)), wait)
+		return ReasonUnreachable, fmt.Sprintf("%s is unreachable: %s; %s", shown, p.creds.scrub(plainCause(network.Err)), wait)
 	case errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) || errors.Is(err, packp.ErrEmptyInput) || errors.Is(err, net.ErrClosed),
 		errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET):
-		return ReasonUnreachable, fmt.Sprintf("the connection to %s ended in the middle of an answer; %s", shown, wait)
+		return ReasonUnreachable, fmt.Sprintf("the connection to %s closed unexpectedly; %s", shown, wait)
 	}
 	return "", ""
 }
@@ -326,22 +336,23 @@ func (p *poll) explainAnswer(err error) (Reason, string) {
 	said, isSaid := strings.CutPrefix(err.Error(), "unexpected error: ")
 	switch {
 	case isSaid && general == nil && !errors.As(err, &general):
-		return ReasonServer, fmt.Sprintf("%s said: %s", shown, p.creds.scrub(said))
+		return ReasonServer, fmt.Sprintf("%s returned an error: %s", shown, p.creds.scrub(said))
 	case errors.As(err, &line):
-		return ReasonServer, fmt.Sprintf("%s said: %s", shown, p.creds.scrub(line.Text))
+		return ReasonServer, fmt.Sprintf("%s returned an error: %s", shown, p.creds.scrub(line.Text))
 	case errors.As(err, &status) || errors.As(err, &general) && errors.As(general.Err, &status):
 		code := status.StatusCode()
 		if code == 429 {
-			return ReasonServer, fmt.Sprintf("%s answered that it is asked too often (429); poll less often by --interval", shown)
+			return ReasonServer, fmt.Sprintf("%s is rate limiting requests (429); increase --interval", shown)
 		}
 		if reason := p.creds.scrub(status.Reason); code < 500 && reason != "" {
 			return ReasonServer, fmt.Sprintf("%s rejected the request (HTTP %d): %s", shown, code, reason)
 		}
-		return ReasonServer, fmt.Sprintf("%s answered with an error of its own (HTTP %d); look at the server's log, it is tried again at the next poll", shown, code)
+		return ReasonServer, fmt.Sprintf("%s returned an error (HTTP %d); check the server's log; retrying at the next poll", shown, code)
 	case errors.As(err, &unexpected) || errors.Is(err, pktline.ErrInvalidPktLen):
-		return ReasonNotFound, fmt.Sprintf("what answers at %s doesn't speak Git's protocol with SHA-1 names; mend the URL (a repository of SHA-256 names can't be read)", shown)
+		return ReasonNotFound, fmt.Sprintf("the server at %s does not serve a SHA-1 Git repository; fix the URL "+
+			"(SHA-256 repositories are not supported)", shown)
 	case strings.Contains(err.Error(), "http redirect"):
-		return ReasonServer, fmt.Sprintf("%s redirects to where it isn't followed; give the repository's own URL", shown)
+		return ReasonServer, fmt.Sprintf("%s returned a redirect that cannot be followed; use the repository's direct URL", shown)
 	}
 	return "", ""
 }

@@ -78,7 +78,7 @@ func (g gitCommand) run(ctx context.Context, input []byte, arguments ...string) 
 	// A Ctrl-C is the caller's to handle: git ends with the context, and leaves nothing half done.
 	if err := command.Run(); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
-			return "", fmt.Errorf("git %s was stopped: %w", verb, cause)
+			return "", fmt.Errorf("git %s was interrupted: %w", verb, cause)
 		}
 		text := withoutSecrets(said.String())
 		if text == "" && command.ProcessState.ExitCode() == 1 {

@@ -120,7 +120,7 @@ func (h *history) sinceMerge(ctx context.Context, from plumbing.Hash, line []plu
 }
 
 // errIncomparable says that two commits can't be compared whole. Who can push can have made them so, and no later commit mends a history.
-var errIncomparable = errors.New("the commits can't be compared")
+var errIncomparable = errors.New("cannot compare the commits")
 
 // changed gives the names at which a commit differs from its first parent, and what stood there before; errIncomparable.
 func (h *history) changed(ctx context.Context, c *commit) ([]change, error) {
@@ -240,7 +240,7 @@ func (h *history) approved(ctx context.Context, from plumbing.Hash, file string,
 	}
 	if yes, err := approved(revision); err != nil || !yes {
 		if err == nil {
-			err = fmt.Errorf("%s at %.12s does not hold what was said to be approved there", file, from)
+			err = fmt.Errorf("%s at %.12s does not contain the expected approval", file, from)
 		}
 		return from, err
 	}

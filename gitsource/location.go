@@ -30,12 +30,14 @@ type location struct {
 
 func parseLocation(raw string) (location, error) {
 	if raw == "" {
-		return location{}, fmt.Errorf("no repository URL is given; want file:///path, https://host/path, ssh://git@host/path or git@host:path")
+		return location{}, fmt.Errorf("no repository URL is set; use file:///path, https://host/path, " +
+			"ssh://git@host/path or git@host:path")
 	}
 	endpoint, err := transport.NewEndpoint(raw)
 	if err != nil {
 		// The parser's own text repeats the URL, userinfo included.
-		return location{}, fmt.Errorf("the repository URL can't be read; want file:///path, https://host/path, ssh://git@host/path or git@host:path")
+		return location{}, fmt.Errorf("invalid repository URL; use file:///path, https://host/path, " +
+			"ssh://git@host/path or git@host:path")
 	}
 	endpoint.Protocol = strings.ToLower(endpoint.Protocol)
 	l := location{endpoint: endpoint}
@@ -47,18 +49,18 @@ func parseLocation(raw string) (location, error) {
 	case protocolSSH:
 		return parseSSH(l)
 	case "git":
-		return l, fmt.Errorf("git:// neither proves the server nor hides what it sends; give the repository's https:// or ssh:// URL")
+		return l, fmt.Errorf("git:// is neither authenticated nor encrypted; use the repository's https:// or ssh:// URL")
 	default:
-		return l, fmt.Errorf("the repository URL's scheme isn't known; want file, http, https or ssh")
+		return l, fmt.Errorf("unsupported repository URL scheme; use file, http, https or ssh")
 	}
 }
 
 func parseFile(l location) (location, error) {
 	if l.endpoint.Host != "" {
-		return l, fmt.Errorf("a file URL has three slashes before its path, as in file:///srv/fleet.git")
+		return l, fmt.Errorf("a file URL needs three slashes before its path, such as file:///srv/fleet.git")
 	}
 	if !filepath.IsAbs(filepath.FromSlash(l.endpoint.Path)) && !strings.HasPrefix(l.endpoint.Path, "/") {
-		return l, fmt.Errorf("the repository's path must be absolute, as in file:///srv/fleet.git")
+		return l, fmt.Errorf("the repository path must be absolute, such as file:///srv/fleet.git")
 	}
 	l.shown = "file://" + l.endpoint.Path
 	return l, nil
@@ -66,11 +68,11 @@ func parseFile(l location) (location, error) {
 
 func parseHTTP(l location) (location, error) {
 	if l.endpoint.Host == "" {
-		return l, fmt.Errorf("the repository URL names no host")
+		return l, fmt.Errorf("the repository URL has no host")
 	}
 	// A query or fragment would be taken for a part of the path, and may hold a token.
 	if strings.ContainsAny(l.endpoint.Path, "?#") {
-		return l, fmt.Errorf("the repository URL may have no query or fragment; give a token by --git-token-file")
+		return l, fmt.Errorf("the repository URL cannot have a query or fragment; pass a token with --git-token-file")
 	}
 	l.username, l.password = l.endpoint.User, l.endpoint.Password
 	l.endpoint.User, l.endpoint.Password = "", ""
@@ -81,10 +83,10 @@ func parseHTTP(l location) (location, error) {
 
 func parseSSH(l location) (location, error) {
 	if l.endpoint.Host == "" {
-		return l, fmt.Errorf("the repository URL names no host")
+		return l, fmt.Errorf("the repository URL has no host")
 	}
 	if l.endpoint.Password != "" {
-		return l, fmt.Errorf("an ssh URL may hold no password; give a private key by --ssh-key")
+		return l, fmt.Errorf("an ssh URL cannot contain a password; pass a private key with --ssh-key")
 	}
 	if l.endpoint.User == "" {
 		l.endpoint.User = "git"

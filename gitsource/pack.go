@@ -38,7 +38,7 @@ func (e *tooBigError) Error() string { return e.what }
 // brokenPackError says that what the server sent is no whole pack.
 type brokenPackError struct{ cause error }
 
-func (e *brokenPackError) Error() string { return "the pack is broken: " + e.cause.Error() }
+func (e *brokenPackError) Error() string { return "the pack is corrupt: " + e.cause.Error() }
 func (e *brokenPackError) Unwrap() error { return e.cause }
 
 // receivePack asks for want and stores what comes in the repository folder: the whole pack with its index, or nothing.
@@ -115,7 +115,7 @@ func writePack(to io.Writer, pack io.Reader, limit int64) error {
 	case err != nil:
 		return err
 	case written > limit:
-		return &tooBigError{fmt.Sprintf("its pack is bigger than %d MiB", limit>>20)}
+		return &tooBigError{fmt.Sprintf("its pack is larger than %d MiB", limit>>20)}
 	}
 	return hasher.check()
 }
@@ -132,7 +132,7 @@ func inspectPack(ctx context.Context, file io.ReadSeeker) (err error) {
 		return &brokenPackError{err}
 	}
 	if count > maxObjects {
-		return &tooBigError{fmt.Sprintf("its pack holds %d objects and at most %d are taken", count, maxObjects)}
+		return &tooBigError{fmt.Sprintf("its pack has %d objects, and the limit is %d", count, maxObjects)}
 	}
 	var sum int64
 	for range count {
@@ -155,7 +155,7 @@ func inspectPack(ctx context.Context, file io.ReadSeeker) (err error) {
 		}
 		sum += size
 		if size < 0 || size > maxObject || sum > maxObjectSum {
-			return &tooBigError{fmt.Sprintf("it holds a file of more than %d MiB, or more than %d GiB of them", int64(maxObject)>>20, int64(maxObjectSum)>>30)}
+			return &tooBigError{fmt.Sprintf("it has a file larger than %d MiB, or more than %d GiB of files", int64(maxObject)>>20, int64(maxObjectSum)>>30)}
 		}
 	}
 	return nil
@@ -244,7 +244,7 @@ func (t *trailerHash) Write(p []byte) (int, error) {
 
 func (t *trailerHash) check() error {
 	if len(t.tail) < sha1.Size || !bytes.Equal(t.tail, t.hash.Sum(nil)) {
-		return &brokenPackError{errors.New("its checksum is wrong, or it ended too early")}
+		return &brokenPackError{errors.New("its checksum is wrong, or it is truncated")}
 	}
 	return nil
 }

@@ -30,21 +30,21 @@ func readRecord(path string) (record, error) {
 		return record{SchemaVersion: recordVersion}, nil
 	}
 	if err != nil {
-		return record{}, fmt.Errorf("reading the record of the last good revision: %w", err)
+		return record{}, fmt.Errorf("cannot read the record of the last good revision: %w", err)
 	}
 	var r record
 	if err := json.Unmarshal(data, &r); err != nil {
-		return record{}, fmt.Errorf("the record of the last good revision, %s, can't be read: it isn't whole; move it away to start "+
-			"without it: then the next revision is taken without asking whether history was rewound", path)
+		return record{}, fmt.Errorf("the record of the last good revision, %s, is corrupt; move it away to start "+
+			"without it, which skips the force-push check for the next revision", path)
 	}
 	if r.SchemaVersion != recordVersion {
-		return record{}, fmt.Errorf("the record of the last good revision, %s, has schemaVersion %d and this program reads %d; use the "+
-			"newer program, or another cache folder", path, r.SchemaVersion, recordVersion)
+		return record{}, fmt.Errorf("the record of the last good revision, %s, has schemaVersion %d, but this ichor "+
+			"reads %d; use a newer ichor, or another cache directory", path, r.SchemaVersion, recordVersion)
 	}
 	for _, commit := range []string{r.Seen, r.Good, r.Rewound} {
 		if commit != "" && !isHash(commit) {
-			return record{}, fmt.Errorf("the record of the last good revision, %s, holds something that is no commit; move it away to start "+
-				"without it: then the next revision is taken without asking whether history was rewound", path)
+			return record{}, fmt.Errorf("the record of the last good revision, %s, has an invalid commit hash; move "+
+				"it away to start without it, which skips the force-push check for the next revision", path)
 		}
 	}
 	return r, nil

@@ -22,9 +22,9 @@ const pushAttempts = 5
 // Errors of [Remote.Add] that callers act on.
 var (
 	// ErrTaken means that the branch has a different file at the same path.
-	ErrTaken = errors.New("the branch holds another file of that name")
+	ErrTaken = errors.New("the branch already has a different file with that name")
 	// ErrMoving means that the branch changed during every attempt, so nothing was pushed.
-	ErrMoving = errors.New("the branch moved at each attempt")
+	ErrMoving = errors.New("the branch moved during every attempt")
 )
 
 // Addition is a set of new files to add in one commit. Existing files are never replaced.
@@ -100,7 +100,7 @@ func (r *Remote) Tip(ctx context.Context, branch string) (*Revision, error) {
 
 func checkBranch(branch string) error {
 	if err := plumbing.NewBranchReferenceName(branch).Validate(); err != nil || branch == "" || branch == "HEAD" {
-		return fmt.Errorf("%q is no branch name; give it as in main or release/1.2", printable.Text(branch))
+		return fmt.Errorf("%q is not a branch name, such as main or release/1.2", printable.Text(branch))
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (r *Remote) Add(ctx context.Context, branch, base string, addition Addition
 	}
 	for name := range addition.Files {
 		if !fs.ValidPath(name) || name == "." {
-			return nil, fmt.Errorf("%q is no path of a file in a repository", printable.Text(name))
+			return nil, fmt.Errorf("%q is not a valid file path in a repository", printable.Text(name))
 		}
 	}
 	added := &Added{}
@@ -129,7 +129,7 @@ func (r *Remote) Add(ctx context.Context, branch, base string, addition Addition
 				return nil, err
 			}
 			if onto.IsZero() {
-				return nil, fmt.Errorf("%s has neither a branch %s nor %s, on which it could begin", r.Shown(), branch, base)
+				return nil, fmt.Errorf("%s has no branch %s, and no branch %s to create it from", r.Shown(), branch, base)
 			}
 		}
 		there, err := r.there(onto, addition)
@@ -148,20 +148,20 @@ func (r *Remote) Add(ctx context.Context, branch, base string, addition Addition
 			return added, nil
 		}
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("%w; whether it was pushed isn't known: look at branch %s", failed, branch)
+			return nil, fmt.Errorf("%w; the push may have succeeded, so check branch %s", failed, branch)
 		}
 		// The answer may have been lost, or someone was faster: what the branch holds now tells.
 		now, err := r.road.tip(ctx, branch, true)
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("%w (and whether it was pushed isn't known: %w)", failed, err)
+			return nil, fmt.Errorf("%w (cannot tell whether the push succeeded: %w)", failed, err)
 		case now == commit:
 			added.Commit, added.Onto = commit.String(), onto.String()
 			return added, nil
 		case now == old:
 			return nil, failed
 		case added.Attempts == pushAttempts:
-			return nil, fmt.Errorf("pushing to branch %s of %s: %w (%d attempts); try again", branch, r.Shown(), ErrMoving, added.Attempts)
+			return nil, fmt.Errorf("cannot push to branch %s of %s: %w (%d attempts); try again", branch, r.Shown(), ErrMoving, added.Attempts)
 		}
 	}
 }
@@ -191,7 +191,7 @@ func (r *Remote) there(at plumbing.Hash, addition Addition) (bool, error) {
 // make makes the commit: the files, the folders that hold them, and nothing else.
 func (r *Remote) make(ctx context.Context, onto plumbing.Hash, addition Addition) (plumbing.Hash, error) {
 	failed := func(err error) (plumbing.Hash, error) {
-		return plumbing.ZeroHash, fmt.Errorf("make a commit on %.12s of %s: %w", onto, r.Shown(), err)
+		return plumbing.ZeroHash, fmt.Errorf("create a commit on %.12s of %s: %w", onto, r.Shown(), err)
 	}
 	found, err := r.road.objects().commit(onto)
 	if err != nil {
@@ -248,7 +248,7 @@ func (r *Remote) put(tree plumbing.Hash, name string, blob plumbing.Hash) (plumb
 		below := plumbing.ZeroHash
 		if at >= 0 {
 			if !entries[at].folder() {
-				return plumbing.ZeroHash, fmt.Errorf("%s is no folder there, so %s can't stand in it", printable.Text(first), path.Base(name))
+				return plumbing.ZeroHash, fmt.Errorf("%s is not a directory, so it cannot contain %s", printable.Text(first), path.Base(name))
 			}
 			below = entries[at].hash
 		}
@@ -288,7 +288,7 @@ func readEntries(data []byte) ([]rawEntry, error) {
 		mode, rest, found := bytes.Cut(data, []byte{' '})
 		name, rest, ended := bytes.Cut(rest, []byte{0})
 		if !found || !ended || len(rest) < 20 {
-			return nil, errors.New("a folder isn't in Git's format")
+			return nil, errors.New("a Git tree is malformed")
 		}
 		entries = append(entries, rawEntry{mode: string(mode), name: string(name), hash: plumbing.Hash(rest[:20])})
 		data = rest[20:]

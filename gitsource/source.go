@@ -82,7 +82,8 @@ func Open(config Config, clk clock.Clock) (*Source, error) {
 		return nil, explainCache(config.Cache, err)
 	}
 	if !free {
-		return nil, fmt.Errorf("the cache folder %s is in use by another ichor; stop that one, or give another folder by --cache", config.Cache)
+		return nil, fmt.Errorf("the cache directory %s is in use by another ichor; stop that one, or set --cache to "+
+			"another directory", config.Cache)
 	}
 	s.lock = lock
 	if s.record, err = readRecord(s.recordPath()); err != nil {
@@ -91,8 +92,8 @@ func Open(config Config, clk clock.Clock) (*Source, error) {
 	}
 	if other := s.record.Repository; other != "" && other != where.shown {
 		_ = lock.Unlock()
-		return nil, fmt.Errorf("the cache folder %s is that of another repository, %s: commits of the one must not be taken for those of the other; give "+
-			"another folder by --cache, or, if the repository has moved, remove this one", config.Cache, printable.Text(other))
+		return nil, fmt.Errorf("the cache directory %s belongs to another repository, %s; set --cache to another "+
+			"directory, or delete this one if the repository has moved", config.Cache, printable.Text(other))
 	}
 	s.sweep()
 	s.store = newStore(s.clonePath())
@@ -162,7 +163,7 @@ func (s *Source) recorded(commit string) (*Revision, error) {
 // MarkGood records commit as the last good revision. The record is on disk when it returns nil.
 func (s *Source) MarkGood(commit string) error {
 	if !isHash(commit) || !s.store.has(plumbing.NewHash(commit)) {
-		return fmt.Errorf("commit %.12s can't be marked good: it isn't in the clone", printable.Text(commit))
+		return fmt.Errorf("cannot mark commit %.12s as good: it is not in the clone", printable.Text(commit))
 	}
 	return s.updateRecord(func(r *record) { r.Good = commit })
 }
@@ -187,11 +188,11 @@ func (s *Source) updateRecord(change func(*record)) error {
 // At returns the revision of a cached commit, given its full hash.
 func (s *Source) At(commit string) (*Revision, error) {
 	if !isHash(commit) {
-		return nil, fmt.Errorf("%.60q is no commit; want 40 lower-case hex digits", commit)
+		return nil, fmt.Errorf("invalid commit %.60q; it must be 40 lower-case hex digits", commit)
 	}
 	hash := plumbing.NewHash(commit)
 	if !s.store.has(hash) {
-		return nil, fmt.Errorf("commit %.12s isn't in the clone in the cache folder; it comes with the next poll if the server still has it", commit)
+		return nil, fmt.Errorf("commit %.12s is not in the cached clone; the next poll fetches it if the server still has it", commit)
 	}
 	return s.revision(hash, nil)
 }
@@ -225,7 +226,7 @@ func names(hashes []plumbing.Hash) []string {
 // verification. The bytes are guaranteed to match the hash.
 func (s *Source) Object(commit string) ([]byte, error) {
 	if !isHash(commit) {
-		return nil, fmt.Errorf("%.60q is no commit; want 40 lower-case hex digits", commit)
+		return nil, fmt.Errorf("invalid commit %.60q; it must be 40 lower-case hex digits", commit)
 	}
 	return s.store.read(plumbing.NewHash(commit), plumbing.CommitObject, maxMeta)
 }
@@ -235,7 +236,7 @@ func (s *Source) Object(commit string) ([]byte, error) {
 // it returns only to. If they are equal, it returns none.
 func (s *Source) Since(ctx context.Context, from, to string) ([]*Revision, error) {
 	if !isHash(to) || (from != "" && !isHash(from)) {
-		return nil, fmt.Errorf("%.60q to %.60q is no pair of commits; want 40 lower-case hex digits each", from, to)
+		return nil, fmt.Errorf("invalid commit range %.60q to %.60q; each must be 40 lower-case hex digits", from, to)
 	}
 	line, err := s.history.since(ctx, plumbing.NewHash(from), plumbing.NewHash(to))
 	if err != nil {
@@ -265,7 +266,7 @@ func (s *Source) Approved(ctx context.Context, revision *Revision, file string, 
 	}
 	at, err := s.history.approved(ctx, plumbing.NewHash(revision.Commit), file, narrow, approved)
 	if err != nil {
-		return nil, fmt.Errorf("looking for the commit that approved what stands in %s: %w", printable.Text(file), err)
+		return nil, fmt.Errorf("cannot find the commit that approved %s: %w", printable.Text(file), err)
 	}
 	return s.revision(at, nil)
 }

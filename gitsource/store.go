@@ -36,7 +36,7 @@ type brokenCacheError struct {
 }
 
 func (e *brokenCacheError) Error() string {
-	return fmt.Sprintf("object %.12s can't be read from the clone in the cache folder (%v); the clone is made anew at the next poll", e.hash, e.cause)
+	return fmt.Sprintf("cannot read object %.12s from the cached clone (%v); cloning again at the next poll", e.hash, e.cause)
 }
 func (e *brokenCacheError) Unwrap() error { return e.cause }
 
@@ -44,7 +44,7 @@ func (e *brokenCacheError) Unwrap() error { return e.cause }
 type tooLargeError struct{ size, limit int64 }
 
 func (e *tooLargeError) Error() string {
-	return fmt.Sprintf("it is %d bytes and at most %d are read", e.size, e.limit)
+	return fmt.Sprintf("it has %d bytes, and the limit is %d", e.size, e.limit)
 }
 
 // commit is what the store keeps of a commit object.
@@ -198,7 +198,7 @@ func (s *store) readRaw(hash plumbing.Hash, kind plumbing.ObjectType, limit int6
 		return nil, err
 	}
 	if plumbing.ComputeHash(kind, data) != hash {
-		return nil, errors.New("its content has another hash")
+		return nil, errors.New("its content does not match its hash")
 	}
 	return data, nil
 }
@@ -250,7 +250,7 @@ func (s *store) commit(hash plumbing.Hash) (*commit, error) {
 func decodeCommit(hash plumbing.Hash, data []byte) (c *commit, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			c, err = nil, fmt.Errorf("commit %.12s can't be understood: %s", hash, printable.Text(fmt.Sprint(reason)))
+			c, err = nil, fmt.Errorf("cannot parse commit %.12s: %s", hash, printable.Text(fmt.Sprint(reason)))
 		}
 	}()
 	encoded := &plumbing.MemoryObject{}
@@ -260,7 +260,7 @@ func decodeCommit(hash plumbing.Hash, data []byte) (c *commit, err error) {
 	}
 	var decoded object.Commit
 	if err := decoded.Decode(encoded); err != nil {
-		return nil, fmt.Errorf("commit %.12s can't be understood: %s", hash, printable.Text(err.Error()))
+		return nil, fmt.Errorf("cannot parse commit %.12s: %s", hash, printable.Text(err.Error()))
 	}
 	subject, _, _ := strings.Cut(strings.TrimSpace(decoded.Message), "\n")
 	return &commit{

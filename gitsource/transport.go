@@ -200,7 +200,7 @@ func shellQuote(path string) string {
 	return "'" + strings.NewReplacer("'", `'\''`, "!", `'\!'`).Replace(path) + "'"
 }
 
-var errNoGit = errors.New("git isn't installed")
+var errNoGit = errors.New("git is not installed")
 
 // connectFile runs git itself, as git itself does for a repository on the same machine.
 func (s *Source) connectFile(ctx context.Context, service string) (*stream, error) {

@@ -43,11 +43,11 @@ func decodeTree(data []byte) (*dir, error) {
 	for len(data) > 0 {
 		mode, rest, found := bytes.Cut(data, []byte{' '})
 		if !found || len(mode) > 6 {
-			return nil, &refusedTreeError{"a folder isn't in Git's format"}
+			return nil, &refusedTreeError{"a Git tree is malformed"}
 		}
 		name, rest, found := bytes.Cut(rest, []byte{0})
 		if !found || len(rest) < 20 {
-			return nil, &refusedTreeError{"a folder ends in the middle of a name"}
+			return nil, &refusedTreeError{"a Git tree is truncated"}
 		}
 		e := entry{name: string(name), hash: plumbing.Hash(rest[:20])}
 		data = rest[20:]
@@ -66,7 +66,7 @@ func decodeTree(data []byte) (*dir, error) {
 		case "100644", "100664":
 			e.mode = 0o444
 		default:
-			return nil, &refusedTreeError{fmt.Sprintf("%q is neither file, folder, link nor submodule", e.name)}
+			return nil, &refusedTreeError{fmt.Sprintf("%q is not a file, directory, symlink or submodule", e.name)}
 		}
 		d.entries = append(d.entries, e)
 	}
@@ -74,7 +74,7 @@ func decodeTree(data []byte) (*dir, error) {
 	sort.Slice(d.entries, func(i, j int) bool { return d.entries[i].name < d.entries[j].name })
 	for i := 1; i < len(d.entries); i++ {
 		if d.entries[i].name == d.entries[i-1].name && d.refused == "" {
-			d.refused = fmt.Sprintf("the name %q stands twice in one folder", d.entries[i].name)
+			d.refused = fmt.Sprintf("the name %q appears twice in one directory", d.entries[i].name)
 		}
 	}
 	return d, nil
@@ -86,11 +86,11 @@ func refuseName(name string) string {
 	case name == "":
 		return "a name is empty"
 	case name == "." || name == "..":
-		return fmt.Sprintf("the name %q leads out of its folder", name)
+		return fmt.Sprintf("the name %q escapes its directory", name)
 	case strings.Contains(name, "/"):
-		return fmt.Sprintf("the name %q holds a slash", name)
+		return fmt.Sprintf("the name %q contains a slash", name)
 	case strings.EqualFold(strings.TrimRight(name, " ."), ".git") || strings.EqualFold(name, "git~1"):
-		return fmt.Sprintf("the name %q stands for Git's own folder", name)
+		return fmt.Sprintf("the name %q refers to the .git directory", name)
 	}
 	return ""
 }
@@ -110,21 +110,21 @@ func (s *store) survey(ctx context.Context, tree plumbing.Hash, maxFiles int) er
 			return err
 		}
 		if folders++; folders > maxFiles {
-			return &refusedTreeError{fmt.Sprintf("it has more than %d folders", maxFiles)}
+			return &refusedTreeError{fmt.Sprintf("it has more than %d directories", maxFiles)}
 		}
 		d, err := s.dir(hash)
 		if err != nil {
 			return err
 		}
 		if d.refused != "" {
-			where := "at its top"
+			where := "at the top level"
 			if at != "" {
 				where = fmt.Sprintf("in %q", at)
 			}
 			return &refusedTreeError{fmt.Sprintf("%s, %s", d.refused, where)}
 		}
 		if depth > maxDepth {
-			return &refusedTreeError{fmt.Sprintf("folders stand more than %d deep in each other", maxDepth)}
+			return &refusedTreeError{fmt.Sprintf("directories are nested more than %d deep", maxDepth)}
 		}
 		for _, e := range d.entries {
 			if !e.mode.IsDir() {

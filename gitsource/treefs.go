@@ -31,7 +31,7 @@ var (
 
 var (
 	errIsLink   = errors.New("is a symbolic link, and links are not followed")
-	errIsFolder = errors.New("is a folder")
+	errIsFolder = errors.New("is a directory")
 )
 
 func (t *treeFS) Open(name string) (fs.File, error) {
@@ -97,7 +97,7 @@ func (t *treeFS) ReadDir(name string) ([]fs.DirEntry, error) {
 
 func (t *treeFS) list(name string, e entry) ([]fs.DirEntry, error) {
 	if !e.mode.IsDir() {
-		return nil, &fs.PathError{Op: "readdir", Path: name, Err: errors.New("is not a folder")}
+		return nil, &fs.PathError{Op: "readdir", Path: name, Err: errors.New("is not a directory")}
 	}
 	d, err := t.folder(e.hash)
 	if err != nil {
@@ -276,9 +276,9 @@ func checkFolders(tree fs.FS, paths []string) error {
 		switch {
 		case err == nil && info.IsDir():
 		case err == nil:
-			return fmt.Errorf("%q is a file; give a folder", path)
+			return fmt.Errorf("%q is a file; specify a directory", path)
 		case errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrInvalid):
-			return fmt.Errorf("%q isn't there; push it, or give another by --path", path)
+			return fmt.Errorf("%q does not exist; push it, or change --path", path)
 		default:
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 // named file has not changed. It fails if a shallow history ends before that commit is found.
 func (c *Checkout) UnchangedSince(ctx context.Context, revision *Revision, name string) (*Revision, error) {
 	failed := func(err error) error {
-		return fmt.Errorf("look for the commit that brought %s: %w", printable.Text(name), err)
+		return fmt.Errorf("find the commit that introduced %s: %w", printable.Text(name), err)
 	}
 	wanted, err := contentHash(revision, name)
 	if err != nil {

@@ -80,7 +80,7 @@ func (u *userGit) find(ctx context.Context) error {
 	u.url = withoutSecrets(url)
 	signs, err := u.run(ctx, nil, "config", "--type=bool", "--default=false", "--get", "commit.gpgSign")
 	if err != nil {
-		return fmt.Errorf("commit.gpgSign can't be read: %w", err)
+		return fmt.Errorf("cannot read commit.gpgSign: %w", err)
 	}
 	u.signs = signs == "true"
 	promised, err := u.run(ctx, nil, "config", "--type=bool", "--default=false", "--get", "remote."+u.remote+".promisor")
@@ -89,8 +89,8 @@ func (u *userGit) find(ctx context.Context) error {
 }
 
 // errNobody stands for what git itself says to it, which is a page.
-var errNobody = errors.New("git doesn't know who you are, and a commit has an author: " +
-	`set it with git config --global user.name "Your Name", and git config --global user.email you@example.com`)
+var errNobody = errors.New("no commit author is set: " +
+	`run git config --global user.name "Your Name" and git config --global user.email you@example.com`)
 
 // known says what git lacks to make commits.
 func (u *userGit) known(ctx context.Context) error {
@@ -101,7 +101,7 @@ func (u *userGit) known(ctx context.Context) error {
 		case strings.Contains(err.Error(), "dentity unknown"), strings.Contains(err.Error(), "empty ident"), strings.Contains(err.Error(), "auto-detection is disabled"):
 			return errNobody
 		default:
-			return fmt.Errorf("git can't say who commits: %w", err)
+			return fmt.Errorf("cannot get the committer from git: %w", err)
 		}
 	}
 	return nil
@@ -114,7 +114,7 @@ func (u *userGit) findRemote(ctx context.Context) error {
 	}
 	names, err := u.run(ctx, nil, "remote")
 	if err != nil {
-		return fmt.Errorf("the remotes of the checkout %s can't be read: %w", u.checkout.Dir, err)
+		return fmt.Errorf("cannot read the remotes of the checkout %s: %w", u.checkout.Dir, err)
 	}
 	all := strings.Fields(names)
 	switch {
@@ -123,9 +123,9 @@ func (u *userGit) findRemote(ctx context.Context) error {
 	case len(all) == 1:
 		u.remote = all[0]
 	case len(all) == 0:
-		return fmt.Errorf("the checkout %s has no remote, so there is nowhere to push to; add it with 'git remote add origin URL'", u.checkout.Dir)
+		return fmt.Errorf("the checkout %s has no remote to push to; add one with 'git remote add origin URL'", u.checkout.Dir)
 	default:
-		return fmt.Errorf("the checkout %s has %d remotes (%s), and none is called origin; name one", u.checkout.Dir, len(all), printable.Text(strings.Join(all, ", ")))
+		return fmt.Errorf("the checkout %s has %d remotes (%s), and none is named origin; specify one", u.checkout.Dir, len(all), printable.Text(strings.Join(all, ", ")))
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (u *userGit) defaultBranch(ctx context.Context) (string, error) {
 	if branch != "" {
 		return branch, nil
 	}
-	return "", fmt.Errorf("%s names no default branch; name the branch that the agent watches", u.url)
+	return "", fmt.Errorf("%s has no default branch; specify the branch that the agent watches", u.url)
 }
 
 func (u *userGit) tip(ctx context.Context, branch string, fresh bool) (plumbing.Hash, error) {
@@ -177,7 +177,7 @@ func (u *userGit) tip(ctx context.Context, branch string, fresh bool) (plumbing.
 		}
 		fresh = true // it has moved in between
 	}
-	return plumbing.ZeroHash, fmt.Errorf("branch %s of %s moves each time that it is fetched; try again", branch, u.url)
+	return plumbing.ZeroHash, fmt.Errorf("branch %s of %s moved during every fetch; try again", branch, u.url)
 }
 
 // complete fetches what a partial clone has left out of a commit's files, all at once.
@@ -236,7 +236,7 @@ func (u *userGit) commit(ctx context.Context, tree, parent plumbing.Hash, additi
 		return plumbing.ZeroHash, err
 	}
 	if !isHash(out) {
-		return plumbing.ZeroHash, fmt.Errorf("git gave %.60q for a commit", out)
+		return plumbing.ZeroHash, fmt.Errorf("git returned the invalid commit hash %.60q", out)
 	}
 	commit := plumbing.NewHash(out)
 	if u.signs || addition.Sign == nil {
@@ -274,7 +274,7 @@ func (u *userGit) failed(doing string, err error) error {
 	case strings.Contains(text, "protected branch") || strings.Contains(text, "pre-receive hook declined") || strings.Contains(text, "protected ref"):
 		hint = "; if the branch is protected, push to another one with --branch, and merge that"
 	case strings.Contains(text, "authentication failed") || strings.Contains(text, "could not read username") || strings.Contains(text, "permission denied"):
-		hint = "; see that 'git push' works here"
+		hint = "; check that 'git push' works here"
 	}
 	return fmt.Errorf("%s %s with git failed: %w%s", doing, u.url, err, hint)
 }
