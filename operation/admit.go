@@ -17,9 +17,9 @@ const (
 // [Submission] for override.
 func MaxLife(spec schema.OperationSpec, override bool) (most time.Duration, rule string) {
 	if override || spec.NeedsOverride() {
-		return maxOverrideLife, "one that needs the override namespace waits at most 24 hours"
+		return maxOverrideLife, "an operation that needs the override namespace must expire within 24 hours"
 	}
-	return maxLife, "an operation waits at most 7 days"
+	return maxLife, "an operation must expire within 7 days"
 }
 
 // Submission is an operation that has not been validated yet.
@@ -87,9 +87,10 @@ func CheckCluster(ref schema.ClusterRef, clusters map[string]string) *Refusal {
 	id, known := clusters[ref.Name]
 	switch {
 	case !known:
-		return refuse(ClusterUnknown, "the operation is for cluster %s, and there is none of that name", ref.Name)
+		return refuse(ClusterUnknown, "the operation is for cluster %s, which does not exist", ref.Name)
 	case id != ref.ID:
-		return refuse(ClusterDiffers, "the operation is for cluster %s with the id %s, and %s has the id %s: it was signed for another cluster", ref.Name, ref.ID, ref.Name, id)
+		return refuse(ClusterDiffers, "the operation is for cluster %s with the id %s, but %s has the id %s: it was "+
+			"signed for another cluster", ref.Name, ref.ID, ref.Name, id)
 	}
 	return nil
 }
@@ -101,11 +102,12 @@ func CheckTimes(spec schema.OperationSpec, override bool, now time.Time) *Refusa
 	most, what := MaxLife(spec, override)
 	switch life := spec.ExpiresAt.Sub(spec.CreatedAt); {
 	case life > most:
-		return refuse(LivesTooLong, "expiresAt is %s after createdAt, and %s; write a new operation", life, what)
+		return refuse(LivesTooLong, "expiresAt is %s after createdAt, but %s; create a new operation", life, what)
 	case spec.CreatedAt.Sub(now) > maxAhead:
-		return refuse(CreatedAhead, "createdAt is %s, and it is %s: it lies more than 5 minutes ahead; look at the clock of the machine that wrote it", stamp(spec.CreatedAt), stamp(now))
+		return refuse(CreatedAhead, "createdAt is %s, more than 5 minutes after the current time %s; check the clock "+
+			"of the machine that created it", stamp(spec.CreatedAt), stamp(now))
 	case !now.Before(spec.ExpiresAt):
-		return refuse(Expired, "expiresAt was %s, and it is %s; write a new operation", stamp(spec.ExpiresAt), stamp(now))
+		return refuse(Expired, "the operation expired at %s (now %s); create a new operation", stamp(spec.ExpiresAt), stamp(now))
 	}
 	return nil
 }
@@ -116,11 +118,14 @@ func checkName(id Identity, accepted []Accepted) *Refusal {
 		switch {
 		case other.ClusterID != id.ClusterID || other.Name != id.Name:
 		case other.Digest == id.Digest:
-			return refuse(AlreadyAccepted, "%s was accepted before, and an operation runs once; write a new one under another name", id.Name)
+			return refuse(AlreadyAccepted, "%s was already accepted, and an operation runs only once; create a new "+
+				"one with another name", id.Name)
 		case !other.Over:
-			return refuse(BytesChanged, "%s was accepted with the digest %.12s, and its file has the digest %.12s now: an operation never changes; put the file back, or cancel it and write a new one", id.Name, other.Digest, id.Digest)
+			return refuse(BytesChanged, "%s was accepted with the digest %.12s, but its file now has the digest "+
+				"%.12s; operations are immutable, so restore the file, or cancel it and create a new one", id.Name, other.Digest, id.Digest)
 		default:
-			return refuse(NameUsed, "another operation called %s was accepted before (digest %.12s), and a name serves once; give this one another name", id.Name, other.Digest)
+			return refuse(NameUsed, "another operation named %s was already accepted (digest %.12s), and names "+
+				"cannot be reused; choose another name", id.Name, other.Digest)
 		}
 	}
 	return nil

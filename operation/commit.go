@@ -31,7 +31,7 @@ func (s *AllowedSigners) CommitSigners() []string {
 		}
 		who := fmt.Sprintf("%s (%s, line %d)", printable.Text(line.principals), ssh.FingerprintSHA256(line.key), line.number)
 		if line.authority {
-			who = fmt.Sprintf("those of %s with a certificate of %s (line %d)", printable.Text(line.principals), ssh.FingerprintSHA256(line.key), line.number)
+			who = fmt.Sprintf("%s with a certificate from %s (line %d)", printable.Text(line.principals), ssh.FingerprintSHA256(line.key), line.number)
 		}
 		list = append(list, who+during(line.after, line.before))
 	}

@@ -47,11 +47,11 @@ func Read(file string, data []byte) (*schema.TalosOperation, *Refusal) {
 		return nil, refuse(Malformed, "%s%s%s", place, p.Message, more)
 	}
 	if len(fleet.Operations) != 1 {
-		return nil, refuse(Malformed, "%s holds no operation; it must be one document of kind %s", path.Base(file), schema.KindOperation)
+		return nil, refuse(Malformed, "%s contains no operation; it must be one document of kind %s", path.Base(file), schema.KindOperation)
 	}
 	op := fleet.Operations[0]
 	if want := op.Metadata.Name + ".yaml"; path.Base(file) != want {
-		return nil, refuse(FileNameDiffers, "the operation is called %s and its file %q; the file must be called %s", op.Metadata.Name,
+		return nil, refuse(FileNameDiffers, "the operation is named %s, but its file is %q; rename the file to %s", op.Metadata.Name,
 			path.Base(file), want)
 	}
 	return op, nil

@@ -37,7 +37,7 @@ func cutOptions(text string) (opts, rest string, err error) {
 		}
 	}
 	if quoted {
-		return "", "", errors.New("the quotes of an option are not closed")
+		return "", "", errors.New("an option has an unclosed quote")
 	}
 	return text, "", nil
 }
@@ -54,7 +54,7 @@ func parseOptions(text string) (options, error) {
 		name := strings.ToLower(rest[:end])
 		rest = rest[end:]
 		if seen[name] {
-			return o, fmt.Errorf("the option %s is given twice", printable.Text(name))
+			return o, fmt.Errorf("the option %s is set twice", printable.Text(name))
 		}
 		seen[name] = true
 		value := ""
@@ -71,12 +71,12 @@ func parseOptions(text string) (options, error) {
 			break
 		}
 		if rest[0] != ',' || len(rest) == 1 {
-			return o, fmt.Errorf("something is wrong behind the option %s; options are divided by single commas, without blanks", printable.Text(name))
+			return o, fmt.Errorf("unexpected text after the option %s; separate options with single commas and no spaces", printable.Text(name))
 		}
 		rest = rest[1:]
 	}
 	if !o.after.IsZero() && !o.before.IsZero() && !o.before.After(o.after) {
-		return o, errors.New("valid-before is not after valid-after, so the line never holds")
+		return o, errors.New("valid-before is not after valid-after, so the line is never valid")
 	}
 	return o, nil
 }
@@ -85,7 +85,7 @@ func parseOptions(text string) (options, error) {
 func cutValue(name, text string) (value, rest string, err error) {
 	text, ok := strings.CutPrefix(text, `"`)
 	if !ok {
-		return "", "", fmt.Errorf(`the value of %s must stand in quotes, as in %s="..."`, printable.Text(name), printable.Text(name))
+		return "", "", fmt.Errorf(`the value of %s must be quoted, such as %s="..."`, printable.Text(name), printable.Text(name))
 	}
 	var read strings.Builder
 	for i := 0; i < len(text); i++ {
@@ -99,7 +99,7 @@ func cutValue(name, text string) (value, rest string, err error) {
 			read.WriteByte(text[i])
 		}
 	}
-	return "", "", fmt.Errorf("the quotes of the option %s are not closed", printable.Text(name))
+	return "", "", fmt.Errorf("the option %s has an unclosed quote", printable.Text(name))
 }
 
 func (o *options) set(name, value string) (err error) {
@@ -108,7 +108,7 @@ func (o *options) set(name, value string) (err error) {
 		o.authority = true
 	case "namespaces":
 		if strings.ContainsAny(value, " \t") {
-			return fmt.Errorf("the namespaces %q hold a blank; they are divided by single commas, without blanks", printable.Text(value))
+			return fmt.Errorf("the namespaces %q contain whitespace; separate them with single commas and no spaces", printable.Text(value))
 		}
 		o.namespaces, o.hasNamespaces = value, true
 	case "valid-after":
@@ -116,10 +116,11 @@ func (o *options) set(name, value string) (err error) {
 	case "valid-before":
 		o.before, err = parseTime(value)
 	default:
-		return fmt.Errorf("%q is no option of allowed signers; they are cert-authority, namespaces=, valid-after= and valid-before=", printable.Text(name))
+		return fmt.Errorf("unknown option %q; the options are cert-authority, namespaces=, valid-after= and valid-before=", printable.Text(name))
 	}
 	if err != nil {
-		return fmt.Errorf("%s is %q, and must be a time as in 20261129, 202611291000 or 20261129100000, in UTC (with a Z, so that OpenSSH takes it for UTC too)",
+		return fmt.Errorf("%s is %q; it must be a UTC time such as 20261129, 202611291000 or 20261129100000 (append "+
+			"Z so that OpenSSH also reads it as UTC)",
 			name, printable.Text(value))
 	}
 	return nil
@@ -134,7 +135,7 @@ func parseTime(text string) (time.Time, error) {
 		digits = text[:cut]
 	}
 	if strings.Trim(digits, "0123456789") != "" {
-		return time.Time{}, errors.New("it isn't digits")
+		return time.Time{}, errors.New("it is not numeric")
 	}
 	for _, layout := range []string{"20060102", "200601021504", "20060102150405"} {
 		if len(digits) == len(layout) {

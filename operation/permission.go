@@ -48,18 +48,21 @@ func (s Signer) String() string {
 // treated as missing.
 func (s *AllowedSigners) Verify(data, armoured []byte, now time.Time, namespaces ...string) (Signer, *Refusal) {
 	if len(armoured) == 0 {
-		return Signer{}, refuse(SignatureMissing, "there is no signature; make one with ssh-keygen -Y sign -n %s -f KEY FILE", strings.Join(namespaces[:min(1, len(namespaces))], ""))
+		return Signer{}, refuse(SignatureMissing, "there is no signature; create one with ssh-keygen -Y sign -n %s "+
+			"-f KEY FILE", strings.Join(namespaces[:min(1, len(namespaces))], ""))
 	}
 	signed, refusal := readSignature(armoured)
 	if refusal != nil {
 		return Signer{}, refusal
 	}
 	if !oneOf(signed.Namespace, namespaces) {
-		return Signer{}, refuse(NamespaceWrong, "the signature is for the namespace %q, and must be for %s; sign again with -n", printable.Text(signed.Namespace),
+		return Signer{}, refuse(NamespaceWrong, "the signature is for the namespace %q, but must be for %s; sign "+
+			"again with -n", printable.Text(signed.Namespace),
 			strings.Join(namespaces, " or "))
 	}
 	if err := signed.covers(data); err != nil {
-		return Signer{}, refuse(SignatureWrong, "the signature of %s is not of these bytes; if the file was changed, sign it anew", ssh.FingerprintSHA256(signed.key))
+		return Signer{}, refuse(SignatureWrong, "the signature by %s does not match the content; if the file was "+
+			"changed, sign it again", ssh.FingerprintSHA256(signed.key))
 	}
 	if refusal := s.isRevoked(signed); refusal != nil {
 		return Signer{}, refusal
@@ -78,13 +81,13 @@ func oneOf(name string, names []string) bool {
 
 func (s *AllowedSigners) isRevoked(signed *signature) *Refusal {
 	if line, ok := s.revoked[string(signed.key.Marshal())]; ok {
-		return refuse(KeyRevoked, "the key %s is revoked (line %d of the revoked signers); sign with another", ssh.FingerprintSHA256(signed.key), line)
+		return refuse(KeyRevoked, "the key %s is revoked (line %d of the revoked signers); sign with another key", ssh.FingerprintSHA256(signed.key), line)
 	}
 	if signed.certificate == nil {
 		return nil
 	}
 	if line, ok := s.revoked[string(signed.certificate.SignatureKey.Marshal())]; ok {
-		return refuse(KeyRevoked, "the authority %s of the certificate is revoked (line %d of the revoked signers); sign with another key",
+		return refuse(KeyRevoked, "the certificate's CA %s is revoked (line %d of the revoked signers); sign with another key",
 			ssh.FingerprintSHA256(signed.certificate.SignatureKey), line)
 	}
 	return nil
@@ -117,19 +120,21 @@ func (s *AllowedSigners) unknown(signed *signature) *Refusal {
 	if signed.certificate == nil {
 		for _, line := range s.lines {
 			if same(line.key, signed.key) {
-				return refuse(KeyUnknown, "the signature is of the key %s, which line %d of the allowed signers holds as cert-authority: it speaks for certificates and not for itself",
+				return refuse(KeyUnknown, "signed by the key %s, which line %d of the allowed signers lists as "+
+					"cert-authority; a CA key can only issue certificates",
 					ssh.FingerprintSHA256(signed.key), line.number)
 			}
 		}
-		return refuse(KeyUnknown, "the signature is of the key %s, and no line of the allowed signers holds it", ssh.FingerprintSHA256(signed.key))
+		return refuse(KeyUnknown, "signed by the key %s, which is not in the allowed signers", ssh.FingerprintSHA256(signed.key))
 	}
 	authority := ssh.FingerprintSHA256(signed.certificate.SignatureKey)
 	for _, line := range s.lines {
 		if same(line.key, signed.certificate.SignatureKey) {
-			return refuse(KeyUnknown, "the signature is of a certificate of %s, and line %d of the allowed signers doesn't say cert-authority", authority, line.number)
+			return refuse(KeyUnknown, "signed with a certificate from %s, but line %d of the allowed signers lacks "+
+				"cert-authority", authority, line.number)
 		}
 	}
-	return refuse(KeyUnknown, "the signature is of a certificate of %s, and no cert-authority line of the allowed signers holds that key", authority)
+	return refuse(KeyUnknown, "signed with a certificate from %s, which is not a cert-authority in the allowed signers", authority)
 }
 
 // How near a line came.
@@ -163,10 +168,11 @@ func (l *signerLine) permits(signed *signature, now time.Time) (Signer, int, *Re
 	case !l.hasNamespaces && signed.Namespace == CommitNamespace: // as OpenSSH has it
 	case !l.hasNamespaces:
 		return signer, withoutNamespaces, refuse(NamespacesMissing,
-			"line %d of the allowed signers holds the key and has no namespaces=, so it gives no right to operations (a key for signing commits must not wipe); add namespaces=%q",
+			"line %d of the allowed signers lists the key without namespaces=, which allows commits but not "+
+				"operations; add namespaces=%q",
 			l.number, signed.Namespace)
 	case !l.allows(signed.Namespace):
-		return signer, badNamespace, refuse(NamespaceNotAllowed, "line %d of the allowed signers allows %q, and not %s", l.number,
+		return signer, badNamespace, refuse(NamespaceNotAllowed, "line %d of the allowed signers allows %q, but not %s", l.number,
 			printable.Text(l.namespaces), printable.Text(signed.Namespace))
 	}
 	if refusal := l.timely(certificate, now); refusal != nil {
@@ -178,17 +184,17 @@ func (l *signerLine) permits(signed *signature, now time.Time) (Signer, int, *Re
 // certified says which principal of the line a certificate names. Its time is not asked.
 func (l *signerLine) certified(c *ssh.Certificate) (string, *Refusal) {
 	no := func(format string, args ...any) (string, *Refusal) {
-		return "", refuse(CertificateRefused, "the certificate %q (serial %d) is not taken: %s", printable.Text(c.KeyId), c.Serial, fmt.Sprintf(format, args...))
+		return "", refuse(CertificateRefused, "the certificate %q (serial %d) is rejected: %s", printable.Text(c.KeyId), c.Serial, fmt.Sprintf(format, args...))
 	}
 	switch {
 	case c.CertType != ssh.UserCert:
-		return no("it is a host's; have one made for a user")
+		return no("it is a host certificate; use a user certificate")
 	case len(c.ValidPrincipals) == 0:
-		return no("it names no principal, so it speaks for everyone; have one made with ssh-keygen -n")
+		return no("it has no principals, so it would match anyone; issue one with ssh-keygen -n")
 	case c.ValidBefore == ssh.CertTimeInfinity || int64(c.ValidBefore) < 0:
-		return no("it never ends; have one made with ssh-keygen -V")
+		return no("it never expires; issue one with ssh-keygen -V")
 	case len(c.CriticalOptions) > 0:
-		return no("it bears a critical option, and none is known here; have one made without")
+		return no("it has a critical option, and none are supported; issue one without it")
 	}
 	principal := ""
 	for _, named := range c.ValidPrincipals {
@@ -197,7 +203,7 @@ func (l *signerLine) certified(c *ssh.Certificate) (string, *Refusal) {
 		}
 	}
 	if principal == "" {
-		return no("it names %s, and line %d of the allowed signers is for %s", printable.Text(strings.Join(c.ValidPrincipals, ", ")), l.number, printable.Text(l.principals))
+		return no("it is for %s, but line %d of the allowed signers is for %s", printable.Text(strings.Join(c.ValidPrincipals, ", ")), l.number, printable.Text(l.principals))
 	}
 	during := time.Unix(int64(c.ValidBefore)-1, 0)
 	checker := ssh.CertChecker{Clock: func() time.Time { return during }}
@@ -213,16 +219,16 @@ func (l *signerLine) timely(c *ssh.Certificate, now time.Time) *Refusal {
 	second := now.Unix()
 	switch {
 	case !l.after.IsZero() && second < l.after.Unix():
-		return refuse(KeyNotYetValid, "line %d of the allowed signers holds from %s on, and it is %s", l.number, stamp(l.after), stamp(now))
+		return refuse(KeyNotYetValid, "line %d of the allowed signers is not valid until %s (now %s)", l.number, stamp(l.after), stamp(now))
 	case !l.before.IsZero() && second > l.before.Unix():
-		return refuse(KeyExpired, "line %d of the allowed signers held until %s, and it is %s", l.number, stamp(l.before), stamp(now))
+		return refuse(KeyExpired, "line %d of the allowed signers expired at %s (now %s)", l.number, stamp(l.before), stamp(now))
 	case c == nil:
 		return nil
 	case second < 0 || uint64(second) < c.ValidAfter:
-		return refuse(CertificateNotYetValid, "the certificate %q (serial %d) holds from %s on, and it is %s", printable.Text(c.KeyId), c.Serial,
+		return refuse(CertificateNotYetValid, "the certificate %q (serial %d) is not valid until %s (now %s)", printable.Text(c.KeyId), c.Serial,
 			stamp(time.Unix(int64(min(c.ValidAfter, 1<<38)), 0)), stamp(now))
 	case uint64(second) >= c.ValidBefore:
-		return refuse(CertificateExpired, "the certificate %q (serial %d) held until %s, and it is %s", printable.Text(c.KeyId), c.Serial,
+		return refuse(CertificateExpired, "the certificate %q (serial %d) expired at %s (now %s)", printable.Text(c.KeyId), c.Serial,
 			stamp(time.Unix(int64(c.ValidBefore), 0)), stamp(now))
 	}
 	return nil

@@ -26,7 +26,7 @@ func Sign(data []byte, namespace string, signer ssh.Signer) ([]byte, error) {
 		return nil, fmt.Errorf("sign for %s with %s: %w", namespace, ssh.FingerprintSHA256(signer.PublicKey()), refusal)
 	}
 	if err := read.covers(data); err != nil {
-		return nil, fmt.Errorf("sign for %s with %s: the signature that came back is wrong: %w", namespace,
+		return nil, fmt.Errorf("sign for %s with %s: the signer returned an invalid signature: %w", namespace,
 			ssh.FingerprintSHA256(signer.PublicKey()), err)
 	}
 	return armoured, nil
@@ -46,7 +46,7 @@ func (s modernSigner) Sign(random io.Reader, data []byte) (*ssh.Signature, error
 func (s modernSigner) SignWithAlgorithm(random io.Reader, data []byte, algorithm string) (*ssh.Signature, error) {
 	able, ok := s.Signer.(ssh.AlgorithmSigner)
 	if !ok {
-		return nil, fmt.Errorf("the key can't sign with %s", algorithm)
+		return nil, fmt.Errorf("the key cannot sign with %s", algorithm)
 	}
 	return able.SignWithAlgorithm(random, data, algorithm)
 }
@@ -57,7 +57,7 @@ func KeySigner(key []byte, passphrase func() ([]byte, error)) (ssh.Signer, error
 	var locked *ssh.PassphraseMissingError
 	if errors.As(err, &locked) {
 		if passphrase == nil {
-			return nil, errors.New("the key has a passphrase; give it, or sign with the SSH agent")
+			return nil, errors.New("the key needs a passphrase; provide it, or sign with the SSH agent")
 		}
 		secret, err := passphrase()
 		if err != nil {
@@ -65,12 +65,13 @@ func KeySigner(key []byte, passphrase func() ([]byte, error)) (ssh.Signer, error
 		}
 		signer, err = ssh.ParsePrivateKeyWithPassphrase(key, secret)
 		if err != nil {
-			return nil, errors.New("the key doesn't open: the passphrase is wrong, or the file is damaged")
+			return nil, errors.New("cannot decrypt the key: the passphrase is wrong, or the file is corrupt")
 		}
 		return signer, nil
 	}
 	if err != nil { // the error may quote what it read
-		return nil, errors.New("the file is no private key that can be read; security keys and the keys of a token sign through the SSH agent, or with ssh-keygen -Y sign")
+		return nil, errors.New("the file is not a supported private key; for a security key or hardware token, use " +
+			"the SSH agent or ssh-keygen -Y sign")
 	}
 	return signer, nil
 }
@@ -80,11 +81,11 @@ func KeySigner(key []byte, passphrase func() ([]byte, error)) (ssh.Signer, error
 func CertificateSigner(signer ssh.Signer, certificate []byte) (ssh.Signer, error) {
 	key, _, _, _, err := ssh.ParseAuthorizedKey(certificate)
 	if err != nil {
-		return nil, fmt.Errorf("the certificate can't be read: %w", err)
+		return nil, fmt.Errorf("cannot read the certificate: %w", err)
 	}
 	made, ok := key.(*ssh.Certificate)
 	if !ok {
-		return nil, fmt.Errorf("%s is a key and no certificate", ssh.FingerprintSHA256(key))
+		return nil, fmt.Errorf("%s is a key, not a certificate", ssh.FingerprintSHA256(key))
 	}
 	with, err := ssh.NewCertSigner(made, signer)
 	if err != nil {
@@ -98,7 +99,7 @@ func CertificateSigner(signer ssh.Signer, certificate []byte) (ssh.Signer, error
 func AgentSigner(from agent.Agent, key ssh.PublicKey) (ssh.Signer, error) {
 	signers, err := from.Signers()
 	if err != nil {
-		return nil, fmt.Errorf("ask the SSH agent for its keys: %w", err)
+		return nil, fmt.Errorf("list the SSH agent's keys: %w", err)
 	}
 	var held []string
 	for _, signer := range signers {
@@ -109,11 +110,11 @@ func AgentSigner(from agent.Agent, key ssh.PublicKey) (ssh.Signer, error) {
 	}
 	switch {
 	case len(signers) == 0:
-		return nil, errors.New("the SSH agent holds no key; add one with ssh-add")
+		return nil, errors.New("the SSH agent has no keys; add one with ssh-add")
 	case key != nil:
-		return nil, fmt.Errorf("the SSH agent doesn't hold %s; it holds %s", ssh.FingerprintSHA256(key), strings.Join(held, ", "))
+		return nil, fmt.Errorf("the SSH agent does not have the key %s; it has %s", ssh.FingerprintSHA256(key), strings.Join(held, ", "))
 	case len(signers) > 1:
-		return nil, fmt.Errorf("the SSH agent holds %d keys (%s); say which one is meant", len(signers), strings.Join(held, ", "))
+		return nil, fmt.Errorf("the SSH agent has %d keys (%s); specify which one to use", len(signers), strings.Join(held, ", "))
 	}
 	return signers[0], nil
 }

@@ -36,24 +36,27 @@ type signature struct {
 func readSignature(armoured []byte) (*signature, *Refusal) {
 	blob, err := unarmour(armoured)
 	if err != nil {
-		return nil, refuse(SignatureMalformed, "the signature isn't one that ssh-keygen -Y sign writes: %s", err)
+		return nil, refuse(SignatureMalformed, "the signature is not in the format of ssh-keygen -Y sign: %s", err)
 	}
 	if signedWith(blob) == ssh.KeyAlgoRSA {
-		return nil, refuse(KeyWeak, "the signature is an RSA signature with SHA-1, which can be forged; sign with rsa-sha2-512, as ssh-keygen -Y sign does")
+		return nil, refuse(KeyWeak, "the signature uses RSA with SHA-1, which can be forged; sign with rsa-sha2-512, "+
+			"as ssh-keygen -Y sign does")
 	}
 	parsed, err := sshsig.ParseSignature(blob)
 	if err != nil {
-		return nil, refuse(SignatureMalformed, "the signature isn't one that ssh-keygen -Y sign writes: %s", printable.Text(err.Error()))
+		return nil, refuse(SignatureMalformed, "the signature is not in the format of ssh-keygen -Y sign: %s", printable.Text(err.Error()))
 	}
 	if !bytes.Equal(parsed.Marshal(), blob) {
-		return nil, refuse(SignatureMalformed, "the signature isn't one that ssh-keygen -Y sign writes: it holds bytes that nothing reads")
+		return nil, refuse(SignatureMalformed, "the signature is not in the format of ssh-keygen -Y sign: it "+
+			"contains extra bytes")
 	}
 	s := &signature{Signature: parsed, key: parsed.PublicKey}
 	if certificate, ok := parsed.PublicKey.(*ssh.Certificate); ok {
 		s.key, s.certificate = certificate.Key, certificate
 	}
 	if parsed.Namespace == "" {
-		return nil, refuse(NamespaceWrong, "the signature is for no namespace, so it could be used for anything; sign with -n")
+		return nil, refuse(NamespaceWrong, "the signature has no namespace, so it could be reused for any purpose; "+
+			"sign with -n")
 	}
 	return s, s.strong()
 }
@@ -61,31 +64,32 @@ func readSignature(armoured []byte) (*signature, *Refusal) {
 // unarmour gives what stands in the armour, if that is all the file holds.
 func unarmour(armoured []byte) ([]byte, error) {
 	if len(armoured) > maxSignature {
-		return nil, fmt.Errorf("it has %d bytes, and may have %d", len(armoured), maxSignature)
+		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(armoured), maxSignature)
 	}
 	if bytes.IndexByte(armoured, '\r') >= 0 {
-		return nil, fmt.Errorf("it holds carriage returns; keep Git from changing the ends of its lines (*.sig -text in .gitattributes)")
+		return nil, fmt.Errorf("it contains carriage returns; stop Git from converting its line endings (*.sig -text " +
+			"in .gitattributes)")
 	}
 	text, ok := strings.CutPrefix(string(armoured), armourBegin)
 	if !ok {
-		return nil, fmt.Errorf("it doesn't begin with %q", strings.TrimSpace(armourBegin))
+		return nil, fmt.Errorf("it does not start with %q", strings.TrimSpace(armourBegin))
 	}
 	text, after, ok := strings.Cut(text, armourEnd)
 	if !ok {
-		return nil, fmt.Errorf("it doesn't end with %q", strings.TrimSpace(armourEnd))
+		return nil, fmt.Errorf("it does not end with %q", strings.TrimSpace(armourEnd))
 	}
 	if after != "" && after != "\n" {
-		return nil, fmt.Errorf("something follows its last line")
+		return nil, fmt.Errorf("it has data after its last line")
 	}
 	lines := strings.Split(text, "\n")
 	for _, line := range lines {
 		if line == "" {
-			return nil, fmt.Errorf("it holds an empty line")
+			return nil, fmt.Errorf("it contains an empty line")
 		}
 	}
 	blob, err := base64.StdEncoding.Strict().DecodeString(strings.Join(lines, ""))
 	if err != nil {
-		return nil, fmt.Errorf("it isn't base64")
+		return nil, fmt.Errorf("it is not valid base64")
 	}
 	return blob, nil
 }
@@ -110,26 +114,27 @@ func (s *signature) strong() *Refusal {
 		return refusal
 	}
 	if s.certificate != nil {
-		if refusal := strongKey("the certificate's authority", s.certificate.SignatureKey); refusal != nil {
+		if refusal := strongKey("the certificate's CA", s.certificate.SignatureKey); refusal != nil {
 			return refusal
 		}
 		if s.certificate.Signature.Format == ssh.KeyAlgoRSA {
-			return refuse(KeyWeak, "the certificate was signed with SHA-1; have it made anew with ssh-keygen -s CA -t rsa-sha2-512")
+			return refuse(KeyWeak, "the certificate was signed with SHA-1; reissue it with ssh-keygen -s CA -t rsa-sha2-512")
 		}
 	}
 	rest := s.Signature.Signature.Rest
 	switch s.key.Type() {
 	case ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256:
 		if len(rest) != 5 { // flags and a counter
-			return refuse(SignatureMalformed, "the signature of the security key isn't whole; sign again")
+			return refuse(SignatureMalformed, "the security key's signature is incomplete; sign again")
 		}
 		if rest[0]&touched == 0 {
-			return refuse(KeyUntouched, "the security key %s signed without being touched, so nobody was there; sign again and touch it (a key made with no-touch-required can't sign operations)",
+			return refuse(KeyUntouched, "the security key %s signed without a touch; sign again and touch it (a key "+
+				"created with no-touch-required cannot sign operations)",
 				ssh.FingerprintSHA256(s.key))
 		}
 	default:
 		if len(rest) > 0 {
-			return refuse(SignatureMalformed, "the signature isn't one that ssh-keygen -Y sign writes: something follows it")
+			return refuse(SignatureMalformed, "the signature is not in the format of ssh-keygen -Y sign: it has trailing data")
 		}
 	}
 	return nil
@@ -143,7 +148,7 @@ func keyTypes() []string {
 
 func strongKey(what string, key ssh.PublicKey) *Refusal {
 	if !isKeyType(key.Type()) {
-		return refuse(KeyWeak, "%s is of type %s, which can't sign operations; use %s", what, printable.Text(key.Type()), ssh.KeyAlgoED25519)
+		return refuse(KeyWeak, "%s is of type %s, which cannot sign operations; use %s", what, printable.Text(key.Type()), ssh.KeyAlgoED25519)
 	}
 	if key.Type() != ssh.KeyAlgoRSA {
 		return nil
@@ -157,7 +162,7 @@ func strongKey(what string, key ssh.PublicKey) *Refusal {
 	case !ok:
 		return refuse(KeyWeak, "%s %s is an RSA key of unknown size", what, ssh.FingerprintSHA256(key))
 	case public.N.BitLen() < minRSABits || public.N.BitLen() > maxRSABits:
-		return refuse(KeyWeak, "%s %s is an RSA key of %d bits, and %d to %d are taken; use a larger one, or %s", what,
+		return refuse(KeyWeak, "%s %s is an RSA key of %d bits, but must have %d to %d; use a key in that range, or %s", what,
 			ssh.FingerprintSHA256(key), public.N.BitLen(), minRSABits, maxRSABits, ssh.KeyAlgoED25519)
 	}
 	return nil

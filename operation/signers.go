@@ -56,7 +56,8 @@ func ParseAllowedSigners(name string, data []byte) (*AllowedSigners, error) {
 // called before s is used. The name is used in errors.
 func (s *AllowedSigners) Revoke(name string, data []byte) error {
 	if bytes.HasPrefix(data, []byte("SSHKRL\n\x00")) {
-		return fmt.Errorf("%s is a binary revocation list (KRL), which is not read; list the revoked public keys in a text file, one a line", name)
+		return fmt.Errorf("%s is a binary revocation list (KRL), which is not supported; list the revoked public "+
+			"keys in a text file, one per line", name)
 	}
 	if s.revoked == nil {
 		s.revoked = map[string]int{}
@@ -73,7 +74,7 @@ func (s *AllowedSigners) Revoke(name string, data []byte) error {
 // eachLine visits the lines that aren't empty or comments.
 func eachLine(name string, data []byte, visit func(number int, text string) error) error {
 	if len(data) > maxSignersSize {
-		return fmt.Errorf("%s has %d bytes, and may have %d", name, len(data), maxSignersSize)
+		return fmt.Errorf("%s has %d bytes, and the limit is %d", name, len(data), maxSignersSize)
 	}
 	for i, text := range strings.Split(string(data), "\n") {
 		text = strings.TrimLeft(strings.TrimSuffix(text, "\r"), " \t")
@@ -82,7 +83,7 @@ func eachLine(name string, data []byte, visit func(number int, text string) erro
 		}
 		for _, c := range []byte(text) {
 			if c < ' ' && c != '\t' || c == 0x7f {
-				return fmt.Errorf("%s:%d: the line holds a control character (byte 0x%02x); leave it out", name, i+1, c)
+				return fmt.Errorf("%s:%d: the line contains a control character (byte 0x%02x); remove it", name, i+1, c)
 			}
 		}
 		if err := visit(i+1, text); err != nil {
@@ -118,10 +119,10 @@ func parseSigner(text string) (signerLine, error) {
 func cutPrincipals(text string) (principals, rest string, err error) {
 	if quoted, ok := strings.CutPrefix(text, `"`); ok {
 		if principals, rest, ok = strings.Cut(quoted, `"`); !ok {
-			return "", "", errors.New("the principals' quotes are not closed")
+			return "", "", errors.New("the principals have an unclosed quote")
 		}
 		if rest != "" && rest[0] != ' ' && rest[0] != '\t' {
-			return "", "", errors.New("a blank is missing behind the principals' quotes")
+			return "", "", errors.New("a space is missing after the quoted principals")
 		}
 	} else {
 		principals = firstField(text)
@@ -129,11 +130,12 @@ func cutPrincipals(text string) (principals, rest string, err error) {
 	}
 	for _, one := range strings.Split(principals, ",") {
 		if one == "" || one == "!" {
-			return "", "", errors.New("one of the principals is empty; they are divided by single commas, as in alice@example.com,bob@example.com")
+			return "", "", errors.New("a principal is empty; separate principals with single commas, such as " +
+				"alice@example.com,bob@example.com")
 		}
 	}
 	if strings.ContainsRune(principals, '"') {
-		return "", "", errors.New("a quote stands inside the principals; put all of them in quotes, or none")
+		return "", "", errors.New("the principals contain a quote; quote the whole list, or none of it")
 	}
 	return principals, rest, nil
 }
@@ -155,25 +157,25 @@ func looksLikeKeyType(word string) bool {
 func parseKey(text string) (ssh.PublicKey, error) {
 	fields := strings.Fields(text)
 	if len(fields) < 2 {
-		return nil, errors.New("the key is missing; a line is principals, options if any, and a public key as in id_ed25519.pub")
+		return nil, errors.New("the key is missing; a line has principals, any options, and a public key as in id_ed25519.pub")
 	}
 	shown := printable.Text(fields[0])
 	switch {
 	case strings.Contains(fields[0], "-cert-v0"):
-		return nil, fmt.Errorf("%s is a certificate; give the key in its place, or its authority's with the option cert-authority", shown)
+		return nil, fmt.Errorf("%s is a certificate; list the key itself, or the CA's key with the option cert-authority", shown)
 	case !isKeyType(fields[0]):
-		return nil, fmt.Errorf("%q is no type of key that can sign operations; they are %s", shown, strings.Join(keyTypes(), ", "))
+		return nil, fmt.Errorf("the key type %q cannot sign operations; the supported types are %s", shown, strings.Join(keyTypes(), ", "))
 	}
 	blob, err := base64.StdEncoding.Strict().DecodeString(fields[1])
 	if err != nil {
-		return nil, fmt.Errorf("the %s key is not base64; copy the line of the .pub file whole", shown)
+		return nil, fmt.Errorf("the %s key is not valid base64; copy the whole line from the .pub file", shown)
 	}
 	key, err := ssh.ParsePublicKey(blob)
 	if err != nil {
-		return nil, fmt.Errorf("the %s key can't be read; copy the line of the .pub file whole", shown)
+		return nil, fmt.Errorf("cannot parse the %s key; copy the whole line from the .pub file", shown)
 	}
 	if key.Type() != fields[0] {
-		return nil, fmt.Errorf("the line says %s and its key is of type %s; copy the line of the .pub file whole", shown, printable.Text(key.Type()))
+		return nil, fmt.Errorf("the line declares the type %s, but the key is %s; copy the whole line from the .pub file", shown, printable.Text(key.Type()))
 	}
 	return key, nil
 }
@@ -216,14 +218,14 @@ func (s *AllowedSigners) Rights(clusters ...string) []Right {
 func (r Right) String() string {
 	who := fmt.Sprintf("%s (%s, line %d)", r.Principals, r.Fingerprint, r.Line)
 	if r.Authority {
-		who = fmt.Sprintf("those of %s with a certificate of %s (line %d)", r.Principals, r.Fingerprint, r.Line)
+		who = fmt.Sprintf("%s with a certificate from %s (line %d)", r.Principals, r.Fingerprint, r.Line)
 	}
-	what := "operations, and overrides (what wipes or rewinds)"
+	what := "operations and overrides (wipes and restores)"
 	switch {
 	case !r.Overrides:
-		what = "operations, and no overrides"
+		what = "operations but not overrides"
 	case !r.Operations:
-		what = "operations and overrides, each under the override namespace"
+		what = "operations and overrides (in the override namespace only)"
 	}
 	return fmt.Sprintf("%s may sign %s on %s%s", who, what, r.Cluster, during(r.From, r.Until))
 }
@@ -245,12 +247,12 @@ func (s *AllowedSigners) Powerless(clusters ...string) []string {
 		case refusal != nil:
 			why = refusal.Error()
 		case !line.hasNamespaces:
-			why = `it has no namespaces=, and a key for signing commits must not wipe; namespaces="ichor-operation@<cluster>" would give it one`
+			why = `it has no namespaces=, which allows commits but not operations; add namespaces="ichor-operation@<cluster>"`
 		case !may:
 			why = fmt.Sprintf("its namespaces=%q match neither ichor-operation@ nor ichor-override@ of these clusters", printable.Text(line.namespaces))
 		}
 		if why != "" {
-			lines = append(lines, fmt.Sprintf("line %d (%s, %s) gives no right: %s", line.number, printable.Text(line.principals), ssh.FingerprintSHA256(line.key), why))
+			lines = append(lines, fmt.Sprintf("line %d (%s, %s) grants no permissions: %s", line.number, printable.Text(line.principals), ssh.FingerprintSHA256(line.key), why))
 		}
 	}
 	return lines

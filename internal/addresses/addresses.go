@@ -40,12 +40,12 @@ func Expand(args []string) ([]Address, error) {
 		}
 		network, err := netip.ParsePrefix(arg)
 		if err != nil {
-			return nil, fmt.Errorf("%q is no network; write it as in 10.0.0.0/24", arg)
+			return nil, fmt.Errorf("%q is not a network, such as 10.0.0.0/24", arg)
 		}
 		network = network.Masked()
 		bits := network.Addr().BitLen() - network.Bits()
 		if bits > 16 || len(list)+1<<bits > Most {
-			return nil, fmt.Errorf("%s is too large: at most %d addresses are asked at once; name smaller networks", network, Most)
+			return nil, fmt.Errorf("%s is too large: the limit is %d addresses; use smaller networks", network, Most)
 		}
 		for address := network.Addr(); network.Contains(address); address = address.Next() {
 			if !outermost(network, address) {
@@ -76,7 +76,7 @@ func check(arg string) error {
 	if host == "" || len(host) > 253 || strings.ContainsFunc(host, func(r rune) bool {
 		return r != '.' && r != '-' && r != ':' && r != '%' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
 	}) {
-		return fmt.Errorf("%q is no address; write it as in 10.0.0.11, node-1.example.com or 10.0.0.0/24", arg)
+		return fmt.Errorf("%q is not an address, such as 10.0.0.11, node-1.example.com or 10.0.0.0/24", arg)
 	}
 	return nil
 }

@@ -28,7 +28,8 @@ const (
 var ErrNoIdentity = errors.New("no age identity was given (--age-identity FILE)")
 
 // ErrOtherRecipients is returned when none of the identities opens sealed data.
-var ErrOtherRecipients = errors.New("it is sealed to other recipients; give the identity of one of them, or have one of them seal it anew with yours in recipients.txt")
+var ErrOtherRecipients = errors.New("it is encrypted to other recipients; use one of their identities, or have one " +
+	"of them add your key to recipients.txt and re-encrypt it")
 
 const intro = "age-encryption.org/"
 
@@ -54,7 +55,7 @@ func LoadIdentities(files ...string) (*Identities, error) {
 	for _, file := range files {
 		data, err := readBounded(file, maxIdentity)
 		if err != nil {
-			return nil, fmt.Errorf("reading the age identity: %w", err)
+			return nil, fmt.Errorf("cannot read the age identity: %w", err)
 		}
 		found, err := terminal.Load().load(file, data)
 		if err != nil {
@@ -85,7 +86,7 @@ func readBounded(file string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("%s is larger than %d bytes, which no key is", file, limit)
+		return nil, fmt.Errorf("%s is larger than %d bytes, too large for a key", file, limit)
 	}
 	return data, nil
 }
@@ -99,7 +100,8 @@ func parseIdentities(name string, data []byte, t *Terminal) ([]age.Identity, err
 		}
 	}
 	if IsSealed(data) {
-		return nil, fmt.Errorf("%s is protected by a passphrase, which can't be asked for here; give an identity that isn't (age -d %s > FILE)", name, name)
+		return nil, fmt.Errorf("%s is protected by a passphrase, and this command cannot prompt for it; use a "+
+			"decrypted identity (age -d %s > FILE)", name, name)
 	}
 	if bytes.Contains(data, []byte("-----BEGIN")) {
 		identity, err := agessh.ParseIdentity(data)
@@ -110,9 +112,10 @@ func parseIdentities(name string, data []byte, t *Terminal) ([]age.Identity, err
 			if t != nil {
 				return t.sshIdentity(name, data, locked.PublicKey)
 			}
-			return nil, fmt.Errorf("%s is an SSH key protected by a passphrase, which can't be asked for here; give one that isn't, or an age identity", name)
+			return nil, fmt.Errorf("%s is an SSH key protected by a passphrase, and this command cannot prompt for "+
+				"it; use a key without one, or an age identity", name)
 		}
-		return nil, fmt.Errorf("%s is not an SSH private key that age understands (ed25519 or RSA)", name)
+		return nil, fmt.Errorf("%s is not an SSH private key that age supports (ed25519 or RSA)", name)
 	}
 	var identities []age.Identity
 	lines := bufio.NewScanner(bytes.NewReader(data))
@@ -135,10 +138,10 @@ func parseIdentities(name string, data []byte, t *Terminal) ([]age.Identity, err
 		identities = append(identities, parsed...)
 	}
 	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("%s is not a file of age identities: a line is too long", name)
+		return nil, fmt.Errorf("%s is not an age identity file: a line is too long", name)
 	}
 	if len(identities) == 0 {
-		return nil, fmt.Errorf("%s holds no age identity (AGE-SECRET-KEY-1... or an SSH private key)", name)
+		return nil, fmt.Errorf("%s contains no age identity (AGE-SECRET-KEY-1... or an SSH private key)", name)
 	}
 	return identities, nil
 }
@@ -158,11 +161,11 @@ func (i *Identities) Open(name string, data []byte) (plain []byte, wasSealed boo
 		return data, false, nil
 	}
 	if i.Len() == 0 {
-		return nil, true, fmt.Errorf("%s can't be opened: %w", name, ErrNoIdentity)
+		return nil, true, fmt.Errorf("cannot decrypt %s: %w", name, ErrNoIdentity)
 	}
 	plain, err = i.decrypt(data)
 	if err != nil {
-		return nil, true, fmt.Errorf("%s can't be opened by the %s given: %w", name, count(i.Len()), err)
+		return nil, true, fmt.Errorf("cannot decrypt %s with the %s given: %w", name, count(i.Len()), err)
 	}
 	i.remember(plain)
 	return plain, true, nil
@@ -189,14 +192,14 @@ func (i *Identities) decrypt(data []byte) ([]byte, error) {
 		if errors.As(err, &noMatch) {
 			return nil, ErrOtherRecipients
 		}
-		return nil, errors.New("it is damaged or no age file")
+		return nil, errors.New("it is corrupt or not an age file")
 	}
 	plain, err := io.ReadAll(io.LimitReader(opened, maxPlaintext+1))
 	if err != nil {
-		return nil, errors.New("it is damaged: it doesn't open to its end")
+		return nil, errors.New("it is corrupt or truncated")
 	}
 	if len(plain) > maxPlaintext {
-		return nil, fmt.Errorf("it opens to more than %d MiB", maxPlaintext>>20)
+		return nil, fmt.Errorf("it decrypts to more than %d MiB", maxPlaintext>>20)
 	}
 	return plain, nil
 }

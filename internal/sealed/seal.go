@@ -42,7 +42,7 @@ func ParseRecipients(name string, data []byte) ([]Recipient, error) {
 		return nil, fmt.Errorf("reading %s: %w", name, err)
 	}
 	if len(recipients) == 0 {
-		return nil, fmt.Errorf("%s names no recipient; put one age public key (age1...) a line into it", name)
+		return nil, fmt.Errorf("%s lists no recipients; add one age public key (age1...) per line", name)
 	}
 	return recipients, nil
 }
@@ -51,11 +51,12 @@ func ParseRecipients(name string, data []byte) ([]Recipient, error) {
 func parseRecipient(line string) (age.Recipient, error) {
 	switch {
 	case strings.HasPrefix(strings.ToUpper(line), "AGE-SECRET-KEY-"):
-		return nil, errors.New("this is a secret key; recipients are public keys (age-keygen -y prints yours), and this one must be replaced now")
+		return nil, errors.New("this is a secret key, so replace it now; recipients are public keys (age-keygen -y " +
+			"prints yours)")
 	case strings.HasPrefix(line, "ssh-"):
 		recipient, err := agessh.ParseRecipient(line)
 		if err != nil {
-			return nil, errors.New("not an SSH public key that age can seal to (ssh-ed25519 or ssh-rsa)")
+			return nil, errors.New("not an SSH public key that age supports (ssh-ed25519 or ssh-rsa)")
 		}
 		return recipient, nil
 	}
@@ -69,13 +70,13 @@ func parseRecipient(line string) (age.Recipient, error) {
 	if recipient, err := plugin.NewRecipient(line, terminal.Load().pluginUI()); err == nil {
 		return recipient, nil
 	}
-	return nil, errors.New("not an age recipient; want age1... or an SSH public key")
+	return nil, errors.New("not an age recipient; expected age1... or an SSH public key")
 }
 
 // Seal gives data sealed to recipients as an armored age file.
 func Seal(recipients []Recipient, data []byte) ([]byte, error) {
 	if len(recipients) == 0 {
-		return nil, errors.New("sealing needs at least one recipient")
+		return nil, errors.New("encryption needs at least one recipient")
 	}
 	to := make([]age.Recipient, len(recipients))
 	for n, recipient := range recipients {
@@ -85,16 +86,16 @@ func Seal(recipients []Recipient, data []byte) ([]byte, error) {
 	armored := armor.NewWriter(&out)
 	sealing, err := age.Encrypt(armored, to...)
 	if err != nil {
-		return nil, fmt.Errorf("sealing: %w", err)
+		return nil, fmt.Errorf("cannot encrypt: %w", err)
 	}
 	if _, err := io.Copy(sealing, bytes.NewReader(data)); err != nil {
-		return nil, fmt.Errorf("sealing: %w", err)
+		return nil, fmt.Errorf("cannot encrypt: %w", err)
 	}
 	if err := sealing.Close(); err != nil {
-		return nil, fmt.Errorf("sealing: %w", err)
+		return nil, fmt.Errorf("cannot encrypt: %w", err)
 	}
 	if err := armored.Close(); err != nil {
-		return nil, fmt.Errorf("sealing: %w", err)
+		return nil, fmt.Errorf("cannot encrypt: %w", err)
 	}
 	return out.Bytes(), nil
 }

@@ -39,10 +39,10 @@ type Commit struct {
 // Parse takes a commit object apart. An error says in a sentence why it isn't one that can be judged.
 func Parse(object []byte) (Commit, error) {
 	if len(object) > maxObject {
-		return Commit{}, fmt.Errorf("it has %d bytes, and may have %d", len(object), maxObject)
+		return Commit{}, fmt.Errorf("it has %d bytes, and the limit is %d", len(object), maxObject)
 	}
 	if bytes.IndexByte(object, 0) >= 0 {
-		return Commit{}, errors.New("it holds a zero byte, behind which some programs read nothing")
+		return Commit{}, errors.New("it contains a NUL byte, which hides the rest from some programs")
 	}
 	head, _, found := bytes.Cut(object, []byte("\n\n"))
 	if !found { // a commit without a message ends with its last header
@@ -91,12 +91,12 @@ const signatureHeader = "gpgsig"
 func (p *parser) line(line string) error {
 	for _, c := range []byte(line) {
 		if c < ' ' && c != '\t' || c == 0x7f {
-			return fmt.Errorf("a header holds a control character (byte 0x%02x)", c)
+			return fmt.Errorf("a header contains a control character (byte 0x%02x)", c)
 		}
 	}
 	if more, ok := strings.CutPrefix(line, " "); ok {
 		if !p.further {
-			return errors.New("a header begins with a blank where none goes on")
+			return errors.New("it has an unexpected header continuation line")
 		}
 		if p.inside {
 			p.signature = append(p.signature, more)
@@ -124,14 +124,14 @@ func (p *parser) header(line, name, value string) error {
 	case p.stage == stageCommitter && name == "committer":
 		p.stage = stageExtra
 	case p.stage < stageExtra:
-		return fmt.Errorf("its headers are not those of a commit, in their order: %q stands before its %s", clip(name), p.stage.missing())
+		return fmt.Errorf("its headers are invalid or out of order: %q comes before its %s", clip(name), p.stage.missing())
 	case name == "tree" || name == "parent" || name == "author" || name == "committer":
-		return fmt.Errorf("it has a second %s among its further headers", name)
+		return fmt.Errorf("it has a duplicate %s header", name)
 	}
 	p.further = p.stage == stageExtra && name != "committer"
 	switch {
 	case name == signatureHeader && p.signed:
-		return errors.New("it has two signatures, so one of them covers other bytes than the other")
+		return errors.New("it has two signatures")
 	case name == signatureHeader:
 		p.signed, p.inside = true, true
 		p.signature = append(p.signature, value)
@@ -159,7 +159,7 @@ func (p *parser) commit() (Commit, error) {
 	}
 	text := strings.TrimRight(strings.Join(p.signature, "\n"), "\n") + "\n"
 	if len(text) > maxSignature {
-		return Commit{}, fmt.Errorf("its signature has %d bytes, and may have %d", len(text), maxSignature)
+		return Commit{}, fmt.Errorf("its signature has %d bytes, and the limit is %d", len(text), maxSignature)
 	}
 	c.Signature = []byte(text)
 	for begin, format := range map[string]Format{
@@ -173,7 +173,7 @@ func (p *parser) commit() (Commit, error) {
 		}
 	}
 	if c.Format == None {
-		return Commit{}, errors.New("its signature is of no kind that Git knows")
+		return Commit{}, errors.New("its signature has an unknown format")
 	}
 	return c, nil
 }

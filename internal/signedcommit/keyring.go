@@ -33,7 +33,7 @@ type Key struct{ Fingerprint, Name string }
 // ParseKeyring reads armoured public keys, one block or several. A private key refuses the file. name stands in errors.
 func ParseKeyring(name string, data []byte) (*Keyring, error) {
 	if len(data) > maxKeyring {
-		return nil, fmt.Errorf("%s has %d bytes, and may have %d", name, len(data), maxKeyring)
+		return nil, fmt.Errorf("%s has %d bytes, and the limit is %d", name, len(data), maxKeyring)
 	}
 	ring := &Keyring{}
 	for rest := string(data); ; {
@@ -42,19 +42,19 @@ func ParseKeyring(name string, data []byte) (*Keyring, error) {
 			break
 		}
 		if block, rest, found = strings.Cut(block, "-----END PGP PUBLIC KEY BLOCK-----"); !found {
-			return nil, fmt.Errorf("%s ends inside of a block of keys", name)
+			return nil, fmt.Errorf("%s ends in the middle of a key block", name)
 		}
 		keys, err := readKeys(keyBegin + block + "-----END PGP PUBLIC KEY BLOCK-----\n")
 		if err != nil {
-			return nil, fmt.Errorf("%s: a block of keys can't be read: %s; export it anew with gpg --armor --export", name, printable.Text(err.Error()))
+			return nil, fmt.Errorf("%s: cannot read a key block: %s; export it again with gpg --armor --export", name, printable.Text(err.Error()))
 		}
 		ring.keys = append(ring.keys, keys...)
 	}
 	switch {
 	case bytes.Contains(data, []byte("PGP PRIVATE KEY")):
-		return nil, fmt.Errorf("%s holds a private key; give public ones, as gpg --armor --export writes them, and take the private key away from here", name)
+		return nil, fmt.Errorf("%s contains a private key; remove it, and add only public keys from gpg --armor --export", name)
 	case len(ring.keys) == 0:
-		return nil, fmt.Errorf("%s holds no armoured public key; make it with gpg --armor --export", name)
+		return nil, fmt.Errorf("%s contains no armored public key; export one with gpg --armor --export", name)
 	}
 	return ring, nil
 }
@@ -63,7 +63,7 @@ func ParseKeyring(name string, data []byte) (*Keyring, error) {
 func readKeys(block string) (keys openpgp.EntityList, err error) {
 	defer func() {
 		if recover() != nil {
-			err = errors.New("it is broken")
+			err = errors.New("it is malformed")
 		}
 	}()
 	return openpgp.ReadArmoredKeyRing(strings.NewReader(block))
@@ -91,7 +91,7 @@ func keyOf(entity *openpgp.Entity) Key {
 func (k *Keyring) Verify(payload, armoured []byte, now time.Time) (who Key, err error) {
 	defer func() {
 		if recover() != nil { // the library reads what an attacker wrote
-			who, err = Key{}, errors.New("the OpenPGP signature is broken")
+			who, err = Key{}, errors.New("the OpenPGP signature is malformed")
 		}
 	}()
 	raw, err := unarmour(armoured)
@@ -104,7 +104,7 @@ func (k *Keyring) Verify(payload, armoured []byte, now time.Time) (who Key, err 
 	}
 	keys := k.keys.KeysById(*signature.IssuerKeyId)
 	if len(keys) == 0 {
-		return Key{}, fmt.Errorf("the signature is of the OpenPGP key %016X, and the keyring doesn't hold it", *signature.IssuerKeyId)
+		return Key{}, fmt.Errorf("signed by the OpenPGP key %016X, which is not in the keyring", *signature.IssuerKeyId)
 	}
 	config := &packet.Config{Time: func() time.Time { return now }}
 	_, entity, err := openpgp.VerifyDetachedSignature(k.keys, bytes.NewReader(payload), bytes.NewReader(raw), config)
@@ -114,7 +114,7 @@ func (k *Keyring) Verify(payload, armoured []byte, now time.Time) (who Key, err 
 	who = keyOf(entity)
 	for _, key := range keys {
 		if weak := weakKey(key.PublicKey); weak != "" {
-			return Key{}, fmt.Errorf("the OpenPGP key %s is %s; sign with another", who, weak)
+			return Key{}, fmt.Errorf("the OpenPGP key %s is %s; sign with another key", who, weak)
 		}
 	}
 	return who, nil
@@ -132,15 +132,15 @@ func (k Key) String() string {
 func unarmour(armoured []byte) ([]byte, error) {
 	const end = "\n-----END PGP SIGNATURE-----\n"
 	if at := bytes.Index(armoured, []byte(end)); !bytes.HasPrefix(armoured, []byte("-----BEGIN PGP SIGNATURE-----\n")) || at < 0 || at+len(end) != len(armoured) {
-		return nil, errors.New("the OpenPGP signature isn't one armoured block, as git commit -S writes it")
+		return nil, errors.New("the OpenPGP signature is not a single armored block, as git commit -S writes")
 	}
 	block, err := armor.Decode(bytes.NewReader(armoured))
 	if err != nil || block.Type != openpgp.SignatureType {
-		return nil, errors.New("the armour of the OpenPGP signature is broken")
+		return nil, errors.New("the OpenPGP signature has invalid armor")
 	}
 	raw, err := io.ReadAll(io.LimitReader(block.Body, maxSignature))
 	if err != nil {
-		return nil, errors.New("the armour of the OpenPGP signature is broken")
+		return nil, errors.New("the OpenPGP signature has invalid armor")
 	}
 	return raw, nil
 }
@@ -150,38 +150,39 @@ func oneSignature(raw []byte) (*packet.Signature, error) {
 	reader := packet.NewReader(bytes.NewReader(raw))
 	first, err := reader.Next()
 	if err != nil {
-		return nil, errors.New("the OpenPGP signature is broken")
+		return nil, errors.New("the OpenPGP signature is malformed")
 	}
 	signature, ok := first.(*packet.Signature)
 	if !ok {
-		return nil, errors.New("the OpenPGP signature holds something else")
+		return nil, errors.New("the OpenPGP signature contains a packet that is not a signature")
 	}
 	if _, err := reader.Next(); err != io.EOF {
-		return nil, errors.New("the OpenPGP signature holds more than one signature")
+		return nil, errors.New("the OpenPGP signature block contains more than one signature")
 	}
 	switch {
 	case signature.Version != 4 && signature.Version != 6:
-		return nil, fmt.Errorf("the OpenPGP signature is of version %d, and 4 and 6 are read", signature.Version)
+		return nil, fmt.Errorf("the OpenPGP signature has version %d; only 4 and 6 are supported", signature.Version)
 	case signature.SigType != packet.SigTypeBinary:
-		return nil, errors.New("the OpenPGP signature is not one over the bytes as they stand")
+		return nil, errors.New("the OpenPGP signature is not a binary signature")
 	case signature.IssuerKeyId == nil:
-		return nil, errors.New("the OpenPGP signature doesn't say of which key it is")
+		return nil, errors.New("the OpenPGP signature has no issuer key ID")
 	}
 	switch signature.Hash {
 	case crypto.SHA256, crypto.SHA384, crypto.SHA512, crypto.SHA3_256, crypto.SHA3_512:
 		return signature, nil
 	}
-	return nil, fmt.Errorf("the OpenPGP signature rests on %s, which can be forged or isn't known; set personal-digest-preferences SHA512 in gpg.conf", signature.Hash)
+	return nil, fmt.Errorf("the OpenPGP signature uses the weak or unknown hash %s; set personal-digest-preferences "+
+		"SHA512 in gpg.conf", signature.Hash)
 }
 
 // weakKey says why a key is too weak; empty when it isn't.
 func weakKey(key *packet.PublicKey) string {
 	switch key.PubKeyAlgo {
 	case packet.PubKeyAlgoDSA, packet.PubKeyAlgoElGamal:
-		return "one of an algorithm that isn't taken (DSA)"
+		return "of an unsupported type (DSA)"
 	}
 	if public, ok := key.PublicKey.(*rsa.PublicKey); ok && public.N.BitLen() < minRSABits {
-		return fmt.Sprintf("an RSA key of %d bits, and %d are the least", public.N.BitLen(), minRSABits)
+		return fmt.Sprintf("an RSA key of %d bits, and the minimum is %d", public.N.BitLen(), minRSABits)
 	}
 	return ""
 }
@@ -190,13 +191,13 @@ func weakKey(key *packet.PublicKey) string {
 func explain(key Key, err error) error {
 	switch {
 	case errors.Is(err, pgperrors.ErrKeyExpired):
-		return fmt.Errorf("the OpenPGP key %s has expired; extend it and give the keyring anew, or sign with another", key)
+		return fmt.Errorf("the OpenPGP key %s has expired; extend it and update the keyring, or sign with another key", key)
 	case errors.Is(err, pgperrors.ErrKeyRevoked):
-		return fmt.Errorf("the OpenPGP key %s is revoked; sign with another", key)
+		return fmt.Errorf("the OpenPGP key %s is revoked; sign with another key", key)
 	case errors.Is(err, pgperrors.ErrSignatureExpired):
-		return fmt.Errorf("the signature of the OpenPGP key %s does not hold now: it has ended, or it was made by a clock that is ahead", key)
+		return fmt.Errorf("the signature by the OpenPGP key %s has expired or is dated in the future", key)
 	case errors.Is(err, pgperrors.ErrUnknownIssuer):
-		return fmt.Errorf("the OpenPGP key %s may not sign: it isn't made for signing", key)
+		return fmt.Errorf("the OpenPGP key %s is not a signing key", key)
 	}
-	return fmt.Errorf("the signature of the OpenPGP key %s is not of this commit: %s", key, printable.Text(err.Error()))
+	return fmt.Errorf("the signature by the OpenPGP key %s does not match this commit: %s", key, printable.Text(err.Error()))
 }
