@@ -1,5 +1,5 @@
-# Prometheus rules for ichor agents, their clusters and machines; backup-rules.yaml has more for backups. docs/web.md says
-# what each metric is. What two agents of a fail-over pair tell is taken together, so that one of them may be down.
+# Prometheus rules for ichor agents, clusters and machines. See backup-rules.yaml for more backup alerts, and docs/web.md
+# for the metrics. The rules aggregate over the agents of a failover pair, so one of them may be down.
 groups:
 - name: ichor-agents
   rules:
@@ -9,28 +9,28 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: No ichor agent is scraped.
-      description: No agent answers Prometheus, so nothing watches the clusters and no backup is taken. The clusters run on as they are. Look whether an agent runs, and at its log.
+      description: Prometheus cannot reach any agent. The clusters keep running, but may not be reconciled or backed up. Check that an agent is running, and read its log.
   - alert: IchorShardUnattended
     expr: max by (shard) (ichor_lease_held) == 0
     for: 5m
     labels: {severity: critical}
     annotations:
-      summary: Nobody works for the clusters of shard {{ $labels.shard }}.
-      description: No agent that is scraped holds the lease of the shard. Their /readyz says what keeps them from it.
+      summary: No agent manages the clusters of shard {{ $labels.shard }}.
+      description: No scraped agent holds the shard's lease. Check /readyz on the agents for the cause.
   - alert: IchorNotReady
     expr: max(ichor_ready) == 0
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: No ichor agent can do its work.
-      description: Git or the state can't be reached. The status page and /readyz say which, and why.
+      summary: No ichor agent is ready.
+      description: Git or the state is unreachable. The status page and /readyz show the cause.
   - alert: IchorGitUnread
     expr: time() - max(ichor_git_last_poll_timestamp_seconds) > 1800
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: The fleet repository has not answered for {{ $value | humanizeDuration }}.
-      description: Changes don't arrive, and clusters stay on what is known. The status page says why.
+      summary: The fleet repository has been unreachable for {{ $value | humanizeDuration }}.
+      description: New commits are not applied, and clusters stay on the last known revision. The status page shows the cause.
 - name: ichor-clusters
   rules:
   - alert: IchorClusterNotWorkedOn
@@ -38,42 +38,42 @@ groups:
     for: 10m
     labels: {severity: critical}
     annotations:
-      summary: Nothing is done for {{ $labels.cluster }}.
-      description: Something keeps the agent from its passes over the cluster, such as its state or its secrets bundle. The status page says what.
+      summary: Reconciliation of {{ $labels.cluster }} has stopped.
+      description: The agent cannot reconcile the cluster, for example because of its state or its secrets bundle. The status page shows the cause.
   - alert: IchorPassesStopped
     expr: time() - max by (cluster) (ichor_cluster_last_pass_timestamp_seconds) > 900
     labels: {severity: warning}
     annotations:
-      summary: The last whole pass over {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago.
-      description: A pass hangs, or ends early each time. The agent's log says where.
+      summary: The last successful reconciliation of {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago.
+      description: Reconciliation hangs or keeps failing. Check the agent's log.
   - alert: IchorClusterNotReady
     expr: max by (cluster) (ichor_cluster_ready) == 0 unless on (cluster) ichor_upgrade_in_progress == 1
     for: 20m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.cluster }} is not Ready."
-      description: The status page names the machine or the member, and the way out.
+      description: The status page shows the affected machine or etcd member, and the remedy.
   - alert: IchorRevisionRefused
     expr: max by (cluster) (ichor_cluster_revision_refused) == 1
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: The newest revision is refused for {{ $labels.cluster }}.
-      description: The cluster stays on the last good one. The findings stand on the status page; `ichor validate --base` shows the same on your desk.
+      summary: The latest revision is rejected for {{ $labels.cluster }}.
+      description: The cluster stays on the last good revision. The status page lists the findings, and `ichor validate --base` reproduces them locally.
   - alert: IchorCallWithoutEnd
     expr: max by (cluster) (ichor_cluster_call_pending) == 1
     for: 30m
     labels: {severity: warning}
     annotations:
-      summary: A call to a machine of {{ $labels.cluster }} has not come to an end.
-      description: Nothing else is done to the cluster meanwhile. The status page names the machine.
+      summary: A call to a machine of {{ $labels.cluster }} has not completed.
+      description: Other changes to the cluster are blocked until it does. The status page names the machine.
   - alert: IchorMachineNotReady
     expr: max by (cluster, machine) (ichor_machine_ready) == 0 unless on (cluster, machine) ichor_upgrade_machine_pending
     for: 30m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.machine }} of {{ $labels.cluster }} is not Ready."
-      description: The status page says why, and what to do.
+      description: The status page shows the cause and the remedy.
 - name: ichor-upgrades
   rules:
   - alert: IchorUpgradeStopped
@@ -111,17 +111,17 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: The backup {{ $labels.backup }} of {{ $labels.cluster }} is not Ready.
-      description: It failed, is too old, or something is wrong with what is stored. The status page says which.
+      description: The backup failed or is overdue, or the stored data has a problem. The status page shows the cause.
   - alert: IchorBackupNeverTaken
     expr: max by (cluster, backup) (ichor_etcd_backup_ready) unless max by (cluster, backup) (ichor_etcd_backup_last_success_timestamp_seconds)
     for: 6h
     labels: {severity: critical}
     annotations:
-      summary: The backup {{ $labels.backup }} of {{ $labels.cluster }} has never brought a snapshot.
-      description: The status page says what keeps it from that.
+      summary: The backup {{ $labels.backup }} of {{ $labels.cluster }} has never produced a snapshot.
+      description: The status page shows the cause.
   - alert: IchorDrillFailed
     expr: max by (cluster, backup) (ichor_etcd_backup_last_drill_passed) == 0
     labels: {severity: critical}
     annotations:
       summary: A snapshot of {{ $labels.cluster }} in {{ $labels.backup }} could not be restored.
-      description: The last drill failed. The status page says why; `ichor backup drill` tries another.
+      description: The last drill failed. The status page shows the cause, and `ichor backup drill` runs another.

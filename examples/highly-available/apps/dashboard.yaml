@@ -1,4 +1,4 @@
-# This is for the tool that brings applications into the cluster. Ichor leaves it out: see .ichorignore.
+# This file is for your application deployment tool. Ichor skips it: see .ichorignore.
 apiVersion: v1
 kind: Namespace
 metadata:

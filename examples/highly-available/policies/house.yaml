@@ -1,4 +1,4 @@
-# The team's own rules. Their cases stand in house_test.yaml; `ichor policy test policies` runs them.
+# Custom rules. `ichor policy test policies` runs their test cases from house_test.yaml.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: Policy
 metadata:

@@ -1,4 +1,4 @@
-# Both clusters refer to this file: a reference may go up, but never out of the repository.
+# Both clusters reference this file. A path may use .. but must stay inside the repository.
 machine:
   registries:
     mirrors:

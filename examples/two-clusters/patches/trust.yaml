@@ -1,4 +1,4 @@
-# Both clusters trust the company's own authority: the mirror and the bucket bear its certificates.
+# Both clusters trust the company's CA, which issues the certificates of the mirror and the S3 server.
 apiVersion: v1alpha1
 kind: TrustedRootsConfig
 name: company

@@ -19,4 +19,4 @@ spec:
     keepDaily: 7
     keepWeekly: 4
   drill:
-    schedule: "30 4 * * *" # each night the newest snapshot is restored somewhere else, and read
+    schedule: "30 4 * * *" # test-restore the newest snapshot every night

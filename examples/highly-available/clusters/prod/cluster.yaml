@@ -5,7 +5,7 @@ metadata:
   labels:
     tier: production
 spec:
-  id: 566e5af9f2901f59 # belongs to secrets.age; yours is printed when you make your own
+  id: 566e5af9f2901f59 # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://10.0.0.10:6443 # the virtual IP of patches/vip.yaml
   # renovate: datasource=github-releases depName=siderolabs/talos
   talosVersion: v1.13.6
@@ -20,7 +20,7 @@ spec:
   install:
     image: factory.talos.dev/metal-installer/376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba
     disk: /dev/sda
-  network: # Talos's defaults, written out
+  network: # Talos's defaults
     podSubnets: [10.244.0.0/16]
     serviceSubnets: [10.96.0.0/12]
     dnsDomain: cluster.local
@@ -34,11 +34,11 @@ spec:
     - file: patches/control-plane.yaml
     worker:
     - file: patches/worker-disks.yaml
-    - inline: # a short patch may stand here; a longer one reads better in a file
+    - inline: # for short patches; use a file for longer ones
         machine:
           sysctls:
             vm.max_map_count: "262144"
   rollout:
-    maxUnavailableWorkers: 50% # of the workers, rounded down, at least one; control planes go one by one
+    maxUnavailableWorkers: 50% # of the workers, rounded down, at least one; control planes are updated one at a time
     drain:
       timeout: 15m

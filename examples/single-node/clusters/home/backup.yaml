@@ -1,4 +1,4 @@
-# With one control plane there is no second copy of etcd: this is the only one.
+# With one control plane, these snapshots are the only other copy of etcd.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosEtcdBackup
 metadata:
@@ -6,12 +6,12 @@ metadata:
 spec:
   clusterRef:
     name: home
-  # Hourly, and the newest 24 stay: that is what holds where nothing else is said.
+  # By default, snapshots are taken hourly and the newest 24 are kept.
   destination:
     s3:
       endpoint: http://192.168.1.5:9000
       bucket: talos
       prefix: home
-      addressing: path # MinIO and the like on an address without a name
+      addressing: path # for MinIO or a similar server at an IP address
       credentials:
         file: s3.age

@@ -3,7 +3,7 @@ kind: TalosCluster
 metadata:
   name: home
 spec:
-  id: c46ceefc99822b5d # belongs to secrets.age; yours is printed when you make your own
+  id: c46ceefc99822b5d # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://192.168.1.20:6443
   # renovate: datasource=github-releases depName=siderolabs/talos
   talosVersion: v1.13.6
@@ -11,7 +11,7 @@ spec:
   kubernetesVersion: v1.36.2
   contract: v1.13
   controlPlane:
-    count: 1 # workloads may run on it: schedulable is true unless given
+    count: 1 # it also runs workloads, because schedulable defaults to true
   secrets:
     file: secrets.age
   install:

@@ -10,7 +10,7 @@ spec:
       endpoint: https://s3.example.com
       region: eu-1
       bucket: talos-backups
-      prefix: prod # no two backups may share one
+      prefix: prod # must be unique per backup
       ca:
         file: ../../ca.crt
-      # No credentials: the agent's own are used.
+      # Without credentials, the agent uses its own.

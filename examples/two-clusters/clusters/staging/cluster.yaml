@@ -3,7 +3,7 @@ kind: TalosCluster
 metadata:
   name: staging
 spec:
-  id: 0c476d33bda59c65 # belongs to secrets.age; yours is printed when you make your own
+  id: 0c476d33bda59c65 # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://staging.k8s.example.com:6443
   # renovate: datasource=github-releases depName=siderolabs/talos
   talosVersion: v1.13.6

@@ -10,7 +10,7 @@ spec:
   uuid: e3b5c9f6-cc3d-475d-9f75-d03436b78628
   approved: true
 ---
-# Not approved: Ichor looks at it, and touches nothing.
+# Not approved: Ichor observes this machine but does not change it.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine
 metadata:

@@ -1,4 +1,4 @@
-# Several documents in one file are as good as several files.
+# A file may contain several documents.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine
 metadata:
@@ -31,7 +31,7 @@ spec:
     at: 2026-11-29T10:10:00Z
     by: alice@example.com
   install:
-    diskSelector: # in the place of the cluster's disk
+    diskSelector: # overrides the cluster's disk
       type: nvme
       size: ">= 400GB"
   labels:

@@ -1,4 +1,4 @@
-# For the control planes: etcd's size, its metrics, and what the API server lets in and writes down.
+# For the control planes: etcd's quota and metrics, and the API server's admission and audit settings.
 cluster:
   etcd:
     extraArgs:

@@ -1,5 +1,5 @@
-# For every machine. The first document is merged into the machine config that Talos generates; each one after it is a
-# config document of its own.
+# For every machine. The first document is merged into the machine config that Talos generates; the others are
+# separate config documents.
 machine:
   kubelet:
     extraConfig:
@@ -9,7 +9,7 @@ machine:
       shutdownGracePeriod: 60s
       shutdownGracePeriodCriticalPods: 20s
   sysctls:
-    net.core.somaxconn: "65535" # quoted: a sysctl's value is a text
+    net.core.somaxconn: "65535" # quoted, because sysctl values are strings
     fs.inotify.max_user_instances: "8192"
   logging:
     destinations:

@@ -1,4 +1,4 @@
-# For the workers: how much of the system disk is Talos's own, and a volume for local storage on what is left of it.
+# For the workers: limit Talos's share of the system disk, and use the rest as a local storage volume.
 apiVersion: v1alpha1
 kind: VolumeConfig
 name: EPHEMERAL

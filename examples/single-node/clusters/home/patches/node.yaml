@@ -1,5 +1,5 @@
 # A Talos config patch of several documents. The first is merged into the machine config that Talos generates; the others
-# are config documents of their own.
+# are separate config documents.
 machine:
   kubelet:
     extraConfig:
