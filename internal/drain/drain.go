@@ -44,7 +44,7 @@ func Next(node kube.Node, last *kube.Drain, elapsed, timeout time.Duration) Step
 // Remaining describes what the previous round of evictions left on the node.
 func Remaining(last *kube.Drain) string {
 	if last == nil {
-		return "what is on it is looked at"
+		return "listing its pods"
 	}
 	return last.Sentence()
 }

@@ -52,7 +52,7 @@ func (c Call) Do(ctx context.Context) error {
 	started := c.Clocks.Now()
 	if err := c.Write(); err != nil {
 		c.Unsent()
-		return fmt.Errorf("%s was not begun: writing its intent: %w", c.Name, err)
+		return fmt.Errorf("%s was not started: writing its intent: %w", c.Name, err)
 	}
 	if err := c.Check(); err != nil {
 		return errors.Join(fmt.Errorf("%s was not sent: %w", c.Name, err), c.withdraw(ctx, err.Error()))
@@ -73,7 +73,7 @@ func (c Call) Do(ctx context.Context) error {
 		message = c.Scrubber.Text(err.Error())
 	}
 	if err := c.record(ctx, c.RecordTimeout, outcome, message); err != nil {
-		return fmt.Errorf("%s was sent (%s) and its outcome could not be written: %w", c.Name, outcome, err)
+		return fmt.Errorf("%s was sent (%s), but its outcome could not be written: %w", c.Name, outcome, err)
 	}
 	return nil
 }

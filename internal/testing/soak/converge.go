@@ -133,7 +133,7 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 // where it did, and the restore may go on.
 func (r *run) takeIn(c *wantedCluster, op *statefile.OperationState) bool {
 	for _, name := range c.names() {
-		if m := c.machines[name]; !m.approved && strings.Contains(op.FailureReason, name+" holds etcd data") && strings.Contains(op.FailureReason, "approve it until etcd is restored") {
+		if m := c.machines[name]; !m.approved && strings.Contains(op.FailureReason, name+" has etcd data") && strings.Contains(op.FailureReason, "approve it until etcd is restored") {
 			m.approved, m.at = true, time.Now()
 			r.push(name + " of " + c.c.Name + " is approved until its etcd is restored")
 			return true

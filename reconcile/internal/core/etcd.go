@@ -81,7 +81,7 @@ func etcdStopped(seen Seen) bool {
 func (v *EtcdView) note(name string, other []talos.EtcdMember) {
 	common := slices.ContainsFunc(other, func(m talos.EtcdMember) bool { return v.Has(m.ID) })
 	if !common && len(other) > 0 && len(v.Members) > 0 {
-		v.Split = fmt.Sprintf("%s and %s are in two different etcd clusters: no member of one is in the other", v.Source, name)
+		v.Split = fmt.Sprintf("%s and %s are in different etcd clusters with no members in common", v.Source, name)
 		return
 	}
 	if len(other) > len(v.Members) {
@@ -108,17 +108,17 @@ func (v EtcdView) Healthy(wanted []string) (bool, string) {
 	case v.Split != "":
 		return false, v.Split
 	case !v.Known:
-		return false, "no control plane gave a member list within 10 s"
+		return false, "no control plane returned a member list within 10s"
 	}
 	for _, m := range v.Members {
 		name, explained := v.Machine[m.ID]
 		switch {
 		case !explained:
-			return false, fmt.Sprintf("member %s (%s) belongs to no machine in Git", HexID(m.ID), cmp.Or(m.Name, "nameless"))
+			return false, fmt.Sprintf("member %s (%s) matches no machine in Git", HexID(m.ID), cmp.Or(m.Name, "unnamed"))
 		case !slices.Contains(wanted, name):
-			return false, fmt.Sprintf("%s is a member and not a wanted control plane", name)
+			return false, fmt.Sprintf("%s is a member but not a desired control plane", name)
 		case v.Member[name].ID != m.ID:
-			return false, fmt.Sprintf("%s stands behind two members", name)
+			return false, fmt.Sprintf("%s has two members", name)
 		case m.Learner:
 			return false, fmt.Sprintf("%s is a learner", name)
 		}
@@ -128,7 +128,7 @@ func (v EtcdView) Healthy(wanted []string) (bool, string) {
 			return false, fmt.Sprintf("%s is not a member", name)
 		}
 		if !v.Joined[name] {
-			return false, fmt.Sprintf("%s is a member and not healthy", name)
+			return false, fmt.Sprintf("%s is an unhealthy member", name)
 		}
 	}
 	return true, ""
@@ -168,7 +168,7 @@ func (v EtcdView) Holds(name string) bool {
 func (v EtcdView) MayHold(name string) (member string, may bool) {
 	for _, m := range v.Members {
 		if on := v.Machine[m.ID]; on == "" || on == name {
-			return fmt.Sprintf("member %s, %s", HexID(m.ID), cmp.Or(m.Name, "nameless")), true
+			return fmt.Sprintf("member %s, %s", HexID(m.ID), cmp.Or(m.Name, "unnamed")), true
 		}
 	}
 	return "", false
@@ -295,7 +295,7 @@ func QuorumWithoutMember(v EtcdView, id uint64) string {
 	voters, healthy, _ := v.Quorum()
 	member, listed := v.Find(id)
 	if !listed {
-		return fmt.Sprintf("member %s is not in etcd's list", HexID(id))
+		return fmt.Sprintf("member %s is not in etcd's member list", HexID(id))
 	}
 	if member.Learner {
 		return ""
@@ -305,7 +305,7 @@ func QuorumWithoutMember(v EtcdView, id uint64) string {
 		left--
 	}
 	if need := (voters-1)/2 + 1; voters == 1 || left < need {
-		return fmt.Sprintf("%d of %d etcd members are healthy; without member %s there would be %d of %d, quorum is %d; mend the others first",
+		return fmt.Sprintf("%d of %d etcd members are healthy; without member %s there would be %d of %d, and quorum is %d; repair the others first",
 			healthy, voters, HexID(member.ID), left, voters-1, need)
 	}
 	return ""
@@ -329,7 +329,7 @@ func (in *Input) Unidentified(name string) bool {
 // CountMembers returns a summary such as "2 of 3 etcd members are healthy".
 func CountMembers(v EtcdView) string {
 	if !v.Known {
-		return "how many etcd members are healthy is not known"
+		return "the number of healthy etcd members is unknown"
 	}
 	voters, healthy, _ := v.Quorum()
 	return fmt.Sprintf("%d of %d etcd members are healthy", healthy, voters)
@@ -352,7 +352,7 @@ func QuorumWithout(v EtcdView, name string) string {
 	if left >= need {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d etcd members are healthy; without %s there would be %d, quorum is %d", healthy, voters, name, left, need)
+	return fmt.Sprintf("%d of %d etcd members are healthy; without %s there would be %d, and quorum is %d", healthy, voters, name, left, need)
 }
 
 // DeadMemberHint returns advice to append to a message if an etcd voter is unreachable.

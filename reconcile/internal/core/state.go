@@ -57,7 +57,7 @@ func clonePointer[T any](p *T) *T {
 }
 
 // ErrStale means that the state has changed since the decision.
-var ErrStale = errors.New("the state changed since this was decided; it is decided anew")
+var ErrStale = errors.New("the state changed after the decision was made; retrying")
 
 // MachineKey returns the State.Joins key for repairing a machine that is not an etcd member.
 func MachineKey(name string) string { return "machine/" + name }

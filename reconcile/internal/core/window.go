@@ -14,8 +14,9 @@ import (
 func (in *Input) WindowOpen(s *statefile.State) (open bool, next string) {
 	windows := in.Cluster.Object.Spec.Rollout.Windows
 	if behind := s.Latest.Sub(in.Now); behind > MaxClockLag {
-		return false, fmt.Sprintf("whether one is open is not known: the state was written at %s by some clock, and this machine's is %s behind that; correct the clock, or if that "+
-			"other one was ahead, ichor state accept %s goes on from this one's time", s.Latest.UTC().Format(time.RFC3339), behind.Round(time.Second), in.Cluster.Name())
+		return false, fmt.Sprintf("cannot tell whether one is open: the state was last written at %s, and the local clock is %s behind that; "+
+			"correct the clock, or run 'ichor state accept %s' if the previous writer's clock was ahead",
+			s.Latest.UTC().Format(time.RFC3339), behind.Round(time.Second), in.Cluster.Name())
 	}
 	if open, next = windowOpen(windows, in.Now); !open {
 		return false, next
@@ -41,9 +42,9 @@ func windowOpen(windows []schema.Window, now time.Time) (open bool, next string)
 		}
 	}
 	if first.IsZero() {
-		return false, "none will, as spec.rollout.windows stand"
+		return false, "spec.rollout.windows has no upcoming window"
 	}
-	return false, "the next at " + first.Format("2006-01-02 15:04Z")
+	return false, "the next opens at " + first.Format("2006-01-02 15:04Z")
 }
 
 // MaxClockLag is how far the clock may be behind the latest time in the state.

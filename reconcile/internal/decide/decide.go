@@ -32,7 +32,7 @@ func decide(d *steps.Decision) {
 	converge.AdoptEtcd(d.In, d.Next, d.Etcd)
 	ops.Admit(d)
 	if reason, is := core.Paused(d.In.Cluster.Object.Metadata); is {
-		d.Cluster = core.Verdict{Reason: "Paused", Message: "the cluster is paused: " + cmp.Or(reason, "no reason given") + "; nothing is done to it"}
+		d.Cluster = core.Verdict{Reason: "Paused", Message: "the cluster is paused: " + cmp.Or(reason, "no reason given") + "; no changes are made"}
 		if d.Next.Rollout != nil {
 			d.Next.Rollout.Epoch = 0 // An unconfirmed try reverts, which is not the change's fault.
 		}
@@ -81,7 +81,7 @@ func foreignLock(d *steps.Decision) bool {
 	if l == nil || core.OwnLock(l) && (!core.IsOperationLock(l) || ops.LockOwner(d, l) != nil) {
 		return false
 	}
-	d.Cluster = core.Verdictf("Locked", "the cluster lock is held by %s since %s (%s): machines are only looked at", l.Holder,
+	d.Cluster = core.Verdictf("Locked", "the cluster lock is held by %s since %s (%s); no changes are made", l.Holder,
 		l.Since.Format("2006-01-02T15:04:05Z"), l.Reason)
 	d.Plan.Busy = true
 	return true

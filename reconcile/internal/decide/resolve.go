@@ -25,7 +25,7 @@ func settleIntent(d *steps.Decision) bool {
 		}
 		d.Cluster = core.Verdict{Reason: "InProgress", Message: say}
 		if op := core.OperationOf(d.Next, intent.Operation); op != nil {
-			d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is being worked on, as %s asks: %s", intent.Machine, op.Name, op.Message)
+			d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Message)
 		}
 		return false
 	}
@@ -38,10 +38,10 @@ func settleIntent(d *steps.Decision) bool {
 // describes the outcome or what is still awaited.
 func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.Resolution, string) {
 	intent := *next.Intent
-	what := fmt.Sprintf("%s on %s (begun %s, %s)", intent.Action, intent.Machine, intent.At.Format(time.RFC3339),
-		cmp.Or(string(intent.Outcome), "without an outcome"))
+	what := fmt.Sprintf("%s on %s (started %s, %s)", intent.Action, intent.Machine, intent.At.Format(time.RFC3339),
+		cmp.Or(string(intent.Outcome), "no outcome recorded"))
 	if intent.Writer.Epoch != next.Writer.Epoch && in.TimeAsWriter(next) < in.Timing.WriterQuiet {
-		return steps.ResolveWait, fmt.Sprintf("another writer began %s; nothing else is done for %s", what, in.Timing.WriterQuiet)
+		return steps.ResolveWait, fmt.Sprintf("another writer started %s; waiting %s before continuing", what, in.Timing.WriterQuiet)
 	}
 	var result steps.Resolution
 	var say string
@@ -52,7 +52,7 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.R
 	case intent.Operation != "" && kind != core.ActBootstrap:
 		result, say = ops.ResolveOperation(in, next, intent, etcd)
 	case converge.OwnResolvers[kind] == nil:
-		return steps.ResolveWait, fmt.Sprintf("%s was begun by another version of Ichor, which must finish it", what)
+		return steps.ResolveWait, fmt.Sprintf("another version of Ichor started %s and must finish it", what)
 	default:
 		result, say = converge.OwnResolvers[kind](in, next, intent, etcd)
 	}

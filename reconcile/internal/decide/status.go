@@ -76,7 +76,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	case total == 0:
 		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; set spec.approved: true on one TalosMachine of role controlplane"}
 	case d.Etcd.Split != "":
-		return core.Verdict{Reason: "EtcdSplit", Message: d.Etcd.Split + "; nothing is done: look at both, and restore one from a backup"}
+		return core.Verdict{Reason: "EtcdSplit", Message: d.Etcd.Split + "; no changes are made; inspect both, and restore one from a backup"}
 	case !gates.None():
 		return gates
 	case transition != "" && ready < total:
@@ -86,14 +86,14 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	case !d.Upgrade.None():
 		return core.Verdict{Reason: d.Upgrade.Reason, Message: d.Upgrade.Message + statusSuffix(d)}
 	case ready < total:
-		return core.Verdictf("MachinesNotReady", "%d of %d machines are Ready; not: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
+		return core.Verdictf("MachinesNotReady", "%d of %d machines are Ready; not Ready: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case bootstrapped && !etcdOK:
 		return core.Verdict{Reason: "EtcdUnhealthy", Message: "etcd is not healthy: " + etcdWhy + statusSuffix(d)}
 	case !bootstrapped:
 		return core.Verdict{Reason: "NotBootstrapped", Message: "etcd is not bootstrapped yet"}
 	}
 	if list := ops.PausedOperations(d.Next); len(list) > 0 {
-		return core.Verdict{Reason: "OperationPaused", Message: strings.Join(list, "; ") + "; go on with 'ichor run-op resume NAME', or end it with 'ichor run-op cancel NAME'"}
+		return core.Verdict{Reason: "OperationPaused", Message: strings.Join(list, "; ") + "; run 'ichor run-op resume NAME' or 'ichor run-op cancel NAME'"}
 	}
 	if why := ops.ClockSkew(d); why != "" {
 		return core.Verdict{Reason: "ClockSkew", Message: why}
@@ -128,7 +128,7 @@ func readySummary(d *steps.Decision, total int) string {
 func statusSuffix(d *steps.Decision) string {
 	also := ""
 	if len(d.UnknownMembers) > 0 {
-		also = fmt.Sprintf("; unmanaged in etcd: %s", strings.Join(d.UnknownMembers, ", "))
+		also = fmt.Sprintf("; unmanaged etcd members: %s", strings.Join(d.UnknownMembers, ", "))
 	}
 	for _, paused := range ops.PausedOperations(d.Next) {
 		also += "; " + paused
@@ -154,7 +154,7 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	}
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	if core.IsControlPlane(m) && !bootstrapped {
-		return core.Verdictf("WaitingForBootstrap", "%s is configured and waits for etcd's bootstrap", name)
+		return core.Verdictf("WaitingForBootstrap", "%s is configured and waiting for etcd to be bootstrapped", name)
 	}
 	if core.IsControlPlane(m) && d.Etcd.Known && !d.Etcd.Joined[name] {
 		return notJoined(d, name, seen)
@@ -162,7 +162,7 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	why := core.Unhealthy(d.In, d.Next, name)
 	switch {
 	case seen.Config.Problem == "" && seen.Config.Active == "":
-		return core.Verdictf("ConfigUnread", "the config that %s runs could not be read, so it isn't known to be what Git wants: %s", name,
+		return core.Verdictf("ConfigUnread", "cannot read the config of %s to compare it with Git: %s", name,
 			cmp.Or(seen.Problem, "no reason given"))
 	case seen.Ready && seen.Stage != "running":
 		return core.Verdictf("Booting", "%s is booting", name)
@@ -171,7 +171,7 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	case !core.RunsReady(seen):
 		return core.Verdictf("NotReady", "%s is not ready: %s; %s", name, why, core.InspectHint(d.In, name))
 	case seen.Config.Problem != "":
-		return core.Verdictf("RenderFailed", "the config of %s can't be rendered: %s", name, seen.Config.Problem)
+		return core.Verdictf("RenderFailed", "cannot render the config of %s: %s", name, seen.Config.Problem)
 	}
 	if v := configStatus(d, m, seen); !v.None() {
 		return v
@@ -182,7 +182,7 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	if kinds := outstanding(d.Next.Machines[name]); len(kinds) > 0 {
 		return core.Verdictf("Ready", "%s is healthy; some changes in Git are not in effect (%s)", name, strings.Join(kinds, ", "))
 	}
-	return core.Verdictf("Ready", "%s runs what Git wants", name)
+	return core.Verdictf("Ready", "%s is in sync with Git", name)
 }
 
 // configStatus returns a verdict if a machine is unmanaged or differs from Git, so that a pass that
@@ -202,7 +202,7 @@ func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) cor
 		return converge.NodeUpdatePending(d, m)
 	}
 	if r := d.Next.Rollout; r != nil && r.Machine == name {
-		return core.Verdictf("RollingOut", "a changed config is being rolled to %s (%s since %s)", name, converge.DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
+		return core.Verdictf("RollingOut", "rolling out a config change to %s (%s since %s)", name, converge.DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	}
 	return converge.Queued(d.Next, name, seen)
 }

@@ -155,11 +155,11 @@ func (g *Gate) probe(ctx context.Context, c Call) (Session, Attempt, error) {
 		session, err = g.Nodes.Dial(ctx, c.Target)
 	}
 	if err != nil {
-		return nil, a, fmt.Errorf("%s on %s was not begun: %w", c.Action.Kind, c.Action.Machine, err)
+		return nil, a, fmt.Errorf("cannot start %s on %s: %w", c.Action.Kind, c.Action.Machine, err)
 	}
 	if err := readFacts(ctx, session, &a); err != nil {
 		session.Close()
-		return nil, a, fmt.Errorf("%s on %s was not begun: %w", c.Action.Kind, c.Action.Machine, err)
+		return nil, a, fmt.Errorf("cannot start %s on %s: %w", c.Action.Kind, c.Action.Machine, err)
 	}
 	return session, a, nil
 }

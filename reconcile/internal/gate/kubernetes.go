@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoKubernetes means that the agent has no Kubernetes client.
-var ErrNoKubernetes = errors.New("this agent has no way to the Kubernetes API")
+var ErrNoKubernetes = errors.New("this agent has no Kubernetes client")
 
 // doIdempotent makes a call that needs a fresh lease but no intent.
 func (g *Gate) doIdempotent(ctx context.Context, c Call, spec callSpec) error {
@@ -21,11 +21,11 @@ func (g *Gate) doIdempotent(ctx context.Context, c Call, spec callSpec) error {
 		return fmt.Errorf("%s on %s is %w: %s", c.Action.Kind, c.Action.Machine, ErrRefused, why)
 	}
 	if g.Kubernetes == nil {
-		return fmt.Errorf("%s on %s was not begun: %w", c.Action.Kind, c.Action.Machine, ErrNoKubernetes)
+		return fmt.Errorf("cannot start %s on %s: %w", c.Action.Kind, c.Action.Machine, ErrNoKubernetes)
 	}
 	ctx, cancel := context.WithTimeout(ctx, spec.timeout(g.Timing))
 	defer cancel()
-	g.Log.Debug("asked of Kubernetes", "action", c.Action.Kind, "node", c.Action.Node, "why", c.Action.Why)
+	g.Log.Debug("calling the Kubernetes API", "action", c.Action.Kind, "node", c.Action.Node, "why", c.Action.Why)
 	return spec.send(ctx, delivery{Call: c, spec: spec, gate: g})
 }
 
@@ -85,7 +85,7 @@ func held(l Lease) bool { _, held := l.Age(); return held }
 // machine is no longer running with a config.
 func ProbeNode(g *Gate, ctx context.Context, c Call, a Attempt) (Session, Attempt, error) {
 	failed := func(err error) (Session, Attempt, error) {
-		return nil, a, fmt.Errorf("%s of %s was not begun: %w", c.Action.Kind, c.Action.Machine, err)
+		return nil, a, fmt.Errorf("cannot start %s of %s: %w", c.Action.Kind, c.Action.Machine, err)
 	}
 	if g.Kubernetes == nil {
 		return failed(ErrNoKubernetes)
@@ -102,10 +102,10 @@ func ProbeNode(g *Gate, ctx context.Context, c Call, a Attempt) (Session, Attemp
 	}
 	seen := g.Nodes.Observe(ctx, c.Target)
 	if seen.Mode != talos.ModeUnknown && seen.UUID == "" {
-		return failed(fmt.Errorf("what answers at the address of %s doesn't say which machine it is: %s", c.Action.Machine, cmp.Or(seen.Problem, "no reason given")))
+		return failed(fmt.Errorf("a machine responds at the address of %s but cannot be identified: %s", c.Action.Machine, cmp.Or(seen.Problem, "no reason given")))
 	}
 	if seen.Mode == talos.ModeConfigured && talos.SameUUID(seen.UUID, c.Declared) {
-		return failed(fmt.Errorf("%s runs and is configured, and its kubelet would make the Node anew", c.Action.Machine))
+		return failed(fmt.Errorf("%s is running and configured, so its kubelet would recreate the Node", c.Action.Machine))
 	}
 	a.UUID, a.Boot = c.Declared, c.Action.Boot // The machine is gone and cannot report them.
 	return nobody{}, a, nil

@@ -75,22 +75,22 @@ func Refuse(a Attempt) error {
 func refuseForm(a Attempt) string {
 	switch {
 	case a.routed != "":
-		return fmt.Sprintf("it bears %q metadata and would be sent on by another node, and nodes are only called directly", a.routed)
+		return fmt.Sprintf("the request has %q metadata and would be proxied, but nodes must be called directly", a.routed)
 	case !a.HasDeadline:
-		return "it has no deadline, and a node may never answer"
+		return "the request has no deadline"
 	}
 	switch spec := CallSpecs[a.Action.Kind]; {
 	case spec.Mode != "":
 		if a.Mode != talos.ApplyNoReboot && a.Mode != talos.ApplyStaged && a.Mode != talos.ApplyTry {
-			return fmt.Sprintf("mode %q may reboot the machine (a config without a mode does); want NO_REBOOT, STAGED or TRY", a.Mode)
+			return fmt.Sprintf("mode %q may reboot the machine, as an unset mode does; want NO_REBOOT, STAGED or TRY", a.Mode)
 		}
 	case spec.Partitions != nil:
 		if len(a.Partitions) == 0 {
-			return "a reset without partitions wipes the whole disk; name EPHEMERAL, STATE or both"
+			return "a reset without partitions wipes the whole disk; specify EPHEMERAL, STATE or both"
 		}
 		for _, p := range a.Partitions {
 			if !p.Wipe {
-				return fmt.Sprintf("partition %s bears wipe: false, and a reset that wipes nothing still reboots the machine", p.Label)
+				return fmt.Sprintf("partition %s has wipe: false, and a reset that wipes nothing still reboots the machine", p.Label)
 			}
 		}
 	}
@@ -99,12 +99,12 @@ func refuseForm(a Attempt) string {
 
 func refuseBundle(a Attempt) string {
 	if a.BundleID != a.Cluster.Spec.ID {
-		return fmt.Sprintf("the secrets bundle is of cluster ID %s and spec.id of %s is %s; put the right bundle back", a.BundleID,
+		return fmt.Sprintf("the secrets bundle has cluster ID %s, but spec.id of %s is %s; restore the correct bundle", a.BundleID,
 			a.Cluster.Metadata.Name, a.Cluster.Spec.ID)
 	}
 	if a.State.Cluster.ID != "" && a.State.Cluster.ID != a.BundleID {
-		return fmt.Sprintf("the state is of cluster ID %s and the secrets bundle of %s; every backup would be orphaned: put the right "+
-			"bundle back", a.State.Cluster.ID, a.BundleID)
+		return fmt.Sprintf("the state has cluster ID %s, but the secrets bundle has %s, which would orphan every backup; restore the correct bundle",
+			a.State.Cluster.ID, a.BundleID)
 	}
 	return ""
 }
@@ -113,10 +113,10 @@ func refuseBundle(a Attempt) string {
 func refuseMachine(a Attempt) string {
 	switch {
 	case a.Declared == "" || !strings.EqualFold(a.UUID, a.Declared):
-		return fmt.Sprintf("the machine there has the UUID %s, and %s is declared as %s; correct spec.endpoint or spec.uuid",
+		return fmt.Sprintf("the machine has UUID %s, but %s is declared with %s; correct spec.endpoint or spec.uuid",
 			cmp.Or(a.UUID, "(unreadable)"), core.Recipient(a.Action), cmp.Or(a.Declared, "(none)"))
 	case a.Boot == "" || a.Boot != a.Action.Boot:
-		return fmt.Sprintf("%s shows boot %s and this was decided for boot %s; it is decided anew", core.Recipient(a.Action),
+		return fmt.Sprintf("%s has boot ID %s, but the call was planned for %s; retrying", core.Recipient(a.Action),
 			cmp.Or(a.Boot, "(unreadable)"), cmp.Or(a.Action.Boot, "(none)"))
 	}
 	return ""
@@ -126,12 +126,12 @@ func refuseMachine(a Attempt) string {
 func refuseFacts(a Attempt) string {
 	for _, need := range neededFacts(a.Action) {
 		if _, is := a.Action.Facts[need]; !is {
-			return fmt.Sprintf("it was decided without a look at its %s; it is decided anew", need)
+			return fmt.Sprintf("the call was planned without the fact %s; retrying", need)
 		}
 	}
 	for _, key := range checkedFacts(a.Action) {
 		if want, got := a.Action.Facts[key], a.Facts[key]; got != want {
-			return fmt.Sprintf("%s is %s now and was %s when this was decided; it is decided anew", key, cmp.Or(got, "unknown"),
+			return fmt.Sprintf("%s is now %s, but was %s when the call was planned; retrying", key, cmp.Or(got, "unknown"),
 				cmp.Or(want, "unknown"))
 		}
 	}
@@ -164,15 +164,15 @@ func checkedFacts(a core.Action) []string {
 func refuseLease(a Attempt) string {
 	switch lock := CallSpecs[a.Action.Kind].lock; {
 	case !a.LeaseHeld:
-		return "the lease of this cluster's shard is not held; another agent may be acting"
+		return "this agent does not hold the lease of the cluster's shard; another agent may be active"
 	case a.LeaseAge >= FreshLease:
-		return fmt.Sprintf("the lease was last renewed %s ago, and only one younger than %s serves", a.LeaseAge.Round(time.Millisecond), FreshLease)
+		return fmt.Sprintf("the lease was last renewed %s ago, and the limit is %s", a.LeaseAge.Round(time.Millisecond), FreshLease)
 	case a.State.Intent != nil:
-		return fmt.Sprintf("what became of %s on %s is not known yet", a.State.Intent.Action, a.State.Intent.Machine)
+		return fmt.Sprintf("the result of %s on %s is not known yet", a.State.Intent.Action, a.State.Intent.Machine)
 	case a.State.Lock != nil && a.State.Lock.Holder != a.Action.Lock && (lock != lockShared || !core.OwnLock(a.State.Lock)):
 		return fmt.Sprintf("the cluster lock is held by %s (%s)", a.State.Lock.Holder, a.State.Lock.Reason)
 	case lock == lockRequired && a.Action.Lock == "":
-		return "it needs the cluster lock and asks for none"
+		return "the call requires the cluster lock but does not request it"
 	}
 	return ""
 }
@@ -185,19 +185,19 @@ func refuseBootstrap(a Attempt) string {
 	record := a.State.Bootstrap
 	switch {
 	case a.Action.Facts["data"] != "absent":
-		return "it was decided while the machine held etcd data, or may have held some"
+		return "the machine had etcd data, or may have had some, when the call was planned"
 	case a.State.Origin != statefile.OriginNew && a.Action.Operation == "": // A signed operation overrides this.
-		return "this state doesn't know the cluster's past; " + converge.LostStateRemedy
+		return "the cluster may have run before this state was created; " + converge.LostStateRemedy
 	case record != nil && !record.Done.IsZero():
-		return fmt.Sprintf("the cluster was bootstrapped on %s at %s, and a second bootstrap would make a second cluster", record.Machine,
+		return fmt.Sprintf("the cluster was already bootstrapped on %s at %s; a second bootstrap would create a second cluster", record.Machine,
 			record.Done.Format(time.RFC3339))
 	case record != nil && (record.Machine != a.Action.Machine || !strings.EqualFold(record.UUID, a.UUID)):
-		return fmt.Sprintf("a bootstrap of %s (%s) was begun at %s; no other machine is ever bootstrapped", record.Machine, record.UUID,
+		return fmt.Sprintf("a bootstrap of %s (%s) was started at %s, so no other machine can be bootstrapped", record.Machine, record.UUID,
 			record.At.Format(time.RFC3339))
 	case a.Objection != "":
 		return a.Objection
 	case a.Etcd.Known:
-		return fmt.Sprintf("the etcd of %s answers with %d members", a.Etcd.Source, len(a.Etcd.Members))
+		return fmt.Sprintf("etcd is already running on %s (members: %d)", a.Etcd.Source, len(a.Etcd.Members))
 	}
 	return ""
 }
@@ -210,7 +210,7 @@ func refuseQuorum(a Attempt) string {
 		return ""
 	}
 	if a.Etcd.Split != "" {
-		return a.Etcd.Split + "; look at both, and restore one from a backup"
+		return a.Etcd.Split + "; inspect both, and restore one from a backup"
 	}
 	if (a.Action.Kind == core.ActReboot || core.Installs(a.Action.Kind)) && a.Action.Lock != core.LockJoins && a.Etcd.Stopped[a.Action.Machine] {
 		return "" // No quorum depends on it.
@@ -219,7 +219,7 @@ func refuseQuorum(a Attempt) string {
 		if a.State.Bootstrap == nil {
 			return ""
 		}
-		return "no control plane gives a member list, so whether etcd would keep its quorum is not known; wait for etcd, or restore it"
+		return "cannot check etcd's quorum, because no control plane returns a member list; wait for etcd, or restore it"
 	}
 	if why := refuseMissing(a); why != "" {
 		return why
@@ -232,15 +232,15 @@ func refuseQuorum(a Attempt) string {
 		return core.QuorumWithoutMember(a.Etcd, a.Action.Member)
 	case erasesMember:
 		if a.Etcd.IsVoter(name) && a.Etcd.Voters() == 1 {
-			return fmt.Sprintf("%s is the only etcd member, and its data would be lost for good; take a backup and restore it instead", name)
+			return fmt.Sprintf("%s is the only etcd member, so its data would be lost permanently; take a backup and restore it instead", name)
 		}
 	case erasesFormerMember:
 		if member, may := a.Etcd.MayHold(name); may {
-			return fmt.Sprintf("%s is still a member of etcd, or may be one (%s), and etcd would miss it; it is taken out of etcd first", name, member)
+			return fmt.Sprintf("%s may still be an etcd member (%s) and must be removed from etcd first", name, member)
 		}
 	}
 	if why := core.QuorumWithout(a.Etcd, name); why != "" {
-		return why + "; wait until all have joined"
+		return why + "; wait until all members are healthy"
 	}
 	return ""
 }
@@ -260,7 +260,7 @@ func refuseMissing(a Attempt) string {
 			continue
 		}
 		if name := a.Etcd.Machine[m.ID]; name == "" || !joined[name] || a.Etcd.Member[name].ID != m.ID {
-			return fmt.Sprintf("%s: %s is missing; wait until all have joined, or mend it", core.CountMembers(a.Etcd), cmp.Or(name, m.Name, core.HexID(m.ID)))
+			return fmt.Sprintf("%s: %s is unavailable; wait for it, or repair it", core.CountMembers(a.Etcd), cmp.Or(name, m.Name, core.HexID(m.ID)))
 		}
 	}
 	return ""
@@ -284,13 +284,13 @@ func refuseOperation(a Attempt) string {
 	op := core.AcceptedOperation(a.State, a.Action.Operation)
 	switch {
 	case op == nil:
-		return fmt.Sprintf("the operation %.12s that asks for it was never accepted", a.Action.Operation)
+		return fmt.Sprintf("operation %.12s was never accepted", a.Action.Operation)
 	case op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationShutDown:
-		return fmt.Sprintf("the operation %s that asks for it is %s; resume it first", op.Name, op.Phase)
+		return fmt.Sprintf("operation %s is %s; resume it first", op.Name, op.Phase)
 	case !op.Once:
-		return fmt.Sprintf("the operation %s that asks for it is not known to be begun here and nowhere else", op.Name)
+		return fmt.Sprintf("operation %s has not been claimed exclusively by this state", op.Name)
 	case op.JudgedEpoch != a.State.Writer.Epoch:
-		return fmt.Sprintf("the operation %s that asks for it was not verified by this agent", op.Name)
+		return fmt.Sprintf("operation %s was not verified by this agent", op.Name)
 	}
 	return ""
 }

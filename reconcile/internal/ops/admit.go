@@ -88,8 +88,9 @@ func ClockSkew(d *steps.Decision) string {
 	}
 	if behind := d.In.State.Latest.Sub(d.In.Now); behind > core.MaxClockLag {
 		// Use whole hours, because each change to the message causes a state write.
-		return fmt.Sprintf("the state was written at %s by some clock, and this machine's is more than %dh behind that: correct the clock; if that other one was ahead, "+
-			"ichor state accept %s goes on from this one's time", d.In.State.Latest.UTC().Format(time.RFC3339), int(behind/time.Hour), d.In.Cluster.Name())
+		return fmt.Sprintf("the state was last written at %s, and the local clock is more than %dh behind that; "+
+			"correct the clock, or run 'ichor state accept %s' if the previous writer's clock was ahead",
+			d.In.State.Latest.UTC().Format(time.RFC3339), int(behind/time.Hour), d.In.Cluster.Name())
 	}
 	if d.In.Operations.Skew.Abs() <= maxSkew {
 		return ""
@@ -98,7 +99,7 @@ func ClockSkew(d *steps.Decision) string {
 	if d.In.Operations.Skew < 0 {
 		way = "behind"
 	}
-	return fmt.Sprintf("this machine's clock is about %s %s that of the state's store, and operations start only within %s: correct the clock",
+	return fmt.Sprintf("the local clock is about %s %s the state backend's clock, and operations allow at most %s; correct the clock",
 		d.In.Operations.Skew.Abs().Round(time.Minute), way, maxSkew)
 }
 
@@ -186,8 +187,8 @@ func skipExisting(d *steps.Decision) bool {
 		}
 		op := recordFile(d, f)
 		op.Phase, op.FinishedAt = statefile.OperationSkipped, now
-		op.Message = fmt.Sprintf("it was there already when the state of this cluster was made anew, so it may have run; write a new operation, or start "+
-			"the agent with --run-existing-operations %s before the state is made", name)
+		op.Message = fmt.Sprintf("skipped because it existed before the state was created and may have run already; "+
+			"create a new operation, or start the agent with --run-existing-operations %s before the state is created", name)
 	}
 	return true
 }
@@ -311,7 +312,8 @@ func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *
 	}
 	admitted, refusal := operation.Admit(operation.Submission{File: f.File, Data: f.Data, Signature: f.Signature, Override: override}, known)
 	if refusal == nil && !Supported(read.Spec) {
-		refusal = &operation.Refusal{Reason: refusedNotYet, Message: fmt.Sprintf("this version of Ichor does not carry out operations of kind %s (not-yet)", KindName(read.Spec))}
+		refusal = &operation.Refusal{Reason: refusedNotYet, Message: fmt.Sprintf("this version of Ichor does not support %s operations (not-yet)",
+			KindName(read.Spec))}
 	}
 	if refusal == nil && IsControl(read.Spec.Kind) {
 		refusal = checkControl(d, read.Spec)
@@ -327,7 +329,7 @@ func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitte
 		return
 	}
 	spec := admitted.Operation.Spec
-	op.Phase, op.Refusal, op.Message, op.FinishedAt = statefile.OperationPending, "", "it is accepted, and waits for its turn", time.Time{}
+	op.Phase, op.Refusal, op.Message, op.FinishedAt = statefile.OperationPending, "", "accepted and queued", time.Time{}
 	op.Source, op.File = f.Source, core.FileName(f)
 	op.Data, op.Signature = string(f.Data), string(f.Signature)
 	op.Override = override || spec.NeedsOverride()
@@ -345,8 +347,8 @@ func endPending(d *steps.Decision) {
 		case d.In.Operations.Gone[core.FileLocation(op.Source, op.File)]:
 			finish(d, op, statefile.OperationCancelled, fmt.Sprintf("its file %s was removed before it started", op.File))
 		case !now.Before(op.ExpiresAt):
-			refuseAccepted(d, op, operation.Expired, fmt.Sprintf("expiresAt was %s, and it had not started (%s); write a new operation",
-				op.ExpiresAt.Format(time.RFC3339), cmp.Or(op.Message, "it waited for its turn")))
+			refuseAccepted(d, op, operation.Expired, fmt.Sprintf("it expired at %s before it started (%s); create a new operation",
+				op.ExpiresAt.Format(time.RFC3339), cmp.Or(op.Message, "it was queued")))
 		}
 	}
 }
@@ -370,8 +372,9 @@ func verify(d *steps.Decision, op *statefile.OperationState, at time.Time) (sche
 	}
 	spec := read.Spec
 	if digest := operation.Digest([]byte(op.Data)); digest != op.Digest {
-		return spec, &operation.Refusal{Reason: operation.BytesChanged, Message: fmt.Sprintf("the state holds other bytes (digest %.12s) than were accepted (%.12s): "+
-			"somebody wrote them there; write a new operation", digest, op.Digest)}
+		return spec, &operation.Refusal{Reason: operation.BytesChanged,
+			Message: fmt.Sprintf("the operation in the state (digest %.12s) was modified after it was accepted (digest %.12s); create a new operation",
+				digest, op.Digest)}
 	}
 	if refusal := operation.CheckCluster(spec.ClusterRef, map[string]string{d.In.Cluster.Name(): d.In.Cluster.Object.Spec.ID}); refusal != nil {
 		return spec, refusal

@@ -20,7 +20,7 @@ func refuseAdopt(s Situation) (refuse, wait string) {
 		refuse = s.cannotAdopt(m)
 	}
 	if name := s.Spec.Adopt.MachineRef.Name; refuse == "" && s.isAdopted(name) && !upgrade.NeedsRequest(s.Decision, name) {
-		refuse = fmt.Sprintf("%s is Ichor's to change already; there is nothing to adopt, so cancel this operation", name)
+		refuse = fmt.Sprintf("%s is already managed by this Ichor instance; cancel this operation", name)
 	}
 	return refuse, ""
 }
@@ -32,11 +32,11 @@ func (s Situation) cannotAdopt(m *schema.TalosMachine) string {
 	case !ok:
 		return s.Unobserved(m).Message
 	case seen.Mode != talos.ModeConfigured:
-		return fmt.Sprintf("%s is in maintenance mode: there is nothing to adopt, it gets its config like any new machine", name)
+		return fmt.Sprintf("%s is in maintenance mode and needs no adoption; it is configured like any new machine", name)
 	case seen.Config.Active == "":
-		return fmt.Sprintf("the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given"))
+		return fmt.Sprintf("cannot read the config of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case seen.Config.Problem != "":
-		return fmt.Sprintf("the config that Git wants of %s can't be made: %s", name, seen.Config.Problem)
+		return fmt.Sprintf("cannot render the config of %s: %s", name, seen.Config.Problem)
 	}
 	return ""
 }
@@ -74,26 +74,26 @@ func (s Situation) adopt(name string) {
 }
 
 func (s Situation) adopted(name string, seen core.Seen) string {
-	said := fmt.Sprintf("%s is Ichor's to change from now on", name)
+	said := fmt.Sprintf("Ichor now manages %s", name)
 	if taken := s.Next.Machines[name].TakenFrom; taken != "" {
-		said += fmt.Sprintf(", taken over from the state with the mark %s, whose Ichor leaves it alone once the config bears this one's", taken)
+		said += fmt.Sprintf(", taken over from the Ichor instance with state ID %s, which stops managing it once the new config is applied", taken)
 	}
 	if seen.Config.Diff == "" {
 		return said
 	}
-	return said + "; what differs from Git" + converge.SummarizeDiff(seen.Config.Diff) + " is rolled out next"
+	return said + "; its config differs from Git" + converge.SummarizeDiff(seen.Config.Diff) + ", and the changes are rolled out next"
 }
 
 func describeAdopt(d *description) {
 	ref := d.spec.Adopt.MachineRef
 	name := ref.Name
 	d.target(ref)
-	d.step("from then on Ichor changes %s: its config becomes what Git says, live where Talos can, staged for a reboot where it can't", name)
-	d.warn("'ichor plan --live' shows the changes; what stands in the machine's config and not in Git goes")
-	d.warn("if %s is managed by another Ichor, this one takes it over; stop the other one first", name)
+	d.step("Ichor takes over %s and applies the config in Git, staging changes that need a reboot", name)
+	d.warn("settings that are not in Git are removed; 'ichor plan --live' shows the changes")
+	d.warn("if another Ichor instance manages %s, stop it first", name)
 	if d.state == nil || d.state.Machines[name] == nil || core.FindCondition(d.state.Machines[name], core.ConditionUpgradePending) != nil {
 		d.warn("if %s is behind the versions in Git, this starts its Talos upgrade and the cluster's Kubernetes upgrade", name)
 	} else if d.state.Machines[name].Managed && d.lastSeen(name) != "ManagedElsewhere" {
-		d.block("%s is managed by this Ichor already, so nothing would change", name)
+		d.block("%s is already managed by this Ichor instance", name)
 	}
 }

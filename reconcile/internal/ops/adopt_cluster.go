@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-const machinesChanged = "the approved machines in Git are not those that were signed for; cancel this operation and sign a new one"
+const machinesChanged = "the approved machines in Git changed after this operation was signed; cancel it and sign a new one"
 
 // adoptable returns the machines that a cluster adoption covers, or why one of them prevents it.
 func adoptable(s Situation) (names []string, refuse string) {
@@ -60,5 +60,5 @@ func describeAdoptCluster(d *description) {
 	d.step("Ichor takes over every approved machine of %s and rolls out the configs in Git, with reboots where Talos needs them", d.cluster.Name())
 	d.warn("settings that are not in Git are removed; 'ichor plan --live' shows the changes")
 	d.warn("machines that are behind the versions in Git are upgraded")
-	d.warn("if another Ichor manages the cluster, stop it first")
+	d.warn("if another Ichor instance manages the cluster, stop it first")
 }

@@ -26,9 +26,9 @@ func refuseBackup(s Situation) (refuse, wait string) {
 	b := s.backup()
 	switch {
 	case b == nil:
-		return fmt.Sprintf("there is no TalosEtcdBackup %s in the revision that is acted on (%.12s), or this agent takes no backups", name, s.In.Cluster.Commit), ""
+		return fmt.Sprintf("TalosEtcdBackup %s is not in the applied revision (%.12s), or backups are disabled on this agent", name, s.In.Cluster.Commit), ""
 	case b.Spec.Suspend:
-		return fmt.Sprintf("the backup %s is suspended; set spec.suspend: false, and resume this operation", name), ""
+		return fmt.Sprintf("backup %s is suspended; set spec.suspend: false and resume this operation", name), ""
 	}
 	return "", ""
 }
@@ -46,23 +46,23 @@ func nextBackup(s Situation) move {
 	m := move{Step: stepRequested}
 	switch {
 	case mine && request.Started.IsZero() && request.Done.IsZero():
-		m.Wait = fmt.Sprintf("a snapshot is asked for, and the backup %s has not begun it yet", name)
+		m.Wait = fmt.Sprintf("waiting for backup %s to start the snapshot", name)
 		if !memory.Ready.Status && memory.Ready.Message != "" {
 			m.Wait += ": " + memory.Ready.Message
 		}
 	case mine && request.Done.IsZero():
-		m.Wait = fmt.Sprintf("the backup %s takes and stores the snapshot", name)
+		m.Wait = fmt.Sprintf("taking and uploading a snapshot (backup %s)", name)
 	case mine && request.Stored():
-		m.Done = fmt.Sprintf("the backup %s %s", name, request.Outcome)
+		m.Done = fmt.Sprintf("backup %s %s", name, request.Outcome)
 	case mine && asked:
-		m.Pause = fmt.Sprintf("no snapshot was stored; the backup %s says: %s", name, request.Outcome)
+		m.Pause = fmt.Sprintf("backup %s did not store a snapshot: %s", name, request.Outcome)
 	case asked:
-		m.Pause = fmt.Sprintf("what became of the snapshot is not known, since the backup %s was asked for another one meanwhile; look at ichor backup list", name)
+		m.Pause = fmt.Sprintf("the result of the snapshot is unknown, because backup %s has since received another request; check 'ichor backup list'", name)
 	case request != nil && request.Done.IsZero(), slices.ContainsFunc(s.Plan.Backups, func(o core.BackupOrder) bool { return o.Backup == name }):
-		m.Wait = fmt.Sprintf("the backup %s takes another snapshot that was asked for", name)
+		m.Wait = fmt.Sprintf("waiting for backup %s to finish another requested snapshot", name)
 	default:
 		s.ask(name)
-		m.Wait = fmt.Sprintf("a snapshot is asked for of the backup %s", name)
+		m.Wait = fmt.Sprintf("requesting a snapshot (backup %s)", name)
 	}
 	return m
 }
@@ -87,10 +87,10 @@ func describeBackup(d *description) {
 			where = fmt.Sprintf(" to s3://%s/%s", s3.Bucket, s3.Prefix)
 		}
 		if b.Spec.Suspend {
-			d.block("the backup %s is suspended and takes no snapshots; set spec.suspend: false in %s", name, b.Source.File)
+			d.block("backup %s is suspended; set spec.suspend: false in %s", name, b.Source.File)
 		}
 	}
-	d.step("a snapshot is taken from a healthy control plane, a follower before the leader, and its digest is checked")
-	d.step("it is sealed and uploaded%s, and then the retention of %s is applied", where, name)
-	d.warn("it is asked for once, whether it succeeds or not; the schedule counts from it")
+	d.step("a snapshot is taken from a healthy control plane, preferably a follower, and its digest is verified")
+	d.step("the snapshot is encrypted and uploaded%s, then the retention policy of %s is applied", where, name)
+	d.warn("a failed snapshot is not retried; the next scheduled snapshot is counted from this one")
 }

@@ -21,15 +21,15 @@ func refuseSignedBootstrap(s Situation) (refuse, wait string) {
 	name := m.Metadata.Name
 	switch record := s.Next.Bootstrap; {
 	case s.Spec.Bootstrap.Confirm != s.In.Cluster.Name():
-		return fmt.Sprintf("a bootstrap must say confirm: %s, the cluster's name", s.In.Cluster.Name()), ""
+		return fmt.Sprintf("a bootstrap must set confirm: %s (the cluster's name)", s.In.Cluster.Name()), ""
 	case record != nil && !record.Done.IsZero():
-		return fmt.Sprintf("the etcd of this cluster runs since %s (%s), and a second bootstrap would make a second cluster", record.Done.Format(time.RFC3339), record.Machine), ""
+		return fmt.Sprintf("etcd was already bootstrapped at %s on %s; a second bootstrap would create a second cluster", record.Done.Format(time.RFC3339), record.Machine), ""
 	case record != nil && record.Machine != name:
-		return fmt.Sprintf("a bootstrap of %s was begun at %s, and no other machine is ever bootstrapped", record.Machine, record.At.Format(time.RFC3339)), ""
+		return fmt.Sprintf("a bootstrap of %s was started at %s, so no other machine can be bootstrapped", record.Machine, record.At.Format(time.RFC3339)), ""
 	case s.Etcd.Known:
-		return fmt.Sprintf("the etcd of %s answers with %s", s.Etcd.Source, Numbered(len(s.Etcd.Members), "member")), ""
+		return fmt.Sprintf("etcd is already running on %s with %s", s.Etcd.Source, Numbered(len(s.Etcd.Members), "member")), ""
 	case !slices.Contains(s.Wanted, name):
-		return fmt.Sprintf("%s is not a wanted control plane", name), ""
+		return fmt.Sprintf("%s is not a desired control plane in Git", name), ""
 	}
 	if why := converge.CannotBootstrap(s.In, s.Next, s.Wanted, s.Verdicts); why != "" {
 		return why, ""
@@ -53,25 +53,25 @@ func nextSignedBootstrap(s Situation) move {
 	seen, _ := s.In.Observed(name)
 	return move{Step: stepBootstrap, act: &core.Action{Kind: core.ActBootstrap, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: s.sent(core.ActBootstrap) + 1,
 		Facts: map[string]string{"data": seen.Etcd.Data.Presence()},
-		Why:   fmt.Sprintf("%s permits it, whatever speaks of a past", s.Op.Name)}}
+		Why:   fmt.Sprintf("operation %s permits a bootstrap even if the cluster ran before", s.Op.Name)}}
 }
 
 func describeBootstrap(d *description) {
 	ref := d.spec.Bootstrap.MachineRef
 	name := ref.Name
 	d.target(ref)
-	d.step("it starts when every wanted control plane is configured, booted, and holds no etcd data")
-	d.step("etcd begins anew on %s, empty, although there may have been one: that is asked for once in a cluster's life", name)
+	d.step("it starts when every desired control plane is configured, booted and has no etcd data")
+	d.step("an empty etcd is bootstrapped on %s, even if the cluster ran before; a cluster is bootstrapped only once", name)
 	d.step("the other control planes join it")
-	d.warn("what an etcd of %s held before is not in it; to keep that, restore a snapshot ('ichor restore --recover-cluster') instead", d.cluster.Name())
-	d.warn("if another etcd of %s is alive somewhere, there are two clusters afterwards", d.cluster.Name())
+	d.warn("any previous etcd data of %s is not restored; to keep it, use 'ichor restore --recover-cluster' instead", d.cluster.Name())
+	d.warn("if another etcd of %s is still running, this creates a second cluster", d.cluster.Name())
 	if d.state != nil && d.state.Bootstrap != nil {
 		record := d.state.Bootstrap
-		when := "was begun"
+		when := "started"
 		if !record.Done.IsZero() {
-			when = "was done"
+			when = "completed"
 		}
-		d.block("the bootstrap of %s %s on %s at %s, and a second one would make a second cluster", d.cluster.Name(), when, record.Machine,
+		d.block("the bootstrap of %s already %s on %s at %s; a second bootstrap would create a second cluster", d.cluster.Name(), when, record.Machine,
 			record.At.UTC().Format(time.RFC3339))
 	}
 }

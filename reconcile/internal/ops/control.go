@@ -37,18 +37,19 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	op := namedOperation(d, spec)
 	switch {
 	case op == nil:
-		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest; look at ichor op list", d.In.Cluster.Name(), operation.TargetOf(spec))
+		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest; see 'ichor op list'", d.In.Cluster.Name(), operation.TargetOf(spec))
 	case IsControl(schema.OperationKind(op.Kind)):
-		return no(refusedOperationUnknown, "%s is a %s itself, which is over at once", op.Name, op.Kind)
+		return no(refusedOperationUnknown, "%s is a %s operation, which cannot be resumed or cancelled", op.Name, op.Kind)
 	case op.Phase.Over():
-		return no(refusedIsOver, "%s is %s already", op.Name, op.Phase)
+		return no(refusedIsOver, "%s is already %s", op.Name, op.Phase)
 	}
 	if r := spec.Resume; r != nil {
 		switch {
 		case op.Phase != statefile.OperationPaused:
-			return no(refusedNotPaused, "%s is %s and not Paused; a resume is signed for the pause that it ends, and never in advance", op.Name, op.Phase)
+			return no(refusedNotPaused, "%s is %s; only a paused operation can be resumed", op.Name, op.Phase)
 		case op.Pause != r.Pause:
-			return no(refusedOtherPause, "%s is at its pause number %d, and this resume is for number %d; look at why it paused, and write a new one", op.Name, op.Pause, r.Pause)
+			return no(refusedOtherPause, "%s is at pause %d, but this resume is for pause %d; check why it paused and sign a new resume",
+				op.Name, op.Pause, r.Pause)
 		}
 		return nil
 	}
@@ -65,21 +66,21 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	case statefile.OperationPending, statefile.OperationPaused:
 		return nil
 	case statefile.OperationShutDown:
-		return no(refusedIsRunning, "%s rests while %s is off, and completes by itself when that is back; there is nothing left to cancel", op.Name, op.Target)
+		return no(refusedIsRunning, "%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	}
-	return no(refusedIsRunning, "%s is Running (%s), and only what is pending or paused can be cancelled", op.Name, cmp.Or(op.Step, "it starts"))
+	return no(refusedIsRunning, "%s is running (%s); only a pending or paused operation can be cancelled", op.Name, cmp.Or(op.Step, "starting"))
 }
 
 // mayNotTurn returns why a restore that has written its marker cannot be cancelled, or "".
 func mayNotTurn(op *statefile.OperationState) string {
 	switch {
 	case op.Cancelling && op.Phase == statefile.OperationPaused:
-		return fmt.Sprintf("%s is being cancelled already, and paused over it; resume it, and the cancel goes on", op.Name)
+		return fmt.Sprintf("%s paused while it was being cancelled; resume it to finish the cancellation", op.Name)
 	case op.Cancelling:
-		return op.Name + " is being cancelled already"
+		return op.Name + " is already being cancelled"
 	case op.Undo == "":
-		return fmt.Sprintf("%s can't be cancelled now: the wipe of its control planes was begun and etcd has not recovered "+
-			"yet, so that there is no etcd to go back to; let it go on (resume it where it is paused), or end it by hand as its reason says", op.Name)
+		return fmt.Sprintf("%s cannot be cancelled now: the control planes are being wiped and etcd has not recovered yet; "+
+			"let it continue, or, if it is paused, resume it or run the recovery command in its status", op.Name)
 	}
 	return ""
 }
@@ -110,13 +111,13 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 		if other.Phase == statefile.OperationPaused {
 			GoesOn(other, operationTime(d))
 		}
-		other.Message = fmt.Sprintf("it is cancelled by %s", op.Name)
-		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s is being cancelled; its own status says when the cancel is done", other.Name))
+		other.Message = fmt.Sprintf("being cancelled by %s", op.Name)
+		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s is being cancelled; its status shows the progress", other.Name))
 		return
 	}
 	if spec.Cancel != nil {
-		finish(d, other, statefile.OperationCancelled, fmt.Sprintf("it was cancelled by %s", op.Name))
-		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s is cancelled", other.Name))
+		finish(d, other, statefile.OperationCancelled, fmt.Sprintf("cancelled by %s", op.Name))
+		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("cancelled %s", other.Name))
 		return
 	}
 	if why := cmp.Or(cannotVerify(d), controlWaits(d, spec)); why != "" {
@@ -124,7 +125,7 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 		return
 	}
 	if _, refusal := verify(d, other, operationTime(d)); refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, fmt.Sprintf("%s can't go on: %s", other.Name, refusal.Message))
+		refuseAccepted(d, op, refusal.Reason, fmt.Sprintf("cannot resume %s: %s", other.Name, refusal.Message))
 		return
 	}
 	markAuthorized(d, other)
@@ -132,8 +133,8 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 		return
 	}
 	GoesOn(other, operationTime(d))
-	other.Message = fmt.Sprintf("it goes on: %s ended its pause number %d", op.Name, other.Pause)
-	finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s goes on after its pause number %d", other.Name, other.Pause))
+	other.Message = fmt.Sprintf("resumed by %s after pause %d", op.Name, other.Pause)
+	finish(d, op, statefile.OperationCompleted, fmt.Sprintf("resumed %s after pause %d", other.Name, other.Pause))
 }
 
 // GoesOn resumes a paused operation. Its drain and drain timeout restart, as pods may be back.

@@ -20,26 +20,26 @@ func (s Situation) member(ref schema.MachineRef, joined map[string]bool) (m *sch
 	}
 	name := m.Metadata.Name
 	if !core.IsControlPlane(m) {
-		return nil, seen, fmt.Sprintf("%s is a worker, and etcd runs on control planes only", name), ""
+		return nil, seen, fmt.Sprintf("%s is a worker and does not run etcd", name), ""
 	}
 	if seen, refuse = s.ours(m); refuse != "" {
 		return nil, seen, refuse, ""
 	}
 	if !s.Etcd.Known {
-		return nil, seen, "no control plane gives a member list, so whether a member is missing is not known; wait for etcd, or restore it", ""
+		return nil, seen, "cannot check etcd's health, because no control plane returns a member list; wait for etcd, or restore it", ""
 	}
 	for _, alarm := range seen.Etcd.Alarms {
 		if alarm.Kind != "NOSPACE" {
-			return nil, seen, fmt.Sprintf("etcd has raised the alarm %s (member %s): nothing is done to it; restore it from a backup", alarm.Kind, core.HexID(alarm.Member)), ""
+			return nil, seen, fmt.Sprintf("etcd has a %s alarm (member %s); restore it from a backup", alarm.Kind, core.HexID(alarm.Member)), ""
 		}
 	}
 	for _, member := range s.Etcd.Members {
 		if on := s.Etcd.Machine[member.ID]; on == "" || !joined[on] {
-			return nil, seen, fmt.Sprintf("%s: %s is missing; wait until all have joined, or mend it", core.CountMembers(s.Etcd), cmp.Or(on, member.Name, core.HexID(member.ID))), ""
+			return nil, seen, fmt.Sprintf("%s: %s is unavailable; wait for it, or repair it", core.CountMembers(s.Etcd), cmp.Or(on, member.Name, core.HexID(member.ID))), ""
 		}
 	}
 	if !s.Etcd.Holds(name) {
-		return nil, seen, fmt.Sprintf("%s is no member of etcd", name), ""
+		return nil, seen, fmt.Sprintf("%s is not an etcd member", name), ""
 	}
 	return m, seen, "", ""
 }
@@ -56,8 +56,9 @@ func refuseDefragment(s Situation) (refuse, wait string) {
 	case refuse != "" || wait != "":
 		return refuse, wait
 	case leads(seen) && len(s.Etcd.Members) > 1 && !s.Spec.Node.AllowLeader:
-		return fmt.Sprintf("%s leads etcd, which would take no writes while it is defragmented; cancel this operation, sign an "+
-			"etcd-forfeit-leadership of %s, and then the defragmentation again; or sign it with allowLeader: true", m.Metadata.Name, m.Metadata.Name), ""
+		return fmt.Sprintf("%s is the etcd leader, so defragmenting it would pause writes; "+
+			"cancel this operation, then run etcd-forfeit-leadership on %s first, or sign it again with allowLeader: true",
+			m.Metadata.Name, m.Metadata.Name), ""
 	}
 	return "", ""
 }
@@ -69,7 +70,7 @@ func nextDefragment(s Situation) move {
 		return s.failing(name)
 	case s.sent(core.ActDefragment) > 0:
 		seen, _ := s.In.Observed(name)
-		return move{Step: stepDefragment, Done: fmt.Sprintf("etcd on %s is defragmented: its database takes %s, of which %s are in use, and no alarm stands", name,
+		return move{Step: stepDefragment, Done: fmt.Sprintf("defragmented etcd on %s (database size %s, %s in use); there are no alarms", name,
 			size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}
 	}
 	refuse, wait := refuseDefragment(s)
@@ -79,7 +80,7 @@ func nextDefragment(s Situation) move {
 	seen, _ := s.In.Observed(name)
 	return move{Step: stepDefragment, act: &core.Action{Kind: core.ActDefragment, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
 		Facts: map[string]string{"leads": core.YesNo(leads(seen))},
-		Why:   fmt.Sprintf("etcd on %s is defragmented, as %s asks; its database takes %s, of which %s are in use", name, s.Op.Name, size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}}
+		Why:   fmt.Sprintf("defragmenting etcd on %s for operation %s (database size %s, %s in use)", name, s.Op.Name, size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}}
 }
 
 // resolveDefragment requires a successful reply and no remaining alarm. Ichor disarms none, because
@@ -91,20 +92,23 @@ func resolveDefragment(s Situation, intent statefile.Intent) steps.Outcome {
 	age := s.In.IntentAge(intent)
 	switch {
 	case answers && len(seen.Etcd.Alarms) > 0 && intent.Outcome == statefile.OutcomeOK:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it replied, and an alarm stands", Failure: fmt.Sprintf("etcd on %s is defragmented (its database takes %s, of which %s are in use), "+
-			"and an alarm stands: %s; Ichor disarms none: see that there is room, and then talosctl -n %s etcd alarm disarm", name, size(seen.Etcd.DBSize),
-			size(seen.Etcd.DBSizeInUse), seen.Etcd.Alarms[0].Kind, s.In.Endpoint(name))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it finished, but an alarm is active",
+			Failure: fmt.Sprintf("defragmented etcd on %s (database size %s, %s in use), but the %s alarm is still active; "+
+				"Ichor does not disarm alarms, so free up space and run 'talosctl -n %s etcd alarm disarm'", name, size(seen.Etcd.DBSize),
+				size(seen.Etcd.DBSizeInUse), seen.Etcd.Alarms[0].Kind, s.In.Endpoint(name))}
 	case answers && len(seen.Etcd.Errors) == 0 && intent.Outcome == statefile.OutcomeOK:
-		return steps.Outcome{Result: steps.ResolveDone, Message: "it replied, and its etcd answers"}
+		return steps.Outcome{Result: steps.ResolveDone, Message: "it finished, and etcd responds"}
 	case answers && intent.Outcome == statefile.OutcomeUnknown, answers && intent.Outcome == "" && age >= s.In.Timing.Patience:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its etcd answers again, and what became of the defragmentation is not known", Failure: fmt.Sprintf("what became of the defragmentation on "+
-			"%s is not known (%s); its etcd answers again, and its database takes %s, of which %s are in use: it is done again only when this operation is resumed", name,
-			cmp.Or(intent.Message, "no answer came"), size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "etcd responds again, but the result of the defragmentation is unknown",
+			Failure: fmt.Sprintf("the result of the defragmentation on %s is unknown (%s); etcd responds again (database size %s, %s in use); "+
+				"resume this operation to retry", name,
+				cmp.Or(intent.Message, "no response"), size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}
 	case age >= s.In.Timing.Defragment+s.In.Timing.ComeBack:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its etcd doesn't answer", Failure: fmt.Sprintf("etcd on %s has not answered since it was defragmented (its service is %s): %s",
-			name, cmp.Or(seen.Etcd.Service, "not listed"), cmp.Or(seen.Etcd.ServiceMessage, "no message"))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "etcd does not respond",
+			Failure: fmt.Sprintf("etcd on %s has not responded since the defragmentation (its service is %s): %s",
+				name, cmp.Or(seen.Etcd.Service, "not listed"), cmp.Or(seen.Etcd.ServiceMessage, "no message"))}
 	}
-	return steps.Waiting(fmt.Sprintf("etcd on %s is defragmented, and answers nobody meanwhile", name))
+	return steps.Waiting(fmt.Sprintf("defragmenting etcd on %s; the member does not respond until it finishes", name))
 }
 
 // size formats a byte count in MiB.
@@ -119,15 +123,15 @@ func size(bytes int64) string {
 func describeDefragment(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
 	name, allowLeader := node.MachineRef.Name, node.AllowLeader
 	only := len(d.controlPlanes()) == 1
-	d.step("it starts when all etcd members are there and healthy")
-	d.step("the database of %s is defragmented, which may take 10 minutes; the member answers nothing meanwhile", name)
-	d.step("afterwards etcd must have no alarms; Ichor doesn't disarm any")
+	d.step("it starts when all etcd members are healthy")
+	d.step("etcd on %s is defragmented, which can take 10 minutes; the member does not respond during that time", name)
+	d.step("etcd must have no alarms afterwards; Ichor does not disarm them")
 	switch {
 	case only:
-		d.warn("%s is the only etcd member: the Kubernetes API of %s answers nothing until it is done", name, d.cluster.Name())
+		d.warn("%s is the only etcd member, so the Kubernetes API of %s is unavailable during the defragmentation", name, d.cluster.Name())
 	case allowLeader:
-		d.warn("if %s leads etcd, writes pause while it is defragmented", name)
+		d.warn("if %s is the etcd leader, writes pause during the defragmentation", name)
 	default:
-		d.warn("if %s leads etcd the operation pauses, and nothing is defragmented; give --allow-leader, or have it forfeit its leadership first", name)
+		d.warn("if %s is the etcd leader, the operation pauses without defragmenting; use --allow-leader, or move the leadership first", name)
 	}
 }

@@ -54,7 +54,7 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 		d.cancel(*op.Spec.Cancel)
 	}
 	if d.state == nil {
-		d.warn("the state was not read, so what runs or is paused at the moment isn't known")
+		d.warn("the state was not read, so running and paused operations are unknown")
 	}
 	return d.plan
 }
@@ -86,7 +86,7 @@ func (d *description) block(format string, args ...any) {
 // confirmed blocks the plan if the confirmation is wrong.
 func (d *description) confirmed() {
 	if given, want := d.spec.Confirmation(); given != want {
-		d.block("the confirmation is %q and must be %s", given, want)
+		d.block("the confirmation is %q, but must be %s", given, want)
 	}
 }
 
@@ -106,17 +106,17 @@ func (d *description) others() {
 		}
 		switch other.Phase {
 		case statefile.OperationPaused:
-			d.block("the operation %s is paused (%s); resume or cancel it first ('ichor run-op resume %[1]s', 'ichor run-op cancel %[1]s')",
+			d.block("operation %s is paused (%s); resume or cancel it first ('ichor run-op resume %[1]s', 'ichor run-op cancel %[1]s')",
 				other.Name, cmp.Or(other.FailureReason, "no reason given"))
 		case statefile.OperationRunning:
-			d.block("the operation %s is running (%s); wait for its end", other.Name, cmp.Or(other.Step, "it starts"))
+			d.block("operation %s is running (%s); wait for it to finish", other.Name, cmp.Or(other.Step, "starting"))
 		case statefile.OperationPending:
-			d.warn("the operation %s waits for its turn, and comes first", other.Name)
+			d.warn("operation %s is queued and runs first", other.Name)
 		}
 	}
 	running := slices.ContainsFunc(d.state.Operations, func(o *statefile.OperationState) bool { return o.Phase == statefile.OperationRunning })
 	if lock := d.state.Lock; lock != nil && !running {
-		d.warn("it waits until the cluster lock is free, which is held by %s (%s)", lock.Holder, lock.Reason)
+		d.warn("it waits for the cluster lock, which is held by %s (%s)", lock.Holder, lock.Reason)
 	}
 }
 
@@ -129,11 +129,11 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 		})
 		switch {
 		case memory != nil && memory.Removed:
-			d.block("%s was removed from the cluster; it counts again once a revision without its YAML was seen", ref.Name)
+			d.block("%s was removed from the cluster; to add it again, first push a commit that deletes its YAML", ref.Name)
 		case removing:
 			d.block("%s is being removed", ref.Name)
 		case d.spec.Node != nil && d.spec.Node.Action != schema.ActionRemove && (memory == nil || !memory.Managed):
-			d.block("%s is not managed by this Ichor yet; adopt it first ('ichor run-op adopt %s')", ref.Name, ref.Name)
+			d.block("%s is not managed by this Ichor instance; adopt it first ('ichor run-op adopt %s')", ref.Name, ref.Name)
 		}
 	}
 	return d.cluster.Machine(ref.Name)
@@ -210,22 +210,22 @@ func (d *description) endpoint(node schema.NodeOperation) {
 
 // drains describes a drain.
 func (d *description) drains(name string) {
-	d.step("%s is cordoned and drained: its pods are evicted, so that disruption budgets hold, for at most %s; then it waits until their volumes are detached", name,
+	d.step("%s is cordoned and drained within %s, respecting PodDisruptionBudgets; the drain waits for volumes to detach", name,
 		core.FormatDuration(d.cluster.Object.Spec.Rollout.Drain.Limit()))
 	if d.cluster.Object.Spec.Rollout.Drain.Force {
-		d.warn("pods on %s that no controller would make again are gone for good (spec.rollout.drain.force)", name)
+		d.warn("pods on %s that have no controller are permanently deleted (spec.rollout.drain.force)", name)
 	} else {
-		d.warn("a pod on %s that no controller would make again stops the drain, and the operation pauses (spec.rollout.drain.force is not set)", name)
+		d.warn("a pod on %s that has no controller blocks the drain and pauses the operation (spec.rollout.drain.force is not set)", name)
 	}
-	d.warn("what evicted pods keep in emptyDir volumes on %s is lost; storage on its disks is not moved", name)
+	d.warn("data in emptyDir volumes on %s is lost; data on its disks is not moved", name)
 	d.evictsAgent(name)
 }
 
 // evictsAgent warns if a drain evicts the agent's pod, which may have nowhere else to run.
 func (d *description) evictsAgent(name string) {
 	if d.state != nil && d.state.AgentOn == name {
-		d.warn("the agent runs on %s: its own pod is evicted too, unless a DaemonSet made it; see that another node takes it (kubectl get pods -A -o wide), or nobody lifts the cordon "+
-			"and nothing goes on before kubectl uncordon", name)
+		d.warn("the agent runs on %s and is evicted too, unless it is a DaemonSet pod; "+
+			"if no other node can run it (kubectl get pods -A -o wide), the operation stalls until you run 'kubectl uncordon'", name)
 	}
 }
 
@@ -238,14 +238,15 @@ func (d *description) away(name, what, until string) {
 	quorum := len(members)/2 + 1
 	switch {
 	case len(members) == 1:
-		d.warn("%s is the only control plane: the Kubernetes API of %s goes away %s; pods run on", name, d.cluster.Name(), until)
+		d.warn("%s is the only control plane: the Kubernetes API of %s is unavailable %s; pods on other nodes keep running", name, d.cluster.Name(), until)
 	case len(members)-1 < quorum:
-		d.block("%s is one of %d control planes: without it etcd would have %d of %d members, and quorum is %d; add a third one first", name, len(members),
+		d.block("%s is one of %d control planes: without it etcd would have %d of %d members, and quorum is %d; add a third control plane first",
+			name, len(members),
 			len(members)-1, len(members), quorum)
 	default:
-		d.warn("while %s is %s etcd has %d of %d members, and quorum is %d", name, what, len(members)-1, len(members), quorum)
+		d.warn("while %s is %s, etcd has %d of %d members, and quorum is %d", name, what, len(members)-1, len(members), quorum)
 	}
 	if count := d.cluster.Object.Spec.ControlPlane.Count; len(members) > count && len(members) > 1 {
-		d.warn("it waits: etcd has %d members and count is %d, so control planes aren't disturbed before one was removed", len(members), count)
+		d.warn("it waits until a control plane is removed, because etcd has %d members and count is %d", len(members), count)
 	}
 }

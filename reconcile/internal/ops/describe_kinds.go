@@ -28,14 +28,14 @@ func onNode(describe func(*description, *schema.TalosMachine, schema.NodeOperati
 func (d *description) unwell(node schema.NodeOperation, controlPlane bool) {
 	name := node.MachineRef.Name
 	if why := d.lastSeen(name); why != "" && !node.Gone && node.Action != schema.ActionShutdown {
-		d.warn("when the agent last looked %s was not Ready (%s); the operation pauses if it can't be done when its turn comes", name, why)
+		d.warn("%s was last reported as not Ready (%s); the operation pauses if it cannot run when it starts", name, why)
 	}
 	if !controlPlane || node.Action == schema.ActionRestartService {
 		return
 	}
 	for _, other := range d.controlPlanes() {
 		if why := d.lastSeen(other); why != "" && other != name {
-			d.warn("when the agent last looked %s was not Ready (%s); the operation pauses if a member of etcd is missing when its turn comes", other, why)
+			d.warn("%s was last reported as not Ready (%s); the operation pauses if an etcd member is unavailable when it starts", other, why)
 		}
 	}
 }
@@ -74,16 +74,16 @@ func (d *description) resume(resume schema.ResumeOperation) {
 	op := d.named
 	switch {
 	case d.state == nil:
-		d.step("%s goes on from where it paused", resume.Operation)
+		d.step("%s resumes where it paused", resume.Operation)
 	case op == nil || op.Name != resume.Operation:
-		d.block("the state has no accepted operation %s with that digest; look at ichor op list", resume.Operation)
+		d.block("the state has no accepted operation %s with that digest; see 'ichor op list'", resume.Operation)
 	case op.Phase != statefile.OperationPaused:
-		d.block("%s is %s and not Paused; a resume is signed for the pause that it ends, and never in advance", op.Name, op.Phase)
+		d.block("%s is %s; only a paused operation can be resumed", op.Name, op.Phase)
 	case op.Pause != resume.Pause:
-		d.block("%s is at its pause number %d, and this resume is for number %d; look at why it paused, and write a new one", op.Name, op.Pause, resume.Pause)
+		d.block("%s is at pause %d, but this resume is for pause %d; check why it paused and sign a new resume", op.Name, op.Pause, resume.Pause)
 	default:
-		d.step("%s (%s) goes on from %s, after its pause number %d", op.Name, about(op), stepOf(op), op.Pause)
-		d.warn("it paused because: %s", cmp.Or(op.FailureReason, "no reason given"))
+		d.step("%s (%s) resumes at %s, after pause %d", op.Name, about(op), stepOf(op), op.Pause)
+		d.warn("reason for the pause: %s", cmp.Or(op.FailureReason, "no reason given"))
 	}
 }
 
@@ -91,25 +91,25 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	op := d.named
 	switch {
 	case d.state == nil:
-		d.step("%s ends", cancel.Operation)
+		d.step("%s is cancelled", cancel.Operation)
 		return
 	case op == nil || op.Name != cancel.Operation:
-		d.block("the state has no accepted operation %s with that digest; look at ichor op list", cancel.Operation)
+		d.block("the state has no accepted operation %s with that digest; see 'ichor op list'", cancel.Operation)
 		return
 	case op.Phase.Over():
-		d.block("%s is %s already", op.Name, op.Phase)
+		d.block("%s is already %s", op.Name, op.Phase)
 	case op.Marked:
 		d.turn(op)
 	case op.Phase == statefile.OperationShutDown:
-		d.block("%s rests while %s is off, and completes by itself when that is back; there is nothing left to cancel", op.Name, op.Target)
+		d.block("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	case atGates(op):
 		d.step("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op))
 	case op.Phase == statefile.OperationRunning:
-		d.block("%s is running (%s), and only what is pending or paused can be cancelled", op.Name, cmp.Or(op.Step, "it starts"))
+		d.block("%s is running (%s); only a pending or paused operation can be cancelled", op.Name, cmp.Or(op.Step, "starting"))
 	case op.Phase == statefile.OperationPending:
-		d.step("%s (%s) ends without having begun", op.Name, about(op))
+		d.step("%s (%s) is cancelled before it starts", op.Name, about(op))
 	default:
-		d.step("%s (%s) ends where it paused, at %s; what was done stays done", op.Name, about(op), stepOf(op))
+		d.step("%s (%s) is cancelled at %s; completed steps are not undone", op.Name, about(op), stepOf(op))
 	}
 }
 
@@ -120,9 +120,9 @@ func (d *description) turn(op *statefile.OperationState) {
 	case why != "":
 		d.block("%s", why)
 	case op.Undo == string(recovery.UndoRejoin):
-		d.step("%s (%s) is turned round: the control planes that left etcd join it again, one at a time; nothing was lost", op.Name, about(op))
+		d.step("%s (%s) is rolled back: the control planes that left etcd rejoin it one at a time, and no data is lost", op.Name, about(op))
 	default:
-		d.step("%s (%s) ends: the etcd that is there stays, and what has not joined it yet is left to the agent's ordinary work", op.Name, about(op))
+		d.step("%s (%s) is cancelled: the current etcd is kept, and the agent joins the remaining control planes as usual", op.Name, about(op))
 	}
 }
 
@@ -133,7 +133,7 @@ func about(op *statefile.OperationState) string {
 
 func stepOf(op *statefile.OperationState) string {
 	if op.Step == "" {
-		return "its start"
+		return "the start"
 	}
-	return "its step " + op.Step
+	return "step " + op.Step
 }

@@ -22,9 +22,9 @@ func refuseForfeit(s Situation) (refuse, wait string) {
 	case refuse != "" || wait != "":
 		return refuse, wait
 	case len(s.Etcd.Members) < 2:
-		return fmt.Sprintf("%s is the only member of etcd, so there is nobody to hand the leadership to", m.Metadata.Name), ""
+		return fmt.Sprintf("%s is the only etcd member, so no other member can become the leader", m.Metadata.Name), ""
 	case !leads(seen):
-		return fmt.Sprintf("%s does not lead etcd; %s does: there is nothing to hand on, so cancel this operation", m.Metadata.Name, cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], "nobody at the moment")), ""
+		return fmt.Sprintf("%s is not the etcd leader (current leader: %s); cancel this operation", m.Metadata.Name, cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], "none")), ""
 	}
 	return "", ""
 }
@@ -36,14 +36,14 @@ func nextForfeit(s Situation) move {
 	case s.Op.FailureReason != "":
 		return s.failing(name)
 	case s.sent(core.ActForfeit) > 0 && ok && seen.Etcd.Leader != 0 && !leads(seen):
-		return move{Step: stepForfeit, Done: fmt.Sprintf("%s leads etcd now, and %s no longer does", cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], core.HexID(seen.Etcd.Leader)), name)}
+		return move{Step: stepForfeit, Done: fmt.Sprintf("%s is now the etcd leader instead of %s", cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], core.HexID(seen.Etcd.Leader)), name)}
 	}
 	refuse, wait := refuseForfeit(s)
 	if held, is := s.held(name, refuse, wait); is {
 		return held
 	}
 	return move{Step: stepForfeit, act: &core.Action{Kind: core.ActForfeit, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
-		Facts: map[string]string{"leads": "yes"}, Why: fmt.Sprintf("%s hands the leadership of etcd on, as %s asks", name, s.Op.Name)}}
+		Facts: map[string]string{"leads": "yes"}, Why: fmt.Sprintf("moving etcd leadership away from %s for operation %s", name, s.Op.Name)}}
 }
 
 // resolveForfeit waits for another leader.
@@ -53,29 +53,29 @@ func resolveForfeit(s Situation, intent statefile.Intent) steps.Outcome {
 	age := s.In.IntentAge(intent)
 	switch {
 	case ok && seen.Etcd.Leader != 0 && seen.Etcd.MemberID != 0 && !leads(seen):
-		return steps.Outcome{Result: steps.ResolveDone, Message: "another member leads"}
+		return steps.Outcome{Result: steps.ResolveDone, Message: "another member is the leader"}
 	case ok && leads(seen) && age >= s.In.Timing.ServiceQuiet && intent.Outcome != "" || age >= s.In.Timing.Patience:
-		e := steps.Outcome{Result: steps.ResolveTimedOut, Message: "it still leads"}
+		e := steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still the leader"}
 		switch {
 		case !ok:
-			e.Message = "it gives no answer"
-			e.Failure = fmt.Sprintf("%s gives no answer since it was asked to hand the leadership of etcd on, so whether it leads is not known; look at it, and resume this operation "+
-				"once it answers", name)
+			e.Message = "it is unreachable"
+			e.Failure = fmt.Sprintf("%s has been unreachable since the request to forfeit etcd leadership, so the result is unknown; "+
+				"check the machine, and resume this operation once it responds", name)
 		case intent.Attempt >= mostForfeits:
-			e.Failure = fmt.Sprintf("%s still leads etcd after it was asked %d times to hand the leadership on (its answer: %s)", name, intent.Attempt,
+			e.Failure = fmt.Sprintf("%s is still the etcd leader after %d requests to forfeit leadership (response: %s)", name, intent.Attempt,
 				cmp.Or(intent.Message, "yes"))
 		}
 		return e
 	}
-	return steps.Waiting(fmt.Sprintf("%s hands the leadership on", name))
+	return steps.Waiting(fmt.Sprintf("moving etcd leadership away from %s", name))
 }
 
 func describeForfeit(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
-	d.step("it starts when %s leads etcd and all members are there and healthy", name)
-	d.step("%s hands its leadership over; it is done when it reports another leader", name)
-	d.warn("writes pause for the moment of the election")
+	d.step("it starts when %s is the etcd leader and all members are healthy", name)
+	d.step("%s forfeits leadership; the operation completes when it reports another leader", name)
+	d.warn("writes pause briefly during the election")
 	if members := d.controlPlanes(); len(members) == 1 {
-		d.block("%s is the only control plane, so no other member can lead", members[0])
+		d.block("%s is the only control plane, so no other member can become the leader", members[0])
 	}
 }

@@ -36,7 +36,7 @@ func (d *description) gates(name string) {
 		return
 	}
 	if d.spec.Node.SkipGates {
-		d.warn("these health gates are skipped, and no storage is evacuated: %s", names)
+		d.warn("these health gates are skipped, and no storage replicas are moved: %s", names)
 		return
 	}
 	d.step("it waits for the health gates (%s), and pauses if one times out", names)

@@ -30,15 +30,15 @@ func nextReboot(s Situation) move {
 	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseReboot), steps.StageCheck)
 	if step.Stage == steps.StageDrain {
-		s.report(name, "Rebooting", fmt.Sprintf("%s is emptied of its pods and then rebooted, as %s asks", name, s.Op.Name))
+		s.report(name, "Rebooting", fmt.Sprintf("draining %s before its reboot (operation %s)", name, s.Op.Name))
 	}
 	if step.Stage != steps.StageCall {
 		return s.prepare(step)
 	}
-	s.report(name, "Rebooting", fmt.Sprintf("%s is about to reboot, as %s asks", name, s.Op.Name))
+	s.report(name, "Rebooting", fmt.Sprintf("%s is about to reboot (operation %s)", name, s.Op.Name))
 	seen, _ := s.In.Observed(name)
 	s.Op.BootID = seen.BootID
-	return move{Step: StepRebooted, act: steps.RebootAction(name, seen, fmt.Sprintf("%s reboots, as %s asks", name, s.Op.Name))}
+	return move{Step: StepRebooted, act: steps.RebootAction(name, seen, fmt.Sprintf("rebooting %s for operation %s", name, s.Op.Name))}
 }
 
 // finishReboot waits for the machine to return, and uncordons it.
@@ -48,41 +48,41 @@ func (s Situation) finishReboot(name string) move {
 	state := "it is back"
 	if step.Stage == steps.StageReturn {
 		if state = step.Wait; late {
-			return s.fail(name, fmt.Sprintf("%s did not come back within %s of its reboot: %s; it is not rebooted again by this operation: look at its console, and resume "+
-				"%s once it is back, or cancel it", name, s.In.Timing.Return, state, s.Op.Name))
+			return s.fail(name, fmt.Sprintf("%s did not come back within %s of its reboot: %s; this operation does not reboot it again; "+
+				"check its console, then resume %s once it is back, or cancel it", name, s.In.Timing.Return, state, s.Op.Name))
 		}
 	}
-	s.report(name, "Rebooting", fmt.Sprintf("%s reboots, as %s asks: %s", name, s.Op.Name, state))
+	s.report(name, "Rebooting", fmt.Sprintf("rebooting %s (operation %s): %s", name, s.Op.Name, state))
 	switch {
 	case step.Stage == steps.StageDone:
 		return move{Step: StepRebooted, Done: s.rebooted(name)}
 	case late:
-		return s.fail(name, fmt.Sprintf("%s rebooted and is Ready (boot %s), and does not take pods again", name, core.Short(s.Op.BootID)))
+		return s.fail(name, fmt.Sprintf("%s rebooted and is Ready (boot %s), but could not be uncordoned", name, core.Short(s.Op.BootID)))
 	}
 	return move{Step: StepRebooted, act: step.Act, Wait: step.Wait}
 }
 
 func (s Situation) rebooted(name string) string {
 	seen, _ := s.In.Observed(name)
-	said := fmt.Sprintf("%s rebooted (boot %s, before %s) and is Ready", name, core.Short(seen.BootID), core.Short(s.Op.BootID))
+	said := fmt.Sprintf("%s rebooted (boot %s, previously %s) and is Ready", name, core.Short(seen.BootID), core.Short(s.Op.BootID))
 	return said + steps.DrainNote(s.Op.Evacuation)
 }
 
 func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
 	name, controlPlane := node.MachineRef.Name, m != nil && core.IsControlPlane(m)
 	if controlPlane {
-		d.away(name, "away", "until it is back")
-		d.step("it starts when %s is Ready and etcd is healthy: all of its members joined", name)
+		d.away(name, "down", "until it is back")
+		d.step("it starts when %s is Ready and all etcd members are healthy", name)
 	} else if d.spec.Node.SkipDrain {
 		d.step("it starts when %s is Ready", name)
 	} else {
 		d.step("it starts when %s is Ready and another node can take its pods", name)
 	}
 	d.evacuates(name)
-	d.step("%s is rebooted, once", name)
+	d.step("%s is rebooted once", name)
 	back := "be Ready"
 	if controlPlane {
-		back = "be Ready, and rejoin etcd"
+		back = "be Ready and rejoin etcd"
 	}
-	d.step("it has 20 minutes to show another boot ID and to %s; then what Ichor cordoned takes pods again", back)
+	d.step("it has 20 minutes to report a new boot ID and %s; Ichor then removes any cordon that it set", back)
 }

@@ -53,26 +53,27 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	memory := s.Next.Machines[r.name]
 	switch {
 	case node.Confirm != r.name:
-		return fmt.Sprintf("a removal of %s must say confirm: %s, and says %s", r.name, r.name, cmp.Or(node.Confirm, "nothing")), ""
+		return fmt.Sprintf("a removal of %s must set confirm: %s, but it sets %s", r.name, r.name, cmp.Or(node.Confirm, "nothing")), ""
 	case memory == nil:
-		return fmt.Sprintf("neither Git nor the state knows %s", r.name), ""
+		return fmt.Sprintf("%s is not in Git or in the state", r.name), ""
 	case memory.Removed:
-		return fmt.Sprintf("%s was removed already; delete its YAML", r.name), ""
+		return fmt.Sprintf("%s was already removed; delete its YAML", r.name), ""
 	case node.Gone && s.In.Unidentified(r.name):
-		return fmt.Sprintf("what answers at the address of %s doesn't say which machine it is (%s), so %s may be there; look at it, or switch it off", r.name,
+		return fmt.Sprintf("a machine responds at the address of %s but cannot be identified (%s), so %s may still be running; check it, or power it off",
+			r.name,
 			cmp.Or(s.In.Seen[r.name].Problem, "no reason given"), r.name), ""
 	case node.Gone && r.answers:
-		return fmt.Sprintf("%s answers, so it is not gone for good; sign a removal without gone", r.name), ""
+		return fmt.Sprintf("%s responds, so it cannot be removed as gone; sign a removal without --gone", r.name), ""
 	case !node.Gone && !r.answers:
-		return fmt.Sprintf("%s gives no answer, so it can't be wiped; bring it up, or sign a removal with gone: true if it is off for good (%s)", r.name,
+		return fmt.Sprintf("%s is unreachable and cannot be wiped; start it, or, if it is permanently down, run %s", r.name,
 			removeGoneCommand(r.name)), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.BootID == "":
-		return fmt.Sprintf("the boot ID of %s could not be read: %s", r.name, cmp.Or(r.seen.Problem, "no reason given")), ""
+		return fmt.Sprintf("cannot read the boot ID of %s: %s", r.name, cmp.Or(r.seen.Problem, "no reason given")), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.Config.Active == "" && r.seen.Active == nil:
-		return fmt.Sprintf("the config that %s runs could not be read (%s), so whether it bears the mark of another Ichor's state is not known", r.name,
+		return fmt.Sprintf("cannot read the config of %s (%s) to check whether another Ichor instance manages it", r.name,
 			cmp.Or(r.seen.Problem, "no reason given")), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && !steps.Marked(s.In, memory, r.seen.Config.Owner):
-		return fmt.Sprintf("%s bears the mark of another Ichor's state, and is never touched", r.name), ""
+		return fmt.Sprintf("%s is managed by another Ichor instance", r.name), ""
 	}
 	if r.controlPlane {
 		return s.mayLoseControlPlane(r)
@@ -83,12 +84,12 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 // mayLoseControlPlane returns why a control plane's removal is refused or must wait.
 func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	if s.Etcd.Split != "" {
-		return s.Etcd.Split + "; look at both, and restore one from a backup", ""
+		return s.Etcd.Split + "; inspect both, and restore one from a backup", ""
 	}
 	record := s.Next.Bootstrap
 	bootstraps := s.Next.Origin == statefile.OriginNew && (record == nil || record.Done.IsZero())
 	if !s.Etcd.Known && !bootstraps {
-		return "no control plane gives a member list, so whether etcd would keep its quorum is not known; wait for etcd, or restore it", ""
+		return "cannot check etcd's quorum, because no control plane returns a member list; wait for etcd, or restore it", ""
 	}
 	left := 0
 	for _, name := range s.Wanted {
@@ -99,13 +100,14 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	count := s.In.Cluster.Object.Spec.ControlPlane.Count
 	switch {
 	case left == 0:
-		return fmt.Sprintf("%s is the last control plane, and without one there is no cluster", r.name), ""
+		return fmt.Sprintf("%s is the last control plane and cannot be removed", r.name), ""
 	case !s.Spec.Node.Gone && left < count:
-		return fmt.Sprintf("count is %d, and without %s there would be %d approved control planes; approve another one first, or lower spec.controlPlane.count", count, r.name, left), ""
+		return fmt.Sprintf("count is %d, and removing %s would leave %d approved; approve another control plane first, or lower spec.controlPlane.count",
+			count, r.name, left), ""
 	case !s.Etcd.Known && s.beforeEtcd() && s.Spec.Node.Gone:
 		return "", "" // It would block the bootstrap. Nothing is lost or sent.
 	case !s.Etcd.Known:
-		return "", fmt.Sprintf("etcd isn't bootstrapped yet, and without its member list %s can't be taken out; the removal begins once etcd answers", r.name)
+		return "", fmt.Sprintf("waiting for etcd to be bootstrapped before removing %s", r.name)
 	}
 	if refuse = s.mayLoseMember(r); refuse != "" {
 		return refuse, ""
@@ -150,7 +152,7 @@ func (s Situation) mayLoseMember(r removed) string {
 			if on != "" {
 				remove = removeGoneCommand(on)
 			}
-			return fmt.Sprintf("%s: %s is missing; mend it first, or run %s if it is permanently off", core.CountMembers(s.Etcd),
+			return fmt.Sprintf("%s: %s is unavailable; repair it first, or run %s if it is permanently down", core.CountMembers(s.Etcd),
 				cmp.Or(on, member.Name, core.HexID(member.ID)), remove)
 		}
 	}
@@ -158,7 +160,7 @@ func (s Situation) mayLoseMember(r removed) string {
 		return ""
 	}
 	if !s.Spec.Node.Gone && !s.Etcd.Joined[r.name] && r.seen.Mode == talos.ModeConfigured && !r.member.Learner {
-		return fmt.Sprintf("%s: %s itself is missing; mend it, or shut it down for good and sign a removal with gone: true (%s)", core.CountMembers(s.Etcd), r.name,
+		return fmt.Sprintf("%s: %s itself is unavailable; repair it, or shut it down permanently and run %s", core.CountMembers(s.Etcd), r.name,
 			removeGoneCommand(r.name))
 	}
 	return core.QuorumWithoutMember(s.Etcd, r.member.ID)
@@ -174,7 +176,8 @@ func (s Situation) lastWorker(name string) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("%s is the last worker, and control planes take no pods (spec.controlPlane.schedulable: false); approve another worker first", name)
+	return fmt.Sprintf("%s is the last worker, and control planes are not schedulable (spec.controlPlane.schedulable: false); approve another worker first",
+		name)
 }
 
 // NextRemove drains the machine, removes it from etcd, wipes it and deletes its Node. The order
@@ -184,7 +187,7 @@ func NextRemove(s Situation) move {
 	if s.Op.FailureReason != "" {
 		return s.failing(r.name)
 	}
-	s.report(r.name, "Removing", fmt.Sprintf("%s is being removed, as %s asks", r.name, s.Op.Name))
+	s.report(r.name, "Removing", fmt.Sprintf("removing %s (operation %s)", r.name, s.Op.Name))
 	wiped := r.answers && r.seen.Mode == talos.ModeMaintenance || s.Spec.Node.Gone
 	if r.answers {
 		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
@@ -225,7 +228,8 @@ func (s Situation) takenOut(r removed, wiped bool) (move, bool) {
 	}
 	if m, out := s.leave(r); !out {
 		if m.Wait != "" && s.Op.Step == stepLeave && s.Since() >= s.In.Timing.Return {
-			return s.fail(r.name, fmt.Sprintf("%s could not be taken out of etcd within %s: %s; mend that, and resume this operation", r.name, s.In.Timing.Return, m.Wait)), false
+			return s.fail(r.name, fmt.Sprintf("could not remove %s from etcd within %s: %s; fix the cause and resume this operation",
+				r.name, s.In.Timing.Return, m.Wait)), false
 		}
 		return m, false
 	}
@@ -244,10 +248,11 @@ func checkRemoval(s Situation) (refuse, wait string) {
 // Runs returns a refusal if Kubernetes suggests that a machine declared gone is still running.
 func (s Situation) Runs(name string) string {
 	if node, known := core.NodeOf(s.In, name); s.In.Kubernetes.Problem == "" && known && node.Ready == kube.Yes {
-		return fmt.Sprintf("Kubernetes has heartbeats of %s (its Node is Ready), so it is not gone for good; switch it off, or sign a removal without gone", name)
+		return fmt.Sprintf("%s still sends heartbeats to Kubernetes (its Node is Ready), so it cannot be removed as gone; "+
+			"power it off, or sign a removal without --gone", name)
 	}
 	if doubt := s.In.Kubernetes.Doubts[name]; doubt != "" {
-		return "whether it still runs isn't known: " + doubt
+		return "cannot tell whether it is still running: " + doubt
 	}
 	return ""
 }
@@ -262,11 +267,12 @@ func (s Situation) leave(r removed) (move, bool) {
 		return move{}, true
 	}
 	if !s.Etcd.Known {
-		return move{Step: stepLeave, Wait: "no control plane gives a member list; the removal goes on once etcd answers"}, false
+		return move{Step: stepLeave, Wait: "waiting for a control plane to return the etcd member list"}, false
 	}
 	if !r.listed {
 		if member, may := s.Etcd.MayHold(r.name); may {
-			return s.fail(r.name, fmt.Sprintf("no machine explains %s of etcd, so it may be that of %s; remove it by hand, or mend it, and resume this operation", member, r.name)), false
+			return s.fail(r.name, fmt.Sprintf("etcd has a member that matches no machine (%s) and may belong to %s; "+
+				"remove or repair it manually, then resume this operation", member, r.name)), false
 		}
 		return move{}, true
 	}
@@ -276,21 +282,23 @@ func (s Situation) leave(r removed) (move, bool) {
 	asked := s.sent(core.ActRemoveMember)
 	switch due, over := Repeated(asked, s.Since(), s.In.Timing.Return); {
 	case over:
-		return s.fail(r.name, fmt.Sprintf("etcd did not take member %s (%s) out within %s and %d requests: %s; look at etcd, and resume this operation", core.HexID(r.member.ID), r.name,
-			s.In.Timing.Return, asked, cmp.Or(s.Op.Answer, "it gave no answer"))), false
+		return s.fail(r.name, fmt.Sprintf("etcd did not remove member %s (%s) after %s and %d requests: %s; check etcd and resume this operation",
+			core.HexID(r.member.ID), r.name,
+			s.In.Timing.Return, asked, cmp.Or(s.Op.Answer, "no response"))), false
 	case s.Since() < due:
-		return move{Step: stepLeave, Wait: fmt.Sprintf("etcd did not take member %s (%s) out after %d requests: %s; it is asked again at %s", core.HexID(r.member.ID), r.name, asked,
-			cmp.Or(s.Op.Answer, "it gave no answer"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}, false
+		return move{Step: stepLeave, Wait: fmt.Sprintf("etcd did not remove member %s (%s) after %d requests: %s; retrying at %s",
+			core.HexID(r.member.ID), r.name, asked,
+			cmp.Or(s.Op.Answer, "no response"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}, false
 	}
 	carrier := s.carrier(r.name)
 	if carrier == "" {
-		return move{Step: stepLeave, Wait: fmt.Sprintf("no other control plane could take %s out of etcd at the moment", r.name)}, false
+		return move{Step: stepLeave, Wait: fmt.Sprintf("no other control plane is available to remove %s from etcd", r.name)}, false
 	}
 	seen, _ := s.In.Observed(carrier)
 	s.Op.Member = core.HexID(r.member.ID)
 	return move{Step: stepLeave, act: &core.Action{Kind: core.ActRemoveMember, Machine: r.name, Via: carrier, UUID: seen.UUID, Boot: seen.BootID, Member: r.member.ID,
 		Facts: map[string]string{"member": core.DescribeMember(r.member)}, Attempt: asked + 1,
-		Why: fmt.Sprintf("%s is taken out of etcd (member %s), as %s asks", r.name, core.HexID(r.member.ID), s.Op.Name)}}, false
+		Why: fmt.Sprintf("removing %s from etcd (member %s) for operation %s", r.name, core.HexID(r.member.ID), s.Op.Name)}}, false
 }
 
 // identity returns why the listed member may not be the machine's, or "".
@@ -298,7 +306,8 @@ func (s Situation) identity(r removed) string {
 	id := core.HexID(r.member.ID)
 	if r.answers && r.seen.Mode == talos.ModeConfigured && r.seen.Etcd.MemberID != 0 {
 		if r.seen.Etcd.MemberID != r.member.ID {
-			return fmt.Sprintf("etcd lists member %s for %s, which says that it is member %s; look at etcd before anything is removed", id, r.name, core.HexID(r.seen.Etcd.MemberID))
+			return fmt.Sprintf("etcd lists member %s for %s, but the machine reports member %s; check etcd before removing anything",
+				id, r.name, core.HexID(r.seen.Etcd.MemberID))
 		}
 		return ""
 	}
@@ -309,8 +318,8 @@ func (s Situation) identity(r removed) string {
 	if memory.MemberID == "" && strings.EqualFold(r.member.Name, s.In.Hostname(r.name)) && core.ContainsAny(core.MemberHosts(r.member), s.In.Addresses(r.name)) {
 		return ""
 	}
-	return fmt.Sprintf("whether member %s (%s) is that of %s is not certain (the state remembers %s); remove it by hand: talosctl etcd remove-member %s", id,
-		cmp.Or(r.member.Name, "nameless"), r.name, cmp.Or(memory.MemberID, "none"), id)
+	return fmt.Sprintf("cannot confirm that member %s (%s) belongs to %s (recorded member: %s); remove it manually with 'talosctl etcd remove-member %s'", id,
+		cmp.Or(r.member.Name, "unnamed"), r.name, cmp.Or(memory.MemberID, "none"), id)
 }
 
 // carrier returns another joined, eligible control plane to receive the removal, or "".
@@ -337,13 +346,14 @@ func (s Situation) wipe(r removed) (move, bool) {
 	case sent > 0 && !r.answers:
 		return s.silent(r)
 	case r.seen.BootID == "" && r.answers:
-		return s.unwiped(r, fmt.Sprintf("the boot ID of %s could not be read (%s)", r.name, cmp.Or(r.seen.Problem, "no reason given")))
+		return s.unwiped(r, fmt.Sprintf("cannot read the boot ID of %s (%s)", r.name, cmp.Or(r.seen.Problem, "no reason given")))
 	case sent > 0 && r.seen.BootID != s.Op.BootID:
 		return s.fail(r.name, stillConfigured(r.name)), false
 	case sent >= 2:
-		return s.fail(r.name, fmt.Sprintf("%s was asked twice to wipe itself and still runs, configured, in the same boot; reset it by hand (talosctl reset), and resume this operation", r.name)), false
+		return s.fail(r.name, fmt.Sprintf("%s is still configured and has not rebooted after two wipe requests; "+
+			"run 'talosctl reset', then resume this operation", r.name)), false
 	case !r.answers:
-		return s.unwiped(r, fmt.Sprintf("%s gives no answer", r.name))
+		return s.unwiped(r, fmt.Sprintf("%s is unreachable", r.name))
 	}
 	s.Op.BootID = r.seen.BootID
 	off := s.Spec.Node.Then != "reboot"
@@ -353,7 +363,7 @@ func (s Situation) wipe(r removed) (move, bool) {
 	}
 	return move{Step: stepWipe, act: &core.Action{Kind: core.ActResetMachine, Machine: r.name, UUID: r.seen.UUID, Boot: r.seen.BootID, PowerOff: off,
 		Attempt: s.sent(core.ActResetMachine) + 1, Facts: map[string]string{"boot": r.seen.BootID, "then": after},
-		Why: fmt.Sprintf("%s wipes STATE and EPHEMERAL and %s, as %s asks", r.name, after, s.Op.Name)}}, false
+		Why: fmt.Sprintf("%s wipes STATE and EPHEMERAL and %s (operation %s)", r.name, after, s.Op.Name)}}, false
 }
 
 // silent waits for proof that a machine is off after a wipe request. The intent may have ended
@@ -367,30 +377,31 @@ func (s Situation) silent(r removed) (move, bool) {
 	case off:
 		return move{}, true
 	case s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Wiped+2*s.In.Timing.Return && s.In.WatchedFor(s.In.Timing.Wiped):
-		return s.fail(r.name, fmt.Sprintf("%s was asked to wipe itself, and that it is off is not certain: %s; look at it, and resume this operation once it is off or in "+
-			"maintenance mode", r.name, say)), false
+		return s.fail(r.name, fmt.Sprintf("cannot confirm that %s is off after the wipe request: %s; "+
+			"check the machine, and resume this operation once it is off or in maintenance mode", r.name, say)), false
 	}
-	return move{Step: stepWipe, Wait: fmt.Sprintf("%s was asked to wipe itself: %s", r.name, say)}, false
+	return move{Step: stepWipe, Wait: fmt.Sprintf("waiting for %s to finish its wipe: %s", r.name, say)}, false
 }
 
 // unwiped waits up to Timing.Return for a machine that cannot be wiped yet.
 func (s Situation) unwiped(r removed, why string) (move, bool) {
 	if s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Return {
-		return s.fail(r.name, fmt.Sprintf("%s is out of etcd and could not be wiped within %s: %s; bring it up and resume this operation, or cancel it and sign a removal "+
-			"with gone: true if it is off for good", r.name, s.In.Timing.Return, why)), false
+		return s.fail(r.name, fmt.Sprintf("%s has left etcd but could not be wiped within %s: %s; "+
+			"start it and resume this operation, or, if it is permanently down, cancel this operation and sign a removal with --gone",
+			r.name, s.In.Timing.Return, why)), false
 	}
-	return move{Step: stepWipe, Wait: why + "; it is wiped once that is over"}, false
+	return move{Step: stepWipe, Wait: why + "; waiting to wipe it"}, false
 }
 
 func stillConfigured(name string) string {
-	return fmt.Sprintf("%s runs another boot and is still configured, so its wipe came to nothing; reset it by hand (talosctl reset), and resume this operation", name)
+	return fmt.Sprintf("the wipe of %s failed: it rebooted and is still configured; run 'talosctl reset', then resume this operation", name)
 }
 
 // deleteNode deletes the machine's Node, which nothing else would, and completes the removal.
 func (s Situation) deleteNode(r removed) move {
 	if r.answers && r.seen.Mode == talos.ModeConfigured {
 		if s.Spec.Node.Gone {
-			return s.fail(r.name, fmt.Sprintf("%s answers, so it is not gone for good; cancel this operation, and sign a removal without gone", r.name))
+			return s.fail(r.name, fmt.Sprintf("%s responds, so it cannot be removed as gone; cancel this operation and sign a removal without --gone", r.name))
 		}
 		return s.fail(r.name, stillConfigured(r.name))
 	}
@@ -399,30 +410,31 @@ func (s Situation) deleteNode(r removed) move {
 	}
 	if problem := s.In.Kubernetes.Problem; problem != "" && !s.beforeEtcd() {
 		if s.Op.Step == StepDelete && s.Since() >= s.In.Timing.ComeBack {
-			return s.fail(r.name, fmt.Sprintf("%s is out of the cluster, and its Node could not be deleted: the Kubernetes API can't be asked: %s; resume this operation once it "+
-				"answers", r.name, problem))
+			return s.fail(r.name, fmt.Sprintf("%s has left the cluster, but its Node cannot be deleted: the Kubernetes API is unavailable: %s; "+
+				"resume this operation once the API responds", r.name, problem))
 		}
-		return move{Step: StepDelete, Wait: fmt.Sprintf("the Node of %s is to be deleted, and the Kubernetes API can't be asked: %s", r.name, problem)}
+		return move{Step: StepDelete, Wait: fmt.Sprintf("waiting to delete the Node of %s: the Kubernetes API is unavailable: %s", r.name, problem)}
 	}
 	node, known := s.In.Kubernetes.Nodes[r.name]
 	if why := s.Runs(r.name); why != "" && s.Spec.Node.Gone && s.sent(core.ActDeleteNode) == 0 {
 		return s.fail(r.name, why)
 	}
 	if doubt := s.In.Kubernetes.Doubts[r.name]; !known && doubt != "" {
-		return s.fail(r.name, fmt.Sprintf("the Node of %s is to be deleted, and %s; then resume this operation", r.name, doubt))
+		return s.fail(r.name, fmt.Sprintf("cannot delete the Node of %s: %s; then resume this operation", r.name, doubt))
 	}
 	if known {
 		asked := s.sent(core.ActDeleteNode)
 		switch due, over := Repeated(asked, s.Since(), s.In.Timing.ComeBack); {
 		case over:
-			return s.fail(r.name, fmt.Sprintf("the Node of %s could not be deleted within %s and %d requests: %s; look at it, and resume this operation", r.name, s.In.Timing.ComeBack,
-				asked, cmp.Or(s.Op.Answer, "no answer")))
+			return s.fail(r.name, fmt.Sprintf("could not delete the Node of %s after %s and %d requests: %s; check the Node and resume this operation",
+				r.name, s.In.Timing.ComeBack,
+				asked, cmp.Or(s.Op.Answer, "no response")))
 		case s.Since() < due:
-			return move{Step: StepDelete, Wait: fmt.Sprintf("the Node of %s is still there after %d requests: %s; it is asked for again at %s", r.name, asked,
-				cmp.Or(s.Op.Answer, "no answer"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}
+			return move{Step: StepDelete, Wait: fmt.Sprintf("the Node of %s still exists after %d requests: %s; retrying at %s", r.name, asked,
+				cmp.Or(s.Op.Answer, "no response"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}
 		}
 		return move{Step: StepDelete, act: &core.Action{Kind: core.ActDeleteNode, Machine: r.name, UUID: s.In.UUID(r.name), Boot: cmp.Or(s.Op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
-			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: fmt.Sprintf("%s is out of the cluster, and its Node is deleted", r.name)}}
+			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: fmt.Sprintf("deleting the Node of %s", r.name)}}
 	}
 	memory := s.Next.Machines[r.name]
 	memory.Removed, memory.MemberID = true, ""
@@ -433,25 +445,26 @@ func (s Situation) deleteNode(r removed) move {
 }
 
 func (s Situation) goodbye(r removed) string {
-	out := "its Node is gone"
+	out := "its Node is deleted"
 	if r.controlPlane {
-		out = "its etcd member and its Node are gone"
+		out = "its etcd member and Node are deleted"
 	}
 	switch {
 	case r.controlPlane && s.beforeEtcd():
-		return fmt.Sprintf("%s is removed: it was never in etcd, which isn't bootstrapped yet; the machine itself was stated to be off for good, and was not wiped", r.name)
+		return fmt.Sprintf("removed %s: it never joined etcd, which is not bootstrapped yet; the machine was declared gone and was not wiped", r.name)
 	case s.Spec.Node.Gone:
-		return fmt.Sprintf("%s is removed: %s; the machine itself was stated to be off for good, and was not wiped", r.name, out)
+		return fmt.Sprintf("removed %s: %s; the machine was declared gone and was not wiped", r.name, out)
 	case r.answers && r.seen.Mode == talos.ModeMaintenance && s.sent(core.ActResetMachine) == 0:
-		return fmt.Sprintf("%s is removed: it was in maintenance mode already, where nothing can be wiped, so that its disk holds whatever it held (etcd's data and what pods kept may be "+
-			"among it), and %s; delete its YAML", r.name, out)
+		return fmt.Sprintf("removed %s: %s; it was already in maintenance mode and could not be wiped, so its disk may still hold etcd and pod data; "+
+			"delete its YAML", r.name, out)
 	case r.answers && r.seen.Mode == talos.ModeMaintenance && r.controlPlane && etcdLeftOn(r.seen) != "":
-		return fmt.Sprintf("%s is removed: STATE and EPHEMERAL are wiped and it waits in maintenance mode, and %s; etcd's data may be there still: %s holds a partition ETCD, which wasn't; "+
-			"wipe that disk before the machine goes anywhere else, and delete its YAML", r.name, out, etcdLeftOn(r.seen))
+		return fmt.Sprintf("removed %s: STATE and EPHEMERAL are wiped, it is in maintenance mode, and %s; "+
+			"the ETCD partition on %s was not wiped and may still hold etcd data; wipe that disk before reusing the machine, and delete its YAML",
+			r.name, out, etcdLeftOn(r.seen))
 	case r.answers && r.seen.Mode == talos.ModeMaintenance:
-		return fmt.Sprintf("%s is removed: it is wiped and waits in maintenance mode, and %s; delete its YAML", r.name, out)
+		return fmt.Sprintf("removed %s: it is wiped and in maintenance mode, and %s; delete its YAML", r.name, out)
 	}
-	return fmt.Sprintf("%s is removed: it is off, and %s; it powered off as it wiped itself, so that the wipe itself was not seen; delete its YAML", r.name, out)
+	return fmt.Sprintf("removed %s: it is off, and %s; the wipe could not be verified because the machine powered off; delete its YAML", r.name, out)
 }
 
 // etcdLeftOn returns a disk that still has an ETCD partition, or "".
@@ -468,9 +481,9 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 	name := node.MachineRef.Name
 	controlPlane := m != nil && core.IsControlPlane(m) || d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Role == string(schema.RoleControlPlane)
 	if node.Gone {
-		d.step("it starts only while %s gives no answer", name)
+		d.step("it starts only if %s is unreachable", name)
 	} else {
-		d.step("it starts when %s answers, since it is to be wiped; one that is off for good is removed with --gone", name)
+		d.step("it starts when %s is reachable, so that it can be wiped; use --gone if it is permanently down", name)
 	}
 	neverJoined := node.Gone && d.state != nil && beforeBootstrap(d.state)
 	if controlPlane && !neverJoined {
@@ -482,31 +495,31 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 		d.drains(name)
 	}
 	if controlPlane && !neverJoined {
-		d.step("its etcd member is removed through another control plane, by an ID that was compared with the machine")
+		d.step("its etcd member ID is verified, and the member is removed through another control plane")
 	}
 	switch {
 	case node.Gone:
-		d.step("%s itself is not touched, because it is off for good", name)
-		d.warn("%s must never be switched on again as it is: it holds this cluster's secrets and data; wipe it before it serves for anything else", name)
+		d.step("%s is not wiped, because it is declared gone", name)
+		d.warn("%s still holds this cluster's secrets and data; wipe it before you start or reuse it", name)
 	case node.Then == "reboot":
-		d.step("Talos wipes STATE and EPHEMERAL of %s and reboots it; it is done when %s is seen in maintenance mode", name, name)
+		d.step("Talos wipes STATE and EPHEMERAL on %s and reboots it; this step ends when %s is in maintenance mode", name, name)
 	default:
-		d.step("Talos wipes STATE and EPHEMERAL of %s and powers it off; 15 minutes without an answer count as off", name)
-		d.warn("a machine that is off can't say whether its wipe succeeded; --then reboot lets it be seen")
+		d.step("Talos wipes STATE and EPHEMERAL on %s and powers it off; it counts as off after 15 minutes without a response", name)
+		d.warn("the wipe cannot be verified on a machine that is off; use --then reboot to verify it")
 	}
 	if !neverJoined {
 		d.step("the Kubernetes Node of %s is deleted", name)
 	}
 	if controlPlane && node.Gone {
-		d.warn("a replacement comes afterwards: it can't join while a dead member is listed")
+		d.warn("add a replacement after the removal: it cannot join while etcd lists a dead member")
 	}
 	if m != nil {
-		d.warn("%s stays Removed, and gets no config again, until a revision without its YAML (%s) was seen; take the file out of Git", name, m.Source.File)
+		d.warn("%s stays Removed and is not configured again until a commit deletes its YAML (%s); delete the file from Git", name, m.Source.File)
 	} else {
-		d.warn("%s is no longer in Git; what the state remembers of it is removed", name)
+		d.warn("%s is no longer in Git; its record is deleted from the state", name)
 	}
 	if d.state != nil && d.state.Machines[name] == nil && m == nil {
-		d.block("neither Git nor the state knows a machine %s; look at ichor status", name)
+		d.block("machine %s is not in Git or in the state; see 'ichor status'", name)
 	}
 }
 
@@ -526,11 +539,11 @@ func (d *description) removalQuorum(name string, gone bool) {
 	}
 	switch {
 	case left == 0:
-		d.block("%s is the last control plane: nothing would be left; add another one first, or restore the cluster elsewhere", name)
+		d.block("%s is the last control plane; add another one first, or restore the cluster elsewhere", name)
 	case gone:
-		d.step("the other %s must be healthy and a quorum of %d; this is the one action that starts with a member missing",
+		d.step("the other %s must be healthy and form a quorum of %d; only this action can start while a member is down",
 			Numbered(left, "member"), len(members)/2+1)
 	default:
-		d.step("all members of etcd must be healthy; afterwards it has %s, and quorum is %d", Numbered(left, "member"), left/2+1)
+		d.step("all etcd members must be healthy; afterwards etcd has %s, and quorum is %d", Numbered(left, "member"), left/2+1)
 	}
 }

@@ -20,12 +20,13 @@ func resolveLeave(s Situation, intent statefile.Intent) steps.Outcome {
 		return steps.Outcome{Result: steps.ResolveDone, Message: fmt.Sprintf("member %s is no longer in etcd", intent.Member)}
 	case s.Etcd.Known && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no answer"))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no response"))}
 	}
 	if !s.Etcd.Known {
-		return steps.Waiting(fmt.Sprintf("%s is taken out of etcd (member %s); etcd has not given a member list since%s", intent.Machine, intent.Member, steps.LostEtcdRemedy(s.In, intent)))
+		return steps.Waiting(fmt.Sprintf("removing %s from etcd (member %s); etcd has not returned a member list since the request%s",
+			intent.Machine, intent.Member, steps.LostEtcdRemedy(s.In, intent)))
 	}
-	return steps.Waiting(fmt.Sprintf("%s is taken out of etcd (member %s)", intent.Machine, intent.Member))
+	return steps.Waiting(fmt.Sprintf("removing %s from etcd (member %s)", intent.Machine, intent.Member))
 }
 
 // resolveWipe waits until the machine is in maintenance mode, or is off.
@@ -35,44 +36,45 @@ func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
 	age := s.In.IntentAge(intent)
 	switch {
 	case ok && seen.Mode == talos.ModeMaintenance:
-		return steps.Outcome{Result: steps.ResolveDone, Message: "it is in maintenance mode, and wiped"}
+		return steps.Outcome{Result: steps.ResolveDone, Message: "it is wiped and in maintenance mode"}
 	case ok && seen.BootID != "" && seen.BootID != intent.BootID:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it runs another boot and is still configured", Failure: stillConfigured(name)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and is still configured", Failure: stillConfigured(name)}
 	case ok:
 		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
 		if !steps.GoingDown(seen.Stage) && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.Return/2) {
-			return steps.Outcome{Result: steps.ResolveNoEffect, Message: "it still shows the same boot"}
+			return steps.Outcome{Result: steps.ResolveNoEffect, Message: "it has not rebooted"}
 		}
-		return steps.Waiting(fmt.Sprintf("%s was asked to wipe itself at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
+		return steps.Waiting(fmt.Sprintf("waiting for the wipe of %s, requested at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
 	}
 	off, say := GoneSilent(s.In, s.Op, name, s.In.Timing.Wiped)
 	if off && intent.Facts["then"] == "powers off" {
 		return steps.Outcome{Result: steps.ResolveDone, Message: say}
 	}
 	if age >= s.In.Timing.Wiped+s.In.Timing.Return && s.In.WatchedFor(s.In.Timing.Wiped) {
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say, Failure: fmt.Sprintf("%s was asked to wipe itself and has not come back: %s; look at its console, and resume this operation "+
-			"once it is in maintenance mode or off", name, say)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say,
+			Failure: fmt.Sprintf("%s has not come back after the wipe request: %s; "+
+				"check its console, and resume this operation once it is off or in maintenance mode", name, say)}
 	}
-	return steps.Waiting(fmt.Sprintf("%s wipes itself: %s", name, say))
+	return steps.Waiting(fmt.Sprintf("wiping %s: %s", name, say))
 }
 
 // resolveDeleteNode waits until the Node is deleted or replaced.
 func resolveDeleteNode(s Situation, intent statefile.Intent) steps.Outcome {
 	if s.In.Kubernetes == nil {
 		s.In.RequestKubernetes()
-		return steps.Waiting("the Node of " + intent.Machine + " is deleted")
+		return steps.Waiting("waiting for the Node of " + intent.Machine + " to be deleted")
 	}
 	node, known := core.NodeOf(s.In, intent.Machine)
 	switch {
 	case s.In.Kubernetes.Problem != "" && s.In.IntentAge(intent) < s.In.Timing.ComeBack:
-		return steps.Waiting(fmt.Sprintf("the Node of %s is deleted, and the Kubernetes API can't be asked: %s", intent.Machine, s.In.Kubernetes.Problem))
+		return steps.Waiting(fmt.Sprintf("waiting for the Node of %s to be deleted: the Kubernetes API is unavailable: %s", intent.Machine, s.In.Kubernetes.Problem))
 	case s.In.Kubernetes.Problem != "":
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "the Kubernetes API can't be asked"}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "the Kubernetes API is unavailable"}
 	case !known || node.UID != intent.Facts["node"]:
-		return steps.Outcome{Result: steps.ResolveDone, Message: "the Node is gone"}
+		return steps.Outcome{Result: steps.ResolveDone, Message: "the Node is deleted"}
 	case steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "the Node is still there: " + cmp.Or(intent.Message, "no answer")}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "the Node still exists: " + cmp.Or(intent.Message, "no response")}
 	}
-	return steps.Waiting("the Node of " + intent.Machine + " is deleted")
+	return steps.Waiting("waiting for the Node of " + intent.Machine + " to be deleted")
 }

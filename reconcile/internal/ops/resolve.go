@@ -14,9 +14,9 @@ func ResolveOperation(in *core.Input, next *statefile.State, intent statefile.In
 	case intent.Outcome == statefile.OutcomeRefused:
 		e = steps.RefusedByMachine(intent)
 	case op == nil:
-		return steps.ResolveWait, "the operation that asked for it is not known"
+		return steps.ResolveWait, "the operation that requested it is not in the state"
 	case resolver == nil:
-		e = steps.Waiting("it was begun by another version of Ichor, which must finish it")
+		e = steps.Waiting("another version of Ichor started it and must finish it")
 	default:
 		e = resolver(Situation{Decision: &steps.Decision{In: in, Next: next, Etcd: etcd}, Op: op}, intent)
 	}

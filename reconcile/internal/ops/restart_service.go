@@ -22,7 +22,7 @@ var restartable = []string{"kubelet", "containerd", "cri"}
 func refuseRestartService(s Situation) (refuse, wait string) {
 	id := s.Spec.Node.Service
 	if !slices.Contains(restartable, id) {
-		return fmt.Sprintf("the service %s is not restarted by Ichor, only %s", cmp.Or(id, "(none)"), strings.Join(restartable, ", ")), ""
+		return fmt.Sprintf("cannot restart service %s; the supported services are %s", cmp.Or(id, "(none)"), strings.Join(restartable, ", ")), ""
 	}
 	m, refuse := s.target(s.Spec.Node.MachineRef)
 	if refuse != "" {
@@ -33,7 +33,7 @@ func refuseRestartService(s Situation) (refuse, wait string) {
 		return refuse, ""
 	}
 	if _, is := serviceOf(seen, id); !is {
-		return fmt.Sprintf("Talos lists no service %s on %s", id, m.Metadata.Name), ""
+		return fmt.Sprintf("there is no service %s on %s", id, m.Metadata.Name), ""
 	}
 	return "", ""
 }
@@ -57,7 +57,7 @@ func nextRestartService(s Situation) move {
 	}
 	seen, _ := s.In.Observed(name)
 	return move{Step: stepRestart, act: &core.Action{Kind: core.ActRestartService, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Service: id,
-		Facts: map[string]string{"started": core.StartedFact(seen.Services, id), "service": id}, Why: fmt.Sprintf("%s is restarted on %s, as %s asks", id, name, s.Op.Name)}}
+		Facts: map[string]string{"started": core.StartedFact(seen.Services, id), "service": id}, Why: fmt.Sprintf("restarting %s on %s for operation %s", id, name, s.Op.Name)}}
 }
 
 func (s Situation) readyAgain(name, id string) move {
@@ -66,18 +66,18 @@ func (s Situation) readyAgain(name, id string) move {
 	missing := ""
 	switch why := core.Unhealthy(s.In, s.Next, name); {
 	case s.In.ElapsedAtLeast(core.StepMoment(s.Op), s.Op.StepSince) < s.In.Timing.ServiceQuiet:
-		missing = fmt.Sprintf("%s started again; its Node is believed to be Ready again %s after that", id, s.In.Timing.ServiceQuiet)
+		missing = fmt.Sprintf("%s restarted; waiting %s before checking that the Node is Ready", id, s.In.Timing.ServiceQuiet)
 	case !ok:
-		missing = name + " gives no answer"
+		missing = name + " is unreachable"
 	case service.State != "Running" || service.Healthy == talos.No:
 		missing = fmt.Sprintf("%s is %s and not healthy", id, cmp.Or(service.State, "not listed"))
 	case why != "":
-		missing = fmt.Sprintf("%s is not Ready again: %s", name, why)
+		missing = fmt.Sprintf("%s is not Ready: %s", name, why)
 	default:
-		return move{Step: stepRestart, Done: fmt.Sprintf("%s was restarted on %s, runs and is healthy, and %s is Ready", id, name, name)}
+		return move{Step: stepRestart, Done: fmt.Sprintf("restarted %s on %s; the service is healthy, and %s is Ready", id, name, name)}
 	}
 	if s.Since() >= s.In.Timing.ComeBack {
-		return s.fail(name, fmt.Sprintf("%s was restarted on %s, and within %s: %s", id, name, s.In.Timing.ComeBack, missing))
+		return s.fail(name, fmt.Sprintf("restarted %s on %s, but it did not recover within %s: %s", id, name, s.In.Timing.ComeBack, missing))
 	}
 	return move{Step: stepRestart, Wait: missing}
 }
@@ -91,16 +91,17 @@ func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
 	age := s.In.IntentAge(intent)
 	switch {
 	case again && service.Healthy != talos.No:
-		return steps.Outcome{Result: steps.ResolveDone, Message: id + " started again"}
+		return steps.Outcome{Result: steps.ResolveDone, Message: id + " restarted"}
 	case !again && intent.Outcome == statefile.OutcomeUnknown && intent.Message != "" && age >= s.In.Timing.ServiceQuiet:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it did not start again", Failure: fmt.Sprintf("%s did not restart %s: %s", name, id, intent.Message)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it did not restart", Failure: fmt.Sprintf("%s did not restart %s: %s", name, id, intent.Message)}
 	case age >= s.In.Timing.Patience && !again:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it was not seen to start again", Failure: fmt.Sprintf("%s was not seen to start again on %s within %s (it is %s; the answer was: %s)",
-			id, name, s.In.Timing.Patience, cmp.Or(service.State, "not listed"), cmp.Or(intent.Message, string(intent.Outcome), "none"))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "no restart was observed",
+			Failure: fmt.Sprintf("%s did not restart on %s within %s (state: %s; response: %s)",
+				id, name, s.In.Timing.Patience, cmp.Or(service.State, "not listed"), cmp.Or(intent.Message, string(intent.Outcome), "none"))}
 	case age >= s.In.Timing.ComeBack:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is not healthy", Failure: fmt.Sprintf("%s started again on %s and is not healthy: %s", id, name, service.Message)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is not healthy", Failure: fmt.Sprintf("%s restarted on %s but is not healthy: %s", id, name, service.Message)}
 	}
-	return steps.Waiting(fmt.Sprintf("%s is restarted on %s: it is %s", id, name, cmp.Or(service.State, "not listed")))
+	return steps.Waiting(fmt.Sprintf("restarting %s on %s (state: %s)", id, name, cmp.Or(service.State, "not listed")))
 }
 
 func describeRestartService(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
@@ -109,8 +110,8 @@ func describeRestartService(d *description, _ *schema.TalosMachine, node schema.
 		service = "the kubelet"
 	}
 	d.step("Talos restarts %s on %s", service, name)
-	d.step("it is done when Talos reports %s running and healthy, and the Node is Ready again (not before 15 s)", service)
-	if service != "the kubelet" {
-		d.warn("Talos 1.13 accepts only the kubelet: for %s the operation pauses with Talos's own sentence", service)
+	d.step("it completes when %s is running and healthy and the Node is Ready, after at least 15s", service)
+	if node.Service != "kubelet" {
+		d.warn("Talos 1.13 can restart only the kubelet; for %s, the operation pauses with the error from Talos", service)
 	}
 }

@@ -45,9 +45,9 @@ func RunRestore(d *steps.Decision, op *statefile.OperationState) {
 		d.Manifests = upgrade.SyncManifests(d)
 		return
 	}
-	d.Cluster = core.Verdictf("Restoring", "%s restores etcd (%s): %s; machines are only looked at otherwise", op.Name, cmp.Or(op.Step, "it begins"), op.Message)
+	d.Cluster = core.Verdictf("Restoring", "%s is restoring etcd (%s): %s; all other changes are suspended", op.Name, cmp.Or(op.Step, "starting"), op.Message)
 	if op.Phase == statefile.OperationPaused {
-		d.Cluster = core.Verdictf("OperationPaused", "the restore %s is paused, and keeps the cluster lock: %s; resume it with %s", op.Name, op.FailureReason,
+		d.Cluster = core.Verdictf("OperationPaused", "restore %s is paused and holds the cluster lock: %s; resume it with '%s'", op.Name, op.FailureReason,
 			resumeCommand(d.In.Cluster, op))
 	}
 }
@@ -64,7 +64,7 @@ func RefuseRestore(s Situation) (refuse, wait string) {
 // missigned returns a refusal caused by the confirmation or the backup, or "".
 func (s Situation) missigned() string {
 	if cluster := s.In.Cluster.Name(); s.Spec.EtcdRestore.Confirm != cluster {
-		return NothingChanged + fmt.Sprintf("a restore must say confirm: %s, the cluster's name", cluster)
+		return NothingChanged + fmt.Sprintf("a restore must set confirm: %s (the cluster's name)", cluster)
 	}
 	if why := s.restoresFrom(s.Spec.EtcdRestore); why != "" {
 		return NothingChanged + why
@@ -84,19 +84,20 @@ func (s Situation) RefuseRestore() string {
 	}
 	switch {
 	case s.In.Cluster.Object.Spec.ControlPlanesSchedulable() && spec.LocalDataLoss != localDataLossAccepted:
-		return NothingChanged + fmt.Sprintf("pods may run on the control planes of %s, and their local and hostPath volumes are lost where EPHEMERAL is wiped (%s); "+
-			"sign it with localDataLoss: %s", cluster, way.wiped(), localDataLossAccepted)
+		return NothingChanged + fmt.Sprintf("the control planes of %s are schedulable, and wiping EPHEMERAL (%s) erases their local and hostPath "+
+			"volumes; sign it with localDataLoss: %s", cluster, way.wiped(), localDataLossAccepted)
 	case way.own == "" || way.Holder != "":
 		return ""
 	case len(way.Machines) == 1:
-		return NothingChanged + fmt.Sprintf("this agent runs on %s, and there is no other control plane that could recover before that one is wiped under it; stop it, and from "+
-			"another machine: %s", way.own, s.wayOut(true))
+		return NothingChanged + fmt.Sprintf("this agent runs on %s, the only control plane to restore on, and would be wiped with it; "+
+			"stop the agent and run this on another machine: %s", way.own, s.wayOut(true))
 	case way.Target == way.own:
-		return NothingChanged + fmt.Sprintf("only %s has the oldest etcd, so it must be wiped and recover first, but this agent runs on it; stop the agent, and from another machine: %s",
+		return NothingChanged + fmt.Sprintf("only %s has the oldest etcd version, so it must be wiped and recovered first, but this agent runs on it; "+
+			"stop the agent and run this on another machine: %s",
 			way.own, s.wayOut(true))
 	case s.livesAlone(way.own):
-		return NothingChanged + fmt.Sprintf("this agent runs on %s, which would keep its old etcd until the others have recovered, and as far as is known that etcd lives without "+
-			"them: there would be two; stop the agent, and from another machine: %s", way.own, s.wayOut(true))
+		return NothingChanged + fmt.Sprintf("this agent runs on %s, which would keep its old etcd until the others have recovered, "+
+			"and that etcd could keep running as a second cluster; stop the agent and run this on another machine: %s", way.own, s.wayOut(true))
 	}
 	return ""
 }
@@ -125,9 +126,9 @@ func (s Situation) restoresFrom(spec *schema.RestoreOperation) string {
 	at := slices.IndexFunc(s.In.Cluster.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == spec.BackupRef.Name })
 	switch {
 	case at < 0:
-		return fmt.Sprintf("there is no TalosEtcdBackup %s in the revision that is acted on (%.12s), or this agent takes no backups", spec.BackupRef.Name, s.In.Cluster.Commit)
+		return fmt.Sprintf("TalosEtcdBackup %s is not in the applied revision (%.12s), or backups are disabled on this agent", spec.BackupRef.Name, s.In.Cluster.Commit)
 	case s.Etcd.Known && s.In.Cluster.Backups[at].Spec.Suspend:
-		return fmt.Sprintf("the backup %s is suspended, and a snapshot of now is stored before anything is lost; set spec.suspend: false", spec.BackupRef.Name)
+		return fmt.Sprintf("backup %s is suspended, so the pre-restore snapshot cannot be taken; set spec.suspend: false", spec.BackupRef.Name)
 	}
 	return ""
 }
@@ -136,11 +137,13 @@ func (s Situation) restoresFrom(spec *schema.RestoreOperation) string {
 func (s Situation) Way() (w way, why string) {
 	spec := s.Spec.EtcdRestore
 	if s.Etcd.Known && len(s.UnknownMembers) > 0 {
-		return w, fmt.Sprintf("etcd has members that no wanted control plane explains (%s): they would keep the old etcd alive; remove them first", strings.Join(s.UnknownMembers, ", "))
+		return w, fmt.Sprintf("etcd has members that match no desired control plane (%s) and would keep the old etcd running; remove them first",
+			strings.Join(s.UnknownMembers, ", "))
 	}
 	for _, member := range s.Etcd.Members {
 		if on := s.Etcd.Machine[member.ID]; !slices.Contains(s.Wanted, on) {
-			return w, fmt.Sprintf("etcd's member %s is on %s, which is no wanted control plane: it would keep the old etcd alive; remove it first", core.HexID(member.ID), cmp.Or(on, "an unknown machine"))
+			return w, fmt.Sprintf("etcd member %s runs on %s, which is not a desired control plane, and would keep the old etcd running; remove it first",
+				core.HexID(member.ID), cmp.Or(on, "an unknown machine"))
 		}
 	}
 	if why = s.leftBehind(); why != "" {
@@ -185,7 +188,7 @@ func (s Situation) unsettled() string {
 		case seen.Mode == talos.ModeUnknown:
 			return s.Unobserved(s.In.Cluster.Machine(name)).Message
 		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data == talos.Unknown:
-			return fmt.Sprintf("whether %s holds etcd data is not known (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
+			return fmt.Sprintf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 		}
 	}
 	if why := s.aboutToJoin(); why != "" {
@@ -268,10 +271,11 @@ func (s Situation) workers() []recovery.Machine {
 func (s Situation) isGone(m *schema.TalosMachine, uuid string) string {
 	name := m.Metadata.Name
 	if !strings.EqualFold(uuid, m.Spec.UUID) {
-		return fmt.Sprintf("what was signed leaves out %s with the UUID %s, and Git declares %s; sign anew", name, uuid, m.Spec.UUID)
+		return fmt.Sprintf("the operation excludes %s with UUID %s, but Git declares %s; sign a new operation", name, uuid, m.Spec.UUID)
 	}
 	if s.In.Seen[name].Mode != talos.ModeUnknown {
-		return fmt.Sprintf("what was signed says that %s is off for good, and it answers; power it off, or sign anew with it among controlPlanes", name)
+		return fmt.Sprintf("the operation declares %s permanently down, but it responds; power it off, or sign a new operation that lists it in controlPlanes",
+			name)
 	}
 	return ""
 }
@@ -281,9 +285,9 @@ func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) string {
 	name := m.Metadata.Name
 	switch {
 	case uuid == "":
-		return fmt.Sprintf("%s is a wanted control plane, and what was signed names it neither in controlPlanes nor in without; sign anew", name)
+		return fmt.Sprintf("control plane %s is not listed in the operation's controlPlanes or without; sign a new operation", name)
 	case !strings.EqualFold(uuid, m.Spec.UUID):
-		return fmt.Sprintf("what was signed is about %s with the UUID %s, and Git declares %s; sign anew for the machine that is meant", name, uuid, m.Spec.UUID)
+		return fmt.Sprintf("the operation names %s with UUID %s, but Git declares %s; sign a new operation for the intended machine", name, uuid, m.Spec.UUID)
 	}
 	if v := s.Excluded(m); !v.None() {
 		return v.Message
@@ -291,11 +295,11 @@ func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) string {
 	seen, why := s.CheckManaged(m)
 	switch {
 	case why != "" && s.In.Seen[name].Mode == talos.ModeUnknown:
-		return why + "; bring it back, or sign it into without if it is off for good"
+		return why + "; start it, or sign a restore with --without if it is permanently down"
 	case why != "":
 		return why
 	case seen.Etcd.Data == talos.Unknown:
-		return fmt.Sprintf("whether %s holds etcd data is not known (%s); wait until it is running", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
+		return fmt.Sprintf("cannot tell whether %s has etcd data (%s); wait until it is running", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 	}
 	return ""
 }
@@ -309,7 +313,7 @@ func NextRestore(s Situation) move {
 	order := &core.RestoreOrder{Digest: s.Op.Digest, Pause: s.Op.Pause, Spec: *s.Spec.EtcdRestore, Marked: s.Op.Marked, Cancel: s.Op.Cancelling}
 	if view == nil && !s.Op.Marked {
 		if why := s.unsettled(); why != "" && s.missigned() == "" && (s.Op.Step != StepLooking || s.Since() < s.In.Timing.Patience) {
-			return move{Step: StepLooking, Wait: fmt.Sprintf("%s; where that lasts for %s it counts, and nothing is changed before", why, s.In.Timing.Patience)}
+			return move{Step: StepLooking, Wait: fmt.Sprintf("%s; waiting up to %s for this to clear before changing anything", why, s.In.Timing.Patience)}
 		}
 		refuse := s.RefuseRestore()
 		switch {
@@ -329,7 +333,8 @@ func NextRestore(s Situation) move {
 	}
 	if view == nil {
 		s.Plan.Restore = order
-		return move{Step: cmp.Or(s.Op.Step, StepPreparing), Wait: fmt.Sprintf("the snapshot %s is fetched, opened and made ready", s.Spec.EtcdRestore.Snapshot.Name)}
+		return move{Step: cmp.Or(s.Op.Step, StepPreparing), Wait: fmt.Sprintf("downloading, decrypting and preparing snapshot %s",
+			s.Spec.EtcdRestore.Snapshot.Name)}
 	}
 	s.Op.Marked = s.Op.Marked || view.Marked
 	s.Op.Undo = string(view.Undo)
@@ -361,19 +366,20 @@ func NextRestore(s Situation) move {
 // snapshotOfNow stores a snapshot, if etcd responds, so that the restore can be undone.
 func (s Situation) snapshotOfNow() move {
 	if !s.Etcd.Known {
-		return move{Done: "etcd gives no snapshot any more"}
+		return move{Done: "etcd is down, so no snapshot can be taken"}
 	}
 	sub := s
 	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: s.Spec.EtcdRestore.BackupRef}
 	m := nextBackup(sub)
 	m.Step = StepPreparing
 	if m.Pause != "" {
-		m.Pause = NothingChanged + "a snapshot of now is stored first, and " + m.Pause
+		m.Pause = NothingChanged + "cannot take the pre-restore snapshot: " + m.Pause
 	}
 	backup := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
 	if held := backup != nil && backup.Ready.Reason == "RestoreInProgress"; held && m.Done == "" && s.Op.Step == StepPreparing && s.Since() >= s.In.Timing.Patience {
-		m.Pause = NothingChanged + fmt.Sprintf("the marker of another restore stands beside the snapshots of %s, and nothing is stored there until that has ended; where no "+
-			"operation in ichor status made it, find out who can write the bucket; ichor restore --recover-cluster ends one that is this cluster's", s.Spec.EtcdRestore.BackupRef.Name)
+		m.Pause = NothingChanged + fmt.Sprintf("backup %s cannot store a snapshot, because its destination has the marker of another restore; "+
+			"if no operation in 'ichor status' created it, check who can write to the bucket; "+
+			"if it belongs to this cluster, finish it with 'ichor restore --recover-cluster'", s.Spec.EtcdRestore.BackupRef.Name)
 	}
 	return m
 }
@@ -407,17 +413,17 @@ const SentRestore = "restore"
 func restorePhaseWords(phase string) string {
 	switch recovery.Phase(phase) {
 	case recovery.PhaseLeaving:
-		return "the control planes leave etcd one at a time, all but the one that is wiped when they have left"
+		return "removing all but one control plane from etcd, one at a time"
 	case recovery.PhaseConfiguring:
-		return "the old etcd's data is wiped, and the machines that it was on are waited for"
+		return "wiping the old etcd data and waiting for the machines to return"
 	case recovery.PhaseRecovering:
-		return "one control plane gets the snapshot and recovers from it"
+		return "recovering etcd from the snapshot on one control plane"
 	case recovery.PhaseJoining:
-		return "the other control planes join what was recovered, one at a time"
+		return "joining the other control planes to etcd, one at a time"
 	case recovery.PhaseReconciling:
-		return "what lived through it is brought to read everything anew"
+		return "restarting kubelets and network pods"
 	case recovery.PhaseCancelling:
-		return "it is cancelled: the control planes that left etcd join it again"
+		return "cancelling: the control planes that left etcd are rejoining it"
 	}
-	return fmt.Sprintf("it goes on (%s)", cmp.Or(phase, "it begins"))
+	return fmt.Sprintf("in progress (%s)", cmp.Or(phase, "starting"))
 }

@@ -35,8 +35,8 @@ func (s Situation) leftBehind() string {
 				return why
 			}
 		default:
-			return fmt.Sprintf("%s, and the restore would leave it that: the old etcd could live on there, beside the restored one; %sor wipe it (talosctl reset), or power it off "+
-				"for good and sign it into without", has, s.takeIn(m))
+			return fmt.Sprintf("%s, and the restore does not include it, so the old etcd could keep running there; "+
+				"%swipe it (talosctl reset), or power it off permanently and sign a restore with --without", has, s.takeIn(m))
 		}
 	}
 	return cmp.Or(s.forgotten(), s.discovered())
@@ -50,8 +50,9 @@ func (s Situation) forgotten() string {
 		}
 		if has := s.mayHoldOldData(name); has != "" {
 			first, _, _ := strings.Cut(name, steps.AsideMark)
-			return fmt.Sprintf("%s, and Git has %s (%s, UUID %s) no more: the old etcd could live on there, beside the restored one; put its YAML back, under a name that no other "+
-				"has, and it is restored with the others, or, if it is off for good, signed into without; or wipe it (talosctl reset)", has, first, s.In.Endpoint(name), s.In.UUID(name))
+			return fmt.Sprintf("%s, and %s (%s, UUID %s) is no longer in Git, so the old etcd could keep running there; "+
+				"wipe it (talosctl reset), or add its YAML back under an unused name and then include it in the restore or, "+
+				"if it is permanently down, use --without", has, first, s.In.Endpoint(name), s.In.UUID(name))
 		}
 	}
 	return ""
@@ -66,8 +67,10 @@ func (s Situation) discovered() string {
 			if found.MachineType == "worker" || converge.Explained(s.In, names, found) || s.unseenAs(names, found.Name) {
 				continue
 			}
-			return fmt.Sprintf("discovery lists %s (%s) as a control plane, and neither Git nor the state knows it: the old etcd could live on there, beside the restored one; put it "+
-				"into Git, or wipe it (talosctl reset) or power it off, and wait 30 minutes for discovery to forget it", found.Name, strings.Join(found.Addresses, ", "))
+			return fmt.Sprintf("discovery lists %s (%s) as a control plane that is not in Git or in the state, "+
+				"so the old etcd could keep running there; add it to Git, "+
+				"or wipe it (talosctl reset) or power it off and wait 30 minutes for its discovery entry to expire",
+				found.Name, strings.Join(found.Addresses, ", "))
 		}
 	}
 	return ""
@@ -93,9 +96,9 @@ func (s Situation) aboutToJoin() string {
 		seen, answers := s.In.Observed(name)
 		switch {
 		case !answers:
-			return fmt.Sprintf("%s has its config, gives no answer, and may be about to join the old etcd", name)
+			return fmt.Sprintf("%s is configured but unreachable, and may be about to join the old etcd", name)
 		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data != talos.Yes:
-			return fmt.Sprintf("%s has its config and may be about to join the old etcd (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
+			return fmt.Sprintf("%s is configured and may be about to join the old etcd (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 		}
 	}
 	return ""
@@ -110,11 +113,11 @@ func (s Situation) mayHoldOldData(name string) string {
 	case answers && (seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No):
 		return ""
 	case answers && seen.Etcd.Data == talos.Yes:
-		return name + " holds etcd data"
+		return name + " has etcd data"
 	case answers:
-		return fmt.Sprintf("whether %s holds etcd data is not known (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
+		return fmt.Sprintf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 	case member != "":
-		return fmt.Sprintf("%s was etcd's member %s when it was last seen and gives no answer", name, member)
+		return fmt.Sprintf("%s is unreachable and was last seen as etcd member %s", name, member)
 	}
 	return ""
 }
@@ -123,7 +126,7 @@ func (s Situation) mayHoldOldData(name string) string {
 func (s Situation) takeIn(m *schema.TalosMachine) string {
 	name := m.Metadata.Name
 	if op := core.Removing(s.In.State, name); op != nil {
-		return fmt.Sprintf("let %s, which removes it, end or cancel it first, ", op.Name)
+		return fmt.Sprintf("finish or cancel its removal (%s), ", op.Name)
 	}
 	if s.Decision.Held[name] == "" {
 		return "approve it until etcd is restored, "
@@ -142,7 +145,7 @@ func (s Situation) takeIn(m *schema.TalosMachine) string {
 	if enough == 0 {
 		return ""
 	}
-	return fmt.Sprintf("it is held, because count is %d: raise spec.controlPlane.count in %s to %d until etcd is restored, ", s.In.Cluster.Object.Spec.ControlPlane.Count,
+	return fmt.Sprintf("raise spec.controlPlane.count (now %d, which holds it back) in %s to %d until etcd is restored, ", s.In.Cluster.Object.Spec.ControlPlane.Count,
 		steps.FileOr(s.In.Cluster.Object), enough)
 }
 
@@ -154,12 +157,13 @@ func (s Situation) signedAside() string {
 			continue
 		}
 		if op := core.Removing(s.In.State, name); op != nil {
-			return fmt.Sprintf("%s removes %s, which what was signed names; let that end, or cancel it, and sign anew", op.Name, name)
+			return fmt.Sprintf("%s is removing %s, which this operation names; let it finish or cancel it, then sign a new operation", op.Name, name)
 		}
 		if s.Decision.Held[name] != "" {
 			continue
 		}
-		return fmt.Sprintf("what was signed names the control plane %s, and %s is not wanted by Git (commit %.12s) any more; sign anew", name, name, s.In.Cluster.Commit)
+		return fmt.Sprintf("the operation names %s, but %s is no longer a desired control plane in Git (commit %.12s); sign a new operation",
+			name, name, s.In.Cluster.Commit)
 	}
 	return ""
 }

@@ -69,18 +69,18 @@ func describeRestore(d *description) {
 		d.checkVersions(restore, forecast.releases)
 	}
 	if !restore.BumpsRevision() {
-		d.warn("revisionBump: false winds etcd's revision back: controllers and pods that watch the API and live through this may be wrong without an error, for as long as they run; " +
-			"kubelets, kube-proxy, cilium and flannel are begun anew, all others are yours to restart")
+		d.warn("revisionBump: false moves etcd's revision backwards, so running controllers and pods that watch the API can silently keep stale data; " +
+			"Ichor restarts kubelets, kube-proxy, Cilium and Flannel, and you must restart the rest")
 	}
 	for name := range restore.Without {
 		if restore.ControlPlanes[name] != "" {
-			d.block("%s is named both as one to restore on and as one that is off for good", name)
+			d.block("%s is listed in both controlPlanes and without", name)
 		}
 	}
 	if len(restore.Without) > 0 {
-		d.warn("not waited for, because they are off for good: %s; never power them on again as they are", strings.Join(slices.Sorted(maps.Keys(restore.Without)), ", "))
+		d.warn("these machines are skipped as permanently down: %s; wipe them before you start them again", strings.Join(slices.Sorted(maps.Keys(restore.Without)), ", "))
 	}
-	d.warn("pods run on meanwhile; what they change in Kubernetes waits until its API is back")
+	d.warn("pods keep running, but cannot use the Kubernetes API until it is back")
 	if d.known != nil {
 		for _, inside := range d.known.Inside {
 			d.warn("%s", inside)
@@ -135,9 +135,9 @@ func (d *description) warnOfSilence(seen map[string]core.Seen) {
 		one := seen[name]
 		switch {
 		case one.Mode == talos.ModeUnknown:
-			d.warn("what is said here was decided without an answer of %s (%s); the agent looks again before it begins", name, cmp.Or(one.Problem, "no answer"))
+			d.warn("this plan was made without a response from %s (%s); the agent checks again before it starts", name, cmp.Or(one.Problem, "no response"))
 		case one.Problem != "":
-			d.warn("what is said here was decided on a part of %s's answer (%s); the agent looks again before it begins", name, one.Problem)
+			d.warn("this plan was made from an incomplete response from %s (%s); the agent checks again before it starts", name, one.Problem)
 		}
 	}
 }
@@ -156,38 +156,39 @@ func (d *description) restores(restore schema.RestoreOperation) {
 	s := known.Snapshot
 	if s == nil {
 		say("%s", line)
-		d.warn("the index doesn't vouch for this snapshot (%s): every node of the cluster can make one that opens, so be sure where it is from", known.Unlisted)
+		d.warn("this snapshot is not authenticated by the index (%s); any node of the cluster can create one that decrypts, so verify where it came from",
+			known.Unlisted)
 		if !restore.AcceptUnlisted {
-			d.block("a snapshot that the index doesn't list is restored only with --accept-unlisted")
+			d.block("restoring a snapshot that is not in the index requires --accept-unlisted")
 		}
 	} else {
-		say("%s; %s; etcd's revision %d; taken from %s", line, bytesize.Text(s.Size), s.Revision, cmp.Or(s.Member, "a control plane"))
+		say("%s; %s; etcd revision %d; taken from %s", line, bytesize.Text(s.Size), s.Revision, cmp.Or(s.Member, "a control plane"))
 		if s.PreRestore {
 			d.warn("%s", s.PreRestoreWarning())
 		}
 		switch {
 		case s.Drill == nil:
-			say("no drill has proved it; 'ichor backup drill %s' does, on this machine", s.Name)
+			say("it has not been tested; 'ichor backup drill %s' tests it on this machine", s.Name)
 		case s.Drill.Passed:
-			say("a drill restored it at %s: %d keys", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Keys)
+			say("it passed a drill at %s (%d keys)", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Keys)
 		default:
-			d.block("its last drill failed at %s: %s; take another snapshot, or drill it again if that was this machine's fault", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Problem)
+			d.block("its last drill failed at %s: %s; choose another snapshot, or repeat the drill if the cause was local", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Problem)
 		}
 	}
 	if known.PreRestore != "" {
 		say("the newer %s is a pre-restore snapshot, which is restored only by name", known.PreRestore)
 	}
 	if known.Newer > 0 {
-		say("it is not the newest: %s newer ('ichor backup list' names all)", IsOrAre(known.Newer, "listed snapshot"))
+		say("it is not the newest: %s newer (see 'ichor backup list')", IsOrAre(known.Newer, "listed snapshot"))
 	}
 	if p := known.Proved; p != nil && p.Name != restore.Snapshot.Name {
-		say("the newest that a drill has proved is %s, taken %s ago", p.Name, inDays(known.Now.Sub(p.Time)))
+		say("the newest snapshot that passed a drill is %s, taken %s ago", p.Name, inDays(known.Now.Sub(p.Time)))
 	}
 	if known.Opened == nil {
-		say("it was not opened here (%s)", cmp.Or(known.NotOpened, "it was not fetched"))
+		say("its contents were not checked (%s)", cmp.Or(known.NotOpened, "it was not downloaded"))
 		return
 	}
-	say("it was fetched and opened here: %s", holds(*known.Opened))
+	say("it was downloaded and decrypted: %s", holds(*known.Opened))
 }
 
 // holds summarizes a key space.
@@ -203,52 +204,54 @@ func holds(c keyspace.Counts) string {
 		}
 	}
 	if len(parts) > 0 {
-		text += ", among them " + strings.Join(parts, ", ")
+		text += ", including " + strings.Join(parts, ", ")
 	}
 	return text
 }
 
 func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *restoreForecast) {
 	names := slices.Sorted(maps.Keys(restore.ControlPlanes))
-	raised := "its revision raised so that whatever lives through this reads everything anew"
+	raised := "with a raised revision so that API clients reload their data"
 	if !restore.BumpsRevision() {
-		raised = "its revision left as it is"
+		raised = "with its revision unchanged"
 	}
-	d.step("nothing is changed before the snapshot %s was fetched, opened and compared with its signed digest; where etcd answers, a pre-restore snapshot is stored first, so that the "+
-		"restore can be undone", restore.Snapshot.Name)
+	d.step("snapshot %s is downloaded, decrypted and verified against its signed digest before anything changes; "+
+		"if etcd responds, a pre-restore snapshot is stored so that the restore can be undone", restore.Snapshot.Name)
 	switch {
 	case forecast == nil:
-		d.step("etcd's data is taken from the control planes: gently where etcd is healthy with two or more members, when all but one leave it, and that one is reset (EPHEMERAL is wiped); "+
-			"else all of them are reset (%s)", strings.Join(names, ", "))
-		d.step("the snapshot is restored on one of them, %s, and compared with what was stored", raised)
-		d.step("the others join that; those that left are rebooted for it, one at a time")
-		why := "the machines were not asked"
+		d.step("the old etcd data is removed: if etcd is healthy with two or more members, "+
+			"all but one leave it and the last is reset (EPHEMERAL is wiped); otherwise all control planes are reset (%s)", strings.Join(names, ", "))
+		d.step("the snapshot is restored on one control plane, %s, and verified", raised)
+		d.step("the other control planes join one at a time; those that left etcd are rebooted first")
+		why := "the machines were not probed"
 		if d.known != nil && d.known.NotAsked != "" {
 			why = d.known.NotAsked
 		}
-		d.warn("which of the two ways it takes is decided when it begins (%s)", why)
+		d.warn("the agent chooses between the two methods when the restore starts (%s)", why)
 	case forecast.Machines == nil:
 	case forecast.Holder != "":
 		left := slices.DeleteFunc(slices.Clone(forecast.Machines), func(name string) bool { return name == forecast.Holder })
 		back := slices.DeleteFunc(slices.Clone(left), func(name string) bool { return name == forecast.Target })
-		d.step("it goes gently, because etcd is healthy with %d members: %s out of etcd, one at a time, and keep all but their etcd data", len(forecast.Machines), goOrGoes(left))
-		d.step("a minute later, when their API servers are gone, %s is reset: its EPHEMERAL is wiped, and with it the last of the old etcd; until then a cancel has the others join it again", forecast.Holder)
-		d.step("%s gets the snapshot and recovers from it, %s; what it began with is compared with the snapshot", forecast.Target, raised)
+		d.step("etcd is healthy with %d members, so only one machine is wiped: %s etcd one at a time, losing only etcd data", len(forecast.Machines), goOrGoes(left))
+		d.step("a minute later, once their API servers have stopped, %s is reset, which wipes EPHEMERAL and the last copy of the old etcd; "+
+			"until then, a cancellation rejoins the others", forecast.Holder)
+		d.step("%s recovers etcd from the snapshot, %s; the result is verified against the snapshot", forecast.Target, raised)
 		if len(back) > 0 {
 			d.warn("the control planes' roles follow etcd's current leader; an election before the restore starts can change them")
-			d.step("%s joins it by itself; %s rebooted for it, one at a time", forecast.Holder, isOrAreList(back))
+			d.step("%s joins etcd after its reset; %s rebooted to join, one at a time", forecast.Holder, isOrAreList(back))
 		} else {
-			d.step("%s joins it", forecast.Holder)
+			d.step("%s joins etcd", forecast.Holder)
 		}
 	default:
-		d.step("all is wiped, because %s: %s reset in one pass (EPHEMERAL)", forecast.Full, isOrAreList(forecast.Machines))
-		d.step("%s gets the snapshot and recovers from it, %s; what it began with is compared with the snapshot", forecast.Target, raised)
+		d.step("all control planes are wiped, because %s: %s reset together (EPHEMERAL)", forecast.Full, isOrAreList(forecast.Machines))
+		d.step("%s recovers etcd from the snapshot, %s; the result is verified against the snapshot", forecast.Target, raised)
 		if len(forecast.Machines) > 1 {
-			d.step("the others join it, one at a time")
+			d.step("the other control planes join one at a time")
 		}
 	}
-	d.step("when the Kubernetes API answers, the kubelets of machines that were neither wiped nor rebooted are restarted, and their pods of kube-proxy, cilium and " +
-		"kube-flannel are replaced one by one; then every machine must be healthy; after ten minutes without progress, a control plane that is not pauses the restore, and anything else is reported")
+	d.step("once the Kubernetes API responds, the kubelet and the kube-proxy, " +
+		"Cilium and Flannel pods are restarted on machines that were not wiped or rebooted; every machine must then be healthy; " +
+		"after 10 minutes without progress, an unhealthy control plane pauses the restore, and other problems are reported")
 	d.step("a snapshot of the restored etcd is stored, and becomes the default for the next restore")
 	d.step("%s", lasts(len(names), forecast))
 }
@@ -261,8 +264,8 @@ func lasts(members int, forecast *restoreForecast) string {
 		boots = max(1, members-1)
 	}
 	least, most := boots*2+members-1+2, boots*5+members-1+2
-	return fmt.Sprintf("expect %d to %d minutes, if a machine boots in 2 to 5; the Kubernetes API is away for most of that. It pauses, with the reason, where etcd has not recovered "+
-		"after an hour, and after two and a half in all", least, most)
+	return fmt.Sprintf("expect %d to %d minutes if a machine boots in 2 to 5; the Kubernetes API is down for most of that time; "+
+		"the restore pauses if etcd has not recovered after 1 hour, or if it has not finished after 2.5 hours", least, most)
 }
 
 // restoreLoses describes what is permanently lost.
@@ -275,19 +278,20 @@ func (d *description) restoreLoses(restore schema.RestoreOperation, forecast *re
 			since += " (" + inDays(d.known.Now.Sub(at)) + ")"
 		}
 	}
-	say("everything that was written to the Kubernetes API of %s %s; what was deleted since comes back", d.cluster.Name(), since)
-	wiped := "on the control planes that are wiped: one of them where etcd is healthy, else all"
+	say("everything written to the Kubernetes API of %s %s; objects deleted since then reappear", d.cluster.Name(), since)
+	wiped := "on the wiped control planes (one if etcd is healthy, otherwise all)"
 	if forecast != nil && len(forecast.Wiped) > 0 {
 		wiped = "on " + strings.Join(forecast.Wiped, ", ")
 	}
 	takes := d.cluster.Object.Spec.ControlPlanesSchedulable()
 	if takes {
-		say("what pods keep %s: local and hostPath volumes, emptyDirs, images and logs (EPHEMERAL); workers keep theirs", wiped)
+		say("pod data %s: local and hostPath volumes, emptyDirs, images and logs (EPHEMERAL); workers are not wiped", wiped)
 	} else {
-		say("images, logs and what static pods keep %s (EPHEMERAL); workers keep theirs", wiped)
+		say("images, logs and static pod data %s (EPHEMERAL); workers are not wiped", wiped)
 	}
 	if takes && restore.LocalDataLoss != localDataLossAccepted {
-		d.block("pods may run on the control planes of %s, and that what they keep there is lost must be accepted: --local-data-loss accepted", d.cluster.Name())
+		d.block("the control planes of %s are schedulable, so local volumes on them may be erased; accept this with --local-data-loss accepted",
+			d.cluster.Name())
 	}
 	d.changedSince(say)
 }
@@ -322,16 +326,16 @@ func (d *description) changedSince(say func(string, ...any)) {
 	}
 	switch {
 	case len(nodes) == 0:
-		say("the snapshot holds no Node: it is from before any machine joined Kubernetes, or of an etcd that something else used")
+		say("the snapshot has no Nodes: it was taken before any machine joined Kubernetes, or from an unrelated etcd")
 	case len(joined)+len(gone) == 0:
-		say("no machine came or went since: the snapshot's %s those that Git has", IsOrAre(len(nodes), "Node"))
+		say("no Nodes: the snapshot's %s the same as in Git", IsOrAre(len(nodes), "Node"))
 	}
 	if len(nodes) > 0 && len(joined) > 0 {
-		say("of machines that joined since, what Kubernetes knows: %s; their kubelets register them again by themselves, without labels, taints and cordons that were put on by hand",
+		say("the Nodes of machines that joined since then: %s; their kubelets register them again, without manually added labels, taints and cordons",
 			someOf(joined))
 	}
 	if len(gone) > 0 {
-		d.warn("the Nodes of machines that left since come back, not Ready: %s; delete them afterwards (kubectl delete node)", someOf(gone))
+		d.warn("the Nodes of machines that were removed since then reappear as not Ready: %s; delete them afterwards (kubectl delete node)", someOf(gone))
 	}
 }
 
@@ -346,9 +350,9 @@ func someOf(names []string) string {
 
 func goOrGoes(names []string) string {
 	if len(names) == 1 {
-		return names[0] + " goes"
+		return names[0] + " leaves"
 	}
-	return strings.Join(names, ", ") + " go"
+	return strings.Join(names, ", ") + " leave"
 }
 
 func isOrAreList(names []string) string {

@@ -51,9 +51,9 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 	case !healthy:
 		forecast.Full = "etcd is not healthy: " + why
 	case len(way.Machines) < 2:
-		forecast.Full = "there is one control plane only"
+		forecast.Full = "there is only one control plane"
 	default:
-		forecast.Full = "etcd's members are not exactly the control planes that are restored on"
+		forecast.Full = "etcd's members do not match the control planes being restored"
 	}
 	return forecast
 }

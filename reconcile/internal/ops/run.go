@@ -58,7 +58,8 @@ func start(d *steps.Decision, op *statefile.OperationState) {
 		refusal = checkControl(d, spec)
 	}
 	if refusal == nil && !Supported(spec) {
-		refusal = &operation.Refusal{Reason: refusedNotYet, Message: fmt.Sprintf("this version of Ichor does not carry out operations of kind %s (not-yet)", KindName(spec))}
+		refusal = &operation.Refusal{Reason: refusedNotYet, Message: fmt.Sprintf("this version of Ichor does not support %s operations (not-yet)",
+			KindName(spec))}
 	}
 	if refusal != nil {
 		refuseAccepted(d, op, refusal.Reason, refusal.Message)
@@ -88,7 +89,7 @@ func cannotVerify(d *steps.Decision) string {
 
 // begin marks an operation as running and assigns its nonce.
 func begin(d *steps.Decision, op *statefile.OperationState) {
-	op.Phase, op.StartedAt, op.Message = statefile.OperationRunning, operationTime(d), "it starts"
+	op.Phase, op.StartedAt, op.Message = statefile.OperationRunning, operationTime(d), "starting"
 	if op.OnceNonce == "" {
 		op.OnceNonce = d.In.Operations.Nonce + "-" + core.Short(op.Digest)
 	}
@@ -104,9 +105,9 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	}
 	if other := core.Restoring(d.Next); other != nil && other != op {
 		if other.Phase == statefile.OperationPaused {
-			return fmt.Sprintf("it waits for the restore %s, which is paused; run '%s'", other.Name, resumeCommand(d.In.Cluster, other))
+			return fmt.Sprintf("waiting for restore %s, which is paused; run '%s'", other.Name, resumeCommand(d.In.Cluster, other))
 		}
-		return fmt.Sprintf("it waits for the restore %s", other.Name)
+		return fmt.Sprintf("waiting for restore %s", other.Name)
 	}
 	proc, _ := procedureFor(spec)
 	if !proc.lock {
@@ -115,7 +116,7 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	}
 	for _, other := range d.Next.Operations {
 		if other.Phase == statefile.OperationPaused && blocksOthers(other) && needsLock(d, other) {
-			return fmt.Sprintf("it waits for %s, which is paused (%s): 'ichor run-op cancel %s' ends that one, '%s' goes on with it", other.Name,
+			return fmt.Sprintf("waiting for %s, which is paused (%s); cancel it with 'ichor run-op cancel %s', or resume it with '%s'", other.Name,
 				other.FailureReason, operationArgs(d.In.Cluster, other), resumeCommand(d.In.Cluster, other))
 		}
 	}
@@ -131,9 +132,9 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 func lockTaken(d *steps.Decision) string {
 	switch l, r := d.Next.Lock, d.Next.Rollout; {
 	case l != nil:
-		return fmt.Sprintf("it waits for the cluster lock, which is held by %s (%s)", lockHolder(d, l), l.Reason)
+		return fmt.Sprintf("waiting for the cluster lock, which is held by %s (%s)", lockHolder(d, l), l.Reason)
 	case r != nil && r.Stopped == "" && r.Phase != converge.PhaseAgain && r.Phase != converge.PhaseLater:
-		return fmt.Sprintf("it waits until the changed config on %s has settled", r.Machine)
+		return fmt.Sprintf("waiting for the config change on %s to finish", r.Machine)
 	}
 	return ""
 }
@@ -188,7 +189,7 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 	}
 	if refusal := CheckTarget(d, op, spec); refusal != nil {
 		if op.Phase == statefile.OperationShutDown && refusal.Reason == refusedTargetUnknown {
-			finish(d, op, statefile.OperationCompleted, op.Target+" was shut down, and is no longer in Git: nobody waits for it")
+			finish(d, op, statefile.OperationCompleted, op.Target+" was shut down and is no longer in Git")
 			return
 		}
 		Pause(d, op, refusal.Message)
@@ -217,14 +218,14 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 		return spec, true
 	}
 	if d.In.Operations.Signers == nil {
-		op.Message = "another agent began it, and this one can't verify it: " + d.In.Operations.Problem
+		op.Message = "another agent started it, and this agent cannot verify it: " + d.In.Operations.Problem
 		return schema.OperationSpec{}, false
 	}
 	// Verify as of the start or last resume, so that later expiry does not stop it halfway.
 	spec, refusal := verify(d, op, op.JudgedAt)
 	switch {
 	case refusal == nil && !Supported(spec):
-		op.Message = fmt.Sprintf("another version of Ichor began it, and this one does not carry out operations of kind %s", KindName(spec))
+		op.Message = fmt.Sprintf("another version of Ichor started it, and this version does not support %s operations", KindName(spec))
 		return spec, false
 	case refusal == nil:
 		markVerified(d, op)
@@ -235,9 +236,9 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 		spec, refusal := SpecOf(op)
 		return spec, refusal == nil
 	case slices.Contains(rightsGone, refusal.Reason):
-		Pause(d, op, "another agent began it, and its signer may no longer sign it: "+refusal.Message)
+		Pause(d, op, "another agent started it, and its signer is no longer authorized: "+refusal.Message)
 	default:
-		refuseAccepted(d, op, refusal.Reason, "the operation that stands in the state as begun does not verify: "+refusal.Message)
+		refuseAccepted(d, op, refusal.Reason, "the started operation in the state failed verification: "+refusal.Message)
 	}
 	return spec, false
 }
@@ -260,9 +261,9 @@ func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.Oper
 	if why := ops.Unbegun[core.StartKey(op.Digest, op.Pause)]; why != "" {
 		// Left running, it would block the cluster for as long as the error lasts.
 		if IsControl(spec.Kind) {
-			refuseAccepted(d, op, refusedCannotBegin, why+"; mend that, and write a new one")
+			refuseAccepted(d, op, refusedCannotBegin, why+"; fix the cause and create a new operation")
 		} else {
-			Pause(d, op, "nothing was done: "+why+"; mend that, and resume this operation")
+			Pause(d, op, "nothing was done: "+why+"; fix the cause and resume this operation")
 		}
 		return false
 	}
@@ -307,8 +308,8 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || m.needKubernetes && d.In.Kubernetes == nil
 	if since := d.In.Elapsed(core.StepMoment(op), op.StepSince); m.act != nil && !core.Idempotent(m.act.Kind) && op.Step == m.Step && since >= d.In.Timing.Return && m.act.Attempt <= 1 {
 		spec, _ := SpecOf(op)
-		m = newSituation(d, op, spec).fail(op.Target, fmt.Sprintf("the %s of %s was decided again and again for %s and never begun; the log of the agent says why: mend that, and "+
-			"resume this operation", m.act.Kind, m.act.Machine, since.Round(time.Second)))
+		m = newSituation(d, op, spec).fail(op.Target, fmt.Sprintf("the %s call for %s could not be sent for %s; "+
+			"check the agent's log, fix the cause and resume this operation", m.act.Kind, m.act.Machine, since.Round(time.Second)))
 	}
 	enterStep(d, op, m.Step)
 	if m.Step == stepGates {

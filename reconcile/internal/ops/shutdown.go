@@ -28,7 +28,7 @@ func refuseShutdown(s Situation) (refuse, wait string) {
 	case core.IsControlPlane(m):
 		return s.CheckControlPlane(name)
 	case seen.BootID == "":
-		return fmt.Sprintf("the boot ID of %s could not be read: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+		return fmt.Sprintf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
 	}
 	return s.CheckCapacity(name, schema.ActionShutdown, s.Spec.Node.SkipDrain), ""
 }
@@ -42,11 +42,11 @@ func (s Situation) ours(m *schema.TalosMachine) (core.Seen, string) {
 	case !ok:
 		return seen, s.Unobserved(m).Message
 	case seen.Mode != talos.ModeConfigured:
-		return seen, fmt.Sprintf("%s is in maintenance mode, where Talos takes no such call", name)
+		return seen, fmt.Sprintf("%s is in maintenance mode, where Talos does not support this call", name)
 	case seen.BootID == "":
-		return seen, fmt.Sprintf("the boot ID of %s could not be read: %s", name, cmp.Or(seen.Problem, "no reason given"))
+		return seen, fmt.Sprintf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case memory == nil || !memory.Managed || !steps.Marked(s.In, memory, seen.Config.Owner):
-		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, s.WhyUnmanaged(name, seen), name)
+		return seen, fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it first ('ichor run-op adopt %s')", name, s.WhyUnmanaged(name, seen), name)
 	}
 	return seen, ""
 }
@@ -62,7 +62,7 @@ func nextShutdown(s Situation) move {
 	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseShutdown), steps.StageCheck)
 	if step.Stage == steps.StageDrain {
-		s.report(name, "Operating", fmt.Sprintf("%s is being drained for the shutdown %s", name, s.Op.Name))
+		s.report(name, "Operating", fmt.Sprintf("draining %s before its shutdown (operation %s)", name, s.Op.Name))
 	}
 	if step.Stage != steps.StageCall {
 		return s.prepare(step)
@@ -71,14 +71,14 @@ func nextShutdown(s Situation) move {
 	s.Op.BootID = seen.BootID
 	// Force only skips Talos's own drain, which powers the machine off even if it fails.
 	return move{Step: stepShutdown, act: &core.Action{Kind: core.ActShutdown, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Force: true,
-		Facts: map[string]string{"boot": seen.BootID, "force": "yes"}, Why: fmt.Sprintf("%s shuts down, as %s asks", name, s.Op.Name)}}
+		Facts: map[string]string{"boot": seen.BootID, "force": "yes"}, Why: fmt.Sprintf("shutting down %s for operation %s", name, s.Op.Name)}}
 }
 
 // resting waits, without any lock, until a machine that was shut down is back.
 func (s Situation) resting(name string) move {
 	memory, seen := s.Next.Machines[name], core.Seen{}
 	if memory == nil || memory.Removed {
-		return move{Step: stepShutdown, Done: name + " was shut down, and removed from the cluster while it was off"}
+		return move{Step: stepShutdown, Done: name + " was shut down and then removed from the cluster"}
 	}
 	x := s.disruption(refuseShutdown)
 	x.IgnoreNode = true
@@ -86,7 +86,8 @@ func (s Situation) resting(name string) move {
 	returned, missing := step.Stage > steps.StageReturn, step.Wait
 	if returned && s.Op.Pause > 0 && s.Op.SilentSince.IsZero() {
 		// It paused because nothing showed that the call had arrived, and whatever booted it since, nobody saw it off.
-		return s.fail(name, fmt.Sprintf("%s runs another boot, and was never seen off: nothing shows that it shut down; cancel this operation, and sign another if it is to be off", name))
+		return s.fail(name, fmt.Sprintf("%s rebooted and was never observed to be off, so the shutdown is unconfirmed; "+
+			"cancel this operation, and sign a new one to shut it down", name))
 	}
 	if returned {
 		// Whoever holds the lock may rely on the cordon. Then, or without an API, UncordonLeftovers does it later.
@@ -95,23 +96,23 @@ func (s Situation) resting(name string) move {
 				return move{Step: stepShutdown, act: step.Act}
 			}
 		}
-		said := "it is back"
+		said := "is running again"
 		if s.Op.SilentSince.IsZero() {
-			said = "it is back without having been seen off"
+			said = "is running again, although it was never observed to be off"
 		}
 		seen, _ = s.In.Observed(name)
-		return move{Step: stepShutdown, Done: fmt.Sprintf("%s was shut down, and %s (boot %s)", name, said, core.Short(seen.BootID)) + steps.DrainNote(s.Op.Evacuation)}
+		return move{Step: stepShutdown, Done: fmt.Sprintf("%s was shut down and %s (boot %s)", name, said, core.Short(seen.BootID)) + steps.DrainNote(s.Op.Evacuation)}
 	}
 	seen, ok := s.In.Observed(name)
 	if ok && seen.BootID == s.Op.BootID && s.Op.Phase != statefile.OperationShutDown {
 		if s.Since() >= s.In.Timing.Return {
-			return s.fail(name, fmt.Sprintf("%s is still up in the boot that it was asked to end; cancel this operation and sign another", name))
+			return s.fail(name, fmt.Sprintf("%s did not shut down; cancel this operation and sign a new one", name))
 		}
 		return move{Step: stepShutdown, Wait: missing}
 	}
-	rest := fmt.Sprintf("%s is off: the operation completes when it is back", name) + steps.DrainNote(s.Op.Evacuation)
+	rest := fmt.Sprintf("%s is off; the operation completes when it is back", name) + steps.DrainNote(s.Op.Evacuation)
 	if ok {
-		rest = fmt.Sprintf("%s was off and comes back: %s", name, missing)
+		rest = fmt.Sprintf("%s is starting again: %s", name, missing)
 	}
 	s.report(name, "ShutDown", rest)
 	return move{Step: stepShutdown, rest: rest}
@@ -124,26 +125,30 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	late := s.In.IntentAge(intent) >= s.In.Timing.Return
 	switch {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK && s.Op.SilentSince.IsZero():
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it runs another boot, and nobody saw it off", Failure: fmt.Sprintf("%s runs another boot, and whether it was asked to shut down is not "+
-			"known (%s); nobody saw it off: cancel this operation, and sign another if it is to be off", name, cmp.Or(intent.Message, "who was to ask ended over it"))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and was never observed to be off",
+			Failure: fmt.Sprintf("%s rebooted and was never observed to be off, and the shutdown request may not have reached it (%s); "+
+				"cancel this operation, and sign a new one to shut it down", name, cmp.Or(intent.Message, "the agent stopped before it recorded a response"))}
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
-		return steps.Outcome{Result: steps.ResolveDone, Message: "it runs another boot"}
+		return steps.Outcome{Result: steps.ResolveDone, Message: "it has a new boot ID"}
 	case ok && late:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still up", Failure: fmt.Sprintf("%s did not shut down within %s (%s%s); it is not asked twice by one operation: "+
-			"look at its console, cancel this operation and sign another", name, s.In.Timing.Return, steps.DescribeBoot(s.In, intent), steps.ResponseNote(intent))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still running",
+			Failure: fmt.Sprintf("%s did not shut down within %s (%s%s); the request is not repeated, so check its console, "+
+				"cancel this operation and sign a new one",
+				name, s.In.Timing.Return, steps.DescribeBoot(s.In, intent), steps.ResponseNote(intent))}
 	case ok:
 		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
-		return steps.Waiting(fmt.Sprintf("%s was asked to shut down at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
+		return steps.Waiting(fmt.Sprintf("waiting for the shutdown of %s, requested at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
 	}
 	off, say := GoneSilent(s.In, s.Op, name, s.In.Timing.Silent)
 	switch {
 	case off:
 		return steps.Outcome{Result: steps.ResolveDone, Message: say}
 	case late && s.In.WatchedFor(s.In.Timing.Silent):
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say, Failure: fmt.Sprintf("%s was asked to shut down, and that it is off is not certain: %s; look at it: once it is off, or "+
-			"is back, resume this operation", name, say)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say,
+			Failure: fmt.Sprintf("cannot confirm that %s is off after the shutdown request: %s; "+
+				"check the machine, and resume this operation once it is off or running again", name, say)}
 	}
-	return steps.Waiting(fmt.Sprintf("%s was asked to shut down: %s", name, say))
+	return steps.Waiting(fmt.Sprintf("waiting for %s to shut down: %s", name, say))
 }
 
 // GoneSilent reports whether a silent machine is off: Kubernetes has had no heartbeat from it
@@ -154,29 +159,29 @@ func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long 
 	}
 	if in.Kubernetes == nil {
 		in.RequestKubernetes()
-		return false, "it gives no answer"
+		return false, "it is unreachable"
 	}
 	node, known := core.NodeOf(in, name)
 	if known && !node.Heartbeat.Equal(op.Heartbeat) {
 		lives := !op.Heartbeat.IsZero() // else this is the first heartbeat that is looked at
 		op.SilentSince, op.Heartbeat = in.Timestamp(), node.Heartbeat
 		if lives {
-			return false, "it gives no answer, and Kubernetes has heartbeats of it: it runs, and can't be reached from here"
+			return false, "it is unreachable from the agent, but still sends heartbeats to Kubernetes"
 		}
 	}
-	since := fmt.Sprintf("it has given no answer since %s", op.SilentSince.Format("15:04:05Z"))
+	since := fmt.Sprintf("it has been unreachable since %s", op.SilentSince.Format("15:04:05Z"))
 	alone := onlyControlPlane(in, name)
 	switch problem := in.Kubernetes.Problem; {
 	case in.ElapsedAtLeast(core.SilentMoment(op), op.SilentSince) < long:
 		return false, since
 	case problem != "" && alone:
-		return true, since + ", and neither has Kubernetes, which ran on it"
+		return true, since + ", as has the Kubernetes API that ran on it"
 	case problem != "":
-		return false, since + ", and Kubernetes can't be asked for its heartbeat: " + problem
+		return false, since + ", and its heartbeat cannot be read from Kubernetes: " + problem
 	case !known:
 		return true, since + ", and it has no Node in Kubernetes"
 	}
-	return true, since + ", and Kubernetes has had no heartbeat of it since"
+	return true, since + ", and it has sent no heartbeat to Kubernetes since then"
 }
 
 // onlyControlPlane reports whether a machine is the cluster's sole control plane.
@@ -189,17 +194,17 @@ func describeShutdown(d *description, m *schema.TalosMachine, node schema.NodeOp
 	name, controlPlane := node.MachineRef.Name, m != nil && core.IsControlPlane(m)
 	switch {
 	case controlPlane && len(d.controlPlanes()) > 1:
-		d.step("it starts when etcd is healthy and keeps its quorum without %s; that %s is well otherwise is not asked for", name, name)
+		d.step("it starts when etcd is healthy and keeps quorum without %s; %s does not have to be Ready", name, name)
 	case !controlPlane && !d.spec.Node.SkipDrain:
-		d.step("it starts when another node can take the pods of %s; that %s is well is not asked for", name, name)
+		d.step("it starts when another node can take the pods of %s; %s does not have to be Ready", name, name)
 	}
 	d.evacuates(name)
-	d.step("%s is shut down, once", name)
-	d.step("once it stops answering the operation rests as ShutDown and holds nothing up; it completes when somebody switched %s on again", name)
+	d.step("%s is shut down once", name)
+	d.step("once the machine is off, the operation stays in phase ShutDown without blocking others; it completes when you power %s on again", name)
 	if controlPlane {
-		d.away(name, "off", "until somebody switches it on again")
+		d.away(name, "off", "until you power it on again")
 		if len(d.controlPlanes()) > 2 {
-			d.warn("while %s is off it counts as missing: nothing that takes away another control plane starts", name)
+			d.warn("while %s is off, no operation can take down another control plane", name)
 		}
 	}
 }

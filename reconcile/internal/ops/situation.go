@@ -58,7 +58,7 @@ func (s Situation) named(ref schema.MachineRef) (m *schema.TalosMachine, refuse 
 	case m == nil:
 		return nil, fmt.Sprintf("%s is not in Git (commit %.12s)", ref.Name, s.In.Cluster.Commit)
 	case !strings.EqualFold(m.Spec.UUID, ref.UUID):
-		return nil, fmt.Sprintf("what was signed is about the machine %s with the UUID %s, and Git declares %s: it is another machine; sign anew for the one that is meant",
+		return nil, fmt.Sprintf("the operation names %s with UUID %s, but Git declares %s; sign a new operation for the intended machine",
 			ref.Name, ref.UUID, m.Spec.UUID)
 	}
 	return m, ""
@@ -90,7 +90,7 @@ func (s Situation) failing(machine string) move {
 	case back.Wait != "" && !late:
 		return move{Step: step, Wait: back.Wait}
 	case !back.Done():
-		return move{Step: step, Pause: fmt.Sprintf("%s; its cordon could not be lifted: kubectl uncordon %s", s.Op.FailureReason, e.Node)}
+		return move{Step: step, Pause: fmt.Sprintf("%s; it could not be uncordoned, so run 'kubectl uncordon %s'", s.Op.FailureReason, e.Node)}
 	}
 	for _, kind := range []core.ActionKind{core.ActRestartService, core.ActDefragment, core.ActForfeit, core.ActRemoveMember, core.ActDeleteNode} {
 		delete(s.Op.Sent, string(kind)) // A resume may repeat these calls.

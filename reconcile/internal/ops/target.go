@@ -20,7 +20,7 @@ func targetPaused(d *steps.Decision, spec schema.OperationSpec) string {
 	}
 	if m := d.In.Cluster.Machine(ref.Name); m != nil {
 		if reason, is := core.Paused(m.Metadata); is {
-			return fmt.Sprintf("%s is paused (%s), so nothing is done to it; take the annotation away", ref.Name, cmp.Or(reason, "no reason given"))
+			return fmt.Sprintf("%s is paused (%s); remove the pause annotation to continue", ref.Name, cmp.Or(reason, "no reason given"))
 		}
 	}
 	return ""
@@ -35,28 +35,29 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	m, memory := d.In.Cluster.Machine(ref.Name), d.Next.Machines[ref.Name]
 	removal := spec.Node != nil && spec.Node.Action == schema.ActionRemove
 	if seen, ok := d.In.Observed(ref.Name); ok && spec.Node != nil && seen.Config.Owner != "" && seen.Config.Owner != d.In.Mark {
-		return &operation.Refusal{Reason: RefusedTargetNotManaged, Message: fmt.Sprintf("%s bears the mark of another Ichor's state (%s), and is never touched; adopt it "+
-			"first, and write a new operation", ref.Name, seen.Config.Owner)}
+		return &operation.Refusal{Reason: RefusedTargetNotManaged,
+			Message: fmt.Sprintf("%s is managed by another Ichor instance (state ID %s); adopt it, then create a new operation", ref.Name, seen.Config.Owner)}
 	}
 	switch {
 	case m == nil && removal && memory != nil:
 		if !strings.EqualFold(memory.UUID, ref.UUID) {
-			return differs(ref, memory.UUID, "the state remembers")
+			return differs(ref, memory.UUID, "the state records")
 		}
 		return nil
 	case m == nil:
-		return &operation.Refusal{Reason: refusedTargetUnknown, Message: fmt.Sprintf("it is about %s, and the revision that is acted on (%.12s) has no such machine; "+
-			"write a new operation once it has", ref.Name, d.In.Cluster.Commit)}
+		return &operation.Refusal{Reason: refusedTargetUnknown,
+			Message: fmt.Sprintf("machine %s is not in the applied revision (%.12s); create a new operation once it is", ref.Name, d.In.Cluster.Commit)}
 	case !strings.EqualFold(m.Spec.UUID, ref.UUID):
 		return differs(ref, m.Spec.UUID, "Git declares")
 	case removal:
 		return nil
 	case !m.Spec.Approved:
-		return &operation.Refusal{Reason: refusedTargetNotApproved, Message: fmt.Sprintf("%s is not approved, and is never touched; set spec.approved: true, and write "+
-			"a new operation", ref.Name)}
+		return &operation.Refusal{Reason: refusedTargetNotApproved,
+			Message: fmt.Sprintf("%s is not approved; set spec.approved: true, then create a new operation", ref.Name)}
 	case spec.Node != nil && op.Phase == statefile.OperationPending && (memory == nil || !memory.Managed):
-		return &operation.Refusal{Reason: RefusedTargetNotManaged, Message: fmt.Sprintf("%s is not managed by this Ichor (%s); adopt it first, and write a new operation",
-			ref.Name, cmp.Or(d.In.Record(ref.Name).Ready.Reason, "it was not configured by it"))}
+		return &operation.Refusal{Reason: RefusedTargetNotManaged,
+			Message: fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it, then create a new operation",
+				ref.Name, cmp.Or(d.In.Record(ref.Name).Ready.Reason, "it was configured elsewhere"))}
 	}
 	return nil
 }
@@ -66,11 +67,13 @@ func checkBackup(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	if spec.EtcdBackup == nil || op.Phase != statefile.OperationPending || newSituation(d, op, spec).backup() != nil {
 		return nil
 	}
-	return &operation.Refusal{Reason: refusedTargetUnknown, Message: fmt.Sprintf("it is about the backup %s, and the revision that is acted on (%.12s) has no such "+
-		"TalosEtcdBackup, or this agent takes no backups; write a new operation once it has", spec.EtcdBackup.BackupRef.Name, d.In.Cluster.Commit)}
+	return &operation.Refusal{Reason: refusedTargetUnknown,
+		Message: fmt.Sprintf("TalosEtcdBackup %s is not in the applied revision (%.12s), or backups are disabled on this agent; "+
+			"create a new operation once the backup is active", spec.EtcdBackup.BackupRef.Name, d.In.Cluster.Commit)}
 }
 
 func differs(ref *schema.MachineRef, uuid, who string) *operation.Refusal {
-	return &operation.Refusal{Reason: refusedTargetDiffers, Message: fmt.Sprintf("it is about the machine %s with the UUID %s, and %s the UUID %s for %s: it was signed for "+
-		"another machine; write a new operation", ref.Name, ref.UUID, who, cmp.Or(uuid, "(none)"), ref.Name)}
+	return &operation.Refusal{Reason: refusedTargetDiffers,
+		Message: fmt.Sprintf("the operation was signed for %s with UUID %s, but %s UUID %s for %s; create a new operation",
+			ref.Name, ref.UUID, who, cmp.Or(uuid, "(none)"), ref.Name)}
 }

@@ -49,9 +49,9 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 	name := node.MachineRef.Name
 	d.step("%s pulls %s", name, node.Image)
 	if m != nil && core.IsControlPlane(m) {
-		d.away(name, "away", "until it is back")
+		d.away(name, "down", "until it is back")
 		if b := upgrade.BackupFor(d.cluster); b != nil {
-			d.step("the backup %s takes a snapshot", b.Metadata.Name)
+			d.step("backup %s takes a snapshot", b.Metadata.Name)
 		} else {
 			d.warn("the cluster has no active backup, so no snapshot is taken first")
 		}

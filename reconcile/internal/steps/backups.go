@@ -40,20 +40,22 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 	why, isPaused := core.Paused(desired.Object.Metadata)
 	switch {
 	case isPaused:
-		return keeper.Verdict{Reason: "Paused", Message: "the cluster is paused, so no snapshot is taken, drilled or pruned: " + cmp.Or(why, "no reason given")}
+		return keeper.Verdict{Reason: "Paused",
+			Message: "snapshots, drills and pruning are suspended while the cluster is paused: " + cmp.Or(why, "no reason given")}
 	case elsewhere(state) != "":
-		return keeper.Verdict{Reason: "ManagedElsewhere", Message: fmt.Sprintf("%s bears the mark of another Ichor's state, which looks after the backups of "+
-			"this cluster: nothing is taken, drilled or pruned from here; run one Ichor for it", elsewhere(state))}
+		return keeper.Verdict{Reason: "ManagedElsewhere",
+			Message: fmt.Sprintf("%s is managed by another Ichor instance, so this agent takes no snapshots and runs no drills or pruning; "+
+				"run only one Ichor instance per cluster", elsewhere(state))}
 	case state.Bootstrap == nil || state.Bootstrap.Done.IsZero():
 		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
 	case state.Ready.Reason == "EtcdSplit":
-		return keeper.Verdict{Reason: "EtcdSplit", Message: "the control planes are in different etcds, and which one to keep only a person can say: no snapshot " +
-			"is taken, so that none of the wrong one takes the place of an earlier one"}
+		return keeper.Verdict{Reason: "EtcdSplit",
+			Message: "the control planes are in different etcd clusters; snapshots are suspended until you choose one, so that good snapshots are not pruned"}
 	case !attempted(state) && in.Timestamp().Sub(state.Bootstrap.Done) < FirstBackupPatience:
 		etcd := core.ViewEtcd(&in)
 		if ok, why := etcd.Healthy(WantedControlPlanes(&in, Hold(&in, etcd))); !ok {
-			return keeper.Verdict{Reason: "WaitingForEtcd", Message: fmt.Sprintf("the first snapshot is taken once etcd is healthy, and in any case %s after its "+
-				"bootstrap: %s", FirstBackupPatience, why)}
+			return keeper.Verdict{Reason: "WaitingForEtcd",
+				Message: fmt.Sprintf("the first snapshot is taken once etcd is healthy, or at most %s after the bootstrap: %s", FirstBackupPatience, why)}
 		}
 	}
 	return keeper.Verdict{}

@@ -22,8 +22,9 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 	name := m.Metadata.Name
 	if d.Next.Machines[name].Removed {
 		if seen, ok := d.In.Observed(name); ok && seen.Mode == talos.ModeConfigured {
-			return core.Verdictf("RemovedAndBack", "%s was removed, and runs again with the config and the keys that it had: it is kept out of etcd, and its kubelet "+
-				"makes its Node anew; nothing is done to it: wipe it (talosctl reset -n %s --graceful=false) or switch it off, and then delete its YAML from Git", name, m.Spec.Endpoint)
+			return core.Verdictf("RemovedAndBack", "%s was removed but is running again with its old config and keys; "+
+				"it is kept out of etcd, but its kubelet recreates its Node; "+
+				"wipe it (talosctl reset -n %s --graceful=false) or power it off, then delete its YAML from Git", name, m.Spec.Endpoint)
 		}
 		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git", name)
 	}
@@ -31,10 +32,10 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 		return core.Verdictf("Removing", "%s is being removed (%s): %s", name, op.Name, op.Message)
 	}
 	if !m.Spec.Approved {
-		return core.Verdictf("NotApproved", "%s is not approved: it is looked at and never touched; set spec.approved: true", name)
+		return core.Verdictf("NotApproved", "%s is not approved, so it is only observed; set spec.approved: true", name)
 	}
 	if reason, is := core.Paused(m.Metadata); is {
-		return core.Verdictf("Paused", "%s is paused: %s; nothing is done to it", name, cmp.Or(reason, "no reason given"))
+		return core.Verdictf("Paused", "%s is paused: %s; no changes are made", name, cmp.Or(reason, "no reason given"))
 	}
 	if why, is := d.Held[name]; is {
 		return core.Verdict{Reason: "ControlPlaneOverCap", Message: why}
@@ -48,17 +49,17 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 	seen, looked := d.In.Seen[name]
 	switch {
 	case !looked:
-		return core.Verdictf("NotLookedAt", "%s was not looked at in this pass", name)
+		return core.Verdictf("NotLookedAt", "%s was not probed in this pass", name)
 	case seen.Mode == talos.ModeUnknown:
 		if seen.DialProblem != "" { // Problem already names the machine and its address.
 			return core.Verdict{Reason: "Unreachable", Message: seen.Problem}
 		}
-		return core.Verdictf("Unreachable", "%s (%s) can't be reached: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no answer"))
+		return core.Verdictf("Unreachable", "%s (%s) is unreachable: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no response"))
 	case seen.UUID == "":
-		return core.Verdictf("IdentityUnknown", "the UUID of the machine at %s could not be read (%s), so it isn't known to be %s",
+		return core.Verdictf("IdentityUnknown", "cannot read the UUID of the machine at %s (%s) to confirm that it is %s",
 			m.Spec.Endpoint, cmp.Or(seen.Problem, "no reason given"), name)
 	}
-	return core.Verdictf("WrongMachine", "the machine at %s has the UUID %s, and %s is %s: it is not touched; correct spec.endpoint or spec.uuid",
+	return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, but %s is declared with %s; correct spec.endpoint or spec.uuid",
 		m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID)
 }
 
@@ -99,7 +100,7 @@ func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, 
 	case refuse != "":
 		return refuse, ""
 	case seen.BootID == "":
-		return fmt.Sprintf("the boot ID of %s could not be read, so whether it rebooted could not be told: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+		return fmt.Sprintf("cannot read the boot ID of %s, which is needed to confirm a reboot: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
 	case d.repairedByReboot(name):
 		return d.CheckRepair(m)
 	case !core.RunsReady(seen):
@@ -121,7 +122,7 @@ func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, string) {
 	case seen.Mode != talos.ModeConfigured:
 		return seen, fmt.Sprintf("%s is in maintenance mode", name)
 	case !d.Eligible(name):
-		return seen, fmt.Sprintf("%s is not Ichor's to change (%s); sign an adopt of it first ('ichor run-op adopt %s')", name, d.WhyUnmanaged(name, seen), name)
+		return seen, fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it first ('ichor run-op adopt %s')", name, d.WhyUnmanaged(name, seen), name)
 	}
 	return seen, ""
 }
@@ -130,27 +131,27 @@ func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, string) {
 func (d *Decision) WhyUnmanaged(name string, seen core.Seen) string {
 	switch {
 	case !Marked(d.In, d.Next.Machines[name], seen.Config.Owner):
-		return "it bears the mark of another Ichor's state"
+		return "another instance manages it"
 	case seen.Config.Active == "":
-		return "the config that it runs could not be read"
+		return "its config cannot be read"
 	}
-	return "it was configured before Ichor first saw it, and differs from Git"
+	return "it was configured outside Ichor and differs from Git"
 }
 
 // CheckControlPlane returns why a control plane must not be interrupted. wait is a temporary cause.
 func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
 	if d.Next.Bootstrap == nil || d.Next.Bootstrap.Done.IsZero() {
-		return "etcd is not bootstrapped yet, and a control plane is not disturbed before that", ""
+		return "control planes cannot be interrupted before etcd is bootstrapped", ""
 	}
 	if count := d.In.Cluster.Object.Spec.ControlPlane.Count; len(d.Etcd.Members) > count {
-		return "", fmt.Sprintf("etcd has %d members and count is %d: control planes are not disturbed before one was removed, or count was raised; "+
-			"to remove one, run 'ichor run-op node remove MACHINE'", len(d.Etcd.Members), count)
+		return "", fmt.Sprintf("etcd has %d members and count is %d, so control planes cannot be interrupted; "+
+			"raise the count, or remove one with 'ichor run-op node remove MACHINE'", len(d.Etcd.Members), count)
 	}
 	if why := core.QuorumWithout(d.Etcd, name); why != "" {
 		return why, ""
 	}
 	if ok, why := d.Etcd.Healthy(d.Wanted); !ok {
-		return fmt.Sprintf("%s: %s; wait until etcd is healthy, or mend it", core.CountMembers(d.Etcd), why), ""
+		return fmt.Sprintf("%s: %s; wait until etcd is healthy, or repair it", core.CountMembers(d.Etcd), why), ""
 	}
 	return "", core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
 }
@@ -162,7 +163,7 @@ func (d *Decision) CheckCapacity(name, action string, skipDrain bool) string {
 	}) {
 		return ""
 	}
-	return fmt.Sprintf("no other machine is Ready and takes pods, so those on %s would have nowhere to go; bring another one up first, or lift a cordon; %s", name,
+	return fmt.Sprintf("no other Ready machine can take the pods of %s; start or uncordon another machine first; %s", name,
 		SkipDrainHint(action, name))
 }
 

@@ -54,7 +54,7 @@ func cannotDrain(in *core.Input, m *schema.TalosMachine, seen core.Seen) string 
 	_, listed := talos.ServiceNamed(seen.Services, health.Kubelet)
 	switch {
 	case problems.Has(health.Kubelet) || !listed && problems.Has(health.Boot):
-		return "it was not drained, because its kubelet does not run"
+		return "it was not drained, because its kubelet is not running"
 	case core.IsControlPlane(m) && len(problems) > 0 && in.Kubernetes != nil && in.Kubernetes.Problem != "":
 		return "it was not drained, because the Kubernetes API is down"
 	}

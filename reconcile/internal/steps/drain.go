@@ -76,17 +76,17 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	since := in.Elapsed(core.DrainMoment(machine, e), e.Since)
 	if view.Problem != "" {
 		if since >= limit {
-			return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away within %s, because the Kubernetes API could not be asked: %s; mend it, "+
-				"or raise spec.rollout.drain.timeout", machine, limit, view.Problem)}
+			return Progress{Stuck: fmt.Sprintf("could not drain %s within %s, because the Kubernetes API is unavailable: %s; "+
+				"repair it, or raise spec.rollout.drain.timeout", machine, limit, view.Problem)}
 		}
-		return Progress{Wait: fmt.Sprintf("the pods on %s are to be moved away, and the Kubernetes API can't be asked: %s", machine, view.Problem)}
+		return Progress{Wait: fmt.Sprintf("waiting to drain %s: the Kubernetes API is unavailable: %s", machine, view.Problem)}
 	}
 	node, known := view.Nodes[machine]
 	if doubt := view.Doubts[machine]; !known && doubt != "" {
-		return Progress{Stuck: fmt.Sprintf("the pods on %s can't be moved away: %s", machine, doubt)}
+		return Progress{Stuck: fmt.Sprintf("cannot drain %s: %s", machine, doubt)}
 	}
 	if !known {
-		e.Undrained = machine + " has no Node in Kubernetes, so there is nothing to move away"
+		e.Undrained = machine + " has no Node in Kubernetes, so there is nothing to drain"
 		return Progress{}
 	}
 	if e.NodeUID != node.UID {
@@ -108,19 +108,18 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	case drain.Cordon:
 		e.Cordoned, e.Lifted = true, false
 		return Progress{Act: &core.Action{Kind: core.ActCordon, Machine: machine, Node: node.Name, NodeUID: node.UID, Owner: owner,
-			Why: fmt.Sprintf("%s is to take no more pods", machine)}}
+			Why: fmt.Sprintf("cordoning %s", machine)}}
 	case drain.CordonTimedOut:
-		return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away within %s: it takes pods, and could not be kept from that; look at the Node, or raise "+
-			"spec.rollout.drain.timeout", machine, limit)}
+		return Progress{Stuck: fmt.Sprintf("could not cordon %s within %s; check the Node, or raise spec.rollout.drain.timeout", machine, limit)}
 	case drain.EvictTimedOut:
 		if last == nil {
-			return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away within %s, and no round of the drain came to an end", machine, limit)}
+			return Progress{Stuck: fmt.Sprintf("could not drain %s within %s: no round of evictions finished", machine, limit)}
 		}
-		return Progress{Stuck: fmt.Sprintf("the pods on %s could not be moved away in %s (the limit is %s): %s",
+		return Progress{Stuck: fmt.Sprintf("could not drain %s in %s (the limit is %s): %s",
 			machine, core.FormatDuration(since.Round(time.Second)), core.FormatDuration(limit), drain.Remaining(last))}
 	}
 	return Progress{Act: &core.Action{Kind: core.ActEvict, Machine: machine, Node: e.Node, NodeUID: e.NodeUID, Owner: e.Owner, Drain: core.DrainKey(machine, e),
-		Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("the pods on %s are moved away: %s", machine, drain.Remaining(last))}}
+		Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("draining %s: %s", machine, drain.Remaining(last))}}
 }
 
 // Uncordon removes the cordon that a drain set.
@@ -132,7 +131,7 @@ func Uncordon(in *core.Input, machine string, e *statefile.Evacuation) Progress 
 		return Progress{NeedKubernetes: true}
 	}
 	if in.Kubernetes.Problem != "" {
-		return Progress{Wait: fmt.Sprintf("%s is to take pods again, and the Kubernetes API can't be asked: %s", machine, in.Kubernetes.Problem)}
+		return Progress{Wait: fmt.Sprintf("waiting to uncordon %s: the Kubernetes API is unavailable: %s", machine, in.Kubernetes.Problem)}
 	}
 	node, name, known := core.CordonedNode(in.Kubernetes, machine, e)
 	if !known || !drain.MayUncordon(node, e.Owner) {
@@ -140,5 +139,5 @@ func Uncordon(in *core.Input, machine string, e *statefile.Evacuation) Progress 
 		return Progress{}
 	}
 	return Progress{Act: &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Owner: e.Owner,
-		Why: fmt.Sprintf("%s takes pods again", machine)}}
+		Why: fmt.Sprintf("uncordoning %s", machine)}}
 }

@@ -57,8 +57,8 @@ func Hold(in *core.Input, etcd core.EtcdView) map[string]string {
 		first = append(first, c.name)
 	}
 	for _, c := range claims[places:] {
-		held[c.name] = fmt.Sprintf("%s is held: count is %d, so at most %d control planes may be approved, and %s come before it; "+
-			"raise spec.controlPlane.count in %s or remove one first", c.name, places-1, places, strings.Join(first, ", "),
+		held[c.name] = fmt.Sprintf("%s is held: count is %d, so at most %d control planes can be approved, and %s take precedence; "+
+			"raise spec.controlPlane.count in %s, or remove one first", c.name, places-1, places, strings.Join(first, ", "),
 			FileOr(in.Cluster.Object))
 	}
 	return held

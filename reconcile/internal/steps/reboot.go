@@ -16,9 +16,10 @@ func AgentNodeNote(next *statefile.State, act core.Action) string {
 	case act.Machine != next.AgentOn:
 		return ""
 	case act.Kind == core.ActReboot || act.Kind == core.ActShutdown:
-		return "; this agent runs on it and goes away with it, and the next one goes on from the state"
+		return "; this agent runs on that machine and stops with it, and the next agent resumes from the state"
 	case act.Kind == core.ActCordon || act.Kind == core.ActEvict:
-		return "; this agent runs on it, and its own pod goes too unless a DaemonSet made it: where no other node takes that pod, nothing goes on before kubectl uncordon " + act.Node
+		return "; this agent runs on that machine and is evicted too, unless it is a DaemonSet pod; " +
+			"if no other node can run it, progress stops until you run kubectl uncordon " + act.Node
 	}
 	return ""
 }
@@ -33,20 +34,20 @@ func awaitMachine(d *Decision, name, left string) string {
 	seen, ok := d.In.Observed(name)
 	switch {
 	case !ok:
-		return fmt.Sprintf("%s gives no answer (%s)", name, cmp.Or(d.In.Seen[name].Problem, "another machine answers there"))
+		return fmt.Sprintf("%s is unreachable (%s)", name, cmp.Or(d.In.Seen[name].Problem, "another machine responds at its address"))
 	case seen.Mode == talos.ModeMaintenance:
-		return fmt.Sprintf("%s is in maintenance mode: it has lost its config", name)
+		return fmt.Sprintf("%s has lost its config and is in maintenance mode", name)
 	case seen.BootID == "":
-		return fmt.Sprintf("the boot ID of %s could not be read", name)
+		return fmt.Sprintf("cannot read the boot ID of %s", name)
 	case seen.BootID == left:
-		return fmt.Sprintf("%s still shows the boot that it was asked to leave (%s)", name, core.Short(left))
+		return fmt.Sprintf("%s has not rebooted yet (boot %s)", name, core.Short(left))
 	}
 	if why := core.Unhealthy(d.In, d.Next, name); why != "" {
-		return fmt.Sprintf("%s is up again and not Ready: %s", name, why)
+		return fmt.Sprintf("%s is up but not Ready: %s", name, why)
 	}
 	m := d.In.Cluster.Machine(name)
 	if m != nil && core.IsControlPlane(m) && !d.Etcd.Joined[name] {
-		return fmt.Sprintf("%s is up again and its etcd member has not joined", name)
+		return fmt.Sprintf("%s is up, but its etcd member has not rejoined", name)
 	}
 	return ""
 }
@@ -57,11 +58,11 @@ func awaitNode(in *core.Input, name string) string {
 	node, known := in.Kubernetes.Nodes[name]
 	switch {
 	case in.Kubernetes.Problem != "":
-		return fmt.Sprintf("%s is up again, and whether its Node is Ready is not known: %s", name, in.Kubernetes.Problem)
+		return fmt.Sprintf("%s is up, but its Node cannot be read: %s", name, in.Kubernetes.Problem)
 	case !known:
-		return fmt.Sprintf("%s is up again and has no Node in Kubernetes", name)
+		return fmt.Sprintf("%s is up but has no Node in Kubernetes", name)
 	case node.BootID != seen.BootID:
-		return fmt.Sprintf("the kubelet of %s has not reported since its boot", name)
+		return fmt.Sprintf("the kubelet on %s has not reported since the reboot", name)
 	case node.Ready != kube.Yes:
 		return fmt.Sprintf("the Node of %s is not Ready: %s", name, cmp.Or(node.ReadyReason, "no reason given"))
 	}
@@ -80,13 +81,14 @@ func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	left := in.IntentAge(intent)
 	switch {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
-		return Outcome{Result: ResolveDone, Message: "it runs another boot"}
+		return Outcome{Result: ResolveDone, Message: "it has a new boot ID"}
 	case left >= in.Timing.Return:
-		return Outcome{Result: ResolveTimedOut, Message: fmt.Sprintf("no other boot of it was seen for %s; it is not asked again", in.Timing.Return),
-			Failure: fmt.Sprintf("%s did not reboot within %s (%s%s); it is not asked twice by one operation, since the first request may still take effect: "+
-				"look at its console; once it is back, resume this operation, else cancel it and sign another", intent.Machine, in.Timing.Return, DescribeBoot(in, intent), ResponseNote(intent))}
+		return Outcome{Result: ResolveTimedOut, Message: fmt.Sprintf("it did not reboot within %s; the request is not repeated", in.Timing.Return),
+			Failure: fmt.Sprintf("%s did not reboot within %s (%s%s); the request is not repeated, because it may still take effect; "+
+				"check its console, then resume this operation once it is back, or cancel it and sign a new one",
+				intent.Machine, in.Timing.Return, DescribeBoot(in, intent), ResponseNote(intent))}
 	}
-	return Waiting(fmt.Sprintf("%s was asked to reboot at %s: %s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent)))
+	return Waiting(fmt.Sprintf("waiting for the reboot of %s, requested at %s: %s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent)))
 }
 
 // DescribeBoot describes a machine that was asked to go down.
@@ -94,22 +96,22 @@ func DescribeBoot(in *core.Input, intent statefile.Intent) string {
 	seen, ok := in.Observed(intent.Machine)
 	switch {
 	case !ok:
-		return "it gives no answer"
+		return "it is unreachable"
 	case seen.Mode == talos.ModeMaintenance:
 		return "it is in maintenance mode"
 	case GoingDown(seen.Stage):
 		return "it is " + seen.Stage
 	}
-	return fmt.Sprintf("it still shows the same boot, and is %s", cmp.Or(seen.Stage, "in an unknown stage"))
+	return fmt.Sprintf("its boot ID is unchanged, and it is %s", cmp.Or(seen.Stage, "in an unknown stage"))
 }
 
 // ResponseNote returns a message suffix with the machine's response to a call.
 func ResponseNote(intent statefile.Intent) string {
 	switch {
 	case intent.Outcome == statefile.OutcomeOK:
-		return "; it had said yes, and Talos drops a request that comes while something else is under way"
+		return "; it accepted the request, but Talos drops requests while another sequence is running"
 	case intent.Message != "":
-		return "; its answer was: " + intent.Message
+		return "; its response was: " + intent.Message
 	}
-	return "; whether the request reached it is not known"
+	return "; the request may not have reached it"
 }

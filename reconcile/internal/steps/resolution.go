@@ -40,7 +40,8 @@ func LostEtcdRemedy(in *core.Input, intent statefile.Intent) string {
 	if in.IntentAge(intent) < in.Timing.Return {
 		return ""
 	}
-	return "; where it doesn't come back by itself, mend it by hand, or bring it back from a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md), which passes over this call"
+	return "; if etcd does not recover, repair it manually, or restore a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md), " +
+		"which discards this call"
 }
 
 // Outcome is the resolution of an operation's intent.
@@ -59,5 +60,5 @@ func RefusedByMachine(intent statefile.Intent) Outcome {
 		return Outcome{Result: ResolveNoEffect, Message: intent.Message}
 	}
 	return Outcome{Result: ResolveNoEffect, Message: "the machine refused it: " + intent.Message,
-		Failure: fmt.Sprintf("%s refused the %s: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, "without a reason"))}
+		Failure: fmt.Sprintf("%s refused the %s call: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, "no reason given"))}
 }
