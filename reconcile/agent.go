@@ -195,21 +195,21 @@ func (a *Agent) Run(ctx context.Context) error {
 	stopLeasing()
 	background.Wait()
 	a.release()
-	a.log.Info("the agent has stopped; no call to a machine is open")
+	a.log.Info("agent stopped; no node calls are in progress")
 	return nil
 }
 
 // greet says at start what whoever runs this should know.
 func (a *Agent) greet() {
 	if a.config.CommitSigners == nil {
-		a.log.Info("the agent starts; who can push to the repository is root on its clusters: commit signatures are not checked (--verify-commits)",
+		a.log.Info("agent starting; commit signatures are not checked, so anyone who can push has full control of the clusters (see --verify-commits)",
 			"shards", len(a.leases), "state", a.mark)
 	} else {
-		a.log.Info("the agent starts; it acts only upon commits that are signed by who may", "shards", len(a.leases), "state", a.mark)
+		a.log.Info("agent starting; only commits from allowed signers are applied", "shards", len(a.leases), "state", a.mark)
 		a.greetSigners()
 	}
 	if a.config.Signers == nil {
-		a.log.Warn("operations are refused: nobody said who may sign them (--allowed-signers)")
+		a.log.Warn("no operation signers are configured, so operations will be refused (see --allowed-signers)")
 	}
 }
 
@@ -217,14 +217,14 @@ func (a *Agent) greet() {
 func (a *Agent) greetSigners() {
 	signers, err := a.config.CommitSigners()
 	if err != nil {
-		a.log.Error("who may sign commits can't be read, so no further commit is acted upon", "problem", err)
+		a.log.Error("cannot load commit signers; new commits will not be applied", "problem", err)
 		return
 	}
 	for _, who := range signers.Names() {
-		a.log.Info("who may sign commits", "signer", who)
+		a.log.Info("allowed commit signer", "signer", who)
 	}
 	if len(signers.Names()) == 0 {
-		a.log.Warn("nobody may sign commits, so no further commit is acted upon")
+		a.log.Warn("no commit signers are allowed; new commits will not be applied")
 	}
 }
 
@@ -262,10 +262,10 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 	switch head, gitProblem := a.head(); {
 	case head == nil:
 		end(false)
-		return Report{}, fmt.Errorf("the repository can't be read: %s", gitProblem)
+		return Report{}, fmt.Errorf("cannot read the repository: %s", gitProblem)
 	case a.sorted != head.Commit:
 		end(false)
-		return Report{}, fmt.Errorf("which clusters there are at revision %.12s could not be settled; the log says why", head.Commit)
+		return Report{}, fmt.Errorf("cannot determine the clusters at revision %.12s; see the log", head.Commit)
 	}
 	a.awaitLeases(ctx, ready)
 	a.passAll(ctx)
@@ -401,7 +401,7 @@ func (a *Agent) runLease(ctx context.Context, shard int, lease ShardLease, also 
 		}
 	})
 	if err != nil && ctx.Err() == nil {
-		a.log.Error("the lease can't be kept", "shard", shard, "error", err)
+		a.log.Error("cannot maintain the lease", "shard", shard, "error", err)
 	}
 }
 
@@ -420,7 +420,7 @@ func (a *Agent) release() {
 		}
 		group.Go(func() {
 			if err := lease.Release(ctx); err != nil {
-				a.log.Warn("the lease could not be released; it ends by itself", "shard", n, "error", err)
+				a.log.Warn("cannot release the lease; it will expire", "shard", n, "error", err)
 			}
 		})
 	}
@@ -497,13 +497,13 @@ func (a *Agent) standby(cluster string) error {
 	status := a.leases[a.shard(cluster)].Status()
 	switch {
 	case status.Problem != "":
-		return trouble("StateUnavailable", "nothing is done for %s: the lease of shard %d can't be had: %w", cluster, a.shard(cluster), status.Err)
+		return trouble("StateUnavailable", "cannot manage %s: cannot acquire the lease of shard %d: %w", cluster, a.shard(cluster), status.Err)
 	case status.ObserveOnly:
 		return trouble("Standby", "this agent does not serve shard %d (--shard)", a.shard(cluster))
 	case status.Holder == "":
-		return trouble("Standby", "the lease of shard %d is being looked at", a.shard(cluster))
+		return trouble("Standby", "checking the lease of shard %d", a.shard(cluster))
 	}
-	return trouble("Standby", "the lease of shard %d is held by agent %s: this one stands by", a.shard(cluster), status.Holder)
+	return trouble("Standby", "the lease of shard %d is held by agent %s; this agent is on standby", a.shard(cluster), status.Holder)
 }
 
 func (a *Agent) identities() (*sealed.Identities, error) { return a.config.Identities() }

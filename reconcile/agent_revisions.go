@@ -30,7 +30,7 @@ func (a *Agent) pollLoop(ctx context.Context) {
 
 // pollOnce asks the repository, and goes on with what is in the cache where it doesn't answer.
 func (a *Agent) pollOnce(ctx context.Context) {
-	defer a.scrubber.Recover(func(text string) { a.log.Error("asking the repository failed", "panic", text) })
+	defer a.scrubber.Recover(func(text string) { a.log.Error("polling the repository failed", "panic", text) })
 	revision, err := a.source.Poll(ctx)
 	if ctx.Err() != nil {
 		return
@@ -53,9 +53,9 @@ func (a *Agent) pollOnce(ctx context.Context) {
 	a.gitProblem, a.rewound = said, rewound
 	a.mu.Unlock()
 	if changed && said != "" {
-		a.log.Error("the repository can't be read; clusters stay on what is known", "problem", said)
+		a.log.Error("cannot read the repository; clusters stay on their current revision", "problem", said)
 	} else if changed {
-		a.log.Info("the repository can be read again")
+		a.log.Info("the repository is readable again")
 	}
 	if moved {
 		a.log.Info("revision", "commit", revision.Commit, "subject", revision.Subject, "author", revision.Author)
@@ -76,7 +76,7 @@ func (a *Agent) pollOnce(ctx context.Context) {
 // from the revision.
 func (a *Agent) sortOrLater(revision *gitsource.Revision) {
 	defer a.scrubber.Recover(func(text string) {
-		a.log.Error("sorting the clusters of a revision failed; the next poll tries again", "commit", revision.Commit, "panic", text)
+		a.log.Error("cannot determine the clusters of a revision; retrying at the next poll", "commit", revision.Commit, "panic", text)
 	})
 	a.sorted = ""
 	a.sortClusters(revision)
@@ -102,11 +102,11 @@ func (a *Agent) sortClusters(revision *gitsource.Revision) {
 	case why == "":
 		f := a.history.load(revision)
 		for _, finding := range a.history.judge(nil, revision).All {
-			a.log.Error("the revision is refused for all clusters", "commit", revision.Commit, "finding", finding.String())
+			a.log.Error("revision refused for all clusters", "commit", revision.Commit, "finding", finding.String())
 		}
 		a.warnInside(f.fleet)
 	case !said:
-		a.log.Error("the newest revision is not acted upon", "commit", revision.Commit, "problem", why)
+		a.log.Error("the newest revision is not applied", "commit", revision.Commit, "problem", why)
 	}
 	if trusted != nil {
 		a.sayRights(names)
@@ -127,8 +127,7 @@ func (a *Agent) warnInside(fleet *schema.Fleet) {
 		inside = validate.Inside(fleet, a.config.StateEndpoint)
 	}
 	if inside != a.inside && inside != "" {
-		a.log.Warn("the state is kept inside of a cluster that this agent manages: it is lost with that cluster, and out of reach when it is needed most; "+
-			"keep it elsewhere", "endpoint", a.config.StateEndpoint, "is", inside)
+		a.log.Warn("the state backend runs inside a managed cluster and would be lost with it; move it elsewhere", "endpoint", a.config.StateEndpoint, "is", inside)
 	}
 	a.inside = inside
 }
@@ -140,7 +139,7 @@ func (a *Agent) sayRights(clusters []string) {
 	}
 	signers, err := a.config.Signers()
 	if err != nil {
-		a.log.Error("who may sign operations can't be read, so none starts", "problem", err)
+		a.log.Error("cannot load operation signers; no operation will start", "problem", err)
 		return
 	}
 	clusters = slices.Clone(clusters)
@@ -156,10 +155,10 @@ func (a *Agent) sayRights(clusters []string) {
 	}
 	a.rights = rights
 	for _, line := range lines {
-		a.log.Info("who may sign", "right", line)
+		a.log.Info("allowed operation signer", "right", line)
 	}
 	if len(lines) == 0 {
-		a.log.Warn("nobody may sign anything on these clusters", "clusters", strings.Join(clusters, ", "))
+		a.log.Warn("no signer is allowed to sign operations for these clusters", "clusters", strings.Join(clusters, ", "))
 	}
 }
 
@@ -179,6 +178,6 @@ func (a *Agent) reached(cluster, commit string) {
 		return
 	}
 	if err := a.source.MarkGood(commit); err != nil {
-		a.log.Error("the last good revision can't be kept in the cache folder", "error", a.scrubber.Text(err.Error()))
+		a.log.Error("cannot save the last good revision in the cache directory", "error", a.scrubber.Text(err.Error()))
 	}
 }

@@ -46,7 +46,7 @@ func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*sche
 			}
 			listing.Snapshots[name] = slices.Concat(listing.Snapshots[name], contents.Foreign, contents.Unlisted)
 			if contents.Indexed && len(listing.Snapshots[name]) == 0 {
-				listing.Snapshots[name] = []string{"the index of its snapshots"}
+				listing.Snapshots[name] = []string{"the snapshot index"}
 			}
 			if contents.Marker || contents.MarkerEnded { // either speaks of a past
 				listing.Markers[name] = []string{backup.MarkerKey}
@@ -82,7 +82,7 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 	}
 	owner, err := w.owner()
 	if err != nil {
-		w.tell("backups", err.Error(), func() { w.log.Error("no backups can be taken", "problem", err) })
+		w.tell("backups", err.Error(), func() { w.log.Error("cannot take backups", "problem", err) })
 		return
 	}
 	if w.keeper == nil {

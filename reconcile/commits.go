@@ -27,7 +27,7 @@ func (s CommitSigners) Names() []string {
 	}
 	if s.PGP != nil {
 		for _, key := range s.PGP.Keys() {
-			list = append(list, key.String()+" with OpenPGP")
+			list = append(list, key.String()+" (OpenPGP)")
 		}
 	}
 	return list
@@ -37,15 +37,15 @@ func (s CommitSigners) Names() []string {
 func (s CommitSigners) judge(object []byte, r *gitsource.Revision, now time.Time) string {
 	commit, err := signedcommit.Parse(object)
 	if err != nil {
-		return "it is not a commit as Git writes them: " + err.Error()
+		return "it is not a well-formed Git commit: " + err.Error()
 	}
 	if commit.Tree != r.TreeHash || !slices.Equal(commit.Parents, r.Parents) {
-		return "it can be read in two ways, so what was signed may not be what would be acted upon"
+		return "it is ambiguous, so the signed content may differ from what would be applied"
 	}
 	switch commit.Format {
 	case signedcommit.SSH:
 		if s.SSH == nil {
-			return "it is signed with an SSH key, and no allowed signers are given (--allowed-signers)"
+			return "it is signed with an SSH key, but --allowed-signers is not set"
 		}
 		if _, refusal := s.SSH.VerifyCommit(commit.Payload, commit.Signature, now); refusal != nil {
 			return refusal.Message
@@ -53,14 +53,14 @@ func (s CommitSigners) judge(object []byte, r *gitsource.Revision, now time.Time
 		return ""
 	case signedcommit.OpenPGP:
 		if s.PGP == nil {
-			return "it is signed with OpenPGP, and no keyring is given (--git-keyring)"
+			return "it is signed with OpenPGP, but --git-keyring is not set"
 		}
 		if _, err := s.PGP.Verify(commit.Payload, commit.Signature, now); err != nil {
 			return err.Error()
 		}
 		return ""
 	case signedcommit.X509:
-		return "it is signed with an X.509 certificate, and those are not read; sign with an SSH or OpenPGP key"
+		return "X.509 signatures are not supported; sign with an SSH or OpenPGP key"
 	}
 	return "it is not signed"
 }
@@ -78,23 +78,23 @@ func (j *commitJudge) unsigned(r *gitsource.Revision, now time.Time) string {
 	}
 	why := ""
 	if signers, err := j.signers(); err != nil {
-		why = fmt.Sprintf("who may sign commits can't be read: %v", err)
+		why = fmt.Sprintf("cannot load commit signers: %v", err)
 	} else if object, err := j.source.Object(r.Commit); err != nil {
 		why = err.Error()
 	} else if why = signers.judge(object, r, now); why == "" {
 		return ""
 	}
-	return fmt.Sprintf("commit-signature: commit %.12s by %s (%s) is not acted upon, nor is what stands on it: %s", r.Commit, cmp.Or(r.Author, "nobody"),
+	return fmt.Sprintf("commit-signature: commit %.12s by %s (%s) and later commits are not applied: %s", r.Commit, cmp.Or(r.Author, "an unknown author"),
 		cmp.Or(r.Subject, "no subject"), why)
 }
 
 // vouch is the way out of an unsigned commit: good is what the cluster is on, head the newest commit.
 func vouch(good, head string) string {
 	if good == "" {
-		return "; push a commit on top of it that is signed by who may"
+		return "; push a commit on top of it that is signed by an allowed signer"
 	}
-	return fmt.Sprintf("; who may sign looks at it and vouches for it, or undoes it, with a signed merge on top of %.12s: git checkout %.12s && git merge -S "+
-		"--no-ff %.12s (with -s ours to undo it), and pushes that", good, good, head)
+	return fmt.Sprintf("; an allowed signer must review it and push a signed merge on top of %.12s: "+
+		"git checkout %.12s && git merge -S --no-ff %.12s (add -s ours to discard it)", good, good, head)
 }
 
 // seenSigned counts the commits of a line, oldest first, that need no further look, because the one up to which each was found signed is
@@ -110,7 +110,7 @@ func (j *commitJudge) seenSigned(line []*gitsource.Revision, verified string) in
 const mostBack = 5000
 
 // errUntrusted says that no commit of a branch's recent history can be believed.
-var errUntrusted = errors.New("no commit of the branch may be acted upon")
+var errUntrusted = errors.New("no commit on the branch can be applied")
 
 // newestThat gives the newest commit on head's first-parent line of which is says yes; errUntrusted if none of the last ones is.
 func (h *history) newestThat(head *gitsource.Revision, is func(*gitsource.Revision) bool) (*gitsource.Revision, error) {

@@ -25,8 +25,8 @@ func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.D
 	}
 	switch on, left := earlierTalos(disks); {
 	case left != "":
-		return on, fmt.Sprintf("%s is that of an earlier Talos, which starts again without an installation and keeps what its partition %s holds, another cluster's etcd it may "+
-			"be, whatever spec.install.wipe says; wipe %s first", on, left, on)
+		return on, fmt.Sprintf("%s has an earlier Talos installation, which would boot without being reinstalled and keep its %s partition, "+
+			"possibly with another cluster's etcd data, regardless of spec.install.wipe; wipe %s first", on, left, on)
 	case on != "":
 		return on, "" // Talos skips the installation, so no disk is overwritten.
 	}
@@ -37,10 +37,10 @@ func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.D
 	wipe := m.Spec.Install != nil && m.Spec.Install.Wipe
 	for _, disk := range found {
 		if disk.ReadOnly {
-			return disk.Path, fmt.Sprintf("its install disk %s is read-only; name another in spec.install", disk.Path)
+			return disk.Path, fmt.Sprintf("its install disk %s is read-only; choose another in spec.install", disk.Path)
 		}
 		if len(disk.Contents) > 0 && !wipe {
-			return disk.Path, fmt.Sprintf("its install disk %s holds %s; set spec.install.wipe: true to lose that, or name another disk",
+			return disk.Path, fmt.Sprintf("its install disk %s contains %s; set spec.install.wipe: true to erase it, or choose another disk",
 				disk.Path, strings.Join(disk.Contents, ", "))
 		}
 	}
@@ -71,7 +71,7 @@ func earlierTalos(disks []talos.Disk) (on, left string) {
 func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, string) {
 	path, selector, err := diskChoice(wanted)
 	if err != nil {
-		return nil, "its install.diskSelector can't be used: " + err.Error()
+		return nil, "its install.diskSelector is invalid: " + err.Error()
 	}
 	var all []string
 	var found []talos.Disk
@@ -85,7 +85,7 @@ func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, st
 		}
 		matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": diskSpec(disk), "system_disk": false})
 		if err != nil {
-			return nil, fmt.Sprintf("its install.diskSelector can't be compared with %s: %v", disk.Path, err)
+			return nil, fmt.Sprintf("cannot evaluate its install.diskSelector for %s: %v", disk.Path, err)
 		}
 		if matches {
 			found = append(found, disk)
@@ -98,9 +98,9 @@ func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, st
 	if wanted.UnattendedInstallConfig() != nil {
 		what = fmt.Sprintf("none of its disks matches %s", selector)
 	} else if selector == nil {
-		what = fmt.Sprintf("its install disk %s is not there", cmp.Or(path, "(none named)"))
+		what = fmt.Sprintf("its install disk %s does not exist", cmp.Or(path, "(not set)"))
 	}
-	return nil, fmt.Sprintf("%s; it has %s", what, cmp.Or(strings.Join(all, ", "), "no disk that could be read"))
+	return nil, fmt.Sprintf("%s; it has %s", what, cmp.Or(strings.Join(all, ", "), "no readable disks"))
 }
 
 // diskChoice returns the install disk's path or selector, from either form of the config.

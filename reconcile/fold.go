@@ -161,7 +161,7 @@ type place struct {
 }
 
 // errRewound says that the newest revision does not descend from the one a cluster is on.
-var errRewound = errors.New("history was rewound")
+var errRewound = errors.New("the branch was force-pushed")
 
 // fold walks a cluster from its last good commit to head, commit by commit, so that two legal steps are not one illegal one. A
 // finding of the cluster's own, or one that belongs to none, keeps it where it is; a commit that isn't signed by who may ends the walk, so that
@@ -255,8 +255,8 @@ func (h *history) base(ctx context.Context, cluster, from string, head *gitsourc
 		if allowed {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("%s is on commit %.12s and the newest, %.12s, does not descend from it: %w; push one that does, or start "+
-			"once with --allow-rewind", cluster, from, head.Commit, errRewound)
+		return nil, fmt.Errorf("%s is on commit %.12s, and the newest commit %.12s does not descend from it: %w; "+
+			"push a commit that does, or start the agent once with --allow-rewind", cluster, from, head.Commit, errRewound)
 	}
 	return h.source.At(from)
 }

@@ -50,8 +50,9 @@ func operationEvents(before, next *statefile.State) []statefile.Event {
 		events = append(events, statefile.Event{Action: "OperationsSkipped", Message: message})
 	}
 	if before.RefusedMore == 0 && next.RefusedMore > 0 {
-		events = append(events, statefile.Event{Action: "OperationsRefused", Message: fmt.Sprintf("%s refused than the %d that are named; "+
-			"they are counted", ops.IsOrAre(next.RefusedMore, "more operation"), ops.MaxRefused)})
+		events = append(events, statefile.Event{Action: "OperationsRefused",
+			Message: fmt.Sprintf("%s refused in addition to the %d listed; only their count is recorded",
+				ops.IsOrAre(next.RefusedMore, "more operation"), ops.MaxRefused)})
 	}
 	return events
 }

@@ -23,7 +23,7 @@ import (
 const largestOperation = 64 << 10
 
 // inboxFull: what isn't read can't be told from what is gone.
-const inboxFull = "the inbox holds more files than are read, and only those that were put there last are; take old ones away"
+const inboxFull = "the inbox has too many files, so only the newest are read; delete old ones"
 
 // operationFiles are the operation files of one cluster at one commit.
 type operationFiles struct {
@@ -100,12 +100,12 @@ func (w *worker) operations(ctx context.Context, desired Cluster, state *statefi
 // signers reads who may sign, anew each time, so that a corrected file is used without a restart.
 func (w *worker) signers(ops *Operations) {
 	if w.agent.config.Signers == nil {
-		ops.Problem = "this agent carries out no operations, because nobody told it who may sign them; start it with --allowed-signers FILE"
+		ops.Problem = "this agent runs no operations, because no signers are configured; start it with --allowed-signers FILE"
 		return
 	}
 	signers, err := w.agent.config.Signers()
 	if err != nil {
-		ops.Unread, ops.Problem = true, "who may sign can't be read: "+w.agent.scrubber.Text(err.Error())
+		ops.Unread, ops.Problem = true, "cannot load operation signers: "+w.agent.scrubber.Text(err.Error())
 		return
 	}
 	ops.Signers = signers
@@ -206,7 +206,7 @@ func (w *worker) readInbox(ctx context.Context, state *statefile.State, gitProbl
 	}
 	w.tell("inbox", w.inbox.problem, func() {
 		if w.inbox.problem != "" {
-			w.log.Warn("the inbox can't be read", "problem", w.inbox.problem)
+			w.log.Warn("cannot read the inbox", "problem", w.inbox.problem)
 		}
 	})
 	if err != nil {
@@ -220,7 +220,7 @@ func (w *worker) readInbox(ctx context.Context, state *statefile.State, gitProbl
 	w.inbox.files, w.inbox.more = nil, more
 	for _, file := range files {
 		if file.Problem != "" {
-			w.tell("inbox "+file.Key, file.Problem, func() { w.log.Warn("a file of the inbox is passed over", "file", file.Key, "problem", file.Problem) })
+			w.tell("inbox "+file.Key, file.Problem, func() { w.log.Warn("skipping an inbox file", "file", file.Key, "problem", file.Problem) })
 			continue
 		}
 		s := Submitted{Source: core.SourceInbox, File: file.Key, Data: file.Data, Signature: file.Signature, Digest: operation.Digest(file.Data)}
@@ -239,15 +239,15 @@ func (w *worker) beginOperations(ctx context.Context, plan Plan) (settled bool, 
 		switch {
 		case err == nil:
 			w.begun[b.Digest] = b.Nonce
-			w.log.Info("the operation begins", "operation", b.Name, "digest", core.Short(b.Digest))
+			w.log.Info("starting operation", "operation", b.Name, "digest", core.Short(b.Digest))
 		case errors.As(err, &before):
 			w.taken[b.Digest] = before.Error()
 		case errors.Is(err, statefile.ErrOtherWriter), errors.Is(err, statefile.ErrNotWriter):
 			return false, w.fenced(err)
 		case errors.Is(err, statefile.ErrPermission), errors.Is(err, statefile.ErrNewerSchema):
-			w.unbegun[core.StartKey(b.Digest, b.Pause)] = w.agent.scrubber.Text(fmt.Sprintf("the operation %s can't begin: %v", b.Name, err))
+			w.unbegun[core.StartKey(b.Digest, b.Pause)] = w.agent.scrubber.Text(fmt.Sprintf("cannot start operation %s: %v", b.Name, err))
 		default:
-			return false, trouble("StateUnavailable", "the operation %s can't begin: %w", b.Name, err)
+			return false, trouble("StateUnavailable", "cannot start operation %s: %w", b.Name, err)
 		}
 		settled = true
 	}

@@ -31,7 +31,7 @@ func trouble(reason string, format string, args ...any) error {
 }
 
 // errFromMemory says that something is to be done, and that what is known of the state isn't fresh enough for it.
-var errFromMemory = errors.New("the state is to be read first")
+var errFromMemory = errors.New("the state must be read first")
 
 // pass looks at one cluster once, decides, and does what is due. It returns how soon the next pass should come. Where the last pass found
 // nothing to do, the state isn't read again at once, since reads are paid for: what is remembered of it serves to see that there still is
@@ -58,7 +58,7 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	w.idle = false
 	head, gitProblem := w.agent.head()
 	if head == nil {
-		return w.agent.timing.Busy, trouble("GitUnavailable", "no revision of the repository is known yet: %s", cmp.Or(gitProblem, "it is being fetched"))
+		return w.agent.timing.Busy, trouble("GitUnavailable", "no revision of the repository is available yet: %s", cmp.Or(gitProblem, "it is being fetched"))
 	}
 	if err := w.open(ctx, head); err != nil {
 		return w.agent.timing.Busy, err
@@ -157,11 +157,11 @@ func (w *worker) openBundle(f *fleetAt) error {
 		// It was taken out of Git: what is remembered of it is still written with the bundle that it had.
 		return nil
 	case cluster == nil:
-		return trouble("NoCluster", "commit %.12s holds no TalosCluster %s", f.revision.Commit, w.name)
+		return trouble("NoCluster", "commit %.12s has no TalosCluster %s", f.revision.Commit, w.name)
 	}
 	identities, err := w.agent.identities()
 	if err != nil {
-		return trouble("IdentityUnusable", "the age identity can't be used: %w", err)
+		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
 	bundle, err := OpenBundle(f.fleet, cluster, identities)
 	if err != nil {
@@ -169,7 +169,7 @@ func (w *worker) openBundle(f *fleetAt) error {
 		if errors.Is(err, sealed.ErrNoIdentity) || errors.Is(err, sealed.ErrOtherRecipients) {
 			reason = "WrongIdentity"
 		}
-		return trouble(reason, "the secrets bundle of %s can't be opened, so nothing of it is read or done: %w", w.name, err)
+		return trouble(reason, "cannot manage %s: cannot decrypt its secrets bundle: %w", w.name, err)
 	}
 	w.agent.scrubber.Add(bundle.Scalars()...)
 	w.agent.hideOpened(identities)
@@ -178,12 +178,12 @@ func (w *worker) openBundle(f *fleetAt) error {
 		return nil
 	}
 	if w.bundle != nil && w.bundle.Fingerprint() != bundle.Fingerprint() {
-		return trouble("WrongBundle", "the secrets bundle of %s is another one than before: cluster ID and cluster secret must stay, or every "+
-			"backup would be orphaned; put the former one back", w.name)
+		return trouble("WrongBundle", "the secrets bundle of %s has a different cluster ID or cluster secret, which would orphan every backup; "+
+			"restore the previous bundle", w.name)
 	}
 	if w.state == nil {
 		if w.state, err = w.agent.openState(w.name, bundle); err != nil {
-			return trouble("StateUnavailable", "the state of %s can't be used: %w", w.name, err)
+			return trouble("StateUnavailable", "cannot use the state of %s: %w", w.name, err)
 		}
 	}
 	if w.nodes != nil {
@@ -225,12 +225,12 @@ func (w *worker) standing(ctx context.Context, head *gitsource.Revision) (*fleet
 			return true
 		})
 		if err == nil {
-			w.earlier = fmt.Sprintf("commit %.12s is refused and no earlier one is known: %s", head.Commit, strings.Join(result.refused, "; "))
+			w.earlier = fmt.Sprintf("commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(result.refused, "; "))
 			return found, nil
 		}
-		return nil, trouble("RevisionRefused", "commit %.12s is refused and no earlier one is known: %s", head.Commit, strings.Join(result.refused, "; "))
+		return nil, trouble("RevisionRefused", "commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(result.refused, "; "))
 	}
-	return nil, trouble("NoCluster", "commit %.12s holds no TalosCluster %s", head.Commit, w.name)
+	return nil, trouble("NoCluster", "commit %.12s has no TalosCluster %s", head.Commit, w.name)
 }
 
 // deferral is a machine whose first config could not be sent: it is left out until a moment, so that the others go on.
@@ -278,7 +278,7 @@ func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan) e
 	}
 	if plan.Next.Bootstrap != nil && plan.Next.Bootstrap.Adopted && state.Bootstrap == nil {
 		events = append(events, statefile.Event{Action: "EtcdAdopted", Machine: plan.Next.Bootstrap.Machine,
-			Message: "an etcd was found that this state did not bootstrap; none is bootstrapped beside it"})
+			Message: "found an existing etcd; the cluster will not be bootstrapped"})
 	}
 	events = append(events, operationEvents(state, plan.Next)...)
 	next := core.CloneState(plan.Next)

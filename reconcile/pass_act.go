@@ -42,7 +42,7 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 			}
 			if action.Kind == ActFirstConfig && errors.Is(err, gate.ErrUntouched) || action.Kind == ActUpdateNode && !errors.Is(err, gate.ErrRefused) {
 				w.deferred[action.Machine] = deferral{w.agent.scrubber.Text(err.Error()), w.agent.clock.Now().Add(12 * w.agent.timing.Retry)}
-				w.log.Warn("not configured", "machine", action.Machine, "why", err)
+				w.log.Warn("cannot configure machine", "machine", action.Machine, "why", err)
 				continue
 			}
 			return acted, trouble("NotDone", "%w", err)
@@ -74,7 +74,7 @@ func (w *worker) settled(ctx context.Context, base *statefile.State) (*statefile
 		}
 		s.Intent = nil
 		return nil
-	}, statefile.Event{Action: "Resolved", Machine: intent.Machine, Message: "the machine took its config",
+	}, statefile.Event{Action: "Resolved", Machine: intent.Machine, Message: "the machine accepted its config",
 		Details: map[string]string{"call": intent.Action, "nonce": intent.Nonce}})
 	if err != nil {
 		return nil, w.fenced(err)
@@ -87,7 +87,7 @@ func (w *worker) settled(ctx context.Context, base *statefile.State) (*statefile
 func (w *worker) call(desired Cluster, action Action, in core.Input, base *statefile.State) (gate.Call, error) {
 	carrier, found := reached(desired, base, core.Recipient(action))
 	if !found && !core.Idempotent(action.Kind) { // what is asked of Kubernetes is carried by no machine
-		return gate.Call{}, trouble("NotDone", "%s on %s: the machine is neither in Git nor in the state any more", action.Kind, action.Machine)
+		return gate.Call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git or in the state", action.Kind, action.Machine)
 	}
 	c := gate.Call{Action: action, Cluster: desired.Object, Declared: carrier.uuid, Base: base, Target: carrier.Target}
 	c.Target.Endpoint = cmp.Or(in.Seen[carrier.Name].FoundAt, carrier.Endpoint)
@@ -120,7 +120,7 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}
 		if rendered.Digest != action.Digest {
-			return gate.Call{}, trouble("NotDone", "the config of %s changed while it was decided on", action.Machine)
+			return gate.Call{}, trouble("NotDone", "the config of %s changed after the call was planned", action.Machine)
 		}
 		c.Config = rendered.Bytes
 	}

@@ -16,7 +16,7 @@ import (
 func (w *worker) decide(ctx context.Context, desired Cluster, state, next *statefile.State, operations *Operations) (Plan, core.Input, error) {
 	identities, err := w.agent.identities()
 	if err != nil {
-		return Plan{}, core.Input{}, trouble("IdentityUnusable", "the age identity can't be used: %w", err)
+		return Plan{}, core.Input{}, trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
 	w.renewComparer(desired, identities)
 	w.settleUnsent(next)

@@ -21,7 +21,7 @@ func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.St
 		w.good = nil
 	}
 	if _, err := w.agent.identities(); err != nil { // encrypted patches would pass unchecked
-		return trouble("IdentityUnusable", "the age identity can't be used: %w", err)
+		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
 	if w.folded.outdatedBy(latest) {
 		w.folded = folded{}
@@ -41,7 +41,7 @@ func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.St
 	}
 	if w.folded.good == nil {
 		return w.refuseRevision(ctx, state, head, w.folded.refused, &problem{Reason: "RevisionRefused",
-			Err: fmt.Errorf("commit %.12s is refused and no earlier one is known: %s", head.Commit, strings.Join(w.folded.refused, "; "))})
+			Err: fmt.Errorf("commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(w.folded.refused, "; "))})
 	}
 	w.good = w.folded.good
 	return nil
@@ -110,7 +110,7 @@ func (w *worker) desired(ctx context.Context, state *statefile.State, head *gits
 		desired.Backups = nil
 	}
 	if err := w.approvals(ctx, desired, next); err != nil {
-		return Cluster{}, nil, trouble("GitUnavailable", "when machines were approved can't be read from history: %w", err)
+		return Cluster{}, nil, trouble("GitUnavailable", "cannot read the machines' approval times from Git history: %w", err)
 	}
 	return desired, next, nil
 }
@@ -125,7 +125,7 @@ func (w *worker) signedMeanwhile(now time.Time) bool {
 // gone says, in the state too, that a cluster was taken out of Git.
 func (w *worker) gone(ctx context.Context, state *statefile.State) error {
 	commit := w.good.revision.Commit
-	why := trouble("NoCluster", "the TalosCluster %s is no longer in Git (commit %.12s): nothing is done to its machines, which run on as they are",
+	why := trouble("NoCluster", "TalosCluster %s is no longer in Git (commit %.12s); its machines keep running unmanaged",
 		w.name, commit)
 	next := core.CloneState(state)
 	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: w.folded.verified}

@@ -111,7 +111,7 @@ func (w *worker) advanceRestore(ctx context.Context, r *restoration, in core.Inp
 	case ctx.Err() != nil:
 		return
 	case errors.Is(err, recovery.ErrOtherDriver):
-		view.Problem = "another process drives this restore, and this one has stopped: " + err.Error()
+		view.Problem = "another process has taken over this restore: " + err.Error()
 	case errors.As(err, &stopped):
 		view.Problem = stopped.Why
 	case errors.As(err, &fenced):
@@ -128,7 +128,7 @@ func (w *worker) advanceRestore(ctx context.Context, r *restoration, in core.Inp
 func (w *worker) keepRestore(r *restoration, view RestoreView, in core.Input) {
 	view.Say, view.Problem = w.agent.scrubber.Text(view.Say), w.agent.scrubber.Text(view.Problem)
 	if view.Problem != "" && view.Marked {
-		view.Problem += "; resume it, or stop this agent and end it by hand: " + ops.RecoverCommand(&in, &r.order.Spec, false)
+		view.Problem += "; resume it, or stop this agent and finish it with: " + ops.RecoverCommand(&in, &r.order.Spec, false)
 	}
 	if view.Problem != "" || view.Done {
 		r.close()
@@ -145,7 +145,7 @@ func (w *worker) endRestore(ctx context.Context, r *restoration, v *RestoreView,
 		return
 	}
 	if err := r.place.Unpin(ctx, m.Pinned); err != nil {
-		v.Say += fmt.Sprintf("; its copy %s could not be taken away: %s", m.Pinned, err)
+		v.Say += fmt.Sprintf("; cannot delete its snapshot copy %s: %s", m.Pinned, err)
 	}
 }
 
@@ -154,15 +154,15 @@ func restored(m *recovery.Marker) string {
 	if m.Cancelled && m.Recovered == nil {
 		return strings.Join(m.Notes, "; ")
 	}
-	said := fmt.Sprintf("etcd is restored from %s on %s, and %s joined: %s", m.Snapshot.Name, m.Target,
+	said := fmt.Sprintf("restored etcd from %s on %s, and %s joined: %s", m.Snapshot.Name, m.Target,
 		plural.Of(len(m.Machines), "control plane has", "control planes have"), m.Recovered.Verified)
 	if m.Cancelled {
-		said = fmt.Sprintf("etcd is restored from %s on %s", m.Snapshot.Name, m.Target)
+		said = fmt.Sprintf("restored etcd from %s on %s", m.Snapshot.Name, m.Target)
 	}
 	if m.Snapshot.Raised > 0 {
-		said += "; the revision was raised, so that whatever lived through it reads everything anew"
+		said += "; the revision was raised so that API clients reload their data"
 	} else {
-		said += "; its revision was not raised, as the operation wants it: controllers and pods that lived through it may be wrong without an error, so restart them"
+		said += "; the revision was not raised, as requested, so restart controllers and pods that watch the API, which may keep stale data"
 	}
 	if m.Survivors != nil {
 		said += "; " + survived(m.Survivors)
@@ -183,9 +183,9 @@ func survived(s *recovery.Survivors) string {
 		lived = append(lived, ops.Numbered(n, "pod")+" of its machines' networking")
 	}
 	if len(lived) == 0 {
-		return "Kubernetes answers"
+		return "the Kubernetes API responds"
 	}
-	return "Kubernetes answers; through it lived " + strings.Join(lived, " and ")
+	return "the Kubernetes API responds; restarted " + strings.Join(lived, " and ")
 }
 
 // awayError: a store can't be reached at the moment, and the restore waits.
@@ -202,7 +202,7 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 		}
 		r.close()
 		if view.Marked && !errors.Is(err, errRestoreLost) && !errors.Is(err, errRestoreOld) {
-			err = &awayError{fmt.Errorf("it waits: %w", err)}
+			err = &awayError{fmt.Errorf("waiting: %w", err)}
 		}
 	}()
 	if r.place, err = w.openBackup(ctx, desired, r.order.Spec.BackupRef.Name); err != nil {
@@ -219,12 +219,12 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 		return nil
 	case mine && w.agent.clock.Since(found.Began) > followed && !r.order.Cancel:
 		view.Marked, view.Step, view.Undo = true, string(found.Phase), found.Undo()
-		return fmt.Errorf("%w: it was written at %s, and what the machines have become since nobody watched", errRestoreOld, found.Began.Format(time.RFC3339))
+		return fmt.Errorf("%w: it was written at %s, and the machines may have changed since", errRestoreOld, found.Began.Format(time.RFC3339))
 	case mine:
 		view.Marked = true
 		return w.goOnRestore(ctx, desired, r, file, found, view)
 	case r.order.Marked && (found == nil || found.Phase == recovery.PhaseDone) && r.order.Cancel:
-		view.Done, view.Cancelled, view.Say = true, true, "its marker is gone, or another restore has taken its place and ended: there is nothing left to go on with"
+		view.Done, view.Cancelled, view.Say = true, true, "its marker is gone or was replaced by a finished restore, so there is nothing to resume"
 		return nil
 	case r.order.Marked && (found == nil || found.Phase == recovery.PhaseDone):
 		view.Undo = recovery.UndoEnd
@@ -232,7 +232,7 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 	case r.order.Marked:
 		return fmt.Errorf("%w: %s", errRestoreLost, backup.DisplayLocation(file.Location()))
 	case found != nil && found.Phase != recovery.PhaseDone:
-		return fmt.Errorf("the marker of another restore (%s, from %s, begun %s) stands at %s; let that end first", found.ID, found.Snapshot.Name, found.Began.Format("2006-01-02T15:04:05Z"),
+		return fmt.Errorf("another restore (%s, from %s, started %s) has a marker at %s; finish that restore first", found.ID, found.Snapshot.Name, found.Began.Format("2006-01-02T15:04:05Z"),
 			backup.DisplayLocation(file.Location()))
 	case r.order.Refuse != "":
 		return errors.New(r.order.Refuse)
@@ -244,7 +244,7 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 func (w *worker) openBackup(ctx context.Context, desired Cluster, name string) (*keeper.Place, error) {
 	at := slices.IndexFunc(desired.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == name })
 	if at < 0 {
-		return nil, fmt.Errorf("there is no TalosEtcdBackup %s in the revision that is acted on (%.12s)", name, desired.Commit)
+		return nil, fmt.Errorf("TalosEtcdBackup %s is not in the applied revision (%.12s)", name, desired.Commit)
 	}
 	owner, err := w.owner()
 	if err != nil {
@@ -284,9 +284,9 @@ func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restorati
 // followed is how old a marker may be that an agent goes on with.
 const followed = 24 * time.Hour
 
-var errRestoreOld = errors.New("the marker of this restore is older than 24 hours, and no agent goes on with it")
+var errRestoreOld = errors.New("the marker of this restore is older than 24 hours, so the agent does not resume it")
 
-var errRestoreLost = errors.New("the marker of this restore is gone, or another restore's stands in its place")
+var errRestoreLost = errors.New("the marker of this restore is gone or was replaced by another restore")
 
 func readMarker(ctx context.Context, file *backup.Marker) (*recovery.Marker, error) {
 	content, err := file.Read(ctx)
@@ -312,7 +312,7 @@ func (w *worker) goOnRestore(ctx context.Context, desired Cluster, r *restoratio
 			return err
 		}
 	}
-	view.Step, view.Say, view.Undo = string(found.Phase), "it is gone on with from its marker", found.Undo()
+	view.Step, view.Say, view.Undo = string(found.Phase), "resuming from the restore marker", found.Undo()
 	if found.Pause != r.order.Pause {
 		found.Resume(w.agent.clock.Now(), r.order.Pause)
 	}
@@ -332,7 +332,8 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	case err != nil:
 		return err
 	case listed.SHA256 != spec.Snapshot.SHA256:
-		return fmt.Errorf("the index lists %s with the SHA-256 %s, and what was signed says %s: it is another snapshot; sign anew for the one that is meant", listed.Name,
+		return fmt.Errorf("the index lists %s with SHA-256 %s, but the operation was signed for %s; sign a new operation for the intended snapshot",
+			listed.Name,
 			listed.SHA256, spec.Snapshot.SHA256)
 	}
 	known := w.revisionsElsewhere(ctx, desired, r)
@@ -379,7 +380,7 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	} else if err != nil {
 		return err
 	}
-	view.Marked, view.Undo, view.Say = true, m.Undo(), "its marker is written: from here on the cluster is being restored"
+	view.Marked, view.Undo, view.Say = true, m.Undo(), "wrote the restore marker; the restore has started"
 	return nil
 }
 
@@ -417,7 +418,7 @@ func (w *worker) drive(ctx context.Context, desired Cluster, r *restoration, fil
 func (w *worker) restoreKubernetes(desired Cluster) recovery.Kubernetes {
 	api, problem := w.kubernetes(desired)
 	if problem != "" {
-		w.log.Warn("a restore does without the Kubernetes API", "problem", problem)
+		w.log.Warn("restoring without the Kubernetes API", "problem", problem)
 		return nil
 	}
 	return api
@@ -452,7 +453,7 @@ func (w *worker) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
 	defer cancel()
 	at, err := api.Revision(ctx)
 	if err != nil {
-		w.log.Warn("the Kubernetes API doesn't say which revision it has reached", "problem", w.agent.scrubber.Text(err.Error()))
+		w.log.Warn("cannot read the current revision from the Kubernetes API", "problem", w.agent.scrubber.Text(err.Error()))
 		return 0
 	}
 	return at

@@ -27,7 +27,7 @@ func (f restoreFence) reserve(ctx context.Context, raised int64) error {
 	return f.write(ctx, func(s *statefile.State, _ *statefile.OperationState) error {
 		s.RaisedRevision = max(s.RaisedRevision, raised)
 		return nil
-	}, statefile.Event{Action: "RestoreStep", Operation: f.digest, Message: "the restore comes to its next step; its marker says which"})
+	}, statefile.Event{Action: "RestoreStep", Operation: f.digest, Message: "the restore is starting its next step; see its marker"})
 }
 
 // Begin writes an intent into the state's audit, before the marker has it. With the first reset it ends the time in which a cancel is
@@ -38,11 +38,11 @@ func (f restoreFence) Begin(ctx context.Context, i recovery.Intent) error {
 			return nil
 		}
 		if op.Cancelling && i.Facts["reason"] == "old" {
-			return &recovery.FenceError{Why: "the restore was cancelled: nothing is wiped any more"}
+			return &recovery.FenceError{Why: "the restore was cancelled, so nothing more is wiped"}
 		}
 		op.Undo = ""
 		return nil
-	}, statefile.Event{Action: "Intent", Machine: i.Machine, Operation: f.digest, Message: fmt.Sprintf("a restore: %s on %s", i.Action, i.Machine),
+	}, statefile.Event{Action: "Intent", Machine: i.Machine, Operation: f.digest, Message: fmt.Sprintf("restore: %s on %s", i.Action, i.Machine),
 		Details: map[string]string{"call": fmt.Sprintf("%s %s", i.Action, i.Machine), "nonce": i.Nonce, "action": string(i.Action), "carrier": i.Machine,
 			"boot": i.BootID, "attempt": strconv.Itoa(i.Attempt), "lock": core.OperationLock(f.digest)}})
 }
@@ -55,9 +55,9 @@ func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *
 		op := core.AcceptedOperation(s, f.digest)
 		switch {
 		case op == nil || op.Phase != statefile.OperationRunning || op.JudgedEpoch != s.Writer.Epoch:
-			return &recovery.FenceError{Why: "the operation of this restore does not run any more, or was not verified by this agent"}
+			return &recovery.FenceError{Why: "the restore operation is no longer running, or was not verified by this agent"}
 		case s.Lock == nil || s.Lock.Holder != core.OperationLock(f.digest):
-			return &recovery.FenceError{Why: "the cluster lock is not this restore's any more"}
+			return &recovery.FenceError{Why: "this restore no longer holds the cluster lock"}
 		}
 		if op.Sent == nil {
 			op.Sent = map[string]int{}
@@ -66,7 +66,7 @@ func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *
 		return change(s, op)
 	}, event)
 	if err != nil {
-		return fmt.Errorf("the state could not be written before a step of the restore: %w", err)
+		return fmt.Errorf("cannot write the state before a restore step: %w", err)
 	}
 	return f.lease()
 }
@@ -76,7 +76,7 @@ func (f restoreFence) Check(context.Context) error { return f.lease() }
 
 func (f restoreFence) lease() error {
 	if age, held := f.w.agent.leaseOf(f.w.name).Age(); !held || age >= gate.FreshLease {
-		return &recovery.FenceError{Why: fmt.Sprintf("the lease is not held, or is too old (%s)", age)}
+		return &recovery.FenceError{Why: fmt.Sprintf("the lease is not held or is too old (%s)", age)}
 	}
 	return nil
 }

@@ -260,7 +260,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 func pendingUpgrade(wanted *talos.Rendered, on talos.Installation) string {
 	pending := slices.Clip(wanted.Pending)
 	if wanted.Installer.SameSchematic(on) == talos.No {
-		pending = append(pending, fmt.Sprintf("schematic %.12s, wanted %.12s", cmp.Or(on.Schematic, "none"), wanted.Installer.Schematic))
+		pending = append(pending, fmt.Sprintf("schematic %.12s, desired %.12s", cmp.Or(on.Schematic, "none"), wanted.Installer.Schematic))
 	}
 	return strings.Join(pending, "; ")
 }
@@ -290,7 +290,7 @@ func (c *Comparer) digest(provider config.Provider) string {
 	return digest
 }
 
-var errNotSealed = errors.New("it is not sealed")
+var errNotSealed = errors.New("it is not encrypted")
 
 // OpenBundle reads and decrypts a cluster's secrets bundle from the fleet's revision.
 func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
@@ -303,14 +303,14 @@ func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *s
 		return nil, err
 	}
 	if !wasSealed {
-		return nil, fmt.Errorf("%s can't be used: %w; seal it with ichor secrets seal and renew every secret in it", name, errNotSealed)
+		return nil, fmt.Errorf("cannot use %s: %w; encrypt it with 'ichor secrets seal' and rotate every secret in it", name, errNotSealed)
 	}
 	bundle, err := talos.LoadBundle(plain)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
-		return nil, fmt.Errorf("%s is the bundle of cluster ID %s and spec.id is %s; put the right bundle back, or correct spec.id", name, id,
+		return nil, fmt.Errorf("%s has cluster ID %s, but spec.id is %s; restore the correct bundle, or correct spec.id", name, id,
 			cluster.Spec.ID)
 	}
 	return bundle, nil

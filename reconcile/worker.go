@@ -104,7 +104,7 @@ type worker struct {
 func newWorker(a *Agent, name string) *worker {
 	return &worker{agent: a, name: name, log: a.log.With("cluster", name), wake: make(chan struct{}, 1), said: map[string]string{},
 		deferred: map[string]deferral{}, begun: map[string]string{}, taken: map[string]string{}, judged: map[string]bool{}, unbegun: map[string]string{},
-		last: ClusterReport{Name: name, Blocked: true, Ready: statefile.Condition{Reason: "Starting", Message: "no pass was made yet"}}}
+		last: ClusterReport{Name: name, Blocked: true, Ready: statefile.Condition{Reason: "Starting", Message: "the cluster has not been reconciled yet"}}}
 }
 
 func (w *worker) poke() {
@@ -148,7 +148,7 @@ func (w *worker) close() {
 func (w *worker) once(ctx context.Context) (wait time.Duration) {
 	wait = w.agent.timing.Busy
 	defer w.agent.scrubber.Recover(func(text string) {
-		w.keep(trouble("InternalError", "the pass failed: %s", text))
+		w.keep(trouble("InternalError", "reconciliation failed: %s", text))
 	})
 	began := w.agent.clock.Now()
 	w.observed = false
@@ -195,11 +195,11 @@ func (w *worker) keep(err error) {
 	}
 	if report.Blocked {
 		w.tell("pass", logKey(report.Ready, err), func() {
-			w.log.Warn("the pass ended early", "reason", report.Ready.Reason, "message", report.Ready.Message)
+			w.log.Warn("reconciliation blocked", "reason", report.Ready.Reason, "message", report.Ready.Message)
 		})
 	} else if w.said["pass"] != "" {
 		delete(w.said, "pass")
-		w.log.Info("passes are whole again")
+		w.log.Info("reconciliation resumed")
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -243,12 +243,12 @@ func (w *worker) say(plan Plan, in core.Input) {
 	w.sayOperations(next)
 	if r := next.Revision.Refused; r != nil {
 		w.tell("refused", r.Commit+strings.Join(r.Findings, ""), func() {
-			w.log.Error("the newest revision is refused for this cluster, which stays on the last good one", "commit", r.Commit,
+			w.log.Error("revision refused; the cluster stays on the last good revision", "commit", r.Commit,
 				"applied", next.Revision.Applied, "findings", strings.Join(r.Findings, "; "))
 		})
 	}
 	if list := strings.Join(next.Revision.NotYet, "; "); list != "" {
-		w.tell("notyet", list, func() { w.log.Warn("documents are left alone", "documents", list) })
+		w.tell("notyet", list, func() { w.log.Warn("ignoring unsupported documents", "documents", list) })
 	}
 	if plan.Resolved != nil {
 		w.log.Info("resolved", "action", plan.Resolved.Intent.Action, "machine", plan.Resolved.Intent.Machine, "outcome", plan.Resolved.Outcome)

@@ -49,15 +49,16 @@ func (w *worker) ownOr(ctx context.Context, remembered bool) (*statefile.State, 
 		return nil, err
 	}
 	if state.Writer.Epoch != w.epoch {
-		return nil, w.fenced(fmt.Errorf("the state of %s: %w (%.64q, writer number %d); this process was number %d", w.name, statefile.ErrOtherWriter,
+		return nil, w.fenced(fmt.Errorf("the state of %s: %w (%.64q, writer epoch %d); this process had epoch %d", w.name, statefile.ErrOtherWriter,
 			state.Writer.ID, state.Writer.Epoch, w.epoch))
 	}
 	if len(state.Cluster.CAs) > 0 && !reflect.DeepEqual(state.Cluster.CAs, w.bundle.CAs()) {
-		return nil, trouble("WrongBundle", "the secrets bundle of %s has other certificate authorities than its machines were configured with: nothing "+
-			"would reach them any more; put the former bundle back", w.name)
+		return nil, trouble("WrongBundle", "the secrets bundle of %s has different CAs than its machines, which would make them unreachable; "+
+			"restore the previous bundle", w.name)
 	}
 	if state.Cluster.BundleFingerprint != "" && state.Cluster.BundleFingerprint != w.bundle.Fingerprint() {
-		return nil, trouble("WrongBundle", "the state of %s is of another secrets bundle: every backup would be orphaned; put the former one back", w.name)
+		return nil, trouble("WrongBundle", "the state of %s belongs to a different secrets bundle, and using this one would orphan every backup; "+
+			"restore the previous bundle", w.name)
 	}
 	return state, nil
 }
@@ -74,8 +75,8 @@ func (w *worker) read(ctx context.Context, remembered bool) (*statefile.State, e
 	if errors.Is(err, statefile.ErrNotFound) {
 		// The next pass makes it anew, as one that was lost.
 		w.owned = false
-		return nil, trouble("StateUnavailable", "the state of %s is gone from the store while this agent worked with it: it is made anew, and the "+
-			"machines are adopted as they are", w.name)
+		return nil, trouble("StateUnavailable", "the state of %s disappeared from the state backend; recreating it and adopting the machines as they are",
+			w.name)
 	}
 	if err != nil {
 		return nil, w.fenced(err)
@@ -99,11 +100,11 @@ func (w *worker) ousted(ctx context.Context) error {
 	switch {
 	case state.Lock != nil && !core.OwnLock(state.Lock):
 		w.quietSince = now
-		return trouble("OtherWriter", "another process made itself the writer of %s and holds the cluster lock (%s: %s): this one waits until that is given back",
+		return trouble("OtherWriter", "another process took over the state of %s and holds the cluster lock (%s: %s); waiting for its release",
 			w.name, state.Lock.Holder, state.Lock.Reason)
 	case now.Monotonic-w.quietSince.Monotonic < statefile.LeaseTTL:
-		return trouble("OtherWriter", "another agent made itself the writer of %s although this one holds the lease: this one stops, and comes back once that one has "+
-			"written nothing for %s; if this is said again and again, look for an agent with another --shards", w.name, statefile.LeaseTTL)
+		return trouble("OtherWriter", "another agent took over the state of %s although this agent holds the lease; "+
+			"resuming once it has written nothing for %s; if this repeats, check for an agent with a different --shards", w.name, statefile.LeaseTTL)
 	}
 	return nil
 }
@@ -131,15 +132,15 @@ func (w *worker) takeOver(ctx context.Context) error {
 		Cluster: statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID()),
 			BundleFingerprint: w.bundle.Fingerprint(), CAs: w.bundle.CAs()},
 	}
-	message := "nothing of this cluster was in the store"
+	message := "the state backend had no data for this cluster"
 	if known, _ := w.state.Known(); known != nil {
-		traces = append(traces, "this agent's own memory of it")
+		traces = append(traces, "this agent's cached state")
 	}
 	if len(traces) > 0 {
 		// Something of a past is there without its state: what it knew is lost.
 		state.Origin = statefile.OriginLost
-		message = "the state is gone and these speak of a past: " + strings.Join(traces, ", ")
-		w.log.Warn("the state of this cluster is lost", "traces", strings.Join(traces, ", "))
+		message = "the state was lost; traces of an earlier state: " + strings.Join(traces, ", ")
+		w.log.Warn("the cluster's state was lost", "traces", strings.Join(traces, ", "))
 	}
 	return w.state.Create(ctx, state, statefile.Event{Action: "StateCreated", Message: message})
 }
@@ -166,5 +167,5 @@ func stateTrouble(cluster string, err error) error {
 	case errors.Is(err, statefile.ErrOtherWriter), errors.Is(err, statefile.ErrNotWriter):
 		reason = "OtherWriter"
 	}
-	return trouble(reason, "nothing is done for %s: %w", cluster, err)
+	return trouble(reason, "cannot manage %s: %w", cluster, err)
 }

@@ -39,7 +39,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 		did[step.Machine] = append(did[step.Machine], step.Action.Kind)
 	}
 	if f.Unfinished {
-		c.note("the plan of %s is broken off after %d steps, because it did not come to an end", c.name, len(f.Steps))
+		c.note("the plan of %s is incomplete: it did not converge within %d steps", c.name, len(f.Steps))
 	}
 	end := in
 	end.State, end.Seen = f.End.Next, f.Seen
@@ -112,7 +112,7 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		case view.Problem != "":
 			m.Outcome, m.Message = OutcomeUnknown, c.clean(view.Problem)
 		case view.Active == "":
-			m.Outcome, m.Message = OutcomeUnknown, fmt.Sprintf("the config that %s has at the base can't be rendered, so what changes can't be told", name)
+			m.Outcome, m.Message = OutcomeUnknown, fmt.Sprintf("cannot render the base config of %s, so its changes are unknown", name)
 		}
 	}
 	if seen.Mode == talos.ModeConfigured && view.Active != "" && view.Active != view.Wanted && view.Problem == "" && declared.Spec.Approved {
@@ -197,11 +197,11 @@ func (c *clusterPlan) count(m Machine) {
 func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	step := Step{Action: string(s.Event), Machine: s.Machine, Refused: c.clean(s.Refused)}
 	if s.Event == forecast.EventSnapshot {
-		step.Sentence = fmt.Sprintf("the backup %s takes a snapshot", upgrade.BackupFor(in.Cluster).Metadata.Name)
+		step.Sentence = fmt.Sprintf("backup %s takes a snapshot", upgrade.BackupFor(in.Cluster).Metadata.Name)
 		return step
 	}
 	if s.Action == nil {
-		step.Sentence = s.Machine + " joins etcd: as a learner first, and then as a voter"
+		step.Sentence = s.Machine + " joins etcd as a learner and is promoted to a voter"
 		return step
 	}
 	step.Action, step.Via = string(s.Action.Kind), s.Action.Via
@@ -212,28 +212,28 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	sentence := c.clean(s.Action.Why)
 	switch s.Action.Kind {
 	case reconcile.ActFirstConfig:
-		sentence = fmt.Sprintf("%s gets its first config: Talos is installed, and it boots from its disk", s.Machine)
+		sentence = fmt.Sprintf("%s gets its first config, installs Talos and boots from disk", s.Machine)
 	case reconcile.ActTry:
-		sentence = fmt.Sprintf("%s tries its changed config, and rolls it back unless it stays healthy", s.Machine)
+		sentence = fmt.Sprintf("%s applies the new config in try mode (rolls back unless it stays healthy)", s.Machine)
 	case reconcile.ActConfirm:
-		sentence = fmt.Sprintf("%s keeps its changed config", s.Machine)
+		sentence = fmt.Sprintf("%s confirms the new config", s.Machine)
 	case reconcile.ActStage:
-		sentence = fmt.Sprintf("%s stores its changed config for its next boot (%s can't change while it runs)", s.Machine,
+		sentence = fmt.Sprintf("%s stages the new config (changing %s needs a reboot)", s.Machine,
 			cmp.Or(c.clean(in.Seen[s.Machine].Config.Why), "it"))
 	case reconcile.ActBootstrap:
 		sentence = fmt.Sprintf("etcd is bootstrapped on %s: %s", s.Machine, c.clean(s.Action.Why))
 	case reconcile.ActReset:
-		sentence = fmt.Sprintf("EPHEMERAL of %s is wiped and it reboots: %s", s.Machine, c.clean(s.Action.Why))
+		sentence = fmt.Sprintf("%s wipes EPHEMERAL and reboots: %s", s.Machine, c.clean(s.Action.Why))
 	case reconcile.ActCordon:
-		sentence = fmt.Sprintf("%s takes no more pods", s.Machine)
+		sentence = fmt.Sprintf("%s is cordoned", s.Machine)
 	case reconcile.ActEvict:
-		sentence = fmt.Sprintf("the pods on %s are moved away, as far as their budgets let them go, in at most %s", s.Machine, in.Cluster.Object.Spec.Rollout.Drain.Limit())
+		sentence = fmt.Sprintf("%s is drained, respecting PodDisruptionBudgets (timeout %s)", s.Machine, in.Cluster.Object.Spec.Rollout.Drain.Limit())
 	case reconcile.ActUncordon:
-		sentence = fmt.Sprintf("%s takes pods again", s.Machine)
+		sentence = fmt.Sprintf("%s is uncordoned", s.Machine)
 	case reconcile.ActReboot:
 		sentence = fmt.Sprintf("%s reboots: %s", s.Machine, c.clean(s.Action.Why))
 	case reconcile.ActRemoveMember:
-		sentence = fmt.Sprintf("the etcd member of %s is removed over %s: %s", s.Machine, s.Action.Via, c.clean(s.Action.Why))
+		sentence = fmt.Sprintf("the etcd member of %s is removed through %s: %s", s.Machine, s.Action.Via, c.clean(s.Action.Why))
 	}
 	step.Sentence = sentence
 	return step
@@ -257,7 +257,7 @@ func (c *clusterPlan) reboots(end reconcile.Input) {
 		if m.Reason != "RebootRequired" {
 			continue
 		}
-		message := fmt.Sprintf("it waits (rollout.reboots is %s): %s", policy, m.Message)
+		message := fmt.Sprintf("waiting (rollout.reboots is %s): %s", policy, m.Message)
 		c.out.Reboots = append(c.out.Reboots, Reboot{Machine: m.Name, When: "waiting", Because: m.RebootBecause, Drain: drain.String(),
 			Message: joined("; ", message, c.etcdMeanwhile(end, m.Name))})
 	}
@@ -272,11 +272,11 @@ func (c *clusterPlan) etcdMeanwhile(end reconcile.Input, name string) string {
 	_, voters, healthy, need := reconcile.Members(end)
 	switch {
 	case voters == 1:
-		return "the Kubernetes API goes away until it is back, since it is the only etcd member"
+		return "it is the only etcd member, so the Kubernetes API is unavailable until it is back"
 	case healthy-1 < need:
-		return fmt.Sprintf("etcd would have %d healthy voters of %d and needs %d, so its reboot is refused", healthy-1, voters, need)
+		return fmt.Sprintf("etcd would have %d of %d healthy voters, and quorum is %d, so the reboot is refused", healthy-1, voters, need)
 	}
-	return fmt.Sprintf("etcd has %d of %d members meanwhile and needs %d", healthy-1, voters, need)
+	return fmt.Sprintf("etcd has %d of %d members during the reboot, and quorum is %d", healthy-1, voters, need)
 }
 
 // assumptions names what the plan takes for granted.
@@ -301,14 +301,13 @@ func (c *clusterPlan) assumptions(in reconcile.Input, f reconcile.Forecast) {
 		c.note("the etcd leader reboots last among the control planes, and the agent's own node last of all; --live with --state shows that order")
 	}
 	if first > 0 {
-		c.note("machines that are new here are taken to wait in maintenance mode, with their install disk there and empty")
+		c.note("this plan assumes that new machines are in maintenance mode and have an empty install disk")
 	}
 	if len(unproven) > 0 && c.options.TrustedNetworks == nil {
-		c.note("no spec.fingerprint stands on %s: first configs are sent only where the agent is started with --trust-maintenance-network for "+
-			"their network", list(unproven))
+		c.note("spec.fingerprint is not set on %s, so the agent needs --trust-maintenance-network to send the first config", list(unproven))
 	}
 	if c.out.Etcd.Bootstrap != "" && len(in.Cluster.Backups) > 0 {
-		c.note("etcd is bootstrapped only where the destinations of the backups hold no snapshot: one would prove a past")
+		c.note("etcd is bootstrapped only if the backup destinations have no snapshots, which would mean that the cluster ran before")
 	}
 	c.overCap()
 }
@@ -325,8 +324,8 @@ func (c *clusterPlan) overCap() {
 		}
 	}
 	if count := c.before.cluster.Object.Spec.ControlPlane.Count; approved > count+1 {
-		c.note("%d control planes are approved at the base and count is %d: each is taken for an etcd member, and not for one that is held; "+
-			"--live tells", approved, count)
+		c.note("%d control planes are approved at the base and count is %d; this plan assumes that all are etcd members and none is held; use --live to check",
+			approved, count)
 	}
 }
 

@@ -33,8 +33,8 @@ func (c *clusterPlan) documents() {
 	}
 	for _, b := range backupsOf(c.change.Base, c.name) {
 		if !slices.Contains(after, b.Metadata.Name) {
-			c.out.Backups = append(c.out.Backups, Document{b.Metadata.Name, "removed", c.clean(fmt.Sprintf("no more snapshots are taken for %s; "+
-				"those that are there stay where they are", b.Metadata.Name))})
+			c.out.Backups = append(c.out.Backups, Document{b.Metadata.Name, "removed", c.clean(fmt.Sprintf("%s takes no more snapshots; "+
+				"existing snapshots are kept", b.Metadata.Name))})
 		}
 	}
 	c.operations()
@@ -65,21 +65,21 @@ func (c *clusterPlan) backup(change string, b *schema.TalosEtcdBackup) {
 	if s3 := b.Spec.Destination.S3; s3 != nil {
 		where = fmt.Sprintf("s3://%s/%s at %s", s3.Bucket, s3.Prefix, s3.Endpoint)
 	}
-	sentence := fmt.Sprintf("a snapshot of etcd goes to %s at %q (UTC)", where, cmp.Or(b.Spec.Schedule, "0 * * * *"))
+	sentence := fmt.Sprintf("etcd snapshots are uploaded to %s on schedule %q (UTC)", where, cmp.Or(b.Spec.Schedule, "0 * * * *"))
 	if b.Spec.Suspend {
-		sentence = fmt.Sprintf("it is suspended: no snapshot is taken, and none is pruned in %s", where)
+		sentence = fmt.Sprintf("it is suspended, so no snapshots are taken or pruned in %s", where)
 	}
 	keep := 24
 	if r := b.Spec.Retention; r != nil {
 		if r.KeepLast != nil {
 			keep = *r.KeepLast
 		}
-		sentence += fmt.Sprintf("; kept are the last %d, one a day for %d days and one a week for %d weeks", keep, r.KeepDaily, r.KeepWeekly)
+		sentence += fmt.Sprintf("; retention keeps the last %d, %d daily and %d weekly", keep, r.KeepDaily, r.KeepWeekly)
 	} else {
-		sentence += fmt.Sprintf("; the last %d are kept", keep)
+		sentence += fmt.Sprintf("; retention keeps the last %d", keep)
 	}
 	if b.Spec.Drill != nil {
-		sentence += fmt.Sprintf("; a restore is drilled at %q", b.Spec.Drill.Schedule)
+		sentence += fmt.Sprintf("; restore drills run on schedule %q", b.Spec.Drill.Schedule)
 	}
 	c.out.Backups = append(c.out.Backups, Document{b.Metadata.Name, change, c.clean(sentence)})
 }
@@ -99,9 +99,9 @@ func (c *clusterPlan) operations() {
 			continue
 		}
 		namespace := operation.Namespaces(o.Spec, false)[0]
-		sign := fmt.Sprintf("it runs only with a signature for the namespace %s beside it (%s.sig)", namespace, o.Source.File)
+		sign := fmt.Sprintf("it needs a signature for namespace %s in %s.sig", namespace, o.Source.File)
 		if kind := o.Spec.Kind; kind == schema.OperationResume || kind == schema.OperationCancel {
-			namespace, sign = "", fmt.Sprintf("it runs only with a signature beside it (%s.sig), for the namespace that the named operation needs", o.Source.File)
+			namespace, sign = "", fmt.Sprintf("it needs a signature in %s.sig, for the same namespace as the operation that it names", o.Source.File)
 		}
 		c.out.Operations = append(c.out.Operations, Operation{Name: o.Metadata.Name, Kind: string(o.Spec.Kind), Namespace: namespace,
 			Sentence: c.clean(operation.Sentence(o.Spec) + "; " + sign)})

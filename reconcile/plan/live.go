@@ -20,7 +20,7 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	known := false
 	if look.State != nil {
 		if in.State, err = look.State(ctx, c.name, bundle); err != nil {
-			return nil, fmt.Errorf("the state of %s can't be read: %w", c.name, err)
+			return nil, fmt.Errorf("cannot read the state of %s: %w", c.name, err)
 		}
 		known = in.State != nil
 	}
@@ -70,16 +70,16 @@ func (c *clusterPlan) remember(in *reconcile.Input, seen map[string]talos.Observ
 	}
 	switch {
 	case c.options.Look.State != nil:
-		c.note("the state holds nothing of %s yet", c.name)
+		c.note("there is no state for %s yet", c.name)
 		return
 	case len(marks) == 0:
-		c.note("without --state it isn't known what the agent remembers of %s", c.name)
+		c.note("the state of %s is unknown without --state", c.name)
 		return
 	}
 	found := slices.Sorted(maps.Keys(marks))
 	in.Mark = found[0]
 	c.after.compare = reconcile.NewComparer(c.change.Proposed, c.after.cluster.Object, c.bundle, c.options.Identities, in.Mark)
-	c.note("without --state it isn't known what the agent remembers of %s: machines that bear the mark of the state %s are taken for its own", c.name, in.Mark)
+	c.note("the state of %s is unknown without --state; this plan assumes that the agent manages the machines with state ID %s", c.name, in.Mark)
 }
 
 // dryRuns puts what the machines showed into the plan, and asks those whose config changes what they would say to it.
@@ -114,13 +114,13 @@ func notAsked(in reconcile.Input, name string, s reconcile.Seen) string {
 	view := s.Config
 	switch {
 	case s.Mode != talos.ModeConfigured:
-		return name + " is in maintenance mode, where nothing authenticates it"
+		return name + " is in maintenance mode and cannot be authenticated"
 	case view.Owner != "" && view.Owner != in.Mark:
-		return fmt.Sprintf("%s bears the mark of another Ichor's state (%s)", name, view.Owner)
+		return fmt.Sprintf("%s is managed by another Ichor instance (state ID %s)", name, view.Owner)
 	case view.Persistent != "" && view.Persistent != view.Active:
-		return fmt.Sprintf("%s runs another config than it stores: a dry run could take back what is tried", name)
+		return fmt.Sprintf("the active and stored configs of %s differ, and a dry run could roll back a config in try mode", name)
 	case view.Problem != "" || view.Wanted == "":
-		return "its config can't be rendered"
+		return "its config cannot be rendered"
 	}
 	return ""
 }

@@ -45,7 +45,7 @@ func (r *Report) WriteMarkdown(w io.Writer) error {
 		}
 	}
 	if m.cut > 0 {
-		m.text.WriteString(fmt.Sprintf("\n_%s left out, because a comment has room for %d characters; `ichor plan` shows all._\n",
+		m.text.WriteString(fmt.Sprintf("\n_%s omitted to fit the comment limit of %d characters; run `ichor plan` to see everything._\n",
 			counted(m.cut, "part was", "parts were"), mostMarkdown))
 	}
 	if _, err := io.WriteString(w, m.text.String()); err != nil {

@@ -30,14 +30,14 @@ func (n talosNodes) DryRun(ctx context.Context, target talos.Target, uuid string
 	case err != nil:
 		return fmt.Errorf("%w (%w)", err, talos.ErrNotSent)
 	case !strings.EqualFold(found, uuid):
-		return fmt.Errorf("the machine there has the UUID %s and not %s: %w", found, uuid, talos.ErrNotSent)
+		return fmt.Errorf("the machine has UUID %s instead of %s: %w", found, uuid, talos.ErrNotSent)
 	}
 	active, persistent, err := session.ConfigDigests(ctx)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w (%w)", err, talos.ErrNotSent)
 	case persistent != "" && persistent != active:
-		return fmt.Errorf("it runs another config than it stores, and a dry run could take back what is tried: %w", talos.ErrNotSent)
+		return fmt.Errorf("its active and stored configs differ, and a dry run could roll back a config in try mode: %w", talos.ErrNotSent)
 	}
 	mode := talos.ApplyTry
 	if staged {

@@ -120,7 +120,7 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	c.refusals()
 	switch {
 	case len(c.out.Refused) > 0:
-		c.out.Reason, c.out.Message = "RevisionRefused", "the agent would stay on the revision before, and nothing would be done for this change"
+		c.out.Reason, c.out.Message = "RevisionRefused", "the agent would refuse this change and stay on the previous revision"
 	case after == nil:
 		c.removed()
 	default:
@@ -168,10 +168,10 @@ func (c *clusterPlan) refusals() {
 // removed is a cluster that is taken out of Git.
 func (c *clusterPlan) removed() {
 	c.out.Change, c.out.Reason = "removed", "NoCluster"
-	c.out.Message = "the TalosCluster is no longer in Git: nothing is done to its machines, which run on as they are"
+	c.out.Message = "the TalosCluster is no longer in Git; its machines keep running unmanaged"
 	for _, m := range c.change.Base.MachinesOf(c.name) {
 		c.out.Machines = append(c.out.Machines, Machine{Name: m.Metadata.Name, Role: string(m.Spec.Role), Address: m.Spec.Endpoint,
-			Outcome: OutcomeUnmanaged, Reason: "NoCluster", Message: m.Metadata.Name + " runs on as it is"})
+			Outcome: OutcomeUnmanaged, Reason: "NoCluster", Message: m.Metadata.Name + " keeps running unmanaged"})
 	}
 	c.out.Counts.Unmanaged = len(c.out.Machines)
 }
@@ -197,7 +197,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	var started map[string]string
 	if c.options.Look != nil {
 		if !real {
-			return fmt.Errorf("the machines of %s can't be looked at: its secrets bundle can't be opened; give --age-identity, or leave --live out", c.name)
+			return fmt.Errorf("cannot probe the machines of %s without decrypting its secrets bundle; pass --age-identity, or omit --live", c.name)
 		}
 		closeNodes, err := c.look(ctx, &in, newBundle)
 		if err != nil {
@@ -314,16 +314,16 @@ func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *talos
 	case closed:
 		if c.standIn == nil {
 			if c.standIn, err = talos.GenerateBundle(validate.StandInContract); err != nil {
-				return nil, nil, false, false, fmt.Errorf("making secrets to render configs with: %w", err)
+				return nil, nil, false, false, fmt.Errorf("generating placeholder secrets: %w", err)
 			}
 		}
-		c.note("the secrets bundle can't be opened here, so configs are rendered with made-up secrets on both sides; the diff shows no secret either way")
+		c.note("the secrets bundle cannot be decrypted here, so configs are rendered with placeholder secrets; diffs never show secrets")
 		if c.bundleChanged(before) {
-			c.note("the file of the secrets bundle changed: whether the bundle in it did can't be told from here (give --age-identity); the agent refuses another cluster's")
+			c.note("the secrets bundle file changed; pass --age-identity to check its contents, because the agent refuses a bundle of another cluster")
 		}
 		return c.standIn, c.standIn, false, false, nil
 	case err != nil:
-		c.refuse("secrets", "the agent could do nothing: "+err.Error())
+		c.refuse("secrets", "the agent could not manage this cluster: "+err.Error())
 		return nil, nil, false, true, nil
 	}
 	c.options.Scrubber.Add(proposed.Scalars()...)
@@ -333,21 +333,20 @@ func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *talos
 	old, err = reconcile.OpenBundle(c.change.Base, before, c.options.Identities)
 	if err != nil {
 		if c.bundleChanged(before) {
-			c.note("the secrets bundle of the base can't be opened here, so the one of this change stands for both")
+			c.note("the base's secrets bundle cannot be decrypted here, so the proposed bundle is used for both sides")
 		}
 		return proposed, proposed, true, false, nil
 	}
 	c.options.Scrubber.Add(old.Scalars()...)
 	if old.Fingerprint() != proposed.Fingerprint() {
-		c.refuse("WrongBundle", "the secrets bundle is another one than before: cluster ID and cluster secret must stay, or every backup would be "+
-			"orphaned; put the former one back")
+		c.refuse("WrongBundle", "the secrets bundle has a different cluster ID or cluster secret, which would orphan every backup; restore the previous bundle")
 		return nil, nil, false, true, nil
 	}
 	return old, proposed, true, false, nil
 }
 
 func (c *clusterPlan) refuse(reason, message string) {
-	c.out.Reason, c.out.Message = "RevisionRefused", "nothing would be done for this change"
+	c.out.Reason, c.out.Message = "RevisionRefused", "the agent would not apply this change"
 	c.out.Refused = append(c.out.Refused, c.options.Scrubber.Text(reason+": "+message))
 }
 

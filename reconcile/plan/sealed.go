@@ -47,7 +47,7 @@ func (c *clusterPlan) leaveOutSealed(fleet *schema.Fleet, s *side) {
 		}
 		if closed := slices.Concat(all, role, own); len(closed) > 0 {
 			s.closed[m.Metadata.Name] = closed
-			c.note("%s can't be opened here (give --age-identity): what it sets is left out on both sides", fileNames(closed))
+			c.note("cannot decrypt %s, so its settings are omitted from both sides; pass --age-identity", fileNames(closed))
 		}
 		s.cluster.Machines[n] = &machine
 	}
@@ -65,7 +65,7 @@ func (c *clusterPlan) closedDiffer(name, uuid string) string {
 	if slices.Equal(before, after) {
 		return ""
 	}
-	return fmt.Sprintf("what sealed patches set for %s changes, and they can't be opened here (%s); give --age-identity", name,
+	return fmt.Sprintf("encrypted patches of %s changed and cannot be decrypted (%s); pass --age-identity", name,
 		fileNames(slices.Concat(before, after)))
 }
 

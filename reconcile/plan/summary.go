@@ -35,8 +35,8 @@ func (p *planner) conclude() {
 	}
 	r.Refused = r.Refused || errorCount > 0
 	if p.change.Base == nil && p.options.Look == nil {
-		r.Notes = append(r.Notes, "there is no base: this is what would happen to clusters that are new, all of their machines waiting in maintenance "+
-			"mode; --base REVISION shows what a change does to clusters that run, --live what the machines run now")
+		r.Notes = append(r.Notes, "there is no base, so this plan assumes new clusters with all machines in maintenance mode; "+
+			"use --base REVISION to plan a change to running clusters, or --live to compare with the machines")
 	}
 	r.Summary = total.sentence(documents)
 	if r.Refused {
@@ -72,10 +72,10 @@ func (c Counts) sentence(documents int) string {
 	add(c.Reboot, "needs a reboot", "need a reboot")
 	add(c.Upgrade, "needs an upgrade", "need an upgrade")
 	add(c.Never, "gets a change that does not take effect", "get a change that does not take effect")
-	add(c.Waiting, "is not changed now", "are not changed now")
-	add(c.Unknown, "can't be told about from here", "can't be told about from here")
+	add(c.Waiting, "is not changed yet", "are not changed yet")
+	add(c.Unknown, "cannot be compared", "cannot be compared")
 	add(c.Unmanaged, "is no longer managed", "are no longer managed")
-	add(c.Nothing, "stays as it is", "stay as they are")
+	add(c.Nothing, "is unchanged", "are unchanged")
 	if documents > 0 {
 		parts = append(parts, counted(documents, "backup or operation", "backups or operations")+" new or changed")
 	}

@@ -80,7 +80,7 @@ func (c *Cluster) headline() string {
 	}
 	text := c.Counts.sentence(0)
 	if c.Change == "new" {
-		text = "it is new; " + text
+		text = "new cluster; " + text
 	}
 	return text
 }
@@ -129,10 +129,10 @@ func (c *Cluster) lines() []string {
 		}
 	}
 	if n := c.dryRuns(); n > 0 {
-		add("dry runs that machines took: %d", n)
+		add("successful dry runs: %d", n)
 	}
 	if len(c.Etcd.Joins)+len(c.Etcd.Removed) > 0 || c.Etcd.Bootstrap != "" {
-		add("etcd ends with %s: %s", counted(len(c.Etcd.Members), "member"), list(c.Etcd.Members))
+		add("etcd will have %s: %s", counted(len(c.Etcd.Members), "member"), list(c.Etcd.Members))
 	}
 	for _, d := range c.Backups {
 		add("backup %s is %s: %s", d.Name, d.Change, d.Sentence)
@@ -141,7 +141,7 @@ func (c *Cluster) lines() []string {
 		add("operation %s %s", o.Name, o.Sentence)
 	}
 	if c.Reason == "Paused" || c.Reason == "OriginUnknown" || c.Reason == "Locked" || c.Reason == "BootstrapRefused" {
-		add("the cluster (%s): %s", c.Reason, c.Message)
+		add("cluster status (%s): %s", c.Reason, c.Message)
 	}
 	return lines
 }

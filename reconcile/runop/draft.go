@@ -58,13 +58,13 @@ func Write(target *Target, request Request, options Options) (*Draft, error) {
 	data := encode(name, spec)
 	op, refusal := operation.Read(name+".yaml", data)
 	if refusal != nil {
-		return nil, usage("correct what was given", "the operation can't be written: %s", refusal.Message)
+		return nil, usage("correct the arguments", "cannot create the operation: %s", refusal.Message)
 	}
 	if op.Spec.Reason != request.Reason {
-		return nil, usage("write it in one line", "the reason holds a line's end, which would be read as a blank")
+		return nil, usage("write it on one line", "the reason contains a line break")
 	}
 	if refusal := operation.CheckTimes(op.Spec, override, options.Now); refusal != nil {
-		return nil, usage("give another --expires", "%s", refusal.Message)
+		return nil, usage("change --expires", "%s", refusal.Message)
 	}
 	op.Source.File = path.Join(options.Folder, name+".yaml")
 	return &Draft{Operation: op, Target: target, Path: op.Source.File, Data: data, Override: override}, nil
@@ -74,9 +74,9 @@ func checkLife(life time.Duration, spec schema.OperationSpec, override bool) err
 	most, why := operation.MaxLife(spec, override)
 	switch {
 	case life < time.Minute:
-		return usage("give --expires 24h", "the operation would expire after %s, before an agent could look at it", life)
+		return usage("use a longer --expires, such as 24h", "the operation would expire after %s, before an agent could see it", life)
 	case life > most:
-		return usage("give a shorter --expires", "the operation would wait %s, and %s", life, why)
+		return usage("use a shorter --expires", "the operation would be valid for %s, but %s", life, why)
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 		ExpiresAt: created.Add(request.Life.Truncate(time.Second)), Reason: request.Reason}
 	t := request.Type()
 	if t.Body == "" {
-		return spec, fmt.Errorf("operations of kind %s are not written by run-op", request.Kind)
+		return spec, fmt.Errorf("run-op cannot create %s operations", request.Kind)
 	}
 	var err error
 	if t.Kind == schema.OperationEtcdRestore {
@@ -139,15 +139,15 @@ func (t *Target) ref(request Request, state *statefile.State) (schema.MachineRef
 	case t.Machine != nil && t.Machine.Spec.UUID == "":
 		return ref, usage("set its spec.uuid", "%s has no UUID in Git, which an operation needs to identify it", ref.Name)
 	case t.Machine != nil && ref.UUID != "" && !strings.EqualFold(t.Machine.Spec.UUID, ref.UUID):
-		return ref, usage("leave --uuid out, or name the machine that is meant", "Git declares %s with the UUID %s, and --uuid is %s", ref.Name, t.Machine.Spec.UUID, ref.UUID)
+		return ref, usage("omit --uuid, or name the intended machine", "Git declares %s with UUID %s, but --uuid is %s", ref.Name, t.Machine.Spec.UUID, ref.UUID)
 	case t.Machine != nil:
 		ref.UUID = t.Machine.Spec.UUID
 	case ref.UUID == "" && state != nil && state.Machines[ref.Name] != nil && state.Machines[ref.Name].UUID != "":
 		ref.UUID = state.Machines[ref.Name].UUID
 	case ref.UUID == "" && state != nil:
-		return ref, usage("look at ichor status, or give --uuid", "neither Git nor the state knows a machine %s of %s", ref.Name, t.Cluster.Name())
+		return ref, usage("check 'ichor status', or pass --uuid", "machine %s of %s is not in Git or in the state", ref.Name, t.Cluster.Name())
 	case ref.UUID == "":
-		return ref, usage("give --state URL, which remembers it, or --uuid", "%s is not in Git any more, and an operation names a machine by its UUID too", ref.Name)
+		return ref, usage("pass --state URL or --uuid", "%s is not in Git, so its UUID is unknown", ref.Name)
 	}
 	return ref, nil
 }
@@ -173,7 +173,7 @@ func (t *Target) restore(request Request, state *statefile.State) (*schema.Resto
 			continue
 		}
 		if m.Spec.UUID == "" {
-			return nil, usage("set its spec.uuid, or leave it out of --without", "%s has no UUID in Git", name)
+			return nil, usage("set its spec.uuid, or omit it from --without", "%s has no UUID in Git", name)
 		}
 		if restore.Without == nil {
 			restore.Without = map[string]string{}
@@ -182,11 +182,11 @@ func (t *Target) restore(request Request, state *statefile.State) (*schema.Resto
 	}
 	for _, name := range asked.Without {
 		if restore.Without[name] == "" {
-			return nil, usage("leave it out, or name one of them", "--without %s names none of the control planes of %s", printable.Text(name), t.Cluster.Name())
+			return nil, usage("omit it, or name a control plane", "--without %s is not a control plane of %s", printable.Text(name), t.Cluster.Name())
 		}
 	}
 	if len(restore.ControlPlanes) == 0 {
-		return nil, usage("for a cluster that is gone: ichor restore --recover-cluster", "no control plane of %s is left to restore on", t.Cluster.Name())
+		return nil, usage("to recover a lost cluster, run 'ichor restore --recover-cluster'", "no control plane of %s is left to restore on", t.Cluster.Name())
 	}
 	return restore, nil
 }

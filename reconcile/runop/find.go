@@ -100,7 +100,7 @@ func Find(fleet *schema.Fleet, commit string, request Request) (*Target, error) 
 	case schema.TargetMachine:
 		target.Machine = target.Cluster.Machine(request.Target)
 		if target.Machine == nil && request.Action != schema.ActionRemove {
-			return nil, usage("name one of them", "%s has no machine %s; it has %s", name, printable.Text(request.Target), machineNames(target.Cluster.Machines))
+			return nil, usage("choose one of them", "%s has no machine %s; it has %s", name, printable.Text(request.Target), machineNames(target.Cluster.Machines))
 		}
 	case schema.TargetBackup:
 		if target.Backup, err = findBackup(target.Cluster, request.Target); err != nil {
@@ -120,13 +120,13 @@ func findCluster(fleet *schema.Fleet, request Request) (*schema.TalosCluster, er
 	slices.Sort(names)
 	has := strings.Join(names, ", ")
 	if len(names) == 0 {
-		return nil, usage("'ichor validate' says what can't be read; --path names the folder of the fleet", "the repository holds no TalosCluster that can be read")
+		return nil, usage("run 'ichor validate' to find errors, or set --path to the fleet directory", "the repository has no valid TalosCluster")
 	}
 	if request.Cluster != "" {
 		if c := fleet.Cluster(request.Cluster); c != nil {
 			return c, nil
 		}
-		return nil, usage("name one of them with --cluster", "the repository holds no TalosCluster %s; it holds %s", printable.Text(request.Cluster), has)
+		return nil, usage("choose one with --cluster", "the repository has no TalosCluster %s; it has %s", printable.Text(request.Cluster), has)
 	}
 	if len(names) == 1 {
 		return fleet.Clusters[0], nil
@@ -134,18 +134,18 @@ func findCluster(fleet *schema.Fleet, request Request) (*schema.TalosCluster, er
 	found := clustersWith(fleet, request)
 	switch {
 	case request.Type().Target == schema.TargetCluster:
-		return nil, usage("name one with --cluster", "the repository has several clusters: %s", has)
+		return nil, usage("choose one with --cluster", "the repository has several clusters: %s", has)
 	case len(found) == 1 && fleet.Cluster(found[0]) != nil:
 		return fleet.Cluster(found[0]), nil
 	case len(found) > 1:
-		return nil, usage("name one with --cluster", "%s is in several clusters: %s", printable.Text(request.Target), strings.Join(found, ", "))
+		return nil, usage("choose one with --cluster", "%s is in several clusters: %s", printable.Text(request.Target), strings.Join(found, ", "))
 	}
-	return nil, usage("name the cluster with --cluster", "none of the clusters (%s) has %s", has, what(request))
+	return nil, usage("specify the cluster with --cluster", "none of the clusters (%s) has %s", has, what(request))
 }
 
 func what(request Request) string {
 	if request.Target == "" {
-		return "a TalosEtcdBackup that could be meant"
+		return "a TalosEtcdBackup"
 	}
 	return printable.Text(request.Target)
 }
@@ -201,11 +201,11 @@ func findBackup(cluster reconcile.Cluster, name string) (*schema.TalosEtcdBackup
 	}
 	switch {
 	case len(names) == 0:
-		return nil, usage("write one: docs/kinds/talosetcdbackup.md", "%s has no TalosEtcdBackup", cluster.Name())
+		return nil, usage("add one; see docs/kinds/talosetcdbackup.md", "%s has no TalosEtcdBackup", cluster.Name())
 	case name == "":
-		return nil, usage("name one of them", "%s has %d backups: %s", cluster.Name(), len(names), strings.Join(names, ", "))
+		return nil, usage("choose one of them", "%s has %d backups: %s", cluster.Name(), len(names), strings.Join(names, ", "))
 	}
-	return nil, usage("name one of them", "%s has no TalosEtcdBackup %s; it has %s", cluster.Name(), printable.Text(name), strings.Join(names, ", "))
+	return nil, usage("choose one of them", "%s has no TalosEtcdBackup %s; it has %s", cluster.Name(), printable.Text(name), strings.Join(names, ", "))
 }
 
 func findOperation(fleet *schema.Fleet, cluster, name string) *schema.TalosOperation {
@@ -228,7 +228,8 @@ func (t *Target) complete(request *Request, state *statefile.State) (override bo
 	}
 	if op := inState(state, request.Target, request.Digest); op != nil {
 		if digest != "" && digest != op.Digest {
-			return false, usage("look at both, and put the file back", "the file of %s in Git has the digest %.12s, and the agent accepted %.12s", op.Name, digest, op.Digest)
+			return false, usage("restore the accepted file in Git", "the file of %s in Git has digest %.12s, but the agent accepted %.12s",
+				op.Name, digest, op.Digest)
 		}
 		digest, override = op.Digest, op.Override
 		if request.Pause == 0 {
@@ -240,12 +241,12 @@ func (t *Target) complete(request *Request, state *statefile.State) (override bo
 	}
 	switch {
 	case request.Digest == "":
-		return false, usage("give --state URL, or --digest; 'ichor op list' names the operations", "neither Git nor the state knows an operation %s of %s",
+		return false, usage("pass --state URL or --digest; 'ichor op list' shows the operations", "operation %s of %s is not in Git or in the state",
 			printable.Text(request.Target), t.Cluster.Name())
 	case request.Kind == schema.OperationResume && request.Pause == 0 && state != nil:
-		return false, usage("'ichor op show' says where it stands", "%s has never paused, so there is nothing to resume", printable.Text(request.Target))
+		return false, usage("check its phase with 'ichor op show'", "%s has never paused, so there is nothing to resume", printable.Text(request.Target))
 	case request.Kind == schema.OperationResume && request.Pause == 0:
-		return false, usage("give --state URL, or --pause N as 'ichor op show' says", "which pause of %s is to end isn't known", printable.Text(request.Target))
+		return false, usage("pass --state URL, or --pause N with the number from 'ichor op show'", "cannot tell which pause of %s to resume", printable.Text(request.Target))
 	}
 	return override, nil
 }

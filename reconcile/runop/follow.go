@@ -120,9 +120,9 @@ func unseen(status *reconcile.ClusterStatus) string {
 	const waits = "no agent has seen the operation yet"
 	switch {
 	case status.Revision.Problem != "":
-		return fmt.Sprintf("%s: the repository can't be read: %s", waits, status.Revision.Problem)
+		return fmt.Sprintf("%s: cannot read the repository: %s", waits, status.Revision.Problem)
 	case status.Revision.Observed != "":
-		return fmt.Sprintf("%s; the newest commit that one saw is %.12s", waits, status.Revision.Observed)
+		return fmt.Sprintf("%s; the newest observed commit is %.12s", waits, status.Revision.Observed)
 	}
 	return waits
 }

@@ -19,8 +19,8 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	memory := next.Machines[name]
 	view := seen.Config
 	if !steps.Marked(in, memory, view.Owner) {
-		return core.Verdictf("ManagedElsewhere", "%s bears the mark of another Ichor's state (%s; ours is %s): it is read and "+
-			"never touched; run one Ichor for it, or take it over with ichor run-op adopt %s", name, view.Owner, in.Mark, name)
+		return core.Verdictf("ManagedElsewhere", "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed; "+
+			"run one instance per cluster, or take it over with 'ichor run-op adopt %s'", name, view.Owner, in.Mark, name)
 	}
 	if memory.Managed {
 		if view.Owner == in.Mark && CompareConfigs(next, name, view) == ConfigSame {
@@ -31,7 +31,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	sent := memory.ConfigSentFor != "" && memory.ConfigDigest != ""
 	switch {
 	case view.Active == "":
-		return core.Verdictf("ConfigUnread", "the config that %s runs could not be read: %s", name, cmp.Or(seen.Problem, "no reason given"))
+		return core.Verdictf("ConfigUnread", "cannot read the config of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case sent && view.Active == memory.ConfigDigest,
 		sent && view.Owner == in.Mark && next.Origin == statefile.OriginNew,
 		view.Problem == "" && view.BareSame:
@@ -40,8 +40,8 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 		memory.PersistentDigest = view.Persistent
 		return core.Verdict{}
 	}
-	return core.Verdictf("Adopting", "%s was configured before Ichor first saw it, and differs from Git%s: it is compared and never "+
-		"changed until nothing differs; put what it runs into Git, or let Ichor change it with ichor run-op adopt %s", name, SummarizeDiff(view.Diff), name)
+	return core.Verdictf("Adopting", "%s was configured outside Ichor and differs from Git%s, so it is only observed; "+
+		"make Git match its config, or let Ichor change it with 'ichor run-op adopt %s'", name, SummarizeDiff(view.Diff), name)
 }
 
 // SummarizeDiff returns the number of changed lines in a redacted diff, with the first few.
@@ -86,9 +86,9 @@ func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 // Unmanaged returns the verdict for a machine that is in the state but not in Git.
 func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
 	if first, uuid, aside := strings.Cut(name, steps.AsideMark); aside {
-		return core.Verdictf("Unmanaged", "the machine %s, which was %s (%s) before another one got that name, was not removed: it runs on as it is; to remove it, put "+
-			"its YAML back under a name of its own and run ichor run-op node remove with that, or remove it by hand", uuid, first, memory.Address)
+		return core.Verdictf("Unmanaged", "machine %s, formerly named %s (%s), lost its name to another machine but was not removed from the cluster; "+
+			"to remove it, add its YAML back under a new name and run 'ichor run-op node remove', or remove it manually", uuid, first, memory.Address)
 	}
-	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git and was not removed: it runs on as it is; to remove it, run "+
-		"'ichor run-op node remove %s', with --gone if it is permanently down", name, memory.Address, name)
+	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git but was not removed from the cluster; "+
+		"to remove it, run 'ichor run-op node remove %s', with --gone if it is permanently down", name, memory.Address, name)
 }

@@ -16,8 +16,8 @@ import (
 )
 
 // LostStateRemedy is the advice given when Ichor must not bootstrap.
-const LostStateRemedy = "bring it back from a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md), or sign a " +
-	"bootstrap of one if there is nothing to restore (ichor run-op bootstrap)"
+const LostStateRemedy = "restore a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md), " +
+	"or run 'ichor run-op bootstrap' if there is nothing to restore"
 
 // bootstrap plans the cluster's only Bootstrap call, on the earliest approved control plane. Every
 // guard must hold in this pass's observations; anything unknown blocks it.
@@ -27,8 +27,8 @@ func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible 
 		return nil, core.Verdict{}, false
 	}
 	if next.Origin != statefile.OriginNew {
-		return nil, core.Verdict{Reason: "NotBootstrapped", Message: "no control plane holds etcd data and this state doesn't know the cluster's past, so it is " +
-			"never bootstrapped by itself; " + LostStateRemedy}, false
+		return nil, core.Verdict{Reason: "NotBootstrapped",
+			Message: "no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically; " + LostStateRemedy}, false
 	}
 	if why := CannotBootstrap(in, next, wanted, says); why != "" {
 		return nil, core.Verdict{Reason: "WaitingForBootstrap", Message: why}, false
@@ -36,7 +36,7 @@ func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible 
 	past, why, need := speaksOfPast(in)
 	switch {
 	case need:
-		return nil, core.Verdict{Reason: "WaitingForBootstrap", Message: "the backup destinations are not listed yet"}, true
+		return nil, core.Verdict{Reason: "WaitingForBootstrap", Message: "the backup destinations have not been listed yet"}, true
 	case past:
 		return nil, core.Verdict{Reason: "BootstrapRefused", Message: why + "; " + LostStateRemedy}, false
 	case why != "":
@@ -46,20 +46,20 @@ func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible 
 	if next.Bootstrap != nil && next.Bootstrap.Machine != target {
 		target = next.Bootstrap.Machine
 		if !slices.Contains(wanted, target) {
-			return nil, core.Verdictf("BootstrapRefused", "a bootstrap of %s was begun and that machine is no longer wanted; another "+
-				"machine is never bootstrapped, since that might make a second cluster: put %s back", target, target), false
+			return nil, core.Verdictf("BootstrapRefused", "a bootstrap of %s was started, but it is no longer a desired control plane; "+
+				"bootstrapping another machine could create a second cluster, so add %s back", target, target), false
 		}
 	}
 	if !eligible(target) {
-		return nil, core.Verdictf("WaitingForBootstrap", "etcd is to be bootstrapped on %s, which is not to be touched at the moment", target), false
+		return nil, core.Verdictf("WaitingForBootstrap", "etcd must be bootstrapped on %s, which Ichor cannot change at the moment", target), false
 	}
 	seen, _ := in.Observed(target)
 	return &core.Action{
 		Kind: core.ActBootstrap, Machine: target, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1,
 		Facts: map[string]string{"data": "absent"},
-		Why: fmt.Sprintf("all %d wanted control planes are configured, booted and without etcd data; %s is the oldest approved",
+		Why: fmt.Sprintf("all desired control planes (%d) are configured, booted and have no etcd data; %s was approved first",
 			len(wanted), target),
-	}, core.Verdictf("Bootstrapping", "etcd is about to be bootstrapped on %s", target), false
+	}, core.Verdictf("Bootstrapping", "bootstrapping etcd on %s", target), false
 }
 
 // BootstrapObjection rechecks the guards against the state that will hold the intent. A signed
@@ -75,7 +75,7 @@ func BootstrapObjection(in core.Input, state *statefile.State, signed bool) stri
 	}
 	_, why, need := speaksOfPast(&in)
 	if need {
-		return "the backup destinations are not listed"
+		return "the backup destinations have not been listed"
 	}
 	return why
 }
@@ -86,14 +86,14 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 		return "no control plane is approved; set spec.approved: true on one TalosMachine of role controlplane"
 	}
 	if next.Intent != nil {
-		return fmt.Sprintf("what became of %s on %s is not known yet", next.Intent.Action, next.Intent.Machine)
+		return fmt.Sprintf("the result of %s on %s is not known yet", next.Intent.Action, next.Intent.Machine)
 	}
 	for _, name := range wanted {
 		seen, ok := in.Observed(name)
 		memory := next.Machines[name]
 		switch {
 		case !ok || seen.Mode == talos.ModeUnknown:
-			return fmt.Sprintf("%s (%s) doesn't answer; every wanted control plane must be seen without etcd data first",
+			return fmt.Sprintf("%s (%s) is unreachable; every desired control plane must first report that it has no etcd data",
 				name, in.Endpoint(name))
 		case seen.Mode != talos.ModeConfigured:
 			if v, said := says[name]; said && !v.None() {
@@ -103,15 +103,15 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 		case seen.Stage != "booting" && seen.Stage != "running":
 			return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 		case seen.Etcd.Data == talos.Unknown:
-			return fmt.Sprintf("whether %s holds etcd data is not known: %s", name, cmp.Or(seen.Problem, "it is still booting"))
+			return fmt.Sprintf("cannot tell whether %s has etcd data: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		case seen.Etcd.Data == talos.Yes:
-			return fmt.Sprintf("%s holds etcd data", name)
+			return fmt.Sprintf("%s has etcd data", name)
 		case memory == nil || !memory.Managed || seen.Config.Owner != "" && seen.Config.Owner != in.Mark:
-			return fmt.Sprintf("%s was not configured by this Ichor", name)
+			return fmt.Sprintf("%s was not configured by this Ichor instance", name)
 		case seen.Discovery == nil:
-			return fmt.Sprintf("what %s knows by discovery could not be read: %s", name, cmp.Or(seen.Problem, "it is still booting"))
+			return fmt.Sprintf("cannot read the discovered members on %s: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		case seen.Etcd.MemberID != 0 || seen.Etcd.Members != nil:
-			return fmt.Sprintf("the etcd on %s answers", name)
+			return fmt.Sprintf("etcd is already running on %s", name)
 		}
 	}
 	return otherMembers(in, next, wanted)
@@ -126,7 +126,7 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) string
 	sort.Strings(names)
 	for _, name := range names {
 		if m := next.Machines[name]; m.MemberID != "" && !m.Removed && !slices.Contains(wanted, name) {
-			return fmt.Sprintf("%s was an etcd member when last seen and is not among the wanted control planes", name)
+			return fmt.Sprintf("%s was last seen as an etcd member and is not a desired control plane", name)
 		}
 	}
 	// Any machine with a certificate of this cluster counts, even if its UUID is unexpected.
@@ -136,9 +136,9 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) string
 			continue
 		}
 		if seen.Etcd.Data == talos.Yes {
-			return fmt.Sprintf("the machine at %s (%s) holds etcd data", in.Endpoint(name), name)
+			return fmt.Sprintf("the machine at %s (%s) has etcd data", in.Endpoint(name), name)
 		}
-		return fmt.Sprintf("whether the machine at %s (%s) holds etcd data is not known: %s", in.Endpoint(name), name,
+		return fmt.Sprintf("cannot tell whether the machine at %s (%s) has etcd data: %s", in.Endpoint(name), name,
 			cmp.Or(seen.Problem, "it is still booting"))
 	}
 	looked := append(slices.Clone(wanted), withoutData(in, next)...)
@@ -146,8 +146,8 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) string
 		seen, _ := in.Observed(name)
 		for _, found := range seen.Discovery {
 			if found.MachineType != "worker" && !Explained(in, looked, found) {
-				return fmt.Sprintf("discovery lists %s (%s) as a control plane, which is none of the wanted ones and may be an etcd "+
-					"member; remove it, or wait 30 minutes for discovery to forget it", found.Name, strings.Join(found.Addresses, ", "))
+				return fmt.Sprintf("discovery lists an unexpected control plane, %s (%s), that may be an etcd member; "+
+					"remove it, or wait 30 minutes for its discovery entry to expire", found.Name, strings.Join(found.Addresses, ", "))
 			}
 		}
 	}

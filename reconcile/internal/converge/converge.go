@@ -26,7 +26,7 @@ func EnrollMachines(d *steps.Decision) []core.Action {
 			memory.ConfigSentFor = approvalKey(d.In, m)
 		}
 		if why := d.In.Deferred[name]; seen.Mode == talos.ModeMaintenance && why != "" {
-			d.Verdicts[name] = core.Verdictf("NotConfigured", "%s could not be given its config and is asked again soon: %s", name, why)
+			d.Verdicts[name] = core.Verdictf("NotConfigured", "could not configure %s, and will retry: %s", name, why)
 			continue
 		}
 		if seen.Mode == talos.ModeMaintenance {

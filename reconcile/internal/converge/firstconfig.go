@@ -29,20 +29,20 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 	// Older approvals count as used too; otherwise a Git revert would renew one.
 	if memory.ConfigSentFor != "" && key <= memory.ConfigSentFor {
 		if memory.ConfigSentTo == seen.Fingerprint && memory.ConfigSentTo != "" {
-			return nil, core.Verdictf("Configuring", "%s was given its config and has not left maintenance mode yet", name)
+			return nil, core.Verdictf("Configuring", "%s received its config and has not left maintenance mode yet", name)
 		}
-		return nil, core.Verdictf("NeedsApproval", "%s (%s) is in maintenance mode although its config was sent, or may have been, "+
-			"for the approval of %s: an address and a UUID in Git don't prove that it is the same machine; look at its console and renew "+
-			"spec.approvalDecision.at", name, m.Spec.Endpoint, memory.ConfigSentFor)
+		return nil, core.Verdictf("NeedsApproval", "%s (%s) is in maintenance mode, but its approval of %s was already used to send a config; "+
+			"its address and UUID do not prove that it is the same machine, so check its console and renew spec.approvalDecision.at",
+			name, m.Spec.Endpoint, memory.ConfigSentFor)
 	}
 	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != "" {
 		return nil, core.Verdict{Reason: "NotTrusted", Message: why}
 	}
 	if seen.Config.Problem != "" {
-		return nil, core.Verdictf("RenderFailed", "the config of %s can't be rendered: %s", name, seen.Config.Problem)
+		return nil, core.Verdictf("RenderFailed", "cannot render the config of %s: %s", name, seen.Config.Problem)
 	}
 	if seen.Config.DiskProblem != "" {
-		return nil, core.Verdictf("DiskRefused", "%s is not installed: %s", name, seen.Config.DiskProblem)
+		return nil, core.Verdictf("DiskRefused", "cannot install %s: %s", name, seen.Config.DiskProblem)
 	}
 	if v := bootImageLoss(name, seen.Observation, seen.Config.Installer); !v.None() {
 		return nil, v
@@ -57,8 +57,8 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 	return &core.Action{
 		Kind: core.ActFirstConfig, Machine: name, UUID: seen.UUID, Boot: seen.Fingerprint, Digest: seen.Config.Wanted, Approval: key,
 		Facts: map[string]string{"mode": "maintenance"}, Attempt: attempt,
-		Why: fmt.Sprintf("%s is in maintenance mode and approved (%s): it gets its first config", name, key),
-	}, core.Verdictf("Configuring", "%s is in maintenance mode and about to get its first config", name)
+		Why: fmt.Sprintf("applying the first config to %s, which is in maintenance mode and approved (%s)", name, key),
+	}, core.Verdictf("Configuring", "applying the first config to %s", name)
 }
 
 // Untrusted returns why a machine in maintenance mode must not get a config where it responded, or "".
@@ -67,8 +67,9 @@ func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.
 	if found.Spec.Endpoint = cmp.Or(seen.FoundAt, m.Spec.Endpoint); Trusted(&found, seen.Fingerprint, networks) {
 		return ""
 	}
-	return fmt.Sprintf("%s shows the fingerprint %s, which is not its spec.fingerprint, and %s is not in a trusted network; Talos changes the fingerprint "+
-		"at each boot, every 12 hours and with the machine's addresses, hostname or time sync, so copy the latest from its console, or use --trust-maintenance-network",
+	return fmt.Sprintf("%s has fingerprint %s, which is not its spec.fingerprint, and %s is not in a trusted network; "+
+		"copy the current fingerprint from its console (it changes at each boot, every 12 hours, and with the machine's addresses, "+
+		"hostname or time sync), or use --trust-maintenance-network",
 		m.Metadata.Name, seen.Fingerprint, found.Spec.Endpoint)
 }
 

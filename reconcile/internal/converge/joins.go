@@ -111,17 +111,17 @@ func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 		kind, grace := "a learner", in.Timing.LearnerGrace
 		switch {
 		case member.Name == "":
-			kind, grace = "an etcd member without a name", in.Timing.NamelessGrace
+			kind, grace = "an unnamed etcd member", in.Timing.NamelessGrace
 		case !member.Learner:
 			continue // It has been promoted.
 		}
 		age := in.ElapsedAtLeast(core.JoinMoment(key), join.FirstSeen)
 		if age < grace {
-			says[join.Machine] = core.Verdictf("Joining", "%s is %s (%s) since %s; it is mended if it stays one for %s",
+			says[join.Machine] = core.Verdictf("Joining", "%s has been %s (%s) since %s; Ichor repairs it after %s",
 				join.Machine, kind, key, join.FirstSeen.Format(time.RFC3339), grace)
 			continue
 		}
-		says[join.Machine] = core.Verdictf("JoinStuck", "%s is %s (%s) since %s, longer than %s: it is removed from etcd and joins again",
+		says[join.Machine] = core.Verdictf("JoinStuck", "%s has been %s (%s) since %s, longer than %s; removing it from etcd so that it can rejoin",
 			join.Machine, kind, key, join.FirstSeen.Format(time.RFC3339), grace)
 		if first == nil && mendable(join.Machine) && !tooSoon(in, join) {
 			first = removal(in, etcd, mendable, join.Machine, member, join.Acts+1, fmt.Sprintf("%s has been %s since %s", join.Machine, kind,
@@ -149,14 +149,13 @@ func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 			says[join.Machine] = stuck
 			continue
 		}
-		says[join.Machine] = core.Verdictf("JoinStuck", "%s holds the data of member %s, which was removed from etcd: its EPHEMERAL is wiped "+
-			"so that it joins again", join.Machine, key)
+		says[join.Machine] = core.Verdictf("JoinStuck", "%s has the data of removed etcd member %s; wiping EPHEMERAL so that it can rejoin", join.Machine, key)
 		if first == nil && mendable(join.Machine) {
 			id, _ := core.MemberKey(key)
 			first = &core.Action{
 				Kind: core.ActReset, Machine: join.Machine, UUID: seen.UUID, Boot: seen.BootID, Member: id, Lock: core.LockJoins,
 				Facts: map[string]string{"data": "present"}, Attempt: join.Acts,
-				Why: fmt.Sprintf("%s still holds the data of member %s, which is no longer in etcd", join.Machine, key),
+				Why: fmt.Sprintf("%s still has the data of removed etcd member %s", join.Machine, key),
 			}
 		}
 	}
@@ -174,15 +173,15 @@ func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, 
 			continue
 		}
 		if other := claimed(in, next, name, member); other != "" {
-			says[name] = core.Verdictf("JoinStuck", "member %s (%s) stands at the address of %s and is %s's: nothing is removed; give the "+
-				"machines addresses of their own", core.HexID(member.ID), member.Name, name, other)
+			says[name] = core.Verdictf("JoinStuck", "member %s (%s) has the address of %s but belongs to %s, so it is not removed; "+
+				"give each machine its own address", core.HexID(member.ID), member.Name, name, other)
 			continue
 		}
-		says[name] = core.Verdictf("JoinStuck", "member %s stands at the address of %s under its former name %s: it is removed, so that %s "+
-			"can join", core.HexID(member.ID), name, member.Name, name)
+		says[name] = core.Verdictf("JoinStuck", "member %s has the address of %s and its former name %s; removing it so that %s can join",
+			core.HexID(member.ID), name, member.Name, name)
 		if first == nil && mendable(name) && !tooSoon(in, next.Joins[core.HexID(member.ID)]) {
-			first = removal(in, etcd, mendable, name, member, 1, fmt.Sprintf("member %s at the address of %s is its former self under the name %s, "+
-				"and %s has no data", core.HexID(member.ID), name, member.Name, name))
+			first = removal(in, etcd, mendable, name, member, 1, fmt.Sprintf("member %s has the address of %s and its former name %s, and %s has no etcd data",
+				core.HexID(member.ID), name, member.Name, name))
 		}
 	}
 	return first
@@ -220,8 +219,8 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 			says[name] = stuck
 			continue
 		}
-		says[name] = core.Verdictf("JoinStuck", "the etcd service of %s is %s without having data (%s): it is rebooted, since Talos starts "+
-			"it again only at a boot", name, seen.Etcd.Service, cmp.Or(seen.Etcd.ServiceMessage, "no message"))
+		says[name] = core.Verdictf("JoinStuck", "the etcd service on %s is %s and has no data (%s); "+
+			"rebooting the machine, because Talos restarts etcd only at boot", name, seen.Etcd.Service, cmp.Or(seen.Etcd.ServiceMessage, "no message"))
 		if first == nil && mendable(name) {
 			first = &core.Action{
 				Kind: core.ActReboot, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockJoins,
@@ -237,18 +236,18 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 // boot. After MendCap in the same boot, the verdict is a failure.
 func repaired(in *core.Input, join *statefile.JoinState, seen core.Seen) (core.Verdict, bool) {
 	if join.BootID == "" && join.Step != stepRemoved && tooSoon(in, join) {
-		return core.Verdictf("Mending", "%s refused a %s at %s and is asked again after %s", join.Machine, join.Step,
+		return core.Verdictf("Mending", "%s refused a %s at %s; retrying after %s", join.Machine, join.Step,
 			join.ActAt.Format(time.RFC3339), patience(in, join)), true
 	}
 	if join.BootID == "" || join.BootID != seen.BootID {
 		return core.Verdict{}, false
 	}
 	if in.Elapsed(core.RepairMoment(join), join.ActAt) < in.Timing.MendCap {
-		return core.Verdictf("Mending", "%s was asked for a %s at %s and still shows the same boot", join.Machine, join.Step,
+		return core.Verdictf("Mending", "%s has not rebooted since the %s request at %s", join.Machine, join.Step,
 			join.ActAt.Format(time.RFC3339)), true
 	}
-	return core.Verdictf("MendFailed", "%s was asked for a %s at %s and shows the same boot after more than %s; it isn't asked twice on one boot: "+
-		"power-cycle it by hand", join.Machine, join.Step, join.ActAt.Format(time.RFC3339), in.Timing.MendCap), true
+	return core.Verdictf("MendFailed", "%s has not rebooted since the %s request at %s, more than %s ago; "+
+		"the request is not repeated, so power-cycle the machine", join.Machine, join.Step, join.ActAt.Format(time.RFC3339), in.Timing.MendCap), true
 }
 
 // removal returns the action that removes a member through another joined, eligible machine.

@@ -63,7 +63,7 @@ func updateNode(name string, memory *statefile.MachineState, node kube.Node, wan
 		}
 		return nil
 	}
-	why := fmt.Sprintf("update the labels and taints of %s through the Kubernetes API", name)
+	why := fmt.Sprintf("updating the labels and taints of %s through the Kubernetes API", name)
 	if len(want) > 0 {
 		why += "; set " + strings.Join(want, ", ")
 	}

@@ -37,7 +37,7 @@ func decideOrigin(in *core.Input, wanted []string) originVerdict {
 		switch {
 		case ok && seen.Mode == talos.ModeConfigured:
 			return originVerdict{origin: statefile.OriginLost,
-				why: fmt.Sprintf("%s is configured already, so this cluster has a past that this state doesn't know", name)}
+				why: fmt.Sprintf("%s is already configured, so the cluster existed before this state", name)}
 		case !ok || seen.Mode != talos.ModeMaintenance:
 			waiting = append(waiting, fmt.Sprintf("%s (%s)", name, in.Endpoint(name)))
 		}
@@ -45,25 +45,25 @@ func decideOrigin(in *core.Input, wanted []string) originVerdict {
 	for _, name := range slices.Sorted(maps.Keys(in.Seen)) {
 		if in.Seen[name].Mode == talos.ModeConfigured && mayHoldEtcd(in, name) {
 			return originVerdict{origin: statefile.OriginLost,
-				why: fmt.Sprintf("the machine at %s (%s) is configured already, so this cluster has a past that this state doesn't know",
+				why: fmt.Sprintf("the machine at %s (%s) is already configured, so the cluster existed before this state",
 					in.Endpoint(name), name)}
 		}
 	}
 	if len(waiting) > 0 {
-		return originVerdict{why: fmt.Sprintf("whether this cluster is new shows only once all %d wanted control planes have answered; "+
-			"waiting for %s", len(wanted), strings.Join(waiting, ", "))}
+		return originVerdict{why: fmt.Sprintf("cannot tell whether the cluster is new until all desired control planes (%d) respond; waiting for %s",
+			len(wanted), strings.Join(waiting, ", "))}
 	}
 	past, why, need := speaksOfPast(in)
 	switch {
 	case need:
-		return originVerdict{needBackups: true, why: "the backup destinations are not listed yet"}
+		return originVerdict{needBackups: true, why: "the backup destinations have not been listed yet"}
 	case past:
 		return originVerdict{origin: statefile.OriginLost, why: why}
 	case why != "":
 		return originVerdict{why: why}
 	}
 	return originVerdict{origin: statefile.OriginNew,
-		why: fmt.Sprintf("all %d wanted control planes are in maintenance mode and nothing speaks of a past", len(wanted))}
+		why: fmt.Sprintf("all desired control planes (%d) are in maintenance mode, and there is no sign of an earlier cluster", len(wanted))}
 }
 
 // speaksOfPast reports whether a backup destination holds a snapshot or a marker. If one could not
@@ -82,13 +82,13 @@ func speaksOfPast(in *core.Input) (past bool, why string, need bool) {
 	sort.Strings(names)
 	for _, name := range names {
 		if found := slices.Concat(in.Backups.Snapshots[name], in.Backups.Markers[name]); len(found) > 0 {
-			return true, fmt.Sprintf("the destination of backup %s holds %d objects of this cluster, among them %s, which prove a past",
+			return true, fmt.Sprintf("the cluster has run before: the destination of backup %s has its objects (%d, including %s)",
 				name, len(found), found[0]), false
 		}
 	}
 	for _, name := range names {
 		if problem := in.Backups.Problem[name]; problem != "" {
-			return false, fmt.Sprintf("the destination of backup %s could not be listed, so it may hold a snapshot: %s", name, problem), false
+			return false, fmt.Sprintf("cannot list the destination of backup %s, which may have a snapshot: %s", name, problem), false
 		}
 	}
 	return false, "", false

@@ -37,14 +37,14 @@ func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.
 	seen, ok := in.Observed(intent.Machine)
 	switch {
 	case memory == nil:
-		return steps.ResolveTimedOut, "the machine is no longer known"
+		return steps.ResolveTimedOut, "the machine is no longer in the state"
 	case intent.Outcome == statefile.OutcomeOK:
-		return steps.ResolveDone, "the machine took its config"
+		return steps.ResolveDone, "the machine accepted its config"
 	case ok && seen.Mode == talos.ModeConfigured:
 		return steps.ResolveDone, "the machine is configured"
 	case ok && seen.Mode == talos.ModeMaintenance && seen.Fingerprint != intent.BootID && intent.Outcome != statefile.OutcomeRefused:
 		// An unchanged fingerprint proves the same boot. A new one proves nothing.
-		return steps.ResolveTimedOut, "the machine is in maintenance mode with another certificate, so the config may have been taken and lost"
+		return steps.ResolveTimedOut, "the machine is in maintenance mode with a new certificate, so it may have accepted the config and lost it"
 	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(in, next, intent, in.Timing.WriterQuiet):
 		memory.ConfigSentFor, memory.ConfigSentTo = "", ""
 		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
@@ -53,37 +53,38 @@ func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.
 			return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
 		}
 		memory.ConfigDigest = ""
-		return steps.ResolveNoEffect, "the machine is in maintenance mode in the same boot, so the config did not arrive"
+		return steps.ResolveNoEffect, "the machine is still in maintenance mode and has not rebooted, so the config did not arrive"
 	case in.IntentAge(intent) > in.Timing.ComeBack:
-		return steps.ResolveTimedOut, fmt.Sprintf("the machine has not answered for %s; its config counts as sent", in.Timing.ComeBack)
+		return steps.ResolveTimedOut, fmt.Sprintf("the machine has been unreachable for %s; its config is treated as sent", in.Timing.ComeBack)
 	}
-	return steps.ResolveWait, "the machine has not said yet whether it took its config"
+	return steps.ResolveWait, "waiting for the machine to confirm its config"
 }
 
 func resolveBootstrap(in *core.Input, next *statefile.State, intent statefile.Intent, view core.EtcdView) (steps.Resolution, string) {
 	if view.Known {
 		// A member list from any machine proves that the cluster is bootstrapped.
 		next.Bootstrap.Done = in.Timestamp()
-		return steps.ResolveDone, fmt.Sprintf("the etcd of %s answers with %d members", view.Source, len(view.Members))
+		return steps.ResolveDone, fmt.Sprintf("etcd is running on %s (members: %d)", view.Source, len(view.Members))
 	}
 	seen, ok := in.Observed(intent.Machine)
 	if !ok || seen.Mode != talos.ModeConfigured {
-		return steps.ResolveWait, "the machine doesn't answer; no other machine is bootstrapped, since it may come back with an etcd: bring it back, or see docs/operations/bootstrap.md if it is gone for good"
+		return steps.ResolveWait, "the machine is unreachable; it may return with a running etcd, so no other machine is bootstrapped; " +
+			"start it, or see docs/operations/bootstrap.md if it is permanently down"
 	}
 	etcd := seen.Etcd
 	switch {
 	case etcd.Data == talos.Yes:
-		return steps.ResolveWait, "it has etcd data; its etcd has not answered yet"
+		return steps.ResolveWait, "it has etcd data, but etcd has not responded yet"
 	case etcd.Data == talos.Unknown:
-		return steps.ResolveWait, "whether it has etcd data is not known"
+		return steps.ResolveWait, "cannot tell whether it has etcd data"
 	case intent.BootID != seen.BootID:
-		return steps.ResolveNoEffect, "it was booted again without having etcd data, so the bootstrap is gone"
+		return steps.ResolveNoEffect, "it rebooted without etcd data, so the bootstrap had no effect"
 	case etcd.Service == "Starting" || etcd.Service == "Running":
-		return steps.ResolveWait, "it has no etcd data yet and its etcd service is " + etcd.Service
+		return steps.ResolveWait, "it has no etcd data yet, and its etcd service is " + etcd.Service
 	case intent.Outcome == statefile.OutcomeRefused && in.IntentAge(intent) >= in.Timing.Retry:
 		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
 	case intent.Outcome != statefile.OutcomeRefused && steps.NoEffect(in, next, intent, in.Timing.BootstrapQuiet):
-		return steps.ResolveNoEffect, fmt.Sprintf("it has had no etcd data for %s in the same boot", in.Timing.BootstrapQuiet)
+		return steps.ResolveNoEffect, fmt.Sprintf("it still has no etcd data after %s and has not rebooted", in.Timing.BootstrapQuiet)
 	}
 	return steps.ResolveWait, "it has no etcd data yet"
 }
@@ -91,7 +92,7 @@ func resolveBootstrap(in *core.Input, next *statefile.State, intent statefile.In
 func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (steps.Resolution, string) {
 	memory := next.Machines[intent.Machine]
 	if memory == nil || next.Rollout == nil {
-		return steps.ResolveTimedOut, "the machine is no longer known"
+		return steps.ResolveTimedOut, "the machine is no longer in the state"
 	}
 	seen, ok := in.Observed(intent.Machine)
 	view := seen.Config
@@ -101,36 +102,36 @@ func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Inten
 	case answered && kind == core.ActTry && view.Active == intent.Digest:
 		next.Rollout.Phase, next.Rollout.Since = PhaseTried, in.Timestamp()
 		core.RestartQuietPeriod(in, intent.Machine, memory)
-		return steps.ResolveDone, "it runs the tried config"
+		return steps.ResolveDone, "the config is active in try mode"
 	case answered && kind == core.ActConfirm && view.Active == intent.Digest && view.Persistent == intent.Digest:
 		memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest = intent.Digest, intent.Digest, ""
 		next.Rollout.Phase, next.Rollout.Since = PhaseSettle, in.Timestamp()
-		return steps.ResolveDone, "the config stays"
+		return steps.ResolveDone, "the config is confirmed"
 	case answered && kind == core.ActStage && view.Persistent == intent.Digest:
 		memory.ConfigDigest, memory.PersistentDigest = view.Active, intent.Digest
-		return steps.ResolveDone, "the config waits for the next boot"
+		return steps.ResolveDone, "the config is staged for the next boot"
 	case answered && intent.Outcome == statefile.OutcomeRefused:
 		return refusedConfig(in, next, intent)
 	case answered && steps.NoEffect(in, next, intent, min(in.Timing.TryTimeout, time.Minute)):
 		if r := next.Rollout; kind == core.ActConfirm && intent.Outcome != statefile.OutcomeOK && tries(r, view) && view.Active != memory.ConfigDigest {
 			r.Phase = PhaseTried // The try is still running, and its timeout bounds the retries.
-			return steps.ResolveNoEffect, "the machine shows no trace of it"
+			return steps.ResolveNoEffect, "the call had no effect"
 		}
 		if kind == core.ActTry && intent.Outcome == statefile.OutcomeOK {
 			// The try reverted before it was observed. The rollout determines why.
-			return steps.ResolveNoEffect, "it no longer runs the tried config"
+			return steps.ResolveNoEffect, "the tried config is no longer active"
 		}
-		again(in, next, "the machine shows no trace of it")
+		again(in, next, "the call had no effect")
 		if r := next.Rollout; kind != core.ActTry && intent.Writer.Epoch != next.Writer.Epoch && r.Stopped == "" {
 			r.Failures-- // The agent died, and this non-disruptive call was not the cause.
 		}
-		return steps.ResolveNoEffect, "the machine shows no trace of it"
+		return steps.ResolveNoEffect, "the call had no effect"
 	case in.IntentAge(intent) > in.Timing.ComeBack:
-		next.Rollout.Stopped = fmt.Sprintf("%s has not answered for %s since its config changed (%s): %s", intent.Machine, in.Timing.ComeBack,
+		next.Rollout.Stopped = fmt.Sprintf("%s has been unreachable for %s since its config changed (%s); %s", intent.Machine, in.Timing.ComeBack,
 			intent.Action, stoppedRemedy)
-		return steps.ResolveTimedOut, "no answer"
+		return steps.ResolveTimedOut, "no response"
 	}
-	return steps.ResolveWait, "the machine has not shown it yet"
+	return steps.ResolveWait, "waiting for the machine to report the config"
 }
 
 // refusedConfig handles a config that the machine rejected or that Ichor did not send.
@@ -163,9 +164,9 @@ func resolveRemoval(in *core.Input, next *statefile.State, intent statefile.Inte
 		if join != nil {
 			join.Step = ""
 		}
-		return steps.ResolveNoEffect, fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no answer"))
+		return steps.ResolveNoEffect, fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no response"))
 	}
-	return steps.ResolveWait, "etcd has not given a member list since" + steps.LostEtcdRemedy(in, intent)
+	return steps.ResolveWait, "etcd has not returned a member list since the request" + steps.LostEtcdRemedy(in, intent)
 }
 
 func resolveRepair(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
@@ -179,13 +180,13 @@ func resolveRepair(in *core.Input, next *statefile.State, intent statefile.Inten
 	wiped := seen.Etcd.Data == talos.No || seen.Etcd.MemberID != 0 && core.HexID(seen.Etcd.MemberID) != intent.Member && etcd.Has(seen.Etcd.MemberID)
 	switch {
 	case rebooted && core.ActionKind(intent.Action) == core.ActReboot:
-		return steps.ResolveDone, "it runs another boot"
+		return steps.ResolveDone, "it has a new boot ID"
 	case rebooted && wiped:
-		return steps.ResolveDone, "it runs another boot and its former data is gone"
+		return steps.ResolveDone, "it rebooted, and its old data is gone"
 	case rebooted && seen.Etcd.Data == talos.Yes && seen.Etcd.MemberID == 0 && !steps.Elapsed(in, next, intent, in.Timing.MendCap):
-		return steps.ResolveWait, "it runs another boot and holds etcd data that may be new"
+		return steps.ResolveWait, "it rebooted and has etcd data that may be new"
 	case rebooted && seen.Etcd.Data == talos.Yes:
-		return steps.ResolveNoEffect, "it runs another boot and still holds its former data"
+		return steps.ResolveNoEffect, "it rebooted and still has its old data"
 	case ok && intent.Outcome == statefile.OutcomeRefused:
 		if join != nil {
 			join.BootID = ""
@@ -193,9 +194,9 @@ func resolveRepair(in *core.Input, next *statefile.State, intent statefile.Inten
 		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
 	case ok && intent.Outcome == "" && intent.Writer.Epoch != next.Writer.Epoch && seen.BootID == intent.BootID &&
 		!steps.GoingDown(seen.Stage) && steps.NoEffect(in, next, intent, in.Timing.MendCap):
-		return steps.ResolveNoEffect, "it shows no trace of it"
+		return steps.ResolveNoEffect, "the call had no effect"
 	case in.IntentAge(intent) > in.Timing.MendCap:
-		return steps.ResolveTimedOut, fmt.Sprintf("nothing was seen of it for %s; it is not asked again in that boot", in.Timing.MendCap)
+		return steps.ResolveTimedOut, fmt.Sprintf("no effect was observed within %s; the call is not repeated before the next boot", in.Timing.MendCap)
 	}
-	return steps.ResolveWait, "the machine has not shown another boot yet"
+	return steps.ResolveWait, "waiting for the machine to reboot"
 }

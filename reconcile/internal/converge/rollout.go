@@ -32,17 +32,17 @@ func DescribePhase(phase string) string {
 	case phaseUncordon:
 		return "uncordoning"
 	case PhaseLater:
-		return "to be tried again"
+		return "waiting to retry the drain"
 	case PhaseTry:
-		return "being tried"
+		return "applying in try mode"
 	case PhaseConfirm:
-		return "being confirmed"
+		return "confirming"
 	case PhaseSettle:
 		return "settling"
 	case phaseStage:
-		return "being staged"
+		return "staging"
 	case PhaseAgain:
-		return "to be sent again"
+		return "waiting to retry"
 	}
 	return phase
 }
@@ -137,8 +137,9 @@ func rollout(d *steps.Decision) (*core.Action, map[string]core.Verdict) {
 		}
 		switch states[name] {
 		case configForeign:
-			says[name] = core.Verdictf("ForeignConfig", "a config that Ichor did not send is staged or tried on %s (active %s, at the next boot %s): "+
-				"it is left alone; apply or revert it, and Ichor goes on", name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent))
+			says[name] = core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s); "+
+				"apply or revert it so that Ichor can continue",
+				name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent))
 		case configStaged:
 			staged = append(staged, m)
 		case configChange, configUnstored:
@@ -186,7 +187,8 @@ func withoutStaging(in *core.Input, next *statefile.State, first *schema.TalosMa
 			left = append(left, m)
 			continue
 		}
-		says[m.Metadata.Name] = core.Verdictf("ChangePending", "the config of %s differs from Git; it waits until %s was rebooted with the change", m.Metadata.Name, first.Metadata.Name)
+		says[m.Metadata.Name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted with the change",
+			m.Metadata.Name, first.Metadata.Name)
 	}
 	return left
 }
@@ -206,7 +208,7 @@ func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 				return action, false
 			}
 			// A second try would revert to the first, not to the original config.
-			says[name] = core.Verdictf("RollingOut", "Git changed while %s tried the former change, which it takes back first", name)
+			says[name] = core.Verdictf("RollingOut", "Git changed while %s was trying the previous change; waiting for it to roll back", name)
 			return nil, false
 		}
 		endRollout(next)
@@ -216,7 +218,7 @@ func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 		endRollout(next)
 		return nil, true
 	}
-	says[name] = core.Verdictf("RollingOut", "a changed config is being rolled to %s (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
+	says[name] = core.Verdictf("RollingOut", "rolling out a config change to %s (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	back := ok && seen.Mode == talos.ModeConfigured && recovered(in, next, seen)
 	arrived := compared && (state == ConfigSame || state == configStaged)
 	switch {
@@ -258,7 +260,7 @@ func rollAgain(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted
 		return nil
 	}
 	if why := mayNotRoll(in, next, etcd, wanted, m); why != "" {
-		says[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; it waits: %s", name, why)
+		says[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 		return nil
 	}
 	seen, _ := in.Observed(name)
@@ -270,7 +272,7 @@ func again(in *core.Input, next *statefile.State, why string) {
 	r := next.Rollout
 	r.Failures++
 	if r.Failures >= maxFailures {
-		r.Stopped = fmt.Sprintf("the change came to nothing on %s %d times, last: %s; the rollout goes no further until Git changes", r.Machine,
+		r.Stopped = fmt.Sprintf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
 			r.Failures, why)
 	}
 	r.Phase, r.Since = PhaseAgain, in.Timestamp()
@@ -284,9 +286,9 @@ func revertedTry(in *core.Input, next *statefile.State, seen core.Seen, says map
 	r := next.Rollout
 	switch {
 	case r.Epoch != next.Writer.Epoch, r.Phase == PhaseTried && r.Cause == "" && seen.BootID == r.BootID:
-		again(in, next, "nobody was there to confirm it")
+		again(in, next, "the agent did not confirm it in time")
 	case r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID:
-		again(in, next, "the machine was booted while it tried the change")
+		again(in, next, "the machine rebooted while it was trying the change")
 	default:
 		stop(next, rolledBack(r.Machine, cmp.Or(r.Cause, noResponse)), says)
 		return
@@ -309,7 +311,7 @@ func begin(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []s
 		name := m.Metadata.Name
 		seen, _ := in.Observed(name)
 		if why := cmp.Or(mayNotRoll(in, next, etcd, wanted, m), outOfTurn(in, next, wanted, changed[0], m)); why != "" {
-			says[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; it waits: %s", name, why)
+			says[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 			continue
 		}
 		if why := core.Unhealthy(in, next, name); why != "" && abandonedTry(next.Machines[name], states[name], seen) {
@@ -341,7 +343,7 @@ func configAction(in *core.Input, next *statefile.State, kind core.ActionKind, n
 	why := map[core.ActionKind]string{
 		core.ActTry:     "the config of %s differs from Git: applying it in try mode",
 		core.ActConfirm: "confirming the config that %s runs",
-		core.ActStage:   "the config of %s differs from Git in what needs a reboot: it is stored for the next boot",
+		core.ActStage:   "the config of %s differs from Git and needs a reboot: staging it for the next boot",
 	}[kind]
 	action := &core.Action{
 		Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Wanted, Lock: core.LockRollout, Attempt: 1,
@@ -370,7 +372,7 @@ func Queued(s *statefile.State, name string, seen core.Seen) core.Verdict {
 	if r := s.Rollout; r != nil && r.Stopped != "" {
 		return core.Verdictf("ChangePending", "%s; the rollout is stopped at %s", message, r.Machine)
 	}
-	return core.Verdict{Reason: "ChangePending", Message: message + " and waits for its turn"}
+	return core.Verdict{Reason: "ChangePending", Message: message + "; the change is queued"}
 }
 
 func UnsafeChange(name string, seen core.Seen) core.Verdict {

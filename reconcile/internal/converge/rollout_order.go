@@ -58,7 +58,7 @@ func outOfTurn(in *core.Input, s *statefile.State, controlPlanes []string, first
 		return record != nil && core.RunsReady(seen) && in.Elapsed(core.UnhealthyMoment(name), record.Since) < in.Timing.ComeBack
 	})
 	if briefWait || TurnOf(in, s, m) == agentTurn {
-		return first.Metadata.Name + " comes first"
+		return first.Metadata.Name + " goes first"
 	}
 	return ""
 }
@@ -73,11 +73,11 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 	case next.Lock != nil && next.Lock.Holder != core.LockRollout:
 		return fmt.Sprintf("the cluster lock is held by %s (%s)", next.Lock.Holder, next.Lock.Reason)
 	case in.QueuedOperation() != "":
-		return fmt.Sprintf("the operation %s comes first", in.QueuedOperation())
+		return fmt.Sprintf("operation %s runs first", in.QueuedOperation())
 	case upgrade.EtcdImageObjection(in, next, name) != "":
 		return upgrade.EtcdImageObjection(in, next, name)
 	case upgrade.TooOldForConfig(seen):
-		return fmt.Sprintf("it has documents that need Talos %s, and %s runs %s", seen.Config.NeedsTalos, name, seen.TalosVersion)
+		return fmt.Sprintf("the config has documents that need Talos %s, and %s runs %s", seen.Config.NeedsTalos, name, seen.TalosVersion)
 	case seen.Stage != "running" && seen.Stage != "booting":
 		return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	case !core.IsControlPlane(m):
@@ -90,7 +90,7 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 		return "etcd is being bootstrapped"
 	}
 	if ok, why := etcd.Healthy(wanted); !ok {
-		return "control planes change only while etcd is healthy, and " + why + core.DeadMemberHint(in, etcd)
+		return "control planes are changed only while etcd is healthy, but " + why + core.DeadMemberHint(in, etcd)
 	}
 	if seen.FoundAt != "" && etcd.Voters() == 2 {
 		return "changing its address could cost a two-member etcd its quorum; add a third control plane first"

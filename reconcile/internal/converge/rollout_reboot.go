@@ -41,7 +41,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
 	for _, m := range staged {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
-		stored := fmt.Sprintf("a change is stored on %s and takes effect at its next boot (%s can't change while it runs)", name, cmp.Or(seen.Config.Why, "it"))
+		stored := fmt.Sprintf("a config change is staged on %s (changing %s needs a reboot)", name, cmp.Or(seen.Config.Why, "it"))
 		if why := f.mayNotRebootYet(m); why != "" {
 			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; " + why}
 			continue
@@ -51,12 +51,12 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
 			why = f.awaitGates(name)
 		}
 		if why != "" {
-			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; it waits: " + why}
+			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; waiting: " + why}
 			continue
 		}
 		f.Next.Rollout = &statefile.RolloutState{Machine: name, Digest: seen.Config.Wanted, Phase: PhaseDrain, Since: f.In.Timestamp(), BootID: seen.BootID,
 			From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
-		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a changed config", Since: f.In.Timestamp()}
+		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 		action, _ := f.reboot(m, configStaged, true)
 		return action
 	}
@@ -80,21 +80,21 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	}
 	switch policy.RebootPolicy() {
 	case schema.RebootsManual:
-		return fmt.Sprintf("reboot it with ichor run-op node reboot %s", name)
+		return fmt.Sprintf("reboot it with 'ichor run-op node reboot %s'", name)
 	case schema.RebootsWindow:
 		if open, next := f.In.WindowOpen(f.Next); !open && f.Next.Rollback == nil {
-			return fmt.Sprintf("it is rebooted once a window opens (%s), or by 'ichor run-op node reboot %s'", next, name)
+			return fmt.Sprintf("it reboots in a maintenance window (%s), or when you run 'ichor run-op node reboot %s'", next, name)
 		}
 	}
 	if why := mayNotRoll(f.In, f.Next, f.Etcd, f.Wanted, m); why != "" {
-		return "it waits: " + why
+		return "waiting: " + why
 	}
 	if why, wait := f.CheckReboot(m, false); why != "" || wait != "" {
-		return "it waits: " + cmp.Or(why, wait)
+		return "waiting: " + cmp.Or(why, wait)
 	}
 	if !core.IsControlPlane(m) {
 		if why := steps.TooManyWorkersDown(f.In, f.Next, name, true); why != "" {
-			return "it waits: " + why
+			return "waiting: " + why
 		}
 	}
 	return ""
@@ -144,7 +144,7 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s has a config change that needs a reboot; %s", name, why)
 		} else if compared && state == configStaged {
 			r.Evacuation, r.Cause, r.DrainSettings = nil, "", ""
-			f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a changed config", Since: f.In.Timestamp()}
+			f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 			f.phase(PhaseDrain)
 			return f.reboot(m, state, compared)
 		}
@@ -178,7 +178,7 @@ func (f *roller) disrupt(m *schema.TalosMachine, from steps.Stage, compared bool
 	x := steps.Disruption{Machine: name, Owner: CordonForRollout, Record: &r.Evacuation, Boot: r.BootID, Drain: steps.Drain}
 	x.Check = func() (refuse, wait string) {
 		if refuse, wait = f.CheckReboot(m, false); !compared {
-			refuse = cmp.Or(refuse, wait, name+" gives no answer")
+			refuse = cmp.Or(refuse, wait, name+" is unreachable")
 		}
 		return refuse, wait
 	}
@@ -200,11 +200,11 @@ func (f *roller) drain(m *schema.TalosMachine, seen core.Seen, compared bool) *c
 	switch why, checking := cmp.Or(step.Stuck, step.Wait), step.Stage == steps.StageCheck; {
 	case checking && step.Stuck == "" && r.Evacuation == nil, step.Stage == steps.StageGates:
 		// Nothing was changed yet, and the cause may be an operation that needs the lock.
-		f.verdicts[name] = core.Verdictf("RebootRequired", "%s is to be rebooted for a changed config; it waits: %s", name, why)
+		f.verdicts[name] = core.Verdictf("RebootRequired", "waiting to reboot %s for a config change: %s", name, why)
 		endRollout(f.Next)
 		return nil
 	case checking && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Cluster.Object.Spec.Rollout.Drain.Limit():
-		f.verdicts[name] = core.Verdictf("RollingOut", "%s is to be rebooted for a changed config, and waits: %s", name, why)
+		f.verdicts[name] = core.Verdictf("RollingOut", "waiting to reboot %s for a config change: %s", name, why)
 		return nil
 	case checking, step.Stuck != "":
 		return f.giveUp(m, why)
@@ -216,7 +216,7 @@ func (f *roller) drain(m *schema.TalosMachine, seen core.Seen, compared bool) *c
 		return step.Act
 	}
 	// The digest tells it from the reboot that repairs a join.
-	action := steps.RebootAction(name, seen, fmt.Sprintf("a changed config waits for its boot (%s)", cmp.Or(seen.Config.Why, "it can't change while it runs")))
+	action := steps.RebootAction(name, seen, fmt.Sprintf("a staged config change needs a reboot (%s)", cmp.Or(seen.Config.Why, "it cannot be applied live")))
 	action.Lock, action.Digest = core.LockRollout, r.Digest
 	return action
 }
@@ -256,7 +256,8 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, state configState, compared
 		return nil, true
 	case booted && core.FailingFor(f.In, f.Next, name, f.In.Timing.ComeBack) && startRollback(f.Next, core.Unhealthy(f.In, f.Next, name)):
 	case f.In.Elapsed(core.RolloutMoment(r), r.Since) >= f.In.Timing.Return:
-		stop(f.Next, fmt.Sprintf("%s did not come back within %s of its reboot for a changed config: %s; it is not rebooted again: %s", name, f.In.Timing.Return, missing, stoppedRemedy), f.verdicts)
+		stop(f.Next, fmt.Sprintf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and %s",
+			name, f.In.Timing.Return, missing, stoppedRemedy), f.verdicts)
 		return nil, false
 	}
 	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: missing}
@@ -272,18 +273,18 @@ func ResolveRolledReboot(in *core.Input, next *statefile.State, intent statefile
 			r.Failures++
 			r.Phase, r.Since, r.Cause = phaseUncordon, in.Timestamp(), failure
 			if r.Failures >= maxFailures {
-				r.Stopped = failure + "; the rollout goes no further until Git changes"
+				r.Stopped = failure + "; the rollout is stopped until Git changes"
 			}
 		}
 		return steps.ResolveNoEffect, intent.Message
 	}
 	e := steps.ResolveReboot(in, intent)
 	if e.Failure != "" {
-		way := "it is not asked twice; reboot it (ichor run-op node reboot " + intent.Machine + "), or change Git"
+		way := "the request is not repeated; run 'ichor run-op node reboot " + intent.Machine + "', or change the config in Git"
 		if _, answers := in.Observed(intent.Machine); !answers {
-			way = "it is not asked twice; look at its console, for the change may have cut it off; " + stoppedRemedy
+			way = "the request is not repeated; check its console, because the change may have made it unreachable; " + stoppedRemedy
 		}
-		r.Stopped = fmt.Sprintf("%s did not reboot for a changed config within %s (%s%s): %s", intent.Machine, in.Timing.Return, steps.DescribeBoot(in, intent), steps.ResponseNote(intent), way)
+		r.Stopped = fmt.Sprintf("%s did not reboot for a config change within %s (%s%s); %s", intent.Machine, in.Timing.Return, steps.DescribeBoot(in, intent), steps.ResponseNote(intent), way)
 	}
 	return e.Result, e.Message
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // unseenFingerprint is the placeholder fingerprint of a machine that was not probed.
-const unseenFingerprint = "(not looked at)"
+const unseenFingerprint = "(not probed)"
 
 // Waiting returns an assumed observation of the declared machine in maintenance mode.
 func Waiting(m *schema.TalosMachine, config core.ConfigView) core.Seen {

@@ -29,16 +29,16 @@ func SkippedDocuments(fleet *schema.Fleet, backups bool) []validate.Finding {
 		}
 		findings = append(findings, validate.Finding{Rule: validate.RuleNotYet, Severity: validate.Error, Position: at,
 			Kind: kind, Name: name, Cluster: cluster,
-			Message: fmt.Sprintf("nothing acts on the %s %s yet: this version %s; leave it out until one does", kind, name, what)})
+			Message: fmt.Sprintf("%s %s is ignored, because this version %s; remove it, or use a version that supports it", kind, name, what)})
 	}
 	for _, b := range fleet.Backups {
 		if !backups {
-			add(schema.KindBackup, b.Metadata.Name, b.Spec.ClusterRef, b.Source.Position, "takes no backups")
+			add(schema.KindBackup, b.Metadata.Name, b.Spec.ClusterRef, b.Source.Position, "does not take backups")
 		}
 	}
 	for _, o := range fleet.Operations {
 		if !ops.Supported(o.Spec) {
-			add(schema.KindOperation, o.Metadata.Name, o.Spec.ClusterRef, o.Source.Position, "carries out no operations of kind "+ops.KindName(o.Spec))
+			add(schema.KindOperation, o.Metadata.Name, o.Spec.ClusterRef, o.Source.Position, "does not support operations of kind "+ops.KindName(o.Spec))
 		}
 	}
 	return findings

@@ -117,7 +117,7 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		n.stopForRetry(core.Verdictf("InstallFailed", "the install of %s on %s failed: %s", n.Image, n.Machine, intent.Message))
 		return steps.Outcome{Result: steps.ResolveDone, Message: intent.Message}
 	}
-	return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its result is not known; it is not sent to this boot again"}
+	return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its result is unknown; it is not repeated before the next boot"}
 }
 
 func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {

@@ -18,7 +18,7 @@ const pullAhead = 8
 func postponed(d *steps.Decision, reboots bool) string {
 	if d.Next.Revision.Refused != nil {
 		// That commit may have been meant to stop the upgrade.
-		return "it waits, because the newest commit is refused"
+		return "it is on hold because the newest commit is refused"
 	}
 	switch d.In.Cluster.Object.Spec.Rollout.RebootPolicy() {
 	case schema.RebootsManual:
@@ -47,7 +47,7 @@ func clusterBusy(d *steps.Decision) string {
 	case d.Next.Revision.Problem != "":
 		return "Git cannot be read, so a revert would go unnoticed"
 	case d.In.QueuedOperation() != "":
-		return fmt.Sprintf("the operation %s comes first", d.In.QueuedOperation())
+		return fmt.Sprintf("operation %s runs first", d.In.QueuedOperation())
 	case d.Next.Rollback != nil, r != nil && r.Stopped == "":
 		return "a config change is rolling out"
 	case !healthy:
@@ -151,7 +151,8 @@ func snapshot(d *steps.Decision, occasion string) Result {
 	name := b.Metadata.Name
 	memory := cmp.Or(d.In.State.Backups[name], &statefile.BackupState{})
 	failed := func(why string) Result {
-		return Result{Verdict: core.Verdictf("SnapshotFailed", "the backup %s cannot take the snapshot before the upgrade: %s; repair the backup, or suspend it", name, why)}
+		return Result{Verdict: core.Verdictf("SnapshotFailed", "backup %s cannot take the snapshot before the upgrade: %s; repair the backup, or suspend it",
+			name, why)}
 	}
 	if hold := steps.BackupHold(d.In.Cluster, d.Next, *d.In); hold.Reason != "" {
 		return failed(hold.Message)

@@ -142,7 +142,8 @@ func NodeOf(s *statefile.State) *statefile.NodeUpgrade {
 // name the machine, so that the status can group them.
 func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer string) {
 	if isAhead(seen) || hasComponent(seen, ahead) {
-		newer = fmt.Sprintf("a newer version runs than Git declares (%s); Ichor does not downgrade on its own, so raise the version in Git", seen.Config.Upgrade)
+		newer = fmt.Sprintf("the machine runs a newer version than Git declares (%s); Ichor does not downgrade on its own, so raise the version in Git",
+			seen.Config.Upgrade)
 		if isAhead(seen) {
 			newer += ", or run 'ichor run-op node upgrade MACHINE --allow-downgrade'"
 		}

@@ -16,12 +16,12 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 	name := m.Metadata.Name
 	switch n := NodeOf(d.Next); {
 	case d.Next.Upgrade != nil && d.Next.Upgrade.Component != nil:
-		return "", "it waits for the Kubernetes upgrade of " + d.Next.Upgrade.Component.Machine
+		return "", "waiting for the Kubernetes upgrade of " + d.Next.Upgrade.Component.Machine
 	case n == nil || n.Machine == name:
 	case n.Stopped != "":
 		return fmt.Sprintf("the upgrade is stopped at %s; retry or pause that machine first, or revert the commit", n.Machine), ""
 	default:
-		return "", "it waits for the upgrade of " + n.Machine
+		return "", "waiting for the upgrade of " + n.Machine
 	}
 	if refuse, wait = checkMachine(d, m, spec); refuse != "" {
 		return refuse, ""
