@@ -180,7 +180,7 @@ func survived(s *recovery.Survivors) string {
 		lived = append(lived, ops.Numbered(n, "kubelet"))
 	}
 	if n := len(s.Pods); n > 0 {
-		lived = append(lived, ops.Numbered(n, "pod")+" of its machines' networking")
+		lived = append(lived, ops.Numbered(n, "network pod"))
 	}
 	if len(lived) == 0 {
 		return "the Kubernetes API responds"

@@ -110,9 +110,9 @@ func readySummary(d *steps.Decision, total int) string {
 	for _, m := range d.In.Cluster.Machines {
 		kinds = append(kinds, outstanding(d.Next.Machines[m.Metadata.Name])...)
 	}
-	machines, them := fmt.Sprintf("%d machines are", total), "them"
+	machines := fmt.Sprintf("%d machines are", total)
 	if total == 1 {
-		machines, them = "1 machine is", "it"
+		machines = "1 machine is"
 	}
 	etcd := fmt.Sprintf("etcd is healthy with %d members", len(d.Etcd.Members))
 	if len(d.Etcd.Members) == 1 {
@@ -121,7 +121,7 @@ func readySummary(d *steps.Decision, total int) string {
 	if slices.Sort(kinds); len(kinds) > 0 {
 		return fmt.Sprintf("%s healthy, and %s; some changes in Git are not in effect (%s)", machines, etcd, strings.Join(slices.Compact(kinds), ", "))
 	}
-	return fmt.Sprintf("%s as Git wants %s, and %s", machines, them, etcd)
+	return fmt.Sprintf("%s in sync with Git, and %s", machines, etcd)
 }
 
 // statusSuffix lists unmanaged etcd members and paused operations.
