@@ -28,8 +28,8 @@ func slip(data []byte, at Position, text string) string {
 		return "close the quote"
 	case strings.Contains(text, "parsing a flow sequence"):
 		return "close the bracket, and quote any string that contains a comma, a bracket or a colon"
-	case strings.Contains(text, "close the brace, and quote any string that contains a comma, a brace or a colon"):
-		return "close the brace, and put a text that holds a comma, a brace or a colon in quotes"
+	case strings.Contains(text, "parsing a flow mapping"):
+		return "close the brace, and quote any string that contains a comma, a brace or a colon"
 	case strings.Contains(text, "mapping values are not allowed"):
 		return colonSlip(data, at)
 	case strings.Contains(text, "expected ':'"):
