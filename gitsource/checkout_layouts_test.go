@@ -90,7 +90,7 @@ func TestCheckout_Layouts(t *testing.T) {
 			require.Equal(t, "Ada", c.Author(t.Context()).Name)
 
 			remote, err := c.Remote(t.Context(), RemoteOptions{})
-			if want := map[string]string{"SHA-256": "only SHA-1", "without git": "isn't installed"}[name]; want != "" {
+			if want := map[string]string{"SHA-256": "only SHA-1", "without git": "is not installed"}[name]; want != "" {
 				require.ErrorContains(t, err, want)
 				return
 			}

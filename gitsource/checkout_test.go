@@ -96,7 +96,7 @@ func TestWhatACheckoutDoesNotHaveIsSaid(t *testing.T) {
 	topic, err := c.Revision("origin/topic")
 	require.NoError(t, err)
 	_, err = c.Parted(main, topic)
-	require.ErrorContains(t, err, "the checkout is shallow, so their history isn't here")
+	require.ErrorContains(t, err, "the checkout is shallow and lacks their history")
 
 	bare, err := OpenCheckout(r.Dir)
 	require.Error(t, err)

@@ -63,13 +63,13 @@ func TestPacksAreBounded(t *testing.T) {
 		limit int64
 		want  string
 	}{
-		"more bytes than allowed":                   {packOf(0, make([]byte, 2<<20)), 1 << 20, "bigger than 1 MiB"},
+		"more bytes than allowed":                   {packOf(0, make([]byte, 2<<20)), 1 << 20, "larger than 1 MiB"},
 		"more objects than go-git can hold":         {packOf(1 << 31), 1 << 20, "2147483648 objects"},
-		"an object that says it is huge":            {packOf(1, header(3, 1<<40)), 1 << 20, "more than 256 MiB"},
+		"an object that says it is huge":            {packOf(1, header(3, 1<<40)), 1 << 20, "larger than 256 MiB"},
 		"an object whose size is beyond all bounds": {packOf(1, header(3, 1<<63)), 1 << 20, "overflow"},
-		"fewer objects than it says":                {packOf(1), 1 << 20, "broken"},
+		"fewer objects than it says":                {packOf(1), 1 << 20, "is corrupt"},
 		"not a pack":                                {append([]byte("JACK"), packOf(0)[4:]...), 1 << 20, "checksum is wrong"},
-		"nothing":                                   {nil, 1 << 20, "ended too early"},
+		"nothing":                                   {nil, 1 << 20, "it is truncated"},
 		"a wrong checksum":                          {append(packOf(0)[:31], 0), 1 << 20, "checksum is wrong"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestAFullDiskIsSaidAsSuch(t *testing.T) {
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	p := &poll{source: &Source{config: Config{Cache: "/cache"}, location: location{shown: "https://host/x"}}}
 	explained := p.explain(t.Context(), err)
-	require.EqualError(t, explained, "the disk of the cache folder /cache is full; make room there: it goes on by itself")
+	require.EqualError(t, explained, "the disk of the cache directory /cache is full; free some space, and polling resumes automatically")
 }
 
 func FuzzDecodeTree(f *testing.F) {

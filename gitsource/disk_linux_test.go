@@ -33,7 +33,7 @@ func TestAFullDiskStopsNothingForGood(t *testing.T) {
 	require.NoError(t, s.MarkGood(small))
 
 	big := r.Commit(gittest.Files{"f": string(garbage(300_000))})
-	fails(t, s, gitsource.ReasonCache, "the disk of the cache folder "+cache+" is full")
+	fails(t, s, gitsource.ReasonCache, "the disk of the cache directory "+cache+" is full")
 	left, err := filepath.Glob(filepath.Join(cache, "clone.git", "objects", "pack", "*"))
 	require.NoError(t, err)
 	require.Len(t, left, 2, "the first pack with its index, and nothing of the second")

@@ -61,7 +61,7 @@ func TestFailuresOverHTTPAreOneSentenceAndHealByThemselves(t *testing.T) {
 		s := open(t, gitsource.Config{URL: server.URL, TokenFile: token})
 		poll(t, s)
 		server.Authorize(gittest.Basic("x-access-token", "renewed"))
-		fails(t, s, gitsource.ReasonUnauthorized, "refuses the token or password (401)", "expired")
+		fails(t, s, gitsource.ReasonUnauthorized, "rejected the token or password (401)", "expired")
 		require.NoError(t, os.WriteFile(token, []byte("renewed"), 0o600))
 		require.Equal(t, tip, poll(t, s).Commit)
 	})
@@ -77,13 +77,13 @@ func TestFailuresOverHTTPAreOneSentenceAndHealByThemselves(t *testing.T) {
 	})
 	t.Run("no credentials where some are wanted", func(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{Authorization: gittest.Bearer("x")})
-		fails(t, open(t, gitsource.Config{URL: server.URL}), gitsource.ReasonUnauthorized, "none are given (401)", "--git-token-file")
+		fails(t, open(t, gitsource.Config{URL: server.URL}), gitsource.ReasonUnauthorized, "requires credentials (401)", "--git-token-file")
 	})
 	t.Run("a token file that is missing or empty", func(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{})
 		token := filepath.Join(t.TempDir(), "token")
 		s := open(t, gitsource.Config{URL: server.URL, TokenFile: token})
-		fails(t, s, gitsource.ReasonCredentials, token, "can't be read: no such file or directory")
+		fails(t, s, gitsource.ReasonCredentials, token, "cannot read the Git token file", "no such file or directory")
 		require.NoError(t, os.WriteFile(token, []byte(" \n"), 0o600))
 		fails(t, s, gitsource.ReasonCredentials, token, "is empty")
 		require.NoError(t, os.WriteFile(token, []byte("x"), 0o600))
@@ -93,7 +93,7 @@ func TestFailuresOverHTTPAreOneSentenceAndHealByThemselves(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{})
 		s := open(t, gitsource.Config{URL: server.URL, Token: canary})
 		server.Stop()
-		fails(t, s, gitsource.ReasonUnreachable, "the connection was refused", server.URL)
+		fails(t, s, gitsource.ReasonUnreachable, "connection refused", server.URL)
 		server.Start()
 		poll(t, s)
 	})
@@ -110,7 +110,7 @@ func TestFailuresOverHTTPAreOneSentenceAndHealByThemselves(t *testing.T) {
 		r.Commit(gittest.Files{"f": "1"})
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{})
 		s := open(t, gitsource.Config{URL: server.URL, Branch: "prod"})
-		fails(t, s, gitsource.ReasonBranch, "has no branch prod (it has main); push it, or name another by --branch")
+		fails(t, s, gitsource.ReasonBranch, "has no branch prod (it has main); push it, or set --branch")
 		r.Write(gittest.Commit{Branch: "prod", Files: gittest.Files{"f": "2"}})
 		require.Equal(t, "2", read(t, poll(t, s), "f"))
 	})
@@ -126,14 +126,14 @@ func TestFailuresOverHTTPAreOneSentenceAndHealByThemselves(t *testing.T) {
 		r := gittest.New(t)
 		r.Write(gittest.Commit{Branch: "trunk", Files: gittest.Files{"f": "1"}})
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{})
-		fails(t, open(t, gitsource.Config{URL: server.URL}), gitsource.ReasonBranch, "names no default branch (it has trunk)")
+		fails(t, open(t, gitsource.Config{URL: server.URL}), gitsource.ReasonBranch, "has no default branch (it has trunk)")
 	})
 	t.Run("a certificate that isn't trusted, and then is", func(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{TLS: true})
-		fails(t, open(t, gitsource.Config{URL: server.URL, Token: canary}), gitsource.ReasonUntrusted, "a CA that isn't trusted here", "--git-ca")
+		fails(t, open(t, gitsource.Config{URL: server.URL, Token: canary}), gitsource.ReasonUntrusted, "signed by an unknown CA", "--git-ca")
 		ca := writeFile(t, "nothing")
 		s := open(t, gitsource.Config{URL: server.URL, CAFile: ca})
-		fails(t, s, gitsource.ReasonCredentials, "holds no PEM certificate")
+		fails(t, s, gitsource.ReasonCredentials, "contains no PEM certificate")
 		right, err := os.ReadFile(server.CAFile)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(ca, right, 0o600))
@@ -142,12 +142,12 @@ func TestFailuresOverHTTPAreOneSentenceAndHealByThemselves(t *testing.T) {
 	t.Run("a certificate for another name", func(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{TLS: true})
 		s := open(t, gitsource.Config{URL: strings.Replace(server.URL, "127.0.0.1", "localhost", 1), CAFile: server.CAFile})
-		fails(t, s, gitsource.ReasonUntrusted, "for another name than localhost")
+		fails(t, s, gitsource.ReasonUntrusted, "is not valid for localhost")
 	})
 	t.Run("plain http where https is expected", func(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{})
 		s := open(t, gitsource.Config{URL: strings.Replace(server.URL, "http:", "https:", 1), Token: canary})
-		fails(t, s, gitsource.ReasonUntrusted, "doesn't speak TLS")
+		fails(t, s, gitsource.ReasonUntrusted, "does not use TLS")
 	})
 	t.Run("a shallow clone as the server", func(t *testing.T) {
 		r := gittest.New(t)
@@ -178,7 +178,7 @@ func TestServersThatAnswerBadlyAreOneSentence(t *testing.T) {
 	}{
 		"a login page": {func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "<!DOCTYPE html><html><body>Sign in, \x1b[31mplease</body></html>")
-		}, gitsource.ReasonNotFound, "doesn't speak Git's protocol"},
+		}, gitsource.ReasonNotFound, "does not serve a SHA-1 Git repository"},
 		"an error of its own": {func(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, r.Header.Get("Authorization"), http.StatusBadGateway)
 		}, gitsource.ReasonServer, "HTTP 502"},
@@ -187,10 +187,10 @@ func TestServersThatAnswerBadlyAreOneSentence(t *testing.T) {
 		}, gitsource.ReasonServer, "(HTTP 400): upgrade your client"},
 		"too many requests": {func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusTooManyRequests)
-		}, gitsource.ReasonServer, "asked too often"},
+		}, gitsource.ReasonServer, "is rate limiting requests"},
 		"a forbidden repository": {func(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, "no "+r.Header.Get("Authorization"), http.StatusForbidden)
-		}, gitsource.ReasonUnauthorized, "forbids these credentials to read it (403)"},
+		}, gitsource.ReasonUnauthorized, "denied access (403)"},
 		"an endless error": {func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusUnauthorized)
 			for {
@@ -211,14 +211,14 @@ func TestServersThatAnswerBadlyAreOneSentence(t *testing.T) {
 				}
 			}
 		}, gitsource.ReasonServer, ""},
-		"nothing": {func(http.ResponseWriter, *http.Request) {}, gitsource.ReasonUnreachable, "ended in the middle of an answer"},
+		"nothing": {func(http.ResponseWriter, *http.Request) {}, gitsource.ReasonUnreachable, "closed unexpectedly"},
 		"an answer cut off": {func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "001e# service=git-upload-pack\n000001")
 		}, gitsource.ReasonServer, ""},
 		"an error in Git's protocol": {func(w http.ResponseWriter, r *http.Request) {
 			line := "ERR you said " + r.Header.Get("Authorization") + "\x1b[2J\n"
 			_, _ = fmt.Fprintf(w, "%04x%s", len(line)+4, line)
-		}, gitsource.ReasonServer, "said: "},
+		}, gitsource.ReasonServer, "returned an error: "},
 		"a redirect to plain text elsewhere": {func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "ftp://127.0.0.1/x", http.StatusFound)
 		}, gitsource.ReasonServer, "redirect"},
@@ -304,13 +304,13 @@ func TestFailuresOverSSHAreOneSentenceAndHealByThemselves(t *testing.T) {
 	t.Run("no known_hosts", func(t *testing.T) {
 		c := config
 		c.KnownHostsFile = ""
-		fails(t, open(t, c), gitsource.ReasonCredentials, "never trusted at first sight", "--known-hosts")
+		fails(t, open(t, c), gitsource.ReasonCredentials, "unknown hosts are never trusted", "--known-hosts")
 	})
 	t.Run("an unknown host", func(t *testing.T) {
 		c := config
 		c.KnownHostsFile = writeFile(t, "")
 		s := open(t, c)
-		fails(t, s, gitsource.ReasonUntrusted, "ssh-keyscan -p", "never trusted at first sight")
+		fails(t, s, gitsource.ReasonUntrusted, "ssh-keyscan -p", "unknown hosts are never trusted")
 		known, err := os.ReadFile(server.KnownHostsFile)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(c.KnownHostsFile, known, 0o600))
@@ -319,33 +319,33 @@ func TestFailuresOverSSHAreOneSentenceAndHealByThemselves(t *testing.T) {
 	t.Run("a known_hosts file that isn't one", func(t *testing.T) {
 		c := config
 		c.KnownHostsFile = writeFile(t, "host ssh-ed25519 not-a-key\n")
-		fails(t, open(t, c), gitsource.ReasonCredentials, "can't be understood")
+		fails(t, open(t, c), gitsource.ReasonCredentials, "cannot parse the known_hosts file")
 	})
 	t.Run("another host key", func(t *testing.T) {
 		server := gittest.SSH(t, r)
 		s := open(t, gitsource.Config{URL: server.URL, SSHKeyFile: server.KeyFile, KnownHostsFile: server.KnownHostsFile})
 		poll(t, s)
 		server.NewHostKey()
-		fails(t, s, gitsource.ReasonUntrusted, "shows another host key", "someone may be in between")
+		fails(t, s, gitsource.ReasonUntrusted, "the host key of", "does not match", "may be intercepted")
 		server.TrustHost()
 		poll(t, s)
 	})
 	t.Run("a key that the server doesn't know", func(t *testing.T) {
 		c := config
 		c.SSHKeyFile = server.StrangerKeyFile
-		fails(t, open(t, c), gitsource.ReasonUnauthorized, "refuses the private key", "SHA256:", "deploy keys")
+		fails(t, open(t, c), gitsource.ReasonUnauthorized, "rejected the private key", "SHA256:", "deploy keys")
 	})
 	t.Run("a key under a passphrase that isn't given, or is wrong", func(t *testing.T) {
 		c := config
 		c.SSHKeyFile = server.LockedKeyFile
-		fails(t, open(t, c), gitsource.ReasonCredentials, "has a passphrase and none is given")
+		fails(t, open(t, c), gitsource.ReasonCredentials, "needs a passphrase")
 		c.SSHPassphrase = canary
-		fails(t, open(t, c), gitsource.ReasonCredentials, "does not open the private key")
+		fails(t, open(t, c), gitsource.ReasonCredentials, "wrong passphrase for the private key")
 	})
 	t.Run("a file that is no key", func(t *testing.T) {
 		c := config
 		c.SSHKeyFile = writeFile(t, canary)
-		fails(t, open(t, c), gitsource.ReasonCredentials, "holds no private key that can be used")
+		fails(t, open(t, c), gitsource.ReasonCredentials, "contains no usable private key")
 	})
 	t.Run("a repository that doesn't exist", func(t *testing.T) {
 		c := config
@@ -376,17 +376,17 @@ func TestFailuresOverSSHAreOneSentenceAndHealByThemselves(t *testing.T) {
 		c := config
 		c.URL = "ssh://git@" + listener.Addr().String() + "/fleet.git"
 		c.ListTimeout = 100 * time.Millisecond
-		fails(t, open(t, c), gitsource.ReasonUnreachable, "gave no answer in time")
+		fails(t, open(t, c), gitsource.ReasonUnreachable, "timed out; check that the server is running")
 	})
 }
 
 func TestFailuresOfAFileRepository(t *testing.T) {
 	t.Run("nothing there", func(t *testing.T) {
 		s := open(t, gitsource.Config{URL: "file://" + t.TempDir() + "/none.git"})
-		fails(t, s, gitsource.ReasonNotFound, "there is nothing at")
+		fails(t, s, gitsource.ReasonNotFound, "does not exist; create the repository")
 	})
 	t.Run("a folder that is no repository", func(t *testing.T) {
-		fails(t, open(t, gitsource.Config{URL: "file://" + t.TempDir()}), gitsource.ReasonNotFound, "is no Git repository")
+		fails(t, open(t, gitsource.Config{URL: "file://" + t.TempDir()}), gitsource.ReasonNotFound, "is not a Git repository")
 	})
 	t.Run("an empty repository", func(t *testing.T) {
 		fails(t, open(t, gitsource.Config{URL: gittest.New(t).URL()}), gitsource.ReasonEmpty)
@@ -396,7 +396,7 @@ func TestFailuresOfAFileRepository(t *testing.T) {
 		r.Commit(gittest.Files{"f": "1"})
 		s := open(t, gitsource.Config{URL: r.URL()})
 		t.Setenv("PATH", t.TempDir())
-		fails(t, s, gitsource.ReasonCache, "git, which isn't installed here")
+		fails(t, s, gitsource.ReasonCache, "needs git, which is not installed")
 	})
 	t.Run("variables of a hook don't lead elsewhere", func(t *testing.T) {
 		r, other := gittest.New(t), gittest.New(t)
@@ -429,13 +429,13 @@ func TestDeadlines(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{})
 		hang(http.MethodGet, server)
 		s := open(t, gitsource.Config{URL: server.URL, Token: canary, ListTimeout: 50 * time.Millisecond})
-		fails(t, s, gitsource.ReasonUnreachable, "gave no answer in time")
+		fails(t, s, gitsource.ReasonUnreachable, "timed out; check that the server is running")
 	})
 	t.Run("a server that never sends the pack", func(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{})
 		hang(http.MethodPost, server)
 		s := open(t, gitsource.Config{URL: server.URL, Token: canary, FetchTimeout: 50 * time.Millisecond})
-		fails(t, s, gitsource.ReasonUnreachable, "took longer than 50ms")
+		fails(t, s, gitsource.ReasonUnreachable, "timed out after 50ms")
 	})
 	t.Run("a caller that stops", func(t *testing.T) {
 		server := gittest.HTTP(t, r, gittest.HTTPOptions{})
@@ -456,25 +456,25 @@ func TestConfigsThatCannotBeMeantAreRefusedAtTheStart(t *testing.T) {
 		config gitsource.Config
 		want   string
 	}{
-		"no URL":                     {gitsource.Config{}, "no repository URL is given"},
-		"an unknown scheme":          {gitsource.Config{URL: "s3://" + canary + "@bucket/x"}, "scheme isn't known"},
-		"git's own protocol":         {gitsource.Config{URL: "git://host/x"}, "neither proves the server"},
-		"a URL that doesn't parse":   {gitsource.Config{URL: "https://ada:" + canary + "@ho st/x\x7f"}, "can't be read"},
-		"a query":                    {gitsource.Config{URL: "https://host/x?token=" + canary}, "no query or fragment"},
+		"no URL":                     {gitsource.Config{}, "no repository URL is set"},
+		"an unknown scheme":          {gitsource.Config{URL: "s3://" + canary + "@bucket/x"}, "unsupported repository URL scheme"},
+		"git's own protocol":         {gitsource.Config{URL: "git://host/x"}, "neither authenticated nor encrypted"},
+		"a URL that doesn't parse":   {gitsource.Config{URL: "https://ada:" + canary + "@ho st/x\x7f"}, "invalid repository URL"},
+		"a query":                    {gitsource.Config{URL: "https://host/x?token=" + canary}, "cannot have a query or fragment"},
 		"a relative file URL":        {gitsource.Config{URL: "file://srv/fleet.git"}, "three slashes"},
-		"a password for ssh":         {gitsource.Config{URL: "ssh://git:" + url.QueryEscape(canary) + "@host/x"}, "may hold no password"},
-		"no cache":                   {gitsource.Config{URL: "file:///x"}, "no cache folder"},
-		"a token twice":              {gitsource.Config{URL: "https://h/x", Cache: "c", Token: canary, TokenFile: "t"}, "given twice"},
-		"a password twice":           {gitsource.Config{URL: "https://h/x", Cache: "c", Password: canary, PasswordFile: "t"}, "given twice"},
-		"a passphrase twice":         {gitsource.Config{URL: "ssh://h/x", Cache: "c", SSHPassphrase: canary, SSHPassphraseFile: "t"}, "given twice"},
-		"a token and a password":     {gitsource.Config{URL: "https://h/x", Cache: "c", Token: canary, Password: "p"}, "give one of them"},
-		"a token beside one in URL":  {gitsource.Config{URL: "https://" + url.QueryEscape(canary) + "@h/x", Cache: "c", Token: "t"}, "leave them out of the URL"},
-		"a bearer without a token":   {gitsource.Config{URL: "https://h/x", Cache: "c", Bearer: true}, "no Git token is given"},
-		"a token for ssh":            {gitsource.Config{URL: "git@host:x", Cache: "c", Token: canary}, "serves only http and https"},
-		"a certificate for http":     {gitsource.Config{URL: "http://h/x", Cache: "c", CAFile: "ca"}, "serves only https"},
-		"an ssh key for https":       {gitsource.Config{URL: "https://h/x", Cache: "c", SSHKeyFile: "k"}, "serves only ssh"},
-		"a branch that is a refspec": {gitsource.Config{URL: "https://h/x", Cache: "c", Branch: "refs/heads/main"}, "is no branch name"},
-		"a branch of escapes":        {gitsource.Config{URL: "https://h/x", Cache: "c", Branch: "a b\x1b[2J"}, "is no branch name"},
+		"a password for ssh":         {gitsource.Config{URL: "ssh://git:" + url.QueryEscape(canary) + "@host/x"}, "cannot contain a password"},
+		"no cache":                   {gitsource.Config{URL: "file:///x"}, "no cache directory"},
+		"a token twice":              {gitsource.Config{URL: "https://h/x", Cache: "c", Token: canary, TokenFile: "t"}, "set both directly and as a file"},
+		"a password twice":           {gitsource.Config{URL: "https://h/x", Cache: "c", Password: canary, PasswordFile: "t"}, "set both directly and as a file"},
+		"a passphrase twice":         {gitsource.Config{URL: "ssh://h/x", Cache: "c", SSHPassphrase: canary, SSHPassphraseFile: "t"}, "set both directly and as a file"},
+		"a token and a password":     {gitsource.Config{URL: "https://h/x", Cache: "c", Token: canary, Password: "p"}, "both a Git token and a Git password"},
+		"a token beside one in URL":  {gitsource.Config{URL: "https://" + url.QueryEscape(canary) + "@h/x", Cache: "c", Token: "t"}, "remove them from the URL"},
+		"a bearer without a token":   {gitsource.Config{URL: "https://h/x", Cache: "c", Bearer: true}, "needs a Git token"},
+		"a token for ssh":            {gitsource.Config{URL: "git@host:x", Cache: "c", Token: canary}, "works only with http and https"},
+		"a certificate for http":     {gitsource.Config{URL: "http://h/x", Cache: "c", CAFile: "ca"}, "works only with https"},
+		"an ssh key for https":       {gitsource.Config{URL: "https://h/x", Cache: "c", SSHKeyFile: "k"}, "works only with ssh"},
+		"a branch that is a refspec": {gitsource.Config{URL: "https://h/x", Cache: "c", Branch: "refs/heads/main"}, "is not a branch name"},
+		"a branch of escapes":        {gitsource.Config{URL: "https://h/x", Cache: "c", Branch: "a b\x1b[2J"}, "is not a branch name"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := gitsource.Open(c.config, clock.RealClock{})
@@ -488,6 +488,6 @@ func TestConfigsThatCannotBeMeantAreRefusedAtTheStart(t *testing.T) {
 func TestACacheFolderThatCannotBeMade(t *testing.T) {
 	file := writeFile(t, "")
 	_, err := gitsource.Open(gitsource.Config{URL: "file:///x", Cache: filepath.Join(file, "cache")}, clock.RealClock{})
-	require.ErrorContains(t, err, "the cache folder "+file)
+	require.ErrorContains(t, err, "cannot use the cache directory "+file)
 	requireReason(t, err, gitsource.ReasonCache)
 }

@@ -178,7 +178,7 @@ func TestApprovedFindsTheCommitThatApprovedAMachine(t *testing.T) {
 		s := open(t, gitsource.Config{URL: r.URL()})
 		tip := poll(t, s)
 		_, err := s.Approved(t.Context(), tip, "cp-1.yaml", approves("cp-1", nil))
-		require.ErrorContains(t, err, "does not hold what was said to be approved there")
+		require.ErrorContains(t, err, "does not contain the expected approval")
 		broken := errors.New("cannot tell")
 		_, err = s.Approved(t.Context(), tip, "cp-1.yaml", func(*gitsource.Revision) (bool, error) { return false, broken })
 		require.ErrorIs(t, err, broken)
@@ -191,7 +191,7 @@ func TestApprovedIsFoundBehindACommitThatNobodyCouldCompare(t *testing.T) {
 	}
 	for name, hostile := range map[string]func(r *gittest.Repository) string{
 		"a few folders that stand for billions": func(r *gittest.Repository) string { return nested(r, file(r), 12) },
-		"folders too deep in each other": func(r *gittest.Repository) string {
+		"folders too deep": func(r *gittest.Repository) string {
 			deep := file(r)
 			for range 70 {
 				deep = r.GitInput(gittest.RawEntry("40000", "d", deep), "hash-object", "-t", "tree", "-w", "--stdin")

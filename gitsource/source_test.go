@@ -184,7 +184,7 @@ func TestBranchAndPaths(t *testing.T) {
 		s := open(t, gitsource.Config{URL: r.URL(), Paths: []string{"clusters/prod", "clusters/lab"}})
 		_, err := s.Poll(t.Context())
 		requireReason(t, err, gitsource.ReasonPath)
-		require.ErrorContains(t, err, `the folder "clusters/lab" isn't there; push it, or give another by --path (branch main of`)
+		require.ErrorContains(t, err, `the directory "clusters/lab" does not exist; push it, or change --path (branch main of`)
 		r.Commit(gittest.Files{"clusters/lab/cluster.yaml": "lab"})
 		poll(t, s)
 	})
@@ -279,7 +279,7 @@ func TestRewoundHistory(t *testing.T) {
 	r.ForcePush("main", first)
 	_, err = s.Poll(t.Context())
 	require.ErrorAs(t, err, &rewound, "and only one")
-	require.ErrorContains(t, err, "has done so since this start")
+	require.ErrorContains(t, err, "has already done so")
 }
 
 func TestBrokenCaches(t *testing.T) {
@@ -339,7 +339,7 @@ func TestBrokenCaches(t *testing.T) {
 		revision := poll(t, s)
 		damage(t, config.Cache, "*.pack", func(data string) []byte { return garbage(len(data)) })
 		_, err := fs.ReadFile(revision.Tree, "f")
-		require.ErrorContains(t, err, "made anew at the next poll")
+		require.ErrorContains(t, err, "cloning again at the next poll")
 		poll(t, s)
 		require.Equal(t, "some content that takes a few bytes", read(t, revision, "f"))
 		require.Equal(t, int64(2), s.Stats().Clones)
@@ -354,7 +354,7 @@ func TestBrokenCaches(t *testing.T) {
 		poll(t, s)
 		require.NoError(t, s.Close())
 		_, err = gitsource.Open(gitsource.Config{URL: other.URL(), Cache: cache}, clock.RealClock{})
-		require.ErrorContains(t, err, "is that of another repository, "+mine.URL())
+		require.ErrorContains(t, err, "belongs to another repository, "+mine.URL())
 		s, err = gitsource.Open(gitsource.Config{URL: mine.URL(), Cache: cache}, clock.RealClock{})
 		require.NoError(t, err)
 		require.NoError(t, s.Close())
@@ -363,9 +363,9 @@ func TestBrokenCaches(t *testing.T) {
 		r := gittest.New(t)
 		cache := t.TempDir()
 		for text, want := range map[string]string{
-			"{":                                   "isn't whole",
+			"{":                                   "is corrupt",
 			`{"schemaVersion": 9}`:                "schemaVersion 9",
-			`{"schemaVersion": 1, "seen": "../"}`: "no commit",
+			`{"schemaVersion": 1, "seen": "../"}`: "invalid commit hash",
 		} {
 			require.NoError(t, os.WriteFile(filepath.Join(cache, "record.json"), []byte(text), 0o600))
 			_, err := gitsource.Open(gitsource.Config{URL: r.URL(), Cache: cache}, clock.RealClock{})

@@ -76,16 +76,16 @@ func TestHostileTreesAreRefused(t *testing.T) {
 	r := gittest.New(t)
 	blob := r.Blob("x")
 	for name, want := range map[string]string{
-		"..":      "leads out of its folder",
-		".":       "leads out of its folder",
-		".git":    "Git's own folder",
-		".GIT":    "Git's own folder",
-		".git. ":  "Git's own folder",
-		"git~1":   "Git's own folder",
-		"/etc":    "holds a slash",
-		"a/../b":  "holds a slash",
-		"a/b":     "holds a slash",
-		"../../x": "holds a slash",
+		"..":      "escapes its directory",
+		".":       "escapes its directory",
+		".git":    "refers to the .git directory",
+		".GIT":    "refers to the .git directory",
+		".git. ":  "refers to the .git directory",
+		"git~1":   "refers to the .git directory",
+		"/etc":    "contains a slash",
+		"a/../b":  "contains a slash",
+		"a/b":     "contains a slash",
+		"../../x": "contains a slash",
 	} {
 		t.Run(fmt.Sprintf("%q at the top", name), func(t *testing.T) {
 			refuses(t, r, gittest.RawEntry("100644", name, blob), want)
@@ -96,10 +96,10 @@ func TestHostileTreesAreRefused(t *testing.T) {
 		})
 	}
 	t.Run("a name that stands twice", func(t *testing.T) {
-		refuses(t, r, append(gittest.RawEntry("100644", "a", blob), gittest.RawEntry("120000", "a", blob)...), "stands twice")
+		refuses(t, r, append(gittest.RawEntry("100644", "a", blob), gittest.RawEntry("120000", "a", blob)...), "appears twice")
 	})
 	t.Run("something that is neither file nor folder", func(t *testing.T) {
-		refuses(t, r, gittest.RawEntry("10644", "fifo", blob), "neither file, folder, link nor submodule")
+		refuses(t, r, gittest.RawEntry("10644", "fifo", blob), "is not a file, directory, symlink or submodule")
 	})
 	t.Run("folders too deep in each other", func(t *testing.T) {
 		hash := r.GitInput(gittest.RawEntry("100644", "a", blob), "hash-object", "-t", "tree", "-w", "--stdin")
@@ -109,7 +109,7 @@ func TestHostileTreesAreRefused(t *testing.T) {
 		refuses(t, r, gittest.RawEntry("40000", "d", hash), "more than 64 deep")
 	})
 	t.Run("terminal escapes in a name don't reach the message", func(t *testing.T) {
-		refuses(t, r, append(gittest.RawEntry("100644", "\x1b[2Ja", blob), gittest.RawEntry("100644", "\x1b[2Ja", blob)...), "stands twice")
+		refuses(t, r, append(gittest.RawEntry("100644", "\x1b[2Ja", blob), gittest.RawEntry("100644", "\x1b[2Ja", blob)...), "appears twice")
 	})
 	t.Run("more files than allowed", func(t *testing.T) {
 		r := gittest.New(t)
@@ -180,7 +180,7 @@ func TestARefusedTreeIsReadNoFurtherAndHealsByACommit(t *testing.T) {
 	at, err := s.At(commit)
 	require.NoError(t, err)
 	_, err = fs.ReadDir(at.Tree, ".")
-	require.ErrorContains(t, err, "leads out of its folder", "also a past commit is not read where names mean nothing certain")
+	require.ErrorContains(t, err, "escapes its directory", "also a past commit is not read where names mean nothing certain")
 }
 
 func TestFilesAreBoundedInSize(t *testing.T) {
@@ -189,7 +189,7 @@ func TestFilesAreBoundedInSize(t *testing.T) {
 	s := open(t, gitsource.Config{URL: r.URL(), MaxBlob: 1000})
 	tree := poll(t, s).Tree
 	_, err := fs.ReadFile(tree, "big")
-	require.ErrorContains(t, err, "2000 bytes and at most 1000 are read")
+	require.ErrorContains(t, err, "2000 bytes, and the limit is 1000")
 	info, err := fs.Stat(tree, "big")
 	require.NoError(t, err)
 	require.Equal(t, int64(2000), info.Size())

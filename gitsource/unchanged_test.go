@@ -39,7 +39,7 @@ func TestTheCommitThatBroughtAFileIsFound(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "one", found.Subject)
 	_, err = checkout.UnchangedSince(t.Context(), head, "none")
-	require.ErrorContains(t, err, "look for the commit that brought none")
+	require.ErrorContains(t, err, "find the commit that introduced none")
 
 	shallow := filepath.Join(t.TempDir(), "shallow")
 	gitIn(t, folder, "clone", "--quiet", "--depth=1", "file://"+folder, shallow)

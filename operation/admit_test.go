@@ -110,10 +110,10 @@ func TestWhoMayDoWhat(t *testing.T) {
 	fingerprint := ssh.FingerprintSHA256(alice.PublicKey())
 	authority := ssh.FingerprintSHA256(ca.PublicKey())
 	require.Equal(t, []string{
-		"alice@example.com (" + fingerprint + ", line 1) may sign operations, and no overrides on prod",
-		"those of *@example.com with a certificate of " + authority + " (line 2) may sign operations, and overrides (what wipes or rewinds) on prod until 2027-01-01T00:00:00Z",
-		"alice@example.com (" + fingerprint + ", line 1) may sign operations, and overrides (what wipes or rewinds) on staging",
-		"those of *@example.com with a certificate of " + authority + " (line 2) may sign operations, and overrides (what wipes or rewinds) on staging until 2027-01-01T00:00:00Z",
+		"alice@example.com (" + fingerprint + ", line 1) may sign operations but not overrides on prod",
+		"*@example.com with a certificate from " + authority + " (line 2) may sign operations and overrides (wipes and restores) on prod until 2027-01-01T00:00:00Z",
+		"alice@example.com (" + fingerprint + ", line 1) may sign operations and overrides (wipes and restores) on staging",
+		"*@example.com with a certificate from " + authority + " (line 2) may sign operations and overrides (wipes and restores) on staging until 2027-01-01T00:00:00Z",
 	}, got)
 
 	_, err = Sign([]byte(operationYAML), prod, weakSigner)
@@ -122,7 +122,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 	require.Nil(t, refusal)
 	_, refusal = parse(t, "git "+line(alice.PublicKey())).Verify([]byte(operationYAML), sign(t, operationYAML, prod, alice), morning, prod)
 	requireRefused(t, NamespacesMissing, refusal)
-	require.Contains(t, refusal.Message, `line 1 of the allowed signers holds the key and has no namespaces=`)
+	require.Contains(t, refusal.Message, `line 1 of the allowed signers lists the key without namespaces=`)
 }
 
 func TestALineThatDoesNotParseIsNamed(t *testing.T) {
@@ -130,15 +130,15 @@ func TestALineThatDoesNotParseIsNamed(t *testing.T) {
 	key := line(signer.PublicKey())
 	for text, want := range map[string]string{
 		"\n\nalice":          "signers:3: the key is missing",
-		"alice ssh-dss AAAA": `signers:1: "ssh-dss" is no type of key`,
+		"alice ssh-dss AAAA": `signers:1: the key type "ssh-dss" cannot sign operations`,
 		"alice ssh-ed25519-cert-v01@openssh.com x": "signers:1: ssh-ed25519-cert-v01@openssh.com is a certificate",
-		"alice restrict " + key:                    `signers:1: "restrict" is no option of allowed signers`,
+		"alice restrict " + key:                    `signers:1: unknown option "restrict"`,
 		"alice namespaces=\"a b\" " + key:          "signers:1: the namespaces \"a b\" hold a blank",
-		"alice namespaces=a " + key:                "signers:1: the value of namespaces must stand in quotes",
-		"alice valid-before=\"tomorrow\" " + key:   `signers:1: valid-before is "tomorrow", and must be a time as in 20261129`,
-		"alice,,bob " + key:                        "signers:1: one of the principals is empty",
-		"al\x00ice " + key:                         "signers:1: the line holds a control character",
-		"alice ssh-ed25519 %%%":                    "signers:1: the ssh-ed25519 key is not base64",
+		"alice namespaces=a " + key:                "signers:1: the value of namespaces must be quoted",
+		"alice valid-before=\"tomorrow\" " + key:   `signers:1: valid-before is "tomorrow"; it must be a UTC time such as 20261129`,
+		"alice,,bob " + key:                        "signers:1: a principal is empty",
+		"al\x00ice " + key:                         "signers:1: the line contains a control character",
+		"alice ssh-ed25519 %%%":                    "signers:1: the ssh-ed25519 key is not valid base64",
 	} {
 		_, err := ParseAllowedSigners("signers", []byte(text))
 		require.ErrorContains(t, err, want, "%q", text)
@@ -171,16 +171,16 @@ func TestAKeyFileAndAnAgentSign(t *testing.T) {
 	require.NoError(t, err)
 	good(read)
 	_, err = KeySigner(file, func() ([]byte, error) { return []byte("wrong"), nil })
-	require.EqualError(t, err, "the key doesn't open: the passphrase is wrong, or the file is damaged")
+	require.EqualError(t, err, "cannot decrypt the key: the passphrase is wrong, or the file is corrupt")
 	_, err = KeySigner(file, nil)
-	require.ErrorContains(t, err, "the key has a passphrase")
+	require.ErrorContains(t, err, "the key needs a passphrase")
 	_, err = KeySigner([]byte("secret text"), nil)
-	require.ErrorContains(t, err, "the file is no private key")
+	require.ErrorContains(t, err, "the file is not a supported private key")
 	require.NotContains(t, err.Error(), "secret")
 
 	ring := agent.NewKeyring()
 	_, err = AgentSigner(ring, nil)
-	require.ErrorContains(t, err, "holds no key")
+	require.ErrorContains(t, err, "has no keys")
 	require.NoError(t, ring.Add(agent.AddedKey{PrivateKey: key}))
 	read, err = AgentSigner(ring, nil)
 	require.NoError(t, err)
@@ -188,18 +188,18 @@ func TestAKeyFileAndAnAgentSign(t *testing.T) {
 	other, otherSigner := newKey(t, "ed25519")
 	require.NoError(t, ring.Add(agent.AddedKey{PrivateKey: other}))
 	_, err = AgentSigner(ring, nil)
-	require.ErrorContains(t, err, "holds 2 keys")
+	require.ErrorContains(t, err, "has 2 keys")
 	read, err = AgentSigner(ring, signer.PublicKey())
 	require.NoError(t, err)
 	good(read)
 	require.NoError(t, ring.Remove(otherSigner.PublicKey()))
 	_, err = AgentSigner(ring, otherSigner.PublicKey())
-	require.ErrorContains(t, err, "doesn't hold "+ssh.FingerprintSHA256(otherSigner.PublicKey()))
+	require.ErrorContains(t, err, "does not have the key "+ssh.FingerprintSHA256(otherSigner.PublicKey()))
 
 	_, err = Sign([]byte(operationYAML), "", signer)
 	require.ErrorContains(t, err, "namespace")
 	_, err = CertificateSigner(signer, []byte(line(signer.PublicKey())))
-	require.ErrorContains(t, err, "is a key and no certificate")
+	require.ErrorContains(t, err, "is a key, not a certificate")
 }
 
 func TestACertificateThatMayNotSign(t *testing.T) {
@@ -211,11 +211,11 @@ func TestACertificateThatMayNotSign(t *testing.T) {
 		want   string
 	}{
 		"a user's":                       {func(*ssh.Certificate) {}, ""},
-		"a host's":                       {func(c *ssh.Certificate) { c.CertType = ssh.HostCert }, "it is a host's"},
-		"one for everyone":               {func(c *ssh.Certificate) { c.ValidPrincipals = nil }, "it names no principal"},
-		"one for others":                 {func(c *ssh.Certificate) { c.ValidPrincipals = []string{"alice@example.org"} }, "it names alice@example.org, and line 1"},
-		"one for ever":                   {func(c *ssh.Certificate) { c.ValidBefore = ssh.CertTimeInfinity }, "it never ends"},
-		"one with a critical option":     {func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"force-command": "x"} }, "it bears a critical option"},
+		"a host's":                       {func(c *ssh.Certificate) { c.CertType = ssh.HostCert }, "it is a host certificate"},
+		"one for everyone":               {func(c *ssh.Certificate) { c.ValidPrincipals = nil }, "it has no principals"},
+		"one for others":                 {func(c *ssh.Certificate) { c.ValidPrincipals = []string{"alice@example.org"} }, "it is for alice@example.org, but line 1"},
+		"one for ever":                   {func(c *ssh.Certificate) { c.ValidBefore = ssh.CertTimeInfinity }, "it never expires"},
+		"one with a critical option":     {func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"force-command": "x"} }, "it has a critical option"},
 		"one that ends before it begins": {func(c *ssh.Certificate) { c.ValidAfter = c.ValidBefore + 1 }, "not yet valid"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -151,7 +151,7 @@ func TestTheVerdictOnALineIsOpenSSHs(t *testing.T) {
 		{"no namespaces=", `alice ` + key, false, stricter},
 		{"the option in capitals", `alice NAMESPACES="ichor-*" ` + key, true, both},
 		{"an option without quotes", `alice namespaces=ichor-* ` + key, false, both},
-		{"an option that is given twice", `alice namespaces="a",namespaces="ichor-*" ` + key, false, both},
+		{"an option that is set twice", `alice namespaces="a",namespaces="ichor-*" ` + key, false, both},
 		{"an option that isn't known", `alice namespaces="ichor-*",no-touch-required ` + key, false, both},
 		{"a comma at the end", `alice namespaces="ichor-*", ` + key, false, both},
 		{"a blank between options", `alice namespaces="ichor-*", valid-after="20200101" ` + key, false, both},

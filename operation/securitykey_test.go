@@ -107,5 +107,5 @@ func TestASecurityKeySignsThroughTheAgentOnlyWhenItIsTouched(t *testing.T) {
 		sign(t, operationYAML, prod, keys[name])
 	}
 	_, err := Sign([]byte(operationYAML), prod, keys["untouched"])
-	require.ErrorContains(t, err, "without being touched")
+	require.ErrorContains(t, err, "without a touch")
 }

@@ -204,7 +204,7 @@ func TestAnEmptyFieldIsAsGoodAsNone(t *testing.T) {
 	require.Equal(t, "v1.13", fleet.Clusters[0].Spec.ContractVersion())
 
 	_, problems = loadAll(map[string]string{"a.yaml": edited(clusterYAML, "count: 3", "count:")})
-	require.Equal(t, "a.yaml:11:5: [prod] spec.controlPlane.count is empty; it must be 1, 3 or 5: an even number bears no more failures than one less\n", lines(problems))
+	require.Equal(t, "a.yaml:11:5: [prod] spec.controlPlane.count is empty; it must be 1, 3 or 5 (an even number adds no fault tolerance)\n", lines(problems))
 }
 
 func TestDecodeReadsAFileThatStandsAlone(t *testing.T) {

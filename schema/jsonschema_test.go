@@ -100,7 +100,7 @@ func TestEveryFieldHasADescription(t *testing.T) {
 
 func TestThereIsNoJSONSchemaOfAnUnknownKind(t *testing.T) {
 	_, err := JSONSchema("TalosClustr")
-	require.EqualError(t, err, `there is no kind "TalosClustr"; did you mean "TalosCluster"?`)
+	require.EqualError(t, err, `unknown kind "TalosClustr"; did you mean "TalosCluster"?`)
 }
 
 // A pattern must mean the same to Go and to an editor's ECMAScript: no classes or flags that only one of them knows.
@@ -143,7 +143,7 @@ func TestEveryFormatThatAFieldNamesExists(t *testing.T) {
 func TestTheDescriptionsAreThoseOfTheSource(t *testing.T) {
 	described, err := descriptions(typesSource, operationSource)
 	require.NoError(t, err)
-	require.Equal(t, "count is how many control planes the cluster has: 1, 3 or 5.", described["ControlPlaneSpec.Count"])
-	require.Equal(t, "pause counts the operation's pauses from 1.", described["ResumeOperation.Pause"])
+	require.Equal(t, "count is the number of control planes: 1, 3 or 5.", described["ControlPlaneSpec.Count"])
+	require.Equal(t, "pause is the number of the pause to end, starting at 1.", described["ResumeOperation.Pause"])
 	require.Greater(t, len(described), 130)
 }

@@ -42,41 +42,41 @@ func TestHostileFilesAreRefusedQuicklyAndInLittleMemory(t *testing.T) {
 	for name, c := range map[string]struct {
 		text, want string
 	}{
-		"a billion laughs in a patch":           {inline + indented(billionLaughs("x: *l9\n")), "the document holds more than 50000 names and values once its aliases are followed"},
+		"a billion laughs in a patch":           {inline + indented(billionLaughs("x: *l9\n")), "the document has more than 50000 keys and values after expanding aliases"},
 		"a billion laughs in fields":            {billionLaughs(clusterYAML), `the document has no field "l1"`},
-		"a billion laughs in mappings":          {inline + "        a: &a {b: 1, c: 2}\n" + laughingMaps(20), "more than 50000 names and values once its aliases are followed"},
-		"a billion laughs by merging":           {inline + mergeBomb(20), "once its aliases are followed"},
-		"a quadratic blow-up of a text":         {inline + "        a: &a " + strings.Repeat("x", 500_000) + "\n        b: [" + strings.Repeat("*a, ", 10_000) + "]\n", "the document holds more than 4194304 bytes once its aliases are followed"},
-		"an alias to itself":                    {inline + "        a: &a [*a]\n", "the document nests more than 100 levels deep"},
+		"a billion laughs in mappings":          {inline + "        a: &a {b: 1, c: 2}\n" + laughingMaps(20), "more than 50000 keys and values after expanding aliases"},
+		"a billion laughs by merging":           {inline + mergeBomb(20), "after expanding aliases"},
+		"a quadratic blow-up of a text":         {inline + "        a: &a " + strings.Repeat("x", 500_000) + "\n        b: [" + strings.Repeat("*a, ", 10_000) + "]\n", "the document exceeds 4194304 bytes after expanding aliases"},
+		"an alias to itself":                    {inline + "        a: &a [*a]\n", "the document is nested more than 100 levels deep"},
 		"a mapping that merges itself":          {inline + "        a: &a {<<: *a, b: 1}\n", "levels deep"},
-		"an alias to a mapping with one key":    {inline + "        a: &a {x: 1, x: 1, x: 1}\n        b: [" + strings.Repeat("*a, ", 60_000) + "]\n", "more than 50000 names and values"},
-		"lists 100000 deep":                     {inline + "        a: " + strings.Repeat("[", 100_000) + strings.Repeat("]", 100_000) + "\n", "the document nests more than 100 levels deep"},
-		"lists 9000 deep":                       {inline + "        a: " + strings.Repeat("[", 9_000) + strings.Repeat("]", 9_000) + "\n", "the document nests more than 100 levels deep"},
-		"mappings 70000 deep in one line":       {inline + "        a: " + strings.Repeat("{a: ", 70_000) + "\n", "the document nests more than 100 levels deep"},
-		"mappings 1400 deep by indentation":     {inline + indented(staircase(1400)), "the document nests more than 100 levels deep"},
-		"lists 100000 deep by dashes":           {inline + "        a:\n        " + strings.Repeat("- ", 100_000) + "a\n", "the document nests more than 100 levels deep"},
-		"keys 100000 deep":                      {strings.Repeat("? ", 100_000), "the document nests more than 100 levels deep"},
-		"a file of 64 MiB":                      {machineYAML + strings.Repeat("# "+strings.Repeat("x", 1021)+"\n", 64<<10), "can't read the file: the file has 671"},
-		"a file of nothing but dashes":          {strings.Repeat("---\n", 100_000), "the file holds more than 2000 documents; split it"},
-		"a file of many documents":              {strings.Repeat("--- {a: b}\n", 3_000), "the file holds more than 2000 documents; split it"},
-		"lists 9000 deep by dashes, often":      {strings.Repeat(strings.Repeat("- ", 9_000)+"a\n", 58), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
-		"a file of list marks":                  {strings.Repeat("- \n", MaxFileSize/3), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
-		"a file of commas":                      {"[" + strings.Repeat("a,", MaxFileSize/2-2) + "]", "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
-		"a file of one key":                     {strings.Repeat("a: b\n", MaxFileSize/5), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"an alias to a mapping with one key":    {inline + "        a: &a {x: 1, x: 1, x: 1}\n        b: [" + strings.Repeat("*a, ", 60_000) + "]\n", "more than 50000 keys and values"},
+		"lists 100000 deep":                     {inline + "        a: " + strings.Repeat("[", 100_000) + strings.Repeat("]", 100_000) + "\n", "the document is nested more than 100 levels deep"},
+		"lists 9000 deep":                       {inline + "        a: " + strings.Repeat("[", 9_000) + strings.Repeat("]", 9_000) + "\n", "the document is nested more than 100 levels deep"},
+		"mappings 70000 deep in one line":       {inline + "        a: " + strings.Repeat("{a: ", 70_000) + "\n", "the document is nested more than 100 levels deep"},
+		"mappings 1400 deep by indentation":     {inline + indented(staircase(1400)), "the document is nested more than 100 levels deep"},
+		"lists 100000 deep by dashes":           {inline + "        a:\n        " + strings.Repeat("- ", 100_000) + "a\n", "the document is nested more than 100 levels deep"},
+		"keys 100000 deep":                      {strings.Repeat("? ", 100_000), "the document is nested more than 100 levels deep"},
+		"a file of 64 MiB":                      {machineYAML + strings.Repeat("# "+strings.Repeat("x", 1021)+"\n", 64<<10), "cannot read the file: the file has at least 671"},
+		"a file of nothing but dashes":          {strings.Repeat("---\n", 100_000), "the file has more than 2000 documents; split it"},
+		"a file of many documents":              {strings.Repeat("--- {a: b}\n", 3_000), "the file has more than 2000 documents; split it"},
+		"lists 9000 deep by dashes, often":      {strings.Repeat(strings.Repeat("- ", 9_000)+"a\n", 58), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of list marks":                  {strings.Repeat("- \n", MaxFileSize/3), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of commas":                      {"[" + strings.Repeat("a,", MaxFileSize/2-2) + "]", "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of one key":                     {strings.Repeat("a: b\n", MaxFileSize/5), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
 		"a kind with one key a thousand times":  {machineYAML + strings.Repeat("a: b\n", 20_000), "more problems in this document are not listed"},
-		"a file of colons":                      {strings.Repeat(":", MaxFileSize), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
-		"a file of quotes":                      {strings.Repeat(`"`, MaxFileSize-1), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
-		"a file of question marks":              {strings.Repeat("?\n", MaxFileSize/2), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of colons":                      {strings.Repeat(":", MaxFileSize), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of quotes":                      {strings.Repeat(`"`, MaxFileSize-1), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of question marks":              {strings.Repeat("?\n", MaxFileSize/2), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
 		"a list of just few enough commas":      {"[" + strings.Repeat("a,", MaxMarks-10) + "]", "the document is a list"},
 		"a mapping of just few enough keys":     {strings.Repeat("a: b\n", MaxMarks/2-10), "the document has neither apiVersion nor kind"},
-		"a file of open brackets":               {strings.Repeat("[", MaxFileSize), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
-		"a file of anchors":                     {strings.Repeat("- &a a\n", MaxFileSize/8), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of open brackets":               {strings.Repeat("[", MaxFileSize), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of anchors":                     {strings.Repeat("- &a a\n", MaxFileSize/8), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
 		"a file of exclamation marks":           {strings.Repeat("!", MaxFileSize), ""},
-		"a file of percent signs":               {strings.Repeat("%A b\n", MaxFileSize/5), "the file holds more than 1048576 bytes, or 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
+		"a file of percent signs":               {strings.Repeat("%A b\n", MaxFileSize/5), "the file has more than 1048576 bytes, or more than 150000 commas, colons, brackets, quotes, list items and line breaks; split it"},
 		"a key of a megabyte":                   {machineYAML + "? " + strings.Repeat("k", MaxFileSize-1000) + "\n: v\n", "the document has no field"},
 		"a name of a megabyte":                  {edited(machineYAML, "name: cp-1", "name: "+strings.Repeat("n", MaxFileSize-1000)), "metadata.name is"},
-		"a schedule of a megabyte":              {edited(backupYAML, "destination:", "schedule: \""+strings.Repeat("*,", 50_000)+"* * * * *\"\n  destination:"), "and may have 256"},
-		"a number of a megabyte":                {edited(clusterYAML, "count: 3", "count: "+strings.Repeat("9", MaxFileSize-1000)), "must be a whole number"},
+		"a schedule of a megabyte":              {edited(backupYAML, "destination:", "schedule: \""+strings.Repeat("*,", 50_000)+"* * * * *\"\n  destination:"), "and the limit is 256"},
+		"a number of a megabyte":                {edited(clusterYAML, "count: 3", "count: "+strings.Repeat("9", MaxFileSize-1000)), "must be an integer"},
 		"many problems in each of many objects": {strings.Repeat(edited(machineYAML, "role: controlplane", "role: boss")+"---\n", 1_500), "spec.role"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -133,7 +133,7 @@ func TestManyFilesAreBoundedTogether(t *testing.T) {
 		files[fmt.Sprintf("f%03d.yaml", i)] = &fstest.MapFile{Data: large}
 	}
 	_, problems := Load(files, []string{"."})
-	require.Equal(t, "f064.yaml: [] the YAML files have more than 67108864 bytes together; give fewer roots, or leave files out with .ichorignore\n", lines(problems))
+	require.Equal(t, "f064.yaml: [] the YAML files exceed 67108864 bytes in total; use fewer roots, or exclude files in .ichorignore\n", lines(problems))
 }
 
 func TestManyAliasesInManyDocumentsAreBoundedTogether(t *testing.T) {
@@ -144,7 +144,7 @@ func TestManyAliasesInManyDocumentsAreBoundedTogether(t *testing.T) {
 		files[fmt.Sprintf("m%03d.yaml", i)] = &fstest.MapFile{Data: []byte(bomb)}
 	}
 	_, problems := Load(files, []string{"."})
-	require.Contains(t, lines(problems), ": [] the documents hold more than 3000000 names and values together; give fewer roots",
+	require.Contains(t, lines(problems), ": [] the documents have more than 3000000 keys and values in total; use fewer roots",
 		"what wasn't read may belong to any cluster")
 }
 
@@ -152,7 +152,7 @@ func TestManyAliasesInOneFileAreBoundedTogether(t *testing.T) {
 	bomb := edited(machineYAML, "name: cp-1", "name: cp-1\n  labels: &l {a: b}") + "  patches:\n  - inline: {a: &a [1,2,3,4,5,6,7,8,9], b: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a], c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b], d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c], e: [*d,*d,*d,*d,*d]}\n---\n"
 	files := fstest.MapFS{"cluster.yaml": {Data: []byte(clusterYAML)}, "m.yaml": {Data: []byte(strings.Repeat(bomb, 50))}}
 	fleet, problems := Load(files, []string{"."})
-	require.Contains(t, lines(problems), "[prod] the file's documents hold more than 300000 names and values once their aliases are followed; split it, or use fewer aliases")
+	require.Contains(t, lines(problems), "[prod] the file has more than 300000 keys and values after expanding aliases; split it, or use fewer aliases")
 	require.Len(t, problems, 1)
 	require.Len(t, fleet.Broken, 1, "the document at which reading ended")
 }
@@ -171,7 +171,7 @@ func TestManyProblemsStopAll(t *testing.T) {
 			stops = append(stops, p.Message)
 		}
 	}
-	require.Equal(t, []string{"there are more than 10000 problems; what comes after this document was not read"}, stops)
+	require.Equal(t, []string{"there are more than 10000 problems; stopped reading after this document"}, stops)
 }
 
 func TestAHundredThousandSmallFilesAreRead(t *testing.T) {
@@ -235,12 +235,12 @@ func (bombFS) Stat(string) (fs.FileInfo, error) { return fstest.MapFS{"d/x": {}}
 
 func TestATreeWithoutEndIsRefused(t *testing.T) {
 	_, problems := Load(bombFS{}, []string{"."})
-	require.Equal(t, ".: [] folders nest more than 64 deep at "+strings.TrimSuffix(strings.Repeat("d0/", 65), "/")[:maxShown]+"…\n", lines(problems))
+	require.Equal(t, ".: [] directories are nested more than 64 deep at "+strings.TrimSuffix(strings.Repeat("d0/", 65), "/")[:maxShown]+"…\n", lines(problems))
 }
 
 func TestAFileThatLiesAboutItsSizeIsCutOff(t *testing.T) {
 	_, err := readBounded(endless{}, "x", 1000)
-	require.EqualError(t, err, "the file has 1001 bytes or more, and at most 1000 are read")
+	require.EqualError(t, err, "the file has at least 1001 bytes, and the limit is 1000")
 }
 
 // endless is a file without end that claims to be empty.

@@ -69,11 +69,11 @@ func TestOnlyTheRootsAreRead(t *testing.T) {
 func TestARootThatCannotBeReadStopsAll(t *testing.T) {
 	files := map[string]string{"clusters/prod/cluster.yaml": clusterYAML, "README.md": "hello"}
 	for root, want := range map[string]string{
-		"cluster":         "cluster: [] there is no cluster in the repository; check the roots that were given",
-		"..":              `..: [] the root ".." is not a path inside the repository; give it relative to the repository's top`,
-		"clusters/../../": `clusters/../../: [] the root "clusters/../../" is not a path inside the repository`,
-		"/etc":            `/etc: [] the root "/etc" is not a path inside the repository`,
-		"README.md":       "README.md: [] the root README.md is neither a folder nor a YAML file",
+		"cluster":         "cluster: [] cluster does not exist in the repository; check the roots",
+		"..":              `..: [] the root ".." is not inside the repository; use a path relative to the top of the repository`,
+		"clusters/../../": `clusters/../../: [] the root "clusters/../../" is not inside the repository`,
+		"/etc":            `/etc: [] the root "/etc" is not inside the repository`,
+		"README.md":       "README.md: [] the root README.md is neither a directory nor a YAML file",
 	} {
 		fleet, problems := Load(tree(files), []string{root, "."})
 		require.Contains(t, lines(problems), want)
@@ -121,9 +121,9 @@ func TestWhatTheIgnoreFileNamesIsLeftOut(t *testing.T) {
 
 func TestAnIgnoreFileThatCannotBeReadIsAProblem(t *testing.T) {
 	_, problems := loadAll(map[string]string{".ichorignore": strings.Repeat("a\n", maxIgnoreLines+1)})
-	require.Equal(t, ".: [] can't read .ichorignore: it holds more than 500 patterns\n", lines(problems))
+	require.Equal(t, ".: [] cannot read .ichorignore: it has more than 500 patterns\n", lines(problems))
 	_, problems = loadAll(map[string]string{".ichorignore": strings.Repeat("a", maxIgnoreSize+1)})
-	require.Contains(t, lines(problems), ".: [] can't read .ichorignore: the file has 65537 bytes or more, and at most 65536 are read")
+	require.Contains(t, lines(problems), ".: [] cannot read .ichorignore: the file has at least 65537 bytes, and the limit is 65536")
 }
 
 func TestSymlinksAreNotFollowed(t *testing.T) {
@@ -143,15 +143,15 @@ func TestSymlinksAreNotFollowed(t *testing.T) {
 	require.Equal(t, []string{"cluster/prod"}, names(fleet))
 
 	_, problems = Load(os.DirFS(dir), []string{"linked"})
-	require.Equal(t, "linked: [] linked is a symlink, and symlinks are not followed; put the file itself there\n", lines(problems))
+	require.Equal(t, "linked: [] linked is a symlink, and symlinks are not followed; replace it with the file\n", lines(problems))
 
 	_, data, err := fleet.ReadRef("real/cluster.yaml", FileRef{"secrets.age"})
 	require.NoError(t, err)
 	require.Equal(t, "sealed", string(data))
 	_, _, err = fleet.ReadRef("real/cluster.yaml", FileRef{"s3.age"})
-	require.EqualError(t, err, "can't read real/s3.age, to which real/cluster.yaml refers: real/s3.age is a symlink, and symlinks are not followed; put the file itself there")
+	require.EqualError(t, err, "cannot read real/s3.age, referenced by real/cluster.yaml: real/s3.age is a symlink, and symlinks are not followed; replace it with the file")
 	_, _, err = fleet.ReadRef("real/cluster.yaml", FileRef{"../linked/secrets.age"})
-	require.EqualError(t, err, "can't read linked/secrets.age, to which real/cluster.yaml refers: linked is a symlink, and symlinks are not followed; put the file itself there")
+	require.EqualError(t, err, "cannot read linked/secrets.age, referenced by real/cluster.yaml: linked is a symlink, and symlinks are not followed; replace it with the file")
 }
 
 func TestFilesThatAReferencePointsToAreNotReadAsKinds(t *testing.T) {
@@ -172,8 +172,8 @@ func TestFilesThatAReferencePointsToAreNotReadAsKinds(t *testing.T) {
 		"clusters/prod/cluster.yaml":     clusterYAML,
 		"clusters/prod/patches/all.yaml": "machine: {}\n---\napiVersion: v1alpha1\nkind: HostnameConfig\n",
 	})
-	require.Equal(t, `clusters/prod/patches/all.yaml:1:1: [prod] the document has neither apiVersion nor kind, so it is not one of Ichor's kinds; if it is a Talos patch, name its file in a list of patches; else leave it out with .ichorignore
-clusters/prod/patches/all.yaml:3:1: [prod] apiVersion "v1alpha1", kind "HostnameConfig" is not one of Ichor's kinds; if it is a Talos patch, name its file in a list of patches; else leave it out with .ichorignore
+	require.Equal(t, `clusters/prod/patches/all.yaml:1:1: [prod] the document has neither apiVersion nor kind, so it is not one of Ichor's kinds; if it is a Talos patch, add its file to a list of patches; otherwise exclude it in .ichorignore
+clusters/prod/patches/all.yaml:3:1: [prod] apiVersion "v1alpha1", kind "HostnameConfig" is not one of Ichor's kinds; if it is a Talos patch, add its file to a list of patches; otherwise exclude it in .ichorignore
 `, lines(problems))
 }
 
@@ -181,15 +181,15 @@ func TestAReferenceToAKindMakesNoMachineVanish(t *testing.T) {
 	cluster := clusterYAML + "  patches:\n    all:\n    - file: machines/cp-1.yaml\n"
 	fleet, problems := loadAll(map[string]string{"prod/cluster.yaml": cluster, "prod/machines/cp-1.yaml": "machine: {}\n---\n" + machineYAML})
 	require.Equal(t, []string{"cluster/prod", "machine/cp-1"}, names(fleet))
-	require.Equal(t, `prod/cluster.yaml:16:13: [prod] the reference points to prod/machines/cp-1.yaml, which holds one of Ichor's kinds in line 3; put what it refers to into a file of its own
-prod/machines/cp-1.yaml:1:1: [prod] the document has neither apiVersion nor kind, so it is not one of Ichor's kinds; if it is a Talos patch, name its file in a list of patches; else leave it out with .ichorignore
+	require.Equal(t, `prod/cluster.yaml:16:13: [prod] the referenced file prod/machines/cp-1.yaml contains an Ichor document on line 3; move the referenced content to a separate file
+prod/machines/cp-1.yaml:1:1: [prod] the document has neither apiVersion nor kind, so it is not one of Ichor's kinds; if it is a Talos patch, add its file to a list of patches; otherwise exclude it in .ichorignore
 `, lines(problems))
 
 	// Even a misspelt one is not taken for a patch.
 	misspelt := edited(machineYAML, "TalosMachine", "TalosMachin")
 	_, problems = loadAll(map[string]string{"prod/cluster.yaml": cluster, "prod/machines/cp-1.yaml": misspelt})
-	require.Contains(t, lines(problems), `prod/machines/cp-1.yaml:2:7: [prod] there is no kind "TalosMachin"`)
-	require.Contains(t, lines(problems), "which holds one of Ichor's kinds")
+	require.Contains(t, lines(problems), `prod/machines/cp-1.yaml:2:7: [prod] unknown kind "TalosMachin"`)
+	require.Contains(t, lines(problems), "contains an Ichor document")
 }
 
 func TestProblemsBelongToTheirCluster(t *testing.T) {
@@ -276,25 +276,25 @@ func TestTheLastOfManyMachinesInAFileThatIsNotYAMLCountsToo(t *testing.T) {
 func TestWhatStandsBeforeASyntaxErrorIsRead(t *testing.T) {
 	fleet, problems := loadAll(map[string]string{"a.yaml": clusterYAML + "---\n" + machineYAML + "---\na: b: c\n"})
 	require.Equal(t, []string{"cluster/prod", "machine/cp-1"}, names(fleet))
-	require.Equal(t, "a.yaml:26:5: [prod] the file is not YAML: mapping values are not allowed in this context; put a text that holds a colon and a space in quotes\n", lines(problems))
+	require.Equal(t, "a.yaml:26:5: [prod] invalid YAML: mapping values are not allowed in this context; quote a string that contains a colon followed by a space\n", lines(problems))
 }
 
 func TestSyntaxErrorsAreSaidWithTheirPlace(t *testing.T) {
 	for text, want := range map[string]string{
-		"a:\n\tb: c\n":            "2:1: [] the file is not YAML: found character that cannot start any token, while scanning for the next token; a tab can't indent YAML, use spaces",
-		"x: y\n\ta: b\n":          "2:1: [] the file is not YAML: found a tab character that violates indentation, while scanning a plain scalar that begins in line 1; a tab can't indent YAML, use spaces",
-		"x: 1\na: [1, 2\nb: c":    "3:2: [] the file is not YAML: did not find expected ',' or ']', while parsing a flow sequence that begins in line 2",
-		"x: 1\na: \"b\n":          "3:1: [] the file is not YAML: found unexpected end of stream, while scanning a quoted scalar that begins in line 2",
-		"x: 1\na: b: c":           "2:5: [] the file is not YAML: mapping values are not allowed in this context",
-		"key: 'it's'\n":           "1:10: [] the file is not YAML: did not find expected key, while parsing a block mapping",
-		"x: 1\na: *nowhere\n":     "2:4: [] the file is not YAML: unknown anchor 'nowhere' referenced",
+		"a:\n\tb: c\n":            "2:1: [] invalid YAML: found character that cannot start any token, while scanning for the next token; indent with spaces, not tabs",
+		"x: y\n\ta: b\n":          "2:1: [] invalid YAML: found a tab character that violates indentation, while scanning a plain scalar that starts on line 1; indent with spaces, not tabs",
+		"x: 1\na: [1, 2\nb: c":    "3:2: [] invalid YAML: did not find expected ',' or ']', while parsing a flow sequence that starts on line 2",
+		"x: 1\na: \"b\n":          "3:1: [] invalid YAML: found unexpected end of stream, while scanning a quoted scalar that starts on line 2",
+		"x: 1\na: b: c":           "2:5: [] invalid YAML: mapping values are not allowed in this context",
+		"key: 'it's'\n":           "1:10: [] invalid YAML: did not find expected key, while parsing a block mapping",
+		"x: 1\na: *nowhere\n":     "2:4: [] invalid YAML: unknown anchor 'nowhere' referenced",
 		"a: \xff\n":               "1:4: [] the file is not UTF-8 text; save it as UTF-8",
-		"a: b\n# c\rd: e\n":       "2:1: [] the file holds a line break that YAML knows and editors don't",
-		"a: b\r\n\"c\u2028d\": e": "2:1: [] the file holds a line break that YAML knows and editors don't",
-		"a: b\nc: \x00\n":         "2:4: [] the file holds a NUL byte",
-		"a: b\nc: \x01\n":         "2:1: [] the file is not YAML: control characters are not allowed",
+		"a: b\n# c\rd: e\n":       "2:1: [] the file contains an unsupported line break",
+		"a: b\r\n\"c\u2028d\": e": "2:1: [] the file contains an unsupported line break",
+		"a: b\nc: \x00\n":         "2:4: [] the file contains a NUL byte",
+		"a: b\nc: \x01\n":         "2:1: [] invalid YAML: control characters are not allowed",
 		"\xff\xfea\x00":           "1:1: [] the file is UTF-16 text; save it as UTF-8",
-		"%YAML 3.0\n---\na: b":    "1:1: [] the file is not YAML: found incompatible YAML document",
+		"%YAML 3.0\n---\na: b":    "1:1: [] invalid YAML: found incompatible YAML document",
 	} {
 		_, problems := loadAll(map[string]string{"x.yaml": text})
 		require.Len(t, problems, 1, text)
@@ -305,21 +305,21 @@ func TestSyntaxErrorsAreSaidWithTheirPlace(t *testing.T) {
 // What the parser expected tells a person little; what they likely did tells them more.
 func TestSyntaxErrorsSayTheLikelySlip(t *testing.T) {
 	for text, want := range map[string]string{
-		"a: operations: alice\n": "1:14: [] the file is not YAML: mapping values are not allowed in this context; put a text that holds a colon and a space in quotes",
-		"a:\n  b: c\n    d: e\n": "3:6: [] the file is not YAML: mapping values are not allowed in this context; indent line 3 as the lines beside it, and write a colon behind the name in the line before it",
-		"a:\n  b: c\n d: e\n":    "3:2: [] the file is not YAML: did not find expected key, while parsing a block mapping that begins in line 1; indent line 3 as the lines beside it",
-		"a: [fd00::1]:50000\n":   "1:13: [] the file is not YAML: did not find expected key, while parsing a block mapping; put a text that begins with a bracket or a brace in quotes",
-		"a: \"b\" c\n":           "1:8: [] the file is not YAML: did not find expected key, while parsing a block mapping; put the whole text in quotes, and double a quote that stands in it",
-		"a: b\nc: @alice\n":      "2:4: [] the file is not YAML: found character that cannot start any token, while scanning for the next token; put a text that begins with @ in quotes",
-		"a: */15 * * * *\n":      "the file is not YAML: did not find expected alphabetic or numeric character, while scanning an alias; put a text that begins with * in quotes",
-		"a: *b\n":                "1:4: [] the file is not YAML: unknown anchor 'b' referenced; put a text that begins with * in quotes",
-		"a: b\nc d\ne: f\n":      "3:1: [] the file is not YAML: could not find expected ':', while scanning a simple key that begins in line 2; write a colon and a space behind the name of each field",
-		"a: \"b\nc: d\n":         "3:1: [] the file is not YAML: found unexpected end of stream, while scanning a quoted scalar that begins in line 1; close the quote",
-		"a: [b\nc: d\n":          "2:2: [] the file is not YAML: did not find expected ',' or ']', while parsing a flow sequence that begins in line 1; close the bracket",
-		"a: {b: c\nd\n":          "3:1: [] the file is not YAML: did not find expected ',' or '}', while parsing a flow mapping that begins in line 1; close the brace",
-		"a:\n  - b\n  c: d\n":    "did not find expected '-' indicator, while parsing a block collection that begins in line 2; indent all items of a list alike, each with a dash and a space",
-		"a: b\n<<<<<<< HEAD\nc: d\n=======\n>>>>>>> x\n": "2:1: [] the file holds the marks of a merge conflict; choose one of the two sides, and take the marks out",
-		"a:\n  b: c\n\u00a0\u00a0d: e\n  f: g\n":         "line 3 is indented with no-break spaces, as text from a web page is; use plain ones",
+		"a: operations: alice\n": "1:14: [] invalid YAML: mapping values are not allowed in this context; quote a string that contains a colon followed by a space",
+		"a:\n  b: c\n    d: e\n": "3:6: [] invalid YAML: mapping values are not allowed in this context; check the indentation of line 3, and that the key on the previous line ends with a colon",
+		"a:\n  b: c\n d: e\n":    "3:2: [] invalid YAML: did not find expected key, while parsing a block mapping that starts on line 1; check the indentation of line 3",
+		"a: [fd00::1]:50000\n":   "1:13: [] invalid YAML: did not find expected key, while parsing a block mapping; quote a string that starts with a bracket or a brace",
+		"a: \"b\" c\n":           "1:8: [] invalid YAML: did not find expected key, while parsing a block mapping; quote the whole string, and escape any quote inside it",
+		"a: b\nc: @alice\n":      "2:4: [] invalid YAML: found character that cannot start any token, while scanning for the next token; quote a string that starts with @",
+		"a: */15 * * * *\n":      "invalid YAML: did not find expected alphabetic or numeric character, while scanning an alias; quote a string that starts with *",
+		"a: *b\n":                "1:4: [] invalid YAML: unknown anchor 'b' referenced; quote a string that starts with *",
+		"a: b\nc d\ne: f\n":      "3:1: [] invalid YAML: could not find expected ':', while scanning a simple key that starts on line 2; put a colon and a space after each key",
+		"a: \"b\nc: d\n":         "3:1: [] invalid YAML: found unexpected end of stream, while scanning a quoted scalar that starts on line 1; close the quote",
+		"a: [b\nc: d\n":          "2:2: [] invalid YAML: did not find expected ',' or ']', while parsing a flow sequence that starts on line 1; close the bracket",
+		"a: {b: c\nd\n":          "3:1: [] invalid YAML: did not find expected ',' or '}', while parsing a flow mapping that starts on line 1; close the brace",
+		"a:\n  - b\n  c: d\n":    "did not find expected '-' indicator, while parsing a block collection that starts on line 2; align all items of the list, and start each with a dash and a space",
+		"a: b\n<<<<<<< HEAD\nc: d\n=======\n>>>>>>> x\n": "2:1: [] the file contains merge conflict markers; resolve the conflict",
+		"a:\n  b: c\n\u00a0\u00a0d: e\n  f: g\n":         "line 3 is indented with no-break spaces, perhaps copied from a web page; use plain spaces",
 	} {
 		_, problems := loadAll(map[string]string{"x.yaml": text})
 		require.Len(t, problems, 1, text)
@@ -409,19 +409,19 @@ func TestReadRefStaysInTheRepository(t *testing.T) {
 
 	for ref, want := range map[string]string{
 		"":                        "the reference is empty",
-		"../../../etc/passwd":     `"../../../etc/passwd" leaves the repository`,
+		"../../../etc/passwd":     `"../../../etc/passwd" is outside the repository`,
 		"/etc/passwd":             `"/etc/passwd" is not a relative path`,
 		`..\secrets.age`:          "is not a relative path",
-		"a\x00b":                  "holds a NUL byte",
-		".":                       "can't read clusters/prod, to which clusters/prod/cluster.yaml refers: clusters/prod is a folder, not a file",
-		"../..":                   `"../.." is a folder, not a file`,
-		"secrets.age/":            "is a folder, not a file",
-		"secrets.age/x":           "clusters/prod/secrets.age is not a folder",
-		"../../.git/config":       "is Git's own folder",
-		"../../.GIT/config":       "is Git's own folder",
-		"missing.age":             "can't read clusters/prod/missing.age, to which clusters/prod/cluster.yaml refers: file does not exist",
-		"../../shared/large":      "the file has 8388609 bytes or more, and at most 8388608 are read",
-		"../../shared/\x1b[2Jbad": "can't read shared/bad, to which",
+		"a\x00b":                  "contains a NUL byte",
+		".":                       "cannot read clusters/prod, referenced by clusters/prod/cluster.yaml: clusters/prod is a directory, not a file",
+		"../..":                   `"../.." is a directory, not a file`,
+		"secrets.age/":            "is a directory, not a file",
+		"secrets.age/x":           "clusters/prod/secrets.age is not a directory",
+		"../../.git/config":       "is in the .git directory",
+		"../../.GIT/config":       "is in the .git directory",
+		"missing.age":             "cannot read clusters/prod/missing.age, referenced by clusters/prod/cluster.yaml: file does not exist",
+		"../../shared/large":      "the file has at least 8388609 bytes, and the limit is 8388608",
+		"../../shared/\x1b[2Jbad": "cannot read shared/bad, referenced by",
 	} {
 		_, _, err := fleet.ReadRef(from, FileRef{ref})
 		require.ErrorContains(t, err, want, "%q", ref)
@@ -431,7 +431,7 @@ func TestReadRefStaysInTheRepository(t *testing.T) {
 func TestAFleetWithoutATreeReadsNoReference(t *testing.T) {
 	fleet, _ := Decode("a/cluster.yaml", []byte(clusterYAML))
 	_, _, err := fleet.ReadRef("a/cluster.yaml", FileRef{"secrets.age"})
-	require.EqualError(t, err, "can't read a/secrets.age, to which a/cluster.yaml refers: this file was read without its repository")
+	require.EqualError(t, err, "cannot read a/secrets.age, referenced by a/cluster.yaml: the file was loaded without its repository")
 }
 
 func TestClusterForWorksOnAFleetThatWasNotLoaded(t *testing.T) {

@@ -72,7 +72,7 @@ func TestAPatchThatTalosTakesIsNoFinding(t *testing.T) {
 
 func TestAPatchThatTalosRefusesIsOneFindingWhereItStands(t *testing.T) {
 	for name, test := range map[string]struct{ patch, want string }{
-		"a field that isn't there":    {"machine:\n  sysctlz:\n    a: b\n", "Talos knows no field machine.sysctlz (did you mean sysctls?)"},
+		"a field that isn't there":    {"machine:\n  sysctlz:\n    a: b\n", "unknown field machine.sysctlz (did you mean sysctls?)"},
 		"what the secrets bundle own": {"machine:\n  token: mine\n", "machine.token comes from the secrets bundle"},
 		"a JSON patch":                {"- op: add\n  path: /machine/x\n  value: 1\n", "JSON patches"},
 	} {
@@ -84,7 +84,7 @@ func TestAPatchThatTalosRefusesIsOneFindingWhereItStands(t *testing.T) {
 			require.Equal(t, validate.RuleConfig, found.Rule)
 			require.Equal(t, validate.Error, found.Severity)
 			require.Equal(t, "prod", found.Cluster)
-			require.Contains(t, found.Message, "no config can be made for cp-1 and w-1: ")
+			require.Contains(t, found.Message, "cannot render a config for cp-1 and w-1: ")
 			require.Contains(t, found.Message, test.want)
 		})
 	}
@@ -134,7 +134,7 @@ func TestTheClustersOwnSecretsAreUsedWhereTheyCanBeOpened(t *testing.T) {
 		"opened":            {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, identities, []string{"prod"}, ""},
 		"without identity":  {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, nil, nil, ""},
 		"another's":         {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, other, nil, ""},
-		"another cluster's": {map[string]string{"c/secrets.age": text}, identities, nil, "c/secrets.age holds the secrets of another cluster: their ID is " + schema.ClusterID(bundle.ClusterID()) + " and spec.id says 1f3a9c0d2b4e6f78"},
+		"another cluster's": {map[string]string{"c/secrets.age": text}, identities, nil, "c/secrets.age contains the secrets of another cluster: their ID is " + schema.ClusterID(bundle.ClusterID()) + ", but spec.id is 1f3a9c0d2b4e6f78"},
 		"no bundle":         {map[string]string{"c/secrets.age": notABundle}, damaged, nil, "c/secrets.age: the secrets bundle is not in the format of"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -184,7 +184,7 @@ func TestASealedPatchIsJudgedWhereItCanBeOpened(t *testing.T) {
 		require.NotContains(t, found.Message, "sysctlz")
 	}
 	require.Equal(t, schema.Position{File: "c/patch.yaml"}, got.Findings[0].Position)
-	require.Contains(t, got.Findings[0].Message, "(line 2 of what it opens to)")
+	require.Contains(t, got.Findings[0].Message, "(line 2 of the decrypted file)")
 }
 
 func TestAFindingNamesAFewOfTheMachinesItHitsAndCountsTheRest(t *testing.T) {
@@ -195,7 +195,7 @@ func TestAFindingNamesAFewOfTheMachinesItHitsAndCountsTheRest(t *testing.T) {
 	}
 	got := renderFiles(t, files, nil)
 	require.Len(t, got.Findings, 1)
-	require.Contains(t, got.Findings[0].Message, "no config can be made for cp-1, w-1, w-10 and 8 more: ")
+	require.Contains(t, got.Findings[0].Message, "cannot render a config for cp-1, w-1, w-10 and 8 more: ")
 	require.Equal(t, 11, got.Rendered)
 }
 

@@ -111,7 +111,7 @@ func TestEachRuleHasItsSection(t *testing.T) {
 		text := found[name]
 		require.NotEmpty(t, text, "docs/rules.md has no section ### `%s`", name)
 		require.Contains(t, text, "\n\n    ", "docs/rules.md shows no message of %s", name)
-		require.Contains(t, text, "\nWay out: ", "docs/rules.md gives no way out of %s", name)
+		require.Contains(t, text, "\nFix: ", "docs/rules.md gives no fix for %s", name)
 		first, _, _ := strings.Cut(text, ".")
 		for severity, word := range map[Severity]string{Error: "Error", Warning: "arning"} {
 			require.Equal(t, of[severity], strings.Contains(first, word), "the section of %s begins with its severity: it is %v", name, of)

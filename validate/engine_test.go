@@ -111,8 +111,8 @@ func TestMessagesNameTheThingTheNumberAndTheWayOut(t *testing.T) {
 			machine prod/cp-3 controlplane approved
 			machine prod/cp-4 controlplane approved
 			machine prod/cp-5 controlplane approved`,
-			"clusters/prod/machines/cp-5.yaml:1:1: error: approval-cap: cp-5 can't be approved: 5 control planes would be approved " +
-				"(cp-1, cp-2, cp-3, cp-4 and cp-5) and count is 3, so at most 4 may be; raise spec.controlPlane.count in " +
+			"clusters/prod/machines/cp-5.yaml:1:1: error: approval-cap: cp-5 cannot be approved: 5 control planes would be approved " +
+				"(cp-1, cp-2, cp-3, cp-4 and cp-5), but count is 3, which allows at most 4; raise spec.controlPlane.count in " +
 				"clusters/prod/cluster.yaml or remove one first"},
 		{"control-plane-count", `cluster prod
 			machine prod/cp-1 controlplane approved
@@ -120,14 +120,14 @@ func TestMessagesNameTheThingTheNumberAndTheWayOut(t *testing.T) {
 			machine prod/cp-3 controlplane approved`, `cluster prod
 			machine prod/cp-1 controlplane approved
 			machine prod/cp-2 controlplane approved`,
-			"clusters/prod/machines/cp-3.yaml: error: control-plane-count: cp-3 can't be deleted: that leaves 2 approved control planes " +
+			"clusters/prod/machines/cp-3.yaml: error: control-plane-count: cp-3 cannot be deleted: that leaves 2 approved control planes " +
 				"and count is 3; approve a replacement first, or lower spec.controlPlane.count in clusters/prod/cluster.yaml, or set the " +
 				"annotation ichor.maesh.dev/allow-delete: cp-3 on it in an earlier change"},
 		{"unique-endpoint", `cluster prod`, `cluster prod
 			machine prod/a endpoint=10.0.0.1
 			cluster test
 			machine test/b endpoint=10.0.0.1:50000`,
-			"clusters/prod/machines/a.yaml:1:1: error: unique-endpoint: a can't have the endpoint 10.0.0.1: b of cluster test has it " +
+			"clusters/prod/machines/a.yaml:1:1: error: unique-endpoint: a cannot use the endpoint 10.0.0.1: b of cluster test already uses it " +
 				"(clusters/test/machines/b.yaml); give each machine its own"},
 	} {
 		t.Run(c.rule, func(t *testing.T) {
@@ -209,7 +209,7 @@ func TestExplain(t *testing.T) {
 	for _, rule := range []string{RuleSchema, RuleBothSides, RuleOperationTimes, RuleSignature} {
 		text, ok := engine.Explain(rule)
 		require.True(t, ok)
-		require.Contains(t, text, "This is no CEL rule")
+		require.Contains(t, text, "This is not a CEL rule")
 	}
 	_, ok := engine.Explain("no-such-rule")
 	require.False(t, ok)

@@ -35,8 +35,8 @@ spec:
 		"self.status.?readyReplicas.orValue(0) == self.spec.replicas": "^$",
 		"self.status.ready":         "^$",
 		"self.a &&\n        sefl.b": "^11:9 prod gate db: .*sefl.*self",
-		"self.a = 1":                "^10:16 .*a single =",
-		"size(self)":                "^10:9 .*must give a bool",
+		"self.a = 1":                "^10:16 .*use == instead of =",
+		"size(self)":                "^10:9 .*must have type bool",
 		fmt.Sprintf("%s.map(a, %[1]s.map(b, %[1]s.map(c, self.up))).size() > 0", hundred): "^10:9 .*costs at least",
 	} {
 		fleet, problems := schema.Load(fstest.MapFS{"cluster.yaml": {Data: fmt.Appendf(nil, cluster, expr, schema.ClusterID("prod"))}}, []string{"."})

@@ -138,7 +138,7 @@ func TestWhatTheRepositoryKnowsOfANewOperation(t *testing.T) {
 			}
 			var got []string
 			for _, f := range engine.Check(fleetOf(t, c.fleet), proposed, Without(RuleNotYet)) {
-				require.NotContains(t, f.Message, "could not be judged")
+				require.NotContains(t, f.Message, "could not be evaluated")
 				got = append(got, f.Rule)
 			}
 			require.ElementsMatch(t, strings.Fields(c.want), got)
@@ -304,7 +304,7 @@ func TestSignaturesOfWhatIsNew(t *testing.T) {
 	}{
 		{"a new one that is signed", map[string]string{}, map[string]string{"operations/a.yaml": a, "operations/a.yaml.sig": good}, noon, nil, 1},
 		{"a new one that isn't", map[string]string{}, map[string]string{"operations/a.yaml": a}, noon,
-			[]string{"operations/a.yaml:1:1: error: signature: a would be refused (SignatureMissing): there is no a.yaml.sig; sign it with ssh-keygen -Y sign -n ichor-operation@prod -f KEY operations/a.yaml"}, 1},
+			[]string{"operations/a.yaml:1:1: error: signature: a would be refused (SignatureMissing): a.yaml.sig is missing; sign the operation with ssh-keygen -Y sign -n ichor-operation@prod -f KEY operations/a.yaml"}, 1},
 		{"an empty signature", map[string]string{}, map[string]string{"operations/a.yaml": a, "operations/a.yaml.sig": ""}, noon,
 			[]string{"operations/a.yaml.sig: error: signature: a would be refused (SignatureMissing)"}, 1},
 		{"another's signature", map[string]string{}, map[string]string{"operations/a.yaml": a, "operations/a.yaml.sig": signed(document("b"), "ichor-operation@prod")}, noon,

@@ -65,28 +65,28 @@ func TestAPolicyThatCannotBeAskedStopsAllAtItsOwnLineAndColumn(t *testing.T) {
 	for name, c := range map[string]struct{ rule, at, want string }{
 		"a misspelt field, folded": {
 			"name: r\nscope: cluster\nexpr: >-\n  self.metadata.name != 'x'\n  && self.spec.controlplane.count >= 3\nmessage: \"'m'\"",
-			"clusters/a/p.yaml:10:20", `expr doesn't compile: there is no field controlplane in self.spec; did you mean "controlPlane"?`},
+			"clusters/a/p.yaml:10:20", `expr does not compile: unknown field controlplane in self.spec; did you mean "controlPlane"?`},
 		"a misspelt field, literal": {
 			"name: r\nscope: machine\nexpr: |\n  self.metadata.name != 'x'\n\n    && self.spec.aproved\nmessage: \"'m'\"",
-			"clusters/a/p.yaml:11:22", `there is no field aproved in self.spec; did you mean "approved"?`},
+			"clusters/a/p.yaml:11:22", `unknown field aproved in self.spec; did you mean "approved"?`},
 		"a misspelt field after an escape": {
 			"name: r\nscope: machine\nmessage: \"'m'\"\nexpr: \"self.metadata.name != \\\"x\\\" && self.spec.aproved\"",
-			"clusters/a/p.yaml:9:53", `there is no field aproved in self.spec; did you mean "approved"?`},
+			"clusters/a/p.yaml:9:53", `unknown field aproved in self.spec; did you mean "approved"?`},
 		"a wrong when": {
 			"name: r\nscope: machine\nwhen: self.spec.approved =\nexpr: \"true\"\nmessage: \"'m'\"",
-			"clusters/a/p.yaml:8:30", "when doesn't compile: a single =; two values are compared with =="},
+			"clusters/a/p.yaml:8:30", "when does not compile: use == instead of = to compare values"},
 		"one equals sign": {
 			"name: r\nscope: machine\nexpr: \"self.metadata.name = 'a'\"\nmessage: \"'m'\"",
-			"clusters/a/p.yaml:8:31", "expr doesn't compile: a single =; two values are compared with =="},
+			"clusters/a/p.yaml:8:31", "expr does not compile: use == instead of = to compare values"},
 		"a plain message": {
 			"name: r\nscope: machine\nexpr: \"true\"\nmessage: every machine is approved",
-			"clusters/a/p.yaml:9:20", `so a plain text needs quotes of its own: message: "'every machine is approved'"`},
+			"clusters/a/p.yaml:9:20", `so plain text needs inner quotes: message: "'every machine is approved'"`},
 		"a built-in rule's name": {
 			"name: approval-cap\nscope: machine\nexpr: \"true\"\nmessage: \"'m'\"",
-			"clusters/a/p.yaml:6:11", "the name approval-cap is that of a built-in rule; give this one another"},
+			"clusters/a/p.yaml:6:11", "approval-cap is the name of a built-in rule; rename this rule"},
 		"the name of a rule that isn't in CEL": {
 			"name: schema\nscope: machine\nexpr: \"true\"\nmessage: \"'m'\"",
-			"clusters/a/p.yaml:6:11", "the name schema is that of a built-in rule"},
+			"clusters/a/p.yaml:6:11", "schema is the name of a built-in rule"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := withPolicies(t, fleetOf(t, "cluster a\ncluster b"), map[string]string{"clusters/a/p.yaml": policyOf("p", c.rule)})
@@ -106,8 +106,8 @@ func TestARuleThatCannotBeJudgedIsAnErrorOfItsObjectsClusterAndPointsAtThePolicy
 	f.Machines[1].Metadata.Labels = map[string]string{"tier": "x"}
 	findings := newEngine(t).Check(nil, f)
 	require.Len(t, findings, 1)
-	require.Equal(t, "policies/p.yaml:11:27: error: r: TalosMachine m could not be judged, so it is refused: the expr of this rule failed: no such key: tier; "+
-		"ask for a key that may be missing with a question mark, as in labels[?'tier'].orValue('')",
+	require.Equal(t, "policies/p.yaml:11:27: error: r: TalosMachine m is rejected because the rule's expr could not be evaluated: no such key: tier; "+
+		"use optional syntax for a key that may be missing, such as labels[?'tier'].orValue('')",
 		findings[0].String())
 	require.Equal(t, "a", findings[0].Cluster)
 	require.Empty(t, Stops(findings).Of("b"))
@@ -118,7 +118,7 @@ func TestTwoRulesOfOneNameAreAFinding(t *testing.T) {
 		"policies/a.yaml": policyOf("a", isHA), "policies/b.yaml": policyOf("b", isHA)})
 	f.Clusters[0].Metadata.Labels = map[string]string{"tier": "prod"}
 	findings := newEngine(t).Check(nil, f)
-	require.Equal(t, "policies/b.yaml:6:11: error: policy: the name prod-is-ha is that of a rule of the policy a too (policies/a.yaml:6); give one of them another",
+	require.Equal(t, "policies/b.yaml:6:11: error: policy: the rule name prod-is-ha is also used in the policy a (policies/a.yaml:6); rename one of them",
 		findings[2].String())
 	require.Len(t, findings, 3, "both are asked all the same")
 }
@@ -131,5 +131,5 @@ func TestTheRulesOfAllPoliciesAreBounded(t *testing.T) {
 	f := withPolicies(t, fleetOf(t, "cluster a"), map[string]string{"p.yaml": policyOf("p", rules...)})
 	findings := newEngine(t).Check(nil, f)
 	require.Len(t, findings, 1)
-	require.Contains(t, findings[0].String(), "p.yaml:1006:12: error: policy: the policies have more than 1000 rules together")
+	require.Contains(t, findings[0].String(), "p.yaml:1006:12: error: policy: the policies have more than 1000 rules in total")
 }

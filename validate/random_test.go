@@ -285,7 +285,7 @@ func TestTheRulesAgreeWithAPlainAccountOfThem(t *testing.T) {
 			before, after := fleet.text(random), next.text(random)
 			findings := engine.Check(fleetOf(t, before), fleetOf(t, after))
 			for _, f := range findings {
-				require.NotContains(t, f.Message, "could not be judged")
+				require.NotContains(t, f.Message, "could not be evaluated")
 				seen[f.Rule]++
 			}
 			want := judged(fleet, next)

@@ -110,7 +110,7 @@ func TestSARIFSaysWhereAndWhy(t *testing.T) {
 	require.Equal(t, "v1.2.3", run.Tool.Driver.Version)
 	for _, rule := range run.Tool.Driver.Rules {
 		if rule.ID == "approval-cap" {
-			require.Equal(t, "At most count + 1 control planes may be approved: one more than etcd is meant to have, so that one can be replaced.", rule.Short.Text)
+			require.Equal(t, "At most count + 1 control planes may be approved; the extra one allows a replacement.", rule.Short.Text)
 			require.Contains(t, rule.Help.Text, "expr: staying(approved(machines")
 		}
 	}

@@ -37,15 +37,15 @@ func TestARuleThatFailsIsAFindingAndNeverAPass(t *testing.T) {
 		want   string
 	}{
 		"in expr": {func(r *schema.Rule) { r.Expr = "self.metadata.labels['tier'] == 'x'" },
-			"a could not be judged, so it is refused: the rule's expr failed: no such key: tier"},
+			"a is rejected because the rule's expr could not be evaluated: no such key: tier"},
 		"in when": {func(r *schema.Rule) { r.When = "machines[3].spec.approved" },
-			"a could not be judged, so it is refused: the rule's when failed: index out of bounds: 3"},
+			"a is rejected because the rule's when could not be evaluated: index out of bounds: 3"},
 		"in message": {func(r *schema.Rule) { r.Expr, r.Message = "false", "self.metadata.labels['tier']" },
-			"a could not be judged, so it is refused: the rule's message failed: no such key: tier"},
+			"a is rejected because the rule's message could not be evaluated: no such key: tier"},
 		"of arithmetic": {func(r *schema.Rule) { r.Expr = "1 / (self.spec.controlPlane.count - 3) == 0" },
-			"a could not be judged, so it is refused: the rule's expr failed: division by zero"},
+			"a is rejected because the rule's expr could not be evaluated: division by zero"},
 		"of a version": {func(r *schema.Rule) { r.Expr = "semver(self.metadata.name).major() == 1" },
-			`a could not be judged, so it is refused: the rule's expr failed: "a" is not a version, as in v1.13.6: No Major.Minor.Patch elements found`},
+			`a is rejected because the rule's expr could not be evaluated: "a" is not a version, such as v1.13.6: No Major.Minor.Patch elements found`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := good
@@ -80,10 +80,10 @@ func TestARuleThatRunsAwayIsAFinding(t *testing.T) {
 			findings := engine.Check(nil, f)
 			require.Len(t, findings, 1)
 			if name == "by doubling a text" {
-				require.Contains(t, findings[0].Message, "+ would handle or make too much at once")
+				require.Contains(t, findings[0].Message, "+ exceeds a size limit")
 				return
 			}
-			require.Contains(t, findings[0].Message, "it costs more than 2000000 steps; make it look at less")
+			require.Contains(t, findings[0].Message, "it costs more than 2000000 steps; simplify it")
 			require.Less(t, worked()-start, timeLimit/2)
 		})
 	}
@@ -108,7 +108,7 @@ func TestARuleIsStoppedByTimeToo(t *testing.T) {
 	w := newWorld(engine.compiler.set, nil, fleetOf(t, text.String()), nil)
 	f, _ := engine.rules[0].judge(ctx, w, w.new.objects[schema.KindCluster][0])
 	require.NotNil(t, f)
-	require.Contains(t, f.Message, "it took longer than 1m0s; make it look at less")
+	require.Contains(t, f.Message, "it took longer than 1m0s; simplify it")
 }
 
 func TestAWrongRuleDoesNotCompile(t *testing.T) {
@@ -117,24 +117,24 @@ func TestAWrongRuleDoesNotCompile(t *testing.T) {
 		change func(*schema.Rule)
 		want   string
 	}{
-		"a misspelt field":                        {func(r *schema.Rule) { r.Expr = "self.spec.aproved" }, `there is no field aproved in self.spec; did you mean "approved"?`},
-		"a misspelt variable":                     {func(r *schema.Rule) { r.Expr = "slef.spec.approved" }, "there is nothing called slef; a rule of scope machine may name backups, cluster, fleet, machines, oldBackups"},
-		"a misspelt list":                         {func(r *schema.Rule) { r.Expr = "machnies.size() > 0" }, `there is nothing called machnies; did you mean "machines"?`},
+		"a misspelt field":                        {func(r *schema.Rule) { r.Expr = "self.spec.aproved" }, `unknown field aproved in self.spec; did you mean "approved"?`},
+		"a misspelt variable":                     {func(r *schema.Rule) { r.Expr = "slef.spec.approved" }, "unknown name slef; a rule of scope machine can use backups, cluster, fleet, machines, oldBackups"},
+		"a misspelt list":                         {func(r *schema.Rule) { r.Expr = "machnies.size() > 0" }, `unknown name machnies; did you mean "machines"?`},
 		"an expr that always runs away":           {func(r *schema.Rule) { r.Expr = strings.ReplaceAll(doubling(40), "self.metadata.name", "'0123456789'") }, "expr costs at least"},
-		"a message without quotes":                {func(r *schema.Rule) { r.Message = "every machine is\n approved" }, `; message is an expression too, so a plain text needs quotes of its own: message: "'every machine is approved'"`},
-		"a message of one word":                   {func(r *schema.Rule) { r.Message = "cluster" }, `message gives a TalosCluster and must give a string; message is an expression too, so a plain text needs quotes of its own: message: "'cluster'"`},
-		"a misspelt field of a list's machine":    {func(r *schema.Rule) { r.Expr = "machines.all(m, m.spec.aproved)" }, `there is no field aproved in m.spec; did you mean "approved"?`},
-		"a misspelt field of the old object":      {func(r *schema.Rule) { r.Expr = "oldSelf.?spec.aproved.orValue(false)" }, `there is no field aproved in oldSelf.?spec; did you mean "approved"?`},
+		"a message without quotes":                {func(r *schema.Rule) { r.Message = "every machine is\n approved" }, `; message is a CEL expression, so plain text needs inner quotes: message: "'every machine is approved'"`},
+		"a message of one word":                   {func(r *schema.Rule) { r.Message = "cluster" }, `message has type TalosCluster, but must have type string; message is a CEL expression, so plain text needs inner quotes: message: "'cluster'"`},
+		"a misspelt field of a list's machine":    {func(r *schema.Rule) { r.Expr = "machines.all(m, m.spec.aproved)" }, `unknown field aproved in m.spec; did you mean "approved"?`},
+		"a misspelt field of the old object":      {func(r *schema.Rule) { r.Expr = "oldSelf.?spec.aproved.orValue(false)" }, `unknown field aproved in oldSelf.?spec; did you mean "approved"?`},
 		"a field of the wrong type":               {func(r *schema.Rule) { r.Expr = "self.spec.approved == 'yes'" }, "no matching overload"},
-		"an expr that is no bool":                 {func(r *schema.Rule) { r.Expr = "self.spec.role" }, "expr gives a string and must give a bool"},
-		"a when that is no bool":                  {func(r *schema.Rule) { r.When = "1" }, "when gives a int and must give a bool"},
-		"a message that is no text":               {func(r *schema.Rule) { r.Message = "1" }, "message gives a int and must give a string"},
-		"no expr":                                 {func(r *schema.Rule) { r.Expr = "" }, "expr doesn't compile"},
+		"an expr that is no bool":                 {func(r *schema.Rule) { r.Expr = "self.spec.role" }, "expr has type string, but must have type bool"},
+		"a when that is no bool":                  {func(r *schema.Rule) { r.When = "1" }, "when has type int, but must have type bool"},
+		"a message that is no text":               {func(r *schema.Rule) { r.Message = "1" }, "message has type int, but must have type string"},
+		"no expr":                                 {func(r *schema.Rule) { r.Expr = "" }, "expr does not compile"},
 		"a broken expr":                           {func(r *schema.Rule) { r.Expr = "self." }, "Syntax error"},
-		"an unknown scope":                        {func(r *schema.Rule) { r.Scope = "node" }, `there is no scope "node"`},
+		"an unknown scope":                        {func(r *schema.Rule) { r.Scope = "node" }, `unknown scope "node"`},
 		"an unknown severity":                     {func(r *schema.Rule) { r.Severity = "fatal" }, `severity is "fatal"; use error or warning`},
 		"a broken regular expression":             {func(r *schema.Rule) { r.Expr = "self.metadata.name.matches('(')" }, "invalid matches argument"},
-		"oldSelf read as if it were always there": {func(r *schema.Rule) { r.Expr = "oldSelf.approved" }, "there is no field approved in oldSelf; its fields are apiVersion, kind, metadata, spec"},
+		"oldSelf read as if it were always there": {func(r *schema.Rule) { r.Expr = "oldSelf.approved" }, "unknown field approved in oldSelf; its fields are apiVersion, kind, metadata, spec"},
 		"making an object":                        {func(r *schema.Rule) { r.Expr = "TalosMachine{kind: 'x'} == self" }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -143,7 +143,7 @@ func TestAWrongRuleDoesNotCompile(t *testing.T) {
 			engine, err := engineOf(t, costLimit, r)
 			if c.want == "" { // it compiles, and then fails
 				require.NoError(t, err)
-				require.Contains(t, engine.Check(nil, fleetOf(t, "cluster a\nmachine a/b"))[0].Message, "a rule can't make a TalosMachine")
+				require.Contains(t, engine.Check(nil, fleetOf(t, "cluster a\nmachine a/b"))[0].Message, "a rule cannot construct a TalosMachine")
 				return
 			}
 			require.ErrorContains(t, err, c.want)

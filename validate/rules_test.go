@@ -29,7 +29,7 @@ func judge(t *testing.T, steps []step) {
 			}
 			var got []string
 			for _, f := range engine.Check(old, fleetOf(t, s.new), Without(RuleNotYet)) {
-				require.NotContains(t, f.Message, "could not be judged")
+				require.NotContains(t, f.Message, "could not be evaluated")
 				require.Equal(t, strings.ToLower(f.Message[:1]), f.Message[:1], f.Message)
 				got = append(got, f.Rule+" "+f.Cluster+"/"+f.Name)
 			}

@@ -62,8 +62,8 @@ func TestASecretIsFoundInAnyFileWhateverItsName(t *testing.T) {
 		require.Equal(t, validate.Error, found.Severity)
 		require.Equal(t, schema.Position{File: found.File, Line: 2, Column: 6}, found.Position)
 		require.NotContains(t, found.Message, secret)
-		require.Contains(t, found.Message, "an age identity in the clear: keep it outside")
-		require.Contains(t, found.Message, "regarded as leaked")
+		require.Contains(t, found.Message, "an age identity in plaintext: move it out of the repository")
+		require.Contains(t, found.Message, "treat it as leaked")
 	}
 	require.Len(t, findSecrets(t, files, "clusters/staging", "clusters/staging", "notes").Findings, 2, "under the roots, each once")
 	require.Len(t, findSecrets(t, files, "tmp").Findings, 1, "a root that is a file")
@@ -80,7 +80,7 @@ func TestASecretInADocumentOfOursIsToBeTakenOut(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			got := findSecrets(t, map[string]string{"c/cluster.yaml": configsCluster, "c/hourly.yaml": text})
 			require.Len(t, got.Findings, 1)
-			require.Contains(t, got.Findings[0].Message, "put it into a file of its own, seal that with 'ichor secrets seal FILE'")
+			require.Contains(t, got.Findings[0].Message, "move it to its own file, encrypt that with 'ichor secrets seal FILE'")
 			require.NotContains(t, got.Findings[0].Message, "delete this one")
 		})
 	}
@@ -93,7 +93,7 @@ func TestABundleInTheClearSaysHowItIsSealed(t *testing.T) {
 	require.NoError(t, err)
 	got := findSecrets(t, map[string]string{"c/cluster.yaml": configsCluster, "c/secrets.age": string(text)})
 	require.Len(t, got.Findings, 1)
-	require.Equal(t, "c/secrets.age:3:5: error: secret-in-clear: a Talos secrets bundle in the clear: seal it with 'ichor secrets seal c/secrets.age', name the sealed file instead, and delete this one; once pushed it must be regarded as leaked, so replace it as well",
+	require.Equal(t, "c/secrets.age:3:5: error: secret-in-clear: a Talos secrets bundle in plaintext: encrypt it with 'ichor secrets seal c/secrets.age', reference the encrypted file, and delete this one; if it was pushed, treat it as leaked and replace it",
 		got.Findings[0].String())
 	for _, secret := range bundle.Scalars() {
 		require.NotContains(t, fmt.Sprint(got), secret)

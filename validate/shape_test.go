@@ -122,9 +122,9 @@ func TestInside(t *testing.T) {
 		"https://10.0.0.21:9000":         "the machine w-1 of cluster test",
 		"10.0.0.21":                      "the machine w-1 of cluster test",
 		"https://test.example.com":       "the endpoint of cluster test",
-		"http://minio.minio.svc":         "the name of a service in a cluster",
-		"http://minio.svc.cluster.local": "a name in cluster.local, the domain of the services of cluster prod",
-		"http://10.50.1.1":               "in 10.50.0.0/16, a network of the pods or services of cluster test",
+		"http://minio.minio.svc":         "an in-cluster service name",
+		"http://minio.svc.cluster.local": "a name in cluster.local, the service domain of cluster prod",
+		"http://10.50.1.1":               "in 10.50.0.0/16, a pod or service network of cluster test",
 	} {
 		require.Equal(t, want, Inside(fleet, endpoint), endpoint)
 	}

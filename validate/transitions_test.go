@@ -34,7 +34,7 @@ func TestTransitions(t *testing.T) {
 				}
 				var got []string
 				for _, f := range engine.Check(fleetOf(t, fleet), proposed, Without(RuleNotYet)) {
-					require.NotContains(t, f.Message, "could not be judged")
+					require.NotContains(t, f.Message, "could not be evaluated")
 					got = append(got, f.Rule+" "+f.Name)
 				}
 				if got == nil {

@@ -16,9 +16,9 @@ func TestARuleThatWouldFailLaterFailsTheChangeThatBringsIt(t *testing.T) {
 	old := fleetOf(t, objects)
 	for name, c := range map[string]struct{ expr, want string }{
 		"on a machine that is new": {"oldSelf.value().spec.role == self.spec.role",
-			"the rule r would fail if every object were new: TalosMachine m could not be judged"},
+			"the rule r would fail if every object were new: TalosMachine m is rejected because the rule's expr could not be evaluated"},
 		"where something was there before": {"oldMachines.size() == 0 || oldMachines[5].spec.approved",
-			"the rule r would fail if every object were as it was: TalosMachine m could not be judged"},
+			"the rule r would fail if every object were unchanged: TalosMachine m is rejected because the rule's expr could not be evaluated"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, base := range []*schema.Fleet{nil, old} {
@@ -29,7 +29,7 @@ func TestARuleThatWouldFailLaterFailsTheChangeThatBringsIt(t *testing.T) {
 					require.Equal(t, "p.yaml", findings[0].File)
 					require.Len(t, Stops(findings).All, 1)
 				} else {
-					require.Contains(t, findings[0].Message, "could not be judged", "it failed already")
+					require.Contains(t, findings[0].Message, "could not be evaluated", "it failed already")
 				}
 			}
 			before := withPolicies(t, fleetOf(t, objects), policies(c.expr))
@@ -55,7 +55,7 @@ func TestANewRuleThatIsAskedOfNothingIsAWarning(t *testing.T) {
 	findings := newEngine(t).Check(fleetOf(t, "cluster a"), with())
 	require.Len(t, findings, 1)
 	require.Equal(t, Warning, findings[0].Severity)
-	require.Contains(t, findings[0].String(), "p.yaml:6:11: warning: policy: the rule prod-is-ha is new here and is asked of nothing: there is no TalosCluster")
+	require.Contains(t, findings[0].String(), "p.yaml:6:11: warning: policy: the new rule prod-is-ha applies to nothing: no TalosCluster")
 	require.Empty(t, newEngine(t).Check(with(), with()))
 	require.Empty(t, newEngine(t).Check(nil, with()), "without a base nobody knows that it is new")
 }
@@ -69,8 +69,8 @@ func TestARuleThatGoesWithWhatItForbadeIsAWarning(t *testing.T) {
 	ha := map[string]string{"p.yaml": policyOf("p", isHA)}
 	findings := newEngine(t).Check(labelled("3", ha), labelled("1", nil))
 	require.Len(t, findings, 1)
-	require.Equal(t, "clusters/a/cluster.yaml:1:1: warning: prod-is-ha: by the rule as it was before this change: a needs three control planes; "+
-		"let the rule change alone, and what it forbade in a later change", findings[0].String())
+	require.Equal(t, "clusters/a/cluster.yaml:1:1: warning: prod-is-ha: this violates the previous version of the rule: a needs three control planes; "+
+		"change the rule first, and the object in a later change", findings[0].String())
 	require.Empty(t, newEngine(t).Check(labelled("3", ha), labelled("3", nil)), "a rule may go")
 	findings = newEngine(t).Check(labelled("3", ha), labelled("1", ha))
 	require.Len(t, findings, 1)

@@ -80,21 +80,21 @@ func TestUpgrades(t *testing.T) {
 func TestVersionsAreNamedWithTheNextOne(t *testing.T) {
 	for _, c := range []struct{ old, proposed, want string }{
 		{"-", "cluster prod talos=v1.15.0",
-			"prod can't run Talos v1.15.0: this ichor knows the releases v1.2 to v1.14 and nothing newer; use a newer ichor, or a v1.14 version until then"},
+			"prod cannot run Talos v1.15.0: this ichor supports v1.2 to v1.14; use a newer ichor, or a v1.14 version"},
 		{"-", "cluster prod talos=v1.1.0 contract=v1.1",
-			"prod can't run Talos v1.1.0: this ichor knows the releases v1.2 to v1.14 and nothing older; use a version of one of them"},
+			"prod cannot run Talos v1.1.0: this ichor supports v1.2 to v1.14; use one of those"},
 		{"-", "cluster prod kubernetes=v1.37.1",
-			"prod can't run Kubernetes v1.37.1 on Talos v1.13.6, which takes the releases v1.31 to v1.36; set spec.kubernetesVersion to a version of one of them, or upgrade Talos first"},
+			"prod cannot run Kubernetes v1.37.1 on Talos v1.13.6, which supports v1.31 to v1.36; set spec.kubernetesVersion to one of those, or upgrade Talos first"},
 		{"-", "cluster prod kubernetes=v1.30.1",
-			"prod can't run Kubernetes v1.30.1 on Talos v1.13.6, which takes the releases v1.31 to v1.36; set spec.kubernetesVersion to a version of one of them"},
+			"prod cannot run Kubernetes v1.30.1 on Talos v1.13.6, which supports v1.31 to v1.36; set spec.kubernetesVersion to one of those"},
 		{"cluster prod talos=v1.10.5 kubernetes=v1.33.0 contract=v1.10", "cluster prod talos=v1.13.6 kubernetes=v1.33.0 contract=v1.10",
-			"prod can't go from Talos v1.10.5 to v1.13.6 in one step: releases are taken one at a time; the next is v1.11, so set spec.talosVersion to its newest version first, and to v1.13.6 in a later change"},
+			"prod cannot go from Talos v1.10.5 to v1.13.6 in one step, because upgrades cannot skip a minor version; set spec.talosVersion to the latest v1.11 first, and to v1.13.6 in a later change"},
 		{"cluster prod talos=v1.13.6", "cluster prod talos=v1.13.5",
 			"prod lowers Talos from v1.13.6 to v1.13.5: upgraded machines keep their version until you run 'ichor run-op node upgrade --allow-downgrade'"},
 		{"cluster prod kubernetes=v1.34.6", "cluster prod kubernetes=v1.36.2",
-			"prod can't go from Kubernetes v1.34.6 to v1.36.2 in one step: releases are taken one at a time; the next is v1.35, so set spec.kubernetesVersion to its newest version first, and to v1.36.2 in a later change"},
+			"prod cannot go from Kubernetes v1.34.6 to v1.36.2 in one step, because upgrades cannot skip a minor version; set spec.kubernetesVersion to the latest v1.35 first, and to v1.36.2 in a later change"},
 		{"-", "cluster prod talos=v1.12.1 kubernetes=v1.35.0",
-			"prod can't have configs generated for Talos v1.13 and run Talos v1.12.1, which is older; set spec.contract: v1.12"},
+			"prod cannot use configs generated for Talos v1.13 on the older Talos v1.12.1; set spec.contract: v1.12"},
 	} {
 		require.Equal(t, []string{c.want}, messages(t, c.old, c.proposed), c.proposed)
 	}

@@ -59,6 +59,6 @@ func TestExpand(t *testing.T) {
 	}
 	t.Run("several networks that together are too large are refused", func(t *testing.T) {
 		_, err := addresses.Expand([]string{"10.1.0.0/16", "10.2.0.0/16"})
-		require.ErrorContains(t, err, "at most 65536")
+		require.ErrorContains(t, err, "the limit is 65536")
 	})
 }

@@ -115,13 +115,13 @@ func TestFailuresNameTheFileAndNoSecret(t *testing.T) {
 	require.NoError(t, err)
 
 	_, _, err = two.Open("clusters/prod/secrets.age", data)
-	require.EqualError(t, err, "clusters/prod/secrets.age can't be opened by the 2 identities given: it is sealed to other recipients; give the identity of one of them, or have one of them seal it anew with yours in recipients.txt")
+	require.EqualError(t, err, "cannot decrypt clusters/prod/secrets.age with the 2 identities given: it is encrypted to other recipients; use one of their identities, or have one of them add your key to recipients.txt and re-encrypt it")
 	require.ErrorIs(t, err, ErrOtherRecipients)
 	_, _, err = (*Identities)(nil).Open("secrets.age", data)
 	require.ErrorIs(t, err, ErrNoIdentity)
 	for _, broken := range [][]byte{damaged, truncated} {
 		_, _, err = one.Open("secrets.age", broken)
-		require.ErrorContains(t, err, "secrets.age can't be opened by the 1 identity given: it is damaged")
+		require.ErrorContains(t, err, "cannot decrypt secrets.age with the 1 identity given: it is corrupt")
 	}
 }
 
@@ -133,7 +133,7 @@ func TestIdentitiesThatCannotServeAreRefusedWithTheReason(t *testing.T) {
 	require.NoError(t, err)
 	broken := identity.String()[:40] + "ZZZZ"
 	for name, test := range map[string]struct{ data, want string }{
-		"empty":                        {"# nothing\n", "key holds no age identity"},
+		"empty":                        {"# nothing\n", "key contains no age identity"},
 		"a public key":                 {public, "line 1 is not an age identity"},
 		"a damaged key":                {"# mine\n" + broken, "key: line 2 is not an age identity"},
 		"an SSH key with a passphrase": {locked, "SSH key protected by a passphrase"},
@@ -153,7 +153,7 @@ func TestIdentitiesThatCannotServeAreRefusedWithTheReason(t *testing.T) {
 func TestRecipientsThatCannotServeAreRefusedWithTheReason(t *testing.T) {
 	identity, _ := newIdentity(t)
 	for name, test := range map[string]struct{ data, want string }{
-		"nobody":        {"# comment\n", "recipients.txt names no recipient"},
+		"nobody":        {"# comment\n", "recipients.txt lists no recipients"},
 		"a secret key":  {"\n" + identity.String(), "recipients.txt:2: this is a secret key"},
 		"a bad line":    {"age1nonsense", "recipients.txt:1: not an age recipient"},
 		"a bad SSH key": {"ssh-ed25519 AAAA", "recipients.txt:1: not an SSH public key"},
@@ -204,5 +204,5 @@ func TestRecipientsAreCounted(t *testing.T) {
 		require.Equal(t, want, found)
 	}
 	_, err := CountRecipients([]byte("age-encryption.org/v1\nnonsense"))
-	require.ErrorContains(t, err, "damaged")
+	require.ErrorContains(t, err, "corrupt")
 }

@@ -114,23 +114,23 @@ func TestWhatAnOpenPGPSignatureIsRefusedFor(t *testing.T) {
 		now       time.Time
 		want      string
 	}{
-		"other bytes":                       {alice, alice.sign(t, payload+"\n", nil), noon, "is not of this commit"},
-		"bytes that differ in line ends":    {alice, alice.sign(t, strings.ReplaceAll(payload, "\n", "\r\n"), nil), noon, "is not of this commit"},
-		"a key that isn't there":            {alice, mallory.sign(t, payload, nil), noon, "the keyring doesn't hold it"},
-		"a key that says it is another":     {alice, raw(renamed(t, mallory, alice)), noon, "is not of this commit"},
-		"a text signature":                  {alice, alice.sign(t, payload, func(s *packet.Signature) { s.SigType = packet.SigTypeText }), noon, "not one over the bytes as they stand"},
-		"SHA-1":                             {alice, raw(rehashed(t, good)), noon, "can be forged"},
+		"other bytes":                       {alice, alice.sign(t, payload+"\n", nil), noon, "does not match this commit"},
+		"bytes that differ in line ends":    {alice, alice.sign(t, strings.ReplaceAll(payload, "\n", "\r\n"), nil), noon, "does not match this commit"},
+		"a key that isn't there":            {alice, mallory.sign(t, payload, nil), noon, "not in the keyring"},
+		"a key that says it is another":     {alice, raw(renamed(t, mallory, alice)), noon, "does not match this commit"},
+		"a text signature":                  {alice, alice.sign(t, payload, func(s *packet.Signature) { s.SigType = packet.SigTypeText }), noon, "not a binary signature"},
+		"SHA-1":                             {alice, raw(rehashed(t, good)), noon, "weak or unknown hash"},
 		"two signatures, one good":          {alice, raw(mallory.sign(t, payload, nil), good), noon, "more than one signature"},
-		"something behind the armour":       {alice, append(bytes.Clone(good), good...), noon, "isn't one armoured block"},
-		"something before the armour":       {alice, append([]byte("x\n"), good...), noon, "isn't one armoured block"},
-		"a signature that ended":            {alice, alice.sign(t, payload, func(s *packet.Signature) { s.SigLifetimeSecs = &lifetime }), noon.Add(time.Hour), "does not hold now"},
-		"a signature of the future":         {alice, good, noon.Add(-time.Minute), "does not hold now"},
+		"something behind the armour":       {alice, append(bytes.Clone(good), good...), noon, "is not a single armored block"},
+		"something before the armour":       {alice, append([]byte("x\n"), good...), noon, "is not a single armored block"},
+		"a signature that ended":            {alice, alice.sign(t, payload, func(s *packet.Signature) { s.SigLifetimeSecs = &lifetime }), noon.Add(time.Hour), "has expired or is dated in the future"},
+		"a signature of the future":         {alice, good, noon.Add(-time.Minute), "has expired or is dated in the future"},
 		"a key that expired":                {short, short.sign(t, payload, nil), noon.Add(2 * time.Hour), "has expired"},
 		"a key that expired, put back":      {short, short.sign(t, payload, func(s *packet.Signature) { s.CreationTime = noon.Add(-30 * time.Minute) }), noon.Add(2 * time.Hour), "has expired"},
 		"a revoked key":                     {revoked, revoked.sign(t, payload, nil), noon, "is revoked"},
 		"an RSA key of 1024 bits":           {small, small.sign(t, payload, nil), noon, "1024 bits"},
-		"an armour that holds no signature": {alice, []byte(armoured(t, openpgp.SignatureType, func(b *bytes.Buffer) error { return alice.entity.Serialize(b) })), noon, "holds something else"},
-		"bytes that mean nothing":           {alice, []byte("-----BEGIN PGP SIGNATURE-----\n\nAAAA\n-----END PGP SIGNATURE-----\n"), noon, "broken"},
+		"an armour that holds no signature": {alice, []byte(armoured(t, openpgp.SignatureType, func(b *bytes.Buffer) error { return alice.entity.Serialize(b) })), noon, "a packet that is not a signature"},
+		"bytes that mean nothing":           {alice, []byte("-----BEGIN PGP SIGNATURE-----\n\nAAAA\n-----END PGP SIGNATURE-----\n"), noon, "malformed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := c.who.keyring(t).Verify([]byte(payload), c.signature, c.now)
@@ -165,11 +165,11 @@ func TestAKeyringThatCantBeReadWholeIsRefused(t *testing.T) {
 	alice := newPerson(t, "alice", nil)
 	private := armoured(t, openpgp.PrivateKeyType, func(b *bytes.Buffer) error { return alice.entity.SerializePrivate(b, nil) })
 	for name, c := range map[string]struct{ data, want string }{
-		"nothing":        {"# nobody\n", "no armoured public key"},
-		"a private key":  {alice.armour + private, "holds a private key"},
-		"half a block":   {alice.armour[:len(alice.armour)-80], "ends inside"},
-		"a broken block": {strings.Replace(alice.armour, "\n\n", "\n\nAAAA", 1), "can't be read"},
-		"too much":       {strings.Repeat("#", 5<<20), "and may have"},
+		"nothing":        {"# nobody\n", "no armored public key"},
+		"a private key":  {alice.armour + private, "contains a private key"},
+		"half a block":   {alice.armour[:len(alice.armour)-80], "ends in the middle of a key block"},
+		"a broken block": {strings.Replace(alice.armour, "\n\n", "\n\nAAAA", 1), "cannot read a key block"},
+		"too much":       {strings.Repeat("#", 5<<20), "and the limit is"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := ParseKeyring("keyring", []byte(c.data))
@@ -226,5 +226,5 @@ func TestACommitThatGnuPGSignedIsTaken(t *testing.T) {
 	_, err = ring.Verify(commit.Payload, commit.Signature, time.Now().Add(48*time.Hour))
 	require.ErrorContains(t, err, "has expired", "its signing subkey ends after a day")
 	_, err = ring.Verify(append(commit.Payload, '\n'), commit.Signature, time.Now())
-	require.ErrorContains(t, err, "is not of this commit")
+	require.ErrorContains(t, err, "does not match this commit")
 }
