@@ -195,7 +195,7 @@ func TestAnAgentWhoseUsualAddressIsTakenWorksWithoutAPage(t *testing.T) {
 	}
 	b := newWebBench(t)
 	b.eventually(func() bool {
-		return strings.Contains(b.log.String(), "no status page and no metrics")
+		return strings.Contains(b.log.String(), "status page and metrics are disabled")
 	}, "it says so")
 	b.eventually(func() bool {
 		_, err := os.Stat(filepath.Join(b.path("state"), "prod", "state.json"))

@@ -160,44 +160,44 @@ func TestWhatIsNoGoodInTheBucketIsRefusedWithTheReason(t *testing.T) {
 		want   map[string]string // by the command, what it must say; all end with 1
 	}{
 		"nothing there": {func(t *testing.T, s *site) { require.NoError(t, os.RemoveAll(s.objects)) },
-			map[string]string{"list": "holds no snapshot", "get": "there is no snapshot yet", "verify": "there is no snapshot yet", "drill": "there is no snapshot yet"}},
+			map[string]string{"list": "contains no snapshots", "get": "there is no snapshot yet", "verify": "there is no snapshot yet", "drill": "there is no snapshot yet"}},
 		"the object is gone": {func(t *testing.T, s *site) { require.NoError(t, os.Remove(filepath.Join(s.objects, s.newer))) },
-			map[string]string{"list": "1 listed snapshot is gone or was changed, first etcd-20261129T110000Z", "verify NEWER": "the bucket doesn't hold it any more",
-				"get NEWER": "the bucket doesn't hold it any more", "drill NEWER": "the bucket doesn't hold it any more"}},
+			map[string]string{"list": "1 indexed snapshot is missing or modified (first: etcd-20261129T110000Z", "verify NEWER": "is in the index but missing from the bucket",
+				"get NEWER": "is in the index but missing from the bucket", "drill NEWER": "is in the index but missing from the bucket"}},
 		"the object was cut off": {func(t *testing.T, s *site) {
 			require.NoError(t, os.Truncate(filepath.Join(s.objects, s.newer), 70_000))
 		},
-			map[string]string{"list": "1 listed snapshot is gone or was changed", "verify NEWER": "has 70000 bytes in the bucket, and", "get NEWER --decrypt": "has 70000 bytes in the bucket, and",
-				"drill NEWER": "has 70000 bytes in the bucket, and"}},
+			map[string]string{"list": "1 indexed snapshot is missing or modified", "verify NEWER": "has 70000 bytes in the bucket but", "get NEWER --decrypt": "has 70000 bytes in the bucket but",
+				"drill NEWER": "has 70000 bytes in the bucket but"}},
 		"the object was replaced by another snapshot": {func(t *testing.T, s *site) { s.swap(t) },
-			map[string]string{"list": "2 listed snapshots are gone or were changed", "get NEWER": "so it was replaced or damaged"}},
+			map[string]string{"list": "2 indexed snapshots are missing or modified", "get NEWER": "so it was replaced or damaged"}},
 		"one bit is another": {func(t *testing.T, s *site) { require.NoError(t, flipBit(filepath.Join(s.objects, s.newer), 100_000)) },
-			map[string]string{"verify": "it was replaced or damaged; take another", "get": "it was replaced or damaged", "get --decrypt": "it was replaced or damaged",
+			map[string]string{"verify": "it was replaced or damaged; use another", "get": "it was replaced or damaged", "get --decrypt": "it was replaced or damaged",
 				"drill": "it was replaced or damaged"}},
 		"one bit of the header is another": {func(t *testing.T, s *site) { require.NoError(t, flipBit(filepath.Join(s.objects, s.newer), 40)) },
-			map[string]string{"verify": "it was replaced or damaged; take another", "get": "it was replaced or damaged", "drill": "it was replaced or damaged"}},
+			map[string]string{"verify": "it was replaced or damaged; use another", "get": "it was replaced or damaged", "drill": "it was replaced or damaged"}},
 		"the bundle is of another cluster": {func(t *testing.T, s *site) { s.otherBundle(t) },
-			map[string]string{"list": "etcd-index.json: its seal is wrong: someone without this cluster's secrets bundle wrote it, or it was sealed with another bundle",
-				"get": "which snapshot is the newest of this cluster can't be told", "get NEWER --decrypt": "it was not sealed with this cluster's secrets bundle",
-				"verify NEWER": "it was not sealed with this cluster's secrets bundle", "drill NEWER": "it was not sealed with this cluster's secrets bundle"}},
+			map[string]string{"list": "etcd-index.json: it failed the integrity check: it was written without this cluster's secrets bundle, or with a different one",
+				"get": "cannot determine the cluster's newest snapshot", "get NEWER --decrypt": "it was not encrypted with this secrets bundle",
+				"verify NEWER": "it was not encrypted with this secrets bundle", "drill NEWER": "it was not encrypted with this secrets bundle"}},
 		"the index was changed": {func(t *testing.T, s *site) {
 			require.NoError(t, flipBit(filepath.Join(s.objects, "etcd-index.json"), 400))
 		},
-			map[string]string{"list": "etcd-index.json: its seal is wrong", "verify": "can't be told: the-index-was-changed/etcd-index.json: its seal is wrong"}},
+			map[string]string{"list": "etcd-index.json: it failed the integrity check", "verify": "newest snapshot: the-index-was-changed/etcd-index.json: it failed the integrity check"}},
 		"the index is gone": {func(t *testing.T, s *site) {
 			require.NoError(t, os.Remove(filepath.Join(s.objects, "etcd-index.json")))
 		},
-			map[string]string{"list": "the index etcd-index.json is gone", "verify": "holds 2 snapshots, and none that its index lists"}},
+			map[string]string{"list": "the index etcd-index.json is missing", "verify": "contains 2 snapshots, but none is in the index"}},
 		"an object of which nobody knows whose it is": {func(t *testing.T, s *site) {
 			require.NoError(t, os.WriteFile(filepath.Join(s.objects, "etcd-20261129T110001Z.snapshot.age"), []byte("hello"), 0o600))
-		}, map[string]string{"list": "1 snapshot is not this cluster's, first etcd-20261129T110001Z", "get etcd-20261129T110001Z.snapshot.age --decrypt": "it is no sealed snapshot"}},
+		}, map[string]string{"list": "1 snapshot is not from this cluster (first: etcd-20261129T110001Z", "get etcd-20261129T110001Z.snapshot.age --decrypt": "it is not an encrypted snapshot"}},
 		"it was sealed with a heavier work factor": {func(t *testing.T, s *site) { s.heavier(t) },
-			map[string]string{"get etcd-20261129T110002Z.snapshot.age --decrypt": "it asks for more work than", "verify etcd-20261129T110002Z.snapshot.age": "it asks for more work than",
-				"drill etcd-20261129T110002Z.snapshot.age": "it asks for more work than"}},
+			map[string]string{"get etcd-20261129T110002Z.snapshot.age --decrypt": "its scrypt work factor is higher", "verify etcd-20261129T110002Z.snapshot.age": "its scrypt work factor is higher",
+				"drill etcd-20261129T110002Z.snapshot.age": "its scrypt work factor is higher"}},
 		"its header never ends": {func(t *testing.T, s *site) {
 			text := "age-encryption.org/v1\n-> scrypt AAAAAAAAAAAAAAAAAAAAAA 10\n" + strings.Repeat("-> X25519 "+strings.Repeat("A", 43)+"\n\n", 1_000_000)
 			require.NoError(t, os.WriteFile(filepath.Join(s.objects, "etcd-20261129T110003Z.snapshot.age"), []byte(text), 0o600))
-		}, map[string]string{"verify etcd-20261129T110003Z.snapshot.age": "it is no sealed snapshot"}},
+		}, map[string]string{"verify etcd-20261129T110003Z.snapshot.age": "it is not an encrypted snapshot"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -243,11 +243,11 @@ func TestWithoutAUsableIndexANamedSnapshotIsUsedWithAWarning(t *testing.T) {
 	require.NoError(t, flipBit(filepath.Join(s.objects, "etcd-index.json"), 400))
 	code, stdout, stderr := s.run("get", s.newer, "--decrypt")
 	require.Equal(t, exitOK, code, stderr)
-	require.Contains(t, stderr, "warning: "+s.newer+" is not in the index (prod/etcd-index.json: its seal is wrong")
-	require.Contains(t, stdout, "it is not in the index")
+	require.Contains(t, stderr, "warning: "+s.newer+" is not in the index (prod/etcd-index.json: it failed the integrity check")
+	require.Contains(t, stdout, "(not in the index)")
 	code, stdout, _ = s.run("drill", s.newer)
 	require.Equal(t, exitOK, code)
-	require.Contains(t, stdout, "the index was not changed")
+	require.Contains(t, stdout, "result not recorded")
 	code, stdout, _ = s.run("list", "-o", "json")
 	require.Equal(t, exitNo, code)
 	require.Contains(t, stdout, `"state": "unlisted"`)
@@ -310,28 +310,28 @@ func TestWhatTheStoreRefusesIsSaidWithTheWayOut(t *testing.T) {
 		want    string
 		args    []string
 	}{
-		{"the clocks are apart", always(403, "RequestTimeTooSkewed", ""), "this machine's clock and the store's are too far apart", nil},
-		{"the keys are unknown", always(403, "InvalidAccessKeyId", ""), "it does not know these keys (InvalidAccessKeyId)", nil},
-		{"the secret is another", func(s *site) { s.keys(canaryAccess, "another-"+canarySecret, "") }, "it does not know these keys (SignatureDoesNotMatch)", nil},
-		{"the account is another", func(s *site) { s.keys("SOMEBODYELSE0001", canarySecret, "") }, "it does not know these keys", nil},
-		{"the token is over", always(400, "ExpiredToken", ""), "the session token has expired or is wrong (ExpiredToken)", nil},
-		{"the token is wrong", always(400, "InvalidToken", ""), "the session token has expired or is wrong (InvalidToken)", nil},
-		{"there is no right to it", always(403, "AccessDenied", ""), "listing s3://backups/prod/etcd-: the store does not permit it (it answered 403 AccessDenied); these keys need the right s3:ListBucket", nil},
+		{"the clocks are apart", always(403, "RequestTimeTooSkewed", ""), "the local clock differs too much from the store's", nil},
+		{"the keys are unknown", always(403, "InvalidAccessKeyId", ""), "the access key or secret key is invalid (InvalidAccessKeyId)", nil},
+		{"the secret is another", func(s *site) { s.keys(canaryAccess, "another-"+canarySecret, "") }, "the access key or secret key is invalid (SignatureDoesNotMatch)", nil},
+		{"the account is another", func(s *site) { s.keys("SOMEBODYELSE0001", canarySecret, "") }, "the access key or secret key is invalid", nil},
+		{"the token is over", always(400, "ExpiredToken", ""), "the session token is expired or invalid (ExpiredToken)", nil},
+		{"the token is wrong", always(400, "InvalidToken", ""), "the session token is expired or invalid (InvalidToken)", nil},
+		{"there is no right to it", always(403, "AccessDenied", ""), "listing s3://backups/prod/etcd-: the store denied access (HTTP 403 AccessDenied); the credentials need the permission s3:ListBucket", nil},
 		{"there is no right to read", func(s *site) {
 			s.middlebox(func(w http.ResponseWriter, r *http.Request) bool {
 				return strings.HasSuffix(r.URL.Path, ".age") && say(w, 403, "AccessDenied", "")
 			})
-		}, "s3://backups/prod/etcd-20261129T110000Z.snapshot.age: the store does not permit it (it answered 403 AccessDenied); these keys need the right s3:GetObject", []string{"verify"}},
+		}, "s3://backups/prod/etcd-20261129T110000Z.snapshot.age: the store denied access (HTTP 403 AccessDenied); the credentials need the permission s3:GetObject", []string{"verify"}},
 		{"there is no right to write", func(s *site) {
 			s.middlebox(func(w http.ResponseWriter, r *http.Request) bool {
 				return r.Method == http.MethodPut && say(w, 403, "AccessDenied", "")
 			})
-		}, "passed, and that could not be written into the index: writing s3://backups/prod/etcd-index.json: the store does not permit it (it answered 403 AccessDenied); these keys need the right s3:PutObject", []string{"drill"}},
-		{"the region is another", always(400, "AuthorizationHeaderMalformed", "<Region>eu-central-2</Region>"), "the bucket is in the region eu-central-2; give that region", nil},
+		}, "passed, but cannot record the result in the index: writing s3://backups/prod/etcd-index.json: the store denied access (HTTP 403 AccessDenied); the credentials need the permission s3:PutObject", []string{"drill"}},
+		{"the region is another", always(400, "AuthorizationHeaderMalformed", "<Region>eu-central-2</Region>"), "the bucket is in region eu-central-2; specify that region", nil},
 		{"the region is another, by redirect", always(301, "PermanentRedirect", "<Endpoint>backups.s3.eu-central-2.amazonaws.com</Endpoint>"),
-			"the bucket is in another region, or behind another endpoint", nil},
-		{"the bucket is gone", func(*site) {}, "there is no such bucket; make it, or mend the bucket's name", []string{"list", "--from", "s3://elsewhere/prod"}},
-		{"it is overloaded", always(503, "SlowDown", ""), "the store can't be reached: it answered 503 SlowDown", nil},
+			"the bucket is in another region or at another endpoint", nil},
+		{"the bucket is gone", func(*site) {}, "the bucket does not exist; create it, or correct its name", []string{"list", "--from", "s3://elsewhere/prod"}},
+		{"it is overloaded", always(503, "SlowDown", ""), "the store is unreachable: HTTP 503 SlowDown", nil},
 		{"nobody listens", func(s *site) { s.endpoint = "http://" + closedPort(s.t) }, "connection refused", nil},
 		{"it is no S3 server", func(s *site) {
 			s.middlebox(func(w http.ResponseWriter, _ *http.Request) bool { http.Error(w, "it works!", 404); return true })
@@ -373,7 +373,7 @@ func TestThePrivateAuthorityOfAServerIsGivenOrAskedFor(t *testing.T) {
 	require.NoError(t, os.WriteFile(certificate, authority, 0o600))
 	require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}), 0o600))
 	s := newSite(t, startServer(t, s3gateway.Options{CertFile: certificate, KeyFile: keyFile}), "prod").fill(statefile.S3Config{CA: authority})
-	s.refused(exitCannot, "its certificate is not trusted here; give its authority", "list")
+	s.refused(exitCannot, "its certificate is not trusted; specify its CA", "list")
 	code, _, stderr := s.run("list", "--s3-ca", certificate)
 	require.Equal(t, exitOK, code, stderr)
 }

@@ -57,7 +57,7 @@ func TestNoWritingOfASecretThatAStoreRepeatsIsPrinted(t *testing.T) {
 		args := [][]string{{"list"}, {"verify"}, {"get", "--decrypt"}, {"drill"}}[n%4]
 		code, _, stderr := s.run(args...)
 		require.Equal(t, exitCannot, code, stderr)
-		require.Contains(t, stderr, "it answered 403 ", "what the store says is said, without the secret")
+		require.Contains(t, stderr, "HTTP 403 ", "what the store says is said, without the secret")
 		for shift := range 3 { // in base64 of something longer it stands at one of three alignments
 			for _, secret := range []string{canarySecret, canaryToken, s.passphrase(s.bundle)} {
 				inner := base64.RawStdEncoding.EncodeToString(append(make([]byte, shift), secret...))

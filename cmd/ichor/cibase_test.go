@@ -113,7 +113,7 @@ func TestEachCISystemNamesTheBase(t *testing.T) {
 		environment map[string]string
 		want        string
 	}{
-		"a pull request of GitHub, Gitea or Forgejo": {map[string]string{"GITHUB_BASE_REF": "main"}, "refs/remotes/origin/main (" + h.main[:12] + "), guessed from GITHUB_BASE_REF; the branch left it at " + h.first[:12]},
+		"a pull request of GitHub, Gitea or Forgejo": {map[string]string{"GITHUB_BASE_REF": "main"}, "refs/remotes/origin/main (" + h.main[:12] + "), guessed from GITHUB_BASE_REF; the branch forked at " + h.first[:12]},
 		"a merge queue of GitHub":                    {github("merge_group", event(t, fields{"merge_group": fields{"base_sha": h.main, "base_ref": "refs/heads/main"}})), h.main + " (" + h.main[:12] + "), guessed from merge_group.base_sha of the event; the branch"},
 		"a push to GitHub":                           {github("push", pushed(h.first)), h.first + " (" + h.first[:12] + "), guessed from before of the push event\n"},
 		"a new branch on GitHub":                     {github("push", pushed(zeros)), "refs/remotes/origin/main (" + h.main[:12] + "), guessed from repository.default_branch of the push event"},
@@ -132,7 +132,7 @@ func TestEachCISystemNamesTheBase(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := validateIn(t, full, c.environment)
 			require.Equal(t, exitNo, got.code, got.errors)
-			require.Contains(t, got.out, "cluster.yaml: error: cluster-removal: prod can't be removed")
+			require.Contains(t, got.out, "cluster.yaml: error: cluster-removal: prod cannot be removed")
 			require.Contains(t, got.errors, "compared with ")
 			require.Contains(t, got.errors, c.want)
 		})
@@ -185,7 +185,7 @@ func TestTheCommandThatFetchesTheBaseWorks(t *testing.T) {
 			got := validateIn(t, folder, c.environment)
 			require.Equal(t, exitCannot, got.code)
 			require.Empty(t, got.out)
-			require.Contains(t, got.errors, "the base can't be read, guessed from ")
+			require.Contains(t, got.errors, "cannot read the base, guessed from ")
 			require.Contains(t, got.errors, "run `"+c.want+"`")
 			gitRun(t, folder, append([]string{"-c", "protocol.file.allow=always"}, strings.Fields(c.want)[1:]...)...)
 
@@ -203,7 +203,7 @@ func TestAShallowHistoryIsNoReasonToGuess(t *testing.T) {
 	gitRun(t, folder, "fetch", "--quiet", "--depth=1", "origin", "+refs/heads/main:refs/remotes/origin/main")
 	got := validateIn(t, folder, map[string]string{"GITHUB_BASE_REF": "main"})
 	require.Equal(t, exitCannot, got.code)
-	require.Contains(t, got.errors, "the checkout is shallow, so their history isn't here")
+	require.Contains(t, got.errors, "the checkout is shallow and lacks their history")
 	require.Contains(t, got.errors, "run `git fetch --unshallow origin +refs/heads/main:refs/remotes/origin/main`")
 }
 
@@ -225,5 +225,5 @@ func TestThatTheBaseItselfIsCheckedOutIsSaid(t *testing.T) {
 	gitRun(t, folder, "fetch", "--quiet", "origin", "+refs/heads/main:refs/remotes/origin/main")
 	got := validateIn(t, folder, map[string]string{"GITHUB_BASE_REF": "main"})
 	require.Equal(t, exitOK, got.code, got.errors)
-	require.Contains(t, got.errors, "; that is what is checked out, so only what isn't committed was judged as a change")
+	require.Contains(t, got.errors, "; checked uncommitted changes only")
 }

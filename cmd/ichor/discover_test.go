@@ -102,7 +102,7 @@ func TestTheSilentOfANetworkAreAskedOnceMoreWhereThereIsTime(t *testing.T) {
 
 func TestThatTheSilentWereAskedOnlyOnceIsSaidWithTheWayOut(t *testing.T) {
 	f := &discoverFlags{timeout: 2 * time.Second, parallel: 64}
-	require.Equal(t, "8188 addresses took no connection within 2s and were asked only once, since asking them again takes 4m16s: nothing is there, or they are slow; "+
-		"--parallel asks more at once, and --timeout gives them longer", f.silentText(8188, true))
-	require.Equal(t, "1 address took no connection within 2s, asked twice: nothing is there, or it is slow; --timeout gives it longer", f.silentText(1, false))
+	require.Equal(t, "8188 addresses did not respond within 2s; skipped the retry, which would take 4m16s; "+
+		"for slow hosts, increase --timeout and --parallel", f.silentText(8188, true))
+	require.Equal(t, "1 address did not respond within 2s (tried twice); for slow hosts, increase --timeout", f.silentText(1, false))
 }

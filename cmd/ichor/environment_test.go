@@ -38,7 +38,7 @@ func TestTheFormOfOutputInTheEnvironmentIsForTheCommandsThatHaveIt(t *testing.T)
 		})
 	}
 	err := flagsFromEnvironment(parsed(t, "status"), func(key string) string { return map[string]string{"ICHOR_OUTPUT": "xml"}[key] })
-	require.EqualError(t, err, "ICHOR_OUTPUT: -o xml is not known to any command")
+	require.EqualError(t, err, "ICHOR_OUTPUT: unknown output format xml")
 }
 
 func parsed(t *testing.T, line string) *cobra.Command {

@@ -55,21 +55,21 @@ func TestGarbageIsAnsweredQuicklyAndInLittleMemory(t *testing.T) {
 		"no line end at the end":             {strings.TrimSuffix(garbageMachine, "\n"), ""},
 		"Latin-1":                            {garbageMachine + "# caf\xe9\n", "x.yaml:10:6: error: schema: the file is not UTF-8 text"},
 		"UTF-16 with a mark":                 {utf16Text("\ufeff"+garbageMachine, true), "x.yaml:1:1: error: schema: the file is UTF-16"},
-		"UTF-16 without a mark":              {utf16Text(garbageMachine, false), "x.yaml:1:2: error: schema: the file holds a NUL byte"},
+		"UTF-16 without a mark":              {utf16Text(garbageMachine, false), "x.yaml:1:2: error: schema: the file contains a NUL byte"},
 		"noise":                              {strings.Repeat("\x00\xff\x1b[2J{[*&!|>%@`", 5000), "x.yaml:1:1: error: schema: "},
-		"tabs":                               {strings.ReplaceAll(garbageMachine, "  role", "\trole"), "x.yaml:6:1: error: schema: the file is not YAML: .*a tab can't indent YAML"},
-		"a field given twice":                {garbageMachine + "  role: worker\n", "x.yaml:10:3: error: schema: spec.role is given twice; the first is in line 6"},
+		"tabs":                               {strings.ReplaceAll(garbageMachine, "  role", "\trole"), "x.yaml:6:1: error: schema: invalid YAML: .*indent with spaces, not tabs"},
+		"a field given twice":                {garbageMachine + "  role: worker\n", "x.yaml:10:3: error: schema: spec.role is set twice; the first is on line 6"},
 		"an ambiguous truth":                 {strings.Replace(garbageMachine, "approved: true", `approved: "yes"`, 1), "x.yaml:8:13: error: schema: spec.approved must be true or false"},
-		"a billion laughs":                   {inline + laughs(), "x.yaml:.*: error: schema: .*once its aliases are followed"},
-		"aliases in many documents":          {strings.Repeat(garbageMachine+"  patches:\n  - inline: {a: &a [1,1,1,1,1,1,1,1,1], b: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a], c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b], d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c], e: [*d,*d,*d,*d,*d]}\n---\n", 1000), "the file's documents hold more than 300000 names and values"},
-		"an alias to itself":                 {inline + "        a: &a [*a]\n", "x.yaml:.*: error: schema: the document nests more than 100 levels deep"},
-		"lists 20,000 deep":                  {"a: " + strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000), "x.yaml:1:.*: error: schema: .*nests more than 100 levels deep"},
-		"mappings 20,000 deep":               {inline + "        a: " + strings.Repeat("{a: ", 20_000) + strings.Repeat("}", 20_000), "x.yaml:.*: error: schema: .*nests more than 100 levels deep"},
-		"dashes 20,000 deep":                 {strings.Repeat("- ", 20_000) + "a\n", "x.yaml:.*: error: schema: .*nests more than 100 levels deep"},
-		"a line of 10 MiB":                   {"a: " + strings.Repeat("x", 10<<20), "x.yaml: error: schema: can't read the file: the file has 10485763 bytes"},
+		"a billion laughs":                   {inline + laughs(), "x.yaml:.*: error: schema: .*after expanding aliases"},
+		"aliases in many documents":          {strings.Repeat(garbageMachine+"  patches:\n  - inline: {a: &a [1,1,1,1,1,1,1,1,1], b: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a], c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b], d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c], e: [*d,*d,*d,*d,*d]}\n---\n", 1000), "the file has more than 300000 keys and values"},
+		"an alias to itself":                 {inline + "        a: &a [*a]\n", "x.yaml:.*: error: schema: the document is nested more than 100 levels deep"},
+		"lists 20,000 deep":                  {"a: " + strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000), "x.yaml:1:.*: error: schema: .*is nested more than 100 levels deep"},
+		"mappings 20,000 deep":               {inline + "        a: " + strings.Repeat("{a: ", 20_000) + strings.Repeat("}", 20_000), "x.yaml:.*: error: schema: .*is nested more than 100 levels deep"},
+		"dashes 20,000 deep":                 {strings.Repeat("- ", 20_000) + "a\n", "x.yaml:.*: error: schema: .*is nested more than 100 levels deep"},
+		"a line of 10 MiB":                   {"a: " + strings.Repeat("x", 10<<20), "x.yaml: error: schema: cannot read the file: the file has 10485763 bytes"},
 		"a line of almost 1 MiB":             {garbageMachine + "  hostname: " + strings.Repeat("x", 1<<20-1000), `x.yaml:10:13: error: schema: spec.hostname is`},
-		"a megabyte of brackets":             {strings.Repeat("[", 1<<20), "x.yaml: error: schema: the file holds more than"},
-		"as many commas as may be":           {inline + "        a: [" + strings.Repeat("a,", 140_000) + "]\n", "x.yaml:.*: error: schema: the document holds more than 50000 names and values"},
+		"a megabyte of brackets":             {strings.Repeat("[", 1<<20), "x.yaml: error: schema: the file has more than"},
+		"as many commas as may be":           {inline + "        a: [" + strings.Repeat("a,", 140_000) + "]\n", "x.yaml:.*: error: schema: the document has more than 50000 keys and values"},
 		"as many documents as may be":        {strings.Repeat("{a: b}\n---\n", 2000), "x.yaml:1:1: error: schema: 2000 documents in x.yaml are not"},
 		"as many problems as may be":         {strings.Repeat(strings.Replace(garbageMachine, "role: controlplane", "role: boss", 1)+"---\n", 1900), "x.yaml:6:9: error: schema: spec.role is \"boss\""},
 	} {
@@ -88,7 +88,7 @@ func TestAFileOfOneGiBIsNotRead(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, file.Truncate(1<<30))
 	require.NoError(t, file.Close())
-	checkGarbage(t, folder, "x.yaml: error: schema: can't read the file: the file has 1073741824 bytes")
+	checkGarbage(t, folder, "x.yaml: error: schema: cannot read the file: the file has 1073741824 bytes")
 }
 
 // What is no plain file is no document, and what can't end is not waited for.
@@ -115,7 +115,7 @@ func TestAFileThatMayNotBeReadIsAFinding(t *testing.T) {
 	}
 	folder := garbageFleet(t)
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "x.yaml"), []byte(garbageMachine), 0))
-	checkGarbage(t, folder, "x.yaml: error: schema: can't read the file: permission denied")
+	checkGarbage(t, folder, "x.yaml: error: schema: cannot read the file: permission denied")
 }
 
 // A name can hold anything but a slash; it stays on its line and does nothing to the terminal.

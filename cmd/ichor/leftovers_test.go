@@ -44,7 +44,7 @@ func TestAFileIsNeverSealedOverItself(t *testing.T) {
 	for _, args := range [][]string{{"secrets", "seal", "--force", file}, {"secrets", "seal", "--force", file, "--out", filepath.Join(filepath.Dir(file), ".", "s3.age")}} {
 		code, _, errText := b.run(args...)
 		require.Equal(t, exitCannot, code, errText)
-		require.Contains(t, errText, "would be written over itself")
+		require.Contains(t, errText, "would overwrite the input file")
 		require.NotContains(t, errText, "delete it")
 		data, err := os.ReadFile(file)
 		require.NoError(t, err)
@@ -57,7 +57,7 @@ func TestTheStatusOfAnUncheckedStateActsOnNoTerminal(t *testing.T) {
 	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Revision: statefile.RevisionState{Applied: "\x1b[31mred", Observed: "\x1b[2Jgone",
 		Refused: &statefile.RefusedRevision{Commit: "\x1b]0;title\a", Findings: []string{"no"}}}}))
 	_, out, errText := b.run("status", "--state", "file://"+b.state)
-	require.Contains(t, out, "revision red applied, gone is the newest", errText)
+	require.Contains(t, out, "revision red applied, latest is gone", errText)
 	require.NotContains(t, out, "\x1b")
 }
 
@@ -68,7 +68,7 @@ func TestAFolderThatIsNoStateIsNotMadeByWhoOnlyReads(t *testing.T) {
 		code, _, errText := b.run(append(args, "--state", "file://"+missing, "--fleet", b.fleet, "--age-identity", b.identity)...)
 		require.Equal(t, exitCannot, code, args)
 		require.Contains(t, errText, "no such file or directory", args)
-		require.Contains(t, errText, "name the folder that the agent is started with", args)
+		require.Contains(t, errText, "use the agent's state directory", args)
 		require.NoDirExists(t, missing, args)
 	}
 }
@@ -81,7 +81,7 @@ func TestARefusedBranchLeavesNothingInTheTemporaryFolder(t *testing.T) {
 		code, _, errText := b.run(append([]string{"run-op", "node", "reboot", "w-1", "--key", b.key, "--yes", "--watched", "nope"}, args...)...)
 		require.Equal(t, exitCannot, code)
 		if args == nil {
-			require.Contains(t, errText, "there is no such branch")
+			require.Contains(t, errText, "branch not found")
 		}
 		left, err := os.ReadDir(temporary)
 		require.NoError(t, err)
@@ -110,7 +110,7 @@ func TestASSHAgentThatNeverAnswersIsLeftWithCtrlC(t *testing.T) {
 	ends(t, "the command", func() {
 		code, _, errText := b.runFor(ctx, hurried{}, io.Discard, "run-op", "node", "reboot", "w-1", "--yes")
 		require.Equal(t, exitCannot, code)
-		require.Contains(t, errText, "it was stopped")
+		require.Contains(t, errText, "interrupted")
 	})
 	require.NotContains(t, b.server.Git("ls-tree", "-r", "--name-only", "main"), "operations/")
 }
@@ -121,7 +121,7 @@ func TestAKeyIsWrittenIntoAFileAndNothingElse(t *testing.T) {
 	a := &app{terminal: &terminal{in: strings.NewReader(""), out: io.Discard, err: io.Discard}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
 	ends(t, "reading what is to be replaced", func() {
 		err := a.writeCredential(credential{out: pipe, what: "kubeconfig", cluster: "prod", text: []byte("key"), replaces: onlyKubernetes, merge: "merge it"})
-		require.ErrorContains(t, err, "is no file")
+		require.ErrorContains(t, err, "is not a regular file")
 	})
 }
 

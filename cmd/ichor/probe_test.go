@@ -18,11 +18,11 @@ func TestProbe_Causes(t *testing.T) {
 	a, address := &app{clock: clock.RealClock{}}, server.Listener.Addr().String()
 
 	configured := a.ask(t.Context(), time.Minute, address)
-	require.Equal(t, "a machine is there, and it is configured already", probeFailure(configured))
+	require.Equal(t, "the machine is already configured", probeFailure(configured))
 	require.False(t, shouldRetry(configured))
 
 	server.Close()
 	require.Equal(t, portClosed, a.ask(t.Context(), time.Minute, address).port)
-	require.Regexp(t, "^no machine in maintenance mode was seen there: it refuses the connection",
+	require.Regexp(t, "^no machine in maintenance mode found: connection refused",
 		probeFailure(a.observeMaintenance(t.Context(), address)))
 }

@@ -46,7 +46,7 @@ func TestRecoverCluster_LimitedBuckets(t *testing.T) {
 	}
 
 	use(s3quirks.RejectsConditions)
-	fails("was broken off", "a", "Bootstrap")
+	fails("was interrupted", "a", "Bootstrap")
 	use(s3quirks.ReadOnly)
 	fails("the marker of an unfinished restore", "a", "")
 	use(s3quirks.RejectsConditions)
@@ -55,7 +55,7 @@ func TestRecoverCluster_LimitedBuckets(t *testing.T) {
 	use(s3quirks.ReadOnly)
 	fails("treats the bucket as read-only", "a", "Reset")
 	fails("whose marker is elsewhere", "b", "")
-	fails("was broken off", "b", "EtcdRecover", "--start-over")
+	fails("was interrupted", "b", "EtcdRecover", "--start-over")
 	fails("another restore has replaced", "a", "")
 	use(s3quirks.IgnoresConditions)
 	fails("whose marker is elsewhere", "c", "")
@@ -65,7 +65,7 @@ func TestRecoverCluster_LimitedBuckets(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, destination.Unpin(t.Context(), contents.Snapshots[0].Name))
 	if b.accepted("cp-1", "Bootstrap") == 1 {
-		fails("was broken off", "b", "Bootstrap")
+		fails("was interrupted", "b", "Bootstrap")
 	}
 	use(s3quirks.ReadOnly)
 	finishes("b", 2)

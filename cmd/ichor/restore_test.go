@@ -215,7 +215,7 @@ func TestEveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 
 	code, out, said := b.runUntil(nil, b.typed(fresh)...)
 	require.Zero(t, code, said)
-	require.Contains(t, out, "prod is recovered from etcd-20261129T100000Z.snapshot.age: it began with the snapshot's 300 keys, at revision 1000000301; 3 control planes have joined")
+	require.Contains(t, out, "Recovered prod from etcd-20261129T100000Z.snapshot.age: etcd started with the snapshot's 300 keys at revision 1000000301; 3 control planes joined")
 	b.whole(300, "cp-1", "cp-2", "cp-3")
 	for _, node := range b.farm.Nodes() {
 		require.Equal(t, 1, b.accepted(node.Name(), "ApplyConfiguration"))
@@ -235,40 +235,40 @@ func TestEveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 	// The same once more finds machines that run an etcd, and touches none.
 	code, _, said = b.runUntil(nil, b.typed(fresh)...)
 	require.Equal(t, exitNo, code, said)
-	require.Contains(t, said, "cp-2 (127.0.88.102) runs an etcd with data, and that answers: it has 3 members; if that may be lost, name it: --wipe cp-2")
+	require.Contains(t, said, "cp-2 (127.0.88.102) has etcd data, and its etcd responds with 3 members; to erase it, add --wipe cp-2")
 	require.Contains(t, said, "nothing was changed")
-	require.Contains(t, said, "to give it up all the same, go on with --wipe: ichor restore --recover-cluster")
+	require.Contains(t, said, "to discard its data anyway, add --wipe to: ichor restore --recover-cluster")
 
 	// With all of them named it is broken off just after a machine was told to recover, and gone on with.
 	_, reached, _ := b.etcd("cp-1")
 	code, _, said = b.runUntil(func() bool { return b.accepted("cp-2", "Bootstrap") == 1 }, b.typed(wiping)...)
 	require.Equal(t, exitCannot, code, said)
-	require.Contains(t, said, "was broken off")
+	require.Contains(t, said, "was interrupted")
 	require.NotNil(t, b.lock(), "agents only look meanwhile")
 	code, out, said = b.runUntil(nil, b.typed(fresh)...)
 	require.Zero(t, code, said)
-	require.Contains(t, said, "is under way")
+	require.Contains(t, said, "Resuming the recovery of prod")
 	raised := b.withState(owner, nil).RaisedRevision
 	require.GreaterOrEqual(t, raised, reached+1000000000)
-	require.Contains(t, out, "recovered from "+latest.Name)
-	require.Contains(t, out, fmt.Sprintf("keys, at revision %d", raised))
+	require.Contains(t, out, "Recovered prod from "+latest.Name)
+	require.Contains(t, out, fmt.Sprintf("keys at revision %d", raised))
 	require.Equal(t, []int{1, 1, 0}, b.bootstraps(), "another machine than the last one recovers, once")
 	b.whole(300, "cp-1", "cp-2", "cp-3")
 
 	// One is said to be gone for good, and is not: it would live on beside the recovered etcd.
 	code, _, said = b.runUntil(nil, b.typed(without)...)
 	require.Equal(t, exitNo, code, said)
-	require.Contains(t, said, "Git declares cp-3 (127.0.88.103) as a control plane, which isn't one of those to recover on, and it answers")
-	require.NotContains(t, said, "discovery knows cp-3", "it is named once")
+	require.Contains(t, said, "Git declares cp-3 (127.0.88.103) as a control plane outside this recovery, and it is reachable")
+	require.NotContains(t, said, "discovery lists cp-3", "it is named once")
 
 	// It is gone for good. The recovery without it is broken off and given up, and another one begun.
 	require.NoError(t, b.farm.Node("cp-3").PowerOff())
 	code, _, said = b.runUntil(func() bool { return b.accepted("cp-1", "Reset") == 2 }, b.typed(without)...)
 	require.Equal(t, exitCannot, code, said)
-	require.Contains(t, said, "was broken off")
+	require.Contains(t, said, "was interrupted")
 	code, out, said = b.runUntil(nil, b.typed(anew)...)
 	require.Zero(t, code, said)
-	require.Contains(t, out, "2 control planes have joined")
+	require.Contains(t, out, "2 control planes joined")
 	b.whole(300, "cp-1", "cp-2")
 	b.noSecretIn(out, said)
 }
@@ -337,16 +337,16 @@ func TestASingleControlPlaneIsRecoveredFromAFileAndTheBundleAlone(t *testing.T) 
 	// A machine in maintenance mode needs a config, and that a checkout.
 	code, _, said := b.runUntil(nil, args...)
 	require.Equal(t, exitNo, code, said)
-	require.Contains(t, said, "without a fleet checkout no config can be made for it: give --fleet")
+	require.Contains(t, said, "its config cannot be rendered without a fleet checkout; specify --fleet")
 
 	b.configure("cp-1")
 	code, _, said = b.runUntil(nil, append(args[:len(args):len(args)], "--confirm", "staging")...)
 	require.Equal(t, exitCannot, code, said)
-	require.Contains(t, said, `"staging" is not the cluster's name prod; nothing was changed`)
+	require.Contains(t, said, `"staging" does not match the cluster name prod; nothing was changed`)
 	code, out, said := b.runUntil(nil, args...)
 	require.Zero(t, code, said)
-	require.Contains(t, said, "no agent may be running for this cluster")
-	require.Contains(t, out, "it began with the snapshot's 120 keys, at revision 1000000121; 1 control plane has joined")
+	require.Contains(t, said, "make sure that no agent is running for it")
+	require.Contains(t, out, "etcd started with the snapshot's 120 keys at revision 1000000121; 1 control plane joined")
 	all, _, _ := b.etcd("cp-1")
 	require.Len(t, all, 120)
 	require.Equal(t, 1, b.accepted("cp-1", "Bootstrap"))
@@ -396,7 +396,7 @@ func TestAnAgentThatFindsSnapshotsAndNoEtcdWaitsLooksOnAndGoesOn(t *testing.T) {
 		require.Zero(t, b.accepted("cp-1", "Bootstrap"), "the snapshots prove a past")
 		code, out, said := b.runUntil(nil, b.typed(pageCommands(t)[1])...)
 		require.Zero(t, code, said)
-		require.Contains(t, out, "one that ran meanwhile goes on by itself")
+		require.Contains(t, out, "an agent that is already running resumes automatically")
 		return true
 	}, serving...)
 	// The next agent adopts what runs, and takes backups again.

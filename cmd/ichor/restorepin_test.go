@@ -99,8 +99,8 @@ func TestARecoveryOutlivesItsSnapshot(t *testing.T) {
 	fresh := pageCommands(t)[1]
 	code, out, said := b.runUntil(nil, b.typed(fresh)...)
 	require.Zero(t, code, said)
-	require.Contains(t, said, "is under way (recovering); it is gone on with")
-	require.Contains(t, out, "prod is recovered from "+first.Name+": it began with the snapshot's 50 keys")
+	require.Regexp(t, `Resuming the recovery of prod from .* \(recovering\)`, said)
+	require.Contains(t, out, "Recovered prod from "+first.Name+": etcd started with the snapshot's 50 keys")
 	b.whole(50, "cp-1")
 	requireCopy(t, destination, true, agents, first.SHA256)
 	content, err = destination.Marker().Read(ctx)
@@ -137,8 +137,8 @@ func TestACancelledRestoreThatTheCommandEndedIsNotCalledARecovery(t *testing.T) 
 	r := &recoveryReport{Recovery: &disaster.Recovery{Name: "prod"}, source: &snapshots.Source{}, out: &out}
 	require.NoError(t, r.result(disaster.Resume, &recovery.Marker{Phase: recovery.PhaseDone, Cancelled: true,
 		Snapshot: recovery.Snapshot{Name: "etcd-20261129T100000Z.snapshot.age"}, Notes: []string{"cp-3 was the last"}}))
-	require.Contains(t, out.String(), "prod is not restored: a cancel of the restore from etcd-20261129T100000Z.snapshot.age had been begun, and is at its end\ncp-3 was the last\n")
-	require.NotContains(t, out.String(), "is recovered")
+	require.Contains(t, out.String(), "prod was not restored: finished cancelling the restore from etcd-20261129T100000Z.snapshot.age\ncp-3 was the last\n")
+	require.NotContains(t, out.String(), "Recovered")
 }
 
 func TestResumeCommand(t *testing.T) {

@@ -49,7 +49,7 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		code, out, said := b.runUntil(nil, append(slices.Clone(command), "--dry-run")...)
 		require.Zero(t, code, said)
 		require.Contains(t, out, "raised to 1000000051")
-		require.Contains(t, out, "cp-1 recovers etcd")
+		require.Contains(t, out, "cp-1 will recover etcd")
 		require.Zero(t, b.accepted("cp-1", "ApplyConfiguration"))
 		require.NoFileExists(t, filepath.Join(b.state, "prod", "state.json"))
 		contents, err := destination.Look(t.Context())
@@ -129,7 +129,7 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		damaged.PreRestore = true
 		require.NoError(t, destination.Store(t.Context(), damaged, taken))
 
-		require.Contains(t, declined(), "recover prod from etcd-20261129T100000Z")
+		require.Contains(t, declined(), "Recover prod from etcd-20261129T100000Z")
 		require.Contains(t, declined("--snapshot", damaged.Name), "WARNING: "+damaged.Name+" is a pre-restore snapshot")
 		_, listed, _ := b.run(append(b.typed(pageCommands(t)[0]), "--backup", "prod")...)
 		require.Regexp(t, damaged.Name+`.* \(pre-restore\)`, listed)
@@ -155,7 +155,7 @@ func TestRecoverCluster_Plan(t *testing.T) {
 			t.Cleanup(live.close)
 			require.NoError(t, live.prepare(t.Context()))
 			require.Equal(t, "etcd-20261129T100000Z.snapshot.age", live.Draft.Operation.Spec.EtcdRestore.Snapshot.Name)
-			require.Equal(t, interactive, strings.Contains(out.String(), "which one? [2]"))
+			require.Equal(t, interactive, strings.Contains(out.String(), "Snapshot to restore [2]"))
 		}
 	})
 	t.Run("a dry run does not resume a recovery", func(t *testing.T) {
@@ -167,7 +167,7 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		require.NoError(t, err)
 		code, out, said := b.runUntil(nil, append(slices.Clone(command), "--dry-run")...)
 		require.Zero(t, code, said)
-		require.Contains(t, out, "resume the recovery of prod")
+		require.Contains(t, out, "Resume the recovery of prod")
 		after, err := destination.Marker().Read(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, before, after)

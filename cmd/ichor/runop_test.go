@@ -186,10 +186,10 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 	// A reboot of another machine waits for it; the resume that was shown is signed and pushed as it stands.
 	code, out, _ = b.run(b.withState("run-op", "node", "reboot", "cp-1", "--dry-run")...)
 	require.Equal(t, exitNo, code)
-	require.Contains(t, out, "the operation 20261130-reboot-w-1 is paused")
+	require.Contains(t, out, "operation 20261130-reboot-w-1 is paused")
 	code, out, errText = b.run(append(strings.Fields(detail.Next[0])[1:], "--key", b.key, "--yes", "--allowed-signers", b.sig)...)
 	require.Zero(t, code, errText)
-	require.Contains(t, out, "pushed ")
+	require.Contains(t, out, "Pushed ")
 	file := b.server.Git("ls-tree", "--name-only", "main", "operations/")
 	file, _, _ = strings.Cut(file, "\n")
 	read, refusal := operation.Read(file, []byte(b.server.Git("show", "main:"+file)+"\n"))
@@ -201,14 +201,14 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 	require.Zero(t, code, errText)
 	code, out, _ = b.run(b.withState("run-op", "resume", op.Name, "--pause", "1", "--dry-run")...)
 	require.Equal(t, exitNo, code)
-	require.Contains(t, out, "is at its pause number 2, and this resume is for number 1")
+	require.Contains(t, out, "is at pause 2, but this resume is for pause 1")
 }
 
 func TestAMachineThatGitForgotIsRemovedByWhatTheStateRemembers(t *testing.T) {
 	b := newOpBench(t)
 	code, _, errText := b.run("run-op", "node", "remove", "w-9", "--dry-run")
 	require.Equal(t, exitCannot, code)
-	require.Contains(t, errText, "give --state URL, which remembers it, or --uuid")
+	require.Contains(t, errText, "pass --state URL or --uuid")
 	code, out, errText := b.run(b.withState("run-op", "node", "remove", "w-9", "--confirm", "w-9", "--key", b.key)...)
 	require.Zero(t, code, errText)
 	require.Contains(t, out, "w-9 is no longer in Git")
@@ -255,7 +255,7 @@ func TestFollowingEndsWithTheOperationsOwnAnswer(t *testing.T) {
 				return func() { b.change(func(s *statefile.State) { change(s.Operations[0]) }) }
 			}
 			watch := &cueWriter{cues: map[string]func(){
-				"pushed ": func() {
+				"Pushed ": func() {
 					name := time.Now().UTC().Format("20060102") + "-reboot-w-1"
 					data := b.server.Git("show", "main:operations/"+name+".yaml") + "\n"
 					b.accepted(name, func(op *statefile.OperationState) {
@@ -288,7 +288,7 @@ func TestWhoStopsFollowingDoesNotStopTheOperation(t *testing.T) {
 	code, out, errText := b.runFor(ctx, hurried{}, &cueWriter{cues: map[string]func(){"evacuate): shop/cart": cancel}}, b.withState("op", "show", op.Name, "--follow")...)
 	require.Equal(t, exitCannot, code)
 	require.Contains(t, out, "Running (evacuate)")
-	require.Contains(t, errText, "following 20261130-reboot-w-1 was stopped; the operation goes on")
+	require.Contains(t, errText, "stopped following 20261130-reboot-w-1; the operation continues")
 }
 
 func TestAnAgentsOwnAnswerIsFollowedWhereTheStateCannotBeRead(t *testing.T) {
@@ -338,7 +338,7 @@ func TestTheSSHAgentSigns(t *testing.T) {
 	b.environment["SSH_AUTH_SOCK"] = socket
 	code, out, errText := b.run("run-op", "node", "reboot", "w-1", "--yes", "--allowed-signers", b.sig)
 	require.Zero(t, code, errText)
-	require.Contains(t, out, "signed for ichor-operation@prod by alice@example.com")
+	require.Contains(t, out, "Signed for ichor-operation@prod by alice@example.com")
 	file := "operations/" + time.Now().UTC().Format("20060102") + "-reboot-w-1.yaml"
 	signature := filepath.Join(t.TempDir(), "sig")
 	require.NoError(t, os.WriteFile(signature, []byte(b.server.Git("show", "main:"+file+".sig")+"\n"), 0o600))
@@ -352,7 +352,7 @@ func TestTheSSHAgentSigns(t *testing.T) {
 	before := b.server.Tip("main")
 	code, _, errText = b.run("run-op", "node", "reboot", "w-1", "--yes")
 	require.Equal(t, exitCannot, code)
-	require.Contains(t, errText, "the SSH agent holds no key")
+	require.Contains(t, errText, "the SSH agent has no keys")
 	require.Equal(t, before, b.server.Tip("main"))
 }
 
@@ -361,6 +361,6 @@ func TestAnUnreadableStateIsNoEmptyOne(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(b.state, "prod", "state.json"), []byte("{}"), 0o600))
 	code, _, errText := b.run(b.withState("run-op", "node", "reboot", "w-1", "--key", b.key, "--yes")...)
 	require.Equal(t, exitCannot, code)
-	require.Contains(t, errText, "leave --state out and go on without knowing")
+	require.Contains(t, errText, "omit --state to continue without checking")
 	require.NotContains(t, b.server.Git("ls-tree", "-r", "--name-only", "main"), "operations/")
 }

@@ -21,11 +21,11 @@ func TestTheLossOfLocalVolumesIsSaidToBeAcceptedOnlyOnceItWasAsked(t *testing.T)
 			r := &runOpRun{app: &app{terminal: &terminal{out: &out, err: &out}, clock: clock.RealClock{}}, f: &runOpFlags{}, workspace: &submit.Workspace{},
 				Proposal: &submit.Proposal{ConfirmLocalDataLoss: supposed, Draft: &runop.Draft{Operation: &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "restore-1"}, Spec: spec}}}}
 			require.NoError(t, r.showPlan())
-			require.Contains(t, out.String(), "restore-1 puts the snapshot ")
+			require.Contains(t, out.String(), "restore-1 restores the snapshot ")
 			if supposed {
-				require.NotContains(t, out.String(), "accepted")
+				require.NotContains(t, out.String(), "local volumes")
 			} else {
-				require.Contains(t, out.String(), "that local volumes on them are lost is accepted")
+				require.Contains(t, out.String(), "local volumes on the control planes may be erased")
 			}
 			require.Equal(t, localLoss, spec.EtcdRestore.LocalDataLoss, "what is signed stays as it is")
 		})

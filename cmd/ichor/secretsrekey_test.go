@@ -20,7 +20,7 @@ func TestNothingIsSealedAnewWithoutAYes(t *testing.T) {
 		code, out, errText := b.run("secrets", "rekey", folder, "--age-identity", identity)
 		require.Equal(t, exitNo, code)
 		require.Empty(t, out)
-		require.Contains(t, errText, "seal 2 files anew? [y/N] ")
+		require.Contains(t, errText, "Re-encrypt 2 files? [y/N] ")
 		require.Contains(t, errText, "nothing was changed")
 	}
 	require.Equal(t, before, agetest.Contents(t, folder))

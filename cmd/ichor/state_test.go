@@ -130,15 +130,15 @@ func TestStateAcceptGoesOnFromARolledBackState(t *testing.T) {
 
 	code, out, errText = b.run(b.on("state", "accept", "prod", "--cache", b.cache, "--confirm", "prod", "--reason", "restored from a copy")...)
 	require.Zero(t, code, errText)
-	require.Contains(t, errText, "the state of prod: generation 1")
-	require.Contains(t, errText, "it knows of no bootstrap")
-	require.Contains(t, out, "generation 1, now 1000002")
+	require.Contains(t, errText, "State of prod: generation 1")
+	require.Contains(t, errText, "no bootstrap is recorded")
+	require.Contains(t, out, "generation 1 is now 1000002")
 	_, err = agent.Load(t.Context())
 	require.NoError(t, err, "the agent goes on by itself")
 
 	code, out, errText = b.run(b.on("audit", "verify", "--events")...)
 	require.Zero(t, code, errText)
-	require.Contains(t, out, "prod: 3 events, whole; seal checked")
+	require.Contains(t, out, "prod: 3 events, intact; authenticity checked")
 	require.Contains(t, out, "StateAccepted")
 	require.Contains(t, out, "restored from a copy")
 	require.NotContains(t, out, "\x1b")
@@ -150,8 +150,8 @@ func TestStateAcceptAsksForTheNameOnATerminal(t *testing.T) {
 	b.interactive, b.in = true, strings.NewReader("prod\n")
 	code, out, errText := b.run(b.on("state", "accept", "prod", "--cache", b.cache)...)
 	require.Zero(t, code, errText)
-	require.Contains(t, errText, "type the cluster's name to accept this state: ")
-	require.Contains(t, out, "accepted the state of prod")
+	require.Contains(t, errText, "Type the cluster name to accept this state: ")
+	require.Contains(t, out, "Accepted the state of prod")
 }
 
 func TestStateAcceptRefusesWhatItCanNotSealOrFind(t *testing.T) {
@@ -173,7 +173,7 @@ func TestAuditVerifySaysWhatIsMissing(t *testing.T) {
 	b := newStateBench(t)
 	code, _, errText := b.run(b.on("audit", "verify")...)
 	require.Equal(t, exitNo, code)
-	require.Contains(t, errText, "holds no cluster")
+	require.Contains(t, errText, "contains no cluster")
 	agent := b.agent()
 	require.NoError(t, agent.Create(t.Context(), &statefile.State{}))
 	for range 3 {
@@ -183,7 +183,7 @@ func TestAuditVerifySaysWhatIsMissing(t *testing.T) {
 
 	code, out, _ := b.run(b.on("audit", "verify", "prod")...)
 	require.Equal(t, exitNo, code)
-	require.Contains(t, out, "prod: 3 events, NOT whole; seal checked\n  prod/audit/0000000002.json is missing\n")
+	require.Contains(t, out, "prod: 3 events, NOT intact; authenticity checked\n  prod/audit/0000000002.json is missing\n")
 	code, out, _ = b.run(b.on("audit", "verify", "-o", "json")...)
 	require.Equal(t, exitNo, code)
 	var answer auditAnswer
@@ -195,7 +195,7 @@ func TestAuditVerifySaysWhatIsMissing(t *testing.T) {
 	require.Contains(t, errText, "--without-seals")
 	code, out, _ = b.run("audit", "verify", "--state", "file://"+b.state, "--without-seals")
 	require.Equal(t, exitNo, code)
-	require.Contains(t, out, "seal not checked")
+	require.Contains(t, out, "authenticity not checked")
 	code, _, errText = b.run(b.on("audit", "verify", "-o", "xml")...)
 	require.Equal(t, exitCannot, code)
 	require.Contains(t, errText, "text or json")

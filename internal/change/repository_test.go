@@ -20,9 +20,9 @@ func TestCheckEntryCount(t *testing.T) {
 	}
 	require.NoError(t, checkEntryCount(".", dir, 21), "the folder itself, 10 in it, and a file in each")
 	err := checkEntryCount(".", dir, 20)
-	require.EqualError(t, err, ". is in no Git checkout and holds more than 20 files and folders, so it is hardly a fleet repository; nothing was read")
+	require.EqualError(t, err, ". does not look like a fleet repository: it is not in a Git checkout and has more than 20 files and directories")
 	var failed *failure.Error
 	require.ErrorAs(t, err, &failed)
 	require.False(t, failed.Refused)
-	require.Contains(t, failed.Hint, "give the path of one")
+	require.Contains(t, failed.Hint, "specify its path")
 }

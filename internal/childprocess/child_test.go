@@ -88,10 +88,10 @@ func TestABadEndIsTheOrdersFaultOrTheMachines(t *testing.T) {
 		failed bool
 	}{
 		"fail":    {"it is no good", true},
-		"panic":   {"it broke off: a page lies", true},
-		"crash":   {"the process that opened it broke down (panic: a page lies beside", true},
-		"missing": {"could not be done", false},
-		"full":    {"make room in the spool folder", false},
+		"panic":   {"panicked: a page lies", true},
+		"crash":   {"the process that opened it crashed (panic: a page lies beside", true},
+		"missing": {"cannot complete", false},
+		"full":    {"free some space in the spool directory", false},
 	} {
 		t.Run(what, func(t *testing.T) {
 			err := Run(t.Context(), "deed", deed{what}, new(string))

@@ -38,12 +38,12 @@ func TestANameThatWithoutMistypedIsSaidAndOneThatWipeMistypedIsRefused(t *testin
 		"one that is given is left out":                   {given: []string{"cp-1=a", "cp-2=b"}, without: []string{"cp-2"}},
 		"one that only the recovery under way knows":      {declared: declared, without: []string{"cp-9"}, underWay: []string{"cp-1", "cp-9"}},
 		"one that the recovery under way left out before": {declared: declared, without: []string{"cp-2"}, underWay: []string{"cp-1"}},
-		"nobody bears the name that is left out":          {declared: declared, without: []string{"cp2"}, notes: "--without cp2 names none of the control planes"},
-		"nor is it given":                                 {given: []string{"cp-1=a", "cp-2=b"}, without: []string{"cp-"}, notes: "--without cp- names none of the control planes"},
+		"nobody bears the name that is left out":          {declared: declared, without: []string{"cp2"}, notes: "--without cp2 matches no control plane"},
+		"nor is it given":                                 {given: []string{"cp-1=a", "cp-2=b"}, without: []string{"cp-"}, notes: "--without cp- matches no control plane"},
 		"nor is it in the recovery under way":             {declared: declared, without: []string{"cp-22"}, underWay: []string{"cp-1"}, notes: "--without cp-22 names none"},
 		"one that is wiped":                               {declared: declared, wipe: []string{"cp-2"}},
-		"nobody bears the name that is wiped":             {declared: declared, wipe: []string{"cp2"}, says: "--wipe cp2 names none of the control planes"},
-		"one that is wiped and left out":                  {declared: declared, without: []string{"cp-2"}, wipe: []string{"cp-2"}, underWay: []string{"cp-1", "cp-2"}, says: "--wipe cp-2 names none"},
+		"nobody bears the name that is wiped":             {declared: declared, wipe: []string{"cp2"}, says: "--wipe cp2 matches no control plane"},
+		"one that is wiped and left out":                  {declared: declared, without: []string{"cp-2"}, wipe: []string{"cp-2"}, underWay: []string{"cp-1", "cp-2"}, says: "--wipe cp-2 matches no"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var notes []string
@@ -92,7 +92,7 @@ func TestAClustersNameThatWasMistypedMakesNoStateThatNoAgentLooksAt(t *testing.T
 		return &Recovery{Name: name, Options: Options{UseFleet: fleeted, Clock: clock.RealClock{}}, source: &snapshots.Source{Owner: of}, store: store, state: open(name, of)}
 	}
 	require.NoError(t, r("prod", owner, false).checkClusterName(t.Context()))
-	require.ErrorContains(t, r("prdo", owner, false).checkClusterName(t.Context()), "--state has no state of prdo, and that of prod is of this secrets bundle")
+	require.ErrorContains(t, r("prdo", owner, false).checkClusterName(t.Context()), "--state has no state for prdo, but prod uses the same secrets bundle")
 	require.NoError(t, r("prdo", owner, true).checkClusterName(t.Context()), "a checkout says which clusters there are")
 	other, err := backup.NewOwner("id of a third", "third secret", "third encryption")
 	require.NoError(t, err)
@@ -210,7 +210,7 @@ func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
 				clock.Step(time.Second)
 			}
 			require.NoError(t, <-ended)
-			require.Equal(t, test.waited > 0, bytes.Contains(said.Bytes(), []byte("an agent had begun reboot on cp-2 at ")), said.String())
+			require.Equal(t, test.waited > 0, bytes.Contains(said.Bytes(), []byte("an agent started reboot on cp-2 at ")), said.String())
 			state, err := agent.Load(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, m.ID, state.Lock.Holder)
@@ -226,17 +226,17 @@ func TestInterrupted(t *testing.T) {
 		refused bool
 		says    string
 	}{
-		"it stopped":            {&recovery.StoppedError{Why: "cp-1 was reset 5 times"}, true, "the recovery of prod is not at its end: cp-1 was reset 5 times"},
-		"the lock is another's": {&recovery.FenceError{Why: "the lock is gone"}, true, "the recovery of prod is not at its end: the lock is gone"},
-		"another one drives it": {recovery.ErrOtherDriver, true, "the recovery of prod is not at its end: another process has taken this recovery over, and goes on with it"},
-		"a person broke it off": {context.Canceled, false, "the recovery of prod was broken off: context canceled"},
+		"it stopped":            {&recovery.StoppedError{Why: "cp-1 was reset 5 times"}, true, "the recovery of prod did not finish: cp-1 was reset 5 times"},
+		"the lock is another's": {&recovery.FenceError{Why: "the lock is gone"}, true, "the recovery of prod did not finish: the lock is gone"},
+		"another one drives it": {recovery.ErrOtherDriver, true, "the recovery of prod did not finish: another process has taken over this recovery"},
+		"a person broke it off": {context.Canceled, false, "the recovery of prod was interrupted: context canceled"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var failed *failure.Error
 			require.ErrorAs(t, r.interrupted(test.err), &failed)
 			require.Equal(t, test.refused, failed.Refused)
 			require.Equal(t, test.says, failed.Error())
-			require.Equal(t, "it goes on with: ichor restore", failed.Hint)
+			require.Equal(t, "resume with: ichor restore", failed.Hint)
 		})
 	}
 }

@@ -32,7 +32,7 @@ func TestApply_RollsBack(t *testing.T) {
 	p := prepared(t, folder, identity)
 	p.Files[1].plain = []byte("something else")
 	err := p.Apply(t.Context())
-	require.ErrorContains(t, err, "writing b.age: it opens to something else than before")
+	require.ErrorContains(t, err, "writing b.age: the decrypted contents differ from the original")
 	require.Equal(t, before, agetest.Contents(t, folder))
 }
 
@@ -41,7 +41,7 @@ func TestApply_RefusesChangedFile(t *testing.T) {
 	p := prepared(t, folder, identity)
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "b.age"), []byte("newer"), 0o644))
 	before := agetest.Contents(t, folder)
-	require.ErrorContains(t, p.Apply(t.Context()), "b.age changed meanwhile")
+	require.ErrorContains(t, p.Apply(t.Context()), "b.age was modified during the rekey")
 	require.Equal(t, before, agetest.Contents(t, folder))
 }
 
@@ -56,7 +56,7 @@ func TestRollBack_ContinuesAfterError(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("new"), 0o600))
 	}
 	err := p.rollBack(files, errors.New("the disk is full"))
-	require.ErrorContains(t, err, "the disk is full; and gone/b.age can't be put back")
+	require.ErrorContains(t, err, "the disk is full; cannot roll back gone/b.age")
 	for _, name := range []string{"a.age", "c.age"} {
 		content, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)

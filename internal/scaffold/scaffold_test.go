@@ -77,15 +77,15 @@ func TestTheReadmeNamesTheClusterTheIdentityAndTheWorkflows(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), "clusters/prod/secrets.age")
 	require.Contains(t, string(text), "--age-identity prod.agekey")
-	require.Contains(t, string(text), `them there.
+	require.Contains(t, string(text), `the main branch.
 
-    clusters/prod/cluster.yaml     the cluster: versions, how many control planes, secrets
-    clusters/prod/machines/*.yaml  its machines, one a file
-    clusters/prod/secrets.age      its Talos secrets, sealed to whom recipients.txt names
+    clusters/prod/cluster.yaml     cluster versions, control plane count and secrets
+    clusters/prod/machines/*.yaml  one file per machine
+    clusters/prod/secrets.age      Talos secrets, encrypted for the keys in recipients.txt
     .github/workflows/ichor.yaml   runs ichor on every proposed change
     .gitlab-ci.yml                 runs ichor on every proposed change
 
-## Changing something
+## Making a change
 `)
 	require.Contains(t, string(text), "CI runs both")
 	text, err = scaffold.Readme("prod", "prod.agekey", ".", nil)

@@ -55,7 +55,7 @@ func TestObserveWithRetry(t *testing.T) {
 			require.Equal(t, map[string]talos.Observation{"cp-1": whole, "cp-2": test.want}, got)
 			require.Equal(t, map[string]int{"cp-1": 1, "cp-2": test.asked}, machines.asked)
 			if test.asked == 2 {
-				require.Equal(t, "cp-2 didn't tell all: asked once more\n", out.String())
+				require.Equal(t, "incomplete response from cp-2; retrying once\n", out.String())
 			} else {
 				require.Empty(t, out.String())
 			}

@@ -179,7 +179,7 @@ func TestOpenWorkspace_UnreachableServer(t *testing.T) {
 	f.options.Push = false
 	proposal := f.prepare(t, nodeRequest(schema.ActionReboot, "w-1"))
 	require.Len(t, proposal.workspace.Warnings, 1)
-	require.Contains(t, proposal.workspace.Warnings[0], "may be old")
+	require.Contains(t, proposal.workspace.Warnings[0], "may be out of date")
 	_, err = Submit(t.Context(), proposal, signed)
 	require.ErrorContains(t, err, "cannot push")
 }
@@ -187,7 +187,7 @@ func TestOpenWorkspace_UnreachableServer(t *testing.T) {
 func TestPrepare_Remove(t *testing.T) {
 	f := newFixture(t)
 	require.Equal(t, "w-1", f.prepare(t, nodeRequest(schema.ActionRemove, "w-1")).Plan.Confirm)
-	require.Contains(t, f.warnings, "the state holds nothing of prod yet")
+	require.Contains(t, f.warnings, "cluster prod has no state yet")
 }
 
 func TestPrepare_RestoreWithoutSecrets(t *testing.T) {

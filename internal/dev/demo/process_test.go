@@ -42,7 +42,7 @@ func TestWhatIsNotSeenInTimeIsSaidWithTheLastAnswer(t *testing.T) {
 	err := waitFor(t.Context(), time.Millisecond, "a miracle", func() error { return nil }, func(context.Context) error {
 		return errors.New("still nothing")
 	})
-	if err == nil || !strings.Contains(err.Error(), "a miracle was not seen within 1ms") || !strings.Contains(err.Error(), "still nothing") {
+	if err == nil || !strings.Contains(err.Error(), "timed out after 1ms waiting for a miracle") || !strings.Contains(err.Error(), "still nothing") {
 		t.Errorf("waitFor: %v", err)
 	}
 }
