@@ -100,7 +100,8 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 			return nil, err
 		default:
 			written = append(written, name)
-			if file.name != "README.md" && f.ciOrigin == (scaffold.Origin{}) {
+			workflow := file.name != "README.md" && file.name != ".gitattributes"
+			if workflow && f.ciOrigin == (scaffold.Origin{}) {
 				fmt.Fprintf(a.err, "%s needs the CI variable ICHOR_CI_IMAGE (NAME@sha256:DIGEST) or ICHOR_CI_SOURCE (URL#COMMIT)\n", file.name)
 			}
 		}
