@@ -40,7 +40,7 @@ func TestANameThatWithoutMistypedIsSaidAndOneThatWipeMistypedIsRefused(t *testin
 		"one that the recovery under way left out before": {declared: declared, without: []string{"cp-2"}, underWay: []string{"cp-1"}},
 		"nobody bears the name that is left out":          {declared: declared, without: []string{"cp2"}, notes: "--without cp2 matches no control plane"},
 		"nor is it given":                                 {given: []string{"cp-1=a", "cp-2=b"}, without: []string{"cp-"}, notes: "--without cp- matches no control plane"},
-		"nor is it in the recovery under way":             {declared: declared, without: []string{"cp-22"}, underWay: []string{"cp-1"}, notes: "--without cp-22 names none"},
+		"nor is it in the recovery under way":             {declared: declared, without: []string{"cp-22"}, underWay: []string{"cp-1"}, notes: "--without cp-22 matches no"},
 		"one that is wiped":                               {declared: declared, wipe: []string{"cp-2"}},
 		"nobody bears the name that is wiped":             {declared: declared, wipe: []string{"cp2"}, says: "--wipe cp2 matches no control plane"},
 		"one that is wiped and left out":                  {declared: declared, without: []string{"cp-2"}, wipe: []string{"cp-2"}, underWay: []string{"cp-1", "cp-2"}, says: "--wipe cp-2 matches no"},

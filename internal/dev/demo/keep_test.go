@@ -57,7 +57,7 @@ func TestTheEnvironmentOfADemoThatStaysUpIsWhatTheCommandsNeed(t *testing.T) {
 		}
 	}
 	text := d.whereabouts()
-	for _, want := range []string{"    . " + d.path(environmentFile) + "\n", "    cd " + d.path("fleet") + "\n", "etcd delete " + precious + "\n", "ICHOR_STATE, ICHOR_AGE_IDENTITY and ICHOR_KEY,",
+	for _, want := range []string{"    . " + d.path(environmentFile) + "\n", "    cd " + d.path("fleet") + "\n", "etcd delete " + precious + "\n", "ICHOR_STATE, ICHOR_AGE_IDENTITY and ICHOR_KEY ",
 		"the agent logs to " + d.path("agent.log") + ")"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in %s", want, text)
