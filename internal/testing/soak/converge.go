@@ -104,7 +104,7 @@ func (r *run) seeToRefused(c *wantedCluster, state *statefile.State) {
 	for _, name := range c.names() {
 		m, said := c.machines[name], state.Machines[name]
 		if m.approved || said == nil || said.Removed || !slices.ContainsFunc(state.Revision.Refused.Findings, func(finding string) bool {
-			return strings.Contains(finding, name+" can't stop being an approved control plane")
+			return strings.Contains(finding, name+" cannot stop being an approved control plane")
 		}) {
 			continue
 		}

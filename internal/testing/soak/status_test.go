@@ -59,8 +59,8 @@ func TestStatus_TalosVersionComesFromNode(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")
 		s.editCluster("v1.13.6", "v1.13.7")
-		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade is needed (Talos v1.13.6, wanted v1.13.7)")
-		require.NotContains(s.t, s.state().Ready.Message, "as Git wants")
+		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade is needed (Talos v1.13.6, desired v1.13.7)")
+		require.NotContains(s.t, s.state().Ready.Message, "in sync with Git")
 
 		s.editCluster("", "")
 		require.Empty(s.t, s.conditions())
@@ -79,7 +79,7 @@ func TestStatus_SchematicNeedsUpgrade(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		id := strings.Repeat("ab", 32)
 		s.editCluster("install: {", "install: {image: factory.example.com/installer/"+id+", ")
-		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade is needed (schematic none, wanted abababababab)")
+		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade is needed (schematic none, desired abababababab)")
 
 		s.locked(func() { s.machine("cp-1").Schematic = id })
 		require.Empty(s.t, s.conditions())

@@ -66,7 +66,7 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 					})
 					if state := s.state(); !state.Ready.Status {
 						// Only an unsent reboot needs the operator: nothing proves that it will not happen.
-						require.Contains(s.t, state.Ready.Message, "still shows the boot")
+						require.Contains(s.t, state.Ready.Message, "has not rebooted yet")
 						if c.signed {
 							s.control(s.cluster, state.Operations[0], true, "")
 						} else {
