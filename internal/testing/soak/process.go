@@ -73,14 +73,20 @@ type process struct {
 	started time.Time
 	on      *model.Machine
 
-	mu     sync.Mutex
-	counts map[string]uint64
-	dead   bool
+	mu    sync.Mutex
+	turns map[string]turn
+	dead  bool
 	// thaw is closed when a frozen process goes on; nil: it isn't frozen.
 	thaw chan struct{}
 	// left is how many further points it lives or runs until what is due at the last of them; nil: nothing is.
 	left int
 	due  func(point string)
+}
+
+// turn is the number and start time of a process's latest call to one target.
+type turn struct {
+	n  uint64
+	at time.Time
 }
 
 // logBuffer collects a log.
@@ -107,10 +113,15 @@ func (p *process) point(ctx context.Context, target, name string) error {
 	words := strings.Fields(name)
 	target += strings.Join(words[:min(2, len(words))], " ")
 	p.mu.Lock()
-	p.counts[target]++
-	n := p.counts[target]
+	turn := p.turns[target]
+	// The scheduler orders calls that start at one instant, such as the dials of parallel image
+	// pulls, so they share a draw.
+	if now := time.Now(); !now.Equal(turn.at) {
+		turn.n, turn.at = turn.n+1, now
+		p.turns[target] = turn
+	}
 	p.mu.Unlock()
-	time.Sleep(p.w.span(time.Millisecond, 30*time.Millisecond, "latency", p.id, target, n))
+	time.Sleep(p.w.span(time.Millisecond, 30*time.Millisecond, "latency", p.id, target, turn.n))
 	p.mu.Lock()
 	if p.due != nil {
 		if p.left--; p.left <= 0 {
@@ -125,6 +136,8 @@ func (p *process) point(ctx context.Context, target, name string) error {
 	p.mu.Unlock()
 	if thaw != nil {
 		<-thaw
+		// All frozen calls wake at once. Let the seed order them instead of the scheduler.
+		time.Sleep(p.w.span(0, time.Millisecond, "thaw", p.id, target, turn.n))
 		p.mu.Lock()
 		dead = p.dead
 		p.mu.Unlock()
@@ -227,7 +240,7 @@ func (h *host) start() *process {
 	id := fmt.Sprintf("%s.%d", h.name, h.started)
 	h.w.mu.Unlock()
 	ctx, stop := context.WithCancel(context.Background())
-	p := &process{w: h.w, host: h, id: id, stop: stop, done: make(chan struct{}), counts: map[string]uint64{}, log: &logBuffer{}, started: time.Now(), on: h.on}
+	p := &process{w: h.w, host: h, id: id, stop: stop, done: make(chan struct{}), turns: map[string]turn{}, log: &logBuffer{}, started: time.Now(), on: h.on}
 	config := p.config()
 	if h.w.adapt != nil {
 		config = h.w.adapt(p, config)
@@ -267,8 +280,8 @@ func (p *process) config() reconcile.Config {
 	scrubber := scrub.New()
 	return reconcile.Config{
 		Source: &clone{Branch: w.git, p: p}, Validator: w.keys.Validator,
-		// The clone answers on the half minute, so that the jitter of the polls changes nothing.
-		PollInterval: 25 * time.Second,
+		// The clone paces the polls. The agent's jitter is not seeded, and rounds to zero here.
+		PollInterval: time.Nanosecond,
 		Leases:       []reconcile.ShardLease{lease}, Mark: statefile.LocationHash(store), Timing: agentTiming(), Clock: wall, Clocks: clocks,
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Scrubber: scrubber, Log: slog.New(scrubber.Handler(slog.NewTextHandler(p.log, nil))),
 		Identities: func() (*sealed.Identities, error) { return w.keys.Identities, nil },

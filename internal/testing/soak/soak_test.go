@@ -85,12 +85,7 @@ func TestOneSeedGivesOneHistory(t *testing.T) {
 	const seed = 32 // agents that die and freeze, a flaky store
 	once := happened(t, history(t, seed, keys, Options{}))
 	require.Greater(t, len(once), 30)
-	again := happened(t, history(t, seed, keys, Options{}))
-	require.Len(t, again, len(once))
-	for n := range once {
-		require.Equal(t, once[n].what, again[n].what)
-		require.InDelta(t, once[n].at.Seconds(), again[n].at.Seconds(), 0.05, once[n].what)
-	}
+	require.Equal(t, once, happened(t, history(t, seed, keys, Options{})))
 }
 
 // happening is a line of a history.
@@ -99,8 +94,8 @@ type happening struct {
 	what string
 }
 
-// happened gives what happened in a history by what it was and then by its time. Calls that a process makes at one instant have no order of their
-// own, so that one takes the other's few milliseconds.
+// happened returns the lines of a history, sorted by time and then by text. Lines of one instant
+// have no defined order.
 func happened(t *testing.T, r *Result) (list []happening) {
 	t.Helper()
 	for line := range strings.Lines(r.History) {
@@ -110,7 +105,7 @@ func happened(t *testing.T, r *Result) (list []happening) {
 		require.NoError(t, err)
 		list = append(list, happening{after, what})
 	}
-	slices.SortFunc(list, func(a, b happening) int { return cmp.Or(strings.Compare(a.what, b.what), cmp.Compare(a.at, b.at)) })
+	slices.SortFunc(list, func(a, b happening) int { return cmp.Or(cmp.Compare(a.at, b.at), strings.Compare(a.what, b.what)) })
 	return list
 }
 

@@ -21,12 +21,14 @@ type agentStore struct {
 // Location is the same for every agent and every run.
 func (s *agentStore) Location() string { return "memory://soak" }
 
-// lane is whose turn a call takes: a lease is renewed beside whatever else the process asks of its store.
+// lane names the sequence that a call draws its latency from. The lease and each cluster have
+// their own, because they use the store concurrently.
 func (s *agentStore) lane(key string) string {
-	if strings.HasPrefix(key, "leases/") {
-		return "lease"
+	directory, _, nested := strings.Cut(key, "/")
+	if !nested {
+		return s.at
 	}
-	return s.at
+	return s.at + " " + directory
 }
 
 // pass lets a call through to the bucket, or says why not.
