@@ -405,7 +405,7 @@ func TestATornStreamIsNoSnapshotAndTheNextMemberIsAsked(t *testing.T) {
 	_, err = backup.Take(t.Context(), []backup.Node{torn, learner, &member{name: "cp-4", err: errors.New("no route to host")},
 		&member{name: "cp-5", status: backup.EtcdStatus{MemberID: 5, Errors: []string{"etcdserver: no leader"}}}}, spool, prod.owner(t).Passphrase, clock.RealClock{})
 	require.ErrorIs(t, err, backup.ErrTorn)
-	for _, part := range []string{"cp-1: the stream ended early", "cp-3 is a learner", "cp-4 didn't say how its etcd is: no route to host", "cp-5 knows no leader"} {
+	for _, part := range []string{"cp-1: the stream is truncated", "cp-3 is a learner", "cannot read the etcd status of cp-4: no route to host", "cp-5 has no etcd leader"} {
 		require.ErrorContains(t, err, part)
 	}
 }

@@ -32,7 +32,7 @@ func TestAStreamWithoutEndDoesNotFillTheDisk(t *testing.T) {
 	passphrase, err := NewPassphrase("id", "secret")
 	require.NoError(t, err)
 	_, err = Take(t.Context(), []Node{node}, spool, passphrase, clock.RealClock{})
-	require.ErrorContains(t, err, "512 are kept for what else is there")
+	require.ErrorContains(t, err, "512 MiB is reserved")
 	require.Less(t, node.sent, int64(256<<20))
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)

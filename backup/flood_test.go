@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// flooded is a bucket that somebody fills with objects that are called like snapshots.
+// flooded is a bucket that somebody fills with objects that are named like snapshots.
 type flooded struct {
 	Objects
 	listed int
@@ -30,6 +30,6 @@ func (f *flooded) List(_ context.Context, _, _ string, each func(statefile.Objec
 func TestAFloodOfObjectsInTheBucketIsAnErrorAndFillsNoMemory(t *testing.T) {
 	bucket := &flooded{}
 	_, err := NewDestination(bucket, "prod", Owner{ClusterID: "x"}).Look(t.Context())
-	require.ErrorContains(t, err, "more than 100000 objects in s3://backups/prod (on s3.example.com) are called like snapshots")
+	require.ErrorContains(t, err, "more than 100000 objects in s3://backups/prod (on s3.example.com) are named like snapshots")
 	require.Less(t, bucket.listed, 100_002)
 }

@@ -21,7 +21,7 @@ func sealerOf(t *testing.T, secret string) *statefile.Sealer {
 func TestAMarkerIsSwappedByOneAtATime(t *testing.T) {
 	store, sealer := storetest.NewMemory(), sealerOf(t, "a")
 	first, second := backup.NewMarker(store, sealer), backup.NewMarker(store, sealer)
-	require.ErrorContains(t, first.Swap(t.Context(), json.RawMessage(`{}`)), "without having been read")
+	require.ErrorContains(t, first.Swap(t.Context(), json.RawMessage(`{}`)), "must be read before it is updated")
 	for _, m := range []*backup.Marker{first, second} {
 		content, err := m.Read(t.Context())
 		require.NoError(t, err)
@@ -29,7 +29,7 @@ func TestAMarkerIsSwappedByOneAtATime(t *testing.T) {
 	}
 	require.NoError(t, first.Swap(t.Context(), json.RawMessage(`{"phase":"a"}`)))
 	require.ErrorIs(t, second.Swap(t.Context(), json.RawMessage(`{"phase":"b"}`)), statefile.ErrConflict)
-	require.ErrorContains(t, second.Swap(t.Context(), json.RawMessage(`{"phase":"b"}`)), "without having been read")
+	require.ErrorContains(t, second.Swap(t.Context(), json.RawMessage(`{"phase":"b"}`)), "must be read before it is updated")
 	require.NoError(t, first.Swap(t.Context(), json.RawMessage(`{"phase":"c"}`)), "who wrote it last goes on from that")
 	content, err := second.Read(t.Context())
 	require.NoError(t, err)

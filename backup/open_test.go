@@ -45,7 +45,7 @@ func TestABucketIsOpenedAsTheDocumentAndItsFilesSay(t *testing.T) {
 
 	_, err = backup.BucketOf(fleet, fleet.Backups[0], nil)
 	require.ErrorIs(t, err, sealed.ErrNoIdentity)
-	require.ErrorContains(t, err, "the credentials of the backup hourly: prod/s3.age can't be opened")
+	require.ErrorContains(t, err, "the credentials of backup hourly: cannot decrypt prod/s3.age")
 
 	files["prod/s3.age"].Data = []byte("secretAccessKey: canary-of-the-secret\n")
 	_, err = backup.BucketOf(fleet, fleet.Backups[0], nil)

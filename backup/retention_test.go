@@ -55,7 +55,7 @@ func TestWhatRetentionMayNotReach(t *testing.T) {
 		list[2].Drill = &DrillResult{Passed: false}
 		doomed, why := Prune(list, Retention{Last: 1}, Guard{Past: At("2026-01-01 00:00:00")})
 		require.Equal(t, []string{list[4].Name, list[2].Name, list[1].Name}, doomed)
-		require.Contains(t, why[0], "the newest that a drill has proved")
+		require.Contains(t, why[0], "the newest that passed a drill")
 	})
 	t.Run("what is older than a restore stays until a newer one is drilled", func(t *testing.T) {
 		list := hourly(newest, 6) // 10, 9, 8, then before: 7, 6, 5

@@ -97,6 +97,6 @@ func TestWhatCannotBeReadIsTheReadersErrorAndNotTheDisks(t *testing.T) {
 	defer func() { require.NoError(t, folder.Close()) }()
 	_, err = folder.Write("db", iotest.ErrReader(backup.ErrDamaged))
 	require.Equal(t, backup.ErrDamaged, err)
-	require.ErrorContains(t, spool.Need("the drill", 1<<62), "the drill needs 4398046511105 MiB of disk and the spool folder has")
+	require.ErrorContains(t, spool.Need("the drill", 1<<62), "the drill needs 4398046511105 MiB of disk, but the spool directory has")
 	require.NoError(t, spool.Need("the drill", 1))
 }

@@ -77,7 +77,7 @@ func TestAPodIsDeletedByItsUIDAndNeverItsSuccessor(t *testing.T) {
 	require.NoError(t, client.DeleteAgent(t.Context(), gone))
 	require.NoError(t, client.DeleteAgent(t.Context(), other))
 	require.Nil(t, cluster.pods[0].DeletionTimestamp)
-	require.ErrorContains(t, client.DeleteAgent(t.Context(), Agent{Name: "kube-proxy-u1"}), "its UID isn't known")
+	require.ErrorContains(t, client.DeleteAgent(t.Context(), Agent{Name: "kube-proxy-u1"}), "its UID is unknown")
 
 	require.NoError(t, client.DeleteAgent(t.Context(), agents[0]))
 	require.NotNil(t, cluster.pods[0].DeletionTimestamp)

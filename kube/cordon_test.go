@@ -35,8 +35,8 @@ func TestCordon(t *testing.T) {
 	}{
 		{"a plain node is cordoned and marked", func(*corev1.Node) {}, 1, "op-1", true, ""},
 		{"our own cordon is found", cordoned("op-1"), 0, "op-1", true, ""},
-		{"somebody else's stays", cordoned(""), 0, "", true, "w1 was cordoned already, and not by Ichor: it stays cordoned until the one who did it lifts it (kubectl uncordon w1)"},
-		{"another operation's stays", cordoned("op-0"), 0, "op-0", true, "w1 was cordoned already, by op-0: it stays cordoned until that is over"},
+		{"somebody else's stays", cordoned(""), 0, "", true, "w1 was already cordoned outside Ichor and stays cordoned until you run kubectl uncordon w1"},
+		{"another operation's stays", cordoned("op-0"), 0, "op-0", true, "w1 was already cordoned by op-0 and stays cordoned until that finishes"},
 		{"a mark without a cordon means nothing", marked("op-0"), 1, "op-1", true, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -99,7 +99,7 @@ func TestAnotherNodeUnderTheNameIsLeftAlone(t *testing.T) {
 
 	err := client.Cordon(t.Context(), old, "op-1")
 	require.ErrorIs(t, err, ErrChanged)
-	require.ErrorContains(t, err, "the Node w1 was made anew (its UID is u2 and was u1)")
+	require.ErrorContains(t, err, "Node w1 was recreated (its UID is u2, was u1)")
 	lifted, err := client.Uncordon(t.Context(), old, "op-1")
 	require.ErrorIs(t, err, ErrChanged)
 	require.False(t, lifted)
@@ -211,7 +211,7 @@ func TestDeleteNode(t *testing.T) {
 
 	err := client.DeleteNode(t.Context(), "w2", "u1")
 	require.ErrorIs(t, err, ErrChanged)
-	require.ErrorContains(t, err, "deleting the Node w2: it is not what was looked at: the Node w2 was made anew (its UID is u2 and was u1)")
+	require.ErrorContains(t, err, "deleting Node w2: the object changed since it was read: Node w2 was recreated (its UID is u2, was u1)")
 	require.Error(t, client.DeleteNode(t.Context(), "w2", ""), "without a UID nothing is deleted")
 	require.NotNil(t, cluster.node("w2"))
 	require.Equal(t, 1, cluster.sent("DELETE", ""))
@@ -239,6 +239,6 @@ func TestADeletedNodeThatStaysSaysWhoseFinalizersHoldIt(t *testing.T) {
 		n.Finalizers = []string{"example.com/cloud"}
 	})
 	err := one(t, cluster).DeleteNode(t.Context(), "w1", "u1")
-	require.ErrorContains(t, err, "finalizers on it take them off (example.com/cloud)")
+	require.ErrorContains(t, err, "deletion is waiting for finalizers (example.com/cloud)")
 	require.Zero(t, cluster.sent("DELETE", ""))
 }

@@ -83,7 +83,7 @@ func TestARoundAsksEachPodOnceAndLeavesWhatStays(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Drain{Left: []Pod{{Namespace: "default", Name: "web-0", Terminating: true}, {Namespace: "default", Name: "going", Terminating: true}}}, round)
 	require.False(t, round.Done())
-	require.Equal(t, "2 pods on the way out: default/web-0, default/going", round.Sentence())
+	require.Equal(t, "2 pods terminating: default/web-0, default/going", round.Sentence())
 
 	_, err = client.Evict(t.Context(), node, EvictOptions{})
 	require.NoError(t, err)
@@ -110,8 +110,8 @@ func TestABudgetThatHoldsAPodIsNamedWithItsNumbers(t *testing.T) {
 	round, err := one(t, cluster).Evict(t.Context(), node, EvictOptions{})
 	require.NoError(t, err)
 	require.Equal(t, Pod{Namespace: "default", Name: "web-0", Budgets: []Budget{{Namespace: "default", Name: "web", Healthy: 2, Wanted: 2, Expected: 3}},
-		Why: "is held by the budget default/web (0 disruptions allowed, 2 of 3 pods are healthy and 2 must be)"}, round.Left[0])
-	require.Equal(t, "default/web-0 is held by the budget default/web (0 disruptions allowed, 2 of 3 pods are healthy and 2 must be); 1 other pod on the way out", round.Sentence())
+		Why: "is blocked by PodDisruptionBudget default/web (0 disruptions allowed, 2 of 3 pods healthy, 2 required)"}, round.Left[0])
+	require.Equal(t, "default/web-0 is blocked by PodDisruptionBudget default/web (0 disruptions allowed, 2 of 3 pods healthy, 2 required); 1 other pod terminating", round.Sentence())
 	require.Equal(t, 2, cluster.sent("POST", "/eviction"))
 }
 
@@ -133,20 +133,20 @@ func TestWhyAPodStays(t *testing.T) {
 	}{
 		{"several budgets", apierrors.NewInternalError(fmt.Errorf("This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.")), //nolint:staticcheck // Kubernetes's own text
 			[]policyv1.PodDisruptionBudget{budget("a", nil), budget("b", map[string]string{"app": "web"})},
-			"can't be evicted because several budgets cover it, which Kubernetes refuses: the budget default/a (0 disruptions allowed, 2 of 3 pods are healthy and 2 must be) and the budget default/b (0 disruptions allowed, 2 of 3 pods are healthy and 2 must be)"},
-		{"a budget that is gone when it is asked for", tooMany(0), nil, "is held by a disruption budget that is gone by now"},
-		{"its namespace goes", terminatingNamespace, nil, "can't be evicted because its namespace is being deleted; it goes with that"},
+			"cannot be evicted because more than one PodDisruptionBudget covers it: PodDisruptionBudget default/a (0 disruptions allowed, 2 of 3 pods healthy, 2 required) and PodDisruptionBudget default/b (0 disruptions allowed, 2 of 3 pods healthy, 2 required)"},
+		{"a budget that is gone when it is asked for", tooMany(0), nil, "was blocked by a PodDisruptionBudget that no longer exists"},
+		{"its namespace goes", terminatingNamespace, nil, "cannot be evicted because its namespace is terminating; it will be deleted with the namespace"},
 		{"a webhook says no", apierrors.NewForbidden(pods, "web-0", fmt.Errorf("admission webhook denied it:\x1b[31m never")), nil,
-			`can't be evicted: pods "web-0" is forbidden: admission webhook denied it: never`},
+			`cannot be evicted: pods "web-0" is forbidden: admission webhook denied it: never`},
 		{"a webhook fails", apierrors.NewInternalError(fmt.Errorf("failed calling webhook \"guard\"")), nil,
-			`can't be evicted: Internal error occurred: failed calling webhook "guard"`},
+			`cannot be evicted: Internal error occurred: failed calling webhook "guard"`},
 		{"a webhook says no as if the pod were another one", apierrors.NewConflict(pods, "web-0", fmt.Errorf("admission webhook \"guard\" denied the request: not now")), nil,
-			`can't be evicted: Operation cannot be fulfilled on pods "web-0": admission webhook "guard" denied the request: not now`},
-		{"a webhook says no as if the pod were gone", apierrors.NewNotFound(pods, "web-0"), nil, `can't be evicted: pods "web-0" not found`},
+			`cannot be evicted: Operation cannot be fulfilled on pods "web-0": admission webhook "guard" denied the request: not now`},
+		{"a webhook says no as if the pod were gone", apierrors.NewNotFound(pods, "web-0"), nil, `cannot be evicted: pods "web-0" not found`},
 		{"a budget that can't be counted", tooMany(0), []policyv1.PodDisruptionBudget{uncounted},
-			`is held by the budget default/odd, which isn't counted: jobs.batch does not implement the scale subresource`},
+			`is blocked by PodDisruptionBudget default/odd, whose status is out of date: jobs.batch does not implement the scale subresource`},
 		{"a budget that was changed just now", tooMany(10), []policyv1.PodDisruptionBudget{changed},
-			`is held by the budget default/new, which isn't counted: it was changed, and Kubernetes has yet to look at it`},
+			`is blocked by PodDisruptionBudget default/new, whose status is out of date: Kubernetes has not processed its latest change yet`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -179,7 +179,7 @@ func TestAWebhookThatSaysNoToOnePodKeepsNoOtherFromGoing(t *testing.T) {
 			}
 			round, err := one(t, cluster).Evict(t.Context(), node, EvictOptions{})
 			require.NoError(t, err)
-			require.Equal(t, `default/vm can't be evicted: admission webhook "virt" denied the request: Eviction triggered evacuation of VMI; 1 other pod on the way out`, round.Sentence())
+			require.Equal(t, `default/vm cannot be evicted: admission webhook "virt" denied the request: Eviction triggered evacuation of VMI; 1 other pod terminating`, round.Sentence())
 		})
 	}
 }
@@ -238,8 +238,8 @@ func TestWhatNoWaitingSolvesStopsTheDrainBeforeItBegins(t *testing.T) {
 	round, err := client.Evict(t.Context(), node, EvictOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		"default/lonely has no controller that would make it anew elsewhere; delete it, or set spec.rollout.drain.force",
-		"default/orphan belongs to the DaemonSet gone, which is gone, so that nothing would make it anew; delete it, or set spec.rollout.drain.force",
+		"default/lonely has no controller to recreate it; delete it, or set spec.rollout.drain.force",
+		"default/orphan would not be recreated because its owner, DaemonSet gone, no longer exists; delete it, or set spec.rollout.drain.force",
 	}, round.Blocked)
 	require.Len(t, round.Left, 2)
 	require.False(t, round.Done())
@@ -259,7 +259,7 @@ func TestAnUnmanagedPodThatGoesAlreadyBlocksNothing(t *testing.T) {
 	round, err := one(t, cluster).Evict(t.Context(), node, EvictOptions{})
 	require.NoError(t, err)
 	require.Empty(t, round.Blocked)
-	require.Equal(t, "default/lonely was deleted and stays until its finalizers are taken off (example.com/wait)", round.Sentence())
+	require.Equal(t, "default/lonely is terminating and waiting for finalizers (example.com/wait)", round.Sentence())
 }
 
 func TestANodeThatIsNotCordonedIsNotDrained(t *testing.T) {
@@ -270,7 +270,7 @@ func TestANodeThatIsNotCordonedIsNotDrained(t *testing.T) {
 	round, err := one(t, cluster).Evict(t.Context(), node, EvictOptions{})
 	require.NoError(t, err)
 	require.False(t, round.Done())
-	require.Contains(t, round.Sentence(), "w1 isn't cordoned")
+	require.Contains(t, round.Sentence(), "w1 is not cordoned")
 	require.Zero(t, cluster.sent("POST", ""))
 }
 
@@ -334,5 +334,5 @@ func TestManyPodsAreReadInPages(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, round.Left, 2*pageSize+1)
 	require.Equal(t, 3, cluster.sent("GET", "/api/v1/pods"))
-	require.Equal(t, "501 pods on the way out: default/web-000, default/web-001, default/web-002, default/web-003, default/web-004, and 496 more", round.Sentence())
+	require.Equal(t, "501 pods terminating: default/web-000, default/web-001, default/web-002, default/web-003, default/web-004, and 496 more", round.Sentence())
 }

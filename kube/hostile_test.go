@@ -17,11 +17,11 @@ func TestAnAnswerThatWouldGrowInMemoryIsAnError(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ kind, answer, want string }{
 		"millions of empty nodes": {kindJSON, `{"kind":"NodeList","apiVersion":"v1","items":[` + strings.Repeat("{},", 4_000_000) + `{}]}`,
-			"the reply holds more than 400000 names and values"},
+			"the reply has more than 400000 names and values"},
 		"millions of empty nodes in protobuf": {kindProtobuf, "k8s\x00\x0a\x0e\x0a\x02v1\x12\x08NodeList\x12\x80\x89\x7a" + strings.Repeat("\x12\x00", 1_000_000),
-			"the reply holds more than 400000 names and values"},
+			"the reply has more than 400000 names and values"},
 		"aliases of aliases in YAML, which nobody asked for": {"application/yaml", "a: &a [x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a]\nitems: [*b,*b]\n", "reading the cluster's nodes"},
-		"a page longer than was asked for":                   {kindJSON, `{"kind":"NodeList","apiVersion":"v1","items":[` + strings.Repeat("{},", 300) + `{}]}`, "a page of the list holds 301 objects, and 250 were asked for"},
+		"a page longer than was asked for":                   {kindJSON, `{"kind":"NodeList","apiVersion":"v1","items":[` + strings.Repeat("{},", 300) + `{}]}`, "a list page has 301 objects, but the limit was 250"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -104,10 +104,10 @@ func TestWhatAClientNeeds(t *testing.T) {
 		options Options
 		want    string
 	}{
-		{"no server", Options{CA: authority.pem, Certificate: certificate}, "no address of a Kubernetes API server is known"},
-		{"a server that is none", Options{Servers: []string{"http://10.0.0.1"}, CA: authority.pem, Certificate: certificate}, `"http://10.0.0.1" is no address of a Kubernetes API server`},
-		{"no certificate", Options{Servers: []string{"10.0.0.1"}, CA: authority.pem}, "needs a certificate"},
-		{"no authority", Options{Servers: []string{"10.0.0.1"}, CA: []byte("x"), Certificate: certificate}, "the certificate of the Kubernetes authority can't be read"},
+		{"no server", Options{CA: authority.pem, Certificate: certificate}, "no Kubernetes API server address is known"},
+		{"a server that is none", Options{Servers: []string{"http://10.0.0.1"}, CA: authority.pem, Certificate: certificate}, `"http://10.0.0.1" is not a Kubernetes API server address`},
+		{"no certificate", Options{Servers: []string{"10.0.0.1"}, CA: authority.pem}, "requires a certificate"},
+		{"no authority", Options{Servers: []string{"10.0.0.1"}, CA: []byte("x"), Certificate: certificate}, "cannot parse the Kubernetes CA certificate"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := New(c.options)

@@ -103,7 +103,7 @@ func TestWhenNoServerAnswersEachSaysWhy(t *testing.T) {
 
 	_, err := servers.client(t).Nodes(t.Context())
 	require.ErrorIs(t, err, ErrUnavailable)
-	require.ErrorContains(t, err, servers.addresses[0]+" refuses connections; "+servers.addresses[1]+" shows a certificate of another authority")
+	require.ErrorContains(t, err, servers.addresses[0]+" refused the connection; "+servers.addresses[1]+" has a certificate from another CA")
 }
 
 func TestAServerThatCannotReadNowIsPassedOver(t *testing.T) {
@@ -164,7 +164,7 @@ func TestAnAnswerThatBreaksOffIsTheServersEnd(t *testing.T) {
 	client := serve(t, cluster, breakOff(http.MethodGet), nil).client(t)
 	_, err := client.Nodes(t.Context())
 	require.ErrorIs(t, err, ErrUnavailable)
-	require.ErrorContains(t, err, "breaks the connection off")
+	require.ErrorContains(t, err, "closed the connection")
 	_, err = client.Nodes(t.Context())
 	require.NoError(t, err, "the next call goes to the next server")
 }
@@ -234,7 +234,7 @@ func TestReadySaysWhichChecksFail(t *testing.T) {
 	})
 	err := servers.client(t).Ready(t.Context())
 	require.ErrorIs(t, err, ErrUnavailable)
-	require.ErrorContains(t, err, "it isn't ready (etcd, etcd-readiness)")
+	require.ErrorContains(t, err, "not ready (etcd, etcd-readiness)")
 }
 
 // The library logs to standard error by itself; what the agent writes there is the agent's.

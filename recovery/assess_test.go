@@ -30,19 +30,19 @@ func TestWhatIsKnownBeforeAnythingIsBegun(t *testing.T) {
 		mark                   string
 		line, blocker, waiting string
 	}{
-		"fresh":                      {seen: fresh, line: "cp-1 (10.0.0.11) is in maintenance mode: it gets its config"},
+		"fresh":                      {seen: fresh, line: "cp-1 (10.0.0.11) is in maintenance mode and will receive its config"},
 		"fresh and nobody vouched":   {seen: with(fresh, func(s *Seen) { s.ConfigProblem = "nobody vouched" }), blocker: "nobody vouched"},
-		"empty":                      {seen: configured(talos.No), line: "its etcd is empty"},
-		"empty, and may be wiped":    {seen: configured(talos.No), wipe: []string{"cp-1"}, line: "its etcd is empty"},
+		"empty":                      {seen: configured(talos.No), line: "is configured and has no etcd data"},
+		"empty, and may be wiped":    {seen: configured(talos.No), wipe: []string{"cp-1"}, line: "is configured and has no etcd data"},
 		"with data":                  {seen: configured(talos.Yes), blocker: "--wipe cp-1"},
-		"with data that may be lost": {seen: configured(talos.Yes), wipe: []string{"cp-1"}, line: "is WIPED"},
-		"nobody knows":               {seen: configured(talos.Unknown), wipe: []string{"cp-1"}, waiting: "is not known"},
+		"with data that may be lost": {seen: configured(talos.Yes), wipe: []string{"cp-1"}, line: "will be WIPED"},
+		"nobody knows":               {seen: configured(talos.Unknown), wipe: []string{"cp-1"}, waiting: "cannot tell whether"},
 		"silent":                     {seen: Seen{Observation: talos.Observation{Problem: "connection refused"}}, waiting: "connection refused"},
-		"booting without a UUID":     {seen: with(configured(talos.No), func(s *Seen) { s.UUID = "" }), waiting: "doesn't say its UUID"},
-		"another machine":            {seen: configured(talos.No), declared: "4c4c4544-0039-3010-8048-b7c04f384432", blocker: "has the UUID " + someUUID},
+		"booting without a UUID":     {seen: with(configured(talos.No), func(s *Seen) { s.UUID = "" }), waiting: "has not reported its UUID"},
+		"another machine":            {seen: configured(talos.No), declared: "4c4c4544-0039-3010-8048-b7c04f384432", blocker: "has UUID " + someUUID},
 		"a worker":                   {seen: with(configured(talos.Unknown), func(s *Seen) { s.MachineType = "worker" }), blocker: "is a worker"},
-		"another Ichor's":            {seen: with(configured(talos.No), func(s *Seen) { s.Owner = "theirs" }), mark: "ours", blocker: "managed by an Ichor with another state"},
-		"ours":                       {seen: with(configured(talos.No), func(s *Seen) { s.Owner = "ours" }), mark: "ours", line: "its etcd is empty"},
+		"another Ichor's":            {seen: with(configured(talos.No), func(s *Seen) { s.Owner = "theirs" }), mark: "ours", blocker: "managed by an Ichor with a different state"},
+		"ours":                       {seen: with(configured(talos.No), func(s *Seen) { s.Owner = "ours" }), mark: "ours", line: "is configured and has no etcd data"},
 		"rebooting":                  {seen: with(configured(talos.No), func(s *Seen) { s.Stage = "rebooting" }), waiting: "is rebooting"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestAnEtcdThatAnswersIsSaidNotToBeLost(t *testing.T) {
 	p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "a"}}, Seen: map[string]Seen{"cp-1": seen}, Wipe: []string{"cp-1"}})
 	require.Empty(t, p.Blockers)
 	require.Len(t, p.Warnings, 1)
-	require.Contains(t, p.Warnings[0], "with 3 members: it is not lost")
+	require.Contains(t, p.Warnings[0], "still responds, with 3 members; take a snapshot")
 }
 
 func TestAnotherMachineThanTheLastOneRecoversWhereThereIsOne(t *testing.T) {
@@ -106,7 +106,7 @@ func TestAControlPlaneThatGitDeclaresAndThatIsNotRecoveredOnMayRunTheOldEtcd(t *
 	}{
 		"it answers and holds data":                    {configured(talos.Yes), "Git declares cp-9 (10.0.0.19) as a control plane", ""},
 		"it answers, and whether it does is not known": {configured(talos.Unknown), "power it off", ""},
-		"it answers and holds none":                    {configured(talos.No), "", "it joins the recovered etcd by itself"},
+		"it answers and holds none":                    {configured(talos.No), "", "it will join the recovered etcd"},
 		"it doesn't answer":                            {Seen{}, "", "keep it off until it is wiped"},
 		"it waits for a config":                        {waiting, "", ""},
 		"it is a worker by now":                        {worker, "", ""},
@@ -180,7 +180,7 @@ func TestOnlyTheTargetOfARecoveryThatWasBegunCanNotBeLeftOut(t *testing.T) {
 	require.NoError(t, m.Leave([]string{"cp-1", "cp-9"}))
 	require.Equal(t, "cp-2", m.Target)
 	require.ErrorContains(t, m.Leave([]string{"cp-2"}), "no control plane would be left")
-	require.ErrorContains(t, begun.Leave([]string{"cp-1"}), "cp-1 was told to recover")
+	require.ErrorContains(t, begun.Leave([]string{"cp-1"}), "cannot exclude cp-1: it was asked to recover")
 	require.NoError(t, begun.Leave([]string{"cp-2"}))
 }
 
@@ -193,7 +193,7 @@ func TestOneMachineUnderTwoNamesIsRefusedBeforeAnythingIsBegun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "10.0.0.11"}, {Name: "cp-2", Endpoint: "10.0.1.11"}},
 				Seen: map[string]Seen{"cp-1": seen, "cp-2": seen}, Wipe: []string{"cp-1", "cp-2"}})
-			require.Equal(t, []string{"cp-1 (10.0.0.11) and cp-2 (10.0.1.11) are one machine, with the UUID " + someUUID + ": correct the address of one of them, or leave it out"}, p.Blockers)
+			require.Equal(t, []string{"cp-1 (10.0.0.11) and cp-2 (10.0.1.11) are the same machine (UUID " + someUUID + "); correct one of the addresses, or omit one name"}, p.Blockers)
 		})
 	}
 }

@@ -32,7 +32,7 @@ func TestACancelledRestoreLeavesTheOldClusterWhole(t *testing.T) {
 			s.requireOld(m)
 			require.Equal(t, left, s.count("reboot"))
 			require.Equal(t, left, s.count("cordon"))
-			require.Contains(t, m.Notes[0], "every control plane is a member of the old etcd, of which cp-3 was the last")
+			require.Contains(t, m.Notes[0], "every control plane is a member of the old etcd, which cp-3 kept running")
 		})
 	}
 }
@@ -108,7 +108,7 @@ func TestAfterTheFirstWipeWasBegunThereIsNothingToGoBackTo(t *testing.T) {
 	err := r.step(ctx)
 	var stopped *StoppedError
 	require.ErrorAs(t, err, &stopped)
-	require.ErrorContains(t, err, "it can't be cancelled any more: the wipe of cp-3 was begun, and etcd has not recovered yet")
+	require.ErrorContains(t, err, "cannot cancel: the wipe of cp-3 has started and etcd is not recovered yet")
 	r.Cancel = false
 	for r.marker.Phase != PhaseJoining {
 		require.NoError(t, r.step(ctx))
@@ -119,7 +119,7 @@ func TestAfterTheFirstWipeWasBegunThereIsNothingToGoBackTo(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, m.Cancelled)
 	require.Equal(t, PhaseDone, m.Phase)
-	require.Contains(t, m.Notes[0], "what has not joined yet is left to the agent")
+	require.Contains(t, m.Notes[0], "the agent will join the remaining control planes")
 }
 
 func TestACancelThatIsKilledAnywhereGoesOn(t *testing.T) {

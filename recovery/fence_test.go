@@ -84,7 +84,7 @@ func TestAnotherRecoverysLockAndAnotherBundlesStateStop(t *testing.T) {
 	other := identity
 	other.BundleFingerprint = "another"
 	require.ErrorAs(t, (&StateFence{State: handle(t, store), ID: "recover:0000000000000000"}).Take(t.Context(), other, time.Now()), &fenced)
-	require.ErrorContains(t, fenced, "another secrets bundle")
+	require.ErrorContains(t, fenced, "a different secrets bundle")
 }
 
 func TestARecoveryWhoseLockIsGoneSendsNothing(t *testing.T) {
@@ -103,6 +103,6 @@ func TestARecoveryWhoseLockIsGoneSendsNothing(t *testing.T) {
 	_, err = r.Go(ctx)
 	var fenced *FenceError
 	require.ErrorAs(t, err, &fenced)
-	require.ErrorContains(t, err, "held by nobody by now")
+	require.ErrorContains(t, err, "now held by nobody")
 	require.Empty(t, s.accepted)
 }

@@ -116,7 +116,7 @@ func TestNothingRecoversBesideTheAgentsOwnEtcdWhileThatAnswers(t *testing.T) {
 	m, _, err := s.run(0)
 	var stopped *StoppedError
 	require.ErrorAs(t, err, &stopped)
-	require.ErrorContains(t, err, "the old etcd on cp-1 answers still, and nothing is recovered beside it")
+	require.ErrorContains(t, err, "the old etcd on cp-1 still responds; recovery waits until it stops")
 	require.Equal(t, PhaseRecovering, m.Phase)
 	require.Zero(t, s.count("recover")+s.count("upload"))
 	require.Empty(t, s.wrong)
@@ -143,10 +143,10 @@ func TestNothingRecoversBesideAnOldEtcdOfWhichNothingIsKnown(t *testing.T) {
 		waits   string
 	}{
 		"it is unwell":                     {"Running", talos.No, ""},
-		"it answers":                       {"Running", talos.Yes, "answers still"},
-		"it runs and says nothing yet":     {"Running", talos.Unknown, "whether the old etcd on cp-2 answers still is not known (its service is Running)"},
-		"it waits to be started":           {"Waiting", talos.Unknown, "is not known (its service is Waiting)"},
-		"its services could not be read":   {"", talos.Unknown, "is not known (its service is not seen)"},
+		"it answers":                       {"Running", talos.Yes, "still responds;"},
+		"it runs and says nothing yet":     {"Running", talos.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is Running)"},
+		"it waits to be started":           {"Waiting", talos.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is Waiting)"},
+		"its services could not be read":   {"", talos.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is missing)"},
 		"it failed before it came to run":  {"Failed", talos.Unknown, ""},
 		"it was ended and says no health":  {"Finished", talos.Unknown, ""},
 		"it failed, and was seen unwell":   {"Failed", talos.No, ""},

@@ -55,7 +55,7 @@ func TestAnAPIServerThatIsNotSeenToEndIsWaitedForTwoMinutesAndSaid(t *testing.T)
 			require.NoError(t, err, s.said)
 			s.requireWhole(m)
 			require.InDelta(t, DefaultTiming().Servers, m.last(ActReset, "cp-3").At.Sub(m.last(ActLeave, "cp-2").OutcomeAt), float64(10*time.Second))
-			require.Contains(t, m.Notes[0], "the API servers of cp-2 were not seen to end within 2m0s")
+			require.Contains(t, m.Notes[0], "the API servers of cp-2 were not seen to stop within 2m0s")
 		})
 	}
 }
@@ -90,8 +90,8 @@ func TestOneThatLeftIsRebootedWithItsPodsWhereNobodyCanMoveThem(t *testing.T) {
 		after time.Duration
 		says  string
 	}{
-		"the Kubernetes API doesn't answer": {func(s *stage) { s.kubernetes.down = "no route to host" }, 10 * time.Minute, "has not answered for 10m0s (no route to host)"},
-		"no way to it is known":             {func(s *stage) { s.kubernetes = nil }, 0, "no way to the Kubernetes API is known here"},
+		"the Kubernetes API doesn't answer": {func(s *stage) { s.kubernetes.down = "no route to host" }, 10 * time.Minute, "has been unavailable for 10m0s (no route to host)"},
+		"no way to it is known":             {func(s *stage) { s.kubernetes = nil }, 0, "no Kubernetes client is configured"},
 		"a budget holds one":                {func(s *stage) { s.machines["cp-2"].Node.Held = "is held by the budget shop/web" }, 15 * time.Minute, "shop/web-0 is held by the budget"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -104,7 +104,7 @@ func TestOneThatLeftIsRebootedWithItsPodsWhereNobodyCanMoveThem(t *testing.T) {
 			s.requireWhole(m)
 			require.Equal(t, 1, s.count("reboot"))
 			require.Equal(t, 2, s.machines["cp-2"].Node.Pods)
-			require.Contains(t, m.Notes[0], "cp-2 was rebooted with its pods on it: ")
+			require.Contains(t, m.Notes[0], "cp-2 was rebooted without being drained: ")
 			require.Contains(t, m.Notes[0], test.says)
 			require.GreaterOrEqual(t, m.last(ActReboot, "cp-2").At.Sub(m.Recovered.At), test.after)
 		})
@@ -230,11 +230,11 @@ func TestAHolderThatIsLeftAloneWithoutAQuorumIsWipedAllTheSame(t *testing.T) {
 			test.change(m, seen)
 			step := decide(input{Marker: m, Seen: seen, Now: now, Timing: timing})
 			if !test.goesOn {
-				require.Contains(t, step.Wait, "the etcd on cp-2, which the others leave, doesn't answer")
+				require.Contains(t, step.Wait, "etcd on cp-2, which the others must leave, is not responding")
 				return
 			}
 			require.Equal(t, PhaseConfiguring, step.Phase, step.Wait)
-			require.Equal(t, "the etcd on cp-2 did not answer any more once all others had left it", step.Note)
+			require.Equal(t, "etcd on cp-2 stopped responding after all other members left", step.Note)
 		})
 	}
 }

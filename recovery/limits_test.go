@@ -34,7 +34,7 @@ func TestALimitIsReachedToTheMinute(t *testing.T) {
 			took := s.clock.Now().Sub(began)
 			require.Greater(t, took, test.limit)
 			require.Less(t, took, test.limit+time.Minute)
-			require.ErrorContains(t, err, fmt.Sprintf("it still waits (%s is its limit)", test.limit))
+			require.ErrorContains(t, err, fmt.Sprintf("(limit %s): ", test.limit))
 			require.Equal(t, stopped.Why, m.Problem, "the marker keeps it")
 		})
 	}

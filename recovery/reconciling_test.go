@@ -97,7 +97,7 @@ func TestKilledWhileItReconcilesNoKubeletIsRestartedTwice(t *testing.T) {
 				// Its process died over the call: it may have been made or not, and isn't made again.
 				require.LessOrEqual(t, s.count("restart kubelet on "+name), 1)
 				if s.count("restart kubelet on "+name) == 0 {
-					require.Contains(t, fmt.Sprint(m.Notes), name+" was told to restart its kubelet")
+					require.Contains(t, fmt.Sprint(m.Notes), "waiting for the kubelet on "+name+" to restart")
 					return
 				}
 			}
@@ -113,14 +113,14 @@ func TestWhatDoesNotComeRightIsSaidAndFailsNothing(t *testing.T) {
 		// restarts on w-1, and pods that were replaced in all.
 		restarts, replaced int
 	}{
-		"a worker is off":                    {func(s *stage) { s.machines["w-1"].PowerOff() }, "w-1 doesn't answer, and its kubelet may have lived through the restore: connection refused", 0, 4},
-		"another machine answers for it":     {func(s *stage) { s.machines["w-1"].UUID = "another" }, "w-1 is not looked after: the machine that answers at w-1 has the UUID", 0, 4},
-		"a restart that has no effect":       {func(s *stage) { s.machines["w-1"].Inject(dropRestarts) }, "w-1 was told to restart its kubelet, and that is Running", 1, 4},
+		"a worker is off":                    {func(s *stage) { s.machines["w-1"].PowerOff() }, "w-1 is unreachable, and its kubelet may need a restart: connection refused", 0, 4},
+		"another machine answers for it":     {func(s *stage) { s.machines["w-1"].UUID = "another" }, "skipping w-1: the machine at w-1 has UUID", 0, 4},
+		"a restart that has no effect":       {func(s *stage) { s.machines["w-1"].Inject(dropRestarts) }, "waiting for the kubelet on w-1 to restart: it is Running", 1, 4},
 		"restarts that are refused for good": {func(s *stage) { s.machines["w-1"].Inject(refuseRestarts) }, "w-1 did not restart its kubelet", 0, 4},
 		"a kubelet that isn't heard of":      {func(s *stage) { s.machines["w-1"].Node.Silent = true }, "w-1 has sent no heartbeat since its kubelet restarted", 1, 4},
 		"a machine that isn't Ready":         {func(s *stage) { s.machines["w-1"].Node.NotReady = "KubeletNotReady: the network plugin is not ready" }, "w-1 is not Ready: KubeletNotReady: the network plugin is not ready", 1, 6},
 		"a wiped machine that isn't Ready":   {func(s *stage) { s.machines["cp-3"].Node.NotReady = "KubeletNotReady: the network plugin is not ready" }, "cp-3 is not Ready", 1, 6},
-		"a DaemonSet that makes no pod anew": {func(s *stage) { s.kubernetes.Frozen = "kube-proxy" }, "the DaemonSet kube-proxy has not made its pod on cp-1 anew yet", 1, 2},
+		"a DaemonSet that makes no pod anew": {func(s *stage) { s.kubernetes.Frozen = "kube-proxy" }, "DaemonSet kube-proxy has not recreated its pod on cp-1 yet", 1, 2},
 		"a pod that doesn't become ready":    {func(s *stage) { s.kubernetes.Startup = 1000 * time.Hour }, "on cp-1 is not ready yet", 1, 1},
 		"several things, each in one sentence": {func(s *stage) {
 			s.machines["w-1"].PowerOff()
@@ -206,8 +206,8 @@ func TestWhatOnlySomebodyElseCanChangeIsNamedAndNotWaitedFor(t *testing.T) {
 		spoil func(s *stage)
 		says  string
 	}{
-		"a config that waits for a reboot": {func(s *stage) { s.machines["w-1"].Persistent = &model.Config{Digest: "another"} }, "w-1 has a config that takes effect with its next reboot: reboot it"},
-		"a machine that has no config":     {func(s *stage) { s.machines["w-1"].Stage = model.StageMaintenance }, "w-1 is in maintenance mode: the agent gives it its config"},
+		"a config that waits for a reboot": {func(s *stage) { s.machines["w-1"].Persistent = &model.Config{Digest: "another"} }, "w-1 has a staged config; reboot it to apply the config"},
+		"a machine that has no config":     {func(s *stage) { s.machines["w-1"].Stage = model.StageMaintenance }, "w-1 is in maintenance mode; the agent will apply its config"},
 		"Nodes that no machine accounts for": {func(s *stage) {
 			for _, name := range []string{"x-1", "x-2"} {
 				s.Add(name, schema.RoleWorker, name, name).Register()
@@ -237,9 +237,9 @@ func TestAnAPIThatDoesNotServeTheRecoveredEtcdIsWaitedFor(t *testing.T) {
 	require.NoError(t, err, s.said)
 	requireAnew(t, s, before)
 	require.Len(t, m.Notes, 1)
-	require.Contains(t, m.Notes[0], "cp-2 was rebooted with its pods on it: the Kubernetes API has not answered for 10m0s")
+	require.Contains(t, m.Notes[0], "cp-2 was rebooted without being drained: the Kubernetes API has been unavailable for 10m0s")
 	require.False(t, m.Survivors.Since.Before(c.oldUntil))
-	require.Contains(t, fmt.Sprint(s.said), "the Kubernetes API serves revision 7000, which is from before the recovery")
+	require.Contains(t, fmt.Sprint(s.said), "the Kubernetes API still serves revision 7000, from before the recovery")
 }
 
 func TestAnAPIThatNeverAnswersIsNoSuccess(t *testing.T) {
@@ -249,7 +249,7 @@ func TestAnAPIThatNeverAnswersIsNoSuccess(t *testing.T) {
 	m, _, err := s.run(0)
 	var stopped *StoppedError
 	require.ErrorAs(t, err, &stopped)
-	require.ErrorContains(t, err, "the Kubernetes API doesn't answer")
+	require.ErrorContains(t, err, "waiting for the Kubernetes API: ")
 	require.Equal(t, PhaseReconciling, m.Phase)
 	require.Zero(t, s.count("restart"))
 	c.awayUntil = time.Time{}
@@ -264,8 +264,8 @@ func TestWithoutAWayToKubernetesThatIsSaid(t *testing.T) {
 	m, _, err := s.run(0)
 	require.NoError(t, err)
 	require.Len(t, m.Notes, 2)
-	require.Contains(t, m.Notes[0], "cp-2 was rebooted with its pods on it: no way to the Kubernetes API is known here")
-	require.Contains(t, m.Notes[1], "no way to the Kubernetes API is known here, so nothing is known of the machines' kubelets")
+	require.Contains(t, m.Notes[0], "cp-2 was rebooted without being drained: no Kubernetes client is configured")
+	require.Contains(t, m.Notes[1], "no Kubernetes client is configured, so the kubelets were not checked")
 }
 
 // A kubelet's heartbeat counts only from after its start, as its own machine tells both; no other machine's clock is asked.

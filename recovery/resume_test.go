@@ -16,11 +16,11 @@ func TestAResumeTriesAnew(t *testing.T) {
 		says, counts string
 	}{
 		"a snapshot that never comes whole": {wiped, func(s *stage) { s.machines["cp-1"].Inject(damageUploads) }, func(s *stage) { s.machines["cp-1"].ClearFaults() },
-			"came to nothing 3 times", "recover"},
+			"failed 3 times", "recover"},
 		"a target that never keeps an upload": {wiped, func(s *stage) { s.machines["cp-1"].Inject(dropUploads) }, func(s *stage) { s.machines["cp-1"].ClearFaults() },
 			"no such file or directory", "recover"},
 		"recoveries that never arrive": {wiped, func(s *stage) { s.machines["cp-1"].Inject(dropRecoveries) }, func(s *stage) { s.machines["cp-1"].ClearFaults() },
-			"was told to recover 5 times", "recover"},
+			"did not recover etcd after 5 attempts", "recover"},
 		"resets that never have an effect": {wiped, func(s *stage) { s.machines["cp-3"].Inject(dropResets) }, func(s *stage) { s.machines["cp-3"].ClearFaults() },
 			"cp-3 was reset 5 times", "reset"},
 		"leaves that never have an effect": {leaves, func(s *stage) { s.machines["cp-2"].Inject(failLeaves) }, func(s *stage) { s.machines["cp-2"].ClearFaults() },

@@ -138,15 +138,15 @@ func TestWhatAPersonMustLookAtStopsIt(t *testing.T) {
 		spoil func(w *world, s *stage)
 		says  string
 	}{
-		"data that nobody said may be lost":   {func(_ *world, s *stage) { s.wipe = nil }, "cp-3 runs an etcd with data (member 48); if that may be lost, name it: --wipe cp-3"},
+		"data that nobody said may be lost":   {func(_ *world, s *stage) { s.wipe = nil }, "cp-3 has etcd data (member 48); to erase it, add --wipe cp-3"},
 		"a snapshot that never comes whole":   {func(w *world, _ *stage) { w.machines["cp-1"].Inject(damageUploads) }, "expected sha256"},
 		"a target that never keeps an upload": {func(w *world, _ *stage) { w.machines["cp-1"].Inject(dropUploads) }, "no such file or directory"},
-		"recoveries that never arrive":        {func(w *world, _ *stage) { w.machines["cp-1"].Inject(dropRecoveries) }, "was told to recover 5 times"},
-		"one that never comes back":           {func(w *world, _ *stage) { w.machines["cp-2"].PowerOff() }, "cp-2 doesn't answer"},
-		"one that never joins":                {func(w *world, _ *stage) { w.machines["cp-2"].Inject(neverJoin) }, "cp-2 joins"},
+		"recoveries that never arrive":        {func(w *world, _ *stage) { w.machines["cp-1"].Inject(dropRecoveries) }, "did not recover etcd after 5 attempts"},
+		"one that never comes back":           {func(w *world, _ *stage) { w.machines["cp-2"].PowerOff() }, "cp-2 is unreachable"},
+		"one that never joins":                {func(w *world, _ *stage) { w.machines["cp-2"].Inject(neverJoin) }, "cp-2 is joining etcd"},
 		"a reset that never has an effect":    {func(w *world, _ *stage) { w.machines["cp-3"].Inject(dropResets) }, "cp-3 was reset 5 times"},
-		"another machine at that address":     {func(w *world, s *stage) { s.uuids(map[string]string{"cp-2": "another"}) }, "has the UUID"},
-		"an etcd that has not what it had":    {func(w *world, _ *stage) { w.held.Keys = 41 }, "it began with 41 keys, and the snapshot has 42"},
+		"another machine at that address":     {func(w *world, s *stage) { s.uuids(map[string]string{"cp-2": "another"}) }, "has UUID"},
+		"an etcd that has not what it had":    {func(w *world, _ *stage) { w.held.Keys = 41 }, "it started with 41 keys, but the snapshot has 42"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := lost()
@@ -181,7 +181,7 @@ func TestOneMachineUnderTwoNamesIsToldNothing(t *testing.T) {
 	_, err := r.Go(ctx)
 	var stopped *StoppedError
 	require.ErrorAs(t, err, &stopped)
-	require.ErrorContains(t, err, "cp-1 (cp-1) and cp-2 (cp-2) are one machine")
+	require.ErrorContains(t, err, "cp-1 (cp-1) and cp-2 (cp-2) are the same machine")
 	require.Empty(t, w.accepted, "it was reset twice in one boot, and counted as two that had joined")
 }
 
@@ -191,7 +191,7 @@ func TestTheAPIHavingCompactedSinceIsSaidAndFailsNothing(t *testing.T) {
 	s := newStage(t, w, "cp-3")
 	m, _, err := s.run(0)
 	require.NoError(t, err)
-	require.Contains(t, m.Recovered.Verified, "not compared")
+	require.Contains(t, m.Recovered.Verified, "not verified")
 }
 
 func TestAMachineThatRebootsAfterItRecoveredIsNotRecoveredAgain(t *testing.T) {
@@ -347,7 +347,7 @@ func TestTimeCountsFromTheMarkerAndAnewFromAResume(t *testing.T) {
 	for err := error(nil); ; processes++ {
 		if err = ten(); err != nil {
 			require.ErrorAs(t, err, &stopped)
-			require.ErrorContains(t, err, "cp-2 doesn't answer")
+			require.ErrorContains(t, err, "cp-2 is unreachable")
 			break
 		}
 	}

@@ -55,7 +55,7 @@ func TestDrain_SkippedIfPodsCannotMove(t *testing.T) {
 	m, _, err := s.run(0)
 	require.NoError(t, err)
 	require.Zero(t, s.count("evict"))
-	require.Contains(t, fmt.Sprint(m.Notes), "no other node could take")
+	require.Contains(t, fmt.Sprint(m.Notes), "no other node can run its pods")
 }
 
 // expiringLease is a fence that is lost during one write of the marker.

@@ -56,11 +56,11 @@ func TestAClockThatIsSetForwardHasNothingDoneTwice(t *testing.T) {
 		says  string
 		spoil func(in *input)
 	}{
-		"a wipe": {PhaseConfiguring, ActReset, 7 * time.Minute, "was told to wipe", func(in *input) { in.holds("cp-2", 2) }},
-		"a recovery": {PhaseRecovering, ActRecover, 50 * time.Second, "was told to recover", func(in *input) {
+		"a wipe": {PhaseConfiguring, ActReset, 7 * time.Minute, "to wipe its EPHEMERAL partition", func(in *input) { in.holds("cp-2", 2) }},
+		"a recovery": {PhaseRecovering, ActRecover, 50 * time.Second, "was asked to recover", func(in *input) {
 			in.Marker.Intents[0].Machine, in.Marker.Intents[0].Facts = "cp-1", map[string]string{factService: service(nil)}
 		}},
-		"a leave that is cancelled": {PhaseCancelling, ActLeave, 7 * time.Minute, "may still do it", func(in *input) {
+		"a leave that is cancelled": {PhaseCancelling, ActLeave, 7 * time.Minute, "may still do so", func(in *input) {
 			in.Marker.Holder, in.Marker.Wipe, in.Marker.Intents[0].Outcome, in.Marker.Intents[0].Machine = "cp-3", nil, "", "cp-1"
 			in.holds("cp-1", 1)
 			in.holds("cp-3", 3, talos.EtcdMember{ID: 1, Name: "cp-1"}, talos.EtcdMember{ID: 3, Name: "cp-3"})

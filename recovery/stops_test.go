@@ -63,26 +63,26 @@ var stops = []struct {
 	says  string
 }{
 	{"a cancel that comes after the first wipe was begun", PhaseRecovering, func(in *input) { in.Cancel, in.Marker.Holder = true, "cp-3" },
-		"it can't be cancelled any more: the wipe of cp-3 was begun, and etcd has not recovered yet, so that there is none to go back to; it must go on"},
+		"cannot cancel: the wipe of cp-3 has started and etcd is not recovered yet, so there is no etcd to return to; the restore must continue"},
 	{"a cancel of one that wipes all", PhaseConfiguring, func(in *input) { in.Cancel, in.Marker.Wipe = true, []string{"cp-1", "cp-2"} },
-		"it can't be cancelled any more: the wipe of cp-1, cp-2 was begun, and etcd has not recovered yet, so that there is none to go back to; it must go on"},
+		"cannot cancel: the wipe of cp-1, cp-2 has started and etcd is not recovered yet, so there is no etcd to return to; the restore must continue"},
 	{"a control plane that does not become healthy", PhaseReconciling, func(in *input) {
 		in.Marker.Machines, in.Marker.Survivors, in.Kubernetes = in.Marker.Machines[:1], &Survivors{}, &kubernetesSeen{}
 		in.Stuck, in.StopIfUnhealthy = 11*time.Minute, true
 		in.see("cp-1", func(o *talos.Observation) { o.Ready, o.StaticPods = true, []talos.StaticPod{{Name: "kube-scheduler"}} })
 	}, "etcd is restored, but cp-1 is not healthy: kube-scheduler has not started; if the fix is a config change, end this restore first with " +
 		"'ichor run-op cancel', which keeps the restored etcd"},
-	{"a marker of another ichor", "wiping", func(*input) {}, `the marker is in the phase "wiping", which this ichor doesn't know`},
+	{"a marker of another ichor", "wiping", func(*input) {}, `the marker has phase "wiping", which this ichor does not support`},
 	{"an hour in which cp-2 does not answer", PhaseConfiguring, func(in *input) {
 		in.Driven = 61 * time.Minute
 		in.Seen["cp-2"] = Seen{Observation: talos.Observation{Problem: "no route to host"}}
-	}, "after 1h1m0s it still waits (1h0m0s is its limit): cp-2 doesn't answer: no route to host"},
+	}, "timed out after 1h1m0s (limit 1h0m0s): cp-2 is unreachable: no route to host"},
 	{"another machine at an address", PhaseConfiguring, func(in *input) { in.see("cp-2", func(o *talos.Observation) { o.UUID = "uuid-of-a-stranger" }) },
-		"the machine that answers at host-of-cp-2 has the UUID uuid-of-a-stranger, and cp-2 has uuid-of-cp-2: nothing is sent to it; correct the address or the UUID"},
+		"the machine at host-of-cp-2 has UUID uuid-of-a-stranger, but cp-2 has uuid-of-cp-2, so nothing is sent to it; correct the address or the UUID"},
 	{"one machine under two names", PhaseConfiguring, func(in *input) { in.Marker.Machines[1].UUID = "UUID-of-cp-1" },
-		"cp-1 (host-of-cp-1) and cp-2 (host-of-cp-2) are one machine, with the UUID uuid-of-cp-1: nothing is sent to it; leave one of the names out"},
+		"cp-1 (host-of-cp-1) and cp-2 (host-of-cp-2) are the same machine (UUID uuid-of-cp-1), so nothing is sent to it; omit one of the names"},
 	{"data that nobody gave up", PhaseConfiguring, func(in *input) { in.holds("cp-2", 0x2a) },
-		"cp-2 runs an etcd with data (member 2a); if that may be lost, name it: --wipe cp-2"},
+		"cp-2 has etcd data (member 2a); to erase it, add --wipe cp-2"},
 	{"a machine that may not be given its config", PhaseConfiguring, func(in *input) {
 		in.maintenance("cp-2")
 		seen := in.Seen["cp-2"]
@@ -92,39 +92,39 @@ var stops = []struct {
 	{"a config that is refused", PhaseConfiguring, func(in *input) {
 		in.maintenance("cp-2")
 		in.begun(ActConfig, "cp-2", 1, statefile.OutcomeRefused, "unknown field")
-	}, "cp-2 would not take its config: unknown field"},
+	}, "cp-2 rejected its config: unknown field"},
 	{"a config that is taken in vain", PhaseConfiguring, func(in *input) {
 		in.maintenance("cp-2")
 		in.begun(ActConfig, "cp-2", maxConfigs, statefile.OutcomeOK, "")
-	}, "cp-2 took its config 3 times and is in maintenance mode still: look at its console"},
+	}, "cp-2 received its config 3 times but is still in maintenance mode; check its console"},
 	{"a reset that is refused", PhaseConfiguring, func(in *input) {
 		in.holds("cp-2", 0x2a)
 		in.Marker.Wipe = []string{"cp-2"}
 		in.begun(ActReset, "cp-2", 1, statefile.OutcomeRefused, "it is locked")
-	}, "cp-2 would not be reset: it is locked"},
+	}, "cp-2 rejected the reset: it is locked"},
 	{"resets that change nothing", PhaseConfiguring, func(in *input) {
 		in.holds("cp-2", 0x2a)
 		in.Marker.Wipe = []string{"cp-2"}
 		in.begun(ActReset, "cp-2", maxResets, statefile.OutcomeOK, "")
-	}, "cp-2 was reset 5 times and holds etcd data again or still: look at its console"},
+	}, "cp-2 was reset 5 times but still has etcd data; check its console"},
 	{"a member that never leaves", PhaseLeaving, func(in *input) {
 		in.Marker.Holder = "cp-3"
 		members := []talos.EtcdMember{{ID: 2, Name: "cp-2"}, {ID: 3, Name: "cp-3"}}
 		in.holds("cp-2", 2, members...)
 		in.holds("cp-3", 3, members...)
 		in.begun(ActLeave, "cp-2", maxLeaves, statefile.OutcomeUnknown, "unhealthy cluster")
-	}, "cp-2 was told to leave etcd 8 times and has not: unhealthy cluster"},
+	}, "cp-2 did not leave etcd after 8 attempts: unhealthy cluster"},
 	{"recoveries that leave no trace", PhaseRecovering, func(in *input) {
 		in.begun(ActRecover, "cp-1", maxRecoveries, statefile.OutcomeOK, "").Facts = map[string]string{factService: "not there"}
-	}, "cp-1 was told to recover 5 times; look at its console"},
+	}, "cp-1 did not recover etcd after 5 attempts; check its console"},
 	{"recoveries that fail each time", PhaseRecovering, func(in *input) {
 		in.begun(ActRecover, "cp-1", maxRecoveries, statefile.OutcomeOK, "").Facts = map[string]string{factService: "Preparing since long ago"}
 		in.see("cp-1", func(o *talos.Observation) { o.Etcd.Service, o.Etcd.ServiceMessage = "Failed", "no such file" })
-	}, "cp-1 was told to recover 5 times, and its etcd service says: no such file"},
+	}, "cp-1 did not recover etcd after 5 attempts; its etcd service reports: no such file"},
 	{"a target that joined the old etcd", PhaseRecovering, func(in *input) {
 		in.begun(ActRecover, "cp-1", 1, statefile.OutcomeOK, "")
 		in.holds("cp-1", 0x2a, talos.EtcdMember{ID: 0x2a, Name: "cp-1"}, talos.EtcdMember{ID: 0x2b, Name: "old"})
-	}, "cp-1 is member 2a of an etcd that was not recovered from the snapshot (it has 2 members): another control plane runs the old one still; find it, and " +
+	}, "cp-1 is member 2a of an etcd that was not recovered from the snapshot (it has 2 members): another control plane still runs the old etcd; find it, and " +
 		"power it off or wipe it"},
 	{"recoveries that come to nothing", PhaseRecovering, func(in *input) {
 		for range maxBroken {
@@ -135,26 +135,26 @@ var stops = []struct {
 		in.see("cp-1", func(o *talos.Observation) {
 			o.Etcd.Data, o.Etcd.Service, o.Etcd.ServiceMessage = talos.Yes, "Failed", "expected sha256 [1], got [2]\n"
 		})
-	}, "the recovery on cp-1 came to nothing 3 times: expected sha256 [1], got [2]"},
+	}, "the recovery on cp-1 failed 3 times: expected sha256 [1], got [2]"},
 	{"a recovered etcd that is gone", PhaseJoining, func(in *input) {
 		in.Marker.Recovered = &Recovered{Member: "a1"}
 		in.holds("cp-1", 0x2a, talos.EtcdMember{ID: 0x2a, Name: "cp-1"})
-	}, "the recovered etcd is gone from cp-1: its member a1 is not in the list any more"},
+	}, "the recovered etcd is gone from cp-1: member a1 is no longer listed"},
 	{"a learner that can't be removed", PhaseJoining, func(in *input) {
 		joined(in, talos.EtcdMember{ID: 0x63, Name: "cp-2", Learner: true})
 		in.Unjoined = map[string]time.Duration{"63": 13 * time.Minute}
 		in.begun(ActRemoveMember, "cp-1", maxRemovals, statefile.OutcomeRefused, "").Facts = map[string]string{factMember: "63"}
-	}, "member 63 did not come to be one within 12m0s, and could not be removed 5 times: the others can't join beside it; look at cp-2"},
+	}, "member 63 did not finish joining within 12m0s, and 5 attempts to remove it failed, which blocks other joins; check cp-2"},
 	{"a reboot that does not come", PhaseJoining, func(in *input) {
 		joined(in)
 		in.see("cp-2", func(o *talos.Observation) { o.Etcd.Service = "Finished" })
 		in.begun(ActReboot, "cp-2", 1, statefile.OutcomeOK, "")
-	}, "cp-2 was told to reboot and has not: power-cycle it"},
+	}, "cp-2 did not reboot as requested; power-cycle it"},
 	{"reboots that change nothing", PhaseJoining, func(in *input) {
 		joined(in)
 		in.see("cp-2", func(o *talos.Observation) { o.Etcd.Service, o.Etcd.ServiceMessage = "Failed", "failed to join" })
 		in.begun(ActReboot, "cp-2", maxReboots, statefile.OutcomeOK, "").BootID = "boot-1"
-	}, "cp-2 was rebooted 3 times and its etcd still gives up joining: failed to join"},
+	}, "cp-2 was rebooted 3 times but still fails to join etcd: failed to join"},
 }
 
 // joined gives the target the recovered etcd, beside these members.
@@ -238,6 +238,6 @@ func TestConfigure_WaitsWhenFingerprintChangesAfterConfig(t *testing.T) {
 		in := stopping(PhaseConfiguring)
 		in.begun(ActConfig, "cp-2", 1, statefile.OutcomeOK, "").At = in.Now.Add(-time.Second)
 		in.Seen["cp-2"] = Seen{ConfigProblem: problem, Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: "uuid-of-cp-2", Fingerprint: "renewed"}}
-		require.Contains(t, decide(*in).Wait, "has not left maintenance mode yet")
+		require.Contains(t, decide(*in).Wait, "waiting for it to leave maintenance mode")
 	}
 }

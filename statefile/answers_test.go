@@ -56,7 +56,7 @@ func TestAServerInTheBucketsPlaceFillsNoMemory(t *testing.T) {
 			defer store.Close()
 			err = store.List(t.Context(), "", "", func(ObjectInfo) error { return nil })
 			require.ErrorIs(t, err, ErrUnavailable)
-			require.ErrorContains(t, err, "which none of S3 has")
+			require.ErrorContains(t, err, "the S3 response is too large")
 			_, err = store.Get(t.Context(), "prod/state.json", "")
 			require.ErrorIs(t, err, ErrTooLarge)
 			_, err = store.Put(t.Context(), "prod/state.json", []byte("x"), IfAbsent())
@@ -163,7 +163,7 @@ func FuzzBucketsAnswer(f *testing.F) {
 		case err == nil:
 			require.True(t, status < 300 && etag != "", "%d", status)
 		case status >= 200 && status < 300 || status >= 500 && status != http.StatusNotImplemented:
-			require.True(t, errors.Is(err, ErrUnacknowledged) || strings.Contains(err.Error(), "no such bucket") || errors.Is(err, ErrPermission) ||
+			require.True(t, errors.Is(err, ErrUnacknowledged) || strings.Contains(err.Error(), "the bucket does not exist") || errors.Is(err, ErrPermission) ||
 				errors.Is(err, ErrConflict) || strings.Contains(err.Error(), "region"), "%d: %v", status, err)
 		}
 		if status >= 500 || status == http.StatusTooManyRequests {
@@ -171,7 +171,7 @@ func FuzzBucketsAnswer(f *testing.F) {
 		}
 		bucket := &Bucket{s3: store, Store: store}
 		stat, err := bucket.Stat(ctx, "prod/etcd-1")
-		wrapped("looking at", classifyRead(err))
+		wrapped("checking", classifyRead(err))
 		if err == nil {
 			require.Less(t, status, 300)
 			require.Equal(t, int64(len(body)), stat.Size)

@@ -70,17 +70,17 @@ func TestVerifyingAnAuditFindsWhatWasDoneToIt(t *testing.T) {
 		{"an event was edited", func(_ *testing.T, store *storetest.Memory) {
 			data := store.Snapshot()[event(4)]
 			store.Tamper(event(4), []byte(strings.Replace(string(data), "cp-1", "cp-2", 1)))
-		}, []string{event(4) + ": its seal is wrong"}},
+		}, []string{event(4) + ": it failed the integrity check"}},
 		{"two were exchanged", func(_ *testing.T, store *storetest.Memory) {
 			all := store.Snapshot()
 			store.Tamper(event(2), all[event(3)])
 			store.Tamper(event(3), all[event(2)])
-		}, []string{event(2) + ": it is the record of", event(3) + ": it is the record of"}},
+		}, []string{event(2) + ": it was written for the key", event(3) + ": it was written for the key"}},
 		{"two were exchanged and their keys mended", func(_ *testing.T, store *storetest.Memory) {
 			all := store.Snapshot()
 			store.Tamper(event(2), []byte(strings.ReplaceAll(string(all[event(3)]), event(3), event(2))))
 			store.Tamper(event(3), []byte(strings.ReplaceAll(string(all[event(2)]), event(2), event(3))))
-		}, []string{event(2) + ": its seal is wrong", event(3) + ": its seal is wrong"}},
+		}, []string{event(2) + ": it failed the integrity check", event(3) + ": it failed the integrity check"}},
 		{"someone with the key put another event in", func(t *testing.T, store *storetest.Memory) {
 			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, statefile.NewNonce(),
 				[]byte(`{"sequence":3,"at":"2026-11-29T12:00:00Z","writer":{"id":"x","epoch":1},"stateGeneration":3,"action":"Forged"}`))
@@ -93,20 +93,20 @@ func TestVerifyingAnAuditFindsWhatWasDoneToIt(t *testing.T) {
 			data, err := statefile.EncodeRecord(sealer, event(7), 7, statefile.NewNonce(), []byte(`{}`))
 			require.NoError(t, err)
 			store.Tamper(event(7), data)
-		}, []string{event(7) + ": its seal is wrong", "goes on to event 7"}},
+		}, []string{event(7) + ": it failed the integrity check", "ends at event 7"}},
 		{"it says that it is another number", func(t *testing.T, store *storetest.Memory) {
 			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, statefile.NewNonce(),
 				[]byte(`{"sequence":4,"at":"2026-11-29T12:00:00Z","writer":{"id":"x","epoch":1},"stateGeneration":3,"action":"Forged"}`))
 			require.NoError(t, err)
 			store.Tamper(event(3), data)
-		}, []string{"it says that it is event 4"}},
+		}, []string{"it claims to be event 4"}},
 		{"the state was rolled back", func(t *testing.T, store *storetest.Memory) {
 			rollBack(t, store, mustTakeOver(t, store))
-		}, []string{"goes on to event 11, and the state knows of 8"}},
+		}, []string{"ends at event 11, but the state records only 8"}},
 		{"the state is gone", func(_ *testing.T, store *storetest.Memory) { store.Tamper("prod/state.json", nil) },
-			[]string{"prod/state.json is gone"}},
+			[]string{"prod/state.json is missing"}},
 		{"the state was forged", func(_ *testing.T, store *storetest.Memory) { store.Tamper("prod/state.json", []byte("{}")) },
-			[]string{"prod/state.json: it has the format"}},
+			[]string{"prod/state.json: it has the unknown format"}},
 		{"an event has a field of a newer program", func(t *testing.T, store *storetest.Memory) {
 			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, statefile.NewNonce(), []byte(`{"sequence":3,"new":true}`))
 			require.NoError(t, err)
@@ -231,7 +231,7 @@ func TestEventsWaitInTheStateWhileTheirObjectsCanNotBeWritten(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, report.Problems)
 	require.Equal(t, 100, report.Waiting)
-	require.ErrorContains(t, cluster.AppendAudit(t.Context(), statefile.Event{Action: "TooMany"}), "100 events of prod wait")
+	require.ErrorContains(t, cluster.AppendAudit(t.Context(), statefile.Event{Action: "TooMany"}), "100 audit events of prod are pending")
 	require.NoError(t, cluster.Swap(t.Context(), observe("abc")), "what needs no event goes on")
 	require.ErrorIs(t, cluster.FlushAudit(t.Context()), statefile.ErrUnacknowledged)
 

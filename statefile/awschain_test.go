@@ -56,12 +56,12 @@ func TestAWSChain(t *testing.T) {
 	}{
 		"default profile":              {config: "[default]\n" + keys, id: "static"},
 		"assumed role":                 {config: role + "ichor", id: "AssumeRole"},
-		"refused role":                 {config: role + "denied", problem: `the AWS profile "default" gave none`},
+		"refused role":                 {config: role + "denied", problem: `cannot get S3 credentials from the AWS profile "default"`},
 		"unknown profile":              {profile: "typo", problem: `cannot load the AWS profile "typo"`},
 		"broken process":               {config: "[default]\ncredential_process = echo canary", problem: "credential_process failed"},
 		"web identity":                 {webIdentity: true, id: "AssumeRoleWithWebIdentity"},
 		"instance role":                {onAWS: true, id: "instance"},
-		"no instance role outside AWS": {problem: "there are no S3 credentials"},
+		"no instance role outside AWS": {problem: "no S3 credentials found"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := mockAWS(t)

@@ -216,7 +216,7 @@ func TestTheCacheFolderThatCanNotBeWrittenStopsTheWork(t *testing.T) {
 		_, err = cluster.Load(t.Context())
 	}
 	require.Error(t, err)
-	require.ErrorContains(t, err, "highest generation seen of prod")
+	require.ErrorContains(t, err, "highest known generation of prod")
 }
 
 func TestASwapThatSucceededIsNotHiddenByAFullCacheDisk(t *testing.T) {
@@ -227,7 +227,7 @@ func TestASwapThatSucceededIsNotHiddenByAFullCacheDisk(t *testing.T) {
 
 	require.NoError(t, cluster.Swap(t.Context(), observe("abc")), "the state is written")
 	err := cluster.Swap(t.Context(), observe("def"))
-	require.ErrorContains(t, err, "highest generation seen of prod", "and nothing more is, before the cache can be")
+	require.ErrorContains(t, err, "highest known generation of prod", "and nothing more is, before the cache can be")
 	require.NoError(t, os.Remove(filepath.Join(cache, "highwater")))
 	require.NoError(t, cluster.Swap(t.Context(), observe("def")), "and it goes on by itself")
 }

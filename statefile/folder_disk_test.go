@@ -40,7 +40,7 @@ func TestAFullDiskIsOneSentenceAndNothingIsHalfWritten(t *testing.T) {
 		}, "the disk is full", syscall.ENOSPC},
 		"no file can be made": {func(name string) (tempFile, error) {
 			return nil, &os.PathError{Op: "open", Path: name, Err: syscall.EACCES}
-		}, "does not permit", ErrPermission},
+		}, "denied access", ErrPermission},
 		"the disk is broken": {func(name string) (tempFile, error) {
 			file, err := os.Create(name)
 			return &brokenSync{file}, err

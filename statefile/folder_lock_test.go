@@ -32,7 +32,7 @@ func TestFolderLock_RejectsEscapingLink(t *testing.T) {
 	dir, outside := t.TempDir(), filepath.Join(t.TempDir(), "outside")
 	require.NoError(t, os.Symlink(outside, filepath.Join(dir, agentLockName)))
 	_, err := OpenFolder(dir, FolderOptions{Agent: true})
-	require.ErrorContains(t, err, "locking the state folder")
+	require.ErrorContains(t, err, "locking the state directory")
 	require.NoFileExists(t, outside)
 }
 

@@ -23,7 +23,7 @@ func TestAFolderIsForOneAgent(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
 	agent := openFolder(t, dir, true)
 	_, err := statefile.OpenFolder(dir, statefile.FolderOptions{Agent: true})
-	require.ErrorContains(t, err, "another agent works with the state folder "+dir)
+	require.ErrorContains(t, err, "another agent is using the state directory "+dir)
 
 	beside := openFolder(t, dir, false)
 	_, err = beside.Put(t.Context(), "prod/state.json", []byte("x"), statefile.IfAbsent())
@@ -92,7 +92,7 @@ func TestAFolderThatCanNotBeMadeOrWrittenIsOneSentence(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	_, err := statefile.OpenFolder(filepath.Join(file, "state"), statefile.FolderOptions{Agent: true})
-	require.ErrorContains(t, err, "making the state folder "+filepath.Join(file, "state"))
+	require.ErrorContains(t, err, "creating the state directory "+filepath.Join(file, "state"))
 	require.NotContains(t, err.Error(), "\n")
 }
 

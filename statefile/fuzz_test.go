@@ -184,7 +184,7 @@ func FuzzHighWater(f *testing.F) {
 		require.NoError(t, os.WriteFile(w.file, data, 0o600))
 		saved, err := w.load()
 		if err != nil {
-			require.Contains(t, err.Error(), "removing the file gives up the guard")
+			require.Contains(t, err.Error(), "remove the file, which skips the rollback check")
 			return
 		}
 		w.generation, w.nonce = saved.Generation, saved.Nonce

@@ -86,7 +86,7 @@ func TestWhoCanWriteTheBucketCannotKeepTheAgentReading(t *testing.T) {
 	require.True(t, more)
 	require.Len(t, files, 500)
 	require.Equal(t, "a-large", files[0].Name)
-	require.Contains(t, files[0].Problem, "at most")
+	require.Contains(t, files[0].Problem, "the limit is")
 	require.Empty(t, files[0].Data)
 	require.Empty(t, files[1].Signature)
 	require.Equal(t, "f0599", files[498].Name, "what is left out is what was put there first")
@@ -110,9 +110,9 @@ func TestASignatureThatIsTooLargeIsTheProblemOfItsFileAlone(t *testing.T) {
 	}
 	require.Equal(t, map[string]string{
 		"reboot":  "",
-		"swollen": "its signature has 16777217 bytes, and at most 65536 are read",
-		"thick":   "its signature has 102400 bytes, and at most 65536 are read",
-		"wide":    "it has 102400 bytes, and at most 65536 are read",
+		"swollen": "its signature has 16777217 bytes; the limit is 65536",
+		"thick":   "its signature has 102400 bytes; the limit is 65536",
+		"wide":    "it has 102400 bytes; the limit is 65536",
 	}, problems)
 	require.Less(t, read, 1<<10)
 }

@@ -23,7 +23,7 @@ func TestAnOperationBeginsOnce(t *testing.T) {
 	require.ErrorAs(t, cluster.Begin(ctx, "reboot", anOperation, "nonce-2"), &before)
 	require.Equal(t, "first", before.Once.Writer.ID)
 	require.Equal(t, "reboot", before.Once.Name)
-	require.ErrorContains(t, before, "an operation runs once")
+	require.ErrorContains(t, before, "runs only once")
 
 	next := open(t, store, "second")
 	_, err := next.TakeOver(ctx)
@@ -46,7 +46,7 @@ func TestWhoIsNotTheWriterBeginsNothing(t *testing.T) {
 	create(t, store, "first")
 	other := open(t, store, "second")
 	require.ErrorIs(t, other.Begin(t.Context(), "reboot", anOperation, "nonce"), statefile.ErrNotWriter)
-	require.ErrorContains(t, create(t, storetest.NewMemory(), "first").Begin(t.Context(), "reboot", "../../x", "nonce"), "is no SHA-256")
+	require.ErrorContains(t, create(t, storetest.NewMemory(), "first").Begin(t.Context(), "reboot", "../../x", "nonce"), "is not a SHA-256 hash")
 }
 
 func TestABeginningWhoseAnswerIsLostIsReadBack(t *testing.T) {
@@ -83,5 +83,5 @@ func TestAForgedBeginningIsNotTakenForOnesOwn(t *testing.T) {
 	var before *statefile.AlreadyBegunError
 	require.ErrorAs(t, cluster.Begin(t.Context(), "reboot", anOperation, "nonce"), &before)
 	require.NotEmpty(t, before.Forged)
-	require.ErrorContains(t, before, "can't be believed")
+	require.ErrorContains(t, before, "cannot be verified")
 }

@@ -118,7 +118,7 @@ func TestAStateThatWasRolledBackAndWrittenAgainIsFound(t *testing.T) {
 
 	_, err = open(t, store, "again", cachedIn(cache)).Load(t.Context())
 	requireRolledBack(t, err)
-	require.ErrorContains(t, err, "written again")
+	require.ErrorContains(t, err, "rolled back and rewritten")
 }
 
 func TestAnAuditThatWasRolledBackTooIsWrittenOn(t *testing.T) {

@@ -244,10 +244,10 @@ func TestEveryFailureOfABucketIsOneSentenceWithoutKeys(t *testing.T) {
 		says   string
 	}{
 		{"the secret is wrong", func(c *statefile.S3Config) { c.Credentials.SecretAccessKey = "canary/secret+key=0002x" },
-			statefile.ErrPermission, statefile.ErrPermission, "does not know these keys"},
+			statefile.ErrPermission, statefile.ErrPermission, "the access key or secret key is invalid"},
 		{"the key is unknown", func(c *statefile.S3Config) { c.Credentials.AccessKeyID = canaryAccess + "X" },
-			statefile.ErrPermission, statefile.ErrPermission, "does not know these keys"},
-		{"there is no bucket", func(c *statefile.S3Config) { c.Bucket = "nowhere" }, nil, nil, "no such bucket"},
+			statefile.ErrPermission, statefile.ErrPermission, "the access key or secret key is invalid"},
+		{"there is no bucket", func(c *statefile.S3Config) { c.Bucket = "nowhere" }, nil, nil, "the bucket does not exist"},
 		{"nobody listens", func(c *statefile.S3Config) { c.Endpoint = "http://" + closed.Address },
 			statefile.ErrUnavailable, statefile.ErrUnavailable, "refused"},
 		{"there is no such host", func(c *statefile.S3Config) { c.Endpoint = "http://s3.invalid" },
@@ -256,7 +256,7 @@ func TestEveryFailureOfABucketIsOneSentenceWithoutKeys(t *testing.T) {
 			c.Endpoint, c.Credentials.SessionToken = echo.URL, "canary/session+token=="
 		}, nil, nil, "[redacted]"},
 		{"the server hangs", func(c *statefile.S3Config) { c.Endpoint, c.Timeout = hangs.URL, time.Second },
-			statefile.ErrUnavailable, statefile.ErrUnacknowledged, "no answer in time: one call may take 1s"},
+			statefile.ErrUnavailable, statefile.ErrUnacknowledged, "timed out after 1s"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			store := openS3(t, server, test.change)
@@ -382,7 +382,7 @@ func TestKeysComeFromTheInstanceWhenTheEnvironmentNamesIt(t *testing.T) {
 	instance.Close()
 	store = openS3(t, server, func(config *statefile.S3Config) { config.Credentials = nil })
 	_, err = store.Put(t.Context(), "a.json", []byte("x"), statefile.If{})
-	require.ErrorContains(t, err, "AWS_CONTAINER_CREDENTIALS_FULL_URI gave none; set AWS_ACCESS_KEY_ID")
+	require.ErrorContains(t, err, "cannot get S3 credentials from AWS_CONTAINER_CREDENTIALS_FULL_URI; set AWS_ACCESS_KEY_ID")
 	require.NotErrorIs(t, err, statefile.ErrUnacknowledged)
 }
 
@@ -415,13 +415,13 @@ func TestWhatIsWrongWithABucketsAddressIsSaid(t *testing.T) {
 		Bucket: "state", Endpoint: "https://s3.example.com", Credentials: &statefile.S3Credentials{AccessKeyID: "a", SecretAccessKey: "b"},
 	}
 	for name, change := range map[string]func(*statefile.S3Config){
-		"bucket":                func(c *statefile.S3Config) { c.Bucket = "" },
-		"URL with a host":       func(c *statefile.S3Config) { c.Endpoint = "s3.example.com" },
-		"host and nothing more": func(c *statefile.S3Config) { c.Endpoint = "https://user:pw@s3.example.com" },
-		"nothing more":          func(c *statefile.S3Config) { c.Endpoint = "https://s3.example.com/bucket" },
-		"must be a URL":         func(c *statefile.S3Config) { c.Endpoint = "ftp://s3.example.com" },
-		"addressing":            func(c *statefile.S3Config) { c.Addressing = "virtual" },
-		"prefix":                func(c *statefile.S3Config) { c.Prefix = "a//b" },
+		"bucket":                 func(c *statefile.S3Config) { c.Bucket = "" },
+		"endpoint must be a URL": func(c *statefile.S3Config) { c.Endpoint = "s3.example.com" },
+		"only a scheme and host": func(c *statefile.S3Config) { c.Endpoint = "https://user:pw@s3.example.com" },
+		"a scheme and host":      func(c *statefile.S3Config) { c.Endpoint = "https://s3.example.com/bucket" },
+		"must be a URL":          func(c *statefile.S3Config) { c.Endpoint = "ftp://s3.example.com" },
+		"addressing":             func(c *statefile.S3Config) { c.Addressing = "virtual" },
+		"prefix":                 func(c *statefile.S3Config) { c.Prefix = "a//b" },
 	} {
 		config := good
 		change(&config)

@@ -23,15 +23,15 @@ func TestAForgedStateStopsTheCluster(t *testing.T) {
 	}{
 		{"its content was edited", func(_ *testing.T, _ *storetest.Memory, data []byte) []byte {
 			return []byte(strings.Replace(string(data), "1f3a9c0d2b4e6f78", "0000000000000000", 1))
-		}, "seal is wrong"},
+		}, "failed the integrity check"},
 		{"its generation was raised", func(_ *testing.T, _ *storetest.Memory, data []byte) []byte {
 			return []byte(strings.Replace(string(data), `"generation":2`, `"generation":9`, 1))
-		}, "seal is wrong"},
+		}, "failed the integrity check"},
 		{"its nonce was changed", func(t *testing.T, _ *storetest.Memory, data []byte) []byte {
 			var record struct{ Nonce string }
 			require.NoError(t, json.Unmarshal(data, &record))
 			return []byte(strings.Replace(string(data), record.Nonce, statefile.NewNonce(), 1))
-		}, "seal is wrong"},
+		}, "failed the integrity check"},
 		{"it has no seal", func(t *testing.T, _ *storetest.Memory, data []byte) []byte {
 			before, rest, _ := strings.Cut(string(data), `"seal":"`)
 			_, after, _ := strings.Cut(rest, `"`)
@@ -41,18 +41,18 @@ func TestAForgedStateStopsTheCluster(t *testing.T) {
 			before, rest, _ := strings.Cut(string(data), `"seal":"`)
 			_, after, _ := strings.Cut(rest, `"`)
 			return []byte(before + `"seal":""` + after)
-		}, "seal is wrong"},
+		}, "failed the integrity check"},
 		{"it was sealed with another bundle", func(t *testing.T, _ *storetest.Memory, _ []byte) []byte {
 			data, err := statefile.EncodeRecord(other, "prod/state.json", 9, statefile.NewNonce(), []byte(`{"schemaVersion":1}`))
 			require.NoError(t, err)
 			return data
-		}, "seal is wrong"},
+		}, "failed the integrity check"},
 		{"it is another object of the same cluster", func(t *testing.T, store *storetest.Memory, _ []byte) []byte {
 			return store.Snapshot()["prod/audit/0000000001.json"]
-		}, "record of"},
-		{"it is no JSON", func(*testing.T, *storetest.Memory, []byte) []byte { return []byte("hello") }, "no record"},
-		{"it is empty", func(*testing.T, *storetest.Memory, []byte) []byte { return []byte{} }, "no record"},
-		{"something follows it", func(_ *testing.T, _ *storetest.Memory, data []byte) []byte { return append(data, '1') }, "follows"},
+		}, "written for the key"},
+		{"it is no JSON", func(*testing.T, *storetest.Memory, []byte) []byte { return []byte("hello") }, "not a valid record"},
+		{"it is empty", func(*testing.T, *storetest.Memory, []byte) []byte { return []byte{} }, "not a valid record"},
+		{"something follows it", func(_ *testing.T, _ *storetest.Memory, data []byte) []byte { return append(data, '1') }, "unexpected data after"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			store := storetest.NewMemory()
@@ -130,11 +130,11 @@ func TestAStateWithNothingWhereAnEntryShouldBeIsNoState(t *testing.T) {
 			require.NoError(t, err)
 			store.Tamper("prod/state.json", data)
 			_, err = open(t, store, "first").Load(t.Context())
-			require.ErrorContains(t, err, "holds no state that an agent wrote")
+			require.ErrorContains(t, err, "is not a valid state: the entry for")
 			unsealed, err := statefile.OpenCluster(store, statefile.Options{Name: "prod"})
 			require.NoError(t, err)
 			_, err = unsealed.Load(t.Context())
-			require.ErrorContains(t, err, "holds no state that an agent wrote")
+			require.ErrorContains(t, err, "is not a valid state: the entry for")
 		})
 	}
 }
@@ -156,7 +156,7 @@ func TestAStateThatWouldGrowInMemoryIsReadWithItsSealOnly(t *testing.T) {
 			unsealed, err := statefile.OpenCluster(store, statefile.Options{Name: "prod"})
 			require.NoError(t, err)
 			_, err = unsealed.Load(t.Context())
-			require.ErrorContains(t, err, "not read without its seal")
+			require.ErrorContains(t, err, "too large to read without authentication")
 		})
 	}
 }
@@ -203,11 +203,11 @@ func TestTracesSayWhatSpeaksOfAPast(t *testing.T) {
 	store.Tamper("prod/state.json", nil)
 	traces, err = open(t, store, "first").Traces(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"the state's store holds prod/audit/0000000001.json"}, traces)
+	require.Equal(t, []string{"the state store contains prod/audit/0000000001.json"}, traces)
 	store.Tamper("prod/audit/0000000001.json", nil)
 	traces, err = open(t, store, "first", cachedIn(cache)).Traces(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"this machine's cache remembers a state of generation 1"}, traces)
+	require.Equal(t, []string{"the local cache records a state of generation 1"}, traces)
 
 	_, err = open(t, storetest.NewFaulty(store, func(storetest.Call) storetest.Fault { return storetest.Unavailable }), "x").Traces(t.Context())
 	require.ErrorIs(t, err, statefile.ErrUnavailable, "what can't be listed is not empty")

@@ -114,7 +114,7 @@ func TestADamagedBundleIsRefusedByFieldAndWithoutItsText(t *testing.T) {
 		"no cluster secret":        {inside.Cluster.Secret, `""`, "cluster.id and cluster.secret"},
 		"no token":                 {inside.TrustdInfo.Token, `""`, "trustdinfo.token"},
 		"no encryption secret":     {inside.Secrets.SecretboxEncryptionSecret, `""`, "exactly one of"},
-		"a key that is not one":    {key, "AAAA", "certs.etcd is no certificate with its key"},
+		"a key that is not one":    {key, "AAAA", "certs.etcd is not a valid certificate and key pair"},
 		"the key of another one":   {key, otherKey, "certs.etcd"},
 		"a misspelt field":         {"trustdinfo:", "trustinfo:", "talosctl gen secrets"},
 		"a value of another shape": {"cluster:", "cluster: [" + inside.Cluster.Secret + "]\nx:", "talosctl gen secrets"},
@@ -124,7 +124,7 @@ func TestADamagedBundleIsRefusedByFieldAndWithoutItsText(t *testing.T) {
 			broken := strings.Replace(string(text), test.from, test.to, 1)
 			if name == "two documents" {
 				broken = string(text) + "---\nx: y\n"
-				test.want = "more than one YAML document"
+				test.want = "must be a single YAML document"
 			}
 			require.NotEqual(t, string(text), broken)
 			_, err := LoadBundle([]byte(broken))
@@ -133,7 +133,7 @@ func TestADamagedBundleIsRefusedByFieldAndWithoutItsText(t *testing.T) {
 		})
 	}
 	_, err = LoadBundle(bytes.Repeat([]byte("#"), maxBundle+1))
-	require.ErrorContains(t, err, "more than")
+	require.ErrorContains(t, err, "is larger than")
 }
 
 func TestABundlePrintsNothing(t *testing.T) {
@@ -166,7 +166,7 @@ func TestOldContractsSealWithTheOtherEncryptionSecret(t *testing.T) {
 	require.Equal(t, testBundle().secrets.Secrets.SecretboxEncryptionSecret, material.EncryptionSecret)
 	require.Equal(t, testBundle().secrets.Cluster.Secret, material.ClusterSecret)
 	_, err = GenerateBundle("v1.99")
-	require.ErrorContains(t, err, "newer than v1.14")
+	require.ErrorContains(t, err, "the newest supported contract is v1.14")
 	_, err = GenerateBundle("latest")
 	require.ErrorContains(t, err, "not a Talos version")
 }
@@ -191,11 +191,11 @@ func TestAMintedCertificateIsShortLivedAndForClientsOnly(t *testing.T) {
 	_, err = testBundle().Mint("os:everything", time.Minute, now)
 	require.ErrorContains(t, err, "os:everything")
 	_, err = testBundle().Mint(RoleReader, 0, now)
-	require.ErrorContains(t, err, "lives up to")
+	require.ErrorContains(t, err, "lifetime must be positive and at most")
 	_, err = testBundle().Mint(RoleReader, 25*time.Hour, now)
-	require.ErrorContains(t, err, "lives up to")
+	require.ErrorContains(t, err, "lifetime must be positive and at most")
 	_, err = testBundle().Mint(RoleReader, time.Minute, now.AddDate(11, 0, 0))
-	require.ErrorContains(t, err, "authority ended")
+	require.ErrorContains(t, err, "CA expired")
 }
 
 func TestATalosconfigOpensWithTalosOwnReader(t *testing.T) {

@@ -204,11 +204,11 @@ func TestAPatchNeverComesFromOutsideTheRepository(t *testing.T) {
 	require.NoError(t, os.Symlink(filepath.Dir(outside), filepath.Join(dir, "linked")))
 	fleet := &schema.Fleet{Tree: os.DirFS(dir)}
 	for file, want := range map[string]string{
-		"../../outside.yaml":      "leaves the repository",
+		"../../outside.yaml":      "is outside the repository",
 		outside:                   "is not a relative path",
 		"link.yaml":               "is a symlink",
 		"../linked/outside.yaml":  "is a symlink",
-		"../prod/../../etc/hosts": "leaves the repository",
+		"../prod/../../etc/hosts": "is outside the repository",
 	} {
 		machine := testMachine("cp-1")
 		machine.Source.File = "prod/cp-1.yaml"

@@ -98,13 +98,13 @@ func TestAnotherClustersMachineIsNotTalkedTo(t *testing.T) {
 	n := startNode(t, &tls.Config{Certificates: []tls.Certificate{serverCertificate(t, other)}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert})
 	_, err = testClient(t).Dial(soon(t), n.target, RoleAdmin)
 	require.ErrorIs(t, err, errAnotherMachine)
-	require.ErrorContains(t, err, "another authority")
+	require.ErrorContains(t, err, "not signed by this cluster's CA")
 	_, err = testClient(t).DialMaintenance(soon(t), n.target, "")
-	require.ErrorContains(t, err, "wants a client certificate")
+	require.ErrorContains(t, err, "requires a client certificate")
 
 	observation := testClient(t).Observe(soon(t), n.target)
 	require.Equal(t, ModeUnknown, observation.Mode)
-	require.Contains(t, observation.Problem, "configured, and not by this cluster's bundle")
+	require.Contains(t, observation.Problem, "configured with a different secrets bundle")
 	require.Empty(t, observation.UUID)
 	require.Empty(t, n.seen())
 }
@@ -113,7 +113,7 @@ func TestAServerThatRefusesOurCertificateIsUnreachable(t *testing.T) {
 	n := startNode(t, &tls.Config{Certificates: []tls.Certificate{serverCertificate(t, testBundle())}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()})
 	for range 30 {
 		_, err := testClient(t).Dial(soon(t), n.target, RoleAdmin)
-		require.ErrorContains(t, err, "wants a client certificate")
+		require.ErrorContains(t, err, "requires a client certificate")
 	}
 }
 
@@ -151,7 +151,7 @@ func TestAMachineInMaintenanceIsKnownByItsFingerprint(t *testing.T) {
 	_, err = testClient(t).DialMaintenance(soon(t), other.target, fingerprint)
 	require.ErrorIs(t, err, errAnotherMachine)
 	require.ErrorContains(t, err, fingerprint)
-	require.ErrorContains(t, err, "read the console")
+	require.ErrorContains(t, err, "check the console")
 	require.Len(t, other.seen(), before, "nothing was sent to it")
 
 	_, err = testClient(t).Dial(soon(t), n.target, RoleAdmin)
@@ -169,10 +169,10 @@ func TestWhyAMachineCannotBeReachedIsSaidInASentence(t *testing.T) {
 	n := startNode(t, &tls.Config{Certificates: []tls.Certificate{expired}})
 	client := testClient(t)
 	for address, want := range map[string]string{
-		silent.Addr().String(): "no answer in time",
-		closed.Addr().String(): "refuses the connection",
-		strings.Replace(n.target.Endpoint, "127.0.40.1", "localhost", 1): "refuses the connection",
-		"nosuchhost.invalid": "doesn't resolve",
+		silent.Addr().String(): "timed out",
+		closed.Addr().String(): "connection refused; it may be starting",
+		strings.Replace(n.target.Endpoint, "127.0.40.1", "localhost", 1): "connection refused; it may be starting",
+		"nosuchhost.invalid": "cannot resolve the name",
 	} {
 		client.limits.dial = soonLimit
 		if address == silent.Addr().String() {
@@ -180,7 +180,7 @@ func TestWhyAMachineCannotBeReachedIsSaidInASentence(t *testing.T) {
 		}
 		_, err := client.Dial(soon(t), Target{Name: "cp-1", Endpoint: address}, RoleReader)
 		require.ErrorContains(t, err, want, address)
-		require.ErrorContains(t, err, "cp-1 can't be reached at ")
+		require.ErrorContains(t, err, "cannot reach cp-1 at ")
 		observation := client.Observe(soon(t), Target{Name: "cp-1", Endpoint: address})
 		require.Contains(t, observation.Problem, want)
 		require.Equal(t, ModeUnknown, observation.Mode)
@@ -193,7 +193,7 @@ func TestACertificateForAnotherAddressOrTimeIsExplained(t *testing.T) {
 	require.NoError(t, err)
 	n.serve(listener)
 	_, err = testClient(t).Dial(soon(t), Target{Name: "cp-1", Endpoint: listener.Addr().String()}, RoleReader)
-	require.ErrorContains(t, err, "not for this address; add the address to machine.certSANs")
+	require.ErrorContains(t, err, "not valid for this address; add the address to machine.certSANs")
 
 	late := NewClient(testBundle(), ClientOptions{Clock: fixedClock(time.Now().Add(48 * time.Hour))})
 	defer late.Close()
@@ -205,7 +205,7 @@ func TestWithoutABundleOnlyMaintenanceIsReached(t *testing.T) {
 	client := NewClient(nil, ClientOptions{})
 	defer client.Close()
 	_, err := client.Dial(soon(t), configuredNode(t).target, RoleReader)
-	require.ErrorContains(t, err, "bundle isn't open")
+	require.ErrorContains(t, err, "bundle is not decrypted")
 	observation := client.Observe(soon(t), maintenanceNode(t).target)
 	require.Equal(t, ModeMaintenance, observation.Mode)
 }

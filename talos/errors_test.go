@@ -21,10 +21,10 @@ func TestAConnectionThatBrokeIsSaidWithoutTheWordsOfItsLibrary(t *testing.T) {
 		err  error
 		want string
 	}{
-		"it is not made again":                  {unavailable("transport: Error while dialing: " + errReconnect.Error()), "the connection broke"},
-		"it ended in its first words":           {unavailable("error reading server preface: io: read/write on closed pipe"), "the connection broke"},
-		"it ended in an answer":                 {io.ErrUnexpectedEOF, "the connection broke"},
-		"it was never there":                    {unavailable("transport: Error while dialing: context deadline exceeded"), "it could not be reached in time"},
+		"it is not made again":                  {unavailable("transport: Error while dialing: " + errReconnect.Error()), "connection lost"},
+		"it ended in its first words":           {unavailable("error reading server preface: io: read/write on closed pipe"), "connection lost"},
+		"it ended in an answer":                 {io.ErrUnexpectedEOF, "connection lost"},
+		"it was never there":                    {unavailable("transport: Error while dialing: context deadline exceeded"), "connection timed out"},
 		"the machine says something of its own": {status.Error(codes.Unavailable, "etcd: context deadline exceeded"), "etcd: context deadline exceeded"},
 		"another code is the machine's":         {status.Error(codes.Unknown, "cat: "+io.ErrClosedPipe.Error()), "cat: io: read/write on closed pipe"},
 	} {

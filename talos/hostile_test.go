@@ -26,6 +26,6 @@ func TestAnAnswerThatNoDecoderForesawTakesNoProcessDown(t *testing.T) {
 	client.links[linkKey{target.Address(), RoleReader, true}] = &link{session: &Session{target: target, maintenance: true, state: unreadable{}, channel: channel}, until: time.Now().Add(time.Hour)}
 	seen := client.Observe(t.Context(), target)
 	require.Equal(t, ModeUnknown, seen.Mode)
-	require.Contains(t, seen.Problem, "cp-1: looking at it: what it sent could not be handled (panic: a decoder fell over what it read)")
+	require.Contains(t, seen.Problem, "cp-1: observing the machine: cannot process the response (panic: a decoder fell over what it read)")
 	require.Empty(t, client.links, "the connection is not used again")
 }

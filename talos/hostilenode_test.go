@@ -61,7 +61,7 @@ func TestAReplyThatWouldGrowInMemoryIsRefused(t *testing.T) {
 		n.serviceReply = &machineapi.ServiceListResponse{Messages: []*machineapi.ServiceList{{Services: services}}}
 		used := allocated(func() {
 			_, err := session.Services(soon(t))
-			require.ErrorContains(t, err, "it holds more than 50000 values")
+			require.ErrorContains(t, err, "the response has more than 50000 values")
 		})
 		t.Logf("%d MiB", used>>20)
 		require.Less(t, used, uint64(little))
@@ -75,7 +75,7 @@ func TestAReplyThatWouldGrowInMemoryIsRefused(t *testing.T) {
 			return &machineapi.EtcdMemberListResponse{Messages: []*machineapi.EtcdMembers{{Members: members}}}, nil
 		}
 		_, err := session.Members(soon(t))
-		require.ErrorContains(t, err, "it holds more than 50000 values")
+		require.ErrorContains(t, err, "the response has more than 50000 values")
 		require.Equal(t, OutcomeUnknown, Classify(err), "nothing is proved by it")
 	})
 	t.Run("a config of millions of lists", func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestAReplyThatWouldGrowInMemoryIsRefused(t *testing.T) {
 			n.setConfigs(rendered, rendered)
 			used := allocated(func() {
 				_, _, err := session.Configs(soon(t))
-				require.ErrorContains(t, err, "it holds a config with more than 300000 names and values", name)
+				require.ErrorContains(t, err, "its config is too large to read (more than 300000 names and values", name)
 			})
 			t.Logf("%s: %d MiB", name, used>>20)
 			require.Less(t, used, uint64(little), name)

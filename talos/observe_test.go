@@ -134,7 +134,7 @@ func TestADeadEtcdCostsItsDeadlineAndNoMore(t *testing.T) {
 	o := client.Observe(soon(t), n.target)
 	require.Empty(t, o.Problem, "that etcd does not answer is a fact about etcd")
 	require.Nil(t, o.Etcd.Members)
-	require.Contains(t, o.Etcd.MembersProblem, "no answer in time")
+	require.Contains(t, o.Etcd.MembersProblem, "timed out")
 	require.Zero(t, o.Etcd.MemberID)
 	require.Equal(t, "Running", o.Etcd.Service)
 	require.Equal(t, n.bootID, o.BootID)
@@ -152,7 +152,7 @@ func TestAMachineThatNeverAnswersCostsTheLimit(t *testing.T) {
 	begun := time.Now()
 	o := client.Observe(context.Background(), Target{Name: "w-1", Endpoint: listener.Addr().String()})
 	require.Less(t, time.Since(begun), soonLimit)
-	require.Equal(t, "w-1 can't be reached at "+listener.Addr().String()+": no answer in time", o.Problem)
+	require.Equal(t, "cannot reach w-1 at "+listener.Addr().String()+": timed out", o.Problem)
 	require.LessOrEqual(t, defaultLimits.all, 15*time.Second)
 	require.LessOrEqual(t, defaultLimits.etcd, 10*time.Second)
 }
@@ -229,7 +229,7 @@ func TestWhatIsReadAcrossTwoBootsIsNotPutTogether(t *testing.T) {
 	require.Equal(t, ModeUnknown, o.Mode)
 	require.Empty(t, o.BootID)
 	require.Empty(t, o.UUID)
-	require.Equal(t, "it went away while it was looked at: cp-1: reading its stage: the connection broke", o.Problem)
+	require.Equal(t, "it became unreachable during the observation: cp-1: reading its stage: connection lost", o.Problem)
 	<-restarted
 	n.members = nil
 	require.Empty(t, client.Observe(soon(t), n.target).Problem)
@@ -241,7 +241,7 @@ func TestAnUnreadableConfigIsNotQuoted(t *testing.T) {
 	o := testClient(t).Observe(soon(t), n.target)
 	require.NotEmpty(t, o.ActiveDigest)
 	require.Empty(t, o.PersistentDigest)
-	require.Contains(t, o.Problem, "a config that this program can't read")
+	require.Contains(t, o.Problem, "cannot parse its config")
 	require.False(t, strings.Contains(o.Problem, "canary"))
 }
 

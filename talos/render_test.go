@@ -186,33 +186,33 @@ func TestARefusedPatchIsNamedByFileAndLine(t *testing.T) {
 		"a token":                          {"machine:\n\n  token: abc\n", 3, "machine.token"},
 		"a token taken away":               {"cluster:\n  token:\n    $patch: delete\n", 2, "cluster.token"},
 		"etcd's authority":                 {"cluster:\n  etcd:\n    ca: {crt: eA==}\n", 3, "cluster.etcd.ca"},
-		"all of etcd taken away":           {"cluster:\n  etcd:\n    $patch: delete\n", 3, "cluster.etcd holds what"},
-		"the whole machine taken away":     {"machine:\n  $patch: delete\n", 2, "machine holds what"},
+		"all of etcd taken away":           {"cluster:\n  etcd:\n    $patch: delete\n", 3, "cluster.etcd contains values from the secrets bundle"},
+		"the whole machine taken away":     {"machine:\n  $patch: delete\n", 2, "machine contains values from the secrets bundle"},
 		"a cluster secret by an alias":     {"machine:\n  env: &e {secret: x}\ncluster:\n  <<: *e\n", 2, "cluster.secret"},
 		"a cluster ID in JSON":             {`{"cluster": {"id": "x"}}`, 1, "cluster.id"},
 		"an encryption secret":             {"cluster: {secretboxEncryptionSecret: eA==}\n", 1, "cluster.secretboxEncryptionSecret"},
 		"the role":                         {"machine:\n  type: worker\n", 2, "machine.type comes from spec.role"},
-		"who manages the machine":          {"machine:\n  nodeAnnotations:\n    ichor.maesh.dev/state: mine\n", 3, "a mark of who manages"},
-		"a misspelt field":                 {"machine:\n  sysctls: {a: b}\n  kubelet:\n    extraArg: {v: '4'}\n", 4, "Talos knows no field machine.kubelet.extraArg (did you mean extraArgs?) in the machine config"},
-		"a kind that is not known":         {"apiVersion: v1alpha1\nkind: NoSuchConfig\n", 2, `Talos has no documents of kind "NoSuchConfig" with apiVersion "v1alpha1"`},
-		"no YAML":                          {"machine: [\n", 1, "the patch is not YAML"},
-		"a tab":                            {"machine:\n\tsysctls: {}\n", 2, "the patch is not YAML"},
+		"who manages the machine":          {"machine:\n  nodeAnnotations:\n    ichor.maesh.dev/state: mine\n", 3, "to mark the machines that it manages"},
+		"a misspelt field":                 {"machine:\n  sysctls: {a: b}\n  kubelet:\n    extraArg: {v: '4'}\n", 4, "unknown field machine.kubelet.extraArg (did you mean extraArgs?) in the machine config"},
+		"a kind that is not known":         {"apiVersion: v1alpha1\nkind: NoSuchConfig\n", 2, `unknown Talos document kind "NoSuchConfig" with apiVersion "v1alpha1"`},
+		"no YAML":                          {"machine: [\n", 1, "the patch is not valid YAML"},
+		"a tab":                            {"machine:\n\tsysctls: {}\n", 2, "the patch is not valid YAML"},
 		"a key given twice":                {"machine:\n  env: {}\n  env: {}\n", 3, `mapping key "env" already defined at line 2`},
-		"wrong types":                      {"machine:\n  sysctls: [a]\n  time:\n    disabled: \"maybe\"\n", 2, `a list stands where a mapping is due; the text "maybe" stands where true or false is due (line 4)`},
+		"wrong types":                      {"machine:\n  sysctls: [a]\n  time:\n    disabled: \"maybe\"\n", 2, `found a list, expected a mapping; found the string "maybe", expected true or false (line 4)`},
 		"text alone":                       {"text\n", 1, "expected a YAML document"},
-		"documents in a list":              {"- machine: {}\n- cluster: {}\n", 1, "a patch is one mapping, or several documents with --- between them, and this is a list"},
-		"a kind of another API":            {"apiVersion: v1\nkind: ConfigMap\n", 2, `Talos has no documents of kind "ConfigMap"`},
-		"a kind without a version":         {"kind: HostnameConfig\nhostname: x\n", 1, "has a kind and no apiVersion"},
-		"a misspelt field of a document":   {"machine: {}\n---\napiVersion: v1alpha1\nkind: HostnameConfig\nhostnam: x\n", 5, "Talos knows no field hostnam (did you mean hostname?) in HostnameConfig"},
+		"documents in a list":              {"- machine: {}\n- cluster: {}\n", 1, "a patch must be a mapping, or several documents separated by ---, not a list"},
+		"a kind of another API":            {"apiVersion: v1\nkind: ConfigMap\n", 2, `unknown Talos document kind "ConfigMap"`},
+		"a kind without a version":         {"kind: HostnameConfig\nhostname: x\n", 1, "has a kind but no apiVersion"},
+		"a misspelt field of a document":   {"machine: {}\n---\napiVersion: v1alpha1\nkind: HostnameConfig\nhostnam: x\n", 5, "unknown field hostnam (did you mean hostname?) in HostnameConfig"},
 		"a field at the wrong depth":       {"sysctls: {a: b}\n", 1, "the document has no kind"},
 		"one document twice":               {"machine: {}\n---\nmachine: {}\n", 3, "duplicate document"},
-		"deleting what isn't there":        {"machine:\n  sysctls:\n    x:\n      $patch: delete\n", 3, "the patch deletes machine.sysctls.x, which the config doesn't have"},
-		"deleting in a missing document":   {"apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\n$patch: delete\n", 1, "the patch deletes from KmsgLogConfig/a, and the config has no such document"},
+		"deleting what isn't there":        {"machine:\n  sysctls:\n    x:\n      $patch: delete\n", 3, "the patch deletes machine.sysctls.x, which is not in the config"},
+		"deleting in a missing document":   {"apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\n$patch: delete\n", 1, "the patch deletes from KmsgLogConfig/a, but the config has no such document"},
 		"a value that Talos refuses":       {"machine:\n  env: {A: b}\n  kubelet:\n    nodeIP:\n      validSubnets: [300.0.0.0/8]\n", 5, `not valid: v1alpha1.Config: kubelet nodeIP subnet is not valid: "300.0.0.0/8"`},
 		"a document that Talos refuses":    {"machine: {}\n---\napiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\nurl: foo\n", 3, "KmsgLogConfig/a: url scheme must be"},
-		"what the contract has elsewhere":  {"machine:\n  network:\n    hostname: x\n", 1, "static hostname is already set in v1alpha1 config; a patch names the machine in another place than its config does: take that out, and set spec.hostname"},
-		"a JSON patch of a token":          {"- op: replace\n  path: /machine/token\n  value: canary\n", 1, "JSON patches (RFC 6902) are not applied, and machine.token comes from the secrets bundle"},
-		"an unknown way to patch":          {"cluster:\n  proxy:\n    $patch: remove\n", 3, "Talos knows no field cluster.proxy.$patch"},
+		"what the contract has elsewhere":  {"machine:\n  network:\n    hostname: x\n", 1, "static hostname is already set in v1alpha1 config; a patch sets the hostname in a different field than the generated config; remove it, and set spec.hostname"},
+		"a JSON patch of a token":          {"- op: replace\n  path: /machine/token\n  value: canary\n", 1, "JSON patches (RFC 6902) are not supported, and machine.token comes from the secrets bundle"},
+		"an unknown way to patch":          {"cluster:\n  proxy:\n    $patch: remove\n", 3, "unknown field cluster.proxy.$patch"},
 		"a second document, not the first": {"machine: {}\n---\n- op: remove\n  path: /machine/env\n", 3, "JSON patches"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -262,8 +262,8 @@ spec:
 		column    int
 	}{
 		"what the bundle owns": {"token: x", "machine.token comes from the secrets bundle", 9},
-		"an unknown field":     {"kubelte: {}", "Talos knows no field machine.kubelte (did you mean kubelet?)", 9},
-		"a wrong type":         {"time: 3", "where a TimeConfig is due", 9},
+		"an unknown field":     {"kubelte: {}", "unknown field machine.kubelte (did you mean kubelet?)", 9},
+		"a wrong type":         {"time: 3", "expected a TimeConfig", 9},
 		"a refused value":      {"kubelet: {nodeIP: {validSubnets: [300.0.0.0/8]}}", "subnet is not valid", 43},
 		"a deletion":           {"nodeLabels: {x: {$patch: delete}}", "the patch deletes machine.nodeLabels.x", 22},
 	} {
@@ -312,7 +312,7 @@ func TestAPatchOfEtcdForAllIsRefusedForWorkersInTalosWords(t *testing.T) {
 func TestADocumentThatOneContractHasAndAnotherHasNotIsPatchedWhereItIs(t *testing.T) {
 	for name, test := range map[string]struct{ contract, text, want string }{
 		"deleted where it is":         {"v1.13", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", ""},
-		"deleted where it isn't":      {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", "the patch deletes from HostnameConfig, and the config has no such document (contract v1.11 doesn't generate it)"},
+		"deleted where it isn't":      {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", "the patch deletes from HostnameConfig, but the config has no such document (contract v1.11 does not generate it)"},
 		"the old field, old contract": {"v1.11", "machine:\n  network:\n    hostname: x\n", ""},
 		"the old field, new contract": {"v1.13", "machine:\n  network:\n    hostname: x\n", "static hostname is already set"},
 		"the new document, old one":   {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: x\n", "stable hostname is already set"},
@@ -355,24 +355,24 @@ func TestAConfigThatTalosWouldRefuseIsRefused(t *testing.T) {
 		"no install disk": {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Install.Disk = "" }, "install disk"},
 		"both disks": {func(_ *schema.TalosCluster, m *schema.TalosMachine) {
 			m.Spec.Install = &schema.MachineInstall{Disk: "/dev/sda", DiskSelector: map[string]any{"size": "1GB"}}
-		}, "exclude each other"},
+		}, "are mutually exclusive"},
 		"a selector's field": {func(_ *schema.TalosCluster, m *schema.TalosMachine) {
 			m.Spec.Install = &schema.MachineInstall{DiskSelector: map[string]any{"sise": "1GB"}}
-		}, `field "sise" is not known`},
-		"a taint": {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Taints = []string{"gpu"} }, `"gpu" is no taint`},
+		}, `unknown field "sise"`},
+		"a taint": {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Taints = []string{"gpu"} }, `"gpu" is not a valid taint`},
 		"two taints of one key": {func(_ *schema.TalosCluster, m *schema.TalosMachine) {
 			m.Spec.Taints = []string{"a=1:NoSchedule", "a=2:NoExecute"}
-		}, "stands here twice"},
+		}, "duplicate taint"},
 		"an unknown effect": {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Taints = []string{"a=1:Never"} }, "Never"},
 		"a bad label":       {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Labels = map[string]string{"-": "x"} }, "label"},
-		"an unknown CNI":    {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Network.CNI = "cilium" }, `cni "cilium" is not known`},
-		"an endpoint":       {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Endpoint = "10.0.0.10" }, "no URL"},
-		"a newer contract":  {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Contract = "v1.99" }, "newer than v1.14"},
-		"a role":            {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Role = "etcd" }, `role "etcd" is not known`},
+		"an unknown CNI":    {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Network.CNI = "cilium" }, `unknown cni "cilium"`},
+		"an endpoint":       {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Endpoint = "10.0.0.10" }, "is not a Kubernetes API URL"},
+		"a newer contract":  {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Contract = "v1.99" }, "the newest supported contract is v1.14"},
+		"a role":            {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Role = "etcd" }, `unknown role "etcd"`},
 		"a second hostname": {func(_ *schema.TalosCluster, m *schema.TalosMachine) {
 			m.Spec.Hostname = "cp-1"
 			m.Spec.Patches = inline(map[string]any{"apiVersion": "v1alpha1", "kind": "HostnameConfig", "hostname": "other"})
-		}, "another hostname"},
+		}, "a patch sets a different one"},
 		"an unnamed patch": {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Patches = []schema.Patch{{}} }, "needs a file or an inline"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -399,8 +399,8 @@ func TestVersionsStayAtWhatTheMachineRuns(t *testing.T) {
 	newer.Spec.KubernetesVersion, newer.Spec.TalosVersion = "v1.36.3", "v1.13.7"
 	after := render(t, newer, testMachine("cp-1"), RenderOptions{Running: running})
 	require.Equal(t, before.Digest, after.Digest, "a new version is no drift")
-	require.Contains(t, after.Pending, "kubelet v1.36.2, wanted v1.36.3")
-	require.Contains(t, after.Pending, "Talos v1.13.6, wanted v1.13.7")
+	require.Contains(t, after.Pending, "kubelet v1.36.2, desired v1.36.3")
+	require.Contains(t, after.Pending, "Talos v1.13.6, desired v1.13.7")
 	require.Len(t, after.Pending, 6)
 
 	mirrored := testMachine("cp-1")

@@ -64,7 +64,7 @@ func TestAnUploadThatCouldNotBeReadToItsEndIsNeverWholeForTheMachine(t *testing.
 	broken := io.ErrUnexpectedEOF
 	err := dialed(t, n, RoleAdmin).UploadSnapshot(soon(t), io.MultiReader(bytes.NewReader(make([]byte, 2*uploadPiece)), failingReader{broken}))
 	require.ErrorIs(t, err, broken)
-	require.ErrorContains(t, err, "reading it here")
+	require.ErrorContains(t, err, "cannot read the local copy")
 	require.Equal(t, codes.Canceled, status.Code(<-ended), "the machine sees it broken off, not ended")
 }
 

@@ -245,7 +245,7 @@ func TestALyingNodeIsReadWithinBounds(t *testing.T) {
 	require.ErrorContains(t, err, "longer than")
 	n.bootID = "not a boot ID; rm -rf"
 	_, err = session.BootID(soon(t))
-	require.ErrorContains(t, err, "is not one")
+	require.ErrorContains(t, err, "boot ID is invalid")
 	n.members = func(context.Context) (*machineapi.EtcdMemberListResponse, error) {
 		return &machineapi.EtcdMemberListResponse{Messages: []*machineapi.EtcdMembers{{Members: []*machineapi.EtcdMember{{Hostname: strings.Repeat("x", 9<<20)}}}}}, nil
 	}

@@ -140,7 +140,7 @@ func TestADrillThatCouldNotBeMadeProvesNothing(t *testing.T) {
 	require.ErrorIs(t, err, broken)
 	require.False(t, errors.As(err, &failed))
 	_, err = drill.Run(t.Context(), bytes.NewReader(nil), 1<<60, spool)
-	require.ErrorContains(t, err, "MiB of disk and the spool folder has")
+	require.ErrorContains(t, err, "MiB of disk, but the spool directory has")
 	require.False(t, errors.As(err, &failed))
 	_, err = drill.Run(t.Context(), &failing{fmt.Errorf("opening x: %w", backup.ErrDamaged)}, 1, spool)
 	require.ErrorAs(t, err, &failed)

@@ -117,7 +117,7 @@ func TestADrillThatTakesTooLongSaysWhatTookLongerThanWhat(t *testing.T) {
 	k.keeper.Once(t.Context(), k.want)
 	m := k.memory()
 	require.False(t, m.LastDrillAttempt.IsZero())
-	require.Regexp(t, `^the drill of etcd-\S+ took longer than 50ms, its limit, and was broken off: `, m.DrillProblem)
+	require.Regexp(t, `^the drill of etcd-\S+ timed out after 50ms: `, m.DrillProblem)
 }
 
 func TestASnapshotThatIsAskedForInTheSecondOfTheNewestWaitsForTheNextSecond(t *testing.T) {

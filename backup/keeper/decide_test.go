@@ -166,26 +166,26 @@ func TestTheVerdictNamesWhatIsWrongAndTheWayOut(t *testing.T) {
 		want      string
 		says      []string
 	}{
-		{"all is well", situation{Memory: good}, "Succeeded", []string{"the newest snapshot is of 2026-11-29T10:00:00Z", "none was drilled"}},
+		{"all is well", situation{Memory: good}, "Succeeded", []string{"the newest snapshot is from 2026-11-29T10:00:00Z", "no drill has run"}},
 		{"well but for what can't be deleted", situation{Memory: with(good, func(m *statefile.BackupState) { m.PruneProblem = "x is locked" }),
-			Seen: Seen{NoDelete: true, Unlisted: []string{"u"}}}, "Succeeded", []string{"not all could be pruned: x is locked", "the keys may not delete", "first u"}},
+			Seen: Seen{NoDelete: true, Unlisted: []string{"u"}}}, "Succeeded", []string{"pruning is incomplete: x is locked", "the credentials cannot delete", "first: u"}},
 		{"nothing yet", situation{}, "Pending", nil},
-		{"suspended", situation{Order: suspended(hourly()), Memory: good}, "Suspended", []string{"of 2026-11-29T10:00:00Z"}},
+		{"suspended", situation{Order: suspended(hourly()), Memory: good}, "Suspended", []string{"from 2026-11-29T10:00:00Z"}},
 		{"held", situation{Hold: Verdict{"Paused", "the cluster is paused"}, Memory: good}, "Paused", nil},
 		{"failed", situation{Memory: with(good, func(m *statefile.BackupState) { m.LastReason, m.LastError = "Failed", "member: torn" })}, "Failed", []string{"member: torn"}},
 		{"stale, and why", situation{Now: at("12:30:00"), Memory: with(good, func(m *statefile.BackupState) { m.LastReason, m.LastError = "Failed", "member: torn" })},
 			"Stale", []string{"2.5 intervals", "member: torn"}},
 		{"a failed drill", situation{Memory: with(good, func(m *statefile.BackupState) {
 			m.Drill = &statefile.BackupDrill{Snapshot: "s", Problem: "bad page"}
-		})}, "DrillFailed", []string{"s could not be restored: bad page"}},
+		})}, "DrillFailed", []string{"could not restore snapshot s: bad page"}},
 		{"a snapshot that is gone", situation{Memory: with(good, func(m *statefile.BackupState) { m.Snapshots = []statefile.BackupSnapshot{{Name: "g", Missing: true}} })},
-			"SnapshotsMissing", []string{"first g"}},
+			"SnapshotsMissing", []string{"first: g"}},
 		{"an index of old", situation{Memory: with(good, func(m *statefile.BackupState) { m.Snapshots = []statefile.BackupSnapshot{{Name: "g", Lost: true}} })},
-			"SnapshotsMissing", []string{"no longer lists 1 snapshot that was", "first g"}},
+			"SnapshotsMissing", []string{"no longer lists 1 stored snapshot", "first: g"}},
 		{"one that is being pruned is no loss", situation{Memory: with(good, func(m *statefile.BackupState) {
 			m.Snapshots = []statefile.BackupSnapshot{{Name: "g", Missing: true, Deleting: true}}
 		})}, "Succeeded", nil},
-		{"another cluster's", situation{Memory: good, Seen: Seen{Foreign: []string{"f"}}}, "ForeignSnapshots", []string{"first f", "prefix of its own"}},
+		{"another cluster's", situation{Memory: good, Seen: Seen{Foreign: []string{"f"}}}, "ForeignSnapshots", []string{"first: f", "its own prefix"}},
 		{"a restore", situation{Memory: good, Seen: Seen{Marker: true}}, "RestoreInProgress", nil},
 		{"a destination that can't be used", situation{Memory: good, Seen: Seen{Problem: Verdict{"DestinationUnusable", "store: refuses to list"}}}, "DestinationUnusable",
 			[]string{"refuses to list"}},

@@ -159,5 +159,5 @@ func TestANodeThatHangsDelaysNoOtherClustersBackup(t *testing.T) {
 		h.clock.Step(time.Second)
 		return hanging.memory().LastError != ""
 	}, time.Minute*5, 10*time.Millisecond)
-	require.Contains(t, hanging.memory().LastError, "its stream brought nothing for 2m0s")
+	require.Contains(t, hanging.memory().LastError, "its stream stalled for 2m0s")
 }

@@ -82,14 +82,14 @@ func TestADatabaseThatIsNoKeySpaceIsAnError(t *testing.T) {
 	require.NoError(t, err)
 	defer db.Close()
 	_, err = Count(db)
-	require.ErrorContains(t, err, "no key space")
+	require.ErrorContains(t, err, "no etcd key space")
 
 	odd := database(t)
 	require.NoError(t, odd.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(keySpace)).Put([]byte("short"), []byte("x")) }))
 	_, err = Count(odd)
-	require.ErrorContains(t, err, "key has 5 bytes")
+	require.ErrorContains(t, err, "invalid key length of 5 bytes")
 
-	for name, value := range map[string][]byte{"it doesn't begin with a key": {9, 1, 'a'}, "its key is longer than itself": {1<<3 | 2, 200, 1}} {
+	for name, value := range map[string][]byte{"it does not start with a key": {9, 1, 'a'}, "its key is longer than the entry": {1<<3 | 2, 200, 1}} {
 		bad := database(t)
 		require.NoError(t, bad.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(keySpace)).Put(make([]byte, revisionKeySize), value) }))
 		_, err = Count(bad)

@@ -79,15 +79,15 @@ func TestADamagedSnapshotIsAnErrorAndNothingIsWritten(t *testing.T) {
 func TestARevisionIsNeverWoundBack(t *testing.T) {
 	from, to := store(t, whole(t)), filepath.Join(t.TempDir(), "raised.db")
 	_, err := revision.Rewrite(bounded(t), from, to, 2001)
-	require.ErrorContains(t, err, "it is at revision 2001 already, and is not wound back to 2001")
+	require.ErrorContains(t, err, "it is already at revision 2001 and cannot be lowered to 2001")
 	require.NoFileExists(t, to)
 	for _, target := range []int64{0, -1, 1<<62 + 1} {
 		_, err = revision.Rewrite(bounded(t), from, to, target)
-		require.ErrorContains(t, err, "no etcd comes to it")
+		require.ErrorContains(t, err, "it is out of range")
 	}
 	require.NoError(t, os.WriteFile(to, []byte("x"), 0o600))
 	_, err = revision.Rewrite(bounded(t), from, to, 5000)
-	require.ErrorContains(t, err, "it is there already")
+	require.ErrorContains(t, err, "the file already exists")
 	kept, err := os.ReadFile(to)
 	require.NoError(t, err)
 	require.Equal(t, "x", string(kept), "a file that is there stays")
@@ -159,7 +159,7 @@ func TestASnapshotIsMadeReadyOnDiskAndLeavesNothing(t *testing.T) {
 		})
 	}
 	_, err = revision.Prepare(bounded(t), bytes.NewReader(data), 1<<60, spool, nil)
-	require.ErrorContains(t, err, "MiB of disk and the spool folder has")
+	require.ErrorContains(t, err, "MiB of disk, but the spool directory has")
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, left)

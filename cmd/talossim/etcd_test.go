@@ -82,9 +82,9 @@ func TestKeysAreWrittenReadAndDeletedInTheEtcdThatAnswers(t *testing.T) {
 	_, err = etcd("delete", "/registry/a")
 	require.NoError(t, err)
 	_, err = etcd("get", "/registry/a")
-	require.EqualError(t, err, "there is no key /registry/a")
+	require.EqualError(t, err, "key /registry/a not found")
 	_, err = etcd("delete", "/registry/a")
-	require.EqualError(t, err, "there is no key /registry/a")
+	require.EqualError(t, err, "key /registry/a not found")
 }
 
 func TestWhereNoEtcdAnswersThatIsSaid(t *testing.T) {
@@ -92,5 +92,5 @@ func TestWhereNoEtcdAnswersThatIsSaid(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, talossim.NodesFile), []byte(`[{"name":"w-1","address":"127.0.30.153","role":"worker"}]`), 0o600))
 
 	_, err := ctl(t, "--dir", dir, "etcd", "list")
-	require.EqualError(t, err, "no control plane's etcd answers; it does once the cluster is bootstrapped")
+	require.EqualError(t, err, "etcd is not responding on any control plane; check that the cluster is bootstrapped")
 }

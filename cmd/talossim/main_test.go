@@ -103,7 +103,7 @@ func TestUpShowsTheMachinesAndCtlReachesThem(t *testing.T) {
 		"--talos-version", "v1.12.11")
 
 	p.shows("Time scale 50")
-	p.shows("cp-1 waits in maintenance mode; its certificate's fingerprint is ")
+	p.shows("cp-1 is in maintenance mode; its certificate fingerprint is ")
 
 	specs, err := talossim.ReadNodes(dir)
 	require.NoError(t, err)
@@ -112,17 +112,17 @@ func TestUpShowsTheMachinesAndCtlReachesThem(t *testing.T) {
 	require.Equal(t, "v1.12.11", specs[0].TalosVersion)
 
 	t.Run("another one on the same folder is refused", func(t *testing.T) {
-		require.ErrorContains(t, execute(t.Context(), io.Discard, "up", "--dir", dir), "another talossim runs on "+dir)
+		require.ErrorContains(t, execute(t.Context(), io.Discard, "up", "--dir", dir), "another talossim is running on "+dir)
 	})
 	t.Run("a machine that isn't there is named with those that are", func(t *testing.T) {
 		_, err := ctl(t, "--dir", dir, "power-off", "cp-9")
-		require.EqualError(t, err, `there is no machine "cp-9"; there are cp-1, w-1`)
+		require.EqualError(t, err, `unknown machine "cp-9"; the machines are cp-1, w-1`)
 	})
 	t.Run("a power cycle shows in a new fingerprint", func(t *testing.T) {
-		before := strings.Count(p.out.String(), "cp-1 waits")
+		before := strings.Count(p.out.String(), "cp-1 is in maintenance mode")
 		_, err := ctl(t, "--dir", dir, "power-cycle", "cp-1")
 		require.NoError(t, err)
-		require.Eventually(t, func() bool { return strings.Count(p.out.String(), "cp-1 waits") > before }, 3*time.Minute, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return strings.Count(p.out.String(), "cp-1 is in maintenance mode") > before }, 3*time.Minute, 10*time.Millisecond)
 	})
 	t.Run("a partitioned machine doesn't answer and a healed one does", func(t *testing.T) {
 		_, err := ctl(t, "--dir", dir, "partition", "w-1")
@@ -145,7 +145,7 @@ func TestUpShowsTheMachinesAndCtlReachesThem(t *testing.T) {
 
 	p.stop()
 	require.NoError(t, <-p.done)
-	p.shows("Stopping")
+	p.shows("Powering off")
 
 	_, err = ctl(t, "--dir", dir, "power-on", "cp-1")
 	require.ErrorContains(t, err, "start one with talossim up")
@@ -183,11 +183,11 @@ func TestJournalPrintsWhatANodeGot(t *testing.T) {
 	require.Empty(t, out, "the reset was dropped")
 
 	_, err = ctl(t, "--dir", dir, "journal", "cp-1", "-o", "xml")
-	require.ErrorContains(t, err, "--output is text or json")
+	require.ErrorContains(t, err, "--output must be text or json")
 	_, err = ctl(t, "--dir", dir, "journal", "cp-2")
-	require.ErrorContains(t, err, "has no machine cp-2 that was ever called")
+	require.ErrorContains(t, err, "has no journal for machine cp-2")
 	_, err = ctl(t, "--dir", dir, "journal", "../etc")
-	require.ErrorContains(t, err, "is not a machine's name")
+	require.ErrorContains(t, err, "is not a valid machine name")
 }
 
 func TestCredentialsAreMadeOnceAndKept(t *testing.T) {
@@ -208,7 +208,7 @@ func TestCredentialsAreMadeOnceAndKept(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, credentialsFile), []byte("{}"), 0o600))
 
 	_, err = credentials(dir)
-	require.ErrorContains(t, err, "delete it to have new keys made")
+	require.ErrorContains(t, err, "delete it to generate new keys")
 }
 
 // TestMain lets a test start this program as a process of its own: the S3 server changes its working directory.

@@ -61,20 +61,20 @@ func (b *broken) Close() error {
 
 // The names of the Suite's tests that a broken promise must fail.
 const (
-	readBack   = "what is written is read back, with the ETag that the write gave"
-	absent     = "an absent object is not found, and deleting it is no error"
+	readBack   = "a read returns the written data and its ETag"
+	absent     = "a missing object is not found, and deleting it succeeds"
 	createOnce = "an object is created once"
-	swap       = "an object is swapped only by who knows its ETag"
-	swapAbsent = "an absent object can't be swapped"
-	createRace = "of eight that create one object, one succeeds"
-	lostUpdate = "writers that swap one object lose no update"
-	tornRead   = "a reader never sees half of a write"
-	unchanged  = "a read of what is known is unchanged"
-	listing    = "a listing shows what a prefix holds, in order, after a key"
-	listMany   = "a listing goes past a thousand objects"
-	tooLarge   = "an object larger than the limit is refused and nothing is written"
-	badKeys    = "a key that is no key is refused"
-	endedCtx   = "a call whose context has ended does nothing"
+	swap       = "a swap requires the current ETag"
+	swapAbsent = "a missing object cannot be swapped"
+	createRace = "only one of eight concurrent creates succeeds"
+	lostUpdate = "concurrent swaps lose no update"
+	tornRead   = "a reader never sees a partial write"
+	unchanged  = "a read with the current ETag reports no change"
+	listing    = "a listing is ordered and honours the prefix and start key"
+	listMany   = "a listing continues past a thousand objects"
+	tooLarge   = "an oversized object is rejected and not written"
+	badKeys    = "an invalid key is rejected"
+	endedCtx   = "a call with a cancelled context does nothing"
 )
 
 // brokenPromise is one way to be no store.

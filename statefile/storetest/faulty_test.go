@@ -121,7 +121,7 @@ func TestAReadHasTheErrorOfItsFault(t *testing.T) {
 			if test.err != nil {
 				require.ErrorIs(t, err, test.err)
 				require.Nil(t, object)
-				require.ErrorContains(t, err, map[bool]string{true: "crashed", false: key}[errors.Is(err, storetest.ErrCrashed)])
+				require.ErrorContains(t, err, map[bool]string{true: "simulated crash", false: key}[errors.Is(err, storetest.ErrCrashed)])
 				return
 			}
 			require.NoError(t, err)
