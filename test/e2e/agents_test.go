@@ -48,7 +48,7 @@ func TestASignalStopsTheAgentSoonAndTheNextOneActsAtOnce(t *testing.T) {
 	a := w.startAgent("one")
 	w.awaitState("the cluster Ready", ready)
 	b := w.startAgent("two")
-	b.awaitSaying(0, "this one stands by")
+	b.awaitSaying(0, "this agent is on standby")
 	for n, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		once, was := w.askedOnce(), w.holder()
 		took := w.stopsSoon(a, s, once)
@@ -58,7 +58,7 @@ func TestASignalStopsTheAgentSoonAndTheNextOneActsAtOnce(t *testing.T) {
 		w.awaitState("the other agent applying a change", readyAt(w.push()))
 		t.Logf("%s: stopped after %s, the other one had applied a change %s later", s, took, time.Since(began))
 		a, b = b, w.startAgent(fmt.Sprintf("next-%d", n))
-		b.awaitSaying(0, "this one stands by")
+		b.awaitSaying(0, "this agent is on standby")
 	}
 	status := w.statusText("-o", "json")
 	require.Zero(t, status.code, status.err)
@@ -70,11 +70,11 @@ func TestASignalStopsAnAgentThatWaitsForItsBucketOrForMachines(t *testing.T) {
 	once := w.askedOnce()
 	w.bucket.Stop()
 	a := w.startAgent("one")
-	a.awaitSaying(0, "the store can't be reached")
+	a.awaitSaying(0, "the store is unreachable")
 	w.stopsSoon(a, syscall.SIGTERM, once)
 
 	b := w.startAgent("one")
-	b.awaitSaying(0, "the store can't be reached")
+	b.awaitSaying(0, "the store is unreachable")
 	w.startBucket()
 	w.awaitState("the cluster Ready once the bucket is there", ready)
 
@@ -117,7 +117,7 @@ func TestOneOfTwoAgentsActsAndTheOtherGoesOnWhenItIsKilledDuringBringUp(t *testi
 		before := w.changes()
 		got := w.ichor(append(w.agentArguments("three"), "--shards", "2")...)
 		assert.Equal(t, 2, got.code)
-		assert.Contains(t, got.err, "this state has 1 shard, and --shards says 2")
+		assert.Contains(t, got.err, "this state has 1 shard, but --shards is 2")
 		assert.Equal(t, before, w.changes())
 	})
 }

@@ -50,7 +50,7 @@ spec:
 	// The state's own place is never one, and neither is a destination that is only beside the one that was told.
 	got := w.once("state", "--backup-destination", "s3://fleet/state/backups")
 	assert.Equal(t, 2, got.code)
-	assert.Contains(t, got.err, "is where the state is")
+	assert.Contains(t, got.err, "overlaps the state")
 	beside := w.startAgent("one", "--backup-destination", "s3://fleet/backups/pro")
 	beside.awaitSaying(0, "start the agent with --backup-destination s3://fleet/backups/prod")
 	_, code = beside.stop(syscall.SIGTERM)

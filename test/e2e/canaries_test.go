@@ -172,7 +172,7 @@ func TestNoSecretLeavesTheAgentWhateverGoesWrong(t *testing.T) {
 	w.ichor(append([]string{"audit", "verify", "prod", "--age-identity", w.path("age.key"), "--fleet", w.checkout()}, w.stateArguments()...)...)
 	text := w.startAgent("text", "--log-format", "text")
 	await(t, "the other agent standing by", func(context.Context) error {
-		if !strings.Contains(text.log.String(), "this one stands by") {
+		if !strings.Contains(text.log.String(), "this agent is on standby") {
 			return fmt.Errorf("%s", tail(text.log.String()))
 		}
 		return nil
@@ -226,7 +226,7 @@ func (w *world) wrongCredentials(t *testing.T) {
 	w.awaitState("the token refused", gitProblem("token"))
 	got := w.once("expired") // and without a clone to go on with
 	assert.Equal(t, 2, got.code)
-	assert.Contains(t, got.err, "refuses the token or password")
+	assert.Contains(t, got.err, "rejected the token or password")
 	w.git.Authorize(gittest.Basic("x-access-token", w.token))
 	w.awaitState("the token taken again", ready)
 

@@ -317,7 +317,7 @@ func (w *world) withoutGit(t *testing.T, a *agent, s *signers) {
 		return nil
 	})
 	w.git.Stop()
-	w.awaitState("Git away", gitProblem("the connection was refused"))
+	w.awaitState("Git away", gitProblem("connection refused"))
 	w.awaitState("the operation done", inPhase("away", away, statefile.OperationCompleted))
 	before["Reboot w-1"]++
 	assert.Equal(t, before, w.disruptions())

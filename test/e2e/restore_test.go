@@ -205,7 +205,7 @@ func (r *restorable) paused(name, body, says string) {
 	assert.Equal(r.t, before, r.disruptions())
 	got := r.typed(pageResume, name, "--dry-run")
 	assert.Zero(r.t, got.code, "%s%s", got.out, got.err)
-	assert.Contains(r.t, got.out, name+" (etcd-restore hourly) goes on from its step preparing, after its pause number 1")
+	assert.Contains(r.t, got.out, name+" (etcd-restore hourly) resumes at step preparing, after pause 1")
 	got = r.typed(pageCancel, name, "--yes")
 	require.Zero(r.t, got.code, "%s%s", got.out, got.err)
 	r.awaitState(name+" cancelled", inPhase(name, text, statefile.OperationCancelled))
@@ -276,13 +276,13 @@ func (r *restorable) onlySaid() {
 	got := r.typed(pageDryRun, "", "--local-data-loss", "accepted")
 	assert.Zero(r.t, got.code, "%s%s", got.out, got.err)
 	assert.Contains(r.t, got.out, r.newer.Name+": taken ")
-	assert.Contains(r.t, got.out, "it goes gently, because etcd is healthy with 3 members")
+	assert.Contains(r.t, got.out, "etcd is healthy with 3 members, so only one machine is wiped")
 	got = r.typed(pageRestore, "", "--local-data-loss", "accepted", "--confirm", "prod", "--print")
 	assert.Zero(r.t, got.code, "%s%s", got.out, got.err)
 	assert.Contains(r.t, got.out, r.newer.SHA256)
 	got = r.typed(pageWithout, "", "--local-data-loss", "accepted", "--dry-run")
 	assert.Equal(r.t, 1, got.code, "%s%s", got.out, got.err)
-	assert.Contains(r.t, got.out, "cp-3 is off for good, and it answers")
+	assert.Contains(r.t, got.out, "declares cp-3 permanently down, but it responds")
 	got = r.typed(pageViaState, "", "--local-data-loss", "accepted", "--dry-run")
 	assert.Zero(r.t, got.code, "%s%s", got.out, got.err)
 	assert.Equal(r.t, before, r.disruptions())
@@ -296,7 +296,7 @@ func (r *restorable) refuseReplaced() {
 		got := r.handIn("restore", "--live", "--s3-credentials", r.path("s3.yaml"), "--local-data-loss", "accepted", "--confirm", "prod", "--snapshot", r.newer.Name)
 		assert.Equal(r.t, 1, got.code, "%s%s", got.out, got.err)
 		assert.Contains(r.t, got.err, r.newer.Name)
-		assert.NotContains(r.t, got.out, "signed for")
+		assert.NotContains(r.t, got.out, "Signed for")
 		// Where it was signed before, the agent refuses it; also under the digest of what stands there now.
 		r.paused("replaced", r.body(r.newer.Name, r.newer.SHA256), r.newer.Name)
 		r.paused("replaced-again", r.body(r.newer.Name, r.older.SHA256), r.newer.Name)
@@ -305,7 +305,7 @@ func (r *restorable) refuseReplaced() {
 
 func (r *restorable) refuseGone() {
 	r.inPlace(r.newer.Name, nil, func() { r.paused("pruned", r.body(r.newer.Name, r.newer.SHA256), r.newer.Name) })
-	r.paused("another", r.body(r.newer.Name, strings.Repeat("0", 64)), "it is another snapshot; sign anew")
+	r.paused("another", r.body(r.newer.Name, strings.Repeat("0", 64)), "sign a new operation for the intended snapshot")
 }
 
 func (r *restorable) restoreWithOneCommand() {
@@ -337,15 +337,15 @@ func (r *restorable) restoreWithOneCommand() {
 
 	got := <-done
 	require.Zero(r.t, got.code, "%s%s", got.out, got.err)
-	for _, want := range []string{"it goes gently, because etcd is healthy with 3 members", "what is lost:", "the way out, if it stops half way", "ichor restore --recover-cluster --cluster prod",
-		"signed for ichor-override@prod by alice@example.com", "(leaving)", "(joining)", "Completed: etcd is restored from " + r.newer.Name} {
+	for _, want := range []string{"etcd is healthy with 3 members, so only one machine is wiped", "Data loss:", "If the operation is interrupted", "ichor restore --recover-cluster --cluster prod",
+		"Signed for ichor-override@prod by alice@example.com", "(leaving)", "(joining)", "Completed: restored etcd from " + r.newer.Name} {
 		assert.Contains(r.t, got.out, want)
 	}
 	r.awaitState("the cluster Ready", ready)
 	name, _, _ := strings.Cut(got.out, " ")
 	shown := r.typed(pageShow, name)
 	assert.Zero(r.t, shown.code, "%s%s", shown.out, shown.err)
-	assert.Contains(r.t, shown.out, "Completed: etcd is restored from "+r.newer.Name)
+	assert.Contains(r.t, shown.out, "Completed: restored etcd from "+r.newer.Name)
 	shown = r.typed(pageStatus, "")
 	assert.Zero(r.t, shown.code, "%s%s", shown.out, shown.err)
 	assert.Regexp(r.t, name+` +etcd-restore +hourly +Completed`, shown.out)

@@ -58,14 +58,14 @@ func troubles() []trouble {
 			name:  "a machine can't be reached",
 			cause: func(w *world) { w.farm.Node("w-1").Partition() },
 			cure:  func(w *world) { w.farm.Node("w-1").Heal() },
-			says:  "w-1 can't be reached at", shown: machineIs("w-1", "Unreachable"), status: "w-1 can't be reached at", code: 1, once: 1,
+			says:  "cannot reach w-1 at", shown: machineIs("w-1", "Unreachable"), status: "cannot reach w-1 at", code: 1, once: 1,
 		},
 		{
 			name:  "the Git server can't be reached",
 			cause: func(w *world) { w.git.Stop() },
 			cure:  func(w *world) { w.git.Start() },
-			says:  "can't be reached: the connection was refused", shown: gitProblem("the connection was refused"),
-			status: "the connection was refused", once: 1,
+			says:  "is unreachable: connection refused", shown: gitProblem("connection refused"),
+			status: "connection refused", once: 1,
 		},
 		{
 			name:  "the Git token has expired",
@@ -77,7 +77,7 @@ func troubles() []trouble {
 			name:  "the bucket can't be reached",
 			cause: func(w *world) { w.bucket.Stop() },
 			cure:  func(w *world) { w.startBucket() },
-			says:  "the store can't be reached", status: "the store can't be reached", code: 2, once: 2,
+			says:  "the store is unreachable", status: "the store is unreachable", code: 2, once: 2,
 		},
 		{
 			name:  "the disk of the cache folder is full",
@@ -89,7 +89,7 @@ func troubles() []trouble {
 			name:  "the age identity is another one",
 			cause: func(w *world) { w.otherIdentity() },
 			cure:  func(w *world) { w.writeFile("age.key", w.identity.String()+"\n") },
-			says:  "it is sealed to other recipients", once: 1, starts: true,
+			says:  "it is encrypted to other recipients", once: 1, starts: true,
 		},
 	}
 }
@@ -285,7 +285,7 @@ func (w *world) changes() int {
 func repeated(lines []line) map[string]int {
 	counts := map[string]int{}
 	for _, one := range lines {
-		if one["msg"] != "passes are whole again" {
+		if one["msg"] != "reconciliation resumed" {
 			counts[one.text()]++
 		}
 	}
@@ -304,17 +304,17 @@ func TestAMachineWithAnotherUUIDIsNotTouched(t *testing.T) {
 	w.awaitState("the rest at work", machineIs("cp-1", "Ready"))
 	from := len(a.lines())
 	w.passes(a, 5)
-	assert.Empty(t, a.saying(from, "has the UUID"), "said again")
-	assert.Len(t, a.saying(0, "has the UUID "+worker.UUID()), 1)
+	assert.Empty(t, a.saying(from, "has UUID"), "said again")
+	assert.Len(t, a.saying(0, "has UUID "+worker.UUID()), 1)
 	assert.Empty(t, acceptedCalls(worker))
 	status := w.statusText()
 	assert.Equal(t, 1, status.code)
-	assert.Contains(t, status.out, "has the UUID "+worker.UUID())
+	assert.Contains(t, status.out, "has UUID "+worker.UUID())
 	_, code := a.stop(syscall.SIGTERM)
 	assert.Zero(t, code)
 	once := w.once("one")
 	assert.Equal(t, 1, once.code)
-	assert.Contains(t, once.err, "has the UUID "+worker.UUID())
+	assert.Contains(t, once.err, "has UUID "+worker.UUID())
 	w.startAgent("one")
 
 	// A machine's UUID doesn't change in Git: the entry goes, and one for the machine that is there comes.

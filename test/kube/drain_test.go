@@ -31,8 +31,8 @@ func stuck(t *testing.T, w *world) {
 		for _, pod := range round.Left {
 			require.False(t, pod.Terminating)
 			require.Equal(t, []kube.Budget{{Namespace: namespace, Name: "keep", Healthy: 2, Wanted: 2, Expected: 2}}, pod.Budgets)
-			require.Equal(t, "is held by the budget stuck/keep (0 disruptions allowed, 2 of 2 pods are healthy and 2 must be)", pod.Why)
-			require.Contains(t, round.Sentence(), namespace+"/"+pod.Name+" is held by the budget stuck/keep")
+			require.Equal(t, "is blocked by PodDisruptionBudget stuck/keep (0 disruptions allowed, 2 of 2 pods healthy, 2 required)", pod.Why)
+			require.Contains(t, round.Sentence(), namespace+"/"+pod.Name+" is blocked by PodDisruptionBudget stuck/keep")
 		}
 	}
 	require.Len(t, w.podsOn(t, namespace, "stuck-1"), 2)
@@ -132,7 +132,7 @@ func unmanaged(t *testing.T, w *world) {
 
 	round, err := client.Evict(within(t), node, kube.EvictOptions{})
 	require.NoError(t, err)
-	require.Equal(t, []string{"unmanaged/lonely has no controller that would make it anew elsewhere; delete it, or set spec.rollout.drain.force"}, round.Blocked)
+	require.Equal(t, []string{"unmanaged/lonely has no controller to recreate it; delete it, or set spec.rollout.drain.force"}, round.Blocked)
 	for _, pod := range w.podsOn(t, namespace, node.Name) {
 		require.Nil(t, pod.DeletionTimestamp, "nothing is evicted from a node that can't be drained: %s", pod.Name)
 	}
@@ -151,8 +151,8 @@ func twoBudgets(t *testing.T, w *world) {
 	require.NoError(t, err)
 	require.Len(t, round.Left, 1)
 	require.Len(t, round.Left[0].Budgets, 2)
-	require.Contains(t, round.Sentence(), "can't be evicted because several budgets cover it, which Kubernetes refuses: the budget twice/also (")
-	require.Contains(t, round.Sentence(), " and the budget twice/keep (")
+	require.Contains(t, round.Sentence(), "cannot be evicted because more than one PodDisruptionBudget covers it: PodDisruptionBudget twice/also (")
+	require.Contains(t, round.Sentence(), " and PodDisruptionBudget twice/keep (")
 	require.Nil(t, w.podsOn(t, namespace, "twice-1")[0].DeletionTimestamp)
 }
 
@@ -167,7 +167,7 @@ func slowPod(t *testing.T, w *world) {
 		round, err := client.Evict(within(t), node, kube.EvictOptions{})
 		require.NoError(t, err)
 		require.Equal(t, []kube.Pod{{Namespace: namespace, Name: pod.Name, Terminating: true}}, round.Left)
-		require.Equal(t, "1 pod on the way out: slow/"+pod.Name, round.Sentence())
+		require.Equal(t, "1 pod terminating: slow/"+pod.Name, round.Sentence())
 	}
 	kubelet.Release(namespace, pod.Name)
 	w.drain(t, node, kube.EvictOptions{}, nil)

@@ -38,7 +38,7 @@ func uncounted(t *testing.T, w *world) {
 		require.NoError(t, err)
 		require.Len(t, round.Left, 1)
 		require.False(t, round.Left[0].Terminating)
-		require.Contains(t, round.Sentence(), "uncounted/once-1 is held by the budget uncounted/keep, which isn't counted: ")
+		require.Contains(t, round.Sentence(), "uncounted/once-1 is blocked by PodDisruptionBudget uncounted/keep, whose status is out of date: ")
 		if !strings.Contains(round.Sentence(), "does not implement the scale subresource") {
 			return errors.New(round.Sentence())
 		}
@@ -81,8 +81,8 @@ func failingWebhook(t *testing.T, w *world) {
 	for _, left := range round.Left {
 		require.Equal(t, left.Namespace == free, left.Terminating, left)
 	}
-	require.Contains(t, round.Sentence(), guarded+"/"+pod.Name+" can't be evicted: Internal error occurred: failed calling webhook")
-	require.Contains(t, round.Sentence(), "1 other pod on the way out")
+	require.Contains(t, round.Sentence(), guarded+"/"+pod.Name+" cannot be evicted: Internal error occurred: failed calling webhook")
+	require.Contains(t, round.Sentence(), "1 other pod terminating")
 }
 
 // movedPod has a StatefulSet's pod made anew on another node between the list and the eviction.

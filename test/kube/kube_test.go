@@ -64,15 +64,15 @@ func credentials(t *testing.T, w *world) {
 	other, err := talos.GenerateBundle("v1.13")
 	require.NoError(t, err)
 	_, err = clientOf(t, other, w.bundle.KubernetesCA(), time.Now, w.server.Address()).Nodes(within(t))
-	require.ErrorContains(t, err, "the API server doesn't accept the certificate that Ichor minted")
+	require.ErrorContains(t, err, "the API server rejected Ichor's client certificate")
 	require.NotErrorIs(t, err, kube.ErrUnavailable)
 
 	_, err = clientOf(t, w.bundle, w.bundle.KubernetesCA(), func() time.Time { return time.Now().Add(-time.Hour) }, w.server.Address()).Nodes(within(t))
-	require.ErrorContains(t, err, "doesn't accept the certificate", "one that has ended is not accepted")
+	require.ErrorContains(t, err, "rejected Ichor's client certificate", "one that has ended is not accepted")
 
 	_, err = clientOf(t, w.bundle, other.KubernetesCA(), time.Now, w.server.Address()).Nodes(within(t))
 	require.ErrorIs(t, err, kube.ErrUnavailable, "a server of another cluster's authority is none of ours")
-	require.ErrorContains(t, err, "shows a certificate of another authority")
+	require.ErrorContains(t, err, "has a certificate from another CA")
 }
 
 func version(t *testing.T, w *world) {
@@ -214,7 +214,7 @@ func madeAnew(t *testing.T, w *world) {
 		})
 		err := one.call(w.client(t, between.address), node)
 		require.ErrorIs(t, err, kube.ErrChanged)
-		require.ErrorContains(t, err, "was made anew")
+		require.ErrorContains(t, err, "was recreated")
 		require.Equal(t, 1, between.refused(one.method, 409), "the API server itself refuses what was meant for the old one")
 		after := w.node(t, node.Name)
 		require.NotEqual(t, node.UID, after.UID)

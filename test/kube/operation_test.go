@@ -256,7 +256,7 @@ func TestASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
 	})
 	worker, boot := farm.Node("w-1"), farm.Node("w-1").BootID()
 	a.signs("reboot", fmt.Sprintf("  kind: node\n  node:\n    machineRef:\n      name: w-1\n      uuid: %s\n    action: reboot\n", worker.UUID()))
-	held := "is held by the budget web/keep (0 disruptions allowed, " // how many are healthy a busy machine's kubelets may say late
+	held := "is blocked by PodDisruptionBudget web/keep (0 disruptions allowed, " // how many are healthy a busy machine's kubelets may say late
 	a.until("reboot", "it says which budget holds which pod", func(op *statefile.OperationState) bool {
 		return op.Phase == statefile.OperationRunning && strings.Contains(op.Message, held)
 	})

@@ -34,8 +34,8 @@ func TestAnotherAPIServerServesWhenOneIsGone(t *testing.T) {
 	second.Kill()
 	_, err = client.Nodes(within(t))
 	require.ErrorIs(t, err, kube.ErrUnavailable)
-	require.ErrorContains(t, err, w.server.Address()+" refuses connections")
-	require.ErrorContains(t, err, second.Address()+" refuses connections")
+	require.ErrorContains(t, err, w.server.Address()+" refused the connection")
+	require.ErrorContains(t, err, second.Address()+" refused the connection")
 	require.ErrorIs(t, client.DeleteNode(within(t), node.Name, node.UID), kube.ErrUnavailable)
 
 	w.server.Start()
