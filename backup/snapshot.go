@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"ichor.maesh.dev/statefile"
 )
 
 // Snapshot is an entry of the index: a snapshot that this cluster took and stored.
@@ -24,6 +26,8 @@ type Snapshot struct {
 	Member            string `json:"member,omitempty"`
 	TalosVersion      string `json:"talosVersion,omitempty"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// CAs lets a restore detect a rotation since the snapshot.
+	CAs statefile.SnapshotCAs `json:"cas,omitzero"`
 	// PreRestore marks the safety snapshot of the data that a restore was about to replace. It is
 	// never a default.
 	PreRestore bool `json:"preRestore,omitempty"`

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -102,7 +103,7 @@ func (w *worker) desired(ctx context.Context, state *statefile.State, head *gits
 	if len(result.refused) > 0 {
 		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.refused}
 	}
-	next.SingleAgent = w.agent.config.SingleAgent
+	next.SingleAgent, next.Authorities = w.agent.config.SingleAgent, cainfo.Of(w.bundle)
 	next.Cluster = statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID()),
 		BundleFingerprint: w.bundle.Fingerprint(), CAs: w.bundle.CAs()}
 	if w.agent.backups == nil {

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -335,6 +336,9 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 		return fmt.Errorf("the index lists %s with SHA-256 %s, but the operation was signed for %s; sign a new operation for the intended snapshot",
 			listed.Name,
 			listed.SHA256, spec.Snapshot.SHA256)
+	}
+	if err := restorecheck.CheckRotation(cainfo.Of(w.bundle), spec.Snapshot.Name, &listed, spec.AcceptOlder); err != nil {
+		return err
 	}
 	known := w.revisionsElsewhere(ctx, desired, r)
 	for _, s := range contents.Snapshots {

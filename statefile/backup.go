@@ -58,17 +58,18 @@ type BackupAttempt struct {
 
 // StoredSnapshot describes a snapshot object. It mirrors the entry in the backup index.
 type StoredSnapshot struct {
-	Name              string    `json:"name"`
-	Time              time.Time `json:"time"`
-	SHA256            string    `json:"sha256"`
-	SealedSize        int64     `json:"sealedSize"`
-	Size              int64     `json:"size"`
-	Revision          int64     `json:"revision"`
-	Member            string    `json:"member,omitempty"`
-	TalosVersion      string    `json:"talosVersion,omitempty"`
-	KubernetesVersion string    `json:"kubernetesVersion,omitempty"`
-	PreRestore        bool      `json:"preRestore,omitempty"`
-	PreUpgrade        bool      `json:"preUpgrade,omitempty"`
+	Name              string      `json:"name"`
+	Time              time.Time   `json:"time"`
+	SHA256            string      `json:"sha256"`
+	SealedSize        int64       `json:"sealedSize"`
+	Size              int64       `json:"size"`
+	Revision          int64       `json:"revision"`
+	Member            string      `json:"member,omitempty"`
+	TalosVersion      string      `json:"talosVersion,omitempty"`
+	KubernetesVersion string      `json:"kubernetesVersion,omitempty"`
+	PreRestore        bool        `json:"preRestore,omitempty"`
+	PreUpgrade        bool        `json:"preUpgrade,omitempty"`
+	CAs               SnapshotCAs `json:"cas,omitzero"`
 }
 
 // BackupRequest is a request for a snapshot. It is handled once.

@@ -67,6 +67,8 @@ type State struct {
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// Manifests is set while a sync is due, or has left objects alone.
 	Manifests *ManifestSync `json:"manifests,omitempty"`
+	// Authorities lets commands show and check the CAs without the secrets bundle.
+	Authorities Authorities `json:"authorities,omitempty"`
 }
 
 // Origin describes how a state was created.

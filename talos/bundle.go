@@ -248,12 +248,11 @@ func (b *Bundle) SealingMaterial() SealingMaterial {
 // CAs returns the hex SHA-256 fingerprints of the CA certificates by name: os, kubernetes, etcd and
 // aggregator.
 func (b *Bundle) CAs() map[string]string {
-	names := map[string]string{"os": "os", "k8s": "kubernetes", "k8saggregator": "aggregator", "etcd": "etcd"}
 	prints := map[string]string{}
 	for name, pair := range authorities(b.secrets) {
 		block, _ := pem.Decode(pair.Crt)
 		sum := sha256.Sum256(block.Bytes)
-		prints[names[name]] = hex.EncodeToString(sum[:])
+		prints[caNames[name]] = hex.EncodeToString(sum[:])
 	}
 	return prints
 }

@@ -55,6 +55,8 @@ type Want struct {
 	Owner   backup.Owner
 	// Nodes are the control planes that may provide snapshots.
 	Nodes []backup.Node
+	// CAs are recorded with each snapshot.
+	CAs statefile.SnapshotCAs
 	// Hold suspends backups if its Reason is set.
 	Hold Verdict
 	// Named maps backup and snapshot names to the accepted restore that needs the snapshot. It

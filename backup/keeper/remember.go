@@ -74,12 +74,12 @@ func noteDrill(m *statefile.BackupState, s backup.Snapshot) {
 // stored makes the state's description of a snapshot from the index's, and back.
 func stored(s backup.Snapshot) *statefile.StoredSnapshot {
 	return &statefile.StoredSnapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
-		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade}
+		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, CAs: s.CAs}
 }
 
 func described(s *statefile.StoredSnapshot) backup.Snapshot {
 	return backup.Snapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
-		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade}
+		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, CAs: s.CAs}
 }
 
 // failed notes the end of an attempt that came to nothing.

@@ -243,6 +243,7 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, began time.Time
 		kubernetesVersion = c.Spec.KubernetesVersion
 	}
 	snapshot := place.Describe(taken, talosVersion, kubernetesVersion)
+	snapshot.CAs = want.CAs
 	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
 		if m.Attempt != nil {
 			snapshot.PreRestore = slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {

@@ -74,7 +74,7 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 		"CIDR in which new machines are configured without a fingerprint (may be repeated)")
 	flags.BoolVar(&f.options.BumpRevision, "revision-bump", true, "raise the etcd revision so that running clients reload their data")
 	flags.Int64Var(&f.options.MinRevision, "min-revision", 0, "start etcd above this revision, if no state or backup records it")
-	flags.BoolVar(&f.options.AcceptOlder, "accept-older", false, "allow a snapshot from more than one Kubernetes minor version ago")
+	flags.BoolVar(&f.options.AcceptOlder, "accept-older", false, "allow a snapshot from before a CA rotation, or over one Kubernetes minor version old")
 	flags.BoolVar(&f.options.DryRun, "dry-run", false, "print the plan and change nothing; exit 1 if it is blocked")
 	flags.BoolVar(&f.options.StartOver, "start-over", false, "abandon the recovery in progress and start a new one")
 	flags.StringVar(&f.options.SpoolDir, "spool", "", "private directory with space for three times the snapshot (default: in the cache directory)")

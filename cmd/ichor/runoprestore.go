@@ -36,7 +36,7 @@ func (f *restoreOpFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.localDataLoss, "local-data-loss", "", "set to accepted to allow erasing local pod data on control planes")
 	flags.BoolVar(&f.bump, "revision-bump", true, "raise the etcd revision so that running clients reload their data")
 	flags.BoolVar(&f.acceptUnlisted, "accept-unlisted", false, "allow a snapshot that is not in the backup index")
-	flags.BoolVar(&f.acceptOlder, "accept-older", false, "allow a snapshot from more than one Kubernetes minor version ago")
+	flags.BoolVar(&f.acceptOlder, "accept-older", false, "allow a snapshot from before a CA rotation, or over one Kubernetes minor version old")
 	flags.BoolVar(&f.noFetch, "no-fetch", false, "do not download the snapshot for the plan; the agent still verifies it")
 	flags.BoolVar(&f.noLook, "no-look", false, "do not probe the control planes for the plan; the agent still does")
 	flags.StringVar(&f.keyFile, "s3-credentials", "", "plain or encrypted file with accessKeyID and secretAccessKey, instead of the backup's")

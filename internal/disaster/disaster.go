@@ -39,7 +39,7 @@ type Options struct {
 	StartOver, BumpRevision, DryRun bool
 	MinRevision                     int64
 	SpoolDir, WorkDir               string
-	// AcceptOlder permits a snapshot from more than one Kubernetes minor version ago.
+	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool
 	// OpenState is nil if the state is lost.
 	OpenState func(context.Context) (statefile.Store, error)

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/snapshots"
@@ -214,6 +215,10 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 		_ = ready.Close()
 		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see each "+
 			"snapshot's versions")
+	}
+	if err := restorecheck.CheckRotation(cainfo.Of(r.source.Bundle), ready.Name, ready.Listed, r.AcceptOlder); err != nil {
+		_ = ready.Close()
+		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see the snapshots")
 	}
 	m := &recovery.Marker{
 		Cluster:  recovery.Cluster{Name: r.Name, ID: r.source.Owner.ClusterID},

@@ -65,7 +65,7 @@ type RestoreRequest struct {
 	PlainRevision bool
 	// AcceptUnlisted permits a snapshot that the index doesn't list.
 	AcceptUnlisted bool
-	// AcceptOlder permits a snapshot from more than one Kubernetes minor version ago.
+	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool
 }
 

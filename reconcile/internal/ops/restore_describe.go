@@ -49,6 +49,8 @@ type RestoreKnown struct {
 	Inside []string
 	// RecoverFlags are the extra flags that 'ichor restore --recover-cluster' needs.
 	RecoverFlags string
+	// Authorities are the CAs of the secrets bundle in Git, if it was opened.
+	Authorities statefile.Authorities
 }
 
 // DescribeRestore is [DescribeOperation] with additional information about a restore.
@@ -68,6 +70,7 @@ func describeRestore(d *description) {
 	if forecast != nil {
 		d.checkVersions(restore, forecast.releases)
 	}
+	d.checkRotation(restore)
 	if !restore.BumpsRevision() {
 		d.warn("revisionBump: false moves etcd's revision backwards, so running controllers and pods that watch the API can silently keep stale data; " +
 			"Ichor restarts kubelets, kube-proxy, Cilium and Flannel, and you must restart the rest")
@@ -97,6 +100,20 @@ func (d *description) checkVersions(restore schema.RestoreOperation, nodes resto
 	}
 	if err := nodes.Check(restorecheck.SnapshotOf(contents, d.known.Snapshot), restore.AcceptOlder); err != nil {
 		d.block("%s", err)
+	}
+}
+
+// checkRotation prefers the CAs in the state, because Git lags until a rotation is finished.
+func (d *description) checkRotation(restore schema.RestoreOperation) {
+	known := cmp.Or(d.known, &RestoreKnown{})
+	current := known.Authorities
+	if d.state != nil && d.state.Authorities != nil {
+		current = d.state.Authorities
+	}
+	if err := restorecheck.CheckRotation(current, restore.Snapshot.Name, known.Snapshot, restore.AcceptOlder); err != nil {
+		d.block("%s", err)
+	} else if rotated := restorecheck.RotatedSince(current, restore.Snapshot.Name, known.Snapshot); len(rotated) > 0 {
+		d.warn("the snapshot is from before a rotation of the %s: the CAs stay, but Secrets and access rules revoked since then come back", restorecheck.NameCAs(rotated))
 	}
 }
 

@@ -1,0 +1,16 @@
+// Package cainfo describes the CAs of a secrets bundle in the form that is stored.
+package cainfo
+
+import (
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Of returns the bundle's CAs, by the names of [talos.Bundle.CAs].
+func Of(b *talos.Bundle) statefile.Authorities {
+	fingerprints, all := b.CAs(), statefile.Authorities{}
+	for name, certificate := range b.CACertificates() {
+		all[name] = statefile.Authority{SHA256: fingerprints[name], NotBefore: certificate.NotBefore.UTC(), NotAfter: certificate.NotAfter.UTC()}
+	}
+	return all
+}

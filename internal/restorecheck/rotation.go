@@ -1,0 +1,51 @@
+package restorecheck
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/statefile"
+)
+
+// generationSpan is the most that the start times of CAs from one 'gen secrets' differ by.
+const generationSpan = time.Minute
+
+// RotatedSince returns the CAs, "Talos" and "Kubernetes", that were replaced after a snapshot was
+// taken. listed is the snapshot's index entry, or nil. If that has no fingerprints, the snapshot's
+// time decides; an unlisted snapshot has it in its name.
+func RotatedSince(current statefile.Authorities, name string, listed *backup.Snapshot) (rotated []string) {
+	var recorded statefile.SnapshotCAs
+	taken, _ := backup.ParseName(name)
+	if listed != nil && listed.Name != "" {
+		recorded, taken = listed.CAs, listed.Time
+	}
+	// The etcd CA is never rotated, so it dates the bundle.
+	generated := current["etcd"].NotBefore
+	check := func(label, fingerprint string, ca statefile.Authority) {
+		// A snapshot that predates an original CA shows a wrong clock, not a rotation.
+		wrongClock := taken.Before(generated) && ca.NotBefore.Sub(generated) < generationSpan
+		switch {
+		case ca.SHA256 == "":
+		case fingerprint != "" && fingerprint != ca.SHA256, fingerprint == "" && !taken.IsZero() && taken.Before(ca.NotBefore) && !wrongClock:
+			rotated = append(rotated, label)
+		}
+	}
+	check("Talos", recorded.Talos, current["os"])
+	check("Kubernetes", recorded.Kubernetes, current["kubernetes"])
+	return rotated
+}
+
+// CheckRotation returns an error for a snapshot from before a CA rotation, unless that is accepted.
+func CheckRotation(current statefile.Authorities, name string, listed *backup.Snapshot, acceptOlder bool) error {
+	rotated := RotatedSince(current, name, listed)
+	if len(rotated) == 0 || acceptOlder {
+		return nil
+	}
+	return fmt.Errorf("the snapshot %s is from before a rotation of the %s, so it restores credentials and access rules that may have been revoked; "+
+		"use a later snapshot, or --accept-older", name, NameCAs(rotated))
+}
+
+// NameCAs formats the result of RotatedSince.
+func NameCAs(rotated []string) string { return strings.Join(rotated, " CA and the ") + " CA" }
