@@ -13,7 +13,7 @@ import (
 func (w *worker) observeGates(ctx context.Context, desired Cluster, next *statefile.State) *healthgate.View {
 	request := healthgate.Request{Spec: desired.Object.Spec.Rollout}
 	request.OSDs = slices.ContainsFunc(next.Operations, func(op *statefile.OperationState) bool {
-		return op.Action == schema.ActionRemove && !op.Phase.Over()
+		return (op.Action == schema.ActionRemove || op.Kind == string(schema.OperationShutdown)) && !op.Phase.Over()
 	})
 	for _, e := range next.Evictions {
 		request.LonghornNamespaces = append(request.LonghornNamespaces, e.Namespace)

@@ -54,6 +54,12 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 			return false, nil // pods need a moment to go: the next look comes when the pass is over
 		}
 		acted = true
+		if core.StopsCluster(base, action.Kind, action.Operation) {
+			if accepted, err := w.settleShutdown(ctx); err != nil || !accepted {
+				return true, err
+			}
+			continue
+		}
 		if action.Kind != ActFirstConfig {
 			return true, nil
 		}
@@ -97,7 +103,7 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 		c.Worker = !m.ControlPlane
 	}
 	spec := gate.CallSpecs[action.Kind]
-	if spec.Quorum != gate.LeavesEtcdAlone && base.Bootstrap != nil && !c.Worker {
+	if spec.Quorum != gate.LeavesEtcdAlone && base.Bootstrap != nil && !c.Worker && !core.StopsCluster(base, action.Kind, action.Operation) {
 		c.ReadEtcd = func(ctx context.Context) core.EtcdView { return w.etcdNow(ctx, desired, in) }
 	}
 	switch {

@@ -262,7 +262,8 @@ func levelOf(c statefile.Condition) slog.Level {
 		return slog.LevelError
 	case "Ready", "NotApproved", "NotLookedAt", "Paused", "Waiting", "InProgress", "Configuring", "Booting", "WaitingForBootstrap",
 		"NotBootstrapped", "Bootstrapping", "Joining", "Transitioning", "ChangePending", "RollingOut", "Operating", "Locked",
-		"Restoring", "Removing", "Removed", "Stabilizing", "Upgrading", "UpgradePending", "Starting", "Standby", "NodeUpdatePending":
+		"Restoring", "Removing", "Removed", "Stabilizing", "Upgrading", "UpgradePending", "Starting", "Standby", "NodeUpdatePending",
+		"ShuttingDown", "ShutDown":
 		return slog.LevelInfo
 	case "MachinesNotReady":
 		return slog.LevelInfo // each machine is logged at its own level

@@ -26,6 +26,9 @@ func (d *decoder) checkOperation(spec OperationSpec) {
 	if spec.EtcdRestore != nil {
 		d.checkRestore(*spec.EtcdRestore)
 	}
+	if spec.Shutdown != nil {
+		d.checkShutdown(*spec.Shutdown)
+	}
 	if given, want := spec.Confirmation(); given != "" && want != "" && given != want {
 		at := "spec." + spec.Type().Body + ".confirm"
 		d.problem(d.at(at), "%s is %s, but the %s is %s; they must match", at, shown(given), spec.Type().Confirm, shown(want))

@@ -156,7 +156,7 @@ func placeFormats() map[string]*format {
 func choiceFormats() map[string]*format {
 	choice := func(values ...string) *format { return &format{want: either(values), enum: values} }
 	operations := choice(operationKinds()...)
-	operations.later = []string{"shutdown", "ca-rotation"}
+	operations.later = []string{"ca-rotation"}
 	return map[string]*format{
 		"controlPlanes": {want: "1, 3 or 5 (an even number adds no fault tolerance)", ints: []int{1, 3, 5}},
 		"kept":          {want: "0 or more", least: 0},

@@ -27,6 +27,7 @@ const (
 	OperationCancel      OperationKind = "cancel"
 
 	OperationAdoptCluster OperationKind = "adopt-cluster"
+	OperationPause        OperationKind = "pause"
 )
 
 // OperationSpec describes the requested action. Only the body that matches kind may be set.
@@ -57,6 +58,10 @@ type OperationSpec struct {
 	Cancel *CancelOperation `json:"cancel,omitempty"`
 	// AdoptCluster adopts all approved machines, for kind: adopt-cluster.
 	AdoptCluster *AdoptClusterOperation `json:"adoptCluster,omitempty"`
+	// Shutdown powers off the whole cluster, for kind: shutdown.
+	Shutdown *ShutdownOperation `json:"shutdown,omitempty"`
+	// Pause stops a running operation at its next safe step, for kind: pause.
+	Pause *PauseOperation `json:"pause,omitempty"`
 }
 
 // MachineRef names exactly one machine.
@@ -134,7 +139,7 @@ type RestoreOperation struct {
 	RevisionBump *bool `json:"revisionBump,omitempty"`
 	// AcceptUnlisted permits a snapshot that is not listed in the index.
 	AcceptUnlisted bool `json:"acceptUnlisted,omitempty"`
-	// AcceptOlder permits a snapshot from more than one Kubernetes minor version ago.
+	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool `json:"acceptOlder,omitempty"`
 }
 
@@ -175,6 +180,14 @@ type CancelOperation struct {
 	// Operation is the operation's name.
 	Operation string `json:"operation" is:"label"`
 	// Digest is the SHA-256 of the operation's file.
+	Digest string `json:"digest" is:"sha256"`
+}
+
+// PauseOperation stops a running operation at its next safe step.
+type PauseOperation struct {
+	// Operation is the running operation's name.
+	Operation string `json:"operation" is:"label"`
+	// Digest is the SHA-256 of the running operation's file.
 	Digest string `json:"digest" is:"sha256"`
 }
 

@@ -44,7 +44,7 @@ func (s OperationSpec) Type() OperationType {
 	return kind.Type(s.action())
 }
 
-// NeedsOverride reports whether the operation needs the override namespace. A resume or cancel also
+// NeedsOverride reports whether the operation needs the override namespace. A pause, resume or cancel also
 // needs it if the operation that it names does, which the caller must check.
 func (s OperationSpec) NeedsOverride() bool {
 	t := s.Kind.Type(s.action())
@@ -57,7 +57,7 @@ func (s OperationSpec) NeedsOverride() bool {
 // Machine returns the machine that the operation acts on, or nil.
 func (s OperationSpec) Machine() *MachineRef { return bodyField[MachineRef](s, "MachineRef") }
 
-// Controlled returns the operation that a resume or cancel names. For other kinds both are empty.
+// Controlled returns the operation that a pause, resume or cancel names. For other kinds both are empty.
 func (s OperationSpec) Controlled() (name, digest string) {
 	if s.Type().Target != TargetOperation {
 		return "", ""

@@ -83,6 +83,10 @@ func summarizeResume(s OperationSpec) string {
 	return fmt.Sprintf("resumes the operation %s (digest %s) of %s from pause %d", s.Resume.Operation, s.Resume.Digest, s.ClusterRef.Name, s.Resume.Pause)
 }
 
+func summarizePause(s OperationSpec) string {
+	return fmt.Sprintf("pauses the operation %s (digest %s) of %s at its next safe step", s.Pause.Operation, s.Pause.Digest, s.ClusterRef.Name)
+}
+
 func summarizeCancel(s OperationSpec) string {
 	return fmt.Sprintf("cancels the operation %s (digest %s) of %s", s.Cancel.Operation, s.Cancel.Digest, s.ClusterRef.Name)
 }
@@ -105,7 +109,7 @@ func summarizeRestore(s OperationSpec) string {
 		text += "; the snapshot need not be listed in the index"
 	}
 	if restore.AcceptOlder {
-		text += "; the snapshot may be more than one Kubernetes minor version old"
+		text += "; the snapshot may be more than one Kubernetes minor version old, or from before a CA rotation"
 	}
 	return text
 }

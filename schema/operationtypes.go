@@ -135,6 +135,20 @@ use 'ichor restore --recover-cluster'.`,
 earlier etcd, restore a snapshot instead. You must type the cluster's name.`,
 	summary: summarizeBootstrap,
 }, {
+	Kind: OperationShutdown, Body: "shutdown", Target: TargetCluster, Confirm: TargetCluster, Override: true,
+	Short: "Power off a whole cluster; completes when the machines are back",
+	Long: `Takes a snapshot, then shuts down the workers, the control planes, and the agent's own machine last.
+Nothing is drained. The operation rests in ShutDown until you power the machines on, in any order.
+You must type the cluster's name. To shut down one machine, use 'ichor run-op node shutdown'.`,
+	summary: summarizeShutdown,
+}, {
+	Kind: OperationPause, Body: "pause", Target: TargetOperation,
+	Options: []OperationOption{optionDigest},
+	Short:   "Pause a running operation at its next safe step",
+	Long: `Stops a running operation before its next change, until you resume or cancel it. A change in progress,
+such as a reboot, finishes first. A restore cannot be paused once it has written its marker.`,
+	summary: summarizePause,
+}, {
 	Kind: OperationResume, Body: "resume", Target: TargetOperation,
 	Options: []OperationOption{optionDigest, {Field: "pause", Help: "the number of the pause to end (default: from the state)"}},
 	Short:   "Resume a paused operation",

@@ -123,6 +123,8 @@ type OperationState struct {
 	WayOut string `json:"wayOut,omitempty"`
 	// Reinstall is set if the machine of an upgrade already showed its target.
 	Reinstall bool `json:"reinstall,omitempty"`
+	// Shutdown is the progress of a cluster shutdown. It is cleared when the operation ends.
+	Shutdown *ClusterShutdown `json:"shutdown,omitempty"`
 }
 
 // lockHolder is the holder of the cluster lock while the operation has it.

@@ -758,7 +758,7 @@ spec:
   - name: target-paused
     scope: operation
     field: spec
-    when: "!oldSelf.hasValue() && self.spec.kind in ['node', 'adopt', 'adopt-cluster', 'bootstrap', 'etcd-restore']"
+    when: "!oldSelf.hasValue() && self.spec.kind in ['node', 'adopt', 'adopt-cluster', 'bootstrap', 'etcd-restore', 'shutdown']"
     expr: "!('ichor.maesh.dev/paused' in cluster.metadata.annotations)"
     message: >-
       "%s cannot act on %s: the cluster is paused (%s); remove the annotation ichor.maesh.dev/paused first"

@@ -80,11 +80,11 @@ func (a *app) memberCommand(name, action string) *cobra.Command {
 }
 
 func (a *app) operationsCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "operation", Short: "List, show, resume or cancel operations"}
+	cmd := &cobra.Command{Use: "operation", Short: "List, show, pause, resume or cancel operations"}
 	get := a.opShowCommand()
 	get.Use, get.Example = "get NAME", "  ichor operation get 20261129-reboot-w-1 --follow"
 	list := a.opListCommand()
 	list.Example = "  ichor operation list --all"
-	cmd.AddCommand(get, list, a.operationCommand("resume", schema.OperationResume.Type("")), a.operationCommand("cancel", schema.OperationCancel.Type("")))
+	cmd.AddCommand(get, list, a.operationCommand("pause", schema.OperationPause.Type("")), a.operationCommand("resume", schema.OperationResume.Type("")), a.operationCommand("cancel", schema.OperationCancel.Type("")))
 	return cmd
 }

@@ -17,7 +17,7 @@ import (
 // Request is what to observe.
 type Request struct {
 	Spec schema.RolloutSpec
-	// OSDs requests the placement of Ceph's OSDs, which only a removal needs.
+	// OSDs requests the placement of Ceph's OSDs, which only a removal or a cluster shutdown needs.
 	OSDs bool
 	// LonghornNamespaces have evictions to undo. Spec may no longer name them.
 	LonghornNamespaces []string
@@ -31,6 +31,18 @@ type View struct {
 	LonghornNodes map[string]LonghornNodes
 	// OSDs lists Ceph's OSDs by Node name or hostname label.
 	OSDs map[string][]string
+}
+
+// HoldsData reports whether a node has Longhorn replicas or Ceph OSDs.
+func (v *View) HoldsData(node kube.Node) bool {
+	for _, nodes := range v.LonghornNodes {
+		for _, disk := range nodes[node.Name].Status.Disks {
+			if disk != nil && len(disk.Replicas) > 0 {
+				return true
+			}
+		}
+	}
+	return len(v.OSDsOn(node)) > 0
 }
 
 // Observe evaluates every gate once. Without an API, each reports ErrUnsupported.

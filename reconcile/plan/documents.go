@@ -100,7 +100,7 @@ func (c *clusterPlan) operations() {
 		}
 		namespace := operation.Namespaces(o.Spec, false)[0]
 		sign := fmt.Sprintf("it needs a signature for namespace %s in %s.sig", namespace, o.Source.File)
-		if kind := o.Spec.Kind; kind == schema.OperationResume || kind == schema.OperationCancel {
+		if o.Spec.Type().Target == schema.TargetOperation {
 			namespace, sign = "", fmt.Sprintf("it needs a signature in %s.sig, for the same namespace as the operation that it names", o.Source.File)
 		}
 		c.out.Operations = append(c.out.Operations, Operation{Name: o.Metadata.Name, Kind: string(o.Spec.Kind), Namespace: namespace,

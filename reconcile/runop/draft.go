@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -101,6 +102,14 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 		if spec.AdoptCluster.Machines == 0 {
 			err = usage("set uuid and 'approved: true' on its machines", "%s has no approved machines", cluster.Metadata.Name)
 		}
+		return spec, err
+	}
+	if t.Kind == schema.OperationShutdown {
+		machines := core.ShutdownMachines(target.Cluster, options.State)
+		if len(machines) == 0 {
+			err = usage("name another cluster with --cluster", "%s has no approved machines", cluster.Metadata.Name)
+		}
+		spec.Shutdown = schema.ShutdownOf(request.Confirm, machines)
 		return spec, err
 	}
 	if t.Action == schema.ActionUpgrade && request.Image == "" && target.Machine != nil {

@@ -160,7 +160,8 @@ func (a Action) String() string {
 }
 
 // Plan is the result of a decision: the state to store, then the actions to run in order. The first
-// action is always safe; a later one only if all before it are first configs or Node updates.
+// action is always safe; a later one only if all before it are first configs, Node updates or
+// calls of a cluster shutdown.
 type Plan struct {
 	Next    *statefile.State
 	Actions []Action

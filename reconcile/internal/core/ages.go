@@ -82,6 +82,7 @@ func moments(s *statefile.State) map[timeMark]bool {
 		}
 		add(SilentMoment(op), op.SilentSince)
 		add(StepMoment(op), op.StepSince)
+		shutdownMoments(op.Shutdown, add)
 		if op.Evacuation != nil {
 			add(DrainMoment(op.Target, op.Evacuation), op.Evacuation.Since)
 		}

@@ -128,6 +128,7 @@ type Input struct {
 	NodeName       string
 	LocalAddresses []string
 	RecoverFlags   string
+	StateEndpoint  string // the host of the state backend, if it has one
 	aside          AsideWorkers
 	previous       *Previous
 	jobResult      func(Action) JobResult

@@ -122,6 +122,7 @@ func cloneOperations(list []*statefile.OperationState) []*statefile.OperationSta
 	for n, op := range list {
 		one := *op
 		one.Evacuation = clonePointer(op.Evacuation)
+		one.Shutdown = cloneShutdown(op.Shutdown)
 		one.Steps = append([]statefile.OperationStep(nil), op.Steps...)
 		if op.Sent != nil {
 			one.Sent = make(map[string]int, len(op.Sent))

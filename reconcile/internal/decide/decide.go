@@ -51,6 +51,10 @@ func decide(d *steps.Decision) {
 		ops.RunRestore(d, op)
 		return
 	}
+	if op := core.ShuttingDown(d.Next); op != nil {
+		ops.RunClusterShutdown(d, op)
+		return
+	}
 	first := converge.EnrollMachines(d)
 	if r := d.Next.Rollout; r != nil && r.Stopped == "" && (r.Phase == converge.PhaseTry || r.Phase == converge.PhaseTried) {
 		first = nil // A tried config reverts unless it is confirmed soon.

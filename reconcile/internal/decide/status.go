@@ -58,7 +58,8 @@ func writeStatus(d *steps.Decision) {
 	setReady(d, &d.Next.Ready, false, clusterStatus(d, ready, total, notReady))
 	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
 	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
-	if !d.Next.Ready.Status && !awaitsRemoval && d.Next.Ready.Reason != "Paused" && d.Next.Ready.Reason != "OperationPaused" && d.Next.Ready.Reason != "ClockSkew" && d.Next.Ready.Reason != "GateBlocked" {
+	awaitsOperator := slices.Contains([]string{"Paused", "OperationPaused", "ClockSkew", "GateBlocked", "ShutDown"}, d.Next.Ready.Reason)
+	if !d.Next.Ready.Status && !awaitsRemoval && !awaitsOperator {
 		d.Plan.Busy = true
 	}
 	d.Plan.Next = d.Next

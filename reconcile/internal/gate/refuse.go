@@ -205,6 +205,9 @@ func refuseBootstrap(a Attempt) string {
 // refuseQuorum prevents permanent loss of quorum, and temporary loss if etcd has two or more
 // members. Signed operations also require every member to be healthy.
 func refuseQuorum(a Attempt) string {
+	if core.StopsCluster(a.State, a.Action.Kind, a.Action.Operation) {
+		return "" // Its signer asked for the loss of quorum.
+	}
 	policy := CallSpecs[a.Action.Kind].Quorum
 	if policy == LeavesEtcdAlone || a.Worker && policy != removesMember && policy != pausesMember {
 		return ""

@@ -12,24 +12,16 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// namedOperation returns the accepted operation that a resume or cancel names, or nil.
+// namedOperation returns the accepted operation that a pause, resume or cancel names, or nil.
 func namedOperation(d *steps.Decision, spec schema.OperationSpec) *statefile.OperationState {
-	name, digest := "", ""
-	switch {
-	case spec.Resume != nil:
-		name, digest = spec.Resume.Operation, spec.Resume.Digest
-	case spec.Cancel != nil:
-		name, digest = spec.Cancel.Operation, spec.Cancel.Digest
-	default:
-		return nil
-	}
+	name, digest := spec.Controlled()
 	if op := core.AcceptedOperation(d.Next, digest); op != nil && op.Name == name {
 		return op
 	}
 	return nil
 }
 
-// checkControl validates a resume or cancel against the current state. It refuses, never waits.
+// checkControl validates a pause, resume or cancel against the current state. It refuses, never waits.
 func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refusal {
 	no := func(reason operation.Reason, format string, args ...any) *operation.Refusal {
 		return &operation.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
@@ -42,6 +34,9 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		return no(refusedOperationUnknown, "%s is a %s operation, which cannot be resumed or cancelled", op.Name, op.Kind)
 	case op.Phase.Over():
 		return no(refusedIsOver, "%s is already %s", op.Name, op.Phase)
+	}
+	if spec.Pause != nil {
+		return mayNotPause(op)
 	}
 	if r := spec.Resume; r != nil {
 		switch {
@@ -59,7 +54,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		}
 		return nil
 	}
-	if atGates(op) {
+	if atGates(op) || op.Phase == statefile.OperationShutDown && op.Shutdown != nil {
 		return nil
 	}
 	switch op.Phase {
@@ -68,7 +63,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	case statefile.OperationShutDown:
 		return no(refusedIsRunning, "%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	}
-	return no(refusedIsRunning, "%s is running (%s); only a pending or paused operation can be cancelled", op.Name, cmp.Or(op.Step, "starting"))
+	return no(refusedIsRunning, "%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(op.Step, "starting"))
 }
 
 // mayNotTurn returns why a restore that has written its marker cannot be cancelled, or "".
@@ -94,13 +89,17 @@ func controlWaits(d *steps.Decision, spec schema.OperationSpec) string {
 		if l := d.Next.Lock; l != nil && l.Holder == core.OperationLock(op.Digest) {
 			return "" // A restore with a marker keeps the lock while paused.
 		}
-		return lockTaken(d)
+		return cmp.Or(shutdownFirst(d, op), lockTaken(d))
 	}
 	return ""
 }
 
-// Control executes a resume or cancel.
+// Control executes a pause, resume or cancel.
 func Control(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
+	if spec.Pause != nil {
+		awaitPause(d, op, spec)
+		return
+	}
 	if refusal := checkControl(d, spec); refusal != nil {
 		refuseAccepted(d, op, refusal.Reason, refusal.Message)
 		return

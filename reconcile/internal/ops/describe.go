@@ -50,6 +50,8 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 		proc.describe(d)
 	case op.Spec.Resume != nil:
 		d.resume(*op.Spec.Resume)
+	case op.Spec.Pause != nil:
+		d.pause(*op.Spec.Pause)
 	case op.Spec.Cancel != nil:
 		d.cancel(*op.Spec.Cancel)
 	}
@@ -97,7 +99,7 @@ func (d *description) others() {
 		return
 	}
 	switch d.spec.Kind {
-	case schema.OperationResume, schema.OperationCancel, schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
+	case schema.OperationPause, schema.OperationResume, schema.OperationCancel, schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
 		return
 	}
 	for _, other := range d.state.Operations {
@@ -110,6 +112,10 @@ func (d *description) others() {
 				other.Name, cmp.Or(other.FailureReason, "no reason given"))
 		case statefile.OperationRunning:
 			d.block("operation %s is running (%s); wait for it to finish", other.Name, cmp.Or(other.Step, "starting"))
+		case statefile.OperationShutDown:
+			if other.Shutdown != nil {
+				d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)
+			}
 		case statefile.OperationPending:
 			d.warn("operation %s is queued and runs first", other.Name)
 		}

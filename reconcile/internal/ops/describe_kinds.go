@@ -55,15 +55,9 @@ func Numbered(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// operationNamed returns the operation that a resume or cancel names, or nil.
+// operationNamed returns the operation that a pause, resume or cancel names, or nil.
 func (d *description) operationNamed() *statefile.OperationState {
-	digest := ""
-	switch {
-	case d.spec.Resume != nil:
-		digest = d.spec.Resume.Digest
-	case d.spec.Cancel != nil:
-		digest = d.spec.Cancel.Digest
-	}
+	_, digest := d.spec.Controlled()
 	if d.state == nil || digest == "" {
 		return nil
 	}
@@ -100,12 +94,14 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 		d.block("%s is already %s", op.Name, op.Phase)
 	case op.Marked:
 		d.turn(op)
+	case op.Phase == statefile.OperationShutDown && op.Shutdown != nil:
+		d.step("%s stops waiting for the machines to return; rollouts, backups and alerts resume", op.Name)
 	case op.Phase == statefile.OperationShutDown:
 		d.block("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	case atGates(op):
 		d.step("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op))
 	case op.Phase == statefile.OperationRunning:
-		d.block("%s is running (%s); only a pending or paused operation can be cancelled", op.Name, cmp.Or(op.Step, "starting"))
+		d.block("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(op.Step, "starting"))
 	case op.Phase == statefile.OperationPending:
 		d.step("%s (%s) is cancelled before it starts", op.Name, about(op))
 	default:

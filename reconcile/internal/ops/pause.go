@@ -15,15 +15,23 @@ func changedNothing(op *statefile.OperationState) bool {
 	if e := op.Evacuation; op.Marked || e != nil && e.Cordoned && !e.Lifted {
 		return false
 	}
-	for call, times := range op.Sent {
-		if times > 0 && call != stepRequested && !core.Idempotent(core.ActionKind(call)) {
-			return false
-		}
+	if sentCalls(op) {
+		return false
 	}
 	// The calls of these steps may be repeated after a resume, so Sent forgets them at a pause.
 	return !slices.ContainsFunc(op.Steps, func(step statefile.OperationStep) bool {
 		return slices.Contains([]string{stepRestart, stepDefragment, stepForfeit, stepLeave, StepDelete}, step.Name)
 	})
+}
+
+// sentCalls reports whether an operation has sent a call that changes a machine.
+func sentCalls(op *statefile.OperationState) bool {
+	for call, times := range op.Sent {
+		if times > 0 && call != stepRequested && !core.Idempotent(core.ActionKind(call)) {
+			return true
+		}
+	}
+	return false
 }
 
 // blocksOthers reports whether a running or paused operation holds up those that need the cluster

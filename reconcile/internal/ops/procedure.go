@@ -21,6 +21,8 @@ type move struct {
 	Step string
 	// act is the next call. ApplyMove sets its Operation and Lock.
 	act *core.Action
+	// more are calls to other machines that may follow act in the same pass.
+	more []core.Action
 	// Wait describes what the operation is waiting for.
 	Wait string
 	// later is like Wait, but releases the lock and requeues an operation that has done nothing.
@@ -48,4 +50,7 @@ type Procedure struct {
 	describe func(*description)
 	// lock is set if the operation holds the cluster lock throughout.
 	lock bool
+	// pausable, if set, reports whether a signed pause may stop the operation now. The default is
+	// in pause_request.go.
+	pausable func(Situation) bool
 }

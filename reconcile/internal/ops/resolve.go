@@ -15,6 +15,8 @@ func ResolveOperation(in *core.Input, next *statefile.State, intent statefile.In
 		e = steps.RefusedByMachine(intent)
 	case op == nil:
 		return steps.ResolveWait, "the operation that requested it is not in the state"
+	case core.StopsCluster(next, core.ActionKind(intent.Action), intent.Operation):
+		e = resolveClusterShutdown(in, next, intent)
 	case resolver == nil:
 		e = steps.Waiting("another version of Ichor started it and must finish it")
 	default:

@@ -103,6 +103,9 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	if why := targetPaused(d, spec); why != "" {
 		return why
 	}
+	if why := shutdownFirst(d, op); why != "" {
+		return why
+	}
 	if other := core.Restoring(d.Next); other != nil && other != op {
 		if other.Phase == statefile.OperationPaused {
 			return fmt.Sprintf("waiting for restore %s, which is paused; run '%s'", other.Name, resumeCommand(d.In.Cluster, other))
@@ -196,13 +199,14 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 		return
 	}
 	proc, _ := procedureFor(spec)
-	if proc.lock && op.Phase == statefile.OperationRunning && !takeLock(d, op) {
+	pausing := atGates(op) && pauseRequest(d, op) != nil // That must not wait for the lock.
+	if proc.lock && op.Phase == statefile.OperationRunning && !pausing && !takeLock(d, op) {
 		if atGates(op) {
 			d.In.QueueOperation(op.Name)
 		}
 		return
 	}
-	ApplyMove(d, op, proc, proc.next(newSituation(d, op, spec)))
+	ApplyMove(d, op, proc, newSituation(d, op, spec).nextUnlessPaused(proc))
 }
 
 // verifyAgain verifies an operation unless this process already has, and reports whether it may
@@ -288,18 +292,14 @@ func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.Oper
 // takeLock tries to take the cluster lock, and reports whether the operation holds it.
 func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
 	holder := core.OperationLock(op.Digest)
-	if l := d.Next.Lock; l != nil {
-		if l.Holder == holder {
-			return true
-		}
-		op.Message = lockTaken(d)
-		return false
+	if l := d.Next.Lock; l != nil && l.Holder == holder {
+		return true
 	}
-	if why := lockTaken(d); why != "" {
+	if why := cmp.Or(shutdownFirst(d, op), lockTaken(d)); why != "" {
 		op.Message = why
 		return false
 	}
-	d.Next.Lock = &statefile.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), op.Target), Since: d.In.Timestamp()}
+	d.Next.Lock = &statefile.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), cmp.Or(op.Target, d.In.Cluster.Name())), Since: d.In.Timestamp()}
 	return true
 }
 
@@ -322,10 +322,12 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 		if proc.lock && op.Phase == statefile.OperationRunning {
 			act.Lock = core.OperationLock(op.Digest)
 		}
-		act.Attempt = max(act.Attempt, op.Sent[string(act.Kind)]+1)
+		if op.Shutdown == nil { // Its calls go to different machines.
+			act.Attempt = max(act.Attempt, op.Sent[string(act.Kind)]+1)
+		}
 		op.Message = act.Why + steps.AgentNodeNote(d.Next, act)
 		if d.OperationAct == nil {
-			d.OperationAct = &act
+			d.OperationAct, d.MoreActs = &act, m.more
 		}
 	case m.Done != "":
 		phase := statefile.OperationCompleted
@@ -354,10 +356,14 @@ func requeue(d *steps.Decision, op *statefile.OperationState, why string) {
 }
 
 func enterStep(d *steps.Decision, op *statefile.OperationState, name string) {
+	recordStep(op, name, operationTime(d))
+}
+
+func recordStep(op *statefile.OperationState, name string, at time.Time) {
 	if name == "" || op.Step == name {
 		return
 	}
-	op.Step, op.StepSince = name, operationTime(d)
+	op.Step, op.StepSince = name, at
 	op.Steps = append(op.Steps, statefile.OperationStep{Name: name, At: op.StepSince})
 	if len(op.Steps) > maxSteps {
 		op.Steps = op.Steps[len(op.Steps)-maxSteps:]
@@ -379,6 +385,7 @@ func Pause(d *steps.Decision, op *statefile.OperationState, why string) {
 func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.OperationPhase, say string) {
 	op.Phase, op.Message, op.FinishedAt = phase, say, operationTime(d)
 	op.Data, op.Signature, op.FailureReason, op.Answer, op.Unchanged = "", "", "", "", false
+	op.Shutdown = nil
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
 

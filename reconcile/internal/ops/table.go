@@ -15,8 +15,8 @@ type operationKey struct {
 
 func keyOf(t schema.OperationType) operationKey { return operationKey{t.Kind, t.Action} }
 
-// procedureFor returns the procedure of an operation. Resume and cancel have none, because they
-// only change another operation.
+// procedureFor returns the procedure of an operation. Pause, resume and cancel have none, because
+// they only change another operation.
 func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
 	key := operationKey{kind: spec.Kind}
 	if spec.Node != nil {
@@ -36,12 +36,13 @@ func procedures() map[operationKey]Procedure {
 		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap, lock: true},
 		{kind: schema.OperationEtcdBackup}:   {check: refuseBackup, next: nextBackup, describe: describeBackup},
 		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, describe: describeRestore, lock: true},
+		{kind: schema.OperationShutdown}:     {check: checkClusterShutdown, next: nextClusterShutdown, describe: describeClusterShutdown, lock: true, pausable: always},
 		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment), lock: true},
 		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit), lock: true},
 		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, describe: onNode(describeReboot), lock: true},
 		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove), lock: true},
 		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService), lock: true},
-		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, describe: onNode(describeUpgrade), lock: true},
+		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, describe: onNode(describeUpgrade), lock: true, pausable: beforeInstall},
 		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown), lock: true},
 	}
 }

@@ -45,6 +45,10 @@ func nextUpgrade(s Situation) move {
 	}
 }
 
+// beforeInstall reports whether the machine still boots its old installation. Afterwards, the only
+// safe step is the end.
+func beforeInstall(s Situation) bool { return !upgrade.Installing(s.Next, s.Op.Digest) }
+
 func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
 	d.step("%s pulls %s", name, node.Image)

@@ -42,6 +42,8 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 	case isPaused:
 		return keeper.Verdict{Reason: "Paused",
 			Message: "snapshots, drills and pruning are suspended while the cluster is paused: " + cmp.Or(why, "no reason given")}
+	case state.ShutdownStage() != "":
+		return keeper.Verdict{Reason: "ShutDown", Message: "backups are suspended until the cluster is back from its shutdown"}
 	case elsewhere(state) != "":
 		return keeper.Verdict{Reason: "ManagedElsewhere",
 			Message: fmt.Sprintf("%s is managed by another Ichor instance, so this agent takes no snapshots and runs no drills or pruning; "+

@@ -36,6 +36,8 @@ type Decision struct {
 	// OperationAct is an operation's next call. Verifications counts the files verified.
 	OperationAct  *core.Action
 	Verifications int
+	// MoreActs may follow OperationAct without a new observation.
+	MoreActs []core.Action
 	// awaited holds the waits for health gates that this decision has continued.
 	awaited []*statefile.GateWait
 	// Upgrade is the cluster's status while an upgrade is due.

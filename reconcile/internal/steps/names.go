@@ -94,6 +94,11 @@ func rename(s *statefile.State, old, name string) {
 	if s.Rollback != nil {
 		to(&s.Rollback.Machine)
 	}
+	for _, op := range s.Operations {
+		if m := op.Shutdown.Machine(old); m != nil {
+			m.Name = name
+		}
+	}
 	for _, w := range s.GateWaits {
 		to(&w.Machine)
 	}

@@ -56,6 +56,12 @@ func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Oper
 	return r
 }
 
+// Installing reports whether an operation has sent the install that its machine is still working on.
+func Installing(s *statefile.State, operation string) bool {
+	n := NodeOf(s)
+	return n != nil && n.Operation == operation && n.Phase != phaseDrain && n.Phase != phaseInstall
+}
+
 func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) Result {
 	u, name := d.Next.Upgrade, m.Metadata.Name
 	seen, _ := d.In.Observed(name)

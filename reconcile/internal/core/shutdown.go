@@ -1,0 +1,67 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// ShuttingDown returns the cluster shutdown that suspends all other work, or nil. A paused one does
+// so once it has stopped a machine.
+func ShuttingDown(s *statefile.State) *statefile.OperationState {
+	for _, op := range s.Operations {
+		if op.Kind != string(schema.OperationShutdown) {
+			continue
+		}
+		if op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationShutDown || op.Phase == statefile.OperationPaused && !op.Unchanged {
+			return op
+		}
+	}
+	return nil
+}
+
+// StopsCluster reports whether a call is part of a cluster shutdown.
+func StopsCluster(s *statefile.State, kind ActionKind, operation string) bool {
+	op := AcceptedOperation(s, operation)
+	return kind == ActShutdown && op != nil && op.Kind == string(schema.OperationShutdown)
+}
+
+// ShutdownMachines returns the UUIDs, by name, that a cluster shutdown must name: the approved
+// machines, and any others that are still managed. The state may be nil.
+func ShutdownMachines(c Cluster, s *statefile.State) map[string]string {
+	machines := map[string]string{}
+	if s != nil {
+		for name, m := range s.Machines {
+			if m.Managed && !m.Removed && m.UUID != "" {
+				machines[name] = m.UUID
+			}
+		}
+	}
+	for _, m := range c.Machines {
+		if m.Spec.Approved {
+			machines[m.Metadata.Name] = m.Spec.UUID
+		}
+	}
+	return machines
+}
+
+// ShutdownMoment names the silence of a machine in a cluster shutdown.
+func ShutdownMoment(machine string) string { return "shutdown " + machine }
+
+func shutdownMoments(c *statefile.ClusterShutdown, add func(string, time.Time)) {
+	if c == nil {
+		return
+	}
+	for _, m := range c.Machines {
+		add(ShutdownMoment(m.Name), m.SilentSince)
+	}
+}
+
+func cloneShutdown(c *statefile.ClusterShutdown) *statefile.ClusterShutdown {
+	if c = clonePointer(c); c != nil {
+		c.Machines = slices.Clone(c.Machines)
+	}
+	return c
+}

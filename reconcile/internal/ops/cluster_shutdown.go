@@ -1,0 +1,207 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// clusterShutdown is a whole-cluster shutdown within one decision. It prepares (this file), stops
+// the machines (cluster_shutdown_stop.go) and awaits their return (cluster_shutdown_return.go).
+type clusterShutdown struct {
+	Situation
+	*statefile.ClusterShutdown
+}
+
+// checkClusterShutdown requires the signed machines, all of which Ichor may change. It does not
+// require health: a power cut will not wait for that.
+func checkClusterShutdown(s Situation) (refuse, wait string) {
+	machines := core.ShutdownMachines(s.In.Cluster, s.Next)
+	if why := cmp.Or(otherMachines(*s.Spec.Shutdown, machines), StateInside(s.In.Cluster, s.In.StateEndpoint, s.Next.AgentOn != "")); why != "" {
+		return why, ""
+	}
+	responds := false
+	for _, name := range slices.Sorted(maps.Keys(machines)) {
+		seen, ok := s.In.Observed(name)
+		if !ok || seen.Mode != talos.ModeConfigured || s.Next.Machines[name].Removed {
+			continue
+		}
+		if why := s.mayNotStop(name, seen); why != "" {
+			return why, ""
+		}
+		responds = true
+	}
+	if !responds {
+		return "", "no configured machine responds"
+	}
+	return "", ""
+}
+
+// mayNotStop returns why Ichor must not shut down a machine that responds, or "".
+func (s Situation) mayNotStop(name string, seen core.Seen) string {
+	if m := s.In.Cluster.Machine(name); m != nil {
+		if _, paused := core.Paused(m.Metadata); paused {
+			return fmt.Sprintf("%s is paused in Git; remove its %s annotation, or power it off yourself", name, schema.AnnotationPaused)
+		}
+	}
+	if memory := s.Next.Machines[name]; !memory.Managed || !steps.Marked(s.In, memory, seen.Config.Owner) {
+		return fmt.Sprintf("%s is not managed by this agent; run 'ichor run-op adopt %s', or power it off yourself", name, name)
+	}
+	return ""
+}
+
+// otherMachines describes how the signed machines differ from the cluster's, or returns "".
+func otherMachines(signed schema.ShutdownOperation, machines map[string]string) string {
+	if signed.Names(machines) {
+		return ""
+	}
+	detail := ""
+	if signed.Digest == "" {
+		names := slices.AppendSeq(slices.Collect(maps.Keys(machines)), maps.Keys(signed.Machines))
+		names = slices.DeleteFunc(names, func(name string) bool { return strings.EqualFold(machines[name], signed.Machines[name]) })
+		slices.Sort(names)
+		detail = " in " + someOf(slices.Compact(names))
+	}
+	return fmt.Sprintf("the signed machines differ from the cluster's%s; cancel this operation and run 'ichor run-op shutdown' again with --state", detail)
+}
+
+// RunClusterShutdown advances a cluster shutdown. No other reconciliation runs meanwhile.
+func RunClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
+	if act := Run(d); act != nil {
+		d.Plan.Actions, d.Plan.Busy = append([]core.Action{*act}, d.MoreActs...), true
+	}
+	if core.ShuttingDown(d.Next) != op {
+		d.Plan.Busy = true
+		return
+	}
+	var verdicts map[string]core.Verdict
+	d.Cluster, verdicts = shutdownStatus(d.In, op)
+	d.Report(verdicts)
+}
+
+// shutdownFirst returns a message if op must wait for a cluster shutdown, which does not hold the
+// lock while it rests.
+func shutdownFirst(d *steps.Decision, op *statefile.OperationState) string {
+	if other := core.ShuttingDown(d.Next); other != nil && other != op {
+		return fmt.Sprintf("waiting for the cluster shutdown %s to complete or be cancelled", other.Name)
+	}
+	return ""
+}
+
+// shutdownStatus returns the verdicts of the cluster and of the machines that are down as planned.
+// They omit connection errors, which would cause state writes while nothing happens.
+func shutdownStatus(in *core.Input, op *statefile.OperationState) (core.Verdict, map[string]core.Verdict) {
+	verdicts := map[string]core.Verdict{}
+	for _, m := range cmp.Or(op.Shutdown, &statefile.ClusterShutdown{}).Machines {
+		switch seen, ok := in.Observed(m.Name); {
+		case ok && seen.BootID != m.BootID:
+		case !ok && m.Off:
+			verdicts[m.Name] = core.Verdictf("ShutDown", "%s is off (%s)", m.Name, op.Name)
+		case m.Sent:
+			verdicts[m.Name] = core.Verdictf("ShuttingDown", "%s was asked to shut down (%s)", m.Name, op.Name)
+		}
+	}
+	switch op.Phase {
+	case statefile.OperationShutDown:
+		return core.Verdictf("ShutDown", "%s: %s", op.Name, op.Message), verdicts
+	case statefile.OperationPaused:
+		return core.Verdictf("OperationPaused", "the shutdown %s is paused, and nothing else runs until it is resumed or cancelled: %s", op.Name, op.FailureReason), verdicts
+	}
+	return core.Verdictf("ShuttingDown", "%s: %s", op.Name, op.Message), verdicts
+}
+
+func nextClusterShutdown(s Situation) move {
+	if s.Op.FailureReason != "" {
+		return s.failing("")
+	}
+	if s.sent(core.ActShutdown) == 0 && s.Op.Phase == statefile.OperationRunning {
+		if why, _ := checkClusterShutdown(s); why != "" {
+			return move{Pause: why}
+		}
+		if s.Op.Shutdown == nil || s.Op.Shutdown.Pause != s.Op.Pause {
+			s.Op.Shutdown = newClusterShutdown(s)
+		}
+	}
+	if s.Op.Shutdown == nil {
+		return move{Pause: "the state has no record of this shutdown's progress; cancel it"}
+	}
+	c := clusterShutdown{s, s.Op.Shutdown}
+	c.refresh()
+	if c.Op.Phase == statefile.OperationShutDown {
+		return c.awaitReturn()
+	}
+	if why := c.restarted(); why != "" {
+		return move{Pause: why}
+	}
+	if !c.Prepared {
+		m := c.snapshot()
+		if m.Done == "" {
+			return m
+		}
+		c.Prepared, c.Note = true, m.Done
+	}
+	return c.stop()
+}
+
+// newClusterShutdown lists the machines to stop. Talos accepts no shutdown in maintenance mode.
+func newClusterShutdown(s Situation) *statefile.ClusterShutdown {
+	record := &statefile.ClusterShutdown{Pause: s.Op.Pause}
+	for _, name := range slices.Sorted(maps.Keys(core.ShutdownMachines(s.In.Cluster, s.Next))) {
+		if seen, _ := s.In.Observed(name); seen.Mode != talos.ModeMaintenance && !s.Next.Machines[name].Removed {
+			record.Machines = append(record.Machines, statefile.ShutdownMachine{Name: name})
+		}
+	}
+	return record
+}
+
+// refresh records boot IDs. A resume accepts the current boot of machines that got no call yet.
+func (c clusterShutdown) refresh() {
+	resumed := c.ClusterShutdown.Pause != c.Op.Pause
+	c.ClusterShutdown.Pause = c.Op.Pause
+	c.Machines = slices.DeleteFunc(c.Machines, func(m statefile.ShutdownMachine) bool {
+		return c.Next.Machines[m.Name] == nil || c.Next.Machines[m.Name].Removed
+	})
+	if c.Op.Phase != statefile.OperationRunning {
+		return
+	}
+	for n := range c.Machines {
+		if m := &c.Machines[n]; !m.Sent && (resumed || m.BootID == "") {
+			seen, _ := c.In.Observed(m.Name)
+			m.BootID, m.Off = seen.BootID, false
+		}
+	}
+}
+
+// snapshot stores a snapshot if the cluster has an active backup and etcd responds.
+func (c clusterShutdown) snapshot() move {
+	b := upgrade.BackupFor(c.In.Cluster)
+	waited := c.Op.Step == stepRequested
+	switch {
+	case b == nil:
+		return move{Done: "no snapshot was taken, because the cluster has no active backup"}
+	case !c.Etcd.Known && c.Op.Sent[stepRequested] <= c.Op.Pause:
+		if waited && c.Since() >= c.In.Timing.Patience {
+			return move{Done: "no snapshot was taken, because etcd did not respond"}
+		}
+		return move{Step: stepRequested, Wait: "waiting for etcd, to take a snapshot"}
+	}
+	sub := c.Situation
+	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: schema.NameRef{Name: b.Metadata.Name}}
+	m := nextBackup(sub)
+	if memory := c.In.State.Backups[b.Metadata.Name]; m.Wait != "" && waited && c.Since() >= c.In.Timing.ComeBack && (memory == nil || memory.Attempt == nil) {
+		m.Pause, m.Wait = m.Wait, ""
+	}
+	if m.Pause != "" {
+		m.Pause = "no machine was stopped: " + m.Pause + "; repair or suspend the backup, then resume"
+	}
+	return m
+}

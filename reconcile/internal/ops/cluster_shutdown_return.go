@@ -1,0 +1,97 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// offMessage reports what is known about each machine, and no more.
+func offMessage(c *statefile.ClusterShutdown) string {
+	var unconfirmed, unwitnessed, skipped []string
+	for _, m := range c.Machines {
+		switch {
+		case !m.Sent:
+			skipped = append(skipped, m.Name)
+		case !m.Off:
+			unconfirmed = append(unconfirmed, m.Name)
+		case !m.Witnessed:
+			unwitnessed = append(unwitnessed, m.Name)
+		}
+	}
+	parts := []string{"the cluster is shut down; power the machines on in any order", c.Note}
+	add := func(format string, names []string) {
+		if len(names) > 0 {
+			parts = append(parts, fmt.Sprintf(format, someOf(names)))
+		}
+	}
+	add("%s accepted the request but runs the agent, so check that it is off before you cut the power", unconfirmed)
+	add("silent, but not confirmed by Kubernetes: %s", unwitnessed)
+	add("already unreachable, and sent no request: %s", skipped)
+	return strings.Join(parts, "; ")
+}
+
+// awaitReturn rests until every machine that was shut down is healthy in a new boot. It does not
+// wait for those that were down before, since that would keep backups and alerts suspended.
+func (c clusterShutdown) awaitReturn() move {
+	var stopped, back int
+	var missing, unhealthy string
+	for n := range c.Machines {
+		m := &c.Machines[n]
+		seen, ok := c.In.Observed(m.Name)
+		if ok && m.BootID != "" && seen.BootID == m.BootID {
+			if why := c.stillRuns(m, seen); why != "" {
+				return move{Pause: why}
+			}
+		}
+		switch {
+		case !m.Sent:
+			continue
+		case !ok || seen.BootID == m.BootID:
+			missing = cmp.Or(missing, m.Name+" is not back")
+		default:
+			back++
+		}
+		stopped++
+	}
+	if back == 0 {
+		return move{Step: statefile.ShutdownOff, rest: offMessage(c.ClusterShutdown)}
+	}
+	for _, m := range c.Machines {
+		if m.Sent && missing == "" && unhealthy == "" {
+			unhealthy = c.notHealthy(m)
+		}
+	}
+	count := plural.Of(stopped, "machine", "machines")
+	if why := cmp.Or(missing, unhealthy); why != "" {
+		return move{Step: statefile.ShutdownReturning, rest: fmt.Sprintf("%d of %s restarted, and %s; to stop waiting, run 'ichor run-op cancel %s'", back, count, why, c.Op.Name)}
+	}
+	return move{Step: statefile.ShutdownReturning, Done: fmt.Sprintf("the cluster is back: %s restarted and Ready, and %s", count, core.CountMembers(c.Etcd))}
+}
+
+// stillRuns returns why a machine in its old boot contradicts the phase ShutDown, or "". The
+// agent's own machine may still be stopping.
+func (c clusterShutdown) stillRuns(m *statefile.ShutdownMachine, seen core.Seen) string {
+	if m.Off && !steps.GoingDown(seen.Stage) || c.Since() >= c.In.Timing.Return {
+		return fmt.Sprintf("%s has not shut down: it responds with its old boot ID; resume to continue shutting down, or cancel", m.Name)
+	}
+	return c.ignoredCall(m)
+}
+
+// notHealthy returns what a restarted machine still lacks, or "".
+func (c clusterShutdown) notHealthy(m statefile.ShutdownMachine) string {
+	if c.Next.Bootstrap == nil || c.controlPlane(m.Name) && c.Etcd.Known && !c.Etcd.IsVoter(m.Name) {
+		return "" // It needs a bootstrap or a join repair, which wait for this operation.
+	}
+	var drain *statefile.Evacuation
+	step := steps.Disrupt(c.Decision, steps.Disruption{Machine: m.Name, Boot: m.BootID, Record: &drain}, steps.StageReturn)
+	if step.Stage == steps.StageDone {
+		return ""
+	}
+	return cmp.Or(step.Wait, "its Node has not been read")
+}
