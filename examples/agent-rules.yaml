@@ -47,7 +47,7 @@ groups:
       summary: The last successful reconciliation of {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago.
       description: Reconciliation hangs or keeps failing. Check the agent's log.
   - alert: IchorClusterNotReady
-    expr: max by (cluster) (ichor_cluster_ready) == 0 unless on (cluster) ichor_upgrade_in_progress == 1
+    expr: max by (cluster) (ichor_cluster_ready) == 0 unless on (cluster) ichor_upgrade_in_progress == 1 unless on (cluster) ichor_cluster_shutdown
     for: 20m
     labels: {severity: warning}
     annotations:
@@ -68,7 +68,7 @@ groups:
       summary: A call to a machine of {{ $labels.cluster }} has not completed.
       description: Other changes to the cluster are blocked until it does. The status page names the machine.
   - alert: IchorMachineNotReady
-    expr: max by (cluster, machine) (ichor_machine_ready) == 0 unless on (cluster, machine) ichor_upgrade_machine_pending
+    expr: max by (cluster, machine) (ichor_machine_ready) == 0 unless on (cluster, machine) ichor_upgrade_machine_pending unless on (cluster) ichor_cluster_shutdown
     for: 30m
     labels: {severity: warning}
     annotations:
@@ -103,17 +103,33 @@ groups:
     annotations:
       summary: The health gate {{ $labels.gate }} of {{ $labels.cluster }} has timed out.
       description: An upgrade, rollout or operation waits for it. `ichor status` names the objects.
+- name: ichor-lifecycle
+  rules:
+  - alert: IchorCAExpiring
+    expr: max by (cluster, ca) (ichor_ca_expiry_timestamp_seconds) - time() < 90 * 86400
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: The {{ $labels.ca }} CA of {{ $labels.cluster }} expires within 90 days, or has expired.
+      description: Its certificates stop working when it expires. `ichor status` shows the date. `ichor secrets rotate` replaces the Talos (os) and Kubernetes CAs.
+  - alert: IchorShutdownIncomplete
+    expr: max by (cluster) (ichor_cluster_shutdown{stage="returning"}) == 1
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.cluster }} has not fully returned from its shutdown."
+      description: Backups, rollouts and other alerts are still suspended. `ichor status` names the missing machine; `ichor run-op cancel` ends the wait.
 - name: ichor-backups
   rules:
   - alert: IchorBackupNotReady
-    expr: max by (cluster, backup) (ichor_etcd_backup_ready) == 0
+    expr: max by (cluster, backup) (ichor_etcd_backup_ready) == 0 unless on (cluster) ichor_cluster_shutdown
     for: 15m
     labels: {severity: critical}
     annotations:
       summary: The backup {{ $labels.backup }} of {{ $labels.cluster }} is not Ready.
       description: The backup failed or is overdue, or the stored data has a problem. The status page shows the cause.
   - alert: IchorBackupNeverTaken
-    expr: max by (cluster, backup) (ichor_etcd_backup_ready) unless max by (cluster, backup) (ichor_etcd_backup_last_success_timestamp_seconds)
+    expr: max by (cluster, backup) (ichor_etcd_backup_ready) unless max by (cluster, backup) (ichor_etcd_backup_last_success_timestamp_seconds) unless on (cluster) ichor_cluster_shutdown
     for: 6h
     labels: {severity: critical}
     annotations:

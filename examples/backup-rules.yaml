@@ -4,7 +4,7 @@ groups:
   rules:
   - alert: IchorEtcdBackupStale
     # 2.5 intervals of an hourly schedule. Adjust this for other schedules.
-    expr: time() - ichor_etcd_backup_last_success_timestamp_seconds > 9000
+    expr: time() - ichor_etcd_backup_last_success_timestamp_seconds > 9000 unless on (cluster) ichor_cluster_shutdown
     for: 5m
     labels: {severity: critical}
     annotations:
@@ -18,7 +18,7 @@ groups:
       description: 'The agent retries after five minutes. ichor status shows the last error.'
   - alert: IchorEtcdBackupNotDrilled
     # Assumes a daily drill. Remove this rule if the TalosEtcdBackup has no drill.
-    expr: time() - ichor_etcd_backup_last_drill_timestamp_seconds > 2 * 86400
+    expr: time() - ichor_etcd_backup_last_drill_timestamp_seconds > 2 * 86400 unless on (cluster) ichor_cluster_shutdown
     for: 1h
     labels: {severity: warning}
     annotations:

@@ -67,6 +67,7 @@ type (
 type (
 	BackupStatus        = status.BackupStatus
 	ClusterStatus       = status.ClusterStatus
+	CAStatus            = status.CAStatus
 	Freshness           = status.Freshness
 	IntentStatus        = status.IntentStatus
 	LeaseStatus         = status.LeaseStatus

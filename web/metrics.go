@@ -34,9 +34,10 @@ func (l metricsLog) Println(v ...any) {
 
 // collector makes metrics of a report.
 type collector struct {
-	server  *Server
-	all     []*prometheus.Desc
-	rollout rolloutMetrics
+	server    *Server
+	all       []*prometheus.Desc
+	rollout   rolloutMetrics
+	lifecycle lifecycleMetrics
 
 	build, ready                                                    *prometheus.Desc
 	gitReachable, gitPoll, gitPolls, gitFetches, gitClones          *prometheus.Desc
@@ -88,6 +89,7 @@ func newCollector(server *Server) *collector {
 	c.machineCondition = desc("machine_condition", "1 while a condition other than Ready applies to the machine; absent otherwise.", "cluster", "machine", "condition")
 	c.machineReconciled = desc("machine_last_reconciled_timestamp_seconds", "When the machine was last compared with what Git wants.", "cluster", "machine")
 	c.rollout = newRolloutMetrics(desc)
+	c.lifecycle = newLifecycleMetrics(desc)
 	return c
 }
 
@@ -153,6 +155,7 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 	c.operationsOf(out, r)
 	c.rollout.upgrade(out, r.Name, r.State)
 	c.rollout.gates(out, r.Name, r.State)
+	c.lifecycle.collect(out, r.Name, r.State)
 	for name, b := range r.State.Backups {
 		c.backup(out, b, r.Name, name)
 	}

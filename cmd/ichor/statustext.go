@@ -24,6 +24,9 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 		fmt.Fprintf(a.out, ", latest is %s", shortCommit(c.Revision.Observed))
 	}
 	fmt.Fprintf(a.out, "; state integrity %s\n", a.clean(c.Seal))
+	if len(c.CAs) > 0 {
+		fmt.Fprintf(a.out, "  %s\n", a.clean(describeCAs(c.CAs)))
+	}
 	if r := c.Revision.Refused; r != nil {
 		fmt.Fprintf(a.out, "  commit %s was refused:\n", shortCommit(r.Commit))
 		for _, finding := range r.Findings {
@@ -55,6 +58,15 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	}
 	a.printOperationStatus(c, said)
 	a.printBackupStatus(c.Backups)
+}
+
+func describeCAs(cas []reconcile.CAStatus) string {
+	var dates []string
+	for _, ca := range cas {
+		date, _, _ := strings.Cut(ca.ExpiresAt, "T")
+		dates = append(dates, ca.Name+" "+date)
+	}
+	return "CA expiry: " + strings.Join(dates, ", ")
 }
 
 func describeAge(f reconcile.Freshness) string {

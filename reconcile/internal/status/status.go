@@ -38,6 +38,16 @@ type ClusterStatus struct {
 	// Operations are in the order first seen. OperationsRefusedMore counts unlisted refusals.
 	Operations            []OperationStatus `json:"operations"`
 	OperationsRefusedMore int               `json:"operationsRefusedMore,omitempty"`
+	// CAs are the cluster's certificate authorities, the first to expire first.
+	CAs []CAStatus `json:"cas,omitempty"`
+}
+
+// CAStatus is a certificate authority in a ClusterStatus.
+type CAStatus struct {
+	// Name is os (Talos), kubernetes, etcd or aggregator.
+	Name      string `json:"name"`
+	SHA256    string `json:"sha256"`
+	ExpiresAt string `json:"expiresAt"`
 }
 
 // RevisionStatus holds the observed and applied commits, and any refusal of the newest.
@@ -169,6 +179,12 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		status.Operations = append(status.Operations, operationStatus(op))
 	}
 	status.OperationsRefusedMore = s.RefusedMore
+	for name, ca := range s.Authorities {
+		status.CAs = append(status.CAs, CAStatus{Name: name, SHA256: ca.SHA256, ExpiresAt: OptionalTime(ca.NotAfter)})
+	}
+	slices.SortFunc(status.CAs, func(a, b CAStatus) int {
+		return cmp.Or(cmp.Compare(a.ExpiresAt, b.ExpiresAt), cmp.Compare(a.Name, b.Name))
+	})
 	sort.Slice(status.Machines, func(i, j int) bool {
 		a, b := status.Machines[i], status.Machines[j]
 		if (a.Role == string(schema.RoleControlPlane)) != (b.Role == string(schema.RoleControlPlane)) {
