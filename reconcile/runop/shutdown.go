@@ -1,0 +1,18 @@
+package runop
+
+import (
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/statefile"
+)
+
+// StateBlockers returns the objections to a draft that follow from the host of the state backend.
+// The state may be nil.
+func StateBlockers(draft *Draft, state *statefile.State, host string) []string {
+	if draft.Operation.Spec.Shutdown == nil {
+		return nil
+	}
+	if why := ops.StateInside(draft.Target.Cluster, host, state != nil && state.AgentOn != ""); why != "" {
+		return []string{why}
+	}
+	return nil
+}
