@@ -116,9 +116,9 @@ crash: ## kill the agent at every point of every procedure, on the model (SIMULA
 	  -run Killed $(if $(SIMULATE),-skip OfARestore ./reconcile -simulate,./recovery ./reconcile ./internal/testing/soak) || failed=1; \
 	go run ./internal/testing/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
 
-bench: ## the table of docs/benchmarks.md and its plot (hours); it ends with the command that puts them into docs/
+bench: ## measure the table of docs/benchmarks.md and update the page (ONLY=text: only print those rows)
 	@mkdir -p bin
-	go run ./internal/dev/bench -keep bin/bench.jsonl -plot bin/fleet.svg
+	go run ./internal/dev/bench -log bin/bench.txt $(if $(ONLY),-only "$(ONLY)",-write docs/benchmarks.md)
 
 # Random histories: SEEDS of them from FIRST on. One that fails is printed, with the command that replays it.
 SEEDS ?= 100

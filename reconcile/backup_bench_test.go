@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -24,57 +25,76 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// snapshotBytes is how much stands in the etcd whose snapshot is taken.
-const snapshotBytes = 64 << 20
+// snapshotBytes is the size of the data in etcd.
+const snapshotBytes = 512 << 20
 
-// BenchmarkWholeBackup takes a snapshot of a simulated machine's etcd into a real bucket: asked for, streamed, hashed, sealed, uploaded,
-// looked at and listed. Its peer is what `talosctl etcd snapshot` does with the same stream: the machinery's client writes it to a file.
+// BenchmarkWholeBackup backs up a simulated machine's etcd to a real bucket. Its peer writes the same
+// stream to a file, as `talosctl etcd snapshot` does. They alternate, and the fastest run of each counts.
 func BenchmarkWholeBackup(b *testing.B) {
+	const rounds = 3
 	l := newSimulatedLab(b, 1, 0)
 	l.run(l.config("agent-1"), allReady)
 	l.withBackups(b, "")
 	fill(b, l.farm[0].Address(), snapshotBytes)
 	target := talos.Target{Name: "cp-1", Endpoint: l.farm[0].Address(), ControlPlane: true}
-	b.Run("ichor", func(b *testing.B) {
-		node := TalosNodes(talos.NewClient(l.fleet.bundle, talos.ClientOptions{Scrubber: l.scrubber})).Member(target)
-		owner := fleettest.Owner(l.fleet.bundle)
-		spool, err := backup.OpenSpool(b.TempDir())
-		require.NoError(b, err)
-		d := l.destination()
-		at := time.Now()
-		b.SetBytes(snapshotBytes)
-		for b.Loop() {
-			taken, err := backup.Take(b.Context(), []backup.Node{node}, spool, owner.Passphrase, clock.RealClock{})
-			require.NoError(b, err)
-			s := d.Describe(taken, "v1.13.6", "v1.36.2")
-			at = at.Add(time.Second) // two in one second would bear one name
-			s.Name = backup.ObjectName(at)
-			require.NoError(b, d.Store(b.Context(), s, taken))
-			require.NoError(b, taken.Close())
+	peers := []struct {
+		name string
+		run  func()
+		took []time.Duration
+	}{{name: "stream", run: streamToFile(b, l, target)}, {name: "ichor", run: backUpToBucket(b, l, target)}}
+	for range rounds {
+		for n, peer := range peers {
+			began := time.Now()
+			peer.run()
+			peers[n].took = append(peer.took, time.Since(began))
 		}
-	})
-	b.Run("to_a_file", func(b *testing.B) {
-		text, err := l.fleet.bundle.Talosconfig(talos.TalosconfigOptions{Cluster: "prod", Endpoints: []string{target.Endpoint}, Role: talos.RoleAdmin,
-			Life: time.Hour, Now: time.Now()})
+	}
+	for _, peer := range peers {
+		b.Run(peer.name, func(b *testing.B) {
+			for b.Loop() {
+			}
+			b.ReportMetric(float64(slices.Min(peer.took)), "ns/op")
+		})
+	}
+}
+
+func backUpToBucket(b *testing.B, l *lab, target talos.Target) func() {
+	node := TalosNodes(talos.NewClient(l.fleet.bundle, talos.ClientOptions{Scrubber: l.scrubber})).Member(target)
+	owner := fleettest.Owner(l.fleet.bundle)
+	spool, err := backup.OpenSpool(b.TempDir())
+	require.NoError(b, err)
+	d, at := l.destination(), time.Now()
+	return func() {
+		taken, err := backup.Take(b.Context(), []backup.Node{node}, spool, owner.Passphrase, clock.RealClock{})
 		require.NoError(b, err)
-		config, err := clientconfig.FromBytes(text)
+		s := d.Describe(taken, "v1.13.6", "v1.36.2")
+		at = at.Add(time.Second) // Names have a resolution of one second.
+		s.Name = backup.ObjectName(at)
+		require.NoError(b, d.Store(b.Context(), s, taken))
+		require.NoError(b, taken.Close())
+	}
+}
+
+func streamToFile(b *testing.B, l *lab, target talos.Target) func() {
+	text, err := l.fleet.bundle.Talosconfig(talos.TalosconfigOptions{Cluster: "prod", Endpoints: []string{target.Endpoint}, Role: talos.RoleAdmin,
+		Life: time.Hour, Now: time.Now()})
+	require.NoError(b, err)
+	config, err := clientconfig.FromBytes(text)
+	require.NoError(b, err)
+	c, err := client.New(b.Context(), client.WithConfig(config))
+	require.NoError(b, err)
+	b.Cleanup(func() { _ = c.Close() })
+	return func() {
+		stream, err := c.EtcdSnapshot(b.Context(), &machineapi.EtcdSnapshotRequest{})
 		require.NoError(b, err)
-		c, err := client.New(b.Context(), client.WithConfig(config))
+		file, err := os.Create(filepath.Join(b.TempDir(), "snapshot"))
 		require.NoError(b, err)
-		defer func() { _ = c.Close() }()
-		b.SetBytes(snapshotBytes)
-		for b.Loop() {
-			stream, err := c.EtcdSnapshot(b.Context(), &machineapi.EtcdSnapshotRequest{})
-			require.NoError(b, err)
-			file, err := os.Create(filepath.Join(b.TempDir(), "snapshot"))
-			require.NoError(b, err)
-			size, err := io.Copy(file, stream)
-			require.NoError(b, err)
-			require.Greater(b, size, int64(snapshotBytes))
-			require.NoError(b, file.Close())
-			require.NoError(b, os.Remove(file.Name()))
-		}
-	})
+		size, err := io.Copy(file, stream)
+		require.NoError(b, err)
+		require.Greater(b, size, int64(snapshotBytes))
+		require.NoError(b, file.Close())
+		require.NoError(b, os.Remove(file.Name()))
+	}
 }
 
 // fill puts values that nothing can make shorter into an etcd.

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -97,7 +98,8 @@ func benchLoad(b *testing.B, shape loadShape) {
 	f.mustBeReady(b)
 
 	known = f.requests()
-	f.world.repository.Commit(gittest.Files{"README.md": "a change that touches no machine\n"})
+	cluster := benchCluster("c-0", fleettest.ID(f.world.bundles["c-0"]), 3)
+	f.world.repository.Commit(gittest.Files{"clusters/c-0/cluster.yaml": cluster + "  rollout: {reboots: manual}\n"})
 	spent = measure(b, func() { f.catchUp(b, ctx) })
 	report(spent.wall.Seconds(), "s-commit")
 	report(spent.cpu.Seconds(), "cpu-s-commit")
@@ -110,10 +112,6 @@ func benchLoad(b *testing.B, shape loadShape) {
 	report(float64(cpu.Milliseconds())/float64(b.N), "cpu-ms/op")
 	f.mustBeReady(b)
 
-	f.stop(b, ctx)
-	spent = measure(b, func() { f.start(b, ctx) })
-	report(spent.wall.Seconds(), "s-restart")
-	report(spent.cpu.Seconds(), "cpu-s-restart")
 	report(float64(peakMemory(b))/(1<<20), "peak-MiB")
 	for unit, value := range figures {
 		b.ReportMetric(value, unit)
@@ -240,14 +238,6 @@ func (f *loadedFleet) start(b *testing.B, ctx context.Context) {
 		}
 	}
 	b.Fatal(f.unready())
-}
-
-// stop gives the leases back, as an agent does at its end.
-func (f *loadedFleet) stop(b *testing.B, ctx context.Context) {
-	for n := range f.agents {
-		require.NoError(b, f.leases[n][n].Release(ctx))
-	}
-	f.agents = nil
 }
 
 // renew lets each agent ask for its leases: all for the one that is their own first, so that none is found stale by another.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -9,10 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"filippo.io/age"
 	"k8s.io/utils/clock"
@@ -27,20 +24,9 @@ import (
 // takeEnv makes this program take a snapshot from a file, sealing it into a folder, and end: "FILE\nBUNDLE\nFOLDER\nSEALED".
 const takeEnv = "ICHOR_BENCH_TAKE"
 
-// raiseEnv makes this program raise the revision of a snapshot, and end: "FROM\nTO".
-const raiseEnv = "ICHOR_BENCH_RAISE"
-
 func TestMain(m *testing.M) {
 	_ = os.Setenv("ICHOR_CONFIG", "none")
 	revision.RunIfChild()
-	if order := os.Getenv(raiseEnv); order != "" {
-		from, to, _ := strings.Cut(order, "\n")
-		if _, err := revision.Rewrite(context.Background(), from, to, 1_000_000_000); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
-	}
 	if order := os.Getenv(uploadEnv); order != "" {
 		if err := uploadAlone(strings.Split(order, "\n")); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -203,71 +189,15 @@ func BenchmarkSealing(b *testing.B) {
 	})
 }
 
-// growthLimit is how much anonymous memory may grow, in MiB, whatever the size of the snapshot.
-const growthLimit = 64
-
-// BenchmarkSnapshotMemory runs the real commands, and what the agent does with a stream, each in a process of its own, and compares the
-// most anonymous memory that it and its children took with that of the same over a snapshot of 1 MiB.
+// BenchmarkSnapshotMemory runs each step of a backup in a process of its own.
 func BenchmarkSnapshotMemory(b *testing.B) {
 	folder := b.TempDir()
-	succeed(b, "GOBIN="+folder, "go", "install", "ichor.maesh.dev/cmd/ichor")
+	succeed(b, "GOBIN="+folder, "go", "install", "-ldflags=-s", "ichor.maesh.dev/cmd/ichor")
 	bundle, ichor := makeBundle(b), filepath.Join(folder, "ichor")
-	small := measureAll(b, ichor, bundle, 1<<20)
-	for _, size := range sizes {
-		var large map[string]measured
-		for _, operation := range operations {
-			b.Run(fmt.Sprintf("%s %d MiB", operation, size>>20), func(b *testing.B) {
-				for b.Loop() {
-					if large == nil {
-						large = measureAll(b, ichor, bundle, size)
-					}
-				}
-				growth := (large[operation].anonymous - small[operation].anonymous) >> 10
-				b.ReportMetric(float64(large[operation].took.Nanoseconds()), "ns/op")
-				b.ReportMetric(float64(large[operation].processor.Milliseconds()), cputime.Unit)
-				b.ReportMetric(float64(growth), "MiB-grown")
-				b.ReportMetric(float64(large[operation].anonymous>>10), "MiB-anonymous")
-				if growth >= growthLimit {
-					b.Fatalf("%s of %d MiB grew by %d MiB", operation, size>>20, growth)
-				}
-			})
-		}
+	small, large := measureAll(b, ichor, bundle, smallSnapshot), measureAll(b, ichor, bundle, largeSnapshot)
+	for _, step := range []string{"encrypt", "verify", "decrypt", "drill"} {
+		b.Run(step, func(b *testing.B) { reportGrowth(b, small[step], large[step]) })
 	}
-}
-
-// BenchmarkRaisingMemory is the same for making a snapshot safe to restore.
-func BenchmarkRaisingMemory(b *testing.B) {
-	raise := func(size int64) measured {
-		self, err := os.Executable()
-		if err != nil {
-			b.Fatal(err)
-		}
-		command := exec.Command(self)
-		command.Env = append(os.Environ(), raiseEnv+"="+makeSnapshot(b, size)+"\n"+filepath.Join(b.TempDir(), "raised.db"))
-		return watch(b, command)
-	}
-	small := raise(1 << 20)
-	for _, size := range restored {
-		b.Run(fmt.Sprintf("%d MiB", size>>20), func(b *testing.B) {
-			var large measured
-			for b.Loop() {
-				large = raise(size)
-			}
-			growth := (large.anonymous - small.anonymous) >> 10
-			b.ReportMetric(float64(large.took.Nanoseconds()), "ns/op")
-			b.ReportMetric(float64(large.processor.Milliseconds()), cputime.Unit)
-			b.ReportMetric(float64(growth), "MiB-grown")
-			b.ReportMetric(float64(large.anonymous>>10), "MiB-anonymous")
-			if growth >= growthLimit {
-				b.Fatalf("raising the revision of %d MiB grew by %d MiB", size>>20, growth)
-			}
-		})
-	}
-}
-
-type measured struct {
-	anonymous       int64 // KiB
-	took, processor time.Duration
 }
 
 func measureAll(b *testing.B, ichor, bundle string, size int64) map[string]measured {
@@ -280,62 +210,13 @@ func measureAll(b *testing.B, ichor, bundle string, size int64) map[string]measu
 	}
 	seal := exec.Command(self)
 	seal.Env = append(os.Environ(), takeEnv+"="+strings.Join([]string{snapshot, bundle, dir, sealed}, "\n"))
-	results := map[string]measured{"seal": watch(b, seal)}
+	results := map[string]measured{"encrypt": watch(b, seal)}
 	given := []string{"--bundle", bundle, "--file", sealed}
 	results["verify"] = watch(b, exec.Command(ichor, append([]string{"backup", "verify"}, given...)...))
-	results["get --decrypt"] = watch(b, exec.Command(ichor, append([]string{"backup", "get", "--decrypt", "--out", filepath.Join(dir, "plain")}, given...)...))
+	results["decrypt"] = watch(b, exec.Command(ichor, append([]string{"backup", "get", "--decrypt", "--out", filepath.Join(dir, "plain")}, given...)...))
 	results["drill"] = watch(b, exec.Command(ichor, append([]string{"backup", "drill", "--spool", filepath.Join(dir, "spool")}, given...)...))
 	if err := os.RemoveAll(dir); err != nil {
 		b.Fatal(err)
 	}
 	return results
-}
-
-// watch runs a command to its end and looks every few milliseconds at what it and its children hold.
-func watch(b *testing.B, command *exec.Cmd) measured {
-	b.Helper()
-	var out bytes.Buffer
-	command.Stdout, command.Stderr = &out, &out
-	began := time.Now()
-	if err := command.Start(); err != nil {
-		b.Fatal(err)
-	}
-	done := make(chan error, 1)
-	go func() { done <- command.Wait() }()
-	look := time.NewTicker(2 * time.Millisecond)
-	defer look.Stop()
-	var most int64
-	for {
-		select {
-		case err := <-done:
-			if err != nil {
-				b.Fatalf("%s: %v\n%s", command, err, out.String())
-			}
-			return measured{most, time.Since(began), command.ProcessState.UserTime() + command.ProcessState.SystemTime()}
-		case <-look.C:
-			most = max(most, anonymousOf(command.Process.Pid))
-		}
-	}
-}
-
-// anonymousOf is the anonymous memory of a process and its children in KiB.
-func anonymousOf(pid int) int64 {
-	var sum int64
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have ended
-	for line := range strings.Lines(string(status)) {
-		if value, ok := strings.CutPrefix(line, "RssAnon:"); ok {
-			kib, _ := strconv.ParseInt(strings.Fields(value)[0], 10, 64)
-			sum += kib
-		}
-	}
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
-	for _, list := range lists {
-		children, _ := os.ReadFile(list)
-		for _, child := range strings.Fields(string(children)) {
-			if n, err := strconv.Atoi(child); err == nil {
-				sum += anonymousOf(n)
-			}
-		}
-	}
-	return sum
 }

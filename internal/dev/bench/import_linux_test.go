@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 )
@@ -25,19 +26,23 @@ const benchNode = `- hostname: node-%d
 // BenchmarkImportCommand imports machines that each need a patch of their own.
 func BenchmarkImportCommand(b *testing.B) {
 	bin := b.TempDir()
-	succeed(b, "GOBIN="+bin, "go", "install", "ichor.maesh.dev/cmd/ichor")
+	succeed(b, "GOBIN="+bin, "go", "install", "-ldflags=-s", "ichor.maesh.dev/cmd/ichor")
+	var names []string
 	for _, machines := range []int{10, 100, 1000} {
-		b.Run(fmt.Sprintf("%d machines", machines), func(b *testing.B) {
-			dir, text := b.TempDir(), []byte(benchTalconfig)
-			for i := range machines {
-				text = fmt.Appendf(text, benchNode, i, fmt.Sprintf("10.0.%d.%d", 1+i/250, 1+i%250), i < 3)
-			}
-			if err := os.WriteFile(filepath.Join(dir, "talconfig.yaml"), text, 0o600); err != nil {
-				b.Fatal(err)
-			}
-			// The process ID gives each run its own output.
-			fastest(b, "sh", "-c", `cd "$1" && exec "$0" import talhelper talconfig.yaml --new-secrets --out $$ --age-identity-out $$.key`,
-				filepath.Join(bin, "ichor"), dir)
-		})
+		name, text := fmt.Sprintf("%d machines", machines), []byte(benchTalconfig)
+		for i := range machines {
+			text = fmt.Appendf(text, benchNode, i, fmt.Sprintf("10.0.%d.%d", 1+i/250, 1+i%250), i < 3)
+		}
+		if err := os.WriteFile(filepath.Join(bin, name+".yaml"), text, 0o600); err != nil {
+			b.Fatal(err)
+		}
+		names = append(names, name)
 	}
+	// Generating the RSA key of new secrets takes a random time, so all runs share one bundle.
+	bundle := makeBundle(b)
+	alternate(b, names, func(name string) *exec.Cmd {
+		out := b.TempDir()
+		return exec.Command(filepath.Join(bin, "ichor"), "import", "talhelper", filepath.Join(bin, name+".yaml"), "--offline",
+			"--secret-file", bundle, "--out", filepath.Join(out, "fleet"), "--age-identity-out", filepath.Join(out, "key"))
+	})
 }

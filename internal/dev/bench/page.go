@@ -3,55 +3,83 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 )
 
-// The markers of a page between which the table stands. What is outside of them is written by hand.
+// The generated part of a page is between these lines.
 const (
 	pageBegin = "<!-- bench -->\n"
 	pageEnd   = "<!-- /bench -->\n"
 )
 
-// writePage puts the table into a page, between its markers.
-func (m *measurement) writePage(path string, wanted []row) error {
-	if m.Partly {
-		return fmt.Errorf("%s stays as it is: its table is of one whole run, and this one left rows out", path)
+const notMeasured = "not measured"
+
+// table formats the rows as Markdown.
+func (r results) table(wanted []row) string {
+	var out strings.Builder
+	fmt.Fprintf(&out, "Measured on %s with %s on %s cores (%s)", r.settings["date"], r.settings["go"], r.settings["cores"], r.settings["cpu"])
+	if len(r.loads) > 0 {
+		fmt.Fprintf(&out, ", at load averages of %.1f to %.1f", slices.Min(r.loads), slices.Max(r.loads))
+	}
+	out.WriteString(".\n\n| Task | Time | Memory | Compared with | Ratio | Target |\n|---|---|---|---|---|---|\n")
+	for _, row := range wanted {
+		fmt.Fprintf(&out, "| %s |\n", strings.Join(r.cells(row), " | "))
+	}
+	return out.String()
+}
+
+func (r results) cells(row row) []string {
+	var memory, peer, ratio, target string
+	if mib, measured := r.figures[figure{row.time.benchmark, row.memory}]; measured {
+		memory = fmt.Sprintf("%.0f MiB", mib)
+	}
+	if row.peerTitle != "" {
+		peer = row.peerTitle + ": " + r.duration(row.peer)
+	}
+	own, measured := r.seconds(row.time)
+	if other, _ := r.seconds(row.peer); measured && other > 0 {
+		ratio = fmt.Sprintf("%.2f", own/other)
+		switch {
+		case row.target == 0:
+		case own/other <= row.target:
+			target = fmt.Sprintf("%g, met", row.target)
+		default:
+			target = fmt.Sprintf("%g, **missed**", row.target)
+		}
+	}
+	return []string{row.title, r.duration(row.time), memory, peer, ratio, target}
+}
+
+func (r results) duration(f figure) string {
+	seconds, measured := r.seconds(f)
+	if !measured {
+		return notMeasured
+	}
+	text := fmt.Sprintf("%.1f s", seconds)
+	if seconds < 1 {
+		text = fmt.Sprintf("%.0f ms", seconds*1e3)
+	}
+	if strings.HasPrefix(f.unit, "cpu-") {
+		text += " CPU"
+	}
+	return text
+}
+
+// writePage replaces the table of a page.
+func writePage(path string, r results) error {
+	table := r.table(rows)
+	if strings.Contains(table, notMeasured) {
+		return fmt.Errorf("%s was not changed, because some rows were not measured", path)
 	}
 	page, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	text, err := intoPage(string(page), m.markdown(wanted))
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return os.WriteFile(path, []byte(text), 0o644)
-}
-
-// intoPage gives a page with a text between its markers.
-func intoPage(page, text string) (string, error) {
-	before, rest, begins := strings.Cut(page, pageBegin)
+	before, rest, begins := strings.Cut(string(page), pageBegin)
 	_, after, ends := strings.Cut(rest, pageEnd)
-	if !begins || !ends || strings.Contains(rest, pageBegin) || strings.Contains(after, pageEnd) {
-		return "", fmt.Errorf("it must hold the lines %s and %s once each, in this order: the table goes between them", strings.TrimSpace(pageBegin), strings.TrimSpace(pageEnd))
+	if !begins || !ends {
+		return fmt.Errorf("%s needs the lines %s and %s", path, strings.TrimSpace(pageBegin), strings.TrimSpace(pageEnd))
 	}
-	return before + pageBegin + text + pageEnd + after, nil
-}
-
-// markdown is the table as it stands in the page. What was not measured says so.
-func (m *measurement) markdown(wanted []row) string {
-	var out strings.Builder
-	line := func(cells []string) {
-		for n, cell := range cells {
-			cells[n] = strings.ReplaceAll(cell, "|", "\\|")
-		}
-		fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | "))
-	}
-	fmt.Fprintf(&out, "%s\n\n", m.title(wanted))
-	line(append([]string{}, tableColumns...))
-	fmt.Fprintf(&out, "|%s\n", strings.Repeat("---|", len(tableColumns)))
-	for _, r := range wanted {
-		line(cells(r, m.results[r.pkg]))
-	}
-	return out.String()
+	return os.WriteFile(path, []byte(before+pageBegin+table+pageEnd+after), 0o644)
 }

@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io"
 	"math/big"
 	"net"
@@ -28,7 +27,6 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/talos"
 )
 
@@ -172,21 +170,5 @@ func BenchmarkRestoreMemory(b *testing.B) {
 		}
 		return got
 	}
-	small := restore(1 << 20)
-	for _, size := range restored {
-		b.Run(fmt.Sprintf("%d MiB", size>>20), func(b *testing.B) {
-			var large measured
-			for b.Loop() {
-				large = restore(size)
-			}
-			growth := (large.anonymous - small.anonymous) >> 10
-			b.ReportMetric(float64(large.took.Nanoseconds()), "ns/op")
-			b.ReportMetric(float64(large.processor.Milliseconds()), cputime.Unit)
-			b.ReportMetric(float64(growth), "MiB-grown")
-			b.ReportMetric(float64(large.anonymous>>10), "MiB-anonymous")
-			if growth >= growthLimit {
-				b.Fatalf("the restore of %d MiB grew by %d MiB", size>>20, growth)
-			}
-		})
-	}
+	reportGrowth(b, restore(smallSnapshot), restore(largeSnapshot))
 }

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// measured is what a process and its children used.
+type measured struct {
+	anonymous       int64 // KiB
+	took, processor time.Duration
+}
+
+// report replaces the figures of a benchmark with ones that were measured before it.
+func (m measured) report(b *testing.B) {
+	for b.Loop() {
+	}
+	b.ReportMetric(float64(m.took.Nanoseconds()), wall)
+	b.ReportMetric(float64(m.processor.Milliseconds()), cpu)
+	b.ReportMetric(float64(m.anonymous>>10), anonymous)
+}
+
+// alternate runs commands in turn, so that a change in load affects them alike. It reports the
+// shortest times and the highest memory of each as a sub-benchmark.
+func alternate(b *testing.B, names []string, command func(name string) *exec.Cmd) {
+	const rounds = 3
+	best := map[string]measured{}
+	for round := range rounds {
+		for _, name := range names {
+			got := watch(b, command(name))
+			if was := best[name]; round > 0 {
+				got = measured{max(got.anonymous, was.anonymous), min(got.took, was.took), min(got.processor, was.processor)}
+			}
+			best[name] = got
+		}
+	}
+	for _, name := range names {
+		b.Run(name, best[name].report)
+	}
+}
+
+const (
+	smallSnapshot = 1 << 20
+	largeSnapshot = 2 << 30
+	// growthLimit is how many more MiB the large snapshot may need than the small one.
+	growthLimit = 64
+)
+
+func reportGrowth(b *testing.B, small, large measured) {
+	large.report(b)
+	if growth := (large.anonymous - small.anonymous) >> 10; growth >= growthLimit {
+		b.Fatalf("memory grew by %d MiB with the size of the snapshot", growth)
+	}
+}
+
+// watch runs a command and samples its memory. Maxrss would include that of this process at the fork.
+func watch(b *testing.B, command *exec.Cmd) measured {
+	b.Helper()
+	var out bytes.Buffer
+	command.Stdout, command.Stderr = &out, &out
+	began := time.Now()
+	if err := command.Start(); err != nil {
+		b.Fatal(err)
+	}
+	done := make(chan error, 1)
+	go func() { done <- command.Wait() }()
+	look := time.NewTicker(2 * time.Millisecond)
+	defer look.Stop()
+	var most int64
+	for {
+		select {
+		case err := <-done:
+			if err != nil {
+				b.Fatalf("%s: %v\n%s", command, err, out.String())
+			}
+			return measured{most, time.Since(began), command.ProcessState.UserTime() + command.ProcessState.SystemTime()}
+		case <-look.C:
+			most = max(most, anonymousOf(command.Process.Pid))
+		}
+	}
+}
+
+// anonymousOf is the anonymous memory of a process and its children in KiB.
+func anonymousOf(pid int) int64 {
+	var sum int64
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have ended
+	for line := range strings.Lines(string(status)) {
+		if value, ok := strings.CutPrefix(line, "RssAnon:"); ok {
+			kib, _ := strconv.ParseInt(strings.Fields(value)[0], 10, 64)
+			sum += kib
+		}
+	}
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for _, child := range strings.Fields(string(children)) {
+			if n, err := strconv.Atoi(child); err == nil {
+				sum += anonymousOf(n)
+			}
+		}
+	}
+	return sum
+}
