@@ -119,7 +119,7 @@ func (b *webBench) eventually(is func() bool, what string) {
 // served waits for the page and gives its URL.
 func (b *webBench) served() {
 	b.Helper()
-	url := regexp.MustCompile(`the status page is served" url=(\S+)`)
+	url := regexp.MustCompile(`serving the status page" url=(\S+)`)
 	b.eventually(func() bool {
 		match := url.FindStringSubmatch(b.log.String())
 		if match != nil {

@@ -66,7 +66,7 @@ func TestGarbageIsAnsweredQuicklyAndInLittleMemory(t *testing.T) {
 		"lists 20,000 deep":                  {"a: " + strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000), "x.yaml:1:.*: error: schema: .*is nested more than 100 levels deep"},
 		"mappings 20,000 deep":               {inline + "        a: " + strings.Repeat("{a: ", 20_000) + strings.Repeat("}", 20_000), "x.yaml:.*: error: schema: .*is nested more than 100 levels deep"},
 		"dashes 20,000 deep":                 {strings.Repeat("- ", 20_000) + "a\n", "x.yaml:.*: error: schema: .*is nested more than 100 levels deep"},
-		"a line of 10 MiB":                   {"a: " + strings.Repeat("x", 10<<20), "x.yaml: error: schema: cannot read the file: the file has 10485763 bytes"},
+		"a line of 10 MiB":                   {"a: " + strings.Repeat("x", 10<<20), "x.yaml: error: schema: cannot read the file: the file has at least 10485763 bytes"},
 		"a line of almost 1 MiB":             {garbageMachine + "  hostname: " + strings.Repeat("x", 1<<20-1000), `x.yaml:10:13: error: schema: spec.hostname is`},
 		"a megabyte of brackets":             {strings.Repeat("[", 1<<20), "x.yaml: error: schema: the file has more than"},
 		"as many commas as may be":           {inline + "        a: [" + strings.Repeat("a,", 140_000) + "]\n", "x.yaml:.*: error: schema: the document has more than 50000 keys and values"},
@@ -88,7 +88,7 @@ func TestAFileOfOneGiBIsNotRead(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, file.Truncate(1<<30))
 	require.NoError(t, file.Close())
-	checkGarbage(t, folder, "x.yaml: error: schema: cannot read the file: the file has 1073741824 bytes")
+	checkGarbage(t, folder, "x.yaml: error: schema: cannot read the file: the file has at least 1073741824 bytes")
 }
 
 // What is no plain file is no document, and what can't end is not waited for.
@@ -106,7 +106,7 @@ func TestOnlyPlainFilesAreRead(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "folder.yaml", "x.yaml"), []byte(garbageMachine+"  patches: [{file: ../fifo.yaml}, {file: ../zero.yaml}]\n"), 0o600))
 	checkGarbage(t, folder, "folder.yaml/x.yaml:10:20: error: file-exists: .*fifo.yaml is not a regular file")
 	require.NoError(t, syscall.Mkfifo(filepath.Join(folder, ".ichorignore"), 0o600))
-	checkGarbage(t, folder, "error: schema: can't read .ichorignore: .ichorignore is not a regular file")
+	checkGarbage(t, folder, "error: schema: cannot read .ichorignore: .ichorignore is not a regular file")
 }
 
 func TestAFileThatMayNotBeReadIsAFinding(t *testing.T) {

@@ -161,7 +161,7 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 	code, out, errText = b.run(b.withState("op", "show", op.Name)...)
 	require.Zero(t, code, errText)
 	require.NotContains(t, out, "\x1b")
-	for _, want := range []string{"stands:   Paused (evacuate): shop/cart can't be evicted", "signer:   alice@example.com", "pauses:   2", "OperationAccepted git operations/",
+	for _, want := range []string{"status:   Paused (evacuate): shop/cart can't be evicted", "signer:   alice@example.com", "pauses:   2", "OperationAccepted git operations/",
 		"Intent w-1 reboot", "ichor run-op resume 20261130-reboot-w-1 --cluster prod --digest " + op.Digest + " --pause 2", "ichor run-op cancel "} {
 		require.Contains(t, out, want)
 	}
