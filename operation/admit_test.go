@@ -133,7 +133,7 @@ func TestALineThatDoesNotParseIsNamed(t *testing.T) {
 		"alice ssh-dss AAAA": `signers:1: the key type "ssh-dss" cannot sign operations`,
 		"alice ssh-ed25519-cert-v01@openssh.com x": "signers:1: ssh-ed25519-cert-v01@openssh.com is a certificate",
 		"alice restrict " + key:                    `signers:1: unknown option "restrict"`,
-		"alice namespaces=\"a b\" " + key:          "signers:1: the namespaces \"a b\" hold a blank",
+		"alice namespaces=\"a b\" " + key:          "signers:1: the namespaces \"a b\" contain whitespace",
 		"alice namespaces=a " + key:                "signers:1: the value of namespaces must be quoted",
 		"alice valid-before=\"tomorrow\" " + key:   `signers:1: valid-before is "tomorrow"; it must be a UTC time such as 20261129`,
 		"alice,,bob " + key:                        "signers:1: a principal is empty",
