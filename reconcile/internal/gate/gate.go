@@ -253,7 +253,7 @@ func (g *Gate) writeIntent(ctx context.Context, c Call, a Attempt, nonce string)
 	if err != nil {
 		return err
 	}
-	g.Log.Info("begun", "action", c.Action.Kind, "machine", c.Action.Machine, "why", c.Action.Why, "boot", a.Boot, "attempt", record.Attempt)
+	g.Log.Info("starting call", "action", c.Action.Kind, "machine", c.Action.Machine, "why", c.Action.Why, "boot", a.Boot, "attempt", record.Attempt)
 	return nil
 }
 
@@ -262,7 +262,7 @@ func (g *Gate) writeOutcome(ctx context.Context, action core.Action, nonce strin
 	if outcome != statefile.OutcomeOK {
 		level = slog.LevelWarn
 	}
-	g.Log.Log(ctx, level, "answered", "action", action.Kind, "machine", action.Machine, "outcome", outcome, "message", message)
+	g.Log.Log(ctx, level, "call returned", "action", action.Kind, "machine", action.Machine, "outcome", outcome, "message", message)
 	return g.State.Swap(ctx, func(s *statefile.State) error {
 		if s.Intent == nil || s.Intent.Nonce != nonce {
 			return core.ErrStale

@@ -63,7 +63,7 @@ func resolveForfeit(s Situation, intent statefile.Intent) steps.Outcome {
 				"check the machine, and resume this operation once it responds", name)
 		case intent.Attempt >= mostForfeits:
 			e.Failure = fmt.Sprintf("%s is still the etcd leader after %d requests to forfeit leadership (response: %s)", name, intent.Attempt,
-				cmp.Or(intent.Message, "yes"))
+				cmp.Or(intent.Message, "ok"))
 		}
 		return e
 	}

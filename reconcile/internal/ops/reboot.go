@@ -82,7 +82,7 @@ func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOper
 	d.step("%s is rebooted once", name)
 	back := "be Ready"
 	if controlPlane {
-		back = "be Ready and rejoin etcd"
+		back = "be Ready as an etcd member"
 	}
 	d.step("it has 20 minutes to report a new boot ID and %s; Ichor then removes any cordon that it set", back)
 }
