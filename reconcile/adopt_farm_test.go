@@ -80,7 +80,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 			return op // the rollout that follows may have the lock already
 		}
 		op := adopted("w-1")
-		require.Contains(t, op.Message, "taken over from the state with the mark elsewhere")
+		require.Contains(t, op.Message, "taken over from the Ichor instance with state ID elsewhere")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
 			return saysOf(r, "w-1").Status && len(r.Clusters) > 0 && r.Clusters[0].State.Rollout == nil && r.Clusters[0].State.Machines["w-1"].TakenFrom == ""
 		})
@@ -101,7 +101,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("Bootstrap"))
 		require.Empty(t, l.cordonedNodes())
 		op = l.does("adopt-again", adoptBody("w-1", l.uuid("w-1")), statefile.OperationPaused)
-		require.Contains(t, op.FailureReason, "w-1 is Ichor's to change already")
+		require.Contains(t, op.FailureReason, "w-1 is already managed by this Ichor instance")
 	})
 }
 
@@ -133,7 +133,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 		report := l.run(l.config("agent-1"), func(r Report) bool {
 			return strings.Contains(strings.Join(r.Problems(), "\n"), "ichor run-op bootstrap") && says(map[string]string{"cp-1": "NeedsApproval"})(r)
 		})
-		require.Contains(t, strings.Join(report.Problems(), "\n"), "sign a bootstrap of one if there is nothing to restore (ichor run-op bootstrap)")
+		require.Contains(t, strings.Join(report.Problems(), "\n"), "run 'ichor run-op bootstrap' if there is nothing to restore")
 		require.Contains(t, saysOf(report, "cp-1").Message, "renew spec.approvalDecision.at")
 		require.Empty(t, l.accepted("ApplyConfiguration"))
 
@@ -175,7 +175,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 
 		l.push("again", "ichor-override@prod", bootstrapBody("cp-3", l.uuid("cp-3"), "prod"))
 		report = l.run(l.config("agent-4"), inPhase("again", statefile.OperationPaused))
-		require.Contains(t, operationNamed(report.Clusters[0].State, "again").FailureReason, "the etcd of this cluster runs since ")
+		require.Contains(t, operationNamed(report.Clusters[0].State, "again").FailureReason, "etcd was already bootstrapped at ")
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})
 }

@@ -24,7 +24,7 @@ func TestClustersThatAPanicLeftUnsortedAreSortedAtTheNextPoll(t *testing.T) {
 	b := newBench(t, "prod")
 	b.run(panicsOnce)
 	b.until("prod", applied(b.source.revisions()[0].Commit))
-	require.Contains(t, b.log.String(), "sorting the clusters of a revision failed; the next poll tries again")
+	require.Contains(t, b.log.String(), "cannot determine the clusters of a revision; retrying at the next poll")
 	require.Contains(t, b.log.String(), "a fault of this program")
 }
 
@@ -34,5 +34,5 @@ func TestASinglePassWhoseClustersCouldNotBeSortedFails(t *testing.T) {
 	b.run(func(c *Config) { config = *c })
 	panicsOnce(&config)
 	_, err := New(config).Once(t.Context())
-	require.ErrorContains(t, err, "could not be settled")
+	require.ErrorContains(t, err, "cannot determine the clusters at revision")
 }

@@ -49,18 +49,18 @@ func TestEveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			says    []string
 		}{
 			{"a stream that ends early and looks whole", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.EndEarly}), "Failed",
-				[]string{"member: ", "cp-1: the stream ended early", "talosctl etcd status"}},
-			{"a connection that is cut", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.CutBefore}), "Failed", []string{"member: ", "its stream broke off"}},
+				[]string{"member: ", "cp-1: the stream is truncated", "talosctl etcd status"}},
+			{"a connection that is cut", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.CutBefore}), "Failed", []string{"member: ", "its stream was interrupted"}},
 			{"an etcd that says why not", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.Fail, Code: codes.Unavailable, Text: "etcdserver: no leader"}), "Failed",
 				[]string{"member: ", "no leader"}},
 			{"a member that gives no status", inject(talossim.Fault{Method: "EtcdStatus", Kind: talossim.Fail, Code: codes.Unavailable, Text: "no route to etcd"}), "Failed",
-				[]string{"member: ", "cp-1 didn't say how its etcd is", "no route to etcd"}},
+				[]string{"member: ", "cannot read the etcd status of cp-1", "no route to etcd"}},
 			{"a store that answers 503", on("upload snapshot", fmt.Errorf("uploading: %w: it answered 503 SlowDown", statefile.ErrUnavailable)), "Failed",
-				[]string{"store: ", "503", "is up and can be reached"}},
+				[]string{"store: ", "503", "is up and reachable"}},
 			{"a store that can't be listed", on("list", fmt.Errorf("listing: %w (it answered 403 AccessDenied)", statefile.ErrPermission)), "DestinationUnusable",
-				[]string{"store: ", "403", "right to read, write and list"}},
+				[]string{"store: ", "403", "read, write and list permissions"}},
 			{"an index with a wrong seal", on("get etcd-index.json", &statefile.StateForgedError{Key: "prod/etcd-index.json", Why: "its seal is wrong"}), "IndexForged",
-				[]string{"store: ", "find out who can write the bucket"}},
+				[]string{"store: ", "check who can write to the bucket"}},
 			{"a bucket that is gone", on("list", errors.New("there is no such bucket; make it, or mend the bucket's name")), "DestinationUnusable", []string{"store: ", "there is no such bucket"}},
 		} {
 			if l.model != nil && c.name == "a connection that is cut" {
@@ -127,7 +127,7 @@ func TestEveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			k.fault = nil
 			<-cut
 			require.Equal(t, "Failed", m.Ready.Reason, m.Ready.Message)
-			require.Regexp(t, `member: .*cp-1: (its stream broke off|its stream brought nothing for 2m0s|the stream ended early)`, m.Ready.Message)
+			require.Regexp(t, `member: .*cp-1: (its stream was interrupted|its stream stalled for 2m0s|the stream is truncated)`, m.Ready.Message)
 			require.Equal(t, before.LastSuccess, m.LastSuccess)
 			require.Nil(t, m.Attempt)
 			left, err := os.ReadDir(k.vault.spool)
@@ -218,7 +218,7 @@ func TestEveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			require.NoError(t, err)
 			m = once("cp-1")
 			require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
-			require.Contains(t, m.Ready.Message, "an older index was put in its place")
+			require.Contains(t, m.Ready.Message, "it was replaced by an older version")
 			put, err := bucket.Get(t.Context(), "etcd-index.json", "")
 			require.NoError(t, err)
 			_, err = bucket.Put(t.Context(), "etcd-index.json", newest.Data, statefile.IfMatch(put.ETag))

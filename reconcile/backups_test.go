@@ -170,7 +170,7 @@ func TestAFreshClusterWithASnapshotInItsBucketIsNotBootstrapped(t *testing.T) {
 			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.Origin == statefile.OriginLost &&
 				strings.Contains(strings.Join(r.Problems(), "\n"), "--recover-cluster")
 		})
-		require.Contains(t, strings.Join(report.Problems(), "\n"), "bring it back from a snapshot with 'ichor restore --recover-cluster'")
+		require.Contains(t, strings.Join(report.Problems(), "\n"), "restore a snapshot with 'ichor restore --recover-cluster'")
 		require.Empty(t, l.accepted("Bootstrap"))
 	})
 }

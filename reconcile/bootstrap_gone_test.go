@@ -40,7 +40,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		l.push("begin", "ichor-override@prod", bootstrapBody("cp-2", l.uuid("cp-2"), "prod"))
 		report = l.run(l.config("agent-3"), inPhase("begin", statefile.OperationPaused))
 		op := operationNamed(report.Clusters[0].State, "begin")
-		require.Contains(t, op.FailureReason, "wait 30 minutes for discovery to forget it")
+		require.Contains(t, op.FailureReason, "wait 30 minutes for its discovery entry to expire")
 		l.run(l.config("agent-4"), func(Report) bool {
 			for _, name := range []string{"cp-2", "cp-3"} {
 				seen := l.observe(name)

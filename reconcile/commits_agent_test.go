@@ -84,7 +84,7 @@ func TestAnAgentActsUponSignedCommitsAlone(t *testing.T) {
 	b.start()
 	b.until("prod", applied(first))
 	require.Equal(t, first, b.cluster("prod").State.Revision.Verified)
-	require.Contains(t, b.log.String(), "who may sign commits")
+	require.Contains(t, b.log.String(), "allowed commit signer")
 
 	// Somebody who can push and may not sign: another bundle, a further machine, a further cluster; and an operation that alice signed.
 	created := time.Now().UTC().Truncate(time.Second)
@@ -101,7 +101,7 @@ func TestAnAgentActsUponSignedCommitsAlone(t *testing.T) {
 	prod := b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Refused != nil })
 	require.Equal(t, first, prod.State.Revision.Applied)
 	require.Equal(t, second, prod.State.Revision.Refused.Commit)
-	require.Contains(t, prod.State.Revision.Refused.Findings[0], "commit "+second[:12]+" by Ada <ada@example.com> (A change) is not acted upon")
+	require.Contains(t, prod.State.Revision.Refused.Findings[0], "commit "+second[:12]+" by Ada <ada@example.com> (A change) and later commits are not applied")
 	require.NotContains(t, prod.State.Machines, "prod-w1")
 	require.Empty(t, b.cluster("evil").Name, "no cluster is worked for because an unsigned commit says so")
 	require.Contains(t, strings.Join(b.agent.Report().Problems(), "\n"), "it is not signed")
@@ -142,7 +142,7 @@ func TestAFirstStartOnAnUnsignedCommitDoesNothingAndSaysSo(t *testing.T) {
 	require.Eventually(t, func() bool { return strings.Contains(b.agent.Report().Git, "it is not signed") }, ample, 5*time.Millisecond)
 	require.Empty(t, b.agent.Report().Clusters)
 	require.Zero(t, b.store.writes())
-	require.Contains(t, b.log.String(), "the newest revision is not acted upon")
+	require.Contains(t, b.log.String(), "the newest revision is not applied")
 
 	// Nor where an earlier one is signed: nobody knows that the cluster was ever on it.
 	b.machine("prod", 0, "prod-w1", "worker", true)
@@ -181,7 +181,7 @@ func TestASignerThatIsAddedLaterMakesACommitGoodWithoutAnother(t *testing.T) {
 	b.machine("prod", 0, "prod-w1", "worker", true)
 	second := b.branch.push(b.branch.signedBy(bob, b.commit()))
 	b.until("prod", func(c ClusterReport) bool {
-		return c.State != nil && c.State.Revision.Refused != nil && strings.Contains(c.State.Revision.Refused.Findings[0], "no line of the allowed signers holds it")
+		return c.State != nil && c.State.Revision.Refused != nil && strings.Contains(c.State.Revision.Refused.Findings[0], "which is not in the allowed signers")
 	})
 	b.mu.Lock()
 	allowed = both

@@ -226,14 +226,14 @@ func TestTheRightToSignCommitsIsJudgedNow(t *testing.T) {
 	// The commits are of January, and their committer could have written any time: the key is out of date now.
 	got := b.fold(place{applied: first})
 	b.requireOn(got, first)
-	b.requireStopped(got, second, "held until 2026-11-29")
+	b.requireStopped(got, second, "expired at 2026-11-29")
 
 	// What was found signed once isn't asked again: a rule that refused it meanwhile doesn't make the branch unusable.
 	b.requireOn(b.fold(place{applied: first, verified: second}), second)
 	third := b.signed("3")
 	got = b.fold(place{applied: first, verified: second})
 	b.requireOn(got, second)
-	b.requireStopped(got, third, "held until 2026-11-29")
+	b.requireStopped(got, third, "expired at 2026-11-29")
 
 	// A commit that isn't on the line vouches for nothing.
 	got = b.fold(place{applied: first, verified: b.signedBy(b.alice, b.work("side", first))})
@@ -255,11 +255,11 @@ func TestWhoMaySignCommits(t *testing.T) {
 		{name: "a line without namespaces, which is OpenSSH's any", lines: []string{alice("")}},
 		{name: "a line for git", lines: []string{alice(`namespaces="git"`)}},
 		{name: "a line for all", lines: []string{alice(`namespaces="*"`)}},
-		{name: "a line for operations alone", lines: []string{alice(`namespaces="ichor-*"`)}, want: `allows "ichor-*", and not git`},
-		{name: "a line that leaves git out", lines: []string{alice(`namespaces="*,!git"`)}, want: "and not git"},
-		{name: "a line that begins tomorrow", lines: []string{alice(`valid-after="20261130Z"`)}, want: "holds from 2026-11-30"},
-		{name: "another's line", lines: []string{mallory.line("alice@example.com", "")}, want: "no line of the allowed signers holds it"},
-		{name: "nobody's", lines: nil, want: "no line of the allowed signers holds it"},
+		{name: "a line for operations alone", lines: []string{alice(`namespaces="ichor-*"`)}, want: `allows "ichor-*", but not git`},
+		{name: "a line that leaves git out", lines: []string{alice(`namespaces="*,!git"`)}, want: "but not git"},
+		{name: "a line that begins tomorrow", lines: []string{alice(`valid-after="20261130Z"`)}, want: "not valid until 2026-11-30"},
+		{name: "another's line", lines: []string{mallory.line("alice@example.com", "")}, want: "which is not in the allowed signers"},
+		{name: "nobody's", lines: nil, want: "which is not in the allowed signers"},
 		{name: "a revoked key", lines: []string{alice("")}, revoked: true, want: "is revoked"},
 		{name: "a file that can't be read", lines: []string{alice("")}, unread: errors.New("line 3 is broken"), want: "line 3 is broken"},
 	} {
@@ -294,7 +294,7 @@ func TestACommitThatGitSignedWithSSHIsTaken(t *testing.T) {
 	key, err := ssh.NewPublicKey(public)
 	require.NoError(t, err)
 	second := b.push(b.repo.Sign(b.work("2"), "gpg.format=ssh", "user.signingkey="+file))
-	b.requireStopped(b.fold(place{applied: first}), second, "no line of the allowed signers holds it")
+	b.requireStopped(b.fold(place{applied: first}), second, "which is not in the allowed signers")
 	b.allow("bob@example.com " + string(ssh.MarshalAuthorizedKey(key)))
 	b.requireOn(b.fold(place{applied: first}), second)
 }
@@ -314,20 +314,20 @@ func TestHostileCommitObjectsAreRefused(t *testing.T) {
 		object []byte
 		want   string
 	}{
-		"a signature over another tree":       {bytes.Replace(good, []byte(wasTree), []byte(other), 1), "not of these bytes"},
-		"a signature over another parent":     {bytes.Replace(good, []byte("parent "+first), []byte("parent "+first+"\nparent "+first), 1), "not of these bytes"},
-		"a signature over another message":    {append(bytes.Clone(good), "x\n"...), "not of these bytes"},
+		"a signature over another tree":       {bytes.Replace(good, []byte(wasTree), []byte(other), 1), "does not match the content"},
+		"a signature over another parent":     {bytes.Replace(good, []byte("parent "+first), []byte("parent "+first+"\nparent "+first), 1), "does not match the content"},
+		"a signature over another message":    {append(bytes.Clone(good), "x\n"...), "does not match the content"},
 		"a signature for files":               {withSignature(plain, sign(plain, "file")), `for the namespace "file"`},
 		"a signature for operations":          {withSignature(plain, sign(plain, "ichor-operation@prod")), "for the namespace"},
-		"a tag's signature":                   {withSignature(plain, sign(tag, "git")), "not of these bytes"},
+		"a tag's signature":                   {withSignature(plain, sign(tag, "git")), "does not match the content"},
 		"a signature hidden from SHA-1":       {bytes.Replace(good, []byte("\ngpgsig "), []byte("\ngpgsig-sha256 "), 1), "which no signature covers"},
 		"a good signature and a hidden one":   {withSignature(good, sign(plain, "git")), "two signatures"},
 		"carriage returns in the signature":   {bytes.Replace(good, []byte("-----BEGIN SSH SIGNATURE-----\n"), []byte("-----BEGIN SSH SIGNATURE-----\r\n"), 1), "control character"},
-		"a second tree behind the first":      {withSignature(bytes.Replace(plain, []byte("\nauthor"), []byte("\ntree "+tree+"\nauthor"), 1), sign(plain, "git")), "not those of a commit"},
-		"another tree beside the signature":   {bytes.Replace(good, []byte("\ngpgsig"), []byte("\ntree "+tree+"\ngpgsig"), 1), "second tree"},
+		"a second tree behind the first":      {withSignature(bytes.Replace(plain, []byte("\nauthor"), []byte("\ntree "+tree+"\nauthor"), 1), sign(plain, "git")), "invalid or out of order"},
+		"another tree beside the signature":   {bytes.Replace(good, []byte("\ngpgsig"), []byte("\ntree "+tree+"\ngpgsig"), 1), "duplicate tree header"},
 		"an X.509 signature":                  {withSignature(plain, []byte("-----BEGIN SIGNED MESSAGE-----\nAAAA\n-----END SIGNED MESSAGE-----")), "X.509"},
-		"an OpenPGP signature without a ring": {withSignature(plain, []byte("-----BEGIN PGP SIGNATURE-----\n\nAAAA\n-----END PGP SIGNATURE-----")), "no keyring is given"},
-		"an empty armour":                     {withSignature(plain, []byte("-----BEGIN SSH SIGNATURE-----\n-----END SSH SIGNATURE-----")), "isn't one that ssh-keygen"},
+		"an OpenPGP signature without a ring": {withSignature(plain, []byte("-----BEGIN PGP SIGNATURE-----\n\nAAAA\n-----END PGP SIGNATURE-----")), "--git-keyring is not set"},
+		"an empty armour":                     {withSignature(plain, []byte("-----BEGIN SSH SIGNATURE-----\n-----END SSH SIGNATURE-----")), "not in the format of ssh-keygen"},
 	}
 	// One merge brings them all into the clone.
 	commits, parents := map[string]string{"good": b.repo.RawCommit(good)}, "parent "+first

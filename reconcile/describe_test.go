@@ -166,7 +166,7 @@ func plans() []planned {
 			with(withOperation(at("Paused", 1))),
 		{story: "a snapshot is asked of a suspended backup", controlPlanes: 1, spec: backup, state: remembered("cp-1"), change: withBackup(true)},
 		planned{story: "a control plane is adopted, for which a paused operation waits", controlPlanes: 1, spec: adopt, state: &statefile.State{}}.
-			with(withOperation(statefile.OperationState{Name: "20261129-reboot-cp-1", Phase: "Paused", FailureReason: "cp-1 is not Ichor's to change; sign an adopt of it first"})),
+			with(withOperation(statefile.OperationState{Name: "20261129-reboot-cp-1", Phase: "Paused", FailureReason: "cp-1 is not managed by this Ichor instance; adopt it first"})),
 		{story: "etcd begins anew where nothing is known of it", controlPlanes: 3, spec: bootstrap, state: &statefile.State{}},
 		planned{story: "etcd was bootstrapped", controlPlanes: 3, spec: bootstrap, state: &statefile.State{}}.
 			with(func(s *statefile.State) {

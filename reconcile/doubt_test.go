@@ -21,9 +21,9 @@ func TestAMachineWhoseNodeIsInDoubtIsNeitherTakenForEmptyNorForGone(t *testing.T
 	var kept *statefile.Evacuation
 	stranger := kube.Node{Name: "cp-1", UID: "u", SystemUUID: "uuid of no machine here", Addresses: []string{"10.9.9.9"}, Ready: kube.Yes}
 	look(stranger)
-	require.Contains(t, steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck, "the pods on cp-1 can't be moved away: the Node cp-1 is called like cp-1")
+	require.Contains(t, steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck, "cannot drain cp-1: Node cp-1 matches the name of cp-1")
 	require.Empty(t, kept.Undrained)
-	require.Contains(t, s.Runs("cp-1"), "whether it still runs isn't known")
+	require.Contains(t, s.Runs("cp-1"), "cannot tell whether it is still running")
 
 	its := stranger
 	its.Addresses = []string{"10.0.0.11"}

@@ -33,10 +33,10 @@ func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
 	}{
 		"etcd is healthy":          {func(ops.Situation, *schema.RestoreOperation) {}, "", "cp-1", "cp-2", "", []string{"cp-2"}, ""},
 		"the agent runs on cp-3":   {func(ops.Situation, *schema.RestoreOperation) {}, "cp-3", "cp-3", "cp-2", "", []string{"cp-2"}, ""},
-		"etcd gives no answer":     {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "", "cp-1", "", "no control plane gave a member list", []string{"cp-1", "cp-2", "cp-3"}, ""},
-		"the agent would be wiped": {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "cp-1", "cp-2", "", "no control plane gave", []string{"cp-1", "cp-2", "cp-3"}, "ichor restore --recover-cluster"},
-		"one gives no answer":      {func(s ops.Situation, _ *schema.RestoreOperation) { silenceMachine(s, "cp-3") }, "", "", "", "", nil, "sign it into without if it is off for good"},
-		"one is another machine":   {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.ControlPlanes["cp-3"] = "other" }, "", "", "", "", nil, "cp-3 with the UUID other"},
+		"etcd gives no answer":     {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "", "cp-1", "", "no control plane returned a member list", []string{"cp-1", "cp-2", "cp-3"}, ""},
+		"the agent would be wiped": {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "cp-1", "cp-2", "", "no control plane returned", []string{"cp-1", "cp-2", "cp-3"}, "ichor restore --recover-cluster"},
+		"one gives no answer":      {func(s ops.Situation, _ *schema.RestoreOperation) { silenceMachine(s, "cp-3") }, "", "", "", "", nil, "sign a restore with --without if it is permanently down"},
+		"one is another machine":   {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.ControlPlanes["cp-3"] = "other" }, "", "", "", "", nil, "cp-3 with UUID other"},
 		"local data is asked elsewhere": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Schedulable = nil
 		}, "", "cp-1", "cp-2", "",
@@ -77,10 +77,10 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 	op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
 	plan := ops.DescribeRestore(cluster, s.Next, op, known)
 	text := strings.Join(append(append(append(append([]string{}, plan.Restores...), plan.Steps...), plan.Lost...), plan.Warnings...), "\n")
-	for _, want := range []string{"taken 2026-11-29T10:00:00Z, 26h00m ago; 5.0 MiB; etcd's revision 4711; taken from cp-3", "a drill restored it at 2026-11-29T11:00:00Z: 12 keys",
-		"it is not the newest: 2 listed snapshots are newer", "12 keys, among them 4 nodes, 3 pods", "it goes gently, because etcd is healthy with 3 members: cp-1, cp-3 go out of etcd",
-		"cp-2 is reset", "cp-1 gets the snapshot", "cp-3 is rebooted for it", "expect 8 to 14 minutes", "since 2026-11-29T10:00:00Z (26h00m)", "what pods keep on cp-2: local and hostPath volumes",
-		"of machines that joined since, what Kubernetes knows: w-2", "the Nodes of machines that left since come back, not Ready: w-1", "the state is kept inside"} {
+	for _, want := range []string{"taken 2026-11-29T10:00:00Z, 26h00m ago; 5.0 MiB; etcd revision 4711; taken from cp-3", "it passed a drill at 2026-11-29T11:00:00Z (12 keys)",
+		"it is not the newest: 2 listed snapshots are newer", "12 keys, including 4 nodes, 3 pods", "etcd is healthy with 3 members, so only one machine is wiped: cp-1, cp-3 leave etcd",
+		"cp-2 is reset", "cp-1 recovers etcd from the snapshot", "cp-3 is rebooted to join", "expect 8 to 14 minutes", "since 2026-11-29T10:00:00Z (26h00m)", "pod data on cp-2: local and hostPath volumes",
+		"the Nodes of machines that joined since then: w-2", "the Nodes of machines that were removed since then reappear as not Ready: w-1", "the state is kept inside"} {
 		require.Contains(t, text, want)
 	}
 	require.Equal(t, "ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --fleet . --state s3://ichor/prod", plan.WayOut)
@@ -108,20 +108,20 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 	require.Len(t, plan.Blockers, 1)
 	require.Contains(t, plan.Blockers[0], "--accept-unlisted")
 	text = strings.Join(append(plan.Restores, plan.Warnings...), "\n")
-	require.Contains(t, text, "it was not opened here (--no-fetch)")
-	require.Contains(t, text, "decided when it begins (no control plane answers this machine)")
+	require.Contains(t, text, "its contents were not checked (--no-fetch)")
+	require.Contains(t, text, "when the restore starts (no control plane answers this machine)")
 }
 
 func TestThePlanOfARestoreNamesTheControlPlanesThatDidNotTellAll(t *testing.T) {
-	const silent, partly = "decided without an answer of cp-3", "decided on a part of cp-3's answer (reading its services: no answer in time)"
+	const silent, partly = "made without a response from cp-3", "made from an incomplete response from cp-3 (reading its services: no answer in time)"
 	for name, test := range map[string]struct {
 		change    func(*Seen)
 		want, not string
 	}{
-		"all told all":          {func(*Seen) {}, "", "decided"},
-		"one gave no answer":    {func(seen *Seen) { *seen = Seen{Observation: talos.Observation{Problem: "no answer in time"}} }, silent + " (no answer in time)", "part of"},
-		"one gave no reason":    {func(seen *Seen) { *seen = Seen{} }, silent + " (no answer)", "part of"},
-		"one gave a part of it": {func(seen *Seen) { seen.Problem = "reading its services: no answer in time" }, partly, "without an answer"},
+		"all told all":          {func(*Seen) {}, "", "this plan was made"},
+		"one gave no answer":    {func(seen *Seen) { *seen = Seen{Observation: talos.Observation{Problem: "no answer in time"}} }, silent + " (no answer in time)", "incomplete"},
+		"one gave no reason":    {func(seen *Seen) { *seen = Seen{} }, silent + " (no response)", "incomplete"},
+		"one gave a part of it": {func(seen *Seen) { seen.Problem = "reading its services: no answer in time" }, partly, "without a response"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
@@ -130,7 +130,7 @@ func TestThePlanOfARestoreNamesTheControlPlanesThatDidNotTellAll(t *testing.T) {
 			op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
 			warnings := strings.Join(ops.DescribeRestore(s.In.Cluster, s.Next, op, RestoreKnown{Now: s.In.Now, Seen: s.In.Seen}).Warnings, "\n")
 			require.Contains(t, warnings, test.want)
-			require.NotContains(t, strings.ReplaceAll(warnings, "which of the two ways it takes is decided when", ""), test.not)
+			require.NotContains(t, warnings, test.not)
 		})
 	}
 }

@@ -227,7 +227,7 @@ func TestAFindingStopsOnlyItsOwnCluster(t *testing.T) {
 	require.Equal(t, first, staging.State.Revision.Applied)
 	require.Equal(t, second, staging.State.Revision.Refused.Commit)
 	require.Contains(t, strings.Join(staging.State.Revision.Refused.Findings, "\n"), "clusters/staging/cluster.yaml")
-	require.Contains(t, b.log.String(), "the newest revision is refused for this cluster")
+	require.Contains(t, b.log.String(), "revision refused; the cluster stays on the last good revision")
 	require.Equal(t, first, b.source.Good(), "a revision is good once every cluster is on it")
 
 	// It is put right: staging goes on.
@@ -328,7 +328,7 @@ func TestEachTroubleIsOneSentenceAndPassesWithItsCause(t *testing.T) {
 		return c.Ready.Reason == "WrongIdentity"
 	})
 	require.Contains(t, c.Ready.Message, "clusters/prod/secrets.age")
-	require.Contains(t, b.log.String(), "the secrets bundle of prod can't be opened")
+	require.Contains(t, b.log.String(), "cannot manage prod: cannot decrypt its secrets bundle")
 	b.mu.Lock()
 	b.wrong = false
 	b.mu.Unlock()
@@ -336,7 +336,7 @@ func TestEachTroubleIsOneSentenceAndPassesWithItsCause(t *testing.T) {
 
 	b.store.fail(fmt.Errorf("writing s3://b/prod/state.json: %w", statefile.ErrUnavailable))
 	c = b.until("prod", reason("StateUnavailable"))
-	require.Contains(t, c.Ready.Message, "the store can't be reached")
+	require.Contains(t, c.Ready.Message, "the store is unreachable")
 	b.store.fail(nil)
 	b.until("prod", reason("OriginUnknown"))
 
@@ -430,7 +430,7 @@ func TestAStateInsideOfAManagedClusterIsWarnedAboutOnce(t *testing.T) {
 	b.until("prod", func(c ClusterReport) bool { return c.State != nil })
 	b.machine("prod", 0, "another", "worker", false)
 	b.until("prod", applied(b.source.Push(b.files)))
-	require.Equal(t, 1, strings.Count(b.log.String(), "the state is kept inside of a cluster that this agent manages"), "%s", b.log)
+	require.Equal(t, 1, strings.Count(b.log.String(), "the state backend runs inside a managed cluster"), "%s", b.log)
 	require.Contains(t, b.log.String(), "the endpoint of cluster prod")
 }
 
@@ -458,7 +458,7 @@ func TestAStoreThatIsAwayForTheInboxIsSaidOnce(t *testing.T) {
 				}
 			})
 			require.Eventually(t, func() bool { return reads.Load() > 6 }, ample, 5*time.Millisecond)
-			require.Equal(t, test.said, strings.Count(b.log.String(), "the inbox can't be read"), "%s", b.log)
+			require.Equal(t, test.said, strings.Count(b.log.String(), "cannot read the inbox"), "%s", b.log)
 		})
 	}
 }

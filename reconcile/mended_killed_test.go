@@ -149,7 +149,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) {
 	w.live(nil, u.over(w))
 	stuck := u.stuck(w.state())
 	if unsent {
-		require.Contains(t, stuck, "it isn't asked twice on one boot: power-cycle it by hand")
+		require.Contains(t, stuck, "the request is not repeated, so power-cycle the machine")
 		for name, m := range w.state().Machines {
 			if m.Ready.Reason == "MendFailed" {
 				w.model.nodes[name].PowerCycle()

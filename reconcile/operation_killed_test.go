@@ -309,7 +309,7 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 		unsent := s.Intent != nil && s.Intent.Outcome == "" && w.model.accepted["reboot w-1"] == 0
 		w.live(nil, over(w))
 		if unsent {
-			require.Contains(t, w.state().Rollout.Stopped, "it is not asked twice", "killed %s", at)
+			require.Contains(t, w.state().Rollout.Stopped, "the request is not repeated", "killed %s", at)
 			require.Zero(t, w.model.accepted["reboot w-1"], "killed %s", at)
 			w.model.nodes["w-1"].BootUp()
 			w.live(nil, func(s *statefile.State) bool { return s.Rollout == nil })

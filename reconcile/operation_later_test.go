@@ -108,7 +108,7 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 	require.Nil(t, plan.Next.Rollout)
 	require.Empty(t, plan.Actions)
 	require.Equal(t, "RebootRequired", plan.Next.Machines["cp-1"].Ready.Reason)
-	require.Contains(t, plan.Next.Machines["cp-1"].Ready.Message, "it waits: etcd has 3 members and count is 1")
+	require.Contains(t, plan.Next.Machines["cp-1"].Ready.Message, "waiting to reboot cp-1 for a config change: etcd has 3 members and count is 1")
 }
 
 func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testing.T) {
@@ -119,6 +119,6 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: converge.PhaseReboot}
 	intent := statefile.Intent{Action: string(ActReboot), Machine: "w-1", BootID: "boot-2", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
 	converge.ResolveRolledReboot(&in, next, intent)
-	require.Contains(t, next.Rollout.Stopped, "look at its console")
+	require.Contains(t, next.Rollout.Stopped, "check its console")
 	require.NotContains(t, next.Rollout.Stopped, "run-op node reboot", "no call reaches it")
 }

@@ -48,7 +48,7 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 	require.Empty(t, w.model.accepted)
 	require.Nil(t, w.state().Lock)
 	require.Contains(t, steps, "replacement (cp-4)")
-	require.Contains(t, steps, "afterwards it has 3 members")
+	require.Contains(t, steps, "afterwards etcd has 3 members")
 
 	w.story.do("machine cp-4 config=config-1 power=on")
 	w.live(nil, func(s *statefile.State) bool {
@@ -154,15 +154,15 @@ func TestPause_BlocksNothingIfNothingChanged(t *testing.T) {
 func plannedCalls(plan OperationPlan, target string) (calls []string) {
 	phrases := map[string]string{
 		`(\S+) is cordoned and drained`:           "evict",
-		`(\S+) is rebooted, once`:                 "reboot",
+		`(\S+) is rebooted once`:                  "reboot",
 		`(\S+) is shut down`:                      "shutdown",
 		`Talos restarts .* on (\S+)`:              "restart-service",
-		`the database of (\S+) is defragmented`:   "defragment",
-		`(\S+) hands its leadership over`:         "forfeit-leadership",
-		`its etcd member is removed()`:            "remove-member",
-		`wipes STATE and EPHEMERAL of (\S+)`:      "reset-machine",
+		`etcd on (\S+) is defragmented`:           "defragment",
+		`(\S+) forfeits leadership`:               "forfeit-leadership",
+		`the member is removed()`:                 "remove-member",
+		`wipes STATE and EPHEMERAL on (\S+)`:      "reset-machine",
 		`the Kubernetes Node of (\S+) is deleted`: "delete-node",
-		`etcd begins anew on (\S+),`:              "bootstrap",
+		`an empty etcd is bootstrapped on (\S+),`: "bootstrap",
 		`a snapshot is taken()`:                   "snapshot",
 	}
 	for _, step := range plan.Steps {
@@ -208,6 +208,6 @@ func TestRestorePlan_AvoidsLastTarget(t *testing.T) {
 	s.Next.LastRestore = &statefile.RestoreRecord{Target: "cp-1"}
 	plan := ops.DescribeRestore(s.In.Cluster, s.Next, &schema.TalosOperation{Spec: s.Spec}, RestoreKnown{Seen: s.In.Seen})
 	steps := strings.Join(plan.Steps, "\n")
-	require.Contains(t, steps, "cp-3 gets the snapshot")
+	require.Contains(t, steps, "cp-3 recovers etcd from the snapshot")
 	require.Contains(t, steps, "cp-1 is rebooted")
 }

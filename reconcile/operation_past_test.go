@@ -74,7 +74,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			report := l.run(l.config("agent-6"), inPhase("today", statefile.OperationPaused))
 			op := operationNamed(report.Clusters[0].State, "today")
 			require.Equal(t, statefile.OperationPaused, op.Phase)
-			require.Contains(t, op.FailureReason, "the state was put back")
+			require.Contains(t, op.FailureReason, "the state was rolled back")
 			require.Nil(t, report.Clusters[0].State.Lock)
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})

@@ -80,7 +80,7 @@ func TestEveryNodeAction(t *testing.T) {
 		l.await(func() bool { return !l.farm.Node("w-1").Powered() })
 		l.farm.Node("w-1").PowerOn()
 		op = l.comes("stop", statefile.OperationCompleted)
-		require.Contains(t, op.Message, "it is back")
+		require.Contains(t, op.Message, "is running again")
 		require.Equal(t, 1, l.accepted("Shutdown")["w-1"])
 
 		l.does("remove-w-2", node("w-2", "remove", "    confirm: w-2\n    then: reboot\n"), statefile.OperationCompleted)

@@ -64,7 +64,7 @@ func TestAnOperationWhoseCallIsNeverBegunPausesAndItsMachineTakesPodsAgain(t *te
 	require.Equal(t, ops.StepRebooted, op.Step)
 	op = d.without(t, 20, "reboot-w-1", ActReboot)
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
-	require.Contains(t, op.FailureReason, "the reboot of w-1 was decided again and again for 20m")
+	require.Contains(t, op.FailureReason, "the reboot call for w-1 could not be sent for 20m")
 	require.Zero(t, op.Sent[string(ActReboot)])
 	require.Nil(t, d.state.Lock)
 	require.False(t, d.model.nodes["w-1"].Node.Unschedulable)
@@ -87,7 +87,7 @@ func TestADrainOfANodeThatCannotBeCordonedEnds(t *testing.T) {
 	d.operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 	op := d.without(t, 20, "reboot-w-1", ActCordon)
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
-	require.Contains(t, op.FailureReason, "could not be kept from that")
+	require.Contains(t, op.FailureReason, "could not cordon w-1")
 }
 
 func TestAMachineOfWhichNobodyKnowsWhetherItTakesPodsIsNotTheOneThatTakesThem(t *testing.T) {
@@ -103,7 +103,7 @@ func TestAMachineOfWhichNobodyKnowsWhetherItTakesPodsIsNotTheOneThatTakesThem(t 
 			d.operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 			op := d.without(t, 10, "reboot-w-1")
 			require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
-			require.Contains(t, op.FailureReason, "no other machine is Ready and takes pods")
+			require.Contains(t, op.FailureReason, "no other Ready machine can take the pods")
 			require.False(t, d.model.nodes["w-1"].Node.Unschedulable)
 		})
 	}
@@ -134,9 +134,9 @@ func TestANodeIsNotDeletedWhileItsMachineRunsOrMayRun(t *testing.T) {
 		{"nobody answers", talos.Observation{}, ""},
 		{"it is wiped", talos.Observation{Mode: talos.ModeMaintenance, UUID: uuid}, ""},
 		{"another machine has its address", talos.Observation{Mode: talos.ModeConfigured, UUID: "11111111-2222-3333-4444-555555555555"}, ""},
-		{"it runs", talos.Observation{Mode: talos.ModeConfigured, UUID: uuid}, "runs and is configured"},
-		{"it runs, its UUID written otherwise", talos.Observation{Mode: talos.ModeConfigured, UUID: "4C4C4544-0042-3510-8052-B4C04F4E3732"}, "runs and is configured"},
-		{"something runs and doesn't say what it is", talos.Observation{Mode: talos.ModeConfigured, Problem: "no UUID"}, "doesn't say which machine it is: no UUID"},
+		{"it runs", talos.Observation{Mode: talos.ModeConfigured, UUID: uuid}, "is running and configured"},
+		{"it runs, its UUID written otherwise", talos.Observation{Mode: talos.ModeConfigured, UUID: "4C4C4544-0042-3510-8052-B4C04F4E3732"}, "is running and configured"},
+		{"something runs and doesn't say what it is", talos.Observation{Mode: talos.ModeConfigured, Problem: "no UUID"}, "cannot be identified: no UUID"},
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			g := &Gate{Nodes: oneAnswer{Observation: c.seen}, Kubernetes: oneNode{node: kube.Node{Name: "w-1", UID: "uid"}}}

@@ -70,23 +70,23 @@ func TestARestoreThatMustNotBeginSaysWhyAndThatNothingWasChanged(t *testing.T) {
 		spoil func(s ops.Situation, spec *schema.RestoreOperation)
 		says  string
 	}{
-		"another name was typed":     {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.Confirm = "staging" }, "a restore must say confirm: prod, the cluster's name"},
-		"there is no such backup":    {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.BackupRef.Name = "daily" }, "there is no TalosEtcdBackup daily"},
-		"the backup is suspended":    {func(s ops.Situation, _ *schema.RestoreOperation) { s.In.Cluster.Backups[0].Spec.Suspend = true }, "the backup hourly is suspended"},
-		"another machine was signed": {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.ControlPlanes["cp-3"] = "other" }, "cp-3 with the UUID other, and Git declares uuid-cp-3"},
-		"one was not signed":         {func(_ ops.Situation, spec *schema.RestoreOperation) { delete(spec.ControlPlanes, "cp-3") }, "names it neither in controlPlanes nor in without"},
+		"another name was typed":     {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.Confirm = "staging" }, "a restore must set confirm: prod (the cluster's name)"},
+		"there is no such backup":    {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.BackupRef.Name = "daily" }, "TalosEtcdBackup daily is not in the applied revision"},
+		"the backup is suspended":    {func(s ops.Situation, _ *schema.RestoreOperation) { s.In.Cluster.Backups[0].Spec.Suspend = true }, "backup hourly is suspended"},
+		"another machine was signed": {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.ControlPlanes["cp-3"] = "other" }, "cp-3 with UUID other, but Git declares uuid-cp-3"},
+		"one was not signed":         {func(_ ops.Situation, spec *schema.RestoreOperation) { delete(spec.ControlPlanes, "cp-3") }, "is not listed in the operation's controlPlanes or without"},
 		"one is not wanted any more": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Machines[2].Spec.Approved = false
 			again(s)
-		}, "no wanted control plane"},
-		"one doesn't answer": {func(s ops.Situation, _ *schema.RestoreOperation) { silenceMachine(s, "cp-3") }, "sign it into without if it is off for good"},
+		}, "not a desired control plane"},
+		"one doesn't answer": {func(s ops.Situation, _ *schema.RestoreOperation) { silenceMachine(s, "cp-3") }, "sign a restore with --without if it is permanently down"},
 		"one that is gone for good is on": {func(_ ops.Situation, spec *schema.RestoreOperation) {
 			spec.Without = map[string]string{"cp-3": "uuid-cp-3"}
-		}, "cp-3 is off for good, and it answers"},
+		}, "declares cp-3 permanently down, but it responds"},
 		"one may hold data or not": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			change(s, "cp-3", func(seen *Seen) { seen.Etcd.Data = talos.Unknown })
-		}, "whether cp-3 holds etcd data is not known"},
-		"one is somebody else's": {func(s ops.Situation, _ *schema.RestoreOperation) { s.Next.Machines["cp-3"].Managed = false }, "cp-3 is not Ichor's to change"},
+		}, "cannot tell whether cp-3 has etcd data"},
+		"one is somebody else's": {func(s ops.Situation, _ *schema.RestoreOperation) { s.Next.Machines["cp-3"].Managed = false }, "cp-3 is not managed by this Ichor instance"},
 		"pods may run on control planes": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Schedulable = nil
 		}, "sign it with localDataLoss: accepted"},
@@ -95,19 +95,19 @@ func TestARestoreThatMustNotBeginSaysWhyAndThatNothingWasChanged(t *testing.T) {
 				seen.Etcd.Members = append(append([]talos.EtcdMember{}, seen.Etcd.Members...), talos.EtcdMember{ID: 9, Name: "x"})
 			})
 			silenceMachine(s, "cp-2", "cp-3")
-		}, "they would keep the old etcd alive; remove them first"},
+		}, "would keep the old etcd running; remove them first"},
 		"the agent's own etcd may live alone": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			s.In.NodeName = "cp-1"
 			for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 				change(s, name, func(seen *Seen) { seen.Etcd.Members = nil })
 			}
-		}, "there would be two; stop the agent, and from another machine: ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --wipe cp-1 --wipe cp-2 --wipe cp-3 --state s3://ichor/prod"},
+		}, "as a second cluster; stop the agent and run this on another machine: ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --wipe cp-1 --wipe cp-2 --wipe cp-3 --state s3://ichor/prod"},
 		"the agent is on the only one": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			s.In.NodeName = "cp-1"
 			s.In.Cluster.Machines = s.In.Cluster.Machines[:1]
 			spec.ControlPlanes = map[string]string{"cp-1": "uuid-cp-1"}
 			change(s, "cp-1", func(seen *Seen) { seen.Etcd.Members = seen.Etcd.Members[:1] })
-		}, "there is no other control plane that could recover before that one is wiped under it; stop it, and from another machine: ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --wipe cp-1 --state s3://ichor/prod"},
+		}, "and would be wiped with it; stop the agent and run this on another machine: ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --wipe cp-1 --state s3://ichor/prod"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
@@ -143,20 +143,20 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 		// after is what it comes to where it lasts: a refusal, "gentle" where it goes on with what it saw, else all are wiped.
 		after string
 	}{
-		"one doesn't answer": {func(s ops.Situation) { silenceMachine(s, "cp-3") }, "cp-3 (10.0.0.13) can't be reached", "sign it into without if it is off for good"},
+		"one doesn't answer": {func(s ops.Situation) { silenceMachine(s, "cp-3") }, "cp-3 (10.0.0.13) is unreachable", "sign a restore with --without if it is permanently down"},
 		"one may hold data or not": {func(s ops.Situation) { change(s, "cp-3", func(seen *Seen) { seen.Etcd.Data = talos.Unknown }) },
-			"whether cp-3 holds etcd data is not known", "whether cp-3 holds etcd data is not known"},
+			"cannot tell whether cp-3 has etcd data", "cannot tell whether cp-3 has etcd data"},
 		"etcd gives no list": {func(s ops.Situation) {
 			for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 				change(s, name, func(seen *Seen) { seen.Etcd.Members = nil })
 			}
-		}, "etcd is not healthy (no control plane gave a member list within 10 s)", ""},
+		}, "etcd is not healthy (no control plane returned a member list within 10s)", ""},
 		"a member is not healthy": {func(s ops.Situation) { change(s, "cp-2", func(seen *Seen) { seen.Etcd.ServiceHealthy = talos.No }) },
-			"etcd is not healthy (cp-2 is a member and not healthy)", ""},
+			"etcd is not healthy (cp-2 is an unhealthy member)", ""},
 		"one that got its config and is approved no more boots": {func(s ops.Situation) { configured(s, "cp-4"); delete(s.In.Seen, "cp-4") },
-			"cp-4 has its config, gives no answer, and may be about to join the old etcd", "gentle"},
+			"cp-4 is configured but unreachable, and may be about to join the old etcd", "gentle"},
 		"one that got its config and is approved no more has no data yet": {func(s ops.Situation) { configured(s, "cp-4") },
-			"cp-4 has its config and may be about to join the old etcd (it is running)", "gentle"},
+			"cp-4 is configured and may be about to join the old etcd (it is running)", "gentle"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
@@ -194,7 +194,7 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 		s := restorable()
 		silenceMachine(s, "cp-3")
 		s.Spec.EtcdRestore.Confirm = "staging"
-		require.Contains(t, ops.NextRestore(s).Pause, "a restore must say confirm: prod")
+		require.Contains(t, ops.NextRestore(s).Pause, "a restore must set confirm: prod")
 		s = restorable()
 		s.Spec.EtcdRestore.ControlPlanes["cp-3"] = "other"
 		change(s, "cp-2", func(seen *Seen) { seen.Etcd.ServiceHealthy = talos.No })
@@ -255,7 +255,7 @@ func TestARestoreSaysHowItStandsAndKeepsItsLockPastItsMarker(t *testing.T) {
 		"a failure before the marker":      {RestoreView{Problem: "no such snapshot"}, false, "", "nothing was changed: no such snapshot", false, false},
 		"a failure past the marker":        {RestoreView{Marked: true, Problem: "cp-2 is lost; end it by hand"}, true, "", "cp-2 is lost; end it by hand", false, false},
 		"it is over":                       {RestoreView{Marked: true, Done: true, Say: "etcd is restored"}, true, "", "", true, false},
-		"what is left of an earlier pause": {RestoreView{Pause: 7, Marked: true, Problem: "old"}, true, "the snapshot etcd-20261129T100000Z.snapshot.age is fetched", "", false, true},
+		"what is left of an earlier pause": {RestoreView{Pause: 7, Marked: true, Problem: "old"}, true, "downloading, decrypting and preparing snapshot etcd-20261129T100000Z.snapshot.age", "", false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()
@@ -289,7 +289,7 @@ func TestWhatAnAgentThatDiedMayHaveMarkedIsLookedForBeforeARestoreIsRefused(t *t
 	m = ops.NextRestore(s)
 	require.Empty(t, m.Pause)
 	require.NotNil(t, s.Plan.Restore)
-	require.Contains(t, s.Plan.Restore.Refuse, "sign it into without if it is off for good")
+	require.Contains(t, s.Plan.Restore.Refuse, "sign a restore with --without if it is permanently down")
 	require.NotContains(t, s.Plan.Restore.Refuse, ops.NothingChanged)
 
 	s.In.Restore = &RestoreView{Digest: s.Op.Digest, Problem: s.Plan.Restore.Refuse}

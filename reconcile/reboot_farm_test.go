@@ -107,12 +107,12 @@ func TestRebootsForAChangeWaitForAWindowOrForSomebodyWhoSigns(t *testing.T) {
 		l.wants("one", fmt.Sprintf("  rollout: {reboots: window, windows: [{schedule: %q, duration: 1h}]}\n", far))
 		report := l.run(l.config("agent-1"), says(waits))
 		require.Contains(t, saysOf(report, "w-1").Message, "machine.udev")
-		require.Contains(t, saysOf(report, "w-1").Message, "it is rebooted once a window opens (the next at ")
+		require.Contains(t, saysOf(report, "w-1").Message, "it reboots in a maintenance window (the next opens at ")
 		require.Contains(t, saysOf(report, "w-1").Message, ":30Z)")
 
 		l.wants("one", "  rollout: {reboots: manual}\n")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
-			return says(waits)(r) && strings.Contains(saysOf(r, "w-1").Message, "reboot it with ichor run-op node reboot w-1")
+			return says(waits)(r) && strings.Contains(saysOf(r, "w-1").Message, "reboot it with 'ichor run-op node reboot w-1'")
 		})
 		require.True(t, says(waits)(report), "%+v", report.Problems())
 		require.Empty(t, l.accepted("Reboot"))

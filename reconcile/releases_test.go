@@ -101,7 +101,7 @@ func TestInstallDisk_Contract114(t *testing.T) {
 	}}
 	disks := []talos.Disk{{Path: "/dev/sda", Contents: []string{"ext4"}}, {Path: "/dev/sdb", Symlinks: []string{"/dev/disk/by-id/b"}}}
 	for disk, want := range map[string]string{
-		"/dev/sda": "^/dev/sda: .* holds ext4", "/dev/disk/by-id/b": "^/dev/sdb: $", "/dev/sdc": "^: none of its disks matches .*/dev/sdc",
+		"/dev/sda": "^/dev/sda: .* contains ext4", "/dev/disk/by-id/b": "^/dev/sdb: $", "/dev/sdc": "^: none of its disks matches .*/dev/sdc",
 	} {
 		m := &schema.TalosMachine{Spec: schema.MachineSpec{Role: schema.RoleWorker, Endpoint: "10.0.0.2", Install: &schema.MachineInstall{Disk: disk}}}
 		rendered, err := talos.Render(cluster, m, fleettest.Bundle(), talos.RenderOptions{})

@@ -126,7 +126,7 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 	state := &statefile.State{Operations: []*statefile.OperationState{op}}
 	known := w.operations(t.Context(), w.good.cluster("c-0"), state, head, "")
 	require.False(t, known.Gone[core.FileLocation(op.Source, op.File)])
-	require.Contains(t, known.Stale, "more files than are read", "what a lost state is to skip is not known either")
+	require.Contains(t, known.Stale, "the inbox has too many files", "what a lost state is to skip is not known either")
 	full = false
 	known = w.operations(t.Context(), w.good.cluster("c-0"), state, head, "")
 	require.True(t, known.Gone[core.FileLocation(op.Source, op.File)])
@@ -187,7 +187,7 @@ func TestWhatCanNotBeginIsTriedAgainAfterAPause(t *testing.T) {
 	for range 5 {
 		wait, err := w.pass(ctx)
 		if err != nil {
-			require.ErrorContains(t, err, "the operation reboot-w-3 can't begin")
+			require.ErrorContains(t, err, "cannot start operation reboot-w-3")
 			require.Equal(t, w.agent.timing.Busy, wait)
 			return
 		}

@@ -36,8 +36,8 @@ func shrunk() ops.Situation {
 }
 
 func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
-	raise := "it is held, because count is 3: raise spec.controlPlane.count in the TalosCluster to 5 until etcd is restored, or wipe it (talosctl reset), or power it off for good " +
-		"and sign it into without"
+	raise := "raise spec.controlPlane.count (now 3, which holds it back) in the TalosCluster to 5 until etcd is restored, wipe it (talosctl reset), or power it off " +
+		"permanently and sign a restore with --without"
 	unsigned := func(spec *schema.RestoreOperation) { delete(spec.ControlPlanes, "cp-5") }
 	gone := func(spec *schema.RestoreOperation, uuid string) {
 		unsigned(spec)
@@ -52,8 +52,8 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 		atOnce bool
 	}{
 		"one that is held has data, and was signed": {func(ops.Situation, *schema.RestoreOperation) {},
-			"cp-5 holds etcd data, and the restore would leave it that: the old etcd could live on there, beside the restored one; " + raise, 0, false},
-		"one that is held has data, and was not signed": {func(_ ops.Situation, spec *schema.RestoreOperation) { unsigned(spec) }, "cp-5 holds etcd data", 0, false},
+			"cp-5 has etcd data, and the restore does not include it, so the old etcd could keep running there; " + raise, 0, false},
+		"one that is held has data, and was not signed": {func(_ ops.Situation, spec *schema.RestoreOperation) { unsigned(spec) }, "cp-5 has etcd data", 0, false},
 		"the count is raised, as it says":               {func(s ops.Situation, _ *schema.RestoreOperation) { s.In.Cluster.Object.Spec.ControlPlane.Count = 5 }, "", 5, false},
 		"one that is held is wiped, as it says": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			change(s, "cp-5", func(seen *Seen) { seen.Mode, seen.Etcd = talos.ModeMaintenance, talos.EtcdObservation{} })
@@ -63,22 +63,22 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 		}, "", 4, false},
 		"one that is held may have data or not": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			change(s, "cp-5", func(seen *Seen) { seen.Etcd.Data = talos.Unknown })
-		}, "whether cp-5 holds etcd data is not known", 0, false},
+		}, "cannot tell whether cp-5 has etcd data", 0, false},
 		"of one that is held nothing but its UUID was read": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			change(s, "cp-5", func(seen *Seen) { seen.Mode, seen.Etcd = talos.ModeUnknown, talos.EtcdObservation{} })
-		}, "whether cp-5 holds etcd data is not known", 0, false},
+		}, "cannot tell whether cp-5 has etcd data", 0, false},
 		"one that is held gives no answer": {func(s ops.Situation, _ *schema.RestoreOperation) { silenceMachine(s, "cp-5") },
-			"cp-5 was etcd's member 00000000000000a5 when it was last seen and gives no answer", 0, false},
+			"cp-5 is unreachable and was last seen as etcd member 00000000000000a5", 0, false},
 		"one that is held is off for good, as it was signed": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			silenceMachine(s, "cp-5")
 			gone(spec, "uuid-cp-5")
 		}, "", 4, false},
 		"one that is held is said to be off for good, and answers": {func(_ ops.Situation, spec *schema.RestoreOperation) { gone(spec, "uuid-cp-5") },
-			"what was signed says that cp-5 is off for good, and it answers", 0, false},
+			"the operation declares cp-5 permanently down, but it responds", 0, false},
 		"another machine was signed to be off for good": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			silenceMachine(s, "cp-5")
 			gone(spec, "other")
-		}, "leaves out cp-5 with the UUID other", 0, false},
+		}, "excludes cp-5 with UUID other", 0, false},
 		"one that is held gives no answer and never was a member": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.State.Machines["cp-5"].MemberID = ""
 			silenceMachine(s, "cp-5")
@@ -88,18 +88,18 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 			s.In.Cluster.Machines[4].Spec.Approved = false
 			unsigned(spec)
 			again(s)
-		}, "cp-5 holds etcd data, and the restore would leave it that: the old etcd could live on there, beside the restored one; approve it until etcd is restored, or wipe it", 0, false},
+		}, "cp-5 has etcd data, and the restore does not include it, so the old etcd could keep running there; approve it until etcd is restored, wipe it", 0, false},
 		"one that Git has no more was a member, and gives no answer": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Count = 5
 			s.In.State.Machines["old"] = &statefile.MachineState{Managed: true, Role: "controlplane", UUID: "uuid-old", Address: "10.0.0.19", MemberID: "a9"}
-		}, "old was etcd's member a9 when it was last seen and gives no answer, and Git has old (10.0.0.19, UUID uuid-old) no more: the old etcd could live on there, beside the " +
-			"restored one; put its YAML back", 0, false},
+		}, "old is unreachable and was last seen as etcd member a9, and old (10.0.0.19, UUID uuid-old) is no longer in Git, so the old etcd could keep running there; " +
+			"wipe it (talosctl reset), or add its YAML back", 0, false},
 		"one that Git has no more holds data": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			delete(spec.ControlPlanes, "cp-5")
 			s.In.Cluster.Machines = s.In.Cluster.Machines[:4]
 			memory := s.In.State.Machines["cp-5"]
 			memory.Role, memory.UUID, memory.MemberID = "controlplane", "uuid-cp-5", ""
-		}, "cp-5 holds etcd data, and Git has cp-5 (, UUID uuid-cp-5) no more", 0, false},
+		}, "cp-5 has etcd data, and cp-5 (, UUID uuid-cp-5) is no longer in Git", 0, false},
 		"one that Git has no more was wiped": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Count = 5
 			s.In.State.Machines["old"] = &statefile.MachineState{Managed: true, Role: "controlplane", UUID: "uuid-old", Address: "10.0.0.19", MemberID: "a9"}
@@ -111,7 +111,7 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 				seen.Discovery = []talos.DiscoveredMember{{Name: "cp-2", Addresses: []string{"10.0.0.12"}, MachineType: "controlplane"},
 					{Name: "w-9", Addresses: []string{"10.0.0.59"}, MachineType: "worker"}, {Name: "x-1", Addresses: []string{"10.0.0.91"}, MachineType: "controlplane"}}
 			})
-		}, "discovery lists x-1 (10.0.0.91) as a control plane, and neither Git nor the state knows it", 0, false},
+		}, "discovery lists x-1 (10.0.0.91) as a control plane that is not in Git or in the state", 0, false},
 		"discovery knows another address of one that gives no answer": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Count = 5
 			s.In.State.Machines["cp-5"].Hostname = "talos-five"
@@ -124,11 +124,11 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 		"a removal that is not over has data left": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.State.Operations = []*statefile.OperationState{{Name: "out", Target: "cp-5", Action: schema.ActionRemove, Left: true, Phase: statefile.OperationPaused}}
 			again(s)
-		}, "let out, which removes it, end or cancel it first", 0, false},
+		}, "finish or cancel its removal (out)", 0, false},
 		"a removal that is not over has nothing left": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.State.Operations = []*statefile.OperationState{{Name: "out", Target: "cp-5", Action: schema.ActionRemove, Left: true, Phase: statefile.OperationPaused}}
 			change(s, "cp-5", func(seen *Seen) { seen.Etcd.Data = talos.No })
-		}, "out removes cp-5, which what was signed names; let that end, or cancel it, and sign anew", 0, true},
+		}, "out is removing cp-5, which this operation names; let it finish or cancel it, then sign a new operation", 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := shrunk()
@@ -164,10 +164,10 @@ func TestAHeldControlPlaneIsRestoredWithTheOthersAndRemovedAfterwards(t *testing
 	remove := s
 	remove.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-5", UUID: "uuid-cp-5"}, Action: schema.ActionRemove, Confirm: "cp-5"}}
 	refuse, _ := ops.RefuseRemove(remove)
-	require.Contains(t, refuse, "no control plane gives a member list")
+	require.Contains(t, refuse, "no control plane returns a member list")
 
 	s.Op.Step, s.Op.StepSince = ops.StepLooking, s.In.Now.Add(-s.In.Timing.Patience)
-	require.Contains(t, ops.NextRestore(s).Pause, "raise spec.controlPlane.count in the TalosCluster to 5")
+	require.Contains(t, ops.NextRestore(s).Pause, "raise spec.controlPlane.count (now 3, which holds it back) in the TalosCluster to 5")
 	require.Nil(t, s.Plan.Restore)
 
 	s.In.Cluster.Object.Spec.ControlPlane.Count = 5

@@ -139,7 +139,8 @@ func (l *restoreLab) untilWhole(name string) func(Report) bool {
 
 // waitsForTime says whether what an operation says is that it waits for minutes that nothing but the clock brings.
 func waitsForTime(said string) bool {
-	return slices.ContainsFunc([]string{" was told to ", " reboots, to join", "cp-1 is member"}, func(part string) bool { return strings.Contains(said, part) })
+	waits := []string{" was asked to ", " to wipe its ", "waiting for the kubelet on ", " is rebooting to rejoin", "cp-1 is member"}
+	return slices.ContainsFunc(waits, func(part string) bool { return strings.Contains(said, part) })
 }
 
 // tookOnce is what the machines must have taken in one restore, however many agents died in it.

@@ -25,7 +25,7 @@ func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.
 		w, r := &worker{agent: &Agent{scrubber: scrub.New()}}, &restoration{order: RestoreOrder{Spec: *s.Spec.EtcdRestore}}
 		w.keepRestore(r, RestoreView{Problem: why, Marked: true}, *s.In)
 		require.True(t, strings.HasPrefix(r.view.Problem, why), r.view.Problem)
-		require.True(t, strings.HasSuffix(r.view.Problem, "; resume it, or stop this agent and end it by hand: "+command), r.view.Problem)
+		require.True(t, strings.HasSuffix(r.view.Problem, "; resume it, or stop this agent and finish it with: "+command), r.view.Problem)
 
 		w.keepRestore(r, RestoreView{Problem: why}, *s.In)
 		s.Op.Marked, r.view.Digest = false, s.Op.Digest
@@ -43,11 +43,11 @@ func TestWhenARestoreCanBeCancelled(t *testing.T) {
 		"while others leave":                  {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true, Undo: "rejoin"}, turns: true},
 		"paused while others leave":           {op: statefile.OperationState{Phase: statefile.OperationPaused, Pause: 1, Marked: true, Undo: "rejoin"}, turns: true},
 		"after etcd has recovered":            {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true, Undo: "end"}, turns: true},
-		"once the first wipe was begun":       {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true}, says: "there is no etcd to go back to; let it go on"},
-		"paused, the first wipe being begun":  {op: statefile.OperationState{Phase: statefile.OperationPaused, Marked: true}, says: "there is no etcd to go back to; let it go on"},
-		"it is cancelled already":             {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true, Undo: "rejoin", Cancelling: true}, says: "is being cancelled already"},
-		"it is cancelled already, and paused": {op: statefile.OperationState{Phase: statefile.OperationPaused, Marked: true, Undo: "rejoin", Cancelling: true}, says: "resume it, and the cancel goes on"},
-		"it runs and has no marker yet":       {op: statefile.OperationState{Phase: statefile.OperationRunning}, says: "only what is pending or paused can be cancelled"},
+		"once the first wipe was begun":       {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true}, says: "etcd has not recovered yet; let it continue"},
+		"paused, the first wipe being begun":  {op: statefile.OperationState{Phase: statefile.OperationPaused, Marked: true}, says: "etcd has not recovered yet; let it continue"},
+		"it is cancelled already":             {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true, Undo: "rejoin", Cancelling: true}, says: "is already being cancelled"},
+		"it is cancelled already, and paused": {op: statefile.OperationState{Phase: statefile.OperationPaused, Marked: true, Undo: "rejoin", Cancelling: true}, says: "resume it to finish the cancellation"},
+		"it runs and has no marker yet":       {op: statefile.OperationState{Phase: statefile.OperationRunning}, says: "only a pending or paused operation can be cancelled"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := restorable()

@@ -96,7 +96,7 @@ func singleIsWiped(l *restoreLab) {
 	m := l.moment()
 	l.restores("unaccepted", m, "")
 	op := l.paused("unaccepted")
-	require.Contains(l.t, op.FailureReason, "nothing was changed: pods may run on the control planes of prod")
+	require.Contains(l.t, op.FailureReason, "nothing was changed: the control planes of prod are schedulable")
 	require.Empty(l.t, l.accepted("Reset"))
 	l.cancelled(op)
 	l.editState(func(s *statefile.State) { s.RaisedRevision = 5_000_000_000 }) // by a restore from elsewhere
@@ -122,7 +122,7 @@ func singleKeepsItsRevision(l *restoreLab) {
 	snapshot := l.marker().Snapshot
 	require.Zero(l.t, snapshot.Raised)
 	require.Equal(l.t, before, snapshot.Highest(), "the next one that raises it knows")
-	require.Contains(l.t, l.operation(report, "plain").Message, "its revision was not raised, as the operation wants it: controllers and pods that lived through it may be wrong")
+	require.Contains(l.t, l.operation(report, "plain").Message, "the revision was not raised, as requested, so restart controllers and pods")
 }
 
 func singleWithTheAgentIsRefused(l *restoreLab) {
@@ -172,7 +172,7 @@ func refusedForOneThatAnswers(l *restoreLab) {
 	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover")
 	l.restores("without", m, accepting, "cp-3")
 	op := l.paused("without")
-	require.Contains(l.t, op.FailureReason, ops.NothingChanged+"what was signed says that cp-3 is off for good, and it answers")
+	require.Contains(l.t, op.FailureReason, ops.NothingChanged+"the operation declares cp-3 permanently down, but it responds")
 	l.tookNothing(since)
 	l.cancelled(op)
 }

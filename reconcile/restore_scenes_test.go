@@ -44,7 +44,7 @@ func resetsOf(name string, fault talossim.Fault, accepted int) func(l *restoreLa
 			over = append(over, l.farm.Node(cp).Inject(fault))
 		}
 		l.restores(name, m, accepting)
-		report := l.agent(l.turning(name, "was told to wipe", recovery.DefaultTiming().Again+time.Minute, whole(name)))
+		report := l.agent(l.turning(name, " to wipe its ", recovery.DefaultTiming().Again+time.Minute, whole(name)))
 		l.cameBack(report, name, m)
 		for _, remove := range over {
 			remove()
@@ -203,7 +203,7 @@ func away(l *restoreLab) {
 			return op != nil
 		}
 		// A minute for each pass that found the bucket away.
-		if now := r.Clusters[0].Passes.Count; now > passes && strings.Contains(op.Message, "it waits: ") {
+		if now := r.Clusters[0].Passes.Count; now > passes && strings.Contains(op.Message, "waiting: ") {
 			passes = now
 			turned++
 			l.turn(time.Minute)
@@ -225,7 +225,7 @@ func nodeRebooted(l *restoreLab) {
 	l.restores("rebooted", m, accepting)
 	l.killed("after marker outcome leave " + l.nodeName)
 	require.NoError(l.t, l.farm.Node(l.nodeName).PowerCycle())
-	report := l.agent(l.turning("rebooted", "was told to leave", recovery.DefaultTiming().Again+time.Minute, whole("rebooted")))
+	report := l.agent(l.turning("rebooted", "was asked to leave", recovery.DefaultTiming().Again+time.Minute, whole("rebooted")))
 	l.cameBack(report, "rebooted", m)
 	require.Equal(l.t, l.nodeName, l.target())
 	require.Zero(l.t, since()["Reset"][l.nodeName])
@@ -252,7 +252,7 @@ func frozen(l *restoreLab) {
 	case <-time.After(l.limit):
 		l.t.Fatal("no wipe was begun")
 	}
-	report := l.agent(l.turning("frozen", "was told to wipe", recovery.DefaultTiming().Again+time.Minute, whole("frozen")))
+	report := l.agent(l.turning("frozen", " to wipe its ", recovery.DefaultTiming().Again+time.Minute, whole("frozen")))
 	l.cameBack(report, "frozen", m)
 	took := since()
 	ends()
@@ -288,7 +288,7 @@ func stuckLearner(l *restoreLab) {
 	}
 	l.restores("learner", m, accepting)
 	cut := ""
-	report := l.agent(l.turning("learner", "is a learner", 15*time.Minute, func(r Report) bool {
+	report := l.agent(l.turning("learner", "catching up as a learner", 15*time.Minute, func(r Report) bool {
 		if cut == "" && len(reached) > 0 {
 			cut = l.startedLearner()
 			if cut != "" {
@@ -311,11 +311,11 @@ func neverBack(l *restoreLab) {
 	l.killed("after restore's Reset")
 	holder := l.marker().Holder
 	require.NoError(l.t, l.farm.Node(holder).PowerOff())
-	op := l.operation(l.agent(l.turning("gone", holder+" doesn't answer", recovery.DefaultTiming().Recover+time.Minute, stands("gone"))), "gone")
+	op := l.operation(l.agent(l.turning("gone", holder+" is unreachable", recovery.DefaultTiming().Recover+time.Minute, stands("gone"))), "gone")
 	require.Equal(l.t, statefile.OperationPaused, op.Phase, op.Message)
-	require.Contains(l.t, op.FailureReason, holder+" doesn't answer")
+	require.Contains(l.t, op.FailureReason, holder+" is unreachable")
 	require.Contains(l.t, op.FailureReason, "ichor restore --recover-cluster --cluster prod")
 	l.farm.Node(holder).PowerOn()
 	l.resume(op)
-	l.cameBack(l.agent(l.turning("gone", "was told to wipe", recovery.DefaultTiming().Again+time.Minute, resumed(op))), "gone", m)
+	l.cameBack(l.agent(l.turning("gone", " to wipe its ", recovery.DefaultTiming().Again+time.Minute, resumed(op))), "gone", m)
 }

@@ -103,7 +103,7 @@ func TestTheNextMachineOfANameBringsNothingOfTheFirst(t *testing.T) {
 				require.Equal(t, test.aside, aside != nil)
 				if aside != nil {
 					require.Equal(t, r.first.UUID, aside.UUID)
-					require.Contains(t, aside.Ready.Message, "which was cp-3 (10.0.0.13) before another one got that name, was not removed")
+					require.Contains(t, aside.Ready.Message, "formerly named cp-3 (10.0.0.13), lost its name to another machine but was not removed")
 				}
 				r.second.Service = "Preparing"
 				r.follow(t, 60, true)

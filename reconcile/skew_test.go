@@ -68,7 +68,7 @@ func TestACallThatOnlyALostEtcdCouldSettleSaysTheWayOut(t *testing.T) {
 		next := core.CloneState(s.In.State)
 		next.Intent = &statefile.Intent{Action: string(ActRemoveMember), Machine: "cp-3", Member: "3", Operation: operation, At: s.In.Now}
 		_, say := decide.Resolve(s.In, next, s.Etcd)
-		require.Contains(t, say, "etcd has not given a member list since")
+		require.Contains(t, say, "etcd has not returned a member list since")
 		require.NotContains(t, say, "recover-cluster")
 		next.Intent.At = s.In.Now.Add(-s.In.Timing.Return)
 		got, say := decide.Resolve(s.In, next, s.Etcd)
@@ -87,11 +87,11 @@ func TestAWindowIsOpenByBothClocks(t *testing.T) {
 		says        string
 	}{
 		"both in it":                      {night, night.Add(-time.Minute), true, ""},
-		"both out of it":                  {night.Add(10 * time.Hour), night, false, "the next at 2026-12-01 02:00Z"},
-		"a writer was ahead, in a window": {night.Add(-10 * time.Hour), night, false, "this machine's is 10h0m0s behind that"},
+		"both out of it":                  {night.Add(10 * time.Hour), night, false, "the next opens at 2026-12-01 02:00Z"},
+		"a writer was ahead, in a window": {night.Add(-10 * time.Hour), night, false, "the local clock is 10h0m0s behind that"},
 		"a writer was ahead, out of it":   {night, night.Add(10 * time.Hour), false, "ichor state accept prod"},
-		"a writer was ahead by a little":  {night.Add(-31 * time.Minute), night, false, "the next at 2026-11-30 02:00Z"},
-		"it was set back a little":        {night.Add(20 * time.Minute), night.Add(40 * time.Minute), false, "the next at 2026-12-01 02:00Z"},
+		"a writer was ahead by a little":  {night.Add(-31 * time.Minute), night, false, "the next opens at 2026-11-30 02:00Z"},
+		"it was set back a little":        {night.Add(20 * time.Minute), night.Add(40 * time.Minute), false, "the next opens at 2026-12-01 02:00Z"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := restorable().In

@@ -60,6 +60,6 @@ func TestAShutdownThatNobodySawIsNoSuccess(t *testing.T) {
 	w.live(nil, k.settled(w))
 	op := operationNamed(w.state(), "asked")
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
-	require.Contains(t, op.FailureReason, "whether it was asked to shut down is not known")
+	require.Contains(t, op.FailureReason, "the shutdown request may not have reached it")
 	require.Zero(t, w.model.accepted["shutdown w-1"])
 }

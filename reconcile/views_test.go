@@ -112,11 +112,11 @@ func TestTheMarkOfAnotherIchorIsReadOnEveryMachine(t *testing.T) {
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			s.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3"}}
 			why, _ := ops.RefuseRemove(s)
-			require.Contains(t, why, "cp-3 bears the mark of another Ichor's state")
+			require.Contains(t, why, "cp-3 is managed by another Ichor instance")
 			o.Active = nil
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			why, _ = ops.RefuseRemove(s)
-			require.Contains(t, why, "so whether it bears the mark of another Ichor's state is not known")
+			require.Contains(t, why, "to check whether another Ichor instance manages it")
 			o.Active = rendered.Config
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			refusal := ops.CheckTarget(s.Decision, &statefile.OperationState{Phase: statefile.OperationPending}, s.Spec)

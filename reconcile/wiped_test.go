@@ -26,9 +26,9 @@ func TestOnlyAWipeOfItsOwnIsCalledOne(t *testing.T) {
 		holds string
 		says  string
 	}{
-		{1, "partition META", "it is wiped and waits in maintenance mode"},
-		{1, "partition ETCD xfs", "etcd's data may be there still: /dev/vda holds a partition ETCD"},
-		{0, "partition ETCD xfs", "it was in maintenance mode already, where nothing can be wiped"},
+		{1, "partition META", "it is wiped and in maintenance mode"},
+		{1, "partition ETCD xfs", "the ETCD partition on /dev/vda was not wiped and may still hold etcd data"},
+		{0, "partition ETCD xfs", "it was already in maintenance mode and could not be wiped"},
 	} {
 		s := restorable()
 		s.Op.Left, s.Op.Sent = true, map[string]int{string(ActResetMachine): test.wiped}

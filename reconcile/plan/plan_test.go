@@ -172,17 +172,17 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 		steps   int
 		text    string
 	}{
-		{"nothing changes", func(*repository) {}, "w-1", "nothing Ready", 0, "5 machines stay as they are"},
+		{"nothing changes", func(*repository) {}, "w-1", "nothing Ready", 0, "5 machines are unchanged"},
 		{"a live change is tried and kept on each", func(r *repository) { r.spec(live) }, "w-2", "live Ready", 10, "5 machines change without a reboot"},
 		{"a change that needs a reboot is stored, and the machines are rebooted one by one", func(r *repository) {
 			r.spec("  patches: {worker: [{inline: {machine: {kernel: {modules: [{name: x}]}, env: {A: b}}}}]}\n")
-		}, "w-1", "reboot Ready", 10, "w-1 reboots: a changed config waits for its boot"},
+		}, "w-1", "reboot Ready", 10, "w-1 reboots: a staged config change needs a reboot"},
 		{"a change that needs a reboot waits for a hand where reboots are manual", func(r *repository) {
 			r.spec("  rollout: {reboots: manual}\n  patches: {worker: [{inline: {machine: {env: {A: b}}}}]}\n")
-		}, "w-1", "reboot RebootRequired", 2, "w-1: it waits (rollout.reboots is manual)"},
+		}, "w-1", "reboot RebootRequired", 2, "w-1: waiting (rollout.reboots is manual)"},
 		{"a control plane's reboot says what it means for etcd", func(r *repository) {
 			r.edit("clusters/prod/machines/cp-2.yaml", "approved: true", "patches: [{inline: {machine: {files: [{path: /var/x, content: y, permissions: 0o600, op: create}]}}}]\n  approved: true")
-		}, "cp-2", "reboot Ready", 5, "etcd has 2 of 3 members meanwhile and needs 2"},
+		}, "cp-2", "reboot Ready", 5, "etcd has 2 of 3 members during the reboot, and quorum is 2"},
 		{"a machine that is not approved any more is left alone", func(r *repository) {
 			r.edit("clusters/prod/machines/w-1.yaml", "approved: true", "approved: false")
 			r.spec(live)
@@ -196,11 +196,11 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 			r.spec(live)
 		}, "w-1", "waiting ChangePending", 0, "the cluster is paused: freeze"},
 		{"a machine that goes is no longer managed", func(r *repository) { delete(r.files, "clusters/prod/machines/w-1.yaml") }, "w-1", "unmanaged Unmanaged", 0,
-			"w-1 (Unmanaged): w-1 (10.0.0.21) is no longer in Git and was not removed"},
+			"w-1 (Unmanaged): w-1 (10.0.0.21) is no longer in Git but was not removed"},
 		{"a new worker gets its first config", func(r *repository) { r.machine("w-3", "worker", 23) }, "w-3", "first-config Ready", 1,
-			"1 machine gets its first config, 5 stay as they are"},
+			"1 machine gets its first config, 5 are unchanged"},
 		{"a fourth control plane joins", func(r *repository) { r.machine("cp-4", "controlplane", 14) }, "cp-4", "first-config Ready", 2,
-			"etcd ends with 4 members: cp-1, cp-2, cp-3, cp-4"},
+			"etcd will have 4 members: cp-1, cp-2, cp-3, cp-4"},
 		{"a fifth control plane is held", func(r *repository) {
 			r.machine("cp-4", "controlplane", 14)
 			r.machine("cp-5", "controlplane", 15)
@@ -273,7 +273,7 @@ func TestAnotherBundleIsRefusedAndASealedAnewOneIsNot(t *testing.T) {
 	again.seal("clusters/prod/secrets.age", string(plain))
 	report := again.planned(base, base.identities)
 	require.False(t, report.Changes)
-	require.Contains(t, text(t, again.planned(base, nil).WriteText), "the file of the secrets bundle changed")
+	require.Contains(t, text(t, again.planned(base, nil).WriteText), "the secrets bundle file changed")
 
 	other := base.copy()
 	bundle := other.newBundle("clusters/prod/secrets.age")
@@ -324,13 +324,13 @@ func TestASealedPatchThatCantBeOpened(t *testing.T) {
 	same.edit("clusters/prod/cluster.yaml", "vm.swappiness: \"1\"", "vm.swappiness: \"7\"")
 	report := same.planned(base, nil)
 	require.Equal(t, 5, report.Clusters[0].Counts.Live)
-	require.Contains(t, text(t, report.WriteText), "clusters/prod/patch.age can't be opened here (give --age-identity): what it sets is left out on both sides")
+	require.Contains(t, text(t, report.WriteText), "cannot decrypt clusters/prod/patch.age, so its settings are omitted from both sides; pass --age-identity")
 
 	changed.seal("clusters/prod/patch.age", sealedPatch(canaries))
 	report = changed.planned(base, nil)
 	require.Equal(t, plan.Counts{Unknown: 2, Nothing: 3}, report.Clusters[0].Counts)
 	require.True(t, report.Changes)
-	require.Contains(t, text(t, report.WriteText), "what sealed patches set for w-1 changes, and they can't be opened here (clusters/prod/patch.age)")
+	require.Contains(t, text(t, report.WriteText), "encrypted patches of w-1 changed and cannot be decrypted (clusters/prod/patch.age)")
 	require.False(t, changed.planned(base, base.identities).Changes, "sealed anew, with the same inside")
 }
 
@@ -364,9 +364,9 @@ spec:
 `, schema.ClusterID(base.bundle.ClusterID())))
 	report := r.planned(base, nil)
 	shown := text(t, report.WriteText)
-	require.Contains(t, shown, "backup hourly is new: a snapshot of etcd goes to s3://etcd-backups/prod at https://s3.example.com at \"15 * * * *\" (UTC); the last 24 are kept")
-	require.Contains(t, shown, "operation 20261130-reboot-w-1 reboots w-1 (11111111-1111-4111-8111-111111111121) of prod; it runs only with a signature for the namespace "+
-		"ichor-operation@prod beside it (operations/20261130-reboot-w-1.yaml.sig)")
+	require.Contains(t, shown, "backup hourly is new: etcd snapshots are uploaded to s3://etcd-backups/prod at https://s3.example.com on schedule \"15 * * * *\" (UTC); retention keeps the last 24")
+	require.Contains(t, shown, "operation 20261130-reboot-w-1 reboots w-1 (11111111-1111-4111-8111-111111111121) of prod; it needs a signature for namespace "+
+		"ichor-operation@prod in operations/20261130-reboot-w-1.yaml.sig")
 	require.True(t, report.Changes)
 }
 
@@ -381,7 +381,7 @@ func TestMarkdownFitsIntoAComment(t *testing.T) {
 	shown := text(t, report.WriteMarkdown)
 	require.LessOrEqual(t, utf8.RuneCountInString(shown), 65536)
 	require.True(t, strings.HasPrefix(shown, plan.Marker+"\n"))
-	require.Contains(t, shown, "parts were left out, because a comment has room for 65536 characters")
+	require.Contains(t, shown, "parts were omitted to fit the comment limit of 65536 characters")
 	require.Equal(t, strings.Count(shown, "<details>"), strings.Count(shown, "</details>"))
 	require.NotZero(t, strings.Count(shown, "<details>"), "what fits is shown")
 }

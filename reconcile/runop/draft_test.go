@@ -146,21 +146,21 @@ func TestWhatIsMeantIsFoundOrSaid(t *testing.T) {
 		{"the cluster decides", "", node("reboot", "w-1", of("staging"))},
 		{"an unknown machine is named beside those that there are", "prod has no machine cp-9; it has cp-1, cp-2, cp-3, w-1, w-2", node("reboot", "cp-9", of("prod"))},
 		{"an unknown machine of no cluster", "none of the clusters (prod, staging) has cp-9", node("reboot", "cp-9")},
-		{"an unknown cluster", "no TalosCluster dev; it holds prod, staging", node("reboot", "cp-1", of("dev"))},
+		{"an unknown cluster", "no TalosCluster dev; it has prod, staging", node("reboot", "cp-1", of("dev"))},
 		{"a backup of a cluster without any", "staging has no TalosEtcdBackup", request("etcd-backup", "", "", of("staging"))},
 		{"an unknown backup", "prod has no TalosEtcdBackup daily; it has hourly", request("etcd-backup", "", "daily", of("prod"))},
-		{"a machine that Git forgot, and no state", "is not in Git any more", node("remove", "w-9", of("prod"))},
+		{"a machine that Git forgot, and no state", "is not in Git, so its UUID is unknown", node("remove", "w-9", of("prod"))},
 		{"a machine that Git forgot, with its UUID", "", node("remove", "w-9", of("prod"), func(r *runop.Request) { r.UUID = uuid(9) })},
-		{"another UUID than Git's", "Git declares cp-1 with the UUID", node("remove", "cp-1", func(r *runop.Request) { r.UUID = uuid(9) })},
-		{"a UUID that is none", "can't be written", node("remove", "w-9", of("prod"), func(r *runop.Request) { r.UUID = "x" })},
-		{"an operation that nobody knows", "neither Git nor the state knows an operation x of prod", request("cancel", "", "x", of("prod"))},
-		{"a resume without its pause", "which pause of x is to end isn't known", request("resume", "", "x", of("prod"), func(r *runop.Request) { r.Digest = strings.Repeat("a", 64) })},
+		{"another UUID than Git's", "Git declares cp-1 with UUID", node("remove", "cp-1", func(r *runop.Request) { r.UUID = uuid(9) })},
+		{"a UUID that is none", "cannot create the operation", node("remove", "w-9", of("prod"), func(r *runop.Request) { r.UUID = "x" })},
+		{"an operation that nobody knows", "operation x of prod is not in Git or in the state", request("cancel", "", "x", of("prod"))},
+		{"a resume without its pause", "cannot tell which pause of x to resume", request("resume", "", "x", of("prod"), func(r *runop.Request) { r.Digest = strings.Repeat("a", 64) })},
 		{"a week is the longest", "", node("reboot", "cp-1", func(r *runop.Request) { r.Life = 7 * 24 * time.Hour })},
-		{"longer than a week", "would wait 169h0m0s, and an operation waits at most 7 days", node("reboot", "cp-1", func(r *runop.Request) { r.Life = 169 * time.Hour })},
-		{"a removal waits a day", "waits at most 24 hours", node("remove", "cp-1", func(r *runop.Request) { r.Life = 25 * time.Hour })},
+		{"longer than a week", "would be valid for 169h0m0s, but an operation must expire within 7 days", node("reboot", "cp-1", func(r *runop.Request) { r.Life = 169 * time.Hour })},
+		{"a removal waits a day", "must expire within 24 hours", node("remove", "cp-1", func(r *runop.Request) { r.Life = 25 * time.Hour })},
 		{"no time at all", "would expire after 0s", node("reboot", "cp-1", func(r *runop.Request) { r.Life = 0 })},
-		{"another service", "can't be written", node("restart-service", "cp-1", func(r *runop.Request) { r.Service = "etcd" })},
-		{"gone, and what it does then", "can't be written", node("remove", "cp-1", func(r *runop.Request) { r.Gone, r.Then = true, "reboot" })},
+		{"another service", "cannot create the operation", node("restart-service", "cp-1", func(r *runop.Request) { r.Service = "etcd" })},
+		{"gone, and what it does then", "cannot create the operation", node("remove", "cp-1", func(r *runop.Request) { r.Gone, r.Then = true, "reboot" })},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := write(fleet, c.request)
@@ -175,7 +175,7 @@ func TestWhatIsMeantIsFoundOrSaid(t *testing.T) {
 		})
 	}
 	_, err := runop.Find(&schema.Fleet{}, "", node("reboot", "cp-1"))
-	require.ErrorContains(t, err, "holds no TalosCluster")
+	require.ErrorContains(t, err, "has no valid TalosCluster")
 }
 
 // withOperation adds a draft to a fleet, as a push does.
@@ -254,7 +254,7 @@ spec:
 		}, nil, []string{"says no reason"}},
 		{"another operation is paused", node("reboot", "cp-1"), nil, &statefile.State{Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true}},
 			Operations: []*statefile.OperationState{{Name: "before", Phase: statefile.OperationPaused, FailureReason: "it did not come back"}}},
-			[]string{"the operation before is paused (it did not come back)"}},
+			[]string{"operation before is paused (it did not come back)"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			tree := files()

@@ -62,7 +62,7 @@ func TestFollowingSaysEachStepOnceAndEndsWithTheOperation(t *testing.T) {
 	none.Revision.Observed = "0123456789abcdef"
 	said, end, err := follow(t,
 		none, none, errors.New("the store can't be reached"), errors.New("the store can't be reached"),
-		looked(&reconcile.OperationStatus{Phase: "Pending", Message: "it is accepted, and waits for its turn"}),
+		looked(&reconcile.OperationStatus{Phase: "Pending", Message: "accepted and queued"}),
 		looked(&reconcile.OperationStatus{Phase: "Running", Step: "evacuate", Message: "3 pods are left on w-1", Steps: steps("evacuate")}),
 		looked(&reconcile.OperationStatus{Phase: "Running", Step: "evacuate", Message: "3 pods are left on w-1", Steps: steps("evacuate")}),
 		looked(&reconcile.OperationStatus{Phase: "Running", Step: "evacuate", Message: "1 pod is left on w-1", Steps: steps("evacuate")}),
@@ -72,9 +72,9 @@ func TestFollowingSaysEachStepOnceAndEndsWithTheOperation(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "Completed", end.Phase)
 	require.Equal(t, []string{
-		"10:00:02 no agent has seen the operation yet; the newest commit that one saw is 0123456789ab",
+		"10:00:02 no agent has seen the operation yet; the newest observed commit is 0123456789ab",
 		"10:00:06 the store can't be reached",
-		"10:00:10 Pending: it is accepted, and waits for its turn",
+		"10:00:10 Pending: accepted and queued",
 		"10:00:00 Running (evacuate): 3 pods are left on w-1",
 		"10:00:16 Running (evacuate): 1 pod is left on w-1",
 		"10:01:00 step: reboot",
@@ -110,7 +110,7 @@ func TestFollowingEndsWhereNothingHappensByItself(t *testing.T) {
 	said, end, err := follow(t, problem)
 	require.ErrorIs(t, err, context.Canceled)
 	require.Nil(t, end)
-	require.Equal(t, []string{"10:00:02 no agent has seen the operation yet: the repository can't be read: the server refuses the token"}, said)
+	require.Equal(t, []string{"10:00:02 no agent has seen the operation yet: cannot read the repository: the server refuses the token"}, said)
 }
 
 func TestAListHoldsWhatTheStateKnowsAndTheFilesThatItDoesNot(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 func TestThePhaseOfARolloutIsSaidSoThatASentenceCanHoldIt(t *testing.T) {
 	for phase, words := range map[string]string{
-		PhaseTry: "being tried", PhaseTried: "tried", PhaseConfirm: "being confirmed", PhaseSettle: "settling",
-		phaseStage: "being staged", PhaseAgain: "to be sent again", "of another version": "of another version",
+		PhaseTry: "applying in try mode", PhaseTried: "tried", PhaseConfirm: "confirming", PhaseSettle: "settling",
+		phaseStage: "staging", PhaseAgain: "waiting to retry", "of another version": "of another version",
 	} {
 		require.Equal(t, words, DescribePhase(phase))
 	}

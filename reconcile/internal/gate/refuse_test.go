@@ -76,61 +76,61 @@ func TestTheGateRefuses(t *testing.T) {
 		change func(*Attempt)
 		says   string
 	}{
-		{"a destructive call without the lease", core.ActReset, func(a *Attempt) { a.LeaseHeld = false }, "lease of this cluster's shard is not held"},
+		{"a destructive call without the lease", core.ActReset, func(a *Attempt) { a.LeaseHeld = false }, "does not hold the lease"},
 		{"a call under a lease of ten seconds", core.ActReboot, func(a *Attempt) { a.LeaseAge = 10 * time.Second }, "last renewed 10s ago"},
-		{"a destructive call without the lock", core.ActReset, func(a *Attempt) { a.Action.Lock = "" }, "needs the cluster lock"},
+		{"a destructive call without the lock", core.ActReset, func(a *Attempt) { a.Action.Lock = "" }, "requires the cluster lock"},
 		{"a call while another holds the lock", core.ActReboot, func(a *Attempt) {
 			a.State.Lock = &statefile.Lock{Holder: "operation x", Reason: "restore"}
 		}, "held by operation x (restore)"},
 		{"a call while the end of another isn't known", core.ActTry, func(a *Attempt) {
 			a.State.Intent = &statefile.Intent{Action: "reboot", Machine: "cp-3"}
-		}, "what became of reboot on cp-3"},
+		}, "the result of reboot on cp-3"},
 		{"a second bootstrap", core.ActBootstrap, func(a *Attempt) {
 			a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", UUID: "u2", Done: time.Unix(1, 0)}
-		}, "was bootstrapped on cp-2 at 1970-01-01T00:00:01Z"},
+		}, "was already bootstrapped on cp-2 at 1970-01-01T00:00:01Z"},
 		{"a bootstrap of another machine than the one begun", core.ActBootstrap, func(a *Attempt) {
 			a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-1", UUID: "u1"}
-		}, "a bootstrap of cp-1 (u1) was begun"},
+		}, "a bootstrap of cp-1 (u1) was started"},
 		{"a bootstrap of another machine under the same name", core.ActBootstrap, func(a *Attempt) {
 			a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", UUID: "another"}
-		}, "a bootstrap of cp-2 (another) was begun"},
-		{"a bootstrap beside an etcd that answers", core.ActBootstrap, func(a *Attempt) { a.Etcd = threeVoters() }, "the etcd of cp-1 answers with 3 members"},
-		{"a bootstrap where the past isn't known", core.ActBootstrap, func(a *Attempt) { a.State.Origin = statefile.OriginLost }, "doesn't know the cluster's past"},
-		{"a reboot that leaves one of three", core.ActReboot, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without cp-2 there would be 1, quorum is 2"},
-		{"a reset that leaves one of three", core.ActReset, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without cp-2 there would be 1, quorum is 2"},
-		{"a reboot of one of two", core.ActReboot, func(a *Attempt) { a.Etcd.Members = a.Etcd.Members[:2] }, "2 of 2 etcd members are healthy; without cp-2 there would be 1, quorum is 2"},
-		{"a reset of the only member", core.ActReset, func(a *Attempt) { a.Etcd.Members = a.Etcd.Members[1:2] }, "its data would be lost for good"},
-		{"a removal that leaves one healthy voter of two", core.ActRemoveMember, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without member 2 there would be 1 of 2, quorum is 2"},
+		}, "a bootstrap of cp-2 (another) was started"},
+		{"a bootstrap beside an etcd that answers", core.ActBootstrap, func(a *Attempt) { a.Etcd = threeVoters() }, "etcd is already running on cp-1 (members: 3)"},
+		{"a bootstrap where the past isn't known", core.ActBootstrap, func(a *Attempt) { a.State.Origin = statefile.OriginLost }, "may have run before this state was created"},
+		{"a reboot that leaves one of three", core.ActReboot, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},
+		{"a reset that leaves one of three", core.ActReset, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},
+		{"a reboot of one of two", core.ActReboot, func(a *Attempt) { a.Etcd.Members = a.Etcd.Members[:2] }, "2 of 2 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},
+		{"a reset of the only member", core.ActReset, func(a *Attempt) { a.Etcd.Members = a.Etcd.Members[1:2] }, "its data would be lost permanently"},
+		{"a removal that leaves one healthy voter of two", core.ActRemoveMember, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without member 2 there would be 1 of 2, and quorum is 2"},
 		{"a removal of the last member", core.ActRemoveMember, func(a *Attempt) { a.Etcd.Members = a.Etcd.Members[1:2] }, "without member 2 there would be 0 of 0"},
-		{"a removal of what is no member", core.ActRemoveMember, func(a *Attempt) { a.Action.Member = 99 }, "member 63 is not in etcd's list"},
-		{"a reset while etcd gives no list", core.ActReset, func(a *Attempt) { a.Etcd = core.EtcdView{} }, "quorum is not known"},
-		{"another machine's UUID", core.ActFirstConfig, func(a *Attempt) { a.UUID = "someone" }, "has the UUID someone, and cp-2 is declared as U2"},
-		{"a machine without a readable UUID", core.ActFirstConfig, func(a *Attempt) { a.UUID = "" }, "has the UUID (unreadable)"},
-		{"another boot", core.ActReset, func(a *Attempt) { a.Boot = "b3" }, "shows boot b3 and this was decided for boot b2"},
-		{"an unreadable boot", core.ActReset, func(a *Attempt) { a.Boot, a.Action.Boot = "", "" }, "shows boot (unreadable)"},
+		{"a removal of what is no member", core.ActRemoveMember, func(a *Attempt) { a.Action.Member = 99 }, "member 63 is not in etcd's member list"},
+		{"a reset while etcd gives no list", core.ActReset, func(a *Attempt) { a.Etcd = core.EtcdView{} }, "cannot check etcd's quorum"},
+		{"another machine's UUID", core.ActFirstConfig, func(a *Attempt) { a.UUID = "someone" }, "has UUID someone, but cp-2 is declared with U2"},
+		{"a machine without a readable UUID", core.ActFirstConfig, func(a *Attempt) { a.UUID = "" }, "has UUID (unreadable)"},
+		{"another boot", core.ActReset, func(a *Attempt) { a.Boot = "b3" }, "has boot ID b3, but the call was planned for b2"},
+		{"an unreadable boot", core.ActReset, func(a *Attempt) { a.Boot, a.Action.Boot = "", "" }, "has boot ID (unreadable)"},
 		{"a fact that changed", core.ActReset, func(a *Attempt) {
 			a.Action.Facts, a.Facts = map[string]string{"data": "present"}, map[string]string{"data": "absent"}
-		}, "data is absent now and was present"},
+		}, "data is now absent, but was present"},
 		{"a fact that is unknown", core.ActBootstrap, func(a *Attempt) {
 			a.Action.Facts, a.Facts = map[string]string{"data": "absent"}, map[string]string{"data": "unknown"}
-		}, "data is unknown now and was absent"},
-		{"a bootstrap without a look for data", core.ActBootstrap, func(a *Attempt) { a.Action.Facts = nil }, "decided without a look at its data"},
+		}, "data is now unknown, but was absent"},
+		{"a bootstrap without a look for data", core.ActBootstrap, func(a *Attempt) { a.Action.Facts = nil }, "planned without the fact data"},
 		{"a bootstrap decided beside data", core.ActBootstrap, func(a *Attempt) {
 			a.Action.Facts, a.Facts = map[string]string{"data": "present"}, map[string]string{"data": "present"}
-		}, "while the machine held etcd data"},
+		}, "the machine had etcd data"},
 		{"a bootstrap against a guard", core.ActBootstrap, func(a *Attempt) { a.Objection = "cp-3 holds etcd data" }, "cp-3 holds etcd data"},
-		{"a removal without a look at the member", core.ActRemoveMember, func(a *Attempt) { a.Action.Facts = nil }, "decided without a look at its member"},
+		{"a removal without a look at the member", core.ActRemoveMember, func(a *Attempt) { a.Action.Facts = nil }, "planned without the fact member"},
 		{"a reset while two etcds answer", core.ActReset, func(a *Attempt) { a.Etcd.Split = "cp-1 and cp-3 are in two" }, "cp-1 and cp-3 are in two"},
 		{"a reset without partitions", core.ActReset, func(a *Attempt) { a.Partitions = nil }, "wipes the whole disk"},
 		{"a reset with a partition that isn't wiped", core.ActReset, func(a *Attempt) {
 			a.Partitions = append(a.Partitions, Wipe{"STATE", false})
-		}, "partition STATE bears wipe: false"},
+		}, "partition STATE has wipe: false"},
 		{"an ApplyConfiguration without a mode", core.ActTry, func(a *Attempt) { a.Mode = "" }, `mode "" may reboot the machine`},
 		{"an ApplyConfiguration with AUTO", core.ActTry, func(a *Attempt) { a.Mode = "AUTO" }, `mode "AUTO" may reboot the machine`},
-		{"a call through nodes metadata", core.ActReboot, func(a *Attempt) { a.routed = "nodes" }, `bears "nodes" metadata`},
-		{"a call without a deadline", core.ActReboot, func(a *Attempt) { a.HasDeadline = false }, "it has no deadline"},
-		{"a bundle of another cluster", core.ActTry, func(a *Attempt) { a.BundleID = "ffff" }, "is of cluster ID ffff and spec.id of prod is 1f3a9c0d2b4e6f78"},
-		{"a state of another cluster", core.ActTry, func(a *Attempt) { a.State.Cluster.ID = "eeee" }, "the state is of cluster ID eeee"},
+		{"a call through nodes metadata", core.ActReboot, func(a *Attempt) { a.routed = "nodes" }, `has "nodes" metadata`},
+		{"a call without a deadline", core.ActReboot, func(a *Attempt) { a.HasDeadline = false }, "the request has no deadline"},
+		{"a bundle of another cluster", core.ActTry, func(a *Attempt) { a.BundleID = "ffff" }, "has cluster ID ffff, but spec.id of prod is 1f3a9c0d2b4e6f78"},
+		{"a state of another cluster", core.ActTry, func(a *Attempt) { a.State.Cluster.ID = "eeee" }, "the state has cluster ID eeee"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			a := allowed(test.kind)

@@ -21,6 +21,6 @@ func TestBackupsStandStillWhereTheyAreNotOurs(t *testing.T) {
 	in := core.Input{Cluster: cluster, Now: done.Add(FirstBackupPatience), State: &statefile.State{}}
 	held := BackupHold(cluster, state("ManagedElsewhere"), in)
 	require.Equal(t, "ManagedElsewhere", held.Reason)
-	require.Contains(t, held.Message, "cp-2 bears the mark of another Ichor's state")
+	require.Contains(t, held.Message, "cp-2 is managed by another Ichor instance")
 	require.Empty(t, BackupHold(cluster, state("Unreachable"), in).Reason)
 }
