@@ -1,0 +1,63 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// manualTicks is a clock whose ticker fires when the test sends to it.
+type manualTicks struct {
+	clock.RealClock
+	ticks chan time.Time
+}
+
+func (m manualTicks) NewTicker(time.Duration) clock.Ticker { return m }
+func (m manualTicks) C() <-chan time.Time                  { return m.ticks }
+func (m manualTicks) Stop()                                {}
+
+func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
+	b := newStateBench(t)
+	agent := b.agent()
+	steps := []string{"Talos: 2 of 5 upgraded; draining w-1", "Talos: 3 of 5 upgraded; draining w-2"}
+	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"},
+		Ready: statefile.Condition{Reason: "Upgrading", Message: steps[0]}}))
+	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`,
+		time.Now().Format(time.RFC3339))
+	_, err := b.store.Put(t.Context(), "leases/0.json", []byte(lease), statefile.IfAbsent())
+	require.NoError(t, err)
+
+	var out, stderr bytes.Buffer
+	manual := manualTicks{ticks: make(chan time.Time)}
+	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: manual, getenv: func(string) string { return "" }}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	exited := make(chan int, 1)
+	go func() { exited <- a.execute(ctx, []string{"status", "--follow", "--max-age", "24h", "--state", "file://" + b.state}) }()
+	// A tick is received only between reads, so three of them enclose two whole reads.
+	readTwice := func() {
+		for range 3 {
+			select {
+			case manual.ticks <- time.Time{}:
+			case code := <-exited:
+				t.Fatalf("the command exited with %d: %s", code, &stderr)
+			}
+		}
+	}
+	readTwice()
+	require.NoError(t, agent.Swap(t.Context(), func(s *statefile.State) error { s.Ready.Message = steps[1]; return nil }))
+	readTwice()
+	stop()
+
+	require.Equal(t, exitOK, <-exited)
+	require.Equal(t, steps, regexp.MustCompile(`Talos: .* w-\d`).FindAllString(out.String(), -1), out.String())
+}
