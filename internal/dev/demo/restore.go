@@ -66,7 +66,7 @@ func (d *demo) restoreLive(ctx context.Context) error {
 	if got, err := d.valueOf(ctx, d.nodes[1], precious); err != nil || got != "" {
 		return errors.Join(err, fmt.Errorf("%s has %q at %s after it was deleted", d.nodes[1].Name, got, precious))
 	}
-	d.say("Deleted it")
+	d.say("Deleted %s", precious)
 	began := time.Now()
 	completed, err := d.handIn(ctx, operatorKey, "restore", "restore", "--live", "--confirm", cluster, "--local-data-loss", "accepted", "--time-scale", fmt.Sprint(d.opts.timeScale))
 	if err != nil || !completed {
