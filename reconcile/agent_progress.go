@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -28,11 +30,12 @@ func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
 	return report
 }
 
-// noteObserved records that the stored state reflects an observation made at this time.
-func (w *worker) noteObserved(at time.Time) {
+// noteObserved records that the stored state reflects the observations in the input.
+func (w *worker) noteObserved(in *core.Input) {
+	details := status.DetailsOf(in)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.observed, w.observedAt, w.failure = true, at, ""
+	w.observed, w.observedAt, w.failure, w.details = true, in.Now, "", details
 }
 
 // noteFailure records why a pass ended before it stored an observation. The caller holds w.mu.
@@ -46,7 +49,7 @@ func (w *worker) progress() statefile.Progress {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.agent.single && w.failure == "" && (w.agent.clock.Since(w.observedAt) <= passOverdue || w.installing.Load()) {
-		return statefile.Progress{Current: true}
+		return statefile.Progress{Current: true, Details: w.details}
 	}
-	return statefile.Progress{ObservedAt: w.observedAt.UTC(), Once: w.agent.single && !w.observedAt.IsZero(), Problem: w.failure}
+	return statefile.Progress{ObservedAt: w.observedAt.UTC(), Once: w.agent.single && !w.observedAt.IsZero(), Problem: w.failure, Details: w.details}
 }

@@ -65,6 +65,7 @@ type (
 
 // The status, as `ichor status -o json` prints it.
 type (
+	BackupRequestStatus = status.BackupRequestStatus
 	BackupStatus        = status.BackupStatus
 	ClusterStatus       = status.ClusterStatus
 	CAStatus            = status.CAStatus
@@ -77,9 +78,11 @@ type (
 	OperationStepStatus = status.OperationStepStatus
 	RefusedRevision     = status.RefusedRevision
 	RevisionStatus      = status.RevisionStatus
+	RolloutStatus       = status.RolloutStatus
 	SnapshotStatus      = status.SnapshotStatus
 	Status              = status.Status
 	StatusReader        = status.StatusReader
+	UpgradeStatus       = status.UpgradeStatus
 )
 
 // Input is everything that a decision depends on. It is not an alias, so that its methods stay

@@ -5,11 +5,11 @@
 // only those before it:
 //
 //	core      the input and result of a decision, and views of etcd and health
-//	status    the status that commands and the web API show
 //	steps     checks and sequences that rollouts and operations share
 //	upgrade   Talos and Kubernetes upgrades
 //	converge  what the agent does on its own to match Git
 //	ops       signed operations, one file per kind
+//	status    the status that commands and the web API show
 //	decide    one decision from start to end
 //	gate      the checks, intent and delivery of a mutating call
 //	forecast  repeated decisions on modelled machines, for plans

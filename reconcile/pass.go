@@ -86,7 +86,7 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	if err := w.store(ctx, state, plan); err != nil {
 		return w.agent.timing.Busy, err
 	}
-	w.noteObserved(in.Now)
+	w.noteObserved(&in)
 	w.stored = w.compared
 	if err := w.startJobs(ctx, plan, in); err != nil {
 		return w.agent.timing.Busy, err

@@ -83,6 +83,7 @@ func (c ClusterReport) Status(now time.Time) ClusterStatus {
 	result := status.StatusOf(c.State, &c.Lease)
 	if c.Heartbeat != nil {
 		result.Freshness = status.FreshnessOf(c.State, *c.Heartbeat, now)
+		status.AddDetails(&result, c.Heartbeat.Details)
 	}
 	return result.Expire(0)
 }

@@ -96,6 +96,8 @@ type worker struct {
 
 	mu   sync.Mutex
 	last ClusterReport
+	// details are published with the progress.
+	details *statefile.Details
 	// observedAt is the time of the last stored observation, and failure why a later pass stored none.
 	observedAt time.Time
 	failure    string

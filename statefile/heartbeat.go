@@ -21,6 +21,8 @@ type Progress struct {
 	Once bool `json:"once,omitempty"`
 	// Problem is why the last pass failed.
 	Problem string `json:"problem,omitempty"`
+	// Details are from the last successful pass, or nil.
+	Details *Details `json:"details,omitempty"`
 }
 
 // ShardProgress is what an agent reports about the clusters of a shard.

@@ -54,6 +54,8 @@ type OperationState struct {
 	Kind   string `json:"kind,omitempty"`
 	Action string `json:"action,omitempty"`
 	Target string `json:"target,omitempty"`
+	// Snapshot is the snapshot that a restore names.
+	Snapshot string `json:"snapshot,omitempty"`
 	// Source is "git" or "inbox", and File is the path within that source.
 	Source string `json:"source"`
 	File   string `json:"file"`

@@ -203,6 +203,9 @@ func recordFile(d *steps.Decision, f core.Submitted) *statefile.OperationState {
 		if read.Spec.Node != nil {
 			op.Action = read.Spec.Node.Action
 		}
+		if read.Spec.EtcdRestore != nil {
+			op.Snapshot = read.Spec.EtcdRestore.Snapshot.Name
+		}
 	}
 	d.Next.Operations = append(d.Next.Operations, op)
 	return op

@@ -69,7 +69,7 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 	if f.ConfirmedAt != "" && (time.Duration(f.AgeSeconds)*time.Second < limit || f.Once && maxAge == 0) {
 		return c
 	}
-	f.Stale, c.Freshness = true, &f
+	f.Stale, c.Freshness, c.Etcd = true, &f, nil
 	unknown := func(ready *bool, reason, message *string) {
 		*ready, *reason, *message = false, reasonUnknown, "last reported as "+cmp.Or(*reason, reasonUnknown)
 	}

@@ -63,6 +63,7 @@ func (r StatusReader) cluster(ctx context.Context, name string, shards int) (Clu
 	}
 	one := StatusOf(state, &heartbeat.Lease)
 	one.Seal, one.Freshness = seal, FreshnessOf(state, heartbeat, now())
+	AddDetails(&one, heartbeat.Details)
 	return one.Expire(r.MaxAge), nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"sort"
 	"time"
 
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -38,6 +40,11 @@ type ClusterStatus struct {
 	// Operations are in the order first seen. OperationsRefusedMore counts unlisted refusals.
 	Operations            []OperationStatus `json:"operations"`
 	OperationsRefusedMore int               `json:"operationsRefusedMore,omitempty"`
+	// Etcd is nil unless a running agent has read the member list.
+	Etcd *statefile.EtcdSummary `json:"etcd,omitempty"`
+	// Rollout and Upgrade are nil unless one is in progress.
+	Rollout *RolloutStatus `json:"rollout,omitempty"`
+	Upgrade *UpgradeStatus `json:"upgrade,omitempty"`
 	// CAs are the cluster's certificate authorities, the first to expire first.
 	CAs []CAStatus `json:"cas,omitempty"`
 }
@@ -81,15 +88,23 @@ type IntentStatus struct {
 
 // MachineStatus is one machine in a ClusterStatus.
 type MachineStatus struct {
-	Name         string                `json:"name"`
-	Role         string                `json:"role"`
-	Address      string                `json:"address"`
-	Ready        bool                  `json:"ready"`
-	Reason       string                `json:"reason"`
-	Message      string                `json:"message"`
-	Conditions   []statefile.Condition `json:"conditions"`
-	TalosVersion string                `json:"talosVersion"`
-	BootID       string                `json:"bootID"`
+	Name              string                `json:"name"`
+	Role              string                `json:"role"`
+	Address           string                `json:"address"`
+	Ready             bool                  `json:"ready"`
+	Reason            string                `json:"reason"`
+	Message           string                `json:"message"`
+	Conditions        []statefile.Condition `json:"conditions"`
+	TalosVersion      string                `json:"talosVersion"`
+	BootID            string                `json:"bootID"`
+	UUID              string                `json:"uuid,omitempty"`
+	Hostname          string                `json:"hostname,omitempty"`
+	KubernetesVersion string                `json:"kubernetesVersion,omitempty"`
+	// EtcdMember is the hex ID of the machine's etcd member, as last recorded.
+	EtcdMember string `json:"etcdMember,omitempty"`
+	// Managed is set once Ichor has configured or adopted the machine, and Removed by a removal.
+	Managed bool `json:"managed"`
+	Removed bool `json:"removed,omitempty"`
 }
 
 // BackupStatus is a TalosEtcdBackup in a ClusterStatus.
@@ -106,6 +121,16 @@ type BackupStatus struct {
 	// Drill is the newest drill; null when there was none.
 	Drill     *statefile.BackupDrill `json:"drill"`
 	Snapshots []SnapshotStatus       `json:"snapshots"`
+	// Destination is the bucket, prefix and server. It never includes credentials.
+	Destination string `json:"destination"`
+	// Schedule, DrillSchedule and Retention are empty until an agent has published them.
+	Schedule      string                     `json:"schedule"`
+	DrillSchedule string                     `json:"drillSchedule,omitempty"`
+	Retention     *statefile.BackupRetention `json:"retention"`
+	Suspended     bool                       `json:"suspended"`
+	// LastRequest is the newest manual request that has ended, and PendingRequest the next to end.
+	LastRequest    *BackupRequestStatus `json:"lastRequest"`
+	PendingRequest *BackupRequestStatus `json:"pendingRequest"`
 }
 
 // SnapshotStatus is a stored snapshot in a BackupStatus.
@@ -115,6 +140,10 @@ type SnapshotStatus struct {
 	Size     int64  `json:"size"`
 	Revision int64  `json:"revision"`
 	Drill    string `json:"drill"`
+	// PreRestore marks the safety snapshot of a restore.
+	PreRestore bool `json:"preRestore,omitempty"`
+	// Unavailable means that the snapshot is missing from the bucket or the index, or being pruned.
+	Unavailable bool `json:"unavailable,omitempty"`
 }
 
 // OperationStatus is an operation in a ClusterStatus.
@@ -142,6 +171,12 @@ type OperationStatus struct {
 	File   string `json:"file"`
 	// Steps are the steps started so far, in order.
 	Steps []OperationStepStatus `json:"steps"`
+	// Snapshot is what a restore restores, and SnapshotTime is when it was taken.
+	Snapshot     string `json:"snapshot,omitempty"`
+	SnapshotTime string `json:"snapshotTime,omitempty"`
+	// Pausable and Cancellable report whether a pause or a cancel would be accepted now.
+	Pausable    bool `json:"pausable,omitempty"`
+	Cancellable bool `json:"cancellable,omitempty"`
 }
 
 // OperationStepStatus is a step of an operation and its start time.
@@ -156,6 +191,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: s.Ready.Status, Reason: s.Ready.Reason, Message: s.Ready.Message,
 		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem, NotYet: s.Revision.NotYet},
 		Lock:     s.Lock, Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
+		Rollout: rolloutStatus(s.Rollout), Upgrade: upgradeStatus(s.Upgrade),
 	}
 	if s.Revision.Refused != nil {
 		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings}
@@ -170,10 +206,13 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	for name, m := range s.Machines {
 		conditions := append([]statefile.Condition{m.Ready}, m.Conditions...)
 		status.Machines = append(status.Machines, MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: m.Ready.Status,
-			Reason: m.Ready.Reason, Message: m.Ready.Message, Conditions: conditions, TalosVersion: m.TalosVersion, BootID: m.BootID})
+			Reason: m.Ready.Reason, Message: m.Ready.Message, Conditions: conditions, TalosVersion: m.TalosVersion, BootID: m.BootID,
+			UUID: m.UUID, Hostname: m.Hostname, KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed})
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Backups)) {
-		status.Backups = append(status.Backups, backupStatus(name, s.Backups[name]))
+		one := backupStatus(name, s.Backups[name])
+		one.LastRequest, one.PendingRequest = backupRequests(s.Operations, name)
+		status.Backups = append(status.Backups, one)
 	}
 	for _, op := range s.Operations {
 		status.Operations = append(status.Operations, operationStatus(op))
@@ -197,9 +236,11 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 
 func backupStatus(name string, b *statefile.BackupState) BackupStatus {
 	status := BackupStatus{Name: name, Ready: b.Ready.Status, Reason: b.Ready.Reason, Message: b.Ready.Message, LastAttempt: OptionalTime(b.LastAttempt),
-		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError, Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{}}
+		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError, Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{},
+		Destination: backup.DisplayLocation(b.Destination), Suspended: b.Ready.Reason == "Suspended"}
 	for _, one := range b.Snapshots {
-		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: one.Drill})
+		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: one.Drill,
+			PreRestore: one.PreRestore, Unavailable: one.Missing || one.Lost || one.Deleting})
 	}
 	return status
 }
@@ -208,7 +249,8 @@ func operationStatus(op *statefile.OperationState) OperationStatus {
 	status := OperationStatus{Name: op.Name, Digest: op.Digest, Kind: op.Kind, Action: op.Action, Target: op.Target, Phase: string(op.Phase),
 		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: op.Message, FailureReason: cmp.Or(op.FailureReason, op.Refusal),
 		StartedAt: OptionalTime(op.StartedAt), FinishedAt: OptionalTime(op.FinishedAt), FirstSeen: OptionalTime(op.FirstSeen), ExpiresAt: OptionalTime(op.ExpiresAt),
-		Source: op.Source, File: op.File, Steps: []OperationStepStatus{}}
+		Source: op.Source, File: op.File, Steps: []OperationStepStatus{},
+		Snapshot: op.Snapshot, SnapshotTime: snapshotTime(op.Snapshot), Pausable: ops.Pausable(op), Cancellable: ops.Cancellable(op)}
 	if !op.Phase.Over() {
 		status.WayOut = op.WayOut
 	}

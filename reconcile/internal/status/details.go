@@ -1,0 +1,134 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// RolloutStatus is the config change that is being applied to one machine.
+type RolloutStatus struct {
+	Machine string `json:"machine"`
+	// Phase is a description for people, such as "draining".
+	Phase string `json:"phase"`
+	Since string `json:"since"`
+	// Stopped is why the rollout has halted, or "".
+	Stopped string `json:"stopped"`
+}
+
+// UpgradeStatus is the progress of a Talos or Kubernetes upgrade.
+type UpgradeStatus struct {
+	// Stage is "Talos" or "Kubernetes". Done and Left count its machines or components.
+	Stage string `json:"stage"`
+	Done  int    `json:"done"`
+	Left  int    `json:"left"`
+	// Reason is "Upgrading", why the upgrade has stopped, or "" while it is postponed.
+	Reason string `json:"reason"`
+	Since  string `json:"since"`
+	// Machine is being upgraded to Target, a Talos version or a component's image. Both are empty
+	// between steps.
+	Machine string `json:"machine"`
+	Target  string `json:"target"`
+	// Stopped is why that step failed, or "".
+	Stopped string `json:"stopped"`
+}
+
+// BackupRequestStatus is an etcd-backup operation in a BackupStatus.
+type BackupRequestStatus struct {
+	Operation   string `json:"operation"`
+	Digest      string `json:"digest"`
+	Phase       string `json:"phase"`
+	Signer      string `json:"signer"`
+	Message     string `json:"message"`
+	RequestedAt string `json:"requestedAt"`
+}
+
+// DetailsOf returns what an agent publishes about a cluster in addition to its state.
+func DetailsOf(in *core.Input) *statefile.Details {
+	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}}
+	for _, b := range in.Cluster.Backups {
+		settings := statefile.BackupSettings{Schedule: b.Spec.Cron(), Suspended: b.Spec.Suspend}
+		settings.Retention.KeepLast, settings.Retention.KeepDaily, settings.Retention.KeepWeekly = b.Spec.Kept()
+		if b.Spec.Drill != nil {
+			settings.DrillSchedule = b.Spec.Drill.Schedule
+		}
+		details.Backups[b.Metadata.Name] = settings
+	}
+	etcd := core.ViewEtcd(in)
+	if !etcd.Known {
+		return details
+	}
+	details.Etcd = &statefile.EtcdSummary{Members: []statefile.EtcdMemberSummary{}}
+	leader := in.Seen[etcd.Source].Etcd.Leader
+	for _, m := range etcd.Members {
+		name := etcd.Machine[m.ID]
+		details.Etcd.Members = append(details.Etcd.Members, statefile.EtcdMemberSummary{
+			ID: core.HexID(m.ID), Machine: name, Leader: m.ID == leader, Learner: m.Learner,
+			Healthy: etcd.Joined[name] && etcd.Member[name].ID == m.ID,
+		})
+	}
+	slices.SortStableFunc(details.Etcd.Members, func(a, b statefile.EtcdMemberSummary) int { return cmp.Compare(a.Machine, b.Machine) })
+	return details
+}
+
+// AddDetails adds published details, which may be nil, to a status that StatusOf returned.
+func AddDetails(c *ClusterStatus, details *statefile.Details) {
+	if details == nil {
+		return
+	}
+	c.Etcd = details.Etcd
+	for n := range c.Backups {
+		b := &c.Backups[n]
+		if s, known := details.Backups[b.Name]; known {
+			b.Schedule, b.DrillSchedule, b.Retention, b.Suspended = s.Schedule, s.DrillSchedule, &s.Retention, s.Suspended
+		}
+	}
+}
+
+func rolloutStatus(r *statefile.RolloutState) *RolloutStatus {
+	if r == nil {
+		return nil
+	}
+	return &RolloutStatus{Machine: r.Machine, Phase: converge.DescribePhase(r.Phase), Since: OptionalTime(r.Since), Stopped: r.Stopped}
+}
+
+func upgradeStatus(u *statefile.Upgrade) *UpgradeStatus {
+	if u == nil {
+		return nil
+	}
+	status := &UpgradeStatus{Stage: u.Stage, Done: u.Done, Left: u.Left, Reason: u.Reason, Since: OptionalTime(u.Since)}
+	if n := u.Node; n != nil {
+		status.Machine, status.Target, status.Stopped = n.Machine, n.Version, n.Stopped
+	} else if c := u.Component; c != nil {
+		status.Machine, status.Target, status.Stopped = c.Machine, c.To, c.Stopped
+	}
+	return status
+}
+
+// backupRequests returns the newest finished and the oldest unfinished request for a backup.
+func backupRequests(operations []*statefile.OperationState, name string) (last, pending *BackupRequestStatus) {
+	for _, op := range operations {
+		if op.Kind != string(schema.OperationEtcdBackup) || op.Target != name || op.AcceptedAt.IsZero() {
+			continue
+		}
+		request := &BackupRequestStatus{Operation: op.Name, Digest: op.Digest, Phase: string(op.Phase), Signer: op.Signer,
+			Message: cmp.Or(op.FailureReason, op.Message), RequestedAt: OptionalTime(op.FirstSeen)}
+		if op.Phase.Over() {
+			last = request
+		} else if pending == nil {
+			pending = request
+		}
+	}
+	return last, pending
+}
+
+// snapshotTime returns the time in a snapshot's name, or "".
+func snapshotTime(name string) string {
+	at, _ := backup.ParseName(name)
+	return OptionalTime(at)
+}

@@ -1,0 +1,42 @@
+package statefile
+
+// Details are facts about a cluster that are only displayed. They are published with its
+// [Progress], so that an election does not rewrite the state and older agents can still read it.
+// They are not authenticated, and no decision may depend on them.
+type Details struct {
+	// Etcd is nil if no control plane returned a member list.
+	Etcd *EtcdSummary `json:"etcd,omitempty"`
+	// Backups holds the settings of each TalosEtcdBackup in the applied revision, by name.
+	Backups map[string]BackupSettings `json:"backups,omitempty"`
+}
+
+// EtcdSummary is etcd's membership as the agent last observed it.
+type EtcdSummary struct {
+	Members []EtcdMemberSummary `json:"members"`
+}
+
+// EtcdMemberSummary is one member in an EtcdSummary.
+type EtcdMemberSummary struct {
+	// ID is in hex. Machine is empty if the member belongs to no known machine.
+	ID      string `json:"id"`
+	Machine string `json:"machine"`
+	Leader  bool   `json:"leader"`
+	Learner bool   `json:"learner"`
+	Healthy bool   `json:"healthy"`
+}
+
+// BackupSettings are the settings of a TalosEtcdBackup, with defaults applied.
+type BackupSettings struct {
+	// Schedule and DrillSchedule are cron expressions in UTC.
+	Schedule      string          `json:"schedule"`
+	DrillSchedule string          `json:"drillSchedule,omitempty"`
+	Retention     BackupRetention `json:"retention"`
+	Suspended     bool            `json:"suspended"`
+}
+
+// BackupRetention is how many snapshots are kept.
+type BackupRetention struct {
+	KeepLast   int `json:"keepLast"`
+	KeepDaily  int `json:"keepDaily"`
+	KeepWeekly int `json:"keepWeekly"`
+}
