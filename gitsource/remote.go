@@ -27,10 +27,13 @@ var (
 	ErrMoving = errors.New("the branch moved during every attempt")
 )
 
-// Addition is a set of new files to add in one commit. Existing files are never replaced.
+// Addition is a set of files to write in one commit.
 type Addition struct {
 	// Files are contents by path, slash-separated from the top of the repository.
 	Files map[string][]byte
+	// Replaces holds the exact current contents of those files that already exist. No other file is
+	// ever replaced.
+	Replaces map[string][]byte
 	// Message is the commit message.
 	Message string
 	// Sign, if set, signs the commit object unless the user's git signs it.
@@ -105,7 +108,7 @@ func checkBranch(branch string) error {
 	return nil
 }
 
-// Add pushes one commit that only adds the given files to branch. A missing branch is created from
+// Add pushes one commit that only writes the given files to branch. A missing branch is created from
 // the tip of base. After a concurrent push, Add retries on the new tip.
 func (r *Remote) Add(ctx context.Context, branch, base string, addition Addition) (*Added, error) {
 	if err := errors.Join(checkBranch(branch), checkBranch(base)); err != nil {
@@ -177,10 +180,12 @@ func (r *Remote) there(at plumbing.Hash, addition Addition) (bool, error) {
 	same := 0
 	for name, data := range addition.Files {
 		held, err := tree.ReadFile(name)
+		before, replaces := addition.Replaces[name]
 		switch {
-		case errors.Is(err, fs.ErrNotExist):
+		case errors.Is(err, fs.ErrNotExist) && !replaces:
 		case err == nil && bytes.Equal(held, data):
 			same++
+		case err == nil && replaces && bytes.Equal(held, before):
 		default:
 			return false, fmt.Errorf("%s at %.12s: %w", name, at, ErrTaken)
 		}

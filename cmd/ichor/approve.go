@@ -15,11 +15,11 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/approval"
-	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/internal/worktree"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 type approveFlags struct {
@@ -122,12 +122,16 @@ func (a *app) inspectMachines(ctx context.Context, fleet *schema.Fleet, cluster 
 	}
 	candidates := make([]approval.Candidate, len(machines))
 	for n, m := range machines {
-		seen := retryOnce(func() probe { return a.observeMaintenance(ctx, m.Spec.Endpoint) })
-		if candidates[n], err = approval.Inspect(fleet, m, seen.Observation); err != nil {
+		seen := approval.Locate(m, func(address string) talos.Observation { return a.observeCandidate(ctx, address) })
+		if candidates[n], err = approval.Inspect(fleet, m, seen); err != nil {
 			return nil, err
 		}
 	}
 	return candidates, nil
+}
+
+func (a *app) observeCandidate(ctx context.Context, address string) talos.Observation {
+	return retryOnce(func() probe { return a.observeMaintenance(ctx, address) }).Observation
 }
 
 func (a *app) printCandidate(c approval.Candidate) {
@@ -136,22 +140,11 @@ func (a *app) printCandidate(c approval.Candidate) {
 	fmt.Fprintf(a.out, "%s (%s of %s) at %s\n", c.Machine.Metadata.Name, spec.Role, spec.ClusterRef.Name, a.clean(spec.Endpoint))
 	row("UUID", spec.UUID)
 	row("Fingerprint", c.Fingerprint)
-	for _, disk := range c.Disks {
-		parts := []string{disk.Path, bytesize.Text(disk.Size), disk.Model, disk.Serial, cmp.Or(strings.Join(disk.Contents, ", "), "empty")}
-		text := strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ", ")
-		if disk.Path == c.InstallDisk {
-			text += " (install disk)"
-		}
-		row("Disk", text)
+	for _, disk := range c.DescribeDisks() {
+		row("Disk", disk)
 	}
-	if spec.Fingerprint != "" && spec.Fingerprint != c.Fingerprint {
-		row("Warning", "the fingerprint has changed; this is expected only after a reboot")
-	}
-	if spec.Install != nil && spec.Install.Wipe {
-		row("Warning", "spec.install.wipe is set: data on the install disk will be erased")
-	}
-	if c.DiskProblem != "" {
-		row("Warning", c.DiskProblem+"; correct spec.install in "+c.Machine.Source.File)
+	for _, warning := range c.Warnings() {
+		row("Warning", warning)
 	}
 	fmt.Fprintln(a.out)
 }

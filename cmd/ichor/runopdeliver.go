@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"ichor.maesh.dev/internal/submit"
@@ -9,36 +10,33 @@ import (
 	"ichor.maesh.dev/operation"
 )
 
-// signDraft signs the draft, and has the signature judged as the agent judges it where it is known who may sign.
-func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSigners) ([]byte, error) {
+// signDraft signs the draft, and verifies the signature if the allowed signers are known.
+func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSigners) (submit.Signature, error) {
 	signer, err := r.signer(ctx, &r.f.sign)
 	if err != nil {
-		return nil, err
+		return submit.Signature{}, err
 	}
-	signature, err := operation.Sign(r.Draft.Data, r.Plan.Namespace, signer)
+	signature, err := r.Sign(signer, signers, r.clock.Now())
 	if stopped := ctx.Err(); stopped != nil {
-		return nil, cannot(fmt.Errorf("interrupted; nothing was pushed: %w", stopped), "")
+		return submit.Signature{}, cannot(fmt.Errorf("interrupted; nothing was pushed: %w", stopped), "")
 	}
-	if err != nil {
-		return nil, cannot(err, "nothing was pushed")
+	if refused, ok := errors.AsType[*submit.RefusedError](err); ok {
+		return submit.Signature{}, answerNo(err, wayOut(refused.Refusal.Reason))
 	}
-	r.signCommit = func(object []byte) ([]byte, error) { return operation.Sign(object, operation.CommitNamespace, signer) }
-	if signers != nil {
-		namespaces := operation.Namespaces(r.Draft.Operation.Spec, r.Draft.Override)
-		by, refusal := signers.Verify(r.Draft.Data, signature, r.clock.Now(), namespaces...)
-		if refusal != nil {
-			return nil, answerNo(fmt.Errorf("the agent would reject this operation (%s); nothing was pushed: %s", refusal.Reason, refusal.Message), wayOut(refusal.Reason))
-		}
-		fmt.Fprintf(r.out, "Signed for %s by %s\n", r.Plan.Namespace, r.clean(by.String()))
-		return signature, nil
+	switch {
+	case err != nil:
+		return submit.Signature{}, err
+	case signers != nil:
+		fmt.Fprintf(r.out, "Signed for %s by %s\n", r.Plan.Namespace, r.clean(signature.By))
+	default:
+		fmt.Fprintf(r.out, "Signed for %s with %s\n", r.Plan.Namespace, r.clean(signingKey(signer)))
 	}
-	fmt.Fprintf(r.out, "Signed for %s with %s\n", r.Plan.Namespace, r.clean(signingKey(signer)))
 	return signature, nil
 }
 
 // deliver submits the operation and prints the receipt.
-func (r *runOpRun) deliver(ctx context.Context, signature []byte) error {
-	receipt, err := submit.Submit(ctx, r.Proposal, submit.Signature{Document: signature, SignCommit: r.signCommit})
+func (r *runOpRun) deliver(ctx context.Context, signature submit.Signature) error {
+	receipt, err := submit.Submit(ctx, r.Proposal, signature)
 	if err != nil {
 		return err
 	}

@@ -24,8 +24,6 @@ type runOpRun struct {
 	scrubber  *scrub.Scrubber
 	workspace *submit.Workspace
 	store     statefile.Store // nil without --state
-	// signCommit signs the commit with the key that signed the operation.
-	signCommit func(object []byte) ([]byte, error)
 }
 
 func (a *app) runOp(ctx context.Context, f *runOpFlags) error {

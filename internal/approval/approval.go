@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
@@ -46,6 +47,12 @@ func Select(fleet *schema.Fleet, cluster string, names []string) ([]*schema.Talo
 	return selected, nil
 }
 
+// Locate observes a machine at its endpoint, or else at its maintenance endpoint.
+func Locate(m *schema.TalosMachine, observe func(address string) talos.Observation) talos.Observation {
+	target := talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}}
+	return talos.Locate(target, func(t talos.Target) talos.Observation { return observe(t.Endpoint) })
+}
+
 // Candidate is what a person reviews before approving a machine.
 type Candidate struct {
 	Machine     *schema.TalosMachine
@@ -78,6 +85,34 @@ func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation
 		c.InstallDisk, c.DiskProblem = installDisk(cluster, m, seen.Disks)
 	}
 	return c, nil
+}
+
+// Warnings returns what the approver must know about the candidate.
+func (c Candidate) Warnings() (warnings []string) {
+	spec := c.Machine.Spec
+	if spec.Fingerprint != "" && spec.Fingerprint != c.Fingerprint {
+		warnings = append(warnings, "the fingerprint has changed; this is expected only after a reboot")
+	}
+	if spec.Install != nil && spec.Install.Wipe {
+		warnings = append(warnings, "spec.install.wipe is set: data on the install disk will be erased")
+	}
+	if c.DiskProblem != "" {
+		warnings = append(warnings, c.DiskProblem+"; correct spec.install in "+c.Machine.Source.File)
+	}
+	return warnings
+}
+
+// DescribeDisks returns one line for each disk.
+func (c Candidate) DescribeDisks() (lines []string) {
+	for _, disk := range c.Disks {
+		parts := []string{disk.Path, bytesize.Text(disk.Size), disk.Model, disk.Serial, cmp.Or(strings.Join(disk.Contents, ", "), "empty")}
+		line := strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ", ")
+		if disk.Path == c.InstallDisk {
+			line += " (install disk)"
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }
 
 // installDisk is advisory. The agent checks the rendered config, which needs the cluster's secrets.

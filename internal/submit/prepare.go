@@ -50,6 +50,8 @@ type Request struct {
 	// ProposeLocalDataLoss drafts a restore as if local data loss were accepted, so that the user
 	// can decide after reading the plan. See [Proposal.ConfirmLocalDataLoss].
 	ProposeLocalDataLoss bool
+	// At replaces the current time, so that a request can be prepared again and compared.
+	At time.Time
 }
 
 // Proposal is an unsigned operation with its plan. It is valid while its sources are open.
@@ -105,6 +107,9 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if err != nil {
 		return nil, requestError(err)
 	}
+	if request.At.IsZero() {
+		request.At = sources.Clock.Now()
+	}
 	p := &preparer{Sources: sources, request: request, target: target}
 	if err := p.loadState(ctx); err != nil {
 		return nil, err
@@ -126,7 +131,7 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if err != nil {
 		return nil, err
 	}
-	now := p.Clock.Now()
+	now := p.request.At
 	proposal.Draft, err = runop.Write(target, p.request.Request, runop.Options{Now: now, Folder: w.operationsDir(), State: p.state, Taken: taken})
 	if err != nil {
 		return nil, requestError(err)
@@ -144,6 +149,9 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 		return reconcile.OperationPlan{}, err
 	}
 	plan := runop.Plan(engine, p.Workspace.Fleet, p.state, draft, p.known, now)
+	if p.store != nil {
+		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, access.StoreHost(p.store))...)
+	}
 	for _, lines := range [][]string{plan.Steps, plan.Restores, plan.Lost, plan.Warnings, plan.Blockers} {
 		for n := range lines {
 			lines[n] = p.Scrubber.Text(lines[n])

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -42,7 +43,7 @@ type RestoreSources struct {
 
 // prepareRestore resolves the snapshot and collects the facts for the plan.
 func (p *preparer) prepareRestore(ctx context.Context) error {
-	p.known = &reconcile.RestoreKnown{Now: p.Clock.Now(), RecoverFlags: p.Restore.RecoverFlags}
+	p.known = &reconcile.RestoreKnown{Now: p.request.At, RecoverFlags: p.Restore.RecoverFlags}
 	bundle, identities, err := p.openSecrets()
 	if err != nil && p.request.Restore.Snapshot.SHA256 == "" {
 		return failure.New(fmt.Errorf("cannot read the snapshots without the cluster's secrets: %w", p.Scrubber.Error(err)),
@@ -52,6 +53,7 @@ func (p *preparer) prepareRestore(ctx context.Context) error {
 	p.known.NotAsked, p.known.NotOpened = "cannot decrypt the cluster's secrets on this host", "cannot decrypt the cluster's secrets on "+
 		"this host"
 	if bundle != nil {
+		p.known.Authorities = cainfo.Of(bundle)
 		if err := p.readSnapshot(ctx, bundle, identities); err != nil {
 			return p.Scrubber.Error(err)
 		}

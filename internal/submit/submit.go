@@ -32,6 +32,8 @@ type Signature struct {
 	Document []byte
 	// SignCommit, if set, signs the commit that adds the operation.
 	SignCommit func(object []byte) ([]byte, error)
+	// By names the signer, if [Proposal.Sign] verified the signature.
+	By string
 }
 
 // Receipt describes a delivered operation.
