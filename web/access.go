@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/ui"
 )
 
 // Paths that need no token: whoever asks for them has none.
@@ -56,10 +57,11 @@ func (a *access) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := &answered{ResponseWriter: w}
 		defer a.recover(answer, r)
-		secureHeaders(answer.Header())
+		ui.SetHeaders(answer.Header())
 		switch {
 		case !a.hostAllowed(r):
-			refuse(answer, r, http.StatusMisdirectedRequest, fmt.Sprintf("this agent is not known as %s; start it with --host and that name if it is",
+			refuse(answer, r, http.StatusMisdirectedRequest, fmt.Sprintf("unknown host %s; start the agent with "+
+				"--host to allow it",
 				brief(r.Host)))
 		case !methodAllowed(r):
 			allow := "GET, HEAD"
@@ -67,7 +69,7 @@ func (a *access) guard(next http.Handler) http.Handler {
 				allow = http.MethodPost
 			}
 			answer.Header().Set("Allow", allow)
-			refuse(answer, r, http.StatusMethodNotAllowed, "only "+allow+" is answered here")
+			refuse(answer, r, http.StatusMethodNotAllowed, "method not allowed; use "+allow)
 		case !open(r.URL.Path) && !a.authorised(r):
 			answer.Header().Add("WWW-Authenticate", `Bearer realm="ichor"`)
 			answer.Header().Add("WWW-Authenticate", `Basic realm="ichor: the token is the password", charset="UTF-8"`)
@@ -81,11 +83,11 @@ func (a *access) guard(next http.Handler) http.Handler {
 func (a *access) unauthorised() string {
 	switch {
 	case a.tokens != nil && a.byCert:
-		return "a token (Authorization: Bearer, or as the password of any user), or a client certificate, is needed"
+		return "a token (as a bearer token or a password) or a client certificate is required"
 	case a.byCert:
-		return "a client certificate is needed"
+		return "a client certificate is required"
 	}
-	return "a token is needed: Authorization: Bearer, or as the password of any user"
+	return "a token is required, as a bearer token or a password"
 }
 
 // hostAllowed refuses names that this server is not known by: a web site can make its own name point here, and the browser of
@@ -143,7 +145,7 @@ func (a *access) authorised(r *http.Request) bool {
 	}
 	known, err := a.tokens.current()
 	if err != nil {
-		a.said.say(func(int) { a.log.Error("nobody is let in: the token file can't be read", "problem", err) })
+		a.said.say(func(int) { a.log.Error("cannot read the token file; rejecting all tokens", "problem", err) })
 		return false
 	}
 	return matches(given, known)
@@ -169,17 +171,6 @@ func matches(given string, known []string) bool {
 	return found == 1
 }
 
-// secureHeaders say to browsers what a page here never does.
-func secureHeaders(h http.Header) {
-	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("X-Frame-Options", "DENY")
-	h.Set("Referrer-Policy", "no-referrer")
-	h.Set("Cross-Origin-Opener-Policy", "same-origin")
-	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Cache-Control", "no-store")
-}
-
 // recover answers 500 for a handler that panicked, and logs what happened without any secret.
 func (a *access) recover(w *answered, r *http.Request) {
 	value := recover()
@@ -189,9 +180,9 @@ func (a *access) recover(w *answered, r *http.Request) {
 	if value == http.ErrAbortHandler {
 		panic(value)
 	}
-	a.log.Error("answering a request failed", "path", brief(r.URL.Path), "panic", a.scrubber.Panic(value))
+	a.log.Error("request failed", "path", brief(r.URL.Path), "panic", a.scrubber.Panic(value))
 	if !w.begun {
-		refuse(w, r, http.StatusInternalServerError, "the agent failed to answer; its log says more")
+		refuse(w, r, http.StatusInternalServerError, "internal error; see the agent's log")
 	}
 }
 

@@ -35,21 +35,21 @@ func TestWhatIsReachableFromElsewhereMustBeProtectedOrMeant(t *testing.T) {
 		"loopback needs nothing":                    {Config{Address: "127.0.0.1:0"}, ""},
 		"another loopback address needs nothing":    {Config{Address: "127.0.66.1:0"}, ""},
 		"localhost needs nothing":                   {Config{Address: "localhost:0"}, ""},
-		"every address needs protection":            {Config{Address: "0.0.0.0:0"}, "give --token-file or --client-ca, or --listen-public"},
-		"no host is every address":                  {Config{Address: ":0"}, "give --token-file or --client-ca, or --listen-public"},
+		"every address needs protection":            {Config{Address: "0.0.0.0:0"}, "set --token-file or --client-ca, or allow it with --listen-public"},
+		"no host is every address":                  {Config{Address: ":0"}, "set --token-file or --client-ca, or allow it with --listen-public"},
 		"every address, and that is meant":          {Config{Address: "0.0.0.0:0", Public: true}, ""},
 		"every address, with a token":               {Config{Address: "0.0.0.0:0", TokenFile: tokens}, ""},
 		"every address, with client certificates":   {Config{Address: "0.0.0.0:0", CertFile: cert, KeyFile: key, ClientCAFile: authority.file}, ""},
-		"client certificates without TLS":           {Config{Address: "127.0.0.1:0", ClientCAFile: authority.file}, "--client-ca needs TLS"},
-		"a certificate without its key":             {Config{Address: "127.0.0.1:0", CertFile: cert}, "belong together"},
+		"client certificates without TLS":           {Config{Address: "127.0.0.1:0", ClientCAFile: authority.file}, "--client-ca requires --tls-cert"},
+		"a certificate without its key":             {Config{Address: "127.0.0.1:0", CertFile: cert}, "must be set together"},
 		"a key that is another's":                   {Config{Address: "127.0.0.1:0", CertFile: cert, KeyFile: authority.key(t)}, "--tls-cert and --tls-key"},
-		"an authority that is none":                 {Config{Address: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: tokens}, "holds no certificate"},
+		"an authority that is none":                 {Config{Address: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: tokens}, "contains no PEM certificate"},
 		"a token file that isn't there":             {Config{Address: "127.0.0.1:0", TokenFile: "/nowhere/token"}, "--token-file"},
 		"a token file without a token":              {Config{Address: "127.0.0.1:0", TokenFile: writeFile(t, "\n \n")}, "is empty"},
-		"a token that could be guessed":             {Config{Address: "127.0.0.1:0", TokenFile: writeFile(t, "letmein")}, "secret of 7 characters, which could be guessed"},
+		"a token that could be guessed":             {Config{Address: "127.0.0.1:0", TokenFile: writeFile(t, "letmein")}, "secret of only 7 characters"},
 		"a webhook secret that could be guessed":    {Config{Address: "127.0.0.1:0", HookSecretFile: writeFile(t, "letmein")}, "--hook-secret-file"},
 		"a file that is no token file":              {Config{Address: "127.0.0.1:0", TokenFile: writeFile(t, strings.Repeat("x", 70<<10))}, "larger than 64 KiB"},
-		"an address without a port":                 {Config{Address: "127.0.0.1"}, "give host:port"},
+		"an address without a port":                 {Config{Address: "127.0.0.1"}, "use host:port"},
 		"an address that is not this machine's own": {Config{Address: "192.0.2.1:0", Public: true}, "--listen 192.0.2.1:0"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -204,7 +204,7 @@ func TestATokenIsChangedWithoutARestart(t *testing.T) {
 	require.NoError(t, os.Remove(file))
 	b.clock.Step(fileAge)
 	require.Equal(t, http.StatusUnauthorized, b.ask(http.MethodGet, "/", bearer("another-"+token)).Code, "a file that is gone opens nothing")
-	require.Contains(t, b.log.String(), "nobody is let in")
+	require.Contains(t, b.log.String(), "rejecting all tokens")
 }
 
 // A renewed certificate that can't be read is no reason to show none. It is said, once, because the old one will expire.
@@ -224,7 +224,7 @@ func TestACertificateThatCannotBeReadAnewIsSaid(t *testing.T) {
 		require.NoError(t, err)
 		require.Same(t, first, shown)
 	}
-	require.Equal(t, 1, strings.Count(b.log.String(), "the one before is shown"))
+	require.Equal(t, 1, strings.Count(b.log.String(), "keeping the previous one"))
 	require.NoError(t, os.WriteFile(cert, good, 0o600))
 	b.clock.Step(fileAge)
 	shown, err := pair.get(nil)
@@ -305,7 +305,7 @@ func TestAPanicIsAnAnswerAndALineWithoutSecrets(t *testing.T) {
 	require.Equal(t, http.StatusInternalServerError, answer.Code)
 	var body apiError
 	require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &body))
-	require.Equal(t, "the agent failed to answer; its log says more", body.Error)
+	require.Equal(t, "internal error; see the agent's log", body.Error)
 	require.Contains(t, b.log.String(), "it broke at (hidden)")
 	require.NotContains(t, b.log.String(), token)
 }

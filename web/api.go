@@ -37,7 +37,7 @@ func (s *Server) apiMachine(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	refuse(w, r, http.StatusNotFound, "no machine "+brief(name)+" is known in "+cluster.Name)
+	refuse(w, r, http.StatusNotFound, "machine "+brief(name)+" not found in "+cluster.Name)
 }
 
 // named is the cluster that a path names; where there is none, that is answered.
@@ -45,7 +45,7 @@ func (s *Server) named(w http.ResponseWriter, r *http.Request) *reconcile.Cluste
 	_, _, status := s.read(r.Context())
 	cluster := find(status, r.PathValue("cluster"))
 	if cluster == nil {
-		refuse(w, r, http.StatusNotFound, "no cluster "+brief(r.PathValue("cluster"))+" is known")
+		refuse(w, r, http.StatusNotFound, "cluster "+brief(r.PathValue("cluster"))+" not found")
 	}
 	return cluster
 }
@@ -64,8 +64,8 @@ func (s *Server) reported() (*sources, *reconcile.Report) {
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, part any) {
 	var text bytes.Buffer
 	if err := reconcile.WriteJSON(&text, part); err != nil {
-		s.config.Log.Error("a status can't be written as JSON", "error", err)
-		refuse(w, r, http.StatusInternalServerError, "the agent failed to answer; its log says more")
+		s.config.Log.Error("cannot encode the status", "error", err)
+		refuse(w, r, http.StatusInternalServerError, "internal error; see the agent's log")
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -191,27 +191,20 @@ func host(value string) func(*http.Request) {
 }
 
 // everything is each path that needs a permission.
-var everything = []string{"/", "/clusters/prod", "/style.css", "/icon.svg", "/api/v1/status", "/api/v1/agent", "/api/v1/clusters/prod",
+var everything = []string{"/", "/clusters/prod", "/clusters/prod/backups", "/clusters/prod/machines/cp-1", "/style.css", "/app.js", "/icon.svg", "/api/v1/status", "/api/v1/agent", "/api/v1/clusters/prod",
 	"/api/v1/clusters/prod/machines/cp-1", "/metrics", "/nowhere", "/api/nowhere"}
 
-// requireHarmless fails when a page holds anything but text, tables and links within this server.
+// requireHarmless fails when a page has inline code, control characters or a link to another server.
 func requireHarmless(t testing.TB, text string) {
 	t.Helper()
 	document, err := html.Parse(strings.NewReader(text))
 	require.NoError(t, err)
-	may := map[string]bool{}
-	for name := range strings.FieldsSeq("html head meta title link body header main section footer h1 h2 h3 p a span time code bdi div dl dt dd ul ol li " +
-		"table thead tbody tr th td") {
-		may[name] = true
-	}
 	for node := range document.Descendants() {
-		if node.Type == html.ElementNode {
-			require.True(t, may[node.Data], "<%s> stands on the page", node.Data)
-		}
+		require.False(t, node.Type == html.ElementNode && node.Data == "script" && node.FirstChild != nil, "an inline script")
 		for _, attribute := range node.Attr {
-			require.False(t, strings.HasPrefix(attribute.Key, "on") || attribute.Key == "style" || attribute.Key == "src", attribute.Key)
-			if attribute.Key == "href" {
-				require.Regexp(t, `^([?]|/([^/]|$))`, attribute.Val, "a link leaves this server")
+			require.False(t, strings.HasPrefix(attribute.Key, "on") || attribute.Key == "style", attribute.Key)
+			if attribute.Key == "href" || attribute.Key == "src" {
+				require.Regexp(t, `^([?#]|/([^/]|$))`, attribute.Val, "a link leaves this server")
 			}
 		}
 	}

@@ -6,6 +6,6 @@
 // waits for its state backend.
 //
 // Authorization is in access.go, token reloading in secretfile.go, the webhook in hook.go, status
-// sources in status.go and stored.go, the page in page.go and page.html, and metrics in metrics.go.
+// sources in status.go and stored.go, and metrics in metrics.go. The pages are in internal/ui.
 // See docs/web.md for the operator's guide.
 package web

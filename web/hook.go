@@ -30,14 +30,14 @@ type hook struct {
 
 func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.secrets == nil {
-		refuse(w, r, http.StatusNotFound, "there is no webhook; start the agent with --hook-secret-file")
+		refuse(w, r, http.StatusNotFound, "the webhook is disabled; start the agent with --hook-secret-file")
 		return
 	}
 	known, err := h.secrets.current()
 	if err != nil {
 		h.refused.Add(1)
-		h.said.say(func(int) { h.log.Error("webhooks are refused: their secret can't be read", "problem", err) })
-		refuse(w, r, http.StatusServiceUnavailable, "the agent can't read its webhook secret; its log says more")
+		h.said.say(func(int) { h.log.Error("cannot read the webhook secret; rejecting webhooks", "problem", err) })
+		refuse(w, r, http.StatusServiceUnavailable, "cannot read the webhook secret; see the agent's log")
 		return
 	}
 	if err := h.verify(w, r, known); err != nil {
@@ -47,7 +47,7 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if errors.As(err, &tooLarge) {
 			code = http.StatusRequestEntityTooLarge
 		}
-		h.said.say(func(skipped int) { h.log.Warn("a webhook was refused", "why", err, "more", skipped) })
+		h.said.say(func(skipped int) { h.log.Warn("webhook rejected", "why", err, "more", skipped) })
 		refuse(w, r, code, err.Error())
 		return
 	}
@@ -55,13 +55,14 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.asked()
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusAccepted)
-	_ = json.NewEncoder(w).Encode(map[string]string{"message": "the repository is asked now"})
+	_ = json.NewEncoder(w).Encode(map[string]string{"message": "poll triggered"})
 }
 
 var (
-	errNoSignature = errors.New("no signature: X-Hub-Signature-256 (GitHub), X-Hub-Signature (Bitbucket), X-Gitlab-Token (GitLab) or X-Gitea-Signature (Gitea) is needed; " +
-		"give the webhook the secret of --hook-secret-file")
-	errWrongSignature = errors.New("the signature or token is not of this agent's secret; give the webhook the secret of --hook-secret-file")
+	errNoSignature = errors.New("missing signature: expected X-Hub-Signature-256 (GitHub), X-Hub-Signature " +
+		"(Bitbucket), X-Gitlab-Token (GitLab) or X-Gitea-Signature (Gitea); configure the webhook with the " +
+		"secret in --hook-secret-file")
+	errWrongSignature = errors.New("invalid signature or token; configure the webhook with the secret in --hook-secret-file")
 )
 
 // verify says why a request does not come from who knows the secret. GitLab sends the secret itself; the others sign the

@@ -81,7 +81,7 @@ func TestAWebhookIsBelievedForItsSecretOnly(t *testing.T) {
 		})
 	}
 	require.NotContains(t, b.log.String(), secret)
-	require.Contains(t, b.log.String(), "a webhook was refused")
+	require.Contains(t, b.log.String(), "webhook rejected")
 	require.Equal(t, 1, strings.Count(b.log.String(), "\n"), "however many are refused in a minute, it is said once")
 }
 

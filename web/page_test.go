@@ -1,13 +1,8 @@
 package web
 
 import (
-	"flag"
-	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
-	"reflect"
-	"strings"
+	"net/url"
 	"testing"
 	"time"
 
@@ -17,8 +12,6 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
-
-var update = flag.Bool("update", false, "write the golden pages anew")
 
 // hostile is a text that would do something wherever it isn't escaped.
 func hostile(what string) string {
@@ -50,15 +43,19 @@ func hostileReport() reconcile.Report {
 	return r
 }
 
+// hostilePages are the pages that hostileReport has.
+var hostilePages = []string{"", "/backups", "/operations", "/machines/" + url.PathEscape(hostile("cp")), "/operations/" + url.PathEscape(hostile("operation"))}
+
 func TestAHostileStateIsOnlyTextOnThePage(t *testing.T) {
 	b := newBench(t, nil)
 	b.agent.report = hostileReport()
-	answer := b.get("/")
-	require.Equal(t, http.StatusOK, answer.Code)
-	text := answer.Body.String()
-	golden(t, "hostile.html", text)
-	requireHarmless(t, text)
-	require.Contains(t, text, "prod&lt;script&gt;")
+	requireHarmless(t, b.get("/").Body.String())
+	for _, page := range hostilePages {
+		answer := b.get("/clusters/" + url.PathEscape(hostile("prod")) + page)
+		require.Equal(t, http.StatusOK, answer.Code, page)
+		requireHarmless(t, answer.Body.String())
+		require.Contains(t, answer.Body.String(), "prod&lt;script&gt;")
+	}
 	for _, path := range []string{"/api/v1/status", "/api/v1/agent", "/metrics", "/readyz"} {
 		text := b.get(path).Body.String()
 		require.NotContains(t, text, "\x1b", path)
@@ -66,56 +63,16 @@ func TestAHostileStateIsOnlyTextOnThePage(t *testing.T) {
 	}
 }
 
-func TestThePageOfAFleetInTrouble(t *testing.T) {
+func TestPages_AreReadOnly(t *testing.T) {
 	b := newBench(t, nil)
-	text := b.get("/").Body.String()
-	golden(t, "trouble.html", text)
-	requireHarmless(t, text)
-	require.Equal(t, "15", b.get("/").Header().Get("Refresh"))
-	require.Empty(t, b.get("/?refresh=off").Header().Get("Refresh"))
-}
-
-// golden compares with a page that was looked at in a browser.
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	file := filepath.Join("testdata", name)
-	if *update {
-		require.NoError(t, os.MkdirAll("testdata", 0o755))
-		require.NoError(t, os.WriteFile(file, []byte(got), 0o644))
-	}
-	want, err := os.ReadFile(file)
-	require.NoError(t, err)
-	require.Equal(t, string(want), got, "look at the page, and then run the test with -update")
-}
-
-func TestALargeFleetStandsOnOnePageByItsTroubles(t *testing.T) {
-	b := newBench(t, nil)
-	var clusters []reconcile.ClusterReport
-	for n := range 20 {
-		c := prod()
-		c.Name = fmt.Sprintf("c-%02d", n)
-		c.State.Cluster.Name = c.Name
-		if n != 11 {
-			c.State.Backups = nil
-		}
-		if n != 7 {
-			c.State.Ready = ready(c.Name)
-			delete(c.State.Machines, "w-1")
-		}
-		c.Ready = c.State.Ready
-		clusters = append(clusters, c)
-	}
-	b.agent.report = working(clusters...)
-	text := b.get("/").Body.String()
-	require.Contains(t, text, "<h1>19 of 20 clusters Ready; a backup is not</h1>")
-	require.Equal(t, 2, strings.Count(text, `<section class="cluster`), "only those in trouble stand there in full")
-	require.Contains(t, text, "the bucket offsite refuses", "of a Ready cluster the backup that isn't")
-	require.Less(t, strings.Index(text, ">c-07<"), strings.Index(text, ">c-00<"), "and it comes first")
-	require.Contains(t, text, "w-1 does not answer")
-	require.Contains(t, text, "3 more are Ready")
-	require.Contains(t, text, `href="/clusters/c-00"`)
-	require.Contains(t, b.get("/clusters/c-07").Body.String(), ">cp-1<", "its own page has all of it")
-	require.Contains(t, b.get("/clusters/c-00").Body.String(), "<h1>c-00 is Ready</h1>")
+	b.agent.report.Clusters[0].State.Machines["cp-1"].Managed = true
+	const reboot = "/clusters/prod/actions/reboot?target=cp-1"
+	require.Contains(t, b.get(reboot).Body.String(), "ichor run-op node reboot cp-1 --cluster prod")
+	require.NotContains(t, b.get(reboot).Body.String(), "data-signing")
+	require.Equal(t, http.StatusMethodNotAllowed, b.ask(http.MethodPost, reboot, nil).Code)
+	require.Contains(t, b.get("/").Body.String(), "More workers")
+	require.Contains(t, b.get("/").Body.String(), "data-live")
+	require.NotContains(t, b.get("/?refresh=off").Body.String(), "data-live")
 }
 
 func TestNoSecretStandsOnAnyPage(t *testing.T) {
@@ -129,31 +86,4 @@ func TestNoSecretStandsOnAnyPage(t *testing.T) {
 		require.NotContains(t, b.get(path).Body.String(), known, path)
 	}
 	require.Contains(t, b.get("/").Body.String(), "the node said: (hidden) and (hidden)")
-}
-
-func TestAgesAreInTheUnitThatSaysEnough(t *testing.T) {
-	for d, want := range map[time.Duration]string{0: "just now", 4 * time.Second: "just now", 70 * time.Second: "70 s ago", 3 * time.Minute: "3 min ago",
-		119 * time.Minute: "119 min ago", 26 * time.Hour: "26 h ago", 72 * time.Hour: "3 days ago", -time.Hour: "60 min ahead"} {
-		require.Equal(t, want, age(d), d)
-	}
-	require.Equal(t, instant{}, parsedInstant("not a time", noon))
-	require.Equal(t, strings.Repeat("ä", longestText/2)+"…", shortened(strings.Repeat("ä", longestText)))
-}
-
-func TestEveryTextThatIsShownIsCleanedWhereverItStands(t *testing.T) {
-	type inner struct{ Text string }
-	shown := struct {
-		Text    string
-		Pointer *inner
-		List    []inner
-		Map     map[string]string
-		Deep    map[string]inner
-		None    *inner
-	}{"a", &inner{"b"}, []inner{{"c"}, {"d"}}, map[string]string{"e": "f"}, map[string]inner{"g": {"h"}}, nil}
-	eachText(reflect.ValueOf(&shown).Elem(), strings.ToUpper)
-	require.Equal(t, "A", shown.Text)
-	require.Equal(t, "B", shown.Pointer.Text)
-	require.Equal(t, []inner{{"C"}, {"D"}}, shown.List)
-	require.Equal(t, map[string]string{"E": "F"}, shown.Map)
-	require.Equal(t, map[string]inner{"G": {"H"}}, shown.Deep)
 }

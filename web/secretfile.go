@@ -73,7 +73,7 @@ func (s *secrets) load() ([]string, error) {
 		return nil, fmt.Errorf("%s %s: %w", s.flag, s.path, err)
 	}
 	if len(text) > largestSecrets {
-		return nil, fmt.Errorf("%s %s is larger than %d KiB; it should hold one secret a line", s.flag, s.path, largestSecrets>>10)
+		return nil, fmt.Errorf("%s %s is larger than %d KiB; it must contain one secret per line", s.flag, s.path, largestSecrets>>10)
 	}
 	var known []string
 	for line := range bytes.Lines(text) {
@@ -82,13 +82,13 @@ func (s *secrets) load() ([]string, error) {
 		case secret == "":
 			continue
 		case len(secret) < shortestSecret:
-			return nil, fmt.Errorf("%s %s holds a secret of %d characters, which could be guessed; give at least %d (openssl rand -hex 32)", s.flag,
+			return nil, fmt.Errorf("%s %s contains a secret of only %d characters; use at least %d (openssl rand -hex 32)", s.flag,
 				s.path, len(secret), shortestSecret)
 		}
 		known = append(known, secret)
 	}
 	if len(known) == 0 {
-		return nil, fmt.Errorf("%s %s is empty; it should hold a secret of at least %d characters (openssl rand -hex 32)", s.flag, s.path, shortestSecret)
+		return nil, fmt.Errorf("%s %s is empty; it must contain a secret of at least %d characters (openssl rand -hex 32)", s.flag, s.path, shortestSecret)
 	}
 	s.scrubber.Add(known...)
 	return known, nil
@@ -124,7 +124,7 @@ func (k *keyPair) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		k.pair, k.said = &pair, ""
 	} else if problem := err.Error(); problem != k.said {
 		k.said = problem
-		k.log.Warn("the certificate of the status page can't be read; the one before is shown until it can", "certificate", k.cert, "key", k.key, "problem", problem)
+		k.log.Warn("cannot reload the TLS certificate; keeping the previous one", "certificate", k.cert, "key", k.key, "problem", problem)
 	}
 	return k.pair, nil
 }

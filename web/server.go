@@ -103,7 +103,7 @@ func Listen(config Config) (*Server, error) {
 		return nil, err
 	}
 	if s.listener, err = net.Listen("tcp", config.Address); err != nil {
-		return nil, fmt.Errorf("--listen %s: %w; give host:port, or none", config.Address, err)
+		return nil, fmt.Errorf("--listen %s: %w; use host:port, or none", config.Address, err)
 	}
 	if err := config.permit(s.listener.Addr()); err != nil {
 		_ = s.listener.Close()
@@ -137,8 +137,8 @@ func (c Config) permit(bound net.Addr) error {
 	if loopback || c.Public || c.TokenFile != "" || c.ClientCAFile != "" {
 		return nil
 	}
-	return fmt.Errorf("--listen %s is reachable from other machines, and whoever reaches it could read the names, addresses and problems of every "+
-		"cluster; give --token-file or --client-ca, or --listen-public if that is meant", c.Address)
+	return fmt.Errorf("--listen %s would expose the names, addresses and status of all clusters to the network; set "+
+		"--token-file or --client-ca, or allow it with --listen-public", c.Address)
 }
 
 // Loopback reports whether the server listens on a loopback address.
@@ -151,9 +151,9 @@ func (s *Server) Loopback() bool {
 func (c Config) tls() (*tls.Config, error) {
 	switch {
 	case (c.CertFile == "") != (c.KeyFile == ""):
-		return nil, errors.New("--tls-cert and --tls-key belong together; give both, or neither for HTTP")
+		return nil, errors.New("--tls-cert and --tls-key must be set together")
 	case c.CertFile == "" && c.ClientCAFile != "":
-		return nil, errors.New("--client-ca needs TLS; give --tls-cert and --tls-key too")
+		return nil, errors.New("--client-ca requires --tls-cert and --tls-key")
 	case c.CertFile == "":
 		return nil, nil
 	}
@@ -171,7 +171,7 @@ func (c Config) tls() (*tls.Config, error) {
 	}
 	config.ClientCAs = x509.NewCertPool()
 	if !config.ClientCAs.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("--client-ca %s holds no certificate; give the PEM file of the authority", c.ClientCAFile)
+		return nil, fmt.Errorf("--client-ca %s contains no PEM certificate", c.ClientCAFile)
 	}
 	// Whoever asks for the health, and the Git server, has no certificate: each request is judged by itself.
 	config.ClientAuth = tls.VerifyClientCertIfGiven
@@ -193,7 +193,7 @@ func (s *Server) Attach(agent Agent, store statefile.Store, git func() gitsource
 }
 
 func (s *Server) storedFailed(value any) {
-	s.config.Log.Error("reading what the state's store holds of a cluster failed", "panic", s.config.Scrubber.Panic(value))
+	s.config.Log.Error("cannot read a cluster's stored status", "panic", s.config.Scrubber.Panic(value))
 }
 
 // Waiting sets the reason that is shown until the agent is attached.
@@ -226,7 +226,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}()
 	select {
 	case err := <-ended:
-		return fmt.Errorf("the status page is no longer served: %w", err)
+		return fmt.Errorf("the web server stopped: %w", err)
 	case <-ctx.Done():
 	}
 	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), closing)
@@ -245,10 +245,7 @@ func (s *Server) Close() { _ = s.listener.Close() }
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	metrics := s.metricsHandler()
-	mux.HandleFunc("/{$}", s.overview)
-	mux.HandleFunc("/clusters/{cluster}", s.clusterPage)
-	mux.HandleFunc("/style.css", asset("style.css", "text/css; charset=utf-8"))
-	mux.HandleFunc("/icon.svg", asset("icon.svg", "image/svg+xml"))
+	s.site().Register(mux)
 	mux.HandleFunc("/api/v1/status", s.apiStatus)
 	mux.HandleFunc("/api/v1/agent", s.apiAgent)
 	mux.HandleFunc("/api/v1/clusters/{cluster}", s.apiCluster)
@@ -258,7 +255,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc(pathReady, s.ready)
 	mux.Handle(pathHook, s.hook)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, r, http.StatusNotFound, "there is nothing here; the status page is /, and docs/web.md lists the rest")
+		refuse(w, r, http.StatusNotFound, "not found; the status page is at /, and docs/web.md lists all paths")
 	})
 	return mux
 }

@@ -77,7 +77,7 @@ func TestItStopsWhileConnectionsAreOpen(t *testing.T) {
 func TestALostListenerIsSaid(t *testing.T) {
 	b := newBench(t, nil)
 	b.Close()
-	require.ErrorContains(t, b.Run(context.Background()), "the status page is no longer served")
+	require.ErrorContains(t, b.Run(context.Background()), "the web server stopped")
 }
 
 func TestManyReadersGetTheirPage(t *testing.T) {

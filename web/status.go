@@ -53,9 +53,9 @@ func (s *Server) checks(report *reconcile.Report) []check {
 	git := check{name: "git"}
 	switch {
 	case report.Git != "":
-		git.problem = "the repository can't be read: " + report.Git
+		git.problem = "cannot read the repository: " + report.Git
 	case report.Newest == nil:
-		git.problem = "the repository was not read yet"
+		git.problem = "the repository has not been read yet"
 	}
 	state, leases := check{name: "state"}, check{name: "leases"}
 	for n, lease := range report.Leases {
@@ -63,7 +63,7 @@ func (s *Server) checks(report *reconcile.Report) []check {
 		case lease.Problem != "":
 			state.problem = lease.Problem
 		case !lease.Held && lease.Holder == "" && !lease.ObserveOnly:
-			leases.problem = "whose the lease of shard " + strconv.Itoa(n) + " is isn't known yet"
+			leases.problem = "the lease holder of shard " + strconv.Itoa(n) + " is not known yet"
 		}
 	}
 	return []check{git, state, leases}
@@ -131,14 +131,14 @@ func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus, n
 		one.Seal = "checked"
 		return one
 	}
-	one := reconcile.ClusterStatus{Name: c.Name, Seal: "not checked: the state was not read", Machines: []reconcile.MachineStatus{},
+	one := reconcile.ClusterStatus{Name: c.Name, Seal: "not checked: the state has not been read", Machines: []reconcile.MachineStatus{},
 		Backups: []reconcile.BackupStatus{}, Operations: []reconcile.OperationStatus{}}
 	switch {
 	case stored != nil:
 		one = *stored
 	case c.State != nil:
 		one = c.Status(now)
-		one.Seal = "checked when it was last read"
+		one.Seal = "checked at the last read"
 	}
 	// That another agent works for the cluster is no fault of it: what that one wrote is the truth.
 	if c.Ready.Reason != "Standby" || stored == nil {

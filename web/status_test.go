@@ -92,7 +92,7 @@ func TestAnAgentThatStandsByShowsWhatTheOtherWrote(t *testing.T) {
 		Ready: statefile.Condition{Reason: "Standby", Message: "the lease of shard 0 is held by agent a3f1: this one stands by"}}
 	b.agent.report.Clusters = []reconcile.ClusterReport{standby}
 	b.agent.report.Leases = []statefile.LeaseStatus{standby.Lease}
-	want := strings.Replace(b.command("prod"), `"seal": "checked"`, `"seal": "not checked: this agent does not work for the cluster"`, 1)
+	want := strings.Replace(b.command("prod"), `"seal": "checked"`, `"seal": "not checked: this agent does not manage the cluster"`, 1)
 	require.Equal(t, want, b.get("/api/v1/status").Body.String())
 	require.Contains(t, b.get("/").Body.String(), "Standing by")
 	require.Equal(t, "ok\n", b.get(pathReady).Body.String(), "who stands by is ready")
@@ -199,7 +199,7 @@ func TestAStoreThatIsDownTakesNoPageWithIt(t *testing.T) {
 	b.agent.report.Leases[0].Problem = "the store is down"
 	b.sources.Store(&sources{agent: b.agent, git: b.sources.Load().git, stored: newStored(dead, b.clock, b.storedFailed)})
 	for range 50 {
-		page := b.get("/").Body.String()
+		page := b.get("/clusters/prod").Body.String()
 		require.Contains(t, page, "StateUnavailable")
 		require.Contains(t, page, "cp-1", "what the agent knew last is shown")
 	}
@@ -272,17 +272,17 @@ func TestReadinessSaysWhyNot(t *testing.T) {
 	}{
 		"all is well": {func(*bench) {}, "ok\n"},
 		"the repository can't be read": {func(b *bench) { b.agent.report.Git = "connection refused" },
-			"git: the repository can't be read: connection refused\n"},
-		"the repository was not read yet": {func(b *bench) { b.agent.report.Newest = nil }, "git: the repository was not read yet\n"},
+			"git: cannot read the repository: connection refused\n"},
+		"the repository was not read yet": {func(b *bench) { b.agent.report.Newest = nil }, "git: the repository has not been read yet\n"},
 		"the state can't be reached":      {func(b *bench) { b.agent.report.Leases[0].Problem = "access denied" }, "state: access denied\n"},
 		"whose the lease is isn't known": {func(b *bench) { b.agent.report.Leases[0] = statefile.LeaseStatus{} },
-			"leases: whose the lease of shard 0 is isn't known yet\n"},
+			"leases: the lease holder of shard 0 is not known yet\n"},
 		"two things": {func(b *bench) { b.agent.report.Git, b.agent.report.Leases[0].Problem = "refused", "denied" },
-			"git: the repository can't be read: refused\nstate: denied\n"},
+			"git: cannot read the repository: refused\nstate: denied\n"},
 		"the agent is starting":          {func(b *bench) { b.sources.Store(nil) }, "state: the agent is starting\n"},
 		"the agent waits for its state":  {func(b *bench) { b.sources.Store(nil); b.Waiting("the agent waits for its state: \x1b[31mno") }, "state: the agent waits for its state: no\n"},
 		"a cluster that isn't Ready":     {func(b *bench) { b.agent.report.Clusters[0].Ready.Reason = "EtcdUnhealthy" }, "ok\n"},
-		"control characters in a reason": {func(b *bench) { b.agent.report.Git = "a\x1b[2Jb\nc" }, "git: the repository can't be read: ab c\n"},
+		"control characters in a reason": {func(b *bench) { b.agent.report.Git = "a\x1b[2Jb\nc" }, "git: cannot read the repository: ab c\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)
@@ -319,6 +319,11 @@ func TestOddPathsAreAnsweredWithASentence(t *testing.T) {
 		answer := b.get(path)
 		require.Equal(t, http.StatusNotFound, answer.Code, path)
 		kind := answer.Header().Get("Content-Type")
+		if name, found := strings.CutPrefix(path, "/clusters/"); found && name != "" {
+			require.Contains(t, answer.Body.String(), "Cluster not found")
+			requireHarmless(t, answer.Body.String())
+			continue
+		}
 		if strings.HasPrefix(path, "/api/") {
 			require.Equal(t, "application/json", kind)
 			var body apiError
@@ -348,12 +353,12 @@ func TestStatus_ShowsAgeAndConditions(t *testing.T) {
 	}
 	b.agent.report = working(report)
 	require.Contains(t, b.get("/").Body.String(), "50 s ago")
-	require.Contains(t, b.get("/").Body.String(), "UpgradePending (cp-1, cp-2): Talos v1.13.7 is desired")
+	require.Contains(t, b.get("/clusters/prod").Body.String(), "UpgradePending (cp-1, cp-2): Talos v1.13.7 is desired")
 	require.Contains(t, b.get("/metrics").Body.String(), `ichor_machine_condition{cluster="prod",condition="UpgradePending",machine="cp-1"} 1`)
 	require.Contains(t, b.get("/metrics").Body.String(), `ichor_cluster_ready{cluster="prod"} 1`)
 
 	b.clock.Step(10 * time.Second)
-	require.Contains(t, b.get("/").Body.String(), "prod is not Ready")
+	require.Contains(t, b.get("/").Body.String(), "The status of 1 cluster is stale")
 	require.Contains(t, b.get("/api/v1/status").Body.String(), `"stale": true`)
 	require.NotContains(t, b.get("/api/v1/status").Body.String(), `"ready": true`)
 	require.Contains(t, b.get("/metrics").Body.String(), `ichor_cluster_ready{cluster="prod"} 0`)

@@ -66,7 +66,7 @@ func newStored(store statefile.Store, clock clock.PassiveClock, failed func(valu
 	return &stored{store: store, clock: clock, limit: storedLimit, failed: failed, known: map[string]storedStatus{}}
 }
 
-var errNoSealer = errors.New("this agent does not work for the cluster")
+var errNoSealer = errors.New("this agent does not manage the cluster")
 
 // get gives the status of each cluster of others and of every one that the store holds beside those that the agent works for, as far as they
 // can be read.

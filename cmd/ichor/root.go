@@ -171,6 +171,7 @@ func (a *app) commands() []*cobra.Command {
 		a.stateCommand(),
 		a.statusCommand(),
 		a.talosconfigCommand(),
+		a.uiCommand(),
 		a.validateCommand(),
 		a.versionCommand(),
 	}

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/crypto/ssh"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/submit"
+	"ichor.maesh.dev/internal/ui/operator"
+)
+
+type uiFlags struct {
+	workspace workspaceFlags
+	state     stateFlags
+	signers   signerFlags
+	sign      opSignFlags
+
+	listen, branch, backupKeys, spool string
+	viaState, readOnly                bool
+}
+
+func (a *app) uiCommand() *cobra.Command {
+	f := &uiFlags{}
+	cmd := &cobra.Command{
+		Use:   "ui",
+		Short: "Open the web UI, and sign operations from a browser",
+		Long: `Serves the web UI on this machine and prints a link that signs in one browser. The UI reads the state,
+and plans, signs and submits operations as 'ichor run-op' does. Run it in a checkout of the fleet
+repository. It does not use the Kubernetes API.
+
+With --allowed-signers, a key that lacks permission is rejected before anything is submitted.
+Restores need --age-identity.`,
+		Example: "  ichor ui --state s3://ichor/prod\n  ichor ui --state s3://ichor/prod --branch operations",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runUI(cmd.Context(), f) },
+	}
+	f.workspace.add(cmd)
+	f.state.add(cmd)
+	flags := cmd.Flags()
+	f.signers.add(flags)
+	flags.StringVar(&f.sign.key, "key", "", "private key to sign with, or a public key in the SSH agent (default: the agent's only key, or ~/.ssh/id_*)")
+	flags.StringVar(&f.sign.certificate, "certificate", "", "SSH certificate for the signing key")
+	flags.StringVar(&f.listen, "listen", "127.0.0.1:0", "loopback address to listen on; port 0 picks a free one")
+	flags.StringVar(&f.branch, "branch", "", "push to this branch, to be merged into the watched one")
+	flags.BoolVar(&f.viaState, "via-state", false, "deliver operations through the state backend, if Git is unavailable")
+	flags.BoolVar(&f.readOnly, "read-only", false, "load no key; actions show the command to run")
+	flags.StringVar(&f.backupKeys, "s3-credentials", "", "plain or encrypted file with accessKeyID and secretAccessKey, instead of the backup's")
+	flags.StringVar(&f.spool, "spool", "", "private directory for temporary snapshot files (default: in the cache directory)")
+	return cmd
+}
+
+func (a *app) runUI(ctx context.Context, f *uiFlags) error {
+	if f.viaState && f.branch != "" {
+		return usageError(errors.New("--via-state and --branch cannot be combined"), "use one of them")
+	}
+	scrubber := scrub.New()
+	store, err := f.state.open(ctx, scrubber, false)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	// Report bad files, and ask for passphrases, while the user is still at the terminal.
+	if _, err := f.state.load(); err != nil {
+		return err
+	}
+	if _, err := f.signers.load(); err != nil {
+		return err
+	}
+	config := operator.Config{
+		Address: f.listen, Announce: a.announceLogin(), Store: store, IdentityFiles: f.state.identities,
+		Workspace: f.workspace.WorkspaceOptions, Branch: f.branch, AllowedSigners: f.signers.load,
+		Approver: a.userName(ctx, f.workspace.Repo), Observe: a.observeCandidate, Rules: sync.OnceValues(a.engine),
+		Scrubber: scrubber, Clock: a.clock, Log: slog.New(scrubber.Handler(slog.NewTextHandler(a.err, nil))), Version: readVersion().Version,
+	}
+	config.Workspace.Clock = a.clock
+	config.Workspace.Author = gitsource.Author{Name: a.getenv("GIT_AUTHOR_NAME"), Email: a.getenv("GIT_AUTHOR_EMAIL")}
+	if f.viaState {
+		config.Destination = submit.Inbox
+	}
+	if !f.readOnly {
+		if config.Key, config.Restore, err = a.prepareSigning(ctx, f); err != nil {
+			return err
+		}
+	}
+	server, err := operator.Listen(config)
+	if err != nil {
+		return err
+	}
+	return server.Run(ctx)
+}
+
+// prepareSigning checks that there is a repository to submit to, and loads the key.
+func (a *app) prepareSigning(ctx context.Context, f *uiFlags) (ssh.Signer, submit.RestoreSources, error) {
+	restore := submit.RestoreSources{CredentialsFile: f.backupKeys, SpoolDir: f.spool}
+	workspace, err := a.openWorkspace(ctx, &f.workspace, false)
+	if err != nil {
+		return nil, restore, err
+	}
+	defer workspace.Close()
+	restore.RecoverFlags = "--fleet CHECKOUT" + f.state.typed()
+	if dir := workspace.Dir(); dir != "" {
+		restore.RecoverFlags = "--fleet " + quoted(dir) + f.state.typed()
+	}
+	if cache, err := cacheFolder(""); f.spool == "" && err == nil {
+		restore.SpoolDir = filepath.Join(cache, "spool")
+	}
+	key, err := a.signer(ctx, &f.sign)
+	if err != nil {
+		return nil, restore, cannot(err, "choose a key with --key, or use --read-only")
+	}
+	return key, restore, nil
+}
+
+// announceLogin returns a function that prints each login link.
+func (a *app) announceLogin() func(string) {
+	intro := "Open this link to sign in. It works once. Press Ctrl-C to stop."
+	return func(url string) {
+		fmt.Fprintf(a.out, "%s\n\n  %s\n\n", intro, url)
+		intro = "A browser signed in. To sign in another, open:"
+	}
+}

@@ -1,0 +1,200 @@
+package ui
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+)
+
+// approveID is the one action that is a commit and not an operation.
+const approveID = "approve"
+
+// action is something that a page offers. Its options, help and command follow from its
+// schema.OperationType.
+type action struct {
+	// id names it in URLs. For the kind node, it is the operation's action.
+	id   string
+	kind schema.OperationKind
+	// on selects the page that offers it.
+	on schema.TargetType
+	// label names it in menus. title is a format for the name of its subject.
+	label, title string
+	// help replaces the summary of the operation type.
+	help   string
+	danger bool
+	// typeName requires the subject's name to be typed even if the operation does not.
+	typeName bool
+	applies  func(subject) bool
+}
+
+var actions = []action{
+	{id: approveID, on: schema.TargetMachine, label: "Approve", title: "Approve %s", help: "Let the agent install this machine and give it the cluster's secrets",
+		applies: func(s subject) bool { return awaitsApproval(*s.machine) }},
+	{id: "adopt", kind: schema.OperationAdopt, on: schema.TargetMachine, label: "Adopt", title: "Adopt %s",
+		applies: func(s subject) bool {
+			return s.machine.Reason == "ForeignConfig" || s.machine.Reason == "ManagedElsewhere"
+		}},
+	{id: schema.ActionReboot, kind: schema.OperationNode, on: schema.TargetMachine, label: "Reboot", title: "Reboot %s", applies: operable},
+	{id: schema.ActionRestartService, kind: schema.OperationNode, on: schema.TargetMachine, label: "Restart a service", title: "Restart a service on %s",
+		help: "Restart a Talos service without draining the machine", applies: operable},
+	{id: schema.ActionUpgrade, kind: schema.OperationNode, on: schema.TargetMachine, label: "Upgrade Talos", title: "Upgrade Talos on %s", applies: operable},
+	{id: schema.ActionEtcdDefrag, kind: schema.OperationNode, on: schema.TargetMachine, label: "Defragment etcd", title: "Defragment etcd on %s",
+		applies: func(s subject) bool { return operable(s) && s.machine.EtcdMember != "" }},
+	{id: schema.ActionEtcdForfeit, kind: schema.OperationNode, on: schema.TargetMachine, label: "Forfeit leadership", title: "Forfeit etcd leadership on %s",
+		applies: func(s subject) bool {
+			return operable(s) && leader(s.cluster) == s.machine.Name && len(s.cluster.Etcd.Members) > 1
+		}},
+	{id: schema.ActionShutdown, kind: schema.OperationNode, on: schema.TargetMachine, label: "Shut down", title: "Shut down %s",
+		help: "Drain the machine and power it off", danger: true, typeName: true, applies: operable},
+	{id: schema.ActionRemove, kind: schema.OperationNode, on: schema.TargetMachine, label: "Remove", title: "Remove %s", danger: true,
+		applies: func(s subject) bool {
+			return (s.machine.Managed || s.machine.EtcdMember != "") && !s.machine.Removed && s.machine.Reason != "Removing"
+		}},
+
+	{id: "etcd-backup", kind: schema.OperationEtcdBackup, on: schema.TargetBackup, label: "Back up now", title: "Back up etcd to %s",
+		applies: func(s subject) bool { return !s.backup.Suspended }},
+
+	{id: "etcd-restore", kind: schema.OperationEtcdRestore, on: schema.TargetCluster, label: "Restore from backup", title: "Restore %s from backup",
+		help: "Replace the data in etcd with a snapshot. Everything written to Kubernetes since then is lost", danger: true,
+		applies: func(s subject) bool {
+			return slices.ContainsFunc(s.cluster.Backups, func(b reconcile.BackupStatus) bool {
+				return slices.ContainsFunc(b.Snapshots, func(s reconcile.SnapshotStatus) bool { return !s.Unavailable })
+			})
+		}},
+	{id: "cluster-shutdown", kind: schema.OperationShutdown, on: schema.TargetCluster, label: "Shut down the cluster", title: "Shut down cluster %s",
+		help: "Take a snapshot and power off every machine. You must power them on yourself", danger: true,
+		applies: func(s subject) bool {
+			return s.cluster.Reason != "ShuttingDown" && s.cluster.Reason != "ShutDown" &&
+				slices.ContainsFunc(s.cluster.Machines, func(m reconcile.MachineStatus) bool { return m.Managed })
+		}},
+
+	{id: "pause", kind: schema.OperationPause, on: schema.TargetOperation, label: "Pause", title: "Pause %s",
+		applies: func(s subject) bool { return s.operation.Pausable }},
+	{id: "resume", kind: schema.OperationResume, on: schema.TargetOperation, label: "Resume", title: "Resume %s",
+		applies: func(s subject) bool { return paused(*s.operation) }},
+	{id: "cancel", kind: schema.OperationCancel, on: schema.TargetOperation, label: "Cancel operation", title: "Cancel %s", danger: true,
+		applies: func(s subject) bool { return s.operation.Cancellable }},
+}
+
+// operable reports whether the agent can send calls to the machine.
+func operable(s subject) bool {
+	m := s.machine
+	return m.Managed && !m.Removed && !awaitsApproval(*m) &&
+		!slices.Contains([]string{"Unreachable", "WrongMachine", "Unmanaged", "ManagedElsewhere", "Removing", "ShuttingDown", "ShutDown"}, m.Reason)
+}
+
+func awaitsApproval(m reconcile.MachineStatus) bool {
+	return m.Reason == "NotApproved" && !m.Managed || m.Reason == "NeedsApproval" || m.Reason == "NotTrusted"
+}
+
+func actionByID(id string) *action { return find(actions, func(a action) bool { return a.id == id }) }
+
+func (a *action) operationType() schema.OperationType { return a.kind.Type(a.id) }
+
+func (a *action) titleFor(cluster, target string) string {
+	if a.on == schema.TargetCluster {
+		target = cluster
+	}
+	return fmt.Sprintf(a.title, target)
+}
+
+// subject is what an action is done to. At most one field besides cluster is set.
+type subject struct {
+	cluster   *reconcile.ClusterStatus
+	machine   *reconcile.MachineStatus
+	backup    *reconcile.BackupStatus
+	operation *reconcile.OperationStatus
+}
+
+// target returns the subject's name, or "" for a cluster.
+func (s subject) target() string {
+	switch {
+	case s.machine != nil:
+		return s.machine.Name
+	case s.backup != nil:
+		return s.backup.Name
+	case s.operation != nil:
+		return s.operation.Name
+	}
+	return ""
+}
+
+// query identifies the subject in the URL of an action.
+func (s subject) query() url.Values {
+	query := url.Values{}
+	if target := s.target(); target != "" {
+		query.Set("target", target)
+	}
+	if s.operation != nil {
+		query.Set("digest", s.operation.Digest)
+	}
+	return query
+}
+
+// findSubject is the inverse of query. ok is false if the subject does not exist.
+func findSubject(c *reconcile.ClusterStatus, on schema.TargetType, query url.Values) (s subject, ok bool) {
+	s.cluster = c
+	switch name := query.Get("target"); on {
+	case schema.TargetMachine:
+		s.machine = find(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })
+	case schema.TargetBackup:
+		s.backup = find(c.Backups, func(b reconcile.BackupStatus) bool { return b.Name == name })
+	case schema.TargetOperation:
+		s.operation = findOperation(c, name, query.Get("digest"))
+	case schema.TargetCluster:
+		return s, true
+	}
+	return s, s.target() != ""
+}
+
+var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
+
+// ValidName reports whether Git could declare the name. Any other comes from a forged state or
+// request, and could be read as a flag in a copied command.
+func ValidName(name string) bool { return namePattern.MatchString(name) }
+
+func (a *action) appliesTo(s subject) bool {
+	return ValidName(s.cluster.Name) && (a.on == schema.TargetCluster || ValidName(s.target())) && a.applies(s)
+}
+
+// actionLink opens the dialog of an action.
+type actionLink struct {
+	ID, Label, Help, URL string
+	Danger               bool
+}
+
+// offered returns the actions of a page that apply to its subject.
+func offered(s subject, on schema.TargetType) (links []actionLink) {
+	for _, a := range actions {
+		if a.on == on {
+			links = append(links, offeredByID(s, a.id)...)
+		}
+	}
+	return links
+}
+
+// offeredByID returns the link to one action, if it applies.
+func offeredByID(s subject, id string) []actionLink {
+	a := actionByID(id)
+	if !a.appliesTo(s) {
+		return nil
+	}
+	link := actionLink{ID: a.id, Label: a.label, Help: a.summary(), URL: actionURL(s.cluster.Name, a.id), Danger: a.danger}
+	if query := s.query(); len(query) > 0 {
+		link.URL += "?" + query.Encode()
+	}
+	return []actionLink{link}
+}
+
+func (a *action) summary() string {
+	if a.help != "" {
+		return a.help
+	}
+	return a.operationType().Short
+}
+
+func actionURL(cluster, id string) string { return ClusterURL(cluster) + "/actions/" + id }

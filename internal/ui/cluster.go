@@ -1,0 +1,179 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+const (
+	machinesPerPage  = 50
+	recentOperations = 5
+	// listLimit bounds lists of findings and conditions. The API has all entries.
+	listLimit = 20
+)
+
+type clusterView struct {
+	ID, Message, Seal, Holder string
+	Talos, Kubernetes         string
+	Revision                  reconcile.RevisionStatus
+	Findings, Ignored         excerpt
+	// Held explains why approved control planes are not installed.
+	Held       excerpt
+	Conditions excerpt
+	Progress   []progress
+
+	Count    count
+	Filter   filter
+	Machines []machineRow
+	Pager    pager
+
+	Etcd    etcdView
+	Backups []backupSummary
+	CAs     []caRow
+	// Lock and Waiting are nil unless the cluster lock is held or a call is unresolved.
+	Lock                    *statefile.Lock
+	Waiting                 *reconcile.IntentStatus
+	LockSince, WaitingSince instant
+
+	Operations []operationRow
+	Danger     []actionLink
+}
+
+// progress is a rollout or an upgrade.
+type progress struct {
+	Title, Detail, Stopped string
+	Done, Total            int
+	Unit                   string
+}
+
+type machineRow struct {
+	Name, URL, Role, Address string
+	Talos, Kubernetes        string
+	Status                   badge
+	// Message explains a status other than Ready.
+	Message string
+	Leader  bool
+	Approve []actionLink
+}
+
+type backupSummary struct {
+	Name        string
+	Status      badge
+	LastSuccess instant
+}
+
+type caRow struct {
+	Name, Date string
+	Expires    instant
+	// Soon matches the example alert.
+	Soon bool
+}
+
+func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+	v := clusterView{
+		ID: c.ID, Message: c.Message, Seal: c.Seal, Holder: c.Lease.Holder, Revision: c.Revision,
+		Ignored: excerptOf(c.Revision.NotYet, listLimit), Progress: progressOf(c), Count: countMachines(c),
+		Filter: filter{"Filter machines", r.URL.Query().Get("q")}, Etcd: newEtcdView(c), Lock: c.Lock, Waiting: c.Waiting,
+		Danger: offered(subject{cluster: c}, schema.TargetCluster),
+	}
+	v.Talos, v.Kubernetes = versions(c)
+	if refused := c.Revision.Refused; refused != nil {
+		v.Findings = excerptOf(refused.Findings, listLimit)
+	}
+	if c.Lock != nil {
+		v.LockSince = instantOf(c.Lock.Since, p.now)
+	}
+	if c.Waiting != nil {
+		v.WaitingSince = parseInstant(c.Waiting.Since, p.now)
+	}
+	var conditions, held []string
+	for _, group := range c.ConditionGroups() {
+		conditions = append(conditions, group.String())
+	}
+	for n, m := range c.Machines {
+		if m.Reason == "ControlPlaneOverCap" {
+			held = append(held, m.Message)
+		}
+		if row := newMachineRow(c, &c.Machines[n]); v.Filter.matches(m.Name, m.Role, row.Role, m.Address, m.Reason, m.TalosVersion, m.KubernetesVersion) {
+			v.Machines = append(v.Machines, row)
+		}
+	}
+	v.Conditions, v.Held = excerptOf(conditions, listLimit), excerptOf(held, listLimit)
+	// Only problems move up, so that rows keep their places during a rollout.
+	slices.SortStableFunc(v.Machines, func(a, b machineRow) int {
+		return cmp.Compare(max(b.Status.Tone, toneBusy), max(a.Status.Tone, toneBusy))
+	})
+	v.Machines, v.Pager = paginate(v.Machines, machinesPerPage, r.URL.Query(), "page")
+	for _, b := range c.Backups {
+		v.Backups = append(v.Backups, backupSummary{b.Name, badgeOf(b.Ready, b.Reason), parseInstant(b.LastSuccess, p.now)})
+	}
+	for _, ca := range c.CAs {
+		at := parseTime(ca.ExpiresAt)
+		name := cmp.Or(map[string]string{"os": "Talos", "etcd": "etcd"}[ca.Name], capitalize(ca.Name))
+		v.CAs = append(v.CAs, caRow{name, at.Format(time.DateOnly), instantOf(at, p.now), at.Sub(p.now) < 90*24*time.Hour})
+	}
+	v.Operations = recent(c, c.Operations, p.now)
+	p.Tab = "overview"
+	p.show("cluster", c.Name, v)
+}
+
+func recent(c *reconcile.ClusterStatus, operations []reconcile.OperationStatus, now time.Time) []operationRow {
+	operations = byRelevance(operations)
+	return operationRows(c, operations[:min(len(operations), recentOperations)], now)
+}
+
+func newMachineRow(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) machineRow {
+	row := machineRow{
+		Name: m.Name, URL: MachineURL(c.Name, m.Name), Role: m.Role, Address: m.Address, Talos: m.TalosVersion,
+		Kubernetes: m.KubernetesVersion, Status: badgeOf(m.Ready, m.Reason), Leader: leader(c) == m.Name,
+	}
+	switch schema.Role(m.Role) {
+	case schema.RoleControlPlane:
+		row.Role = "Control plane"
+	case schema.RoleWorker:
+		row.Role = "Worker"
+	}
+	if !m.Ready {
+		row.Message = m.Message
+	}
+	if awaitsApproval(*m) {
+		row.Approve = offeredByID(subject{cluster: c, machine: m}, approveID)
+	}
+	return row
+}
+
+func progressOf(c *reconcile.ClusterStatus) (all []progress) {
+	if u := c.Upgrade; u != nil {
+		p := progress{Title: cmp.Or(u.Stage, "Cluster") + " upgrade", Done: u.Done, Total: u.Done + u.Left, Unit: "machines", Stopped: u.Stopped}
+		if u.Stage == "Kubernetes" {
+			p.Unit = "components"
+		}
+		switch {
+		case u.Machine != "":
+			p.Detail = fmt.Sprintf("%s to %s", u.Machine, u.Target)
+		case u.Reason == "":
+			p.Detail = "Waiting to continue"
+		}
+		if p.Stopped == "" && u.Reason != "" && u.Reason != "Upgrading" {
+			p.Stopped = u.Reason
+		}
+		all = append(all, p)
+	}
+	if r := c.Rollout; r != nil {
+		p := progress{Title: "Config rollout", Detail: r.Machine + ": " + r.Phase, Stopped: r.Stopped, Total: countMachines(c).Total, Unit: "machines"}
+		for _, m := range c.Machines {
+			if m.Ready && m.Name != r.Machine {
+				p.Done++
+			}
+		}
+		all = append(all, p)
+	}
+	return all
+}

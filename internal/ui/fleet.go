@@ -1,0 +1,167 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/reconcile"
+)
+
+const clustersPerPage = 50
+
+type fleetView struct {
+	Clusters, Machines, Backups count
+	Attention, Active, Stale    int
+	Filter                      filter
+	Rows                        []clusterRow
+	Pager                       pager
+	Agent                       *Agent
+	LastPoll                    instant
+}
+
+// count is how many of some objects are Ready.
+type count struct{ Ready, Total int }
+
+func (c *count) add(ready bool) {
+	c.Total++
+	if ready {
+		c.Ready++
+	}
+}
+
+type clusterRow struct {
+	Name, URL string
+	Status    badge
+	// Message explains a status other than Ready.
+	Message string
+	// Flags are problems that the status does not reflect.
+	Flags             []flag
+	Machines          count
+	Talos, Kubernetes string
+	HasBackup         bool
+	LastBackup        instant
+	Heartbeat         instant
+	Stale             bool
+
+	urgency tone
+}
+
+type flag struct {
+	badge
+	URL string
+}
+
+func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
+	data := s.Read(r.Context(), "")
+	p := s.newPage(r, data)
+	v := fleetView{Filter: filter{"Filter clusters", r.URL.Query().Get("q")}, Agent: data.Agent}
+	if data.Agent != nil {
+		v.LastPoll = parseInstant(data.Agent.LastPoll, p.now)
+	}
+	for n := range data.Clusters {
+		row := newClusterRow(&data.Clusters[n], p.now)
+		v.tally(&data.Clusters[n], row)
+		fields := []string{row.Name, row.Status.Text, row.Talos, row.Kubernetes}
+		for _, f := range row.Flags {
+			fields = append(fields, f.Text)
+		}
+		if v.Filter.matches(fields...) {
+			v.Rows = append(v.Rows, row)
+		}
+	}
+	slices.SortFunc(v.Rows, func(a, b clusterRow) int {
+		return cmp.Or(cmp.Compare(b.urgency, a.urgency), cmp.Compare(a.Name, b.Name))
+	})
+	v.Rows, v.Pager = paginate(v.Rows, clustersPerPage, r.URL.Query(), "page")
+	title := "Fleet"
+	if v.Attention > 0 {
+		title = fmt.Sprintf("(%d) Fleet", v.Attention)
+	}
+	p.show("fleet", title, v)
+	s.writePage(w, p)
+}
+
+// tally adds a cluster to the totals.
+func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
+	v.Clusters.add(c.Ready)
+	v.Machines.Ready += row.Machines.Ready
+	v.Machines.Total += row.Machines.Total
+	for _, b := range c.Backups {
+		v.Backups.add(b.Ready)
+	}
+	for _, op := range c.Operations {
+		if !ended(op) {
+			v.Active++
+		}
+	}
+	if row.urgency >= toneWarn {
+		v.Attention++
+	}
+	if row.Stale {
+		v.Stale++
+	}
+}
+
+func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
+	row := clusterRow{
+		Name: c.Name, URL: ClusterURL(c.Name), Status: clusterBadge(c), Machines: countMachines(c),
+		HasBackup: len(c.Backups) > 0, Heartbeat: heartbeat(c, now), Stale: c.Freshness != nil && c.Freshness.Stale,
+	}
+	row.Talos, row.Kubernetes = versions(c)
+	if !c.Ready {
+		row.Message = c.Message
+	}
+	if c.Revision.Refused != nil {
+		row.Flags = append(row.Flags, flag{badge{"Commit refused", toneBad}, row.URL})
+	}
+	if c.Revision.Problem != "" {
+		row.Flags = append(row.Flags, flag{badge{"Git unreadable", toneWarn}, row.URL})
+	}
+	if c.Reason != "OperationPaused" && slices.ContainsFunc(c.Operations, paused) {
+		row.Flags = append(row.Flags, flag{badge{"Operation paused", toneWarn}, row.URL + "/operations"})
+	}
+	if slices.ContainsFunc(c.Machines, awaitsApproval) {
+		row.Flags = append(row.Flags, flag{badge{"Approval pending", toneWarn}, row.URL})
+	}
+	var newest time.Time
+	worst := badge{}
+	for _, b := range c.Backups {
+		if at := parseTime(b.LastSuccess); at.After(newest) {
+			newest = at
+		}
+		if status := badgeOf(b.Ready, b.Reason); status.Tone > worst.Tone {
+			worst = status
+		}
+	}
+	if worst.Tone >= toneWarn && !row.Stale {
+		row.Flags = append(row.Flags, flag{badge{"Backup: " + worst.Text, worst.Tone}, row.URL + "/backups"})
+	}
+	row.LastBackup, row.urgency = instantOf(newest, now), row.Status.Tone
+	for _, f := range row.Flags {
+		row.urgency = max(row.urgency, f.Tone)
+	}
+	return row
+}
+
+// countMachines leaves out machines that are not part of the cluster yet, or any more.
+func countMachines(c *reconcile.ClusterStatus) (machines count) {
+	for _, m := range c.Machines {
+		if m.Reason != "NotApproved" && !m.Removed {
+			machines.add(m.Ready)
+		}
+	}
+	return machines
+}
+
+func versions(c *reconcile.ClusterStatus) (talos, kubernetes string) {
+	var talosVersions, kubernetesVersions []string
+	for _, m := range c.Machines {
+		if !m.Removed {
+			talosVersions, kubernetesVersions = append(talosVersions, m.TalosVersion), append(kubernetesVersions, m.KubernetesVersion)
+		}
+	}
+	return versionRange(talosVersions), versionRange(kubernetesVersions)
+}

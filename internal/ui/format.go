@@ -1,0 +1,115 @@
+package ui
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/blang/semver/v4"
+)
+
+// instant is a time formatted for display. The zero value means never.
+type instant struct{ RFC3339, UTC, Age string }
+
+func instantOf(at, now time.Time) instant {
+	if at.IsZero() {
+		return instant{}
+	}
+	at = at.UTC()
+	return instant{RFC3339: at.Format(time.RFC3339), UTC: at.Format("2006-01-02 15:04:05 UTC"), Age: age(now.Sub(at))}
+}
+
+// parseTime parses a time in a status. It returns zero for an empty one.
+func parseTime(text string) time.Time {
+	at, _ := time.Parse(time.RFC3339, text)
+	return at
+}
+
+func parseInstant(text string, now time.Time) instant { return instantOf(parseTime(text), now) }
+
+func age(d time.Duration) string {
+	if d.Abs() < 5*time.Second {
+		return "just now"
+	}
+	if d < 0 {
+		return "in " + duration(-d)
+	}
+	return duration(d) + " ago"
+}
+
+// duration formats d in the largest unit of which it has at least two.
+func duration(d time.Duration) string {
+	switch {
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d s", int(max(d, 0).Seconds()))
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d min", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(d.Hours()))
+	}
+	return fmt.Sprintf("%d days", int(d.Hours()/24))
+}
+
+// clip shortens text to about limit bytes. Templates call it, so it runs after redaction and cannot
+// cut a secret in half.
+func clip(limit int, text string) string {
+	if len(text) <= limit {
+		return text
+	}
+	for limit > 0 && !utf8.RuneStart(text[limit]) {
+		limit--
+	}
+	return text[:limit] + "…"
+}
+
+// abbreviate shortens a commit hash or digest.
+func abbreviate(hash string) string { return fmt.Sprintf("%.12s", hash) }
+
+// versionRange returns the one version in a list, or its lowest and highest.
+func versionRange(versions []string) string {
+	versions = slices.DeleteFunc(slices.Clone(versions), func(v string) bool { return v == "" })
+	slices.Sort(versions)
+	versions = slices.Compact(versions)
+	slices.SortStableFunc(versions, func(a, b string) int {
+		x, _ := semver.ParseTolerant(a)
+		y, _ := semver.ParseTolerant(b)
+		return x.Compare(y)
+	})
+	if len(versions) < 2 {
+		return strings.Join(versions, "")
+	}
+	return versions[0] + " – " + versions[len(versions)-1]
+}
+
+var simpleCron = regexp.MustCompile(`^(\d+|\*/\d+) (\*|\d+|\*/\d+) \* \* \*$`)
+
+// describeCron describes the common kinds of schedule, and returns "" for others.
+func describeCron(schedule string) string {
+	fields := simpleCron.FindStringSubmatch(schedule)
+	if fields == nil {
+		return ""
+	}
+	number := func(field string) (n int, step bool) {
+		field, step = strings.CutPrefix(field, "*/")
+		n, _ = strconv.Atoi(field)
+		return n, step
+	}
+	minute, minuteStep := number(fields[1])
+	hour, hourStep := number(fields[2])
+	switch everyHour := fields[2] == "*"; {
+	case minuteStep && everyHour && minute > 1 && 60%minute == 0:
+		return fmt.Sprintf("Every %d minutes", minute)
+	case minuteStep:
+	case everyHour:
+		return fmt.Sprintf("Hourly at :%02d", minute)
+	case !hourStep:
+		return fmt.Sprintf("Daily at %02d:%02d UTC", hour, minute)
+	case hour > 1 && 24%hour == 0:
+		return fmt.Sprintf("Every %d hours", hour)
+	}
+	return ""
+}

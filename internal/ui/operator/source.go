@@ -1,0 +1,152 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ichor.maesh.dev/internal/ui"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+const (
+	// S3 requests cost money, so a status is reused for statusTTL and the list of clusters for listTTL.
+	statusTTL = 2 * time.Second
+	listTTL   = 30 * time.Second
+	// pageWait is how long a page waits for a read before it shows what is cached.
+	pageWait      = 5 * time.Second
+	readTimeout   = 30 * time.Second
+	parallelReads = 8
+)
+
+// source reads cluster statuses from the state when a page asks for them.
+type source struct {
+	config  Config
+	sealers *sealers
+	names   cached[[]string]
+
+	mu       sync.Mutex
+	clusters map[string]*cached[*reconcile.ClusterStatus]
+	// submitted holds the operations that this process delivered, by cluster.
+	submitted map[string][]reconcile.OperationStatus
+}
+
+func newSource(config Config) *source {
+	return &source{
+		config: config, sealers: &sealers{config: config},
+		clusters: map[string]*cached[*reconcile.ClusterStatus]{}, submitted: map[string][]reconcile.OperationStatus{},
+	}
+}
+
+func (s *source) read(ctx context.Context, cluster string) (data ui.Data) {
+	ctx, cancel := context.WithTimeout(ctx, pageWait)
+	defer cancel()
+	names := []string{cluster}
+	if cluster == "" {
+		var err error
+		names, _, err = s.names.get(ctx, s.config.Clock, listTTL, func(ctx context.Context) ([]string, error) {
+			return statefile.Clusters(ctx, s.config.Store)
+		})
+		if err != nil {
+			data.Problems = append(data.Problems, "cannot read the state: "+err.Error())
+		}
+	}
+	statuses, errs := make([]*reconcile.ClusterStatus, len(names)), make([]error, len(names))
+	var group errgroup.Group
+	group.SetLimit(parallelReads)
+	for n, name := range names {
+		group.Go(func() error {
+			statuses[n], errs[n] = s.cluster(ctx, name)
+			return nil
+		})
+	}
+	_ = group.Wait()
+	for n, status := range statuses {
+		if status != nil {
+			data.Clusters = append(data.Clusters, *status)
+		}
+		if errs[n] != nil && len(data.Problems) < 3 { // A backend that is down fails for all of them.
+			data.Problems = append(data.Problems, "cannot read the state: "+errs[n].Error())
+		}
+	}
+	return data
+}
+
+// cluster returns nil if the cluster has no state. After an error, it returns the last status that
+// it read, which expires as it ages.
+func (s *source) cluster(ctx context.Context, name string) (*reconcile.ClusterStatus, error) {
+	if !ui.ValidName(name) {
+		return nil, nil
+	}
+	s.mu.Lock()
+	entry := s.clusters[name]
+	if entry == nil {
+		entry = &cached[*reconcile.ClusterStatus]{}
+		s.clusters[name] = entry
+	}
+	submitted := slices.Clone(s.submitted[name])
+	s.mu.Unlock()
+
+	last, age, err := entry.get(ctx, s.config.Clock, statusTTL, func(ctx context.Context) (*reconcile.ClusterStatus, error) {
+		return s.load(ctx, name)
+	})
+	switch {
+	case last == nil && err != nil:
+		return &reconcile.ClusterStatus{Name: name, Reason: "StateUnavailable", Message: err.Error()}, err
+	case last == nil:
+		return nil, nil
+	}
+	status, freshness := *last, *last.Freshness
+	freshness.AgeSeconds += int64(age / time.Second)
+	if err != nil {
+		freshness.Problem = "the state cannot be read"
+	}
+	status.Freshness = &freshness
+	status = withSubmitted(status.Expire(0), submitted)
+	return &status, err
+}
+
+func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatus, error) {
+	reader := reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Sealer: func(name string) (*statefile.Sealer, error) {
+		return s.sealers.get(ctx, name)
+	}}
+	status, err := reader.Read(ctx, []string{name})
+	if errors.Is(err, statefile.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cluster %w", err)
+	}
+	return &status.Clusters[0], nil
+}
+
+// remember shows an operation until the agent has recorded it.
+func (s *source) remember(cluster string, op reconcile.OperationStatus) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.submitted[cluster] = append(s.submitted[cluster], op)
+}
+
+// withSubmitted adds the operations that the status does not have yet.
+func withSubmitted(c reconcile.ClusterStatus, submitted []reconcile.OperationStatus) reconcile.ClusterStatus {
+	c.Operations, c.Backups = slices.Clone(c.Operations), slices.Clone(c.Backups)
+	for _, op := range submitted {
+		if slices.ContainsFunc(c.Operations, func(known reconcile.OperationStatus) bool { return known.Digest == op.Digest }) {
+			continue
+		}
+		c.Operations = append(c.Operations, op)
+		for n, b := range c.Backups {
+			if op.Kind == string(schema.OperationEtcdBackup) && op.Target == b.Name && b.PendingRequest == nil {
+				c.Backups[n].PendingRequest = &reconcile.BackupRequestStatus{Operation: op.Name, Digest: op.Digest, Phase: op.Phase, RequestedAt: op.FirstSeen}
+			}
+		}
+	}
+	return c
+}

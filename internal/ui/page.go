@@ -1,0 +1,118 @@
+package ui
+
+import (
+	"net/http"
+	"net/url"
+	"time"
+
+	"ichor.maesh.dev/reconcile"
+)
+
+// page is the input of layout.html.
+type page struct {
+	Title   string
+	Crumbs  []link
+	Version string
+	Signer  *Signer
+	// FromAgent adds links to the agent's API.
+	FromAgent bool
+	// Live makes the page refresh itself.
+	Live     bool
+	Rendered instant
+	Problems []string
+	Cluster  *clusterHeader
+	// Tab selects one of the cluster's tabs. Without it, the page has its own heading.
+	Tab     string
+	Content any
+
+	template string
+	code     int
+	now      time.Time
+}
+
+type link struct{ Text, URL string }
+
+// clusterHeader is what all pages of a cluster show.
+type clusterHeader struct {
+	Name, URL string
+	Status    badge
+	// Summary is the status message, unless it is a problem and gets an alert.
+	Summary string
+	// Active counts the operations that have not ended.
+	Active int
+	// Stale is set if no agent has confirmed the status recently.
+	Stale        bool
+	Confirmed    instant
+	StaleBecause string
+}
+
+// message is the content of a page that only explains something.
+type message struct{ Title, Text string }
+
+func (s *Site) newPage(r *http.Request, data Data) *page {
+	now := s.Now()
+	return &page{
+		Version: s.Version, Signer: s.Signer, FromAgent: data.Agent != nil, Problems: data.Problems,
+		Live: r.URL.Query().Get("refresh") != "off", Rendered: instantOf(now, now), code: http.StatusOK, now: now,
+	}
+}
+
+// enter makes p a page of a cluster.
+func (p *page) enter(c *reconcile.ClusterStatus) {
+	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Status: clusterBadge(c), Confirmed: heartbeat(c, p.now)}
+	if p.Cluster.Status.Tone < toneWarn {
+		p.Cluster.Summary = c.Message
+	}
+	if f := c.Freshness; f != nil {
+		p.Cluster.Stale, p.Cluster.StaleBecause = f.Stale, f.Problem
+	}
+	for _, op := range c.Operations {
+		if !ended(op) {
+			p.Cluster.Active++
+		}
+	}
+	p.Crumbs = []link{{c.Name, p.Cluster.URL}}
+}
+
+func (p *page) show(template, title string, content any) {
+	p.template, p.Title, p.Content = template, title, content
+}
+
+func (p *page) explain(code int, title, text string) {
+	p.code = code
+	p.show("message", title, message{title, text})
+}
+
+func (p *page) notFound(kind, name string) {
+	p.explain(http.StatusNotFound, kind+" not found", "The state has no record of “"+name+"”.")
+}
+
+// Explain responds with a page that has only a message and shows nothing about the fleet.
+func (s *Site) Explain(w http.ResponseWriter, r *http.Request, code int, title, text string) {
+	p := s.newPage(r, Data{})
+	p.Live, p.Signer, p.Version = false, nil, ""
+	p.explain(code, title, text)
+	s.writePage(w, p)
+}
+
+// heartbeat returns when an agent last confirmed the status, corrected for clock skew.
+func heartbeat(c *reconcile.ClusterStatus, now time.Time) instant {
+	if f := c.Freshness; f != nil && f.ConfirmedAt != "" {
+		return instantOf(now.Add(-time.Duration(f.AgeSeconds)*time.Second), now)
+	}
+	return instant{}
+}
+
+// ClusterURL returns the path of a cluster's page.
+func ClusterURL(cluster string) string { return "/clusters/" + url.PathEscape(cluster) }
+
+// MachineURL returns the path of a machine's page.
+func MachineURL(cluster, machine string) string {
+	return ClusterURL(cluster) + "/machines/" + url.PathEscape(machine)
+}
+
+// OperationURL returns the URL of an operation's page. It has part of the digest, because a refused
+// file can have the name of another operation.
+func OperationURL(cluster, name, digest string) string {
+	return ClusterURL(cluster) + "/operations/" + url.PathEscape(name) + "?digest=" + url.QueryEscape(abbreviate(digest))
+}

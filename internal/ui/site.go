@@ -1,0 +1,107 @@
+package ui
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile"
+)
+
+// Site serves the pages. It does no access control.
+type Site struct {
+	// Read returns the named cluster, or all clusters if the name is empty. It may return more.
+	Read func(ctx context.Context, cluster string) Data
+	Now  func() time.Time
+	// Scrubber redacts every text on a page.
+	Scrubber *scrub.Scrubber
+	Version  string
+	// Signer is nil if the site is read-only.
+	Signer *Signer
+}
+
+// Data is what the pages show. They do not modify it.
+type Data struct {
+	Clusters []reconcile.ClusterStatus
+	// Problems explain why Clusters may be old or incomplete.
+	Problems []string
+	// Agent is set if an agent serves the site.
+	Agent *Agent
+}
+
+// Agent describes the agent that serves the site.
+type Agent struct {
+	// Commit, Subject and Author describe the newest commit. LastPoll is in RFC 3339.
+	Commit, Subject, Author, LastPoll string
+	Leases                            []Lease
+}
+
+// Lease is the lease of one shard.
+type Lease struct {
+	Shard  int
+	Held   bool
+	Holder string
+}
+
+// Active reports whether the agent holds a lease.
+func (a *Agent) Active() bool {
+	return slices.ContainsFunc(a.Leases, func(l Lease) bool { return l.Held })
+}
+
+// Signer describes how operations are signed and delivered.
+type Signer struct {
+	// Key is the key's fingerprint, and Destination is a phrase such as "branch main".
+	Key, Destination string
+}
+
+// Register adds the pages and their assets to a mux.
+func (s *Site) Register(mux *http.ServeMux) {
+	mux.HandleFunc("/{$}", s.fleetPage)
+	mux.HandleFunc("/clusters/{cluster}", s.inCluster(s.clusterPage))
+	mux.HandleFunc("/clusters/{cluster}/machines/{machine}", s.inCluster(s.nodePage))
+	mux.HandleFunc("/clusters/{cluster}/backups", s.inCluster(s.backupsPage))
+	mux.HandleFunc("/clusters/{cluster}/operations", s.inCluster(s.historyPage))
+	mux.HandleFunc("/clusters/{cluster}/operations/{operation}", s.inCluster(s.operationPage))
+	mux.HandleFunc("/clusters/{cluster}/actions/{action}", s.inCluster(s.actionPage))
+	mux.HandleFunc("/style.css", serveAsset)
+	mux.HandleFunc("/app.js", serveAsset)
+	mux.HandleFunc("/icon.svg", serveAsset)
+}
+
+// SetHeaders sets the security headers for any response of a server that has a Site.
+func SetHeaders(h http.Header) {
+	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; connect-src 'self'; style-src 'self'; img-src 'self'; "+
+		"base-uri 'none'; form-action 'self'; frame-ancestors 'none'")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+}
+
+// inCluster adapts a function that fills in a page of one cluster.
+func (s *Site) inCluster(fill func(*page, *http.Request, *reconcile.ClusterStatus)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		name := r.PathValue("cluster")
+		data := s.Read(r.Context(), name)
+		p := s.newPage(r, data)
+		if c := find(data.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }); c != nil {
+			p.enter(c)
+			fill(p, r, c)
+		} else {
+			p.notFound("Cluster", name)
+		}
+		s.writePage(w, p)
+	}
+}
+
+// find returns a pointer to the first matching item, or nil.
+func find[T any](items []T, match func(T) bool) *T {
+	if n := slices.IndexFunc(items, match); n >= 0 {
+		return &items[n]
+	}
+	return nil
+}

@@ -1,0 +1,361 @@
+// Refreshes the page in place and drives the action dialogs. The server renders all markup.
+
+const refreshInterval = 3000;
+const refreshTimeout = 10000;
+const typingDelay = 400;
+const keyName = "ichor-request-key";
+
+/**
+ * Returns the element that a selector must match.
+ * @template {Element} T
+ * @param {ParentNode} root
+ * @param {string} selector
+ * @param {new () => T} type
+ * @returns {T}
+ */
+function must(root, selector, type) {
+  const element = root.querySelector(selector);
+  if (!(element instanceof type)) throw new Error(`missing element ${selector}`);
+  return element;
+}
+
+const page = must(document, "#page", HTMLElement);
+const dialog = must(document, "#dialog", HTMLDialogElement);
+const notices = must(document, "#notices", HTMLElement);
+const offline = must(document, "#offline", HTMLElement);
+
+// `ichor ui` passes the key for write requests in the fragment of the login redirect. Unlike a
+// cookie, localStorage is not shared with other ports on this host.
+if (location.hash.startsWith("#key=")) {
+  localStorage.setItem(keyName, location.hash.slice("#key=".length));
+  history.replaceState(null, "", location.pathname + location.search);
+}
+
+/**
+ * Fetches a document, whatever its status. A body makes the request a POST.
+ * @param {string} url
+ * @param {{body?: URLSearchParams, signal?: AbortSignal}} options
+ * @returns {Promise<{status: number, content: Document}>}
+ */
+async function load(url, { body, signal } = {}) {
+  const write = body && { method: "POST", body, headers: { "X-Ichor-Key": localStorage.getItem(keyName) ?? "" } };
+  // The document's base URL may contain a password, which fetch refuses.
+  const response = await fetch(new URL(url, location.origin), { signal, ...write });
+  return { status: response.status, content: new DOMParser().parseFromString(await response.text(), "text/html") };
+}
+
+// Live updates
+
+/** @param {Node} node */
+function keyOf(node) {
+  return node instanceof Element ? node.id || node.getAttribute("data-key") || "" : "";
+}
+
+/**
+ * Makes node equal to next. It keeps the nodes that both have, and with them focus, selection,
+ * typed text and open menus.
+ * @param {Node} node
+ * @param {Node} next
+ */
+function morph(node, next) {
+  if (node.isEqualNode(next)) return;
+  if (!(node instanceof Element && next instanceof Element)) {
+    node.nodeValue = next.nodeValue;
+    return;
+  }
+  for (const name of new Set([...node.getAttributeNames(), ...next.getAttributeNames()])) {
+    const value = next.getAttribute(name);
+    if (name === "open" || value === node.getAttribute(name)) continue;
+    if (value === null) node.removeAttribute(name);
+    else node.setAttribute(name, value);
+  }
+  const remaining = [...node.childNodes];
+  for (const child of [...next.childNodes]) {
+    const key = keyOf(child);
+    const index = (key ? remaining : remaining.slice(0, 1)).findIndex((old) => old.nodeName === child.nodeName && keyOf(old) === key);
+    if (index < 0) {
+      node.insertBefore(child, remaining[0] ?? null);
+      continue;
+    }
+    for (const skipped of remaining.splice(0, index)) skipped.remove();
+    morph(/** @type {Node} */ (remaining.shift()), child);
+  }
+  for (const old of remaining) old.remove();
+}
+
+let refreshTimer = 0;
+let refreshCount = 0;
+
+async function refresh() {
+  clearTimeout(refreshTimer);
+  const mine = ++refreshCount;
+  const result = await load(location.pathname + location.search, { signal: AbortSignal.timeout(refreshTimeout) }).catch(() => null);
+  if (mine !== refreshCount) return;
+  const next = result && (result.status === 200 || result.status === 404) && result.content.getElementById("page");
+  if (next) {
+    document.title = result.content.title;
+    morph(page, next);
+  } else {
+    const cause = !result ? "Ichor is not responding." : result.status === 401 ? "You are no longer signed in." : `Ichor responded with error ${result.status}.`;
+    const text = `${cause} This page is stale: it shows data from ${page.dataset.rendered}.`;
+    if (offline.textContent !== text) offline.textContent = text;
+  }
+  offline.hidden = Boolean(next);
+  scheduleRefresh();
+}
+
+function scheduleRefresh() {
+  if ("live" in page.dataset && !document.hidden) refreshTimer = setTimeout(refresh, refreshInterval);
+}
+
+document.addEventListener("visibilitychange", () => {
+  if ("live" in page.dataset && !document.hidden) refresh();
+});
+scheduleRefresh();
+
+/** @param {HTMLInputElement} input */
+function applyFilter(input) {
+  const query = new URLSearchParams(location.search);
+  query.delete("page");
+  if (input.value) query.set("q", input.value);
+  else query.delete("q");
+  history.replaceState(null, "", location.pathname + (query.size ? `?${query}` : ""));
+  clearTimeout(refreshTimer);
+  refreshTimer = setTimeout(refresh, typingDelay / 3);
+}
+
+// Dialogs
+
+/**
+ * Returns an element for a failure that the server did not describe.
+ * @param {string} text
+ */
+function errorElement(text) {
+  return Object.assign(document.createElement("div"), { className: "alert bad", textContent: text });
+}
+
+/** The form of one action, from its options to its submission. */
+class ActionForm {
+  /** @param {HTMLFormElement} form */
+  constructor(form) {
+    this.form = form;
+    this.signing = "signing" in form.dataset;
+    this.options = must(form, "#options", HTMLFieldSetElement);
+    this.errors = must(form, "#errors", HTMLElement);
+    this.planning = new AbortController();
+    this.options.addEventListener("input", (event) => {
+      const typing = event.target instanceof HTMLInputElement && event.target.type === "text";
+      if (form.dataset.step === "review") this.plan(typing ? typingDelay : 0);
+    });
+    form.addEventListener("submit", (event) => {
+      event.preventDefault();
+      this.submit();
+    });
+    for (const button of form.querySelectorAll("button")) {
+      const step = button.dataset.go;
+      if (step) button.addEventListener("click", () => this.go(step));
+    }
+    form.querySelector(".choices :checked")?.scrollIntoView({ block: "nearest" });
+    if (this.signing && form.dataset.step === "review") this.plan(0);
+  }
+
+  get review() {
+    return must(this.form, "#review", HTMLElement);
+  }
+
+  /** @param {string} step */
+  go(step) {
+    this.form.dataset.step = step;
+    must(this.form, "h2", HTMLElement).focus();
+    if (step === "review") {
+      this.plan(0);
+    } else {
+      this.discardPlan();
+      this.errors.replaceChildren();
+      this.setBusy("");
+    }
+  }
+
+  /** Ensures that a plan for other options cannot be submitted. */
+  discardPlan() {
+    this.planning.abort();
+    delete this.review.dataset.submit;
+  }
+
+  /** @param {"" | "plan" | "submit"} busy */
+  setBusy(busy) {
+    if (!this.signing) return;
+    this.form.dataset.busy = busy;
+    const ready = Boolean(this.review.dataset.submit);
+    for (const control of this.form.querySelectorAll("fieldset, footer button")) control.toggleAttribute("disabled", busy === "submit");
+    const submit = must(this.form, "#submit", HTMLButtonElement);
+    submit.dataset.label ??= submit.textContent ?? "";
+    submit.textContent = busy === "submit" ? "Signing…" : submit.dataset.label;
+    submit.disabled = Boolean(busy) || !ready;
+    must(this.form, "#retry", HTMLElement).hidden = Boolean(busy) || ready;
+  }
+
+  values() {
+    return new URLSearchParams([...new FormData(this.form)].map(([name, value]) => [name, String(value)]));
+  }
+
+  /**
+   * Requests the plan for the current options; on a read-only site, only the command.
+   * @param {number} delay
+   * @param {Element[]} errors to show meanwhile
+   */
+  async plan(delay, errors = []) {
+    this.discardPlan();
+    const { signal } = (this.planning = new AbortController());
+    this.errors.replaceChildren(...errors);
+    this.setBusy("plan");
+    await new Promise((resolve) => setTimeout(resolve, delay));
+    const url = this.form.getAttribute("action") ?? "";
+    const request = this.signing ? load(url, { body: this.values(), signal }) : load(`${url}?${this.values()}`, { signal });
+    const result = await request.catch(() => null);
+    if (signal.aborted) return;
+    const review = result?.content.getElementById("review");
+    if (review) {
+      this.review.replaceWith(review);
+    } else {
+      if (!this.review.querySelector(".unplanned")) this.review.replaceChildren();
+      this.errors.replaceChildren(result?.content.querySelector("#error, #message") ?? errorElement("Ichor did not return a plan."));
+    }
+    this.setBusy("");
+  }
+
+  async submit() {
+    const url = this.review.dataset.submit;
+    if (!url || this.form.dataset.busy) return;
+    const body = this.values();
+    this.errors.replaceChildren();
+    this.setBusy("submit");
+    const result = await load(url, { body }).catch(() => null);
+    const notice = result?.content.getElementById("notice");
+    if (notice && page.contains(this.form)) {
+      location.assign(must(notice, "a", HTMLAnchorElement).getAttribute("href") ?? "/");
+    } else if (notice) {
+      notice.removeAttribute("id");
+      notices.append(notice);
+      if (dialog.contains(this.form)) dialog.close();
+      must(notice, "a", HTMLElement).focus({ preventScroll: true });
+      refresh();
+    } else {
+      this.fail(result?.content.getElementById("error") ??
+        errorElement("Ichor did not confirm the submission. It is safe to try again: a plan is submitted at most once."));
+    }
+  }
+
+  /** @param {HTMLElement} error */
+  fail(error) {
+    this.setBusy("");
+    if (!this.form.isConnected) showDialog(this.form); // The user closed it while waiting.
+    if ("stale" in error.dataset) {
+      this.plan(0, [error]);
+      must(this.form, ".body", HTMLElement).scrollTop = 0;
+      return;
+    }
+    this.errors.replaceChildren(error);
+    const unfinished = this.form.querySelector(".confirm [type=checkbox]:not(:checked), #confirm");
+    (unfinished instanceof HTMLElement ? unfinished : must(this.form, "#submit", HTMLElement)).focus();
+  }
+}
+
+/** @type {ActionForm | undefined} */
+let current;
+
+/** @param {Element} content */
+function showDialog(content) {
+  dialog.replaceChildren(content);
+  if (!dialog.open) dialog.showModal();
+}
+
+/** @param {HTMLAnchorElement} link */
+async function openDialog(link) {
+  const menu = link.closest("details");
+  if (menu) closeMenu(menu, true);
+  const result = await load(link.pathname + link.search).catch(() => null);
+  if (dialog.open) return;
+  const content = result?.content.querySelector("#action, #message") ?? errorElement("Ichor is not responding. Press Escape to close this.");
+  showDialog(content);
+  if (content instanceof HTMLFormElement) current = new ActionForm(content);
+}
+
+dialog.addEventListener("cancel", (event) => {
+  if (current?.form.dataset.busy === "submit") event.preventDefault();
+});
+dialog.addEventListener("close", () => {
+  if (dialog.open) return;
+  current?.planning.abort();
+  dialog.replaceChildren();
+});
+
+const inline = page.querySelector("#action");
+if (inline instanceof HTMLFormElement) current = new ActionForm(inline);
+
+// Menus, copy buttons and keys
+
+/**
+ * @param {HTMLDetailsElement} menu
+ * @param {boolean} focus
+ */
+function closeMenu(menu, focus) {
+  menu.open = false;
+  if (focus) must(menu, "summary", HTMLElement).focus();
+}
+
+/** @param {HTMLElement} button */
+async function copy(button) {
+  const label = must(button, "span", HTMLElement);
+  try {
+    await navigator.clipboard.writeText(button.dataset.copy ?? "");
+    label.textContent = "Copied";
+  } catch {
+    // Pages served over plain HTTP to another host have no clipboard API.
+    getSelection()?.selectAllChildren(must(button.parentElement ?? button, "code", HTMLElement));
+    label.textContent = document.execCommand("copy") ? "Copied" : "Selected";
+  }
+  setTimeout(() => (label.textContent = "Copy"), 2000);
+}
+
+document.addEventListener("click", (event) => {
+  if (!(event.target instanceof Element)) return;
+  const menu = document.querySelector("details.menu[open]");
+  if (menu instanceof HTMLDetailsElement && !menu.contains(event.target)) closeMenu(menu, false);
+  const control = event.target.closest("[data-dialog], [data-close], [data-copy], [data-dismiss]");
+  if (!(control instanceof HTMLElement) || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  if (control instanceof HTMLAnchorElement && "dialog" in control.dataset) {
+    event.preventDefault();
+    openDialog(control);
+  } else if ("close" in control.dataset && dialog.contains(control)) {
+    event.preventDefault();
+    dialog.close();
+  } else if ("copy" in control.dataset) {
+    copy(control);
+  } else if ("dismiss" in control.dataset) {
+    control.parentElement?.remove();
+  }
+});
+
+document.addEventListener("input", (event) => {
+  if (event.target instanceof HTMLInputElement && event.target.closest(".filter")) applyFilter(event.target);
+});
+
+document.addEventListener("keydown", (event) => {
+  if (!(event.target instanceof Element) || dialog.open || event.ctrlKey || event.metaKey || event.altKey) return;
+  const menu = event.target.closest("details.menu");
+  const filter = document.querySelector(".filter input");
+  if (menu instanceof HTMLDetailsElement && event.key === "Escape") {
+    closeMenu(menu, true);
+  } else if (menu instanceof HTMLDetailsElement && (event.key === "ArrowDown" || event.key === "ArrowUp")) {
+    event.preventDefault();
+    menu.open = true;
+    const items = [...menu.querySelectorAll("a")];
+    const index = items.findIndex((item) => item === document.activeElement);
+    items.at(event.key === "ArrowDown" ? (index + 1) % items.length : Math.max(index, 0) - 1)?.focus();
+  } else if (event.key === "/" && filter instanceof HTMLInputElement && !event.target.matches("input")) {
+    event.preventDefault();
+    filter.focus();
+    filter.select();
+  }
+});
