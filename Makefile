@@ -29,8 +29,11 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION)"
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 # The chart tests skip themselves without helm, or fail if CI is set.
 REPORT_HELM := command -v helm >/dev/null || echo "SKIPPED: the Helm chart tests, because helm is not installed"
+# So do the browser tests without Chromium.
+REPORT_BROWSER := command -v chromium >/dev/null || command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null || \
+  echo "SKIPPED: the browser tests of the web UI, because chromium is not installed"
 
-.PHONY: install dist push test-dist
+.PHONY: typecheck install dist push test-dist
 .PHONY: build test test-unit test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
@@ -66,9 +69,11 @@ test-race: ## the unit tier under the race detector, which needs a C compiler
 	CGO_ENABLED=1 go test -short -race -timeout 60m $(TESTFLAGS) $(UNIT)
 
 # Integration tests mostly wait, so more of them run than there are cores.
-test: lint cross kube-servers ## lint, the unit tier and the integration tier
+test: lint cross typecheck kube-servers ## lint, the unit tier and the integration tier
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) --jsonfile bin/test.json -- $(TESTFLAGS) -p 3 -parallel 3 -timeout 30m $(SLOWEST) ./...
 	@$(REPORT_HELM)
+	@$(REPORT_BROWSER)
+	@command -v tsc >/dev/null || echo "SKIPPED: the type check of the web UI's script, because tsc is not installed"
 	@for program in sops talosctl promtool; do command -v $$program >/dev/null || echo "skipped the tests that need $$program, which is not installed"; done
 
 test-kube: kube-servers ## only the tests against Kubernetes's own servers
@@ -102,6 +107,9 @@ lint: ## formatting, vet, staticcheck
 	@test -z "$$(gofmt -l .)" || { echo "not formatted:"; gofmt -l .; exit 1; }
 	go vet ./...
 	go run $(STATICCHECK) ./...
+
+typecheck: ## the web UI's script against its JSDoc types, if tsc is installed or CI is set
+	if command -v tsc >/dev/null || [ -n "$$CI" ]; then tsc -p internal/ui; fi
 
 cross: ## the command compiles for the desktops people sit at (type-checked, not built)
 	go run ./internal/dev/crosscheck ./cmd/ichor darwin/arm64 windows/amd64

@@ -26,6 +26,8 @@ type demo struct {
 	nodes   []talossim.NodeSpec
 	sim, s3 *process
 	agent   *process
+	// ui runs only while the demo stays up.
+	ui *process
 	// said is the reason last printed for each machine.
 	said map[string]string
 }
@@ -86,7 +88,7 @@ func (d *demo) scenes() []scene {
 // end stops what was started, the agent first, and takes the folder away unless something failed.
 func (d *demo) end(failed error) error {
 	var errs []error
-	for _, p := range []*process{d.agent, d.sim, d.s3} {
+	for _, p := range []*process{d.ui, d.agent, d.sim, d.s3} {
 		if p != nil && p.alive() == nil {
 			errs = append(errs, p.stop())
 		}

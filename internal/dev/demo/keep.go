@@ -17,8 +17,11 @@ func (d *demo) stayUp(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprint(d.out, d.whereabouts())
-	ended := make(chan error, 3)
-	for _, p := range []*process{d.agent, d.sim, d.s3} {
+	if err := d.startUI(ctx); err != nil {
+		return err
+	}
+	ended := make(chan error, 4)
+	for _, p := range []*process{d.ui, d.agent, d.sim, d.s3} {
 		go func() {
 			<-p.exited
 			ended <- p.alive()
