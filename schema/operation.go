@@ -27,6 +27,7 @@ const (
 	OperationCancel      OperationKind = "cancel"
 
 	OperationAdoptCluster OperationKind = "adopt-cluster"
+	OperationShutdown     OperationKind = "shutdown"
 	OperationPause        OperationKind = "pause"
 )
 
@@ -181,6 +182,16 @@ type CancelOperation struct {
 	Operation string `json:"operation" is:"label"`
 	// Digest is the SHA-256 of the operation's file.
 	Digest string `json:"digest" is:"sha256"`
+}
+
+// ShutdownOperation powers off every machine of a cluster.
+type ShutdownOperation struct {
+	// Confirm is the cluster's name.
+	Confirm string `json:"confirm" is:"label"`
+	// Machines are the UUIDs, by name, of the approved machines and of any others that Ichor still manages.
+	Machines map[string]string `json:"machines,omitempty" keys:"label" is:"uuid"`
+	// Digest replaces machines in a large cluster. It is the SHA-256 of their sorted lines "NAME UUID\n".
+	Digest string `json:"digest,omitempty" is:"sha256"`
 }
 
 // PauseOperation stops a running operation at its next safe step.

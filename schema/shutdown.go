@@ -8,21 +8,8 @@ import (
 	"strings"
 )
 
-// OperationShutdown powers off a whole cluster.
-const OperationShutdown OperationKind = "shutdown"
-
 // maxListedMachines is how many machines of any name fit into MaxOperationSize.
 const maxListedMachines = 100
-
-// ShutdownOperation powers off every machine of a cluster.
-type ShutdownOperation struct {
-	// Confirm is the cluster's name.
-	Confirm string `json:"confirm" is:"label"`
-	// Machines are the UUIDs, by name, of the approved machines and of any others that Ichor still manages.
-	Machines map[string]string `json:"machines,omitempty" keys:"label" is:"uuid"`
-	// Digest replaces machines in a large cluster. It is the SHA-256 of their sorted lines "NAME UUID\n".
-	Digest string `json:"digest,omitempty" is:"sha256"`
-}
 
 // ShutdownOf returns the shutdown of the machines, which are UUIDs by name.
 func ShutdownOf(confirm string, machines map[string]string) *ShutdownOperation {
