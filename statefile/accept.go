@@ -1,6 +1,7 @@
 package statefile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +90,7 @@ func pauseOperations(state *State) {
 		op.Phase, op.Pause = OperationPaused, op.Pause+1
 		op.FailureReason = "the state was rolled back to a time when this operation was running, so its later " +
 			"progress is unknown; check " +
-			op.Target + " before you resume it"
+			cmp.Or(op.Target, "the machines") + " before you resume it"
 		op.Message = op.FailureReason
 		if state.Lock != nil && state.Lock.Holder == op.lockHolder() && !op.Marked {
 			state.Lock = nil
