@@ -23,7 +23,7 @@ func TestTheAlertRulesAskForMetricsThatThereAre(t *testing.T) {
 	require.NoError(t, err)
 	asked := regexp.MustCompile(`\bichor_\w+`).FindAllString(string(text), -1)
 	slices.Sort(asked)
-	require.Equal(t, metrics, slices.Compact(asked))
+	require.Equal(t, append([]string{"ichor_cluster_shutdown"}, metrics...), slices.Compact(asked))
 	page, err := os.ReadFile("backups.md")
 	require.NoError(t, err)
 	for _, metric := range metrics {
@@ -48,8 +48,8 @@ func TestPrometheusReadsTheAlertRules(t *testing.T) {
 	}
 }
 
-func TestUpgradeAlerts(t *testing.T) {
+func TestAlertRules(t *testing.T) {
 	tier.Program(t, "promtool")
-	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml").CombinedOutput()
+	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml", "testdata/lifecycle-alerts.yaml").CombinedOutput()
 	require.NoError(t, err, string(out))
 }
