@@ -56,7 +56,10 @@ func (r *run) person() {
 		if state == nil {
 			continue
 		}
-		r.seeToPower(c)
+		if state.ShutdownStage() != statefile.ShutdownStopping {
+			r.seeToPower(c)
+		}
+		r.seeToShutdown(c, state)
 		r.seeToConsoles(c)
 		r.seeToRefused(c, state)
 		r.seeToOperations(c, state)

@@ -22,6 +22,7 @@ func events() []event {
 		{2, (*run).pushWorker}, {2, (*run).renew}, {3, (*run).pushUpgrade}, {3, (*run).pushRevert},
 		{7, (*run).signReboot}, {3, (*run).signShutdown}, {2, (*run).signRestart}, {2, (*run).signDefrag}, {2, (*run).signForfeit}, {3, (*run).signRemove},
 		{3, (*run).signControl}, {3, (*run).signForged},
+		{2, (*run).shutDownCluster}, {4, (*run).signPause},
 		{4, (*run).powerCycle}, {3, (*run).powerOff}, {4, (*run).powerOn}, {6, (*run).network}, {2, (*run).isolate}, {2, (*run).kubernetesAway}, {3, (*run).loseAnswers},
 		{2, (*run).hold}, {2, (*run).drop}, {2, (*run).drift},
 		{7, (*run).storeFault}, {3, (*run).gitAway}, {1, (*run).gitRewound}, {9, (*run).kill}, {7, (*run).freeze}, {2, (*run).jump}, {6, (*run).heal},

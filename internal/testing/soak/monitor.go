@@ -2,6 +2,7 @@ package soak
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -152,6 +153,9 @@ func (o *monitor) accepted(p *process, t taken) {
 		t.Action = "reboot"
 	}
 	o.once(t, i, what)
+	if o.clusterShutdown(t, i, state, what) {
+		return
+	}
 	o.quorum(t, what)
 	o.workers(t, what)
 }
@@ -338,7 +342,7 @@ func (o *monitor) operations(what, cluster string, before, after *statefile.Stat
 			o.breach("%s has %s refused without a reason", what, op.Name)
 		}
 		if op.Phase == statefile.OperationCompleted && (was == nil || was.Phase != statefile.OperationCompleted) {
-			if why := o.undone(cluster, op); why != "" {
+			if why := cmp.Or(o.undone(cluster, op), o.notReturned(cluster, was)); why != "" {
 				o.breach("%s says that %s is completed (%s), and %s", what, op.Name, op.Message, why)
 			}
 		}

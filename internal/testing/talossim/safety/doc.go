@@ -8,6 +8,7 @@
 //   - One machine is disrupted at a time: from a reboot, shutdown or reset that it took until it answers in another boot (or, after a
 //     shutdown, until the lock is free). A restore may wipe several at once, for it gives their etcd up.
 //   - Control planes that are disrupted or removed leave the others a quorum, but for the wipes of a restore.
+//   - A signed cluster shutdown is exempt from the last two.
 //   - A reset names what it wipes, and no boot of a machine is wiped twice.
 //   - No boot of a machine runs two installers.
 //   - No kubelet runs a newer minor version than an API server of its cluster.

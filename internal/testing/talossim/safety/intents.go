@@ -15,6 +15,8 @@ type intent struct {
 	used                                       bool
 	// restores says that the cluster lock is a restore's.
 	restores bool
+	// stopsCluster is set if the lock is a cluster shutdown's.
+	stopsCluster bool
 }
 
 func (i *intent) String() string {
@@ -52,15 +54,15 @@ func writers(events []statefile.Event) (broken []string) {
 // intentsOf reads the audit's, in order.
 func intentsOf(events []statefile.Event) []*intent {
 	var intents []*intent
-	restores := map[string]bool{}
+	kinds := map[string]string{} // by lock
 	for _, e := range events {
 		switch {
-		case e.Action == "OperationAccepted" && e.Details["kind"] == "etcd-restore":
-			restores[fmt.Sprintf("operation:%.12s", e.Operation)] = true
+		case e.Action == "OperationAccepted":
+			kinds[fmt.Sprintf("operation:%.12s", e.Operation)] = e.Details["kind"]
 		case e.Action == "Intent":
 			intents = append(intents, &intent{
 				nonce: e.Details["nonce"], action: e.Details["action"], carrier: e.Details["carrier"], boot: e.Details["boot"], lock: e.Details["lock"],
-				writer: e.Writer.ID, at: e.At, restores: restores[e.Details["lock"]],
+				writer: e.Writer.ID, at: e.At, restores: kinds[e.Details["lock"]] == "etcd-restore", stopsCluster: kinds[e.Details["lock"]] == "shutdown",
 			})
 		}
 	}

@@ -135,6 +135,10 @@ func (h History) disruptions(calls []taken) (broken []string) {
 			continue
 		}
 		away = slices.DeleteFunc(away, func(a taken) bool { return before(h.returned(a), c.Time) })
+		if c.method == "Shutdown" && c.intent != nil && c.intent.stopsCluster {
+			away = append(away, c)
+			continue
+		}
 		for _, a := range away {
 			if a.machine != c.machine && !(a.method == "Shutdown" && before(h.released(a), c.Time)) && !sameRestore(a, c) {
 				broken = append(broken, fmt.Sprintf("two disruptions at once: %s, while %s had not come back from %s", c, a.machine, a))

@@ -1,0 +1,48 @@
+package restorecheck
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestRotatedSince(t *testing.T) {
+	generated := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	rotated := generated.AddDate(0, 6, 0)
+	current := statefile.Authorities{
+		"etcd":       {SHA256: "etcd", NotBefore: generated},
+		"kubernetes": {SHA256: "k8s", NotBefore: generated.Add(time.Second)},
+		"os":         {SHA256: "new", NotBefore: rotated},
+	}
+	listed := func(at time.Time, talos, kubernetes string) *backup.Snapshot {
+		return &backup.Snapshot{Name: "listed", Time: at, CAs: statefile.SnapshotCAs{Talos: talos, Kubernetes: kubernetes}}
+	}
+	before, after, talos := rotated.Add(-time.Second), rotated.Add(time.Second), []string{"Talos"}
+	for name, test := range map[string]struct {
+		name   string
+		listed *backup.Snapshot
+		want   []string
+	}{
+		"same CAs, whatever the time":           {listed: listed(before, "new", "k8s")},
+		"after the CA was made, but not in use": {listed: listed(after, "old", "k8s"), want: talos},
+		"both differ":                           {listed: listed(after, "old", "old"), want: []string{"Talos", "Kubernetes"}},
+		"no fingerprints, earlier":              {listed: listed(before, "", ""), want: talos},
+		"no fingerprints, later":                {listed: listed(after, "", "")},
+		"a wrong clock blames no original CA":   {listed: listed(generated.Add(-time.Hour), "", ""), want: talos},
+		"unlisted, earlier":                     {name: backup.ObjectName(before), want: talos},
+		"empty entry, earlier":                  {name: backup.ObjectName(before), listed: &backup.Snapshot{}, want: talos},
+		"unlisted, later":                       {name: backup.ObjectName(after)},
+		"a file without a time":                 {name: "db.snapshot"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Equal(t, test.want, RotatedSince(current, test.name, test.listed))
+			require.Equal(t, test.want != nil, CheckRotation(current, test.name, test.listed, false) != nil)
+			require.NoError(t, CheckRotation(current, test.name, test.listed, true))
+			require.Empty(t, RotatedSince(nil, test.name, test.listed), "unknown CAs block nothing")
+		})
+	}
+}

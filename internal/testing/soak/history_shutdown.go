@@ -1,0 +1,80 @@
+package soak
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+const kindShutdown = string(schema.OperationShutdown)
+
+// signClusterShutdown signs the shutdown of the approved machines.
+func (r *run) signClusterShutdown(c *wantedCluster) string {
+	body := fmt.Sprintf("  kind: shutdown\n  shutdown:\n    confirm: %s\n    machines:\n", c.c.Name)
+	for _, name := range slices.Concat(c.approved(schema.RoleControlPlane), c.approved(schema.RoleWorker)) {
+		body += fmt.Sprintf("      %s: %s\n", name, c.machines[name].m.UUID)
+	}
+	name := r.sign(c.c, body, true, time.Hour)
+	r.push(fmt.Sprintf("%s: shut down %s", name, c.c.Name))
+	return name
+}
+
+// shutDownCluster signs a shutdown. Half the time, later events interrupt it. Otherwise it runs its
+// course under the current faults, and the machines return in a random order.
+func (r *run) shutDownCluster() bool {
+	c := r.aCluster()
+	r.signClusterShutdown(c)
+	r.w.befell("cluster shutdown signed")
+	stage := func(want string) func() bool {
+		return func() bool { s := r.stateOf(c.c); return s != nil && s.ShutdownStage() == want }
+	}
+	if !r.until(5*time.Minute, stage(statefile.ShutdownStopping)) || r.lot.IntN(2) == 0 || !r.until(15*time.Minute, stage(statefile.ShutdownOff)) {
+		return true
+	}
+	r.w.befell("cluster shut down")
+	names := c.names()
+	for _, n := range r.lot.Perm(len(names)) {
+		r.sleep(time.Duration(r.lot.IntN(90)) * time.Second)
+		if m := c.machines[names[n]].m; m.Wiped == 0 {
+			r.w.say("%s/%s is switched on", c.c.Name, m.Name)
+			r.locked(m.PowerOn)
+		}
+	}
+	return true
+}
+
+// pause signs the pause of an operation.
+func (r *run) pause(c *wantedCluster, op *statefile.OperationState) string {
+	name := r.sign(c.c, fmt.Sprintf("  kind: pause\n  pause:\n    operation: %s\n    digest: %s\n", op.Name, op.Digest), op.Override, time.Hour)
+	r.push(fmt.Sprintf("%s: pause %s of %s (%s)", name, op.Name, c.c.Name, op.Step))
+	return name
+}
+
+// signPause pauses a running operation of any kind.
+func (r *run) signPause() bool {
+	c := r.aCluster()
+	state := r.stateOf(c.c)
+	if state == nil {
+		return false
+	}
+	n := slices.IndexFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationRunning })
+	if n >= 0 {
+		r.pause(c, state.Operations[n])
+		r.w.befell("pause signed")
+	}
+	return n >= 0
+}
+
+// seeToShutdown cancels a shutdown that has waited an hour for a machine, as its alert advises.
+func (r *run) seeToShutdown(c *wantedCluster, state *statefile.State) {
+	for _, op := range state.Operations {
+		key := "return " + op.Digest
+		if op.Shutdown != nil && op.Phase == statefile.OperationShutDown && time.Since(op.StepSince) > time.Hour && !r.resumed[key] {
+			r.resumed[key] = true
+			r.control(c, op, false, ": "+op.Message)
+		}
+	}
+}

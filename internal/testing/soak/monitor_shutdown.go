@@ -1,0 +1,50 @@
+package soak
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+// clusterShutdown checks a call if it belongs to a cluster shutdown, and reports whether it does.
+// These rules replace those for quorum and unavailable workers.
+func (o *monitor) clusterShutdown(t taken, i *meant, state *statefile.State, what string) bool {
+	n := slices.IndexFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Digest == i.Operation && op.Kind == kindShutdown })
+	if n < 0 {
+		if stage := state.ShutdownStage(); stage != "" && state.Writer == i.Writer {
+			o.breach("%s was accepted during a cluster shutdown (%s)", what, stage)
+		}
+		return false
+	}
+	key := i.Operation + " shutdown " + t.Machine.UUID
+	if o.byOperation[key]++; o.byOperation[key] > 1 || t.Action != "shutdown" {
+		o.breach("%s is not the machine's one call of a cluster shutdown", what)
+	}
+	record := state.Operations[n].Shutdown
+	if record == nil || !t.Machine.ControlPlane() {
+		return true
+	}
+	for _, said := range record.Machines {
+		m := t.Machine.Cluster.Machine(said.Name)
+		runs := m.Powered && m.Stage == model.StageRunning && m.BootID() == said.BootID
+		// Nothing can tell a machine that neither the agent nor Kubernetes hears from one that is off.
+		if unheard := said.Off && (!said.Witnessed || !m.TouchedAt.IsZero()); runs && !unheard && !m.ControlPlane() && m.Name != state.AgentOn {
+			o.breach("%s was accepted while the worker %s runs", what, m.Name)
+		}
+	}
+	return true
+}
+
+// notReturned names a machine that contradicts the completion of a cluster shutdown, or returns "".
+func (o *monitor) notReturned(cluster string, was *statefile.OperationState) string {
+	if was == nil || was.Shutdown == nil {
+		return ""
+	}
+	for _, said := range was.Shutdown.Machines {
+		if m := o.w.cluster(cluster).Machine(said.Name); said.Sent && m.BootID() == said.BootID {
+			return m.Name + " has not restarted"
+		}
+	}
+	return ""
+}
