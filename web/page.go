@@ -11,8 +11,8 @@ func (s *Server) site() *ui.Site {
 	return &ui.Site{Read: s.pageData, Now: s.config.Clock.Now, Scrubber: s.config.Scrubber, Version: s.config.Version}
 }
 
-func (s *Server) pageData(ctx context.Context, _ string) ui.Data {
-	from, report, status := s.read(ctx)
+func (s *Server) pageData(ctx context.Context, cluster string) ui.Data {
+	from, report, status := s.readCluster(ctx, cluster)
 	own := s.agentStatus(from, report)
 	agent := &ui.Agent{Commit: own.Git.Commit, Subject: own.Git.Subject, Author: own.Git.Author, LastPoll: own.Git.LastPoll}
 	for _, lease := range own.Leases {

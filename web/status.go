@@ -97,6 +97,11 @@ func (s *Server) agentStatus(from *sources, report *reconcile.Report) AgentStatu
 // read gives the report and the status of all clusters: what `ichor status` shows, and beside it why this agent can't work for
 // one. Where the store can't be read, what the agent knows is shown.
 func (s *Server) read(ctx context.Context) (*sources, *reconcile.Report, *reconcile.Status) {
+	return s.readCluster(ctx, "")
+}
+
+// readCluster is read, but may leave out all clusters except the named one.
+func (s *Server) readCluster(ctx context.Context, name string) (*sources, *reconcile.Report, *reconcile.Status) {
 	status := &reconcile.Status{Clusters: []reconcile.ClusterStatus{}}
 	from := s.sources.Load()
 	if from == nil {
@@ -114,7 +119,9 @@ func (s *Server) read(ctx context.Context) (*sources, *reconcile.Report, *reconc
 	}
 	others := from.stored.get(ctx, standing, working)
 	for _, c := range report.Clusters {
-		status.Clusters = append(status.Clusters, clusterStatus(c, others[c.Name], s.config.Clock.Now()))
+		if name == "" || name == c.Name {
+			status.Clusters = append(status.Clusters, clusterStatus(c, others[c.Name], s.config.Clock.Now()))
+		}
 		delete(others, c.Name)
 	}
 	for _, other := range others {

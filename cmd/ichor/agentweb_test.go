@@ -159,7 +159,7 @@ func TestAnAgentServesWhatTheCommandPrints(t *testing.T) {
 			b.path("fleet"), "-o", "json")
 	}, "both are the same while nothing changes")
 	require.Equal(t, "ok\n", b.get("readyz"))
-	require.Contains(t, b.get(""), "<h1>prod is not Ready</h1>")
+	require.Contains(t, b.get(""), "1 cluster needs attention")
 	require.Contains(t, b.get("metrics"), "ichor_cluster_ready{cluster=\"prod\"} 0\n")
 	require.Contains(t, b.get("metrics"), "ichor_lease_held{shard=\"0\"} 1\n")
 

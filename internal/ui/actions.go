@@ -55,7 +55,7 @@ var actions = []action{
 			return (s.machine.Managed || s.machine.EtcdMember != "") && !s.machine.Removed && s.machine.Reason != "Removing"
 		}},
 
-	{id: "etcd-backup", kind: schema.OperationEtcdBackup, on: schema.TargetBackup, label: "Back up now", title: "Back up etcd to %s",
+	{id: "etcd-backup", kind: schema.OperationEtcdBackup, on: schema.TargetBackup, label: "Back up now", title: "Back up etcd (%s)",
 		applies: func(s subject) bool { return !s.backup.Suspended }},
 
 	{id: "etcd-restore", kind: schema.OperationEtcdRestore, on: schema.TargetCluster, label: "Restore from backup", title: "Restore %s from backup",

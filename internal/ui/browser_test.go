@@ -153,6 +153,7 @@ func testStalePlan(t *testing.T, tab *browser.Page) {
 	tab.WaitText("dialog", "plan 1")
 	require.Equal(t, "w-1", tab.Eval("document.querySelector('.typed [data-copy]').dataset.copy"))
 	tab.Fill("#confirm", "w-1")
+	tab.Screenshot("confirm")
 	tab.DoubleClick("#submit")
 	tab.WaitText("dialog", "plan 2")
 	require.Contains(t, tab.Text("#errors"), "out of date")

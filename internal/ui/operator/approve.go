@@ -54,7 +54,7 @@ func (s *Server) prepareApproval(ctx context.Context, p *prepared, choice ui.Cho
 		}, nil
 	}
 	// Pushing the same edit again changes nothing.
-	p.recover = func(context.Context, *review) bool { return false }
+	p.arrived = func(context.Context, *review) bool { return false }
 	return nil
 }
 

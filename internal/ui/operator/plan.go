@@ -28,9 +28,9 @@ type prepared struct {
 	notes []string
 	// deliver signs and submits content.
 	deliver func(context.Context) (ui.Notice, error)
-	// recover reports whether a review's delivery succeeded although it returned an error. If so, it
+	// arrived reports whether a review's delivery succeeded although it returned an error. If so, it
 	// sets the review's notice.
-	recover func(context.Context, *review) bool
+	arrived func(context.Context, *review) bool
 }
 
 // prepare plans an action as of a time, from the current repository and state.
@@ -92,7 +92,7 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 		}
 		return s.announce(choice, draft.Operation, p.plan.File, p.content, s.afterDelivery(ctx, p.workspace, proposal.Branch, receipt)), nil
 	}
-	p.recover = func(ctx context.Context, r *review) bool {
+	p.arrived = func(ctx context.Context, r *review) bool {
 		op, refusal := operation.Read(r.plan.File, r.content)
 		if refusal != nil || !s.delivered(ctx, p.workspace, op.Spec.ClusterRef.Name, r.content) {
 			return false

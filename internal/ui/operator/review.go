@@ -122,7 +122,7 @@ func (s *Server) submit(ctx context.Context, r *review, form url.Values) (*ui.No
 	}
 	defer p.workspace.Close()
 	switch {
-	case r.attempted && p.recover(ctx, r):
+	case r.attempted && p.arrived(ctx, r):
 	case s.expired(r):
 		return nil, errExpired
 	case !bytes.Equal(p.content, r.content) || !reflect.DeepEqual(p.plan, r.plan):

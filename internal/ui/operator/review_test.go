@@ -99,6 +99,27 @@ func TestReview_Refusals(t *testing.T) {
 	f.requireNothingSigned()
 }
 
+func TestSubmit_ControlsAndClusterShutdown(t *testing.T) {
+	f := newFixture(t, nil)
+	shutdown := f.review("cluster-shutdown", "")
+	require.Contains(t, f.post(shutdown.submitURL, "accept=override&confirm=cp-1", http.StatusUnprocessableEntity), "does not match prod")
+	f.post(shutdown.submitURL, "accept=override&confirm=prod", http.StatusOK)
+	require.Contains(t, f.file("main", "operations/20261130-shutdown-prod.yaml"), "kind: shutdown")
+
+	op := statefile.OperationState{Name: "drain", Digest: strings.Repeat("ab", 32), Kind: "node", Action: "reboot", Target: "w-1", Pause: 2, AcceptedAt: f.clock.Now()}
+	for action, phase := range map[string]statefile.OperationPhase{"pause": "Running", "resume": "Paused", "cancel": "Pending"} {
+		op.Phase = phase
+		f.changeState(func(s *statefile.State) { s.Operations = []*statefile.OperationState{new(op)} })
+		f.clock.Step(statusTTL)
+		link := match(`href="([^"]*)" data-dialog="`+action+`"`, f.get("/clusters/prod/operations/drain"))
+		path, form, _ := strings.Cut(link, "?")
+		require.NotEmpty(t, path, action)
+		f.post(match(`data-submit="(.*?)"`, f.post(path, form, http.StatusOK)), "", http.StatusOK)
+		require.Contains(t, f.file("main", "operations/20261130-"+action+"-drain.yaml"), op.Digest)
+	}
+	require.Contains(t, f.file("main", "operations/20261130-resume-drain.yaml"), "pause: 2")
+}
+
 func TestSubmit_StalePlan(t *testing.T) {
 	for name, change := range map[string]func(*fixture){
 		"expired": func(f *fixture) { f.clock.Step(reviewTTL + time.Second) },

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/reconcile"
@@ -17,13 +17,15 @@ import (
 )
 
 const (
-	// S3 requests cost money, so a status is reused for statusTTL and the list of clusters for listTTL.
-	statusTTL = 2 * time.Second
-	listTTL   = 30 * time.Second
+	// S3 requests cost money, so a status is reused for statusTTL and the list of clusters for
+	// listTTL. The page of a large fleet adds ttlPerCluster for each cluster, up to listTTL.
+	statusTTL     = 2 * time.Second
+	listTTL       = 30 * time.Second
+	ttlPerCluster = 100 * time.Millisecond
 	// pageWait is how long a page waits for a read before it shows what is cached.
 	pageWait      = 5 * time.Second
 	readTimeout   = 30 * time.Second
-	parallelReads = 8
+	parallelReads = 16
 )
 
 // source reads cluster statuses from the state when a page asks for them.
@@ -31,6 +33,7 @@ type source struct {
 	config  Config
 	sealers *sealers
 	names   cached[[]string]
+	reads   *semaphore.Weighted
 
 	mu       sync.Mutex
 	clusters map[string]*cached[*reconcile.ClusterStatus]
@@ -40,7 +43,7 @@ type source struct {
 
 func newSource(config Config) *source {
 	return &source{
-		config: config, sealers: &sealers{config: config},
+		config: config, sealers: &sealers{config: config}, reads: semaphore.NewWeighted(parallelReads),
 		clusters: map[string]*cached[*reconcile.ClusterStatus]{}, submitted: map[string][]reconcile.OperationStatus{},
 	}
 }
@@ -59,15 +62,12 @@ func (s *source) read(ctx context.Context, cluster string) (data ui.Data) {
 		}
 	}
 	statuses, errs := make([]*reconcile.ClusterStatus, len(names)), make([]error, len(names))
-	var group errgroup.Group
-	group.SetLimit(parallelReads)
+	ttl := min(statusTTL+time.Duration(len(names)-1)*ttlPerCluster, listTTL)
+	var group sync.WaitGroup
 	for n, name := range names {
-		group.Go(func() error {
-			statuses[n], errs[n] = s.cluster(ctx, name)
-			return nil
-		})
+		group.Go(func() { statuses[n], errs[n] = s.cluster(ctx, name, ttl) })
 	}
-	_ = group.Wait()
+	group.Wait()
 	for n, status := range statuses {
 		if status != nil {
 			data.Clusters = append(data.Clusters, *status)
@@ -81,7 +81,7 @@ func (s *source) read(ctx context.Context, cluster string) (data ui.Data) {
 
 // cluster returns nil if the cluster has no state. After an error, it returns the last status that
 // it read, which expires as it ages.
-func (s *source) cluster(ctx context.Context, name string) (*reconcile.ClusterStatus, error) {
+func (s *source) cluster(ctx context.Context, name string, ttl time.Duration) (*reconcile.ClusterStatus, error) {
 	if !ui.ValidName(name) {
 		return nil, nil
 	}
@@ -91,10 +91,12 @@ func (s *source) cluster(ctx context.Context, name string) (*reconcile.ClusterSt
 		entry = &cached[*reconcile.ClusterStatus]{}
 		s.clusters[name] = entry
 	}
+	now := s.config.Clock.Now().UTC().Format(time.RFC3339)
+	s.submitted[name] = slices.DeleteFunc(s.submitted[name], func(op reconcile.OperationStatus) bool { return op.ExpiresAt < now })
 	submitted := slices.Clone(s.submitted[name])
 	s.mu.Unlock()
 
-	last, age, err := entry.get(ctx, s.config.Clock, statusTTL, func(ctx context.Context) (*reconcile.ClusterStatus, error) {
+	last, age, err := entry.get(ctx, s.config.Clock, ttl, func(ctx context.Context) (*reconcile.ClusterStatus, error) {
 		return s.load(ctx, name)
 	})
 	switch {
@@ -114,6 +116,10 @@ func (s *source) cluster(ctx context.Context, name string) (*reconcile.ClusterSt
 }
 
 func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatus, error) {
+	if err := s.reads.Acquire(ctx, 1); err != nil {
+		return nil, errSlow
+	}
+	defer s.reads.Release(1)
 	reader := reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Sealer: func(name string) (*statefile.Sealer, error) {
 		return s.sealers.get(ctx, name)
 	}}
@@ -127,7 +133,7 @@ func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatu
 	return &status.Clusters[0], nil
 }
 
-// remember shows an operation until the agent has recorded it.
+// remember shows an operation until the agent has recorded it, or it expires.
 func (s *source) remember(cluster string, op reconcile.OperationStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -257,6 +257,7 @@ class ActionForm {
     }
     this.errors.replaceChildren(error);
     const unfinished = this.form.querySelector(".confirm [type=checkbox]:not(:checked), #confirm");
+    this.form.querySelector(".confirm")?.scrollIntoView({ block: "nearest" });
     (unfinished instanceof HTMLElement ? unfinished : must(this.form, "#submit", HTMLElement)).focus();
   }
 }
