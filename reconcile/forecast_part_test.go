@@ -69,16 +69,15 @@ func changedAtRandom(t *testing.T, random *rand.Rand) core.Input {
 	return s.drive.input()
 }
 
-// TestLooksOfAForecastGrowLessThanWithTheSquareOfTheMachines counts how many machines the decisions look at, for a change to each of them.
-func TestLooksOfAForecastGrowLessThanWithTheSquareOfTheMachines(t *testing.T) {
+// TestForecast_CostIsLinear counts how many machines the decisions examine, for a change to each of them.
+func TestForecast_CostIsLinear(t *testing.T) {
 	tier.Integration(t)
 	for _, reboots := range []bool{false, true} {
 		few, fewCost := forecast.Run(changedCluster(100, reboots), true)
 		many, manyCost := forecast.Run(changedCluster(400, reboots), true)
 		require.False(t, few.Unfinished || many.Unfinished)
 		require.GreaterOrEqual(t, len(many.Steps), 2*400)
-		// A square would make it 16 times as many; in proportion it would be 4 times.
-		require.Less(t, float64(manyCost)/float64(fewCost), 9.0)
+		require.Less(t, float64(manyCost)/float64(fewCost), 4.4, "for four times as many machines")
 	}
 }
 

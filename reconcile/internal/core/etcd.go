@@ -280,11 +280,7 @@ func (in *Input) Observed(name string) (Seen, bool) {
 	if !looked {
 		return Seen{}, false
 	}
-	want := in.Record(name).UUID
-	if m := in.Cluster.Machine(name); m != nil {
-		want = m.Spec.UUID
-	}
-	if seen.UUID == "" || !strings.EqualFold(seen.UUID, want) {
+	if want := in.UUID(name); seen.UUID == "" || seen.UUID != want && !strings.EqualFold(seen.UUID, want) {
 		return Seen{}, false
 	}
 	return seen, true

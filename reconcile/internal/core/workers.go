@@ -20,20 +20,29 @@ func Unavailable(in *Input, m *schema.TalosMachine, drain bool) bool {
 type AsideWorkers struct {
 	Approved, Down, DownOrCordoned int
 	TakesPods                      bool
+	takingPods                     int
 }
 
 // Add adds a worker to the totals.
-func (c *AsideWorkers) Add(in *Input, m *schema.TalosMachine) {
+func (c *AsideWorkers) Add(in *Input, m *schema.TalosMachine) { c.count(in, m, 1) }
+
+// Remove undoes Add. The worker's record and observation must be unchanged.
+func (c *AsideWorkers) Remove(in *Input, m *schema.TalosMachine) { c.count(in, m, -1) }
+
+func (c *AsideWorkers) count(in *Input, m *schema.TalosMachine, delta int) {
 	if m.Spec.Approved && !in.Record(m.Metadata.Name).Removed {
-		c.Approved++
+		c.Approved += delta
 		if Unavailable(in, m, false) {
-			c.Down++
+			c.Down += delta
 		}
 		if Unavailable(in, m, true) {
-			c.DownOrCordoned++
+			c.DownOrCordoned += delta
 		}
 	}
-	c.TakesPods = c.TakesPods || TakesPods(in, m)
+	if TakesPods(in, m) {
+		c.takingPods += delta
+	}
+	c.TakesPods = c.takingPods > 0
 }
 
 // TakesPods reports whether a machine is Ready and schedulable.

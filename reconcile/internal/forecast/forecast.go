@@ -125,6 +125,8 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 			f.widen()
 		case f.part == nil && acted && inParts:
 			f.narrow()
+		case f.part != nil && acted:
+			f.advance()
 		}
 	}
 	f.result.Unfinished = true
@@ -138,6 +140,8 @@ type forecaster struct {
 	cost   int
 	// part is set while decisions use a subset of the machines.
 	part *part
+	// turns is how many queued workers the subset holds.
+	turns int
 }
 
 // decide makes one pass's decision. It assumes that unlisted backup destinations are empty.

@@ -208,11 +208,11 @@ func arrive(c *core.ConfigView) {
 // live advances boots, etcd joins and promotions. It reports whether anything changed.
 func (w *clusterModel) live(f *Forecast) bool {
 	changed := w.promote()
-	for _, name := range slices.Sorted(maps.Keys(w.seen)) {
-		s, ok := w.in.Observed(name)
-		if s = w.seen[name]; !ok || s.Mode != talos.ModeConfigured || s.Stage != "booting" {
+	for _, name := range w.booting() {
+		if _, ok := w.in.Observed(name); !ok {
 			continue
 		}
+		s := w.seen[name]
 		if m := w.in.Cluster.Machine(name); m != nil && core.IsControlPlane(m) {
 			if s.Etcd.Data == talos.No && s.Etcd.Service == "Preparing" && w.mayJoin() {
 				member := w.member(name, s, true)
@@ -235,6 +235,18 @@ func (w *clusterModel) live(f *Forecast) bool {
 		changed = true
 	}
 	return changed
+}
+
+// booting returns the sorted names of the configured machines that are booting.
+func (w *clusterModel) booting() []string {
+	var names []string
+	for name := range w.seen {
+		if w.seen[name].Stage == "booting" && w.seen[name].Mode == talos.ModeConfigured {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // promote promotes all learners to voters.

@@ -12,9 +12,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+// minTurns is how many queued workers a subset holds at first.
+const minTurns = 4
+
 // part holds what narrow set aside, for widen to restore.
 type part struct {
 	machines []*schema.TalosMachine // all machines of the cluster
+	queue    []*schema.TalosMachine // the workers set aside that await their turn, in rollout order
 	memories map[string]*statefile.MachineState
 	seen     map[string]core.Seen
 	window   bool // whether a window for reboots was open
@@ -26,38 +30,77 @@ func (f *forecaster) narrow() {
 	if !rollingOnly(f.in.State) {
 		return
 	}
-	p := &part{machines: all, memories: map[string]*statefile.MachineState{}, seen: map[string]core.Seen{}, window: f.windowOpen()}
-	var kept, aside []*schema.TalosMachine
-	// Keeping sqrt(n) workers balances the size of the subset against the number of full passes.
-	turns := int(math.Ceil(math.Sqrt(float64(len(all)))))
-	for _, m := range all {
-		waits, inLine := f.standsBy(m, p.window)
-		if inLine {
-			turns-- // The machines are in rollout order.
-			waits = turns < 0
-		}
-		if waits {
-			aside = append(aside, m)
-		} else {
-			kept = append(kept, m)
-		}
-	}
-	if len(aside) <= len(kept) {
+	// Blocked workers can fill the subset, so it grows each time that it has to be made again.
+	// sqrt(n) balances its size against the number of full passes.
+	f.turns = min(max(minTurns, 2*f.turns), int(math.Ceil(math.Sqrt(float64(len(all))))))
+	window := f.windowOpen()
+	busy, queued, idle := f.classify(window)
+	due := min(f.turns, len(queued))
+	kept, queue := slices.Concat(busy, queued[:due]), queued[due:]
+	if len(idle)+len(queue) <= len(kept) {
 		return
 	}
-	state := *f.in.State
-	state.Machines = maps.Clone(state.Machines)
-	for _, m := range aside {
-		name := m.Metadata.Name
-		f.in.Aside().Add(&f.in, m)
-		p.memories[name] = state.Machines[name]
-		delete(state.Machines, name)
-		if seen, looked := f.world.seen[name]; looked {
-			p.seen[name] = seen
-			delete(f.world.seen, name)
+	f.part = &part{machines: all, queue: queue, memories: map[string]*statefile.MachineState{}, seen: map[string]core.Seen{}, window: window}
+	f.exchange(kept, slices.Concat(idle, queue), nil)
+}
+
+// advance replaces the workers that have had their turn with the next ones in the queue. The subset
+// keeps its size, so a rollout takes linear time.
+func (f *forecaster) advance() {
+	p := f.part
+	busy, queued, idle := f.classify(p.window)
+	if len(idle) == 0 {
+		return
+	}
+	due := min(max(0, f.turns-len(queued)), len(p.queue))
+	f.exchange(slices.Concat(busy, queued), idle, p.queue[:due])
+	p.queue = p.queue[due:]
+}
+
+// classify divides the current machines by standsBy. The lists are sorted by name, which is the
+// rollout order of queued workers.
+func (f *forecaster) classify(window bool) (busy, queued, idle []*schema.TalosMachine) {
+	for _, m := range f.in.Cluster.Machines {
+		switch waits, inLine := f.standsBy(m, window); {
+		case inLine:
+			queued = append(queued, m)
+		case waits:
+			idle = append(idle, m)
+		default:
+			busy = append(busy, m)
 		}
 	}
-	f.in.Cluster.Machines, f.in.State, f.in.Seen, f.part = kept, &state, f.world.observe(), p
+	return busy, queued, idle
+}
+
+// exchange sets aside the leaving machines, and makes the subset of those kept and returning.
+func (f *forecaster) exchange(kept, leaving, returning []*schema.TalosMachine) {
+	p, state := f.part, *f.in.State
+	state.Machines = maps.Clone(state.Machines)
+	for _, m := range leaving {
+		f.in.Aside().Add(&f.in, m)
+		move(p.memories, state.Machines, m.Metadata.Name)
+		move(p.seen, f.world.seen, m.Metadata.Name)
+	}
+	for _, m := range returning {
+		move(state.Machines, p.memories, m.Metadata.Name)
+		move(f.world.seen, p.seen, m.Metadata.Name)
+	}
+	// A map does not shrink, and cloning it costs as much as its largest size.
+	state.Machines, f.world.seen = maps.Collect(maps.All(state.Machines)), maps.Collect(maps.All(f.world.seen))
+	f.in.Cluster.Machines, f.in.State, f.in.Seen = slices.Concat(kept, returning), &state, f.world.observe()
+	core.SortMachines(f.in.Cluster.Machines)
+	for _, m := range returning {
+		f.in.Aside().Remove(&f.in, m)
+	}
+}
+
+// move moves an entry, if it exists, from one map to another.
+func move[V any](to, from map[string]V, name string) {
+	if value, found := from[name]; found {
+		to[name] = value
+		delete(from, name)
+	}
 }
 
 // widen undoes narrow.
