@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/filecache"
 	"ichor.maesh.dev/internal/testing/gittest"
 )
 
@@ -54,6 +55,13 @@ func TestTreeIsAFileSystem(t *testing.T) {
 		require.Equal(t, "../../../etc/passwd", target)
 		_, err = fs.ReadFile(tree, "clusters/folder/cluster.yaml")
 		require.ErrorIs(t, err, fs.ErrNotExist)
+	})
+	t.Run("only a regular file has a content ID", func(t *testing.T) {
+		require.Equal(t, r.Blob("hello\n"), filecache.ID(tree, "README.md"))
+		require.Equal(t, r.Blob("kind: TalosCluster\n"), filecache.ID(tree, "clusters/prod/cluster.yaml"))
+		for _, name := range []string{"link", "clusters", "vendored", "missing", "clusters/folder/cluster.yaml"} {
+			require.Empty(t, filecache.ID(tree, name), name)
+		}
 	})
 	t.Run("a submodule isn't there", func(t *testing.T) {
 		_, err := fs.Stat(tree, "vendored")

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
+
+	"ichor.maesh.dev/internal/filecache"
 )
 
 // treeFS is a commit's files as a file system. Nothing is followed: a symlink is an entry of its own.
@@ -27,6 +29,8 @@ var (
 	_ fs.ReadFileFS = (*treeFS)(nil)
 	_ fs.StatFS     = (*treeFS)(nil)
 	_ fs.ReadLinkFS = (*treeFS)(nil)
+
+	_ filecache.Identifier = (*treeFS)(nil)
 )
 
 var (
@@ -65,6 +69,15 @@ func (t *treeFS) Stat(name string) (fs.FileInfo, error) {
 		return nil, err
 	}
 	return t.sized("stat", name, e)
+}
+
+// ContentID returns the blob hash of a regular file, or "". Unlike Stat, it does not open the blob.
+func (t *treeFS) ContentID(name string) string {
+	e, err := t.lookup("stat", name)
+	if err != nil || !e.mode.IsRegular() {
+		return ""
+	}
+	return e.hash.String()
 }
 
 // Lstat is Stat: no link is followed.
@@ -145,7 +158,7 @@ func (t *treeFS) lookup(op, name string) (entry, error) {
 	if name == "." {
 		return at, nil
 	}
-	path := ""
+	end := -1 // of the part in name
 	for part := range strings.SplitSeq(name, "/") {
 		if !at.mode.IsDir() {
 			return entry{}, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
@@ -155,8 +168,8 @@ func (t *treeFS) lookup(op, name string) (entry, error) {
 			return entry{}, &fs.PathError{Op: op, Path: name, Err: err}
 		}
 		next, found := d.find(part)
-		path = join(path, part)
-		if !found || !t.shows(path, next) {
+		end += 1 + len(part)
+		if !found || !t.shows(name[:end], next) {
 			return entry{}, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 		}
 		at = next

@@ -96,6 +96,7 @@ func (r *fileReader) resolveSchematic(d *decoder, object any) {
 	if err != nil {
 		return // The decoder has reported it.
 	}
+	r.usedSchematic = true
 	if r.schematics[name] == nil {
 		r.schematics[name] = sync.OnceValues(func() (string, error) {
 			data, err := readRegular(r.tree, name, schematic.MaxSize)

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"sort"
+
+	"ichor.maesh.dev/internal/filecache"
 )
 
 // Load decodes every document in the .yaml and .yml files under roots ("." for the entire
@@ -24,6 +26,7 @@ func Load(tree fs.FS, roots []string, options ...LoadOption) (*Fleet, []Problem)
 		l.add(trouble{located: p})
 	}
 	l.readFiles(files)
+	l.cache.Sweep()
 	return l.finish()
 }
 
@@ -35,6 +38,17 @@ type LoadOption func(*loading)
 // files are not passed.
 func Watched(watch func(name string, content []byte)) LoadOption {
 	return func(l *loading) { l.watch = watch }
+}
+
+// LoadCache holds the decoded files of the last [Load]. The zero value is empty. It is safe for
+// concurrent use.
+type LoadCache struct{ files filecache.Cache[fileRead] }
+
+// Cached makes Load reuse the files of a Git revision that are unchanged since the last Load with
+// this cache. It does not read them, or pass them to [Watched]. The fleets share objects, so the
+// caller must not modify any. Trees that are not Git revisions are not cached.
+func Cached(cache *LoadCache) LoadOption {
+	return func(l *loading) { l.cache = &cache.files }
 }
 
 // Decode decodes the documents of a single file. It follows no references and consults no other
@@ -59,6 +73,8 @@ type loading struct {
 	refs  []reference
 	// watch sees the content of each file; nil: nobody does.
 	watch func(name string, content []byte)
+	// cache may be nil.
+	cache *filecache.Cache[fileRead]
 }
 
 // trouble is a problem before it is known to whom it belongs.
@@ -139,7 +155,7 @@ func (l *loading) document(doc documentRead) {
 	if doc.object == nil {
 		l.broken(doc)
 	} else {
-		l.keep(doc.object, doc.source)
+		l.keep(doc.object)
 	}
 	switch l.values += doc.values; {
 	case l.values > MaxTotalValues:
@@ -167,26 +183,20 @@ func (l *loading) broken(doc documentRead) {
 	l.fleet.Broken = append(l.fleet.Broken, Broken{Position: doc.at, Kind: doc.id.kind, Name: doc.id.name, Cluster: doc.id.clusterRef})
 }
 
-func (l *loading) keep(object any, source Source) {
+func (l *loading) keep(object any) {
 	f := l.fleet
 	switch o := object.(type) {
 	case *TalosCluster:
-		o.Source = source
 		f.Clusters = append(f.Clusters, o)
 	case *TalosMachine:
-		o.Source = source
 		f.Machines = append(f.Machines, o)
 	case *TalosEtcdBackup:
-		o.Source = source
 		f.Backups = append(f.Backups, o)
 	case *TalosOperation:
-		o.Source = source
 		f.Operations = append(f.Operations, o)
 	case *Policy:
-		o.Source = source
 		f.Policies = append(f.Policies, o)
 	case *PolicyTest:
-		o.Source = source
 		f.PolicyTests = append(f.PolicyTests, o)
 	}
 }

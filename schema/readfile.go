@@ -33,7 +33,7 @@ func (l *loading) readFiles(names []string) {
 			reader := newFileReader(l.fleet.Tree)
 			reader.watch = l.watch
 			for j := range work {
-				j.read <- reader.file(j.name)
+				j.read <- l.cache.Get(l.fleet.Tree, j.name, func() (fileRead, bool) { return reader.file(j.name) })
 			}
 		})
 	}
@@ -80,7 +80,6 @@ type documentRead struct {
 	wrong *located
 	// object is nil when something is wrong with it.
 	object   any
-	source   Source
 	refs     []reference
 	problems []located
 	dropped  int
@@ -98,24 +97,28 @@ type fileReader struct {
 	watch   func(name string, content []byte)
 	// schematics caches IDs by file, because many machines share one.
 	schematics map[string]func() (string, error)
+	// usedSchematic is set if the current file's objects depend on a schematic file.
+	usedSchematic bool
 }
 
 func newFileReader(tree fs.FS) *fileReader {
 	return &fileReader{tree: tree, layouts: newLayouts(), budget: &budget{}, schematics: map[string]func() (string, error){}}
 }
 
-// file reads a file of the tree.
-func (r *fileReader) file(name string) fileRead {
+// file reads a file of the tree, and reports whether the result depends on that file alone.
+func (r *fileReader) file(name string) (read fileRead, selfContained bool) {
 	data, err := readBounded(r.tree, name, MaxFileSize)
 	if err != nil {
 		return fileRead{name: name, unread: &trouble{
 			located: located{Position{File: name}, fmt.Sprintf("cannot read the file: %s", err)}, foreign: true, unread: true,
-		}}
+		}}, false
 	}
 	if r.watch != nil {
 		r.watch(name, data)
 	}
-	return r.documents(name, data)
+	r.usedSchematic = false
+	read = r.documents(name, data)
+	return read, !r.usedSchematic
 }
 
 // documents reads what stands in a file.
@@ -178,7 +181,8 @@ func (r *fileReader) document(doc document, data []byte) documentRead {
 			}
 		}
 	}
-	read.source = Source{Position: doc.at, Fields: d.fields, Texts: d.texts, Literals: d.literals}
+	source := Source{Position: doc.at, Fields: d.fields, Texts: d.texts, Literals: d.literals}
+	reflect.ValueOf(object).Elem().FieldByName("Source").Set(reflect.ValueOf(source))
 	read.refs, read.problems, read.dropped, read.lost = d.refs, d.problems, d.dropped, d.lost
 	read.values = MaxValues - r.budget.document
 	return read
