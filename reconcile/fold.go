@@ -72,6 +72,9 @@ type history struct {
 	contents      map[[2]string]func() stepContent
 	kept          int // verdicts and the findings in them
 	rewindAllowed map[string]bool
+	// decoded and searched skip the files that a commit leaves unchanged.
+	decoded  schema.LoadCache
+	searched validate.SecretCache
 }
 
 // mostKept is how many verdicts and findings are remembered: some 30 MiB of them, and the verdicts of months where nothing is found.
@@ -96,7 +99,7 @@ func (h *history) load(revision *gitsource.Revision) *fleetAt {
 	if len(h.fleets) >= h.limit {
 		clear(h.fleets)
 	}
-	fleet, problems := schema.Load(revision.Tree, h.roots)
+	fleet, problems := schema.Load(revision.Tree, h.roots, schema.Cached(&h.decoded))
 	f := newFleetAt(revision, fleet, problems)
 	h.fleets[revision.Commit] = f
 	return f

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/cleartext"
+	"ichor.maesh.dev/internal/filecache"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
 )
@@ -36,6 +37,19 @@ func FindSecrets(tree fs.FS, roots []string, fleet *schema.Fleet) Secrets {
 	return NewSecretSearch().Finish(tree, roots, fleet)
 }
 
+// SecretCache holds the results of the last search. The zero value is empty. It is safe for
+// concurrent use.
+type SecretCache struct{ files filecache.Cache[searchedFile] }
+
+// Find is [FindSecrets], but does not read the files of a Git revision that are unchanged since the
+// last call.
+func (c *SecretCache) Find(tree fs.FS, roots []string, fleet *schema.Fleet) Secrets {
+	defer c.files.Sweep()
+	search := NewSecretSearch()
+	search.cache = &c.files
+	return search.Finish(tree, roots, fleet)
+}
+
 // SecretSearch is an incremental [FindSecrets]. It accepts files that were already read, to avoid
 // reading them twice.
 type SecretSearch struct {
@@ -43,6 +57,8 @@ type SecretSearch struct {
 	found map[string][]cleartext.Found // of each file that was searched
 	// partly and unread are as in Secrets.
 	partly, unread []string
+	// cache may be nil.
+	cache *filecache.Cache[searchedFile]
 }
 
 // NewSecretSearch returns an empty search.
@@ -195,23 +211,37 @@ func (s *SecretSearch) cannotRead(name string) {
 
 // read searches a file of the tree.
 func (s *SecretSearch) read(tree fs.FS, name string) {
-	file, err := tree.Open(name)
-	if err != nil {
+	result := s.cache.Get(tree, name, func() (searchedFile, bool) {
+		result := searchFile(tree, name)
+		return result, result.err == nil
+	})
+	if result.err != nil {
 		s.cannotRead(name)
 		return
 	}
-	found, whole, err := cleartext.Read(file)
-	_ = file.Close()
-	if err != nil {
-		s.cannotRead(name)
-		return
-	}
-	s.add(name, found)
-	if !whole {
+	s.add(name, result.found)
+	if !result.whole {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.partly = append(s.partly, name)
 	}
+}
+
+// searchedFile is the result of cleartext.Read.
+type searchedFile struct {
+	found []cleartext.Found
+	whole bool
+	err   error
+}
+
+func searchFile(tree fs.FS, name string) searchedFile {
+	file, err := tree.Open(name)
+	if err != nil {
+		return searchedFile{err: err}
+	}
+	defer func() { _ = file.Close() }()
+	found, whole, err := cleartext.Read(file)
+	return searchedFile{found, whole, err}
 }
 
 // secretMessage says what stands there and the way out, and nothing of the secret.

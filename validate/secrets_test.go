@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 
@@ -37,6 +38,47 @@ func findSecrets(t *testing.T, files map[string]string, roots ...string) validat
 		roots = []string{"."}
 	}
 	return validate.FindSecrets(tree, roots, fleet)
+}
+
+// identifiedTree uses each file's content as its content ID, and records what is opened.
+type identifiedTree struct {
+	fstest.MapFS
+	opened *sync.Map
+}
+
+func (t identifiedTree) ContentID(name string) string { return string(t.MapFS[name].Data) }
+
+func (t identifiedTree) Open(name string) (fs.File, error) {
+	t.opened.Store(name, true)
+	return t.MapFS.Open(name)
+}
+
+func TestSecretCache_MatchesFindSecrets(t *testing.T) {
+	cache, files, secret := &validate.SecretCache{}, fstest.MapFS{}, newIdentity(t)
+	for _, step := range []struct {
+		file, text string
+		clusters   []string // of the findings
+	}{
+		{"a/notes", "nothing", nil},
+		{"a/notes", secret, []string{""}},
+		{"a/cluster.yaml", configsCluster, []string{"prod"}},
+		{"a/notes", "nothing", nil},
+	} {
+		files[step.file] = &fstest.MapFile{Data: []byte(step.text)}
+		fleet, _ := schema.Load(files, []string{"."})
+		tree := identifiedTree{files, &sync.Map{}}
+		got := cache.Find(tree, []string{"."}, fleet)
+		require.Equal(t, validate.FindSecrets(files, []string{"."}, fleet), got)
+		var clusters []string
+		for _, f := range got.Findings {
+			clusters = append(clusters, f.Cluster)
+		}
+		require.Equal(t, step.clusters, clusters)
+		for name := range files {
+			_, opened := tree.opened.Load(name)
+			require.Equal(t, name == step.file, opened, name)
+		}
+	}
 }
 
 func TestASecretIsFoundInAnyFileWhateverItsName(t *testing.T) {
