@@ -112,13 +112,25 @@ func (c *compiler) program(r *rule, part, source string, want *types.Type) (*pro
 	// Function() would refuse a second implementation of what is declared already; bounding one is a second implementation.
 	//lint:ignore SA1019 there is no other way to put one in the place of another
 	bound := cel.Functions(c.bounded...)
-	made, err := env.Program(checked,
-		cel.EvalOptions(cel.OptOptimize), cel.CostTracking(workCosts{}), cel.CostLimit(c.costLimit), cel.InterruptCheckFrequency(interruptEvery),
-		bound, cel.CustomDecoratorV2(boundEquality))
+	options := []cel.ProgramOption{cel.EvalOptions(cel.OptOptimize), cel.InterruptCheckFrequency(interruptEvery), bound,
+		cel.CustomDecoratorV2(boundEquality)}
+	// Counting steps takes longer than the steps themselves. The cost of a built-in rule counts
+	// toward no budget, so it is needed only to stop a loop.
+	if !r.builtIn || loops(checked) {
+		options = append(options, cel.CostTracking(workCosts{}), cel.CostLimit(c.costLimit))
+	}
+	made, err := env.Program(checked, options...)
 	if err != nil {
 		return nil, wrong(0, "%s: %v", part, err)
 	}
 	return &program{made, checked}, nil
+}
+
+// loops reports whether an expression has a macro, or calls the one function of ours that takes
+// quadratic time.
+func loops(checked *cel.Ast) bool {
+	return nesting(checked.NativeRep().Expr()) > 0 ||
+		len(ast.MatchDescendants(ast.NavigateAST(checked.NativeRep()), ast.FunctionMatcher("overlapping"))) > 0
 }
 
 // maxNesting bounds how deep macros nest. Each may double a type, and the type check looks at all of it.

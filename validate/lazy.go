@@ -30,7 +30,7 @@ func compiled(p *program) *lazyProgram {
 // later gives a built-in rule, none of whose parts is compiled before it is asked for: most are asked of nothing in a fleet, and the
 // message of a rule that everything keeps is needed by nobody.
 func (c *compiler) later(r schema.Rule) *rule {
-	made := &rule{Rule: r, info: scopes()[r.Scope], severity: Severity(r.SeverityOrError()), costLimit: c.costLimit}
+	made := &rule{Rule: r, info: scopes()[r.Scope], severity: Severity(r.SeverityOrError()), costLimit: c.costLimit, builtIn: true}
 	part := func(name, source string, want *types.Type) *lazyProgram {
 		return &lazyProgram{compile: func() (*program, error) {
 			p, faults := c.program(made, name, source, want)

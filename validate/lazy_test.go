@@ -76,3 +76,17 @@ func TestFindingsKeepTheirOrderHoweverManyGoroutinesJudge(t *testing.T) {
 		require.Equal(t, alone, check(8))
 	}
 }
+
+func TestBuiltInRule_LoopsAreCostLimited(t *testing.T) {
+	c, err := newCompiler()
+	require.NoError(t, err)
+	c.costLimit = 100
+	subnets := "[" + strings.Repeat("'10.0.0.0/8', ", 10) + "'fd00::/8']"
+	for _, expr := range []string{"machines.all(a, machines.all(b, a.spec.role == b.spec.role))", "overlapping(" + subnets + ").size() >= 0"} {
+		r := c.later(schema.Rule{Name: "r", Scope: "machine", Expr: expr, Message: "'m'"})
+		engine := &Engine{compiler: c, rules: []*rule{r}, policies: newPolicyCache()}
+		findings := engine.Check(nil, fleetOf(t, "cluster a"+strings.Repeat("\nmachine a/1", 10)))
+		require.Len(t, findings, 10, expr)
+		require.Contains(t, findings[0].Message, "it costs more than 100 steps")
+	}
+}

@@ -39,6 +39,8 @@ type rule struct {
 	// which cluster-exists reports.
 	needsCluster bool
 	costLimit    uint64
+	// builtIn is set for the rules in rules.yaml.
+	builtIn bool
 	// origin is where the rule stands, if it is a policy's.
 	origin *origin
 }
