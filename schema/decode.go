@@ -160,8 +160,11 @@ func (d *decoder) structure(key, n *yaml.Node, into reflect.Value, at string, de
 		d.value(e.key, e.value, into.Field(f.index), f, join(at, e.name), depth+1)
 	}
 	for i, f := range shape.fields {
+		if !f.required || given[i] || d.over {
+			continue
+		}
 		switch name := join(at, f.name); {
-		case !f.required || given[i] || d.over || optionalUntilApproved(name, into):
+		case optionalUntilApproved(name, into):
 		case empty[i] != nil:
 			d.problem(d.position(empty[i]), "%s is empty%s", name, d.wanted(into.Type().Field(f.index).Type, f))
 		default:
@@ -198,12 +201,12 @@ func (d *decoder) unknown(e entry, at string, shape *layout) string {
 // refer remembers the file that a reference or patch names.
 func (d *decoder) refer(into reflect.Value, at string) {
 	name, patch := "", false
-	switch v := into.Interface().(type) {
-	case FileRef:
+	switch v := into.Addr().Interface().(type) {
+	case *FileRef:
 		name = v.File
-	case SchematicRef:
+	case *SchematicRef:
 		name, patch = v.File, true // like a patch, it is a YAML file without a kind
-	case Patch:
+	case *Patch:
 		name, patch = v.File, true
 	}
 	if name == "" {

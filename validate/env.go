@@ -123,12 +123,16 @@ type vars struct {
 
 // ResolveName gives a variable's value; only what a rule asks for is made.
 func (v *vars) ResolveName(name string) (any, bool) {
-	now, before := v.w.new.of(v.self.cluster), v.w.old.of(v.self.cluster)
 	switch name {
 	case "self":
 		return v.self, true
 	case "oldSelf":
 		return optional(v.w.old.find(v.self.kind, v.self.key)), true
+	case "fleet":
+		return v.w.fleet, true
+	}
+	now, before := v.w.new.of(v.self.cluster), v.w.old.of(v.self.cluster)
+	switch name {
 	case "cluster":
 		return now.cluster, now.cluster != nil
 	case "oldCluster":
@@ -145,8 +149,6 @@ func (v *vars) ResolveName(name string) (any, bool) {
 		return now.operations.val(), true
 	case "oldOperations":
 		return before.operations.val(), true
-	case "fleet":
-		return v.w.fleet, true
 	}
 	return nil, false
 }

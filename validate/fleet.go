@@ -52,13 +52,17 @@ type heldBefore struct {
 	key
 }
 
+// machineHoldings is the number of holdings of a machine: name, endpoint, UUID and hostname.
+const machineHoldings = 4
+
 // maxRivals bounds how many rivals are named.
 const maxRivals = 5
 
 func newFleet(old, proposed *side, problems []schema.Problem) *fleet {
 	f := &fleet{
 		opaque: opaque{fleetType()}, old: old, new: proposed,
-		holders: map[holding]*holders{}, held: map[heldBefore]bool{},
+		holders:    make(map[holding]*holders, machineHoldings*len(proposed.fleet.Machines)),
+		held:       make(map[heldBefore]bool, machineHoldings*len(old.fleet.Machines)),
 		unreadable: map[string]bool{}, broken: map[brokenObject]bool{}, nobody: &list{},
 	}
 	old.each(func(o *object) {
@@ -68,13 +72,15 @@ func newFleet(old, proposed *side, problems []schema.Problem) *fleet {
 	})
 	proposed.each(func(o *object) {
 		for _, h := range holdings(o) {
-			if f.holders[h] == nil {
-				f.holders[h] = &holders{}
+			of := f.holders[h]
+			if of == nil {
+				of = &holders{}
+				f.holders[h] = of
 			}
 			if f.held[heldBefore{h, o.key}] {
-				f.holders[h].incumbents = append(f.holders[h].incumbents, o)
+				of.incumbents = append(of.incumbents, o)
 			} else {
-				f.holders[h].newcomers = append(f.holders[h].newcomers, o)
+				of.newcomers = append(of.newcomers, o)
 			}
 		}
 	})
@@ -216,7 +222,7 @@ func holdings(o *object) []holding {
 }
 
 func newHoldings(o *object) []holding {
-	held := []holding{{o.kind, "name", o.cluster, o.name}}
+	held := append(make([]holding, 0, machineHoldings), holding{o.kind, "name", o.cluster, o.name})
 	add := func(field, cluster, value string) {
 		if value != "" {
 			held = append(held, holding{o.kind, field, cluster, value})

@@ -269,13 +269,13 @@ func (o *object) field(f *fieldInfo) ref.Val {
 
 // convert gives the CEL value of a Go value of a type that typeOf knows.
 func (s *typeSet) convert(v reflect.Value) ref.Val {
-	switch value := v.Interface().(type) {
-	case time.Time:
-		return types.Timestamp{Time: value}
-	case schema.Duration:
-		return types.Duration{Duration: time.Duration(value)}
-	case map[string]string:
-		return types.NewStringStringMap(s.adapter, value)
+	switch v.Type() { // v.Interface would copy every struct.
+	case reflect.TypeFor[time.Time]():
+		return types.Timestamp{Time: v.Interface().(time.Time)}
+	case reflect.TypeFor[schema.Duration]():
+		return types.Duration{Duration: time.Duration(v.Int())}
+	case reflect.TypeFor[map[string]string]():
+		return types.NewStringStringMap(s.adapter, v.Interface().(map[string]string))
 	}
 	switch v.Kind() {
 	case reflect.Bool:
