@@ -168,7 +168,9 @@ func (a *Agent) reached(cluster, commit string) {
 	a.on[cluster] = commit
 	good := a.newest != nil && a.marked != a.newest.Commit
 	for name := range a.workers {
-		good = good && a.on[name] == a.newest.Commit
+		if good = good && a.on[name] == a.newest.Commit; !good {
+			break
+		}
 	}
 	if good {
 		a.marked = a.newest.Commit
