@@ -109,7 +109,8 @@ func connectParams(maxDelay, minConnect time.Duration, scale float64) grpc.Conne
 	config.BaseDelay = time.Duration(float64(config.BaseDelay) / scale)
 	config.MaxDelay = time.Duration(float64(maxDelay) / scale)
 
-	return grpc.ConnectParams{Backoff: config, MinConnectTimeout: time.Duration(float64(minConnect) / scale)}
+	// A handshake takes real CPU time, which the time scale does not shorten.
+	return grpc.ConnectParams{Backoff: config, MinConnectTimeout: max(time.Second, time.Duration(float64(minConnect)/scale))}
 }
 
 // hasPort tells "host:port" and "[v6]:port" from a bare host or IPv6 address.
