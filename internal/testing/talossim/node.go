@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"ichor.maesh.dev/internal/testing/talossim/apid"
@@ -192,6 +193,14 @@ func (n *Node) Powered() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cut != nil
+}
+
+// Config returns the machine's active config, or nil.
+func (n *Node) Config() config.Provider {
+	if m := n.current(); m != nil {
+		return m.Config()
+	}
+	return nil
 }
 
 // Journal returns every call that the machine got, oldest first.

@@ -28,6 +28,8 @@ import (
 // Secrets are what a cluster's Talos secrets bundle holds for Kubernetes.
 type Secrets struct {
 	bundle secrets.Bundle
+	// trusted holds further CAs for servers' certificates.
+	trusted string
 }
 
 // ReadSecrets reads a secrets bundle as `talosctl gen secrets` writes it.
@@ -40,6 +42,11 @@ func ReadSecrets(t testing.TB, bundle []byte) *Secrets {
 
 // CA returns the Kubernetes CA certificate as PEM.
 func (s *Secrets) CA() []byte { return s.bundle.Certs.K8s.Crt }
+
+// Trust makes the clients that are created from now on also trust servers with these PEM CAs.
+func (s *Secrets) Trust(cas []byte) { s.trusted += string(cas) }
+
+func (s *Secrets) roots() []byte { return append([]byte(s.trusted), s.CA()...) }
 
 // Issue returns a PEM certificate signed by the Kubernetes CA, and its key. It is a server
 // certificate for addresses, or a client certificate if there are none.
@@ -83,7 +90,7 @@ func (s *Secrets) Client(t testing.TB, url string) kubernetes.Interface {
 	certificate, key := s.Issue(t, "test", []string{"system:masters"})
 	client, err := kubernetes.NewForConfig(&rest.Config{
 		Host: url, QPS: -1, Timeout: time.Minute,
-		TLSClientConfig: rest.TLSClientConfig{CAData: s.CA(), CertData: certificate, KeyData: key},
+		TLSClientConfig: rest.TLSClientConfig{CAData: s.roots(), CertData: certificate, KeyData: key},
 	})
 	require.NoError(t, err)
 	return client
@@ -94,7 +101,7 @@ func (s *Secrets) kubeconfig(t testing.TB, dir, user, url string) string {
 	t.Helper()
 	certificate, key := s.Issue(t, user, nil)
 	config := clientcmdapi.NewConfig()
-	config.Clusters["c"] = &clientcmdapi.Cluster{Server: url, CertificateAuthorityData: s.CA()}
+	config.Clusters["c"] = &clientcmdapi.Cluster{Server: url, CertificateAuthorityData: s.roots()}
 	config.AuthInfos["u"] = &clientcmdapi.AuthInfo{ClientCertificateData: certificate, ClientKeyData: key}
 	config.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
 	config.CurrentContext = "x"

@@ -27,6 +27,16 @@ func StartControllers(t testing.TB, secrets *Secrets, url string) {
 		"--kubeconfig="+secrets.kubeconfig(t, dir, "system:kube-scheduler", url), "--leader-elect=false", "--secure-port=0", "--profiling=false")
 }
 
+// PublishRootCA starts a controller manager that only publishes a CA for pods.
+func PublishRootCA(t testing.TB, secrets *Secrets, url string, ca []byte) {
+	t.Helper()
+	dir := t.TempDir()
+	keep(t, dir, "kube-controller-manager",
+		"--kubeconfig="+secrets.kubeconfig(t, dir, "system:kube-controller-manager", url),
+		"--controllers=root-ca-certificate-publisher-controller", "--use-service-account-credentials=true",
+		"--root-ca-file="+write(t, dir, "ca.crt", ca), "--leader-elect=false", "--secure-port=0", "--profiling=false")
+}
+
 // keep starts a server, and starts it again whenever it has ended, until the test does.
 func keep(t testing.TB, dir, name string, args ...string) {
 	t.Helper()

@@ -38,8 +38,8 @@ const staticPodPeriod = 100 * time.Millisecond
 // StartSimulated runs Kubernetes and its controllers on a simulated cluster until the test ends.
 // The endpoint is a loopback address reserved for the test, and is served on port 6443.
 //
-// Each API server uses the extra arguments of its simulated static pod and is killed when that pod
-// terminates or the machine goes down. It is reached through the machine's simulated network link.
+// Each API server uses the extra arguments and CAs of its simulated static pod, and is killed when
+// that pod terminates or the machine goes down. It is reached through the machine's simulated network link.
 // Each simulated kubelet is reflected as a Node with the machine's boot ID, a Lease and running
 // pods. Machine names must equal their hostnames, and farm must be configured for an external
 // ("foreign") Kubernetes.
@@ -87,6 +87,8 @@ type staticPod struct {
 	path      string
 	server    *APIServer
 	front     *world.Relay
+	secrets   *Secrets
+	endpoint  string
 }
 
 func newStaticPod(t testing.TB, farm *talossim.Farm, node *talossim.Node, secrets *Secrets, path, endpoint string) *staticPod {
@@ -94,7 +96,7 @@ func newStaticPod(t testing.TB, farm *talossim.Farm, node *talossim.Node, secret
 	address, err := netip.ParseAddr(node.Address())
 	require.NoError(t, err)
 	etcd := Etcd{Endpoints: []string{member.ClientURL(address)}}
-	return &staticPod{t: t, farm: farm, node: node, address: address, clusterID: secrets.bundle.Cluster.ID, path: path,
+	return &staticPod{t: t, farm: farm, node: node, address: address, clusterID: secrets.bundle.Cluster.ID, path: path, secrets: secrets, endpoint: endpoint,
 		server: newAPIServer(t, secrets, node.Address(), hiddenPort, etcd, endpoint)}
 }
 
@@ -122,6 +124,7 @@ func (p *staticPod) run(ctx context.Context, done chan<- struct{}) {
 }
 
 func (p *staticPod) start() (err error) {
+	p.followCAs()
 	args := slices.Concat(p.server.args, p.node.APIServerArgs())
 	if p.server.process, err = launch(p.path, p.server.dir, "kube-apiserver", args...); err != nil || p.front != nil {
 		return err
@@ -129,6 +132,23 @@ func (p *staticPod) start() (err error) {
 	p.front, err = world.OpenRelay(net.JoinHostPort(p.address.String(), strconv.Itoa(Port)), []string{p.server.Address()},
 		p.farm.World().Network.Link(p.address).Wrap)
 	return err
+}
+
+// followCAs gives the server the CAs of the machine's config, as Talos does. The harness's own
+// clients stay accepted.
+func (p *staticPod) followCAs() {
+	config := p.node.Config()
+	if config == nil {
+		return
+	}
+	cas, accepted := config.K8sAPIServerCAConfig(), p.secrets.CA()
+	for _, ca := range cas.AcceptedCAs() {
+		accepted = slices.Concat(accepted, ca.Crt)
+	}
+	certificate, key := issue(p.t, cas.IssuingCA(), "kube-apiserver", nil, []string{p.endpoint, p.address.String()})
+	write(p.t, p.server.dir, "server.crt", certificate)
+	write(p.t, p.server.dir, "server.key", key)
+	write(p.t, p.server.dir, "ca.crt", accepted)
 }
 
 func (p *staticPod) stop() {

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 )
 
@@ -50,6 +51,29 @@ func (s *Server) makeNamespaces(ctx context.Context) {
 			missing = missing[1:]
 		}
 		return true
+	})
+}
+
+// publishRootCA writes the CA for the pods of kube-system, as a controller manager does when it
+// starts. The server that started last stands in for the leader.
+func (s *Server) publishRootCA(ctx context.Context) {
+	wanted := &corev1.ConfigMap{
+		TypeMeta:   metav1.TypeMeta{Kind: "ConfigMap", APIVersion: "v1"},
+		ObjectMeta: metav1.ObjectMeta{Name: "kube-root-ca.crt", Namespace: metav1.NamespaceSystem},
+		Data:       map[string]string{"ca.crt": string(s.cfg.RootCA)},
+	}
+	body, err := json.Marshal(wanted)
+	if err != nil || s.cfg.RootCA == nil {
+		return
+	}
+	s.every(ctx, time.Second, func(ctx context.Context) bool {
+		req := request{resource: s.resource("configmaps"), namespace: wanted.Namespace, verb: "create"}
+		_, err := s.create(ctx, &req, body, false)
+		if apierrors.IsAlreadyExists(err) {
+			req.name, req.verb = wanted.Name, "patch"
+			_, err = s.patch(ctx, &req, string(types.MergePatchType), body, false)
+		}
+		return err == nil
 	})
 }
 

@@ -259,12 +259,25 @@ func (f *frontControl) issueWorker(ctx context.Context) (apid.Settings, error) {
 		return apid.Settings{}, err
 	}
 	identity.Crt = signed
+	if err := f.verifyTrustd(identity); err != nil {
+		return apid.Settings{}, err
+	}
 	server, err := tls.X509KeyPair(identity.Crt, identity.Key)
 	if err != nil {
 		return apid.Settings{}, fmt.Errorf("the certificate that trustd signed: %w", err)
 	}
 	f.publishCerts(identity, nil, accepted)
 	return apid.Settings{Server: &server, Accepted: pool(accepted), Local: f.local()}, nil
+}
+
+// verifyTrustd stands in for the TLS handshake with trustd, whose certificate has the same issuer
+// as the one that it signed. A worker trusts only the CAs in its own config.
+func (f *frontControl) verifyTrustd(signed *x509.PEMEncodedCertificateAndKey) error {
+	cert, err := signed.GetCert()
+	if err == nil {
+		_, err = cert.Verify(stdx509.VerifyOptions{Roots: pool(f.acceptedCAs())})
+	}
+	return err
 }
 
 func (f *frontControl) publishCerts(server, client *x509.PEMEncodedCertificateAndKey, accepted []byte) {

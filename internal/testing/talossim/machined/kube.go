@@ -57,6 +57,9 @@ func (m *Machine) APIServerArgs() []string {
 	return nil
 }
 
+// Config returns the active config, or nil.
+func (m *Machine) Config() config.Provider { return m.conf.current() }
+
 // serve starts or ends the API server.
 func (k *kubeControl) serve(p config.Provider, wanted bool) {
 	m := k.m

@@ -40,7 +40,9 @@ type kubeClient struct {
 	kubernetes.Interface
 	cluster string
 	addr    netip.Addr
-	http    *http.Client
+	// accepted are the CAs that it was made with. A kubelet restarts when they change.
+	accepted []byte
+	http     *http.Client
 	// talos has Talos's own credentials: an administrator's on a control plane, else the kubelet's.
 	talos *kubeClient
 }
@@ -60,7 +62,7 @@ func (k *kubelet) connect(ctx context.Context, p config.Provider) (*kubeClient, 
 		return !m.cfg.World.Network.Reachable(m.cfg.Address, a)
 	})
 	if k.client != nil {
-		if k.client.cluster == id && slices.Contains(reachable, k.client.addr) {
+		if k.client.cluster == id && bytes.Equal(k.client.accepted, kubernetesCAs(p)) && slices.Contains(reachable, k.client.addr) {
 			return k.client, nil
 		}
 		k.dropLocked()
@@ -135,7 +137,7 @@ func (m *Machine) newKubeClient(cluster string, addr netip.Addr, cert, accepted 
 	if err != nil {
 		return nil, fmt.Errorf("making the kubelet's client: %w", err)
 	}
-	return &kubeClient{Interface: set, cluster: cluster, addr: addr, http: client}, nil
+	return &kubeClient{Interface: set, cluster: cluster, addr: addr, accepted: accepted, http: client}, nil
 }
 
 // certificate is the kubelet's, with its key: the one that it has, while it is one for this node of this cluster, or a new one.
