@@ -33,6 +33,9 @@ type Options struct {
 	// Certificate returns a client certificate. It is called for every connection, possibly
 	// concurrently, so certificates can be short-lived.
 	Certificate func() (tls.Certificate, error)
+	// CertificateFor, if set, replaces Certificate. It is given the CA that the server's certificate
+	// chains to, for use while CA holds several.
+	CertificateFor func(root *x509.Certificate) (tls.Certificate, error)
 	// Timeout bounds each call to the API; 0 means defaultTimeout. A method of Client may make
 	// several.
 	Timeout time.Duration
@@ -56,7 +59,10 @@ func New(options Options) (*Client, error) {
 	if len(options.Servers) == 0 {
 		return nil, errors.New("no Kubernetes API server address is known")
 	}
-	if options.Certificate == nil {
+	if options.CertificateFor == nil && options.Certificate != nil {
+		options.CertificateFor = func(*x509.Certificate) (tls.Certificate, error) { return options.Certificate() }
+	}
+	if options.CertificateFor == nil {
 		return nil, errors.New("a Kubernetes client requires a certificate")
 	}
 	authorities := x509.NewCertPool()
@@ -75,7 +81,7 @@ func New(options Options) (*Client, error) {
 		}
 		servers = append(servers, address)
 	}
-	transport := newFailover(servers, authorities, options.Certificate, timeout)
+	transport := newFailover(servers, authorities, options.CertificateFor, timeout)
 	web := &http.Client{
 		Transport: transport,
 		// Nothing in the Kubernetes API redirects; whoever does would be sent the next request.

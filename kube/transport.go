@@ -57,19 +57,23 @@ type notSentError struct{ error }
 
 func (e notSentError) Unwrap() error { return e.error }
 
-func newFailover(servers []string, authorities *x509.CertPool, certificate func() (tls.Certificate, error), timeout time.Duration) *failover {
+func newFailover(servers []string, authorities *x509.CertPool, certificate func(root *x509.Certificate) (tls.Certificate, error), timeout time.Duration) *failover {
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		made, err := certificate()
-		if err != nil {
-			return nil, notSentError{fmt.Errorf("no client certificate: %w", err)}
-		}
+		var made tls.Certificate
 		ctx, cancel := context.WithTimeout(ctx, min(maxDial, timeout))
 		defer cancel()
 		dialer := &tls.Dialer{Config: &tls.Config{
-			RootCAs:      authorities,
-			Certificates: []tls.Certificate{made},
-			MinVersion:   tls.VersionTLS12,
-			NextProtos:   []string{"http/1.1"},
+			RootCAs: authorities,
+			VerifyConnection: func(state tls.ConnectionState) (err error) {
+				chain := state.VerifiedChains[0]
+				if made, err = certificate(chain[len(chain)-1]); err != nil {
+					return fmt.Errorf("no client certificate: %w", err)
+				}
+				return nil
+			},
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &made, nil },
+			MinVersion:           tls.VersionTLS12,
+			NextProtos:           []string{"http/1.1"},
 		}}
 		connection, err := dialer.DialContext(ctx, network, address)
 		if err != nil {

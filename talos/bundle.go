@@ -30,6 +30,8 @@ const maxBundle = 1 << 20
 // immutable, and formatting it never prints secrets.
 type Bundle struct {
 	secrets *secrets.Bundle
+	// transition is set while a CA is rotated. secrets then has the CA that issues certificates.
+	transition *transition
 }
 
 // String returns a placeholder that hides the secrets.
@@ -64,7 +66,7 @@ func newBundle(loaded *secrets.Bundle) (*Bundle, error) {
 		return nil, fmt.Errorf("the secrets bundle is incomplete or damaged: %w", err)
 	}
 	loaded.Clock = secrets.NewClock()
-	return &Bundle{loaded}, nil
+	return &Bundle{secrets: loaded}, nil
 }
 
 // validateBundle is the machinery's check, with its words kept only where they can't quote a value.
@@ -250,9 +252,7 @@ func (b *Bundle) SealingMaterial() SealingMaterial {
 func (b *Bundle) CAs() map[string]string {
 	prints := map[string]string{}
 	for name, pair := range authorities(b.secrets) {
-		block, _ := pem.Decode(pair.Crt)
-		sum := sha256.Sum256(block.Bytes)
-		prints[caNames[name]] = hex.EncodeToString(sum[:])
+		prints[caNames[name]] = fingerprintPEM(pair.Crt)
 	}
 	return prints
 }
@@ -271,7 +271,8 @@ func (b *Bundle) Fingerprint() string {
 
 // Same reports whether two bundles have the same secrets and CAs, and so render the same configs.
 func (b *Bundle) Same(other *Bundle) bool {
-	return b.Fingerprint() == other.Fingerprint() && maps.Equal(b.CAs(), other.CAs()) && slices.Equal(b.Scalars(), other.Scalars())
+	return b.Fingerprint() == other.Fingerprint() && maps.Equal(b.CAs(), other.CAs()) && slices.Equal(b.Scalars(), other.Scalars()) &&
+		b.Rotation() == other.Rotation() && (b.transition == nil || b.transition.stage == other.transition.stage)
 }
 
 // Scalars returns every secret string for redaction: tokens and their secret halves, secrets, and
@@ -291,6 +292,9 @@ func (b *Bundle) Scalars() []string {
 	for _, pair := range authorities(inside) {
 		keys = append(keys, pair.Key)
 	}
+	if t := b.transition; t != nil {
+		keys = append(keys, t.old.ca(t.Authority).Key, t.next.ca(t.Authority).Key)
+	}
 	for _, key := range keys {
 		found = append(found, string(key), base64.StdEncoding.EncodeToString(key))
 		if block, _ := pem.Decode(key); block != nil {
@@ -299,14 +303,6 @@ func (b *Bundle) Scalars() []string {
 	}
 	slices.Sort(found)
 	return slices.DeleteFunc(slices.Compact(found), func(value string) bool { return value == "" })
-}
-
-func (b *Bundle) osRoots() (*x509.CertPool, error) {
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(b.secrets.Certs.OS.Crt) {
-		return nil, errors.New("cannot parse the Talos API CA in the secrets bundle")
-	}
-	return roots, nil
 }
 
 // backdated is how far in the past a minted certificate begins: nodes' clocks run behind.

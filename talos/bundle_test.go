@@ -183,8 +183,7 @@ func TestAMintedCertificateIsShortLivedAndForClientsOnly(t *testing.T) {
 	require.WithinDuration(t, now.Add(-5*time.Minute), leaf.NotBefore, time.Second)
 	require.WithinDuration(t, now.Add(10*time.Minute), leaf.NotAfter, time.Second)
 	require.IsType(t, ed25519.PrivateKey{}, certificate.PrivateKey)
-	roots, err := testBundle().osRoots()
-	require.NoError(t, err)
+	roots := testBundle().pool(AuthorityTalos)
 	_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	require.NoError(t, err)
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	siderox509 "github.com/siderolabs/crypto/x509"
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/scrub"
@@ -31,7 +32,12 @@ type Client struct {
 
 	mu    sync.Mutex
 	links map[linkKey]*link
-	certs map[Role]mintedCertificate
+	certs map[certificateKey]mintedCertificate
+}
+
+type certificateKey struct {
+	ca   *siderox509.PEMEncodedCertificateAndKey
+	role Role
 }
 
 type mintedCertificate struct {
@@ -53,7 +59,7 @@ func NewClient(bundle *Bundle, options ClientOptions) *Client {
 	}
 	return &Client{
 		bundle: bundle, clock: options.Clock, scrubber: options.Scrubber, limits: defaultLimits,
-		links: map[linkKey]*link{}, certs: map[Role]mintedCertificate{},
+		links: map[linkKey]*link{}, certs: map[certificateKey]mintedCertificate{},
 	}
 }
 

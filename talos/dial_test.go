@@ -93,8 +93,7 @@ func TestACallThroughAnotherNodeIsNotSent(t *testing.T) {
 func TestAnotherClustersMachineIsNotTalkedTo(t *testing.T) {
 	other, err := GenerateBundle("v1.6") // no RSA key to generate
 	require.NoError(t, err)
-	roots, err := other.osRoots()
-	require.NoError(t, err)
+	roots := other.pool(AuthorityTalos)
 	n := startNode(t, &tls.Config{Certificates: []tls.Certificate{serverCertificate(t, other)}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert})
 	_, err = testClient(t).Dial(soon(t), n.target, RoleAdmin)
 	require.ErrorIs(t, err, errAnotherMachine)

@@ -83,8 +83,7 @@ const testUUID = "4c4c4544-0039-3010-8048-b7c04f384432"
 // configuredNode starts a node with a certificate of the test's bundle.
 func configuredNode(t testing.TB) *fakeNode {
 	t.Helper()
-	roots, err := testBundle().osRoots()
-	require.NoError(t, err)
+	roots := testBundle().pool(AuthorityTalos)
 	return startNode(t, &tls.Config{Certificates: []tls.Certificate{serverCertificate(t, testBundle())}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert})
 }
 

@@ -24,17 +24,11 @@ func (c *Client) dial(ctx context.Context, target Target, role Role) (*Session, 
 	if c.bundle == nil {
 		return nil, fmt.Errorf("cannot connect to %s as a configured machine: the secrets bundle is not decrypted", target.Name)
 	}
-	certificate, err := c.certificate(role)
+	config, err := c.talosTLS(target, role, sameIssuer)
 	if err != nil {
 		return nil, err
 	}
-	roots, err := c.bundle.osRoots()
-	if err != nil {
-		return nil, err
-	}
-	return c.connect(ctx, target, false, &tls.Config{
-		ServerName: target.Host(), RootCAs: roots, Certificates: []tls.Certificate{certificate}, Time: c.clock.Now,
-	})
+	return c.connect(ctx, target, false, config)
 }
 
 func (c *Client) dialMaintenance(ctx context.Context, target Target, fingerprint string) (*Session, error) {
@@ -81,18 +75,18 @@ func fingerprintOf(state tls.ConnectionState) string {
 }
 
 // certificate gives a client certificate with at least half of its life before it.
-func (c *Client) certificate(role Role) (tls.Certificate, error) {
+func (c *Client) certificate(issuer *Bundle, role Role) (tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.clock.Now()
-	if minted, ok := c.certs[role]; ok && minted.until.Sub(now) > certificateLife/2 && minted.until.Sub(now) <= certificateLife {
+	now, key := c.clock.Now(), certificateKey{issuer.secrets.Certs.OS, role}
+	if minted, ok := c.certs[key]; ok && minted.until.Sub(now) > certificateLife/2 && minted.until.Sub(now) <= certificateLife {
 		return minted.certificate, nil
 	}
-	certificate, err := c.bundle.Mint(role, certificateLife, now)
+	certificate, err := issuer.Mint(role, certificateLife, now)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	c.certs[role] = mintedCertificate{certificate, now.Add(certificateLife)}
+	c.certs[key] = mintedCertificate{certificate, now.Add(certificateLife)}
 	return certificate, nil
 }
 

@@ -1,7 +1,6 @@
 package talos
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
@@ -83,8 +82,8 @@ const GroupMasters = "system:masters"
 // maxName bounds a name in a certificate, as X.520 does.
 const maxName = 64
 
-// KubernetesCA returns the Kubernetes CA certificate as PEM.
-func (b *Bundle) KubernetesCA() []byte { return bytes.Clone(b.secrets.Certs.K8s.Crt) }
+// KubernetesCA returns the Kubernetes CA certificate as PEM, or both during its rotation.
+func (b *Bundle) KubernetesCA() []byte { return b.roots(AuthorityKubernetes) }
 
 // issue makes a client certificate of an authority.
 func issue(pair *siderox509.PEMEncodedCertificateAndKey, which string, subject pkix.Name, life time.Duration, now time.Time) (*x509.Certificate, any, error) {
@@ -171,7 +170,7 @@ func (b *Bundle) Talosconfig(options TalosconfigOptions) ([]byte, error) {
 		Crt: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw}),
 		Key: pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}),
 	}
-	made := clientconfig.NewConfig(options.Cluster, endpointsOf(options.Endpoints), b.secrets.Certs.OS.Crt, pair)
+	made := clientconfig.NewConfig(options.Cluster, endpointsOf(options.Endpoints), b.roots(AuthorityTalos), pair)
 	for _, one := range made.Contexts {
 		one.Nodes = endpointsOf(options.Nodes)
 	}

@@ -3,7 +3,6 @@ package talos
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -50,22 +49,9 @@ func (l *look) readyz(ctx context.Context, active config.Provider) Readyz {
 	if active != nil && active.Cluster() != nil {
 		port = active.K8sAPIServerConfig().APIPort()
 	}
-	bundle, clock := l.client.bundle, l.client.clock
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(bundle.KubernetesCA())
 	return readyzProbe{
-		address: net.JoinHostPort(l.target.Host(), strconv.Itoa(port)),
-		tls: &tls.Config{
-			// Every API server certificate has this name, but not necessarily the dialed one.
-			ServerName: "kubernetes.default.svc",
-			RootCAs:    roots,
-			Time:       clock.Now,
-			// Talos disables anonymous requests.
-			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-				certificate, err := bundle.MintKubernetes("ichor", []string{GroupMasters}, certificateLife, clock.Now())
-				return &certificate, err
-			},
-		},
+		address:   net.JoinHostPort(l.target.Host(), strconv.Itoa(port)),
+		tls:       l.client.kubernetesTLS(sameIssuer),
 		dial:      (&net.Dialer{Timeout: readyzDial}).DialContext,
 		listening: func(ctx context.Context) Fact { return l.session.listening(ctx, port) },
 	}.check(ctx)

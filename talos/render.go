@@ -316,6 +316,9 @@ func (r *renderer) declareHostname(provider config.Provider) (config.Provider, e
 func (r *renderer) finish(d *draft) {
 	r.registerWithTaints(d)
 	dropUnusedInstall(d)
+	if t := r.bundle.transition; t != nil && len(t.trusted()) > 1 {
+		t.write(d)
+	}
 	c := d.main()
 	if host := r.machine.Spec.Host(); !slices.Contains(c.MachineConfig.MachineCertSANs, host) {
 		c.MachineConfig.MachineCertSANs = append(c.MachineConfig.MachineCertSANs, host)

@@ -99,7 +99,7 @@ func enabledImages(provider config.Provider) Images {
 // SetImage returns a config with one image replaced. Only Config, Bytes and Digest are set. The
 // result must not be passed to Diff, because it does not know which values were encrypted in Git.
 func SetImage(provider config.Provider, c Component, image string) (*Rendered, error) {
-	edited, err := edit(provider, func(d *draft) error {
+	return rewrite(provider, func(d *draft) error {
 		field := d.imageFields()[c]
 		if field == nil {
 			return fmt.Errorf("the config has no section for the %s image", c)
@@ -107,6 +107,11 @@ func SetImage(provider config.Provider, c Component, image string) (*Rendered, e
 		*field = image
 		return nil
 	})
+}
+
+// rewrite edits a config and encodes it for sending.
+func rewrite(provider config.Provider, change func(*draft) error) (*Rendered, error) {
+	edited, err := edit(provider, change)
 	if err != nil {
 		return nil, err
 	}
