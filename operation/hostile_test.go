@@ -49,7 +49,7 @@ var hostile = map[string]string{
 	"too-deep":              `spec.reason must be a string, not a list`,
 	"lives-too-long":        `an operation must expire within 7 days`,
 	"no-cluster-id":         `spec.clusterRef.id is missing`,
-	"later-kind":            `spec.kind is "ca-rotation"; it is not supported yet (not-yet)`,
+	"later-kind":            `spec.kind is "from-a-later-release"; it must be node`,
 	"service-not-allowed":   `it must be kubelet, containerd or cri`,
 	"confirms-another":      `spec.node.confirm is "w-2", but the machine is "w-1"`,
 }

@@ -54,8 +54,14 @@ func TestABundleWithOtherAuthoritiesIsRefused(t *testing.T) {
 		require.NotEqual(t, other.CAs(), l.fleet.bundle.CAs())
 		l.fleet.write("clusters/prod/secrets.age", l.fleet.key.Encrypt(string(withAuthoritiesOf(t, l.fleet.bundle, other))))
 		l.source.Push(l.fleet.files)
-		report = l.run(l.config("agent-2"), func(r Report) bool { return len(r.Clusters) > 0 && r.Clusters[0].Ready.Reason == "WrongBundle" })
-		require.Equal(t, "WrongBundle", report.Clusters[0].Ready.Reason, "%+v", report.Problems())
+		// A new agent has only seen the refused commit, and must find the bundle of the applied one.
+		report = l.run(l.config("agent-2"), func(r Report) bool {
+			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.Revision.Refused != nil
+		})
+		state := report.Clusters[0].State
+		require.Contains(t, state.Revision.Refused.Findings[0], "the secrets bundle has different CAs than the machines")
+		require.Equal(t, l.fleet.bundle.CAs(), state.Cluster.CAs)
+		require.True(t, state.Machines["cp-1"].Ready.Status, "the machine is still managed")
 	})
 }
 

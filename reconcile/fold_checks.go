@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -22,7 +23,36 @@ func (h *history) refusals(cluster string, base, revision *gitsource.Revision, k
 	if len(findings) == 0 {
 		findings = h.contentFindings(cluster, base, revision)
 	}
+	if len(findings) == 0 {
+		findings = h.bundleFindings(cluster, base, revision, known)
+		provisional = provisional || len(findings) > 0
+	}
 	return findings, provisional
+}
+
+// bundleFindings refuses a revision whose secrets bundles would not reach the machines: one that
+// finishes a CA rotation early, or reverts it. Base may be nil.
+func (h *history) bundleFindings(cluster string, base, revision *gitsource.Revision, known *evidence) []validate.Finding {
+	if known == nil || h.identities == nil || base == nil && !h.allowRewind || !h.content(base, revision).changed[cluster] {
+		return nil
+	}
+	f := h.load(revision)
+	object := f.cluster(cluster).Object
+	if object == nil {
+		return nil
+	}
+	identities, _ := h.identities() // selectRevision has checked them
+	bundle, err := OpenBundle(f.fleet, object, identities)
+	if err == nil {
+		_, err = bundles.Select(bundle, &known.cas)
+	} else if known.cas.Rotation == nil {
+		return nil // The pass reports a bundle that it cannot decrypt.
+	}
+	if err == nil {
+		return nil
+	}
+	return []validate.Finding{{Rule: validate.RuleConfig, Severity: validate.Error, Position: object.Source.At("spec.secrets.file"),
+		Kind: schema.KindCluster, Name: cluster, Cluster: cluster, Message: err.Error()}}
 }
 
 // contentFindings runs the checks of `ichor validate` that are not CEL rules: rendered configs and
@@ -104,6 +134,9 @@ func (h *history) first(cluster string, revision *gitsource.Revision, on place) 
 	if result.good != nil {
 		if findings := h.contentFindings(cluster, nil, revision); len(findings) > 0 {
 			return folded{head: revision.Commit, refused: sentences(findings)}
+		}
+		if findings := h.bundleFindings(cluster, nil, revision, on.evidence); len(findings) > 0 {
+			return folded{head: revision.Commit, refused: sentences(findings), evidence: on.evidence}
 		}
 	}
 	return result

@@ -13,10 +13,16 @@ import (
 type evidence struct {
 	running  validate.Running
 	removals map[string]bool
+	// cas has only the state's CAs and its unfinished rotation.
+	cas statefile.State
 }
 
 func evidenceOf(s *statefile.State) *evidence {
-	return &evidence{running: RunningVersions(s), removals: RemovalOutcomes(s)}
+	e := &evidence{running: RunningVersions(s), removals: RemovalOutcomes(s), cas: statefile.State{Cluster: s.Cluster}}
+	if r := s.Rotation; r != nil {
+		e.cas.Rotation = &statefile.CARotation{Authority: r.Authority, From: r.From, To: r.To, Phase: r.Phase}
+	}
+	return e
 }
 
 // couldClear reports whether it is worth validating again with the evidence.

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"slices"
 	"time"
 
@@ -20,8 +21,8 @@ const certificateLife = 10 * time.Minute
 // first installing RBAC roles.
 func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (Kubernetes, error) {
 	return func(bundle *talos.Bundle, servers []string) (Kubernetes, error) {
-		client, err := kube.New(kube.Options{Servers: servers, CA: bundle.KubernetesCA(), Certificate: func() (tls.Certificate, error) {
-			return bundle.MintKubernetes("ichor", []string{talos.GroupMasters}, certificateLife, now())
+		client, err := kube.New(kube.Options{Servers: servers, CA: bundle.KubernetesCA(), CertificateFor: func(root *x509.Certificate) (tls.Certificate, error) {
+			return bundle.For(root).MintKubernetes("ichor", []string{talos.GroupMasters}, certificateLife, now())
 		}})
 		if err != nil {
 			return nil, err

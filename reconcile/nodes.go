@@ -76,4 +76,9 @@ func (s *memberStream) Close() error {
 	return errors.Join(err, s.session.Close())
 }
 
+// ProbeCAs implements gate.CAProber.
+func (n talosNodes) ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (talos.CAStage, error) {
+	return n.client.ProbeCAs(ctx, target, apiPort)
+}
+
 func (n talosNodes) Close() error { return n.client.Close() }

@@ -116,7 +116,7 @@ func (w *world) mortal(dies func(string) bool) *mortal {
 		}})
 	m := &mortal{worker: newWorker(agent, "prod"), world: w, tap: p}
 	p.unheard = w.unheard
-	m.bundle, m.nodes = w.bundle, tappedNodes{tap: p, inner: nodesOn(w.model.client())}
+	m.declared, m.bundle, m.nodes = w.bundle, w.bundle, tappedNodes{tap: p, inner: nodesOn(w.model.client())}
 	m.state = tappedState{tap: p, inner: w.handle(fmt.Sprintf("agent-%d", w.agents))}
 	return m
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -145,52 +144,6 @@ func (w *worker) open(ctx context.Context, head *gitsource.Revision) error {
 		w.good = nil
 	}
 	return err
-}
-
-func (w *worker) openBundle(f *fleetAt) error {
-	if w.bundle != nil && w.opened == f {
-		return nil
-	}
-	cluster := f.cluster(w.name).Object
-	switch {
-	case cluster == nil && w.bundle != nil:
-		// It was taken out of Git: what is remembered of it is still written with the bundle that it had.
-		return nil
-	case cluster == nil:
-		return trouble("NoCluster", "commit %.12s has no TalosCluster %s", f.revision.Commit, w.name)
-	}
-	identities, err := w.agent.identities()
-	if err != nil {
-		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
-	}
-	bundle, err := OpenBundle(f.fleet, cluster, identities)
-	if err != nil {
-		reason := "SecretsUnreadable"
-		if errors.Is(err, sealed.ErrNoIdentity) || errors.Is(err, sealed.ErrOtherRecipients) {
-			reason = "WrongIdentity"
-		}
-		return trouble(reason, "cannot manage %s: cannot decrypt its secrets bundle: %w", w.name, err)
-	}
-	w.agent.scrubber.Add(bundle.Scalars()...)
-	w.agent.hideOpened(identities)
-	if w.bundle != nil && w.bundle.Same(bundle) {
-		w.opened = f
-		return nil
-	}
-	if w.bundle != nil && w.bundle.Fingerprint() != bundle.Fingerprint() {
-		return trouble("WrongBundle", "the secrets bundle of %s has a different cluster ID or cluster secret, which would orphan every backup; "+
-			"restore the previous bundle", w.name)
-	}
-	if w.state == nil {
-		if w.state, err = w.agent.openState(w.name, bundle); err != nil {
-			return trouble("StateUnavailable", "cannot use the state of %s: %w", w.name, err)
-		}
-	}
-	if w.nodes != nil {
-		w.nodes.Close()
-	}
-	w.bundle, w.nodes, w.compare, w.opened = bundle, w.agent.openNodes(bundle), nil, f
-	return nil
 }
 
 // standing is the revision that the bundle is read from: the one the cluster is on, else the newest where that is legal, else

@@ -116,6 +116,12 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}
 		c.Config = edited.Bytes
+	case action.Kind == core.ActTryCAs || action.Kind == core.ActSetCAs:
+		edited, err := w.bundle.At(action.Stage).SetCAs(in.Seen[action.Machine].Active)
+		if err != nil {
+			return gate.Call{}, trouble("RenderFailed", "%w", err)
+		}
+		c.Config = edited.Bytes
 	case spec.Mode != "":
 		target := desired.Machine(action.Machine)
 		if target == nil {

@@ -24,6 +24,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 	in := core.Input{Cluster: desired, State: next, WriterAge: &age, Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
 		Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags, StateEndpoint: w.agent.config.StateEndpoint}
+	in.NextBundle = w.nextBundle()
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
 	in.SetPrevious(w.previous(state))
 	in.SetJobResults(w.jobs.results(w.agent.clocks.Now()))

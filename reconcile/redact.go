@@ -63,6 +63,9 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	} else if u != nil && u.Component != nil {
 		redact(&u.Component.Stopped)
 	}
+	if s.Rotation != nil {
+		redact(&s.Rotation.OlderPods)
+	}
 	if s.Rollback != nil {
 		redact(&s.Rollback.Cause)
 	}

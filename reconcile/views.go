@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -54,6 +53,9 @@ type renderKey struct {
 	talosVersion string
 	marked       bool
 	pin          talos.Versions
+	// If keepsStage is set, the config keeps the machine's stage of a CA rotation.
+	stage      talos.CAStage
+	keepsStage bool
 }
 
 // renderResult is a config, the machine that it was rendered for, and the files that it was rendered from.
@@ -104,7 +106,16 @@ func (c *Comparer) stands(r renderResult, m *schema.TalosMachine) bool {
 
 // Render returns a machine's desired config, keeping the versions in active.
 func (c *Comparer) Render(m *schema.TalosMachine, active config.Provider, marked bool) (*talos.Rendered, error) {
-	return c.render(m, renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(active), marked: marked})
+	return c.render(m, c.keyFor(m, active, marked))
+}
+
+// keyFor keeps the versions and CAs of the active config, which only upgrades and rotations change.
+func (c *Comparer) keyFor(m *schema.TalosMachine, active config.Provider, marked bool) renderKey {
+	key := renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(active), marked: marked}
+	if stage, known := c.bundle.Rotation().StageOf(active); known && !core.LeftAccepting(c.state, key.machine, stage) {
+		key.stage, key.keepsStage = stage, true
+	}
+	return key
 }
 
 // FollowMembers makes first configs use the lowest versions that the observed etcd members run.
@@ -120,7 +131,7 @@ func (c *Comparer) FollowState(s *statefile.State) { c.state = s }
 // Desired returns the config that the agent sends to an observed machine. Unlike Render, it takes
 // the Talos version that the machine reports into account.
 func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
-	key := renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(o.Active), marked: true}
+	key := c.keyFor(m, o.Active, true)
 	if o.Active != nil {
 		key.talosVersion = o.TalosVersion
 	} else {
@@ -157,7 +168,11 @@ func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendere
 		if key.marked {
 			options.StateAnnotation = c.mark
 		}
-		result.config, result.err = talos.Render(c.cluster, m, c.bundle, options)
+		bundle := c.bundle
+		if key.keepsStage {
+			bundle = bundle.At(key.stage)
+		}
+		result.config, result.err = talos.Render(c.cluster, m, bundle, options)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -288,32 +303,6 @@ func (c *Comparer) digest(provider config.Provider) string {
 	c.digests[key] = digest
 	delete(c.earlierDigests, key)
 	return digest
-}
-
-var errNotSealed = errors.New("it is not encrypted")
-
-// OpenBundle reads and decrypts a cluster's secrets bundle from the fleet's revision.
-func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
-	name, data, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
-	if err != nil {
-		return nil, err
-	}
-	plain, wasSealed, err := identities.Open(name, data)
-	if err != nil {
-		return nil, err
-	}
-	if !wasSealed {
-		return nil, fmt.Errorf("cannot use %s: %w; encrypt it with 'ichor secrets seal' and rotate every secret in it", name, errNotSealed)
-	}
-	bundle, err := talos.LoadBundle(plain)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
-		return nil, fmt.Errorf("%s has cluster ID %s, but spec.id is %s; restore the correct bundle, or correct spec.id", name, id,
-			cluster.Spec.ID)
-	}
-	return bundle, nil
 }
 
 // Observer reads a machine's state until ctx is done. Unreadable parts are left unknown.

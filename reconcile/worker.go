@@ -24,14 +24,18 @@ type worker struct {
 	wake  chan struct{}
 
 	// The rest belongs to the goroutine that runs the cluster.
-	good    *fleetAt
-	opened  *fleetAt // the bundle was last opened from
-	bundle  *talos.Bundle
-	state   StateStore
-	nodes   Nodes
-	compare *Comparer
-	foldKey [2]string
-	folded  folded
+	good   *fleetAt
+	opened *fleetAt // the bundle was last opened from
+	// declared has the bundles of opened, and nextErr is why its next bundle is unusable. bundle
+	// is the form of declared that the machines use.
+	declared *talos.Bundle
+	nextErr  error
+	bundle   *talos.Bundle
+	state    StateStore
+	nodes    Nodes
+	compare  *Comparer
+	foldKey  [2]string
+	folded   folded
 	// earlier is why the bundle was opened from an earlier commit than the newest, of which nobody knows whether the cluster was on it:
 	// no state is made with it. Empty where it wasn't.
 	earlier string
@@ -265,7 +269,7 @@ func levelOf(c statefile.Condition) slog.Level {
 	case "Ready", "NotApproved", "NotLookedAt", "Paused", "Waiting", "InProgress", "Configuring", "Booting", "WaitingForBootstrap",
 		"NotBootstrapped", "Bootstrapping", "Joining", "Transitioning", "ChangePending", "RollingOut", "Operating", "Locked",
 		"Restoring", "Removing", "Removed", "Stabilizing", "Upgrading", "UpgradePending", "Starting", "Standby", "NodeUpdatePending",
-		"ShuttingDown", "ShutDown":
+		"RotatingCA", "ShuttingDown", "ShutDown":
 		return slog.LevelInfo
 	case "MachinesNotReady":
 		return slog.LevelInfo // each machine is logged at its own level

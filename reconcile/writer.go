@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
@@ -52,13 +51,12 @@ func (w *worker) ownOr(ctx context.Context, remembered bool) (*statefile.State, 
 		return nil, w.fenced(fmt.Errorf("the state of %s: %w (%.64q, writer epoch %d); this process had epoch %d", w.name, statefile.ErrOtherWriter,
 			state.Writer.ID, state.Writer.Epoch, w.epoch))
 	}
-	if len(state.Cluster.CAs) > 0 && !reflect.DeepEqual(state.Cluster.CAs, w.bundle.CAs()) {
-		return nil, trouble("WrongBundle", "the secrets bundle of %s has different CAs than its machines, which would make them unreachable; "+
-			"restore the previous bundle", w.name)
-	}
-	if state.Cluster.BundleFingerprint != "" && state.Cluster.BundleFingerprint != w.bundle.Fingerprint() {
+	if state.Cluster.BundleFingerprint != "" && state.Cluster.BundleFingerprint != w.declared.Fingerprint() {
 		return nil, trouble("WrongBundle", "the state of %s belongs to a different secrets bundle, and using this one would orphan every backup; "+
 			"restore the previous bundle", w.name)
+	}
+	if err := w.selectBundle(state); err != nil {
+		return nil, err
 	}
 	return state, nil
 }
@@ -129,8 +127,8 @@ func (w *worker) takeOver(ctx context.Context) error {
 	}
 	state := &statefile.State{
 		SchemaVersion: statefile.SchemaVersion,
-		Cluster: statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID()),
-			BundleFingerprint: w.bundle.Fingerprint(), CAs: w.bundle.CAs()},
+		Cluster: statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.declared.ClusterID()),
+			BundleFingerprint: w.declared.Fingerprint(), CAs: w.declared.CAs()},
 	}
 	message := "the state backend had no data for this cluster"
 	if known, _ := w.state.Known(); known != nil {

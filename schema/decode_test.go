@@ -213,7 +213,7 @@ func TestDecodeReadsAFileThatStandsAlone(t *testing.T) {
 	require.Equal(t, "20261129-reboot-w1", fleet.Operations[0].Metadata.Name)
 
 	_, problems = Decode("operations/x.yaml", []byte(edited(operationYAML, "kind: node", "kind: nod")))
-	require.Equal(t, "operations/x.yaml:7:9: [] spec.kind is \"nod\"; it must be node, etcd-backup, etcd-restore, adopt, adopt-cluster, bootstrap, shutdown, pause, resume or cancel; did you mean \"node\"?\n", lines(problems))
+	require.Equal(t, "operations/x.yaml:7:9: [] spec.kind is \"nod\"; it must be node, etcd-backup, etcd-restore, adopt, adopt-cluster, bootstrap, ca-rotation, shutdown, pause, resume or cancel; did you mean \"node\"?\n", lines(problems))
 }
 
 func TestOverridesAreKnown(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 type format struct {
 	// want completes "it must be ...".
 	want string
-	// enum lists all values, if there are few. later are values that a coming version takes.
-	enum, later []string
+	// enum lists all values, if there are few.
+	enum []string
 	// ints lists all values of a number, if there are few; else least is the smallest.
 	ints  []int
 	least int
@@ -38,9 +38,6 @@ type format struct {
 // test gives an error that completes "<field> is <value>; ".
 func (f *format) test(value string) error {
 	if f.enum != nil && !slices.Contains(f.enum, value) {
-		if slices.Contains(f.later, value) {
-			return fmt.Errorf("it is not supported yet (not-yet)")
-		}
 		return fmt.Errorf("it must be %s%s", f.want, didYouMean(value, f.enum))
 	}
 	if f.longest > 0 && len(value) > f.longest {
@@ -156,9 +153,9 @@ func placeFormats() map[string]*format {
 func choiceFormats() map[string]*format {
 	choice := func(values ...string) *format { return &format{want: either(values), enum: values} }
 	operations := choice(operationKinds()...)
-	operations.later = []string{"ca-rotation"}
 	return map[string]*format{
 		"controlPlanes": {want: "1, 3 or 5 (an even number adds no fault tolerance)", ints: []int{1, 3, 5}},
+		"authority":     choice("talos", "kubernetes"),
 		"kept":          {want: "0 or more", least: 0},
 		"positive":      {want: "1 or more", least: 1},
 		"role":          choice(string(RoleControlPlane), string(RoleWorker)),

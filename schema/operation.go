@@ -29,6 +29,7 @@ const (
 	OperationAdoptCluster OperationKind = "adopt-cluster"
 	OperationShutdown     OperationKind = "shutdown"
 	OperationPause        OperationKind = "pause"
+	OperationCARotation   OperationKind = "ca-rotation"
 )
 
 // OperationSpec describes the requested action. Only the body that matches kind may be set.
@@ -63,6 +64,8 @@ type OperationSpec struct {
 	Shutdown *ShutdownOperation `json:"shutdown,omitempty"`
 	// Pause stops a running operation at its next safe step, for kind: pause.
 	Pause *PauseOperation `json:"pause,omitempty"`
+	// CARotation replaces the Talos or the Kubernetes CA, for kind: ca-rotation.
+	CARotation *CARotationOperation `json:"caRotation,omitempty"`
 }
 
 // MachineRef names exactly one machine.
@@ -209,4 +212,18 @@ type AdoptClusterOperation struct {
 	Machines int `json:"machines"`
 	// Digest is the SHA-256 of their sorted lines "NAME UUID\n".
 	Digest string `json:"digest" is:"sha256"`
+}
+
+// CARotationOperation replaces one CA with that of the cluster's next secrets bundle.
+type CARotationOperation struct {
+	// Authority is talos or kubernetes.
+	Authority string `json:"authority" is:"authority"`
+	// From is the SHA-256 fingerprint of the current CA certificate.
+	From string `json:"from" is:"sha256"`
+	// To is the SHA-256 fingerprint of the new CA certificate.
+	To string `json:"to" is:"sha256"`
+	// Confirm is the cluster's name.
+	Confirm string `json:"confirm" is:"label"`
+	// SkipGates starts the rotation without waiting for the health gates.
+	SkipGates bool `json:"skipGates,omitempty"`
 }

@@ -8,7 +8,7 @@ import (
 
 // fieldNamed returns the field of a struct that has a YAML name, or the zero Value.
 func fieldNamed(v reflect.Value, name string) reflect.Value {
-	return v.FieldByName(strings.ToUpper(name[:1]) + name[1:])
+	return v.FieldByNameFunc(func(field string) bool { return strings.EqualFold(field, name) })
 }
 
 // body returns the body that is set, and its kind.

@@ -135,6 +135,14 @@ use 'ichor restore --recover-cluster'.`,
 earlier etcd, restore a snapshot instead. You must type the cluster's name.`,
 	summary: summarizeBootstrap,
 }, {
+	Kind: OperationCARotation, Body: "caRotation", Target: TargetCluster, Confirm: TargetCluster, Override: true,
+	Options: []OperationOption{{Field: "skipGates", Help: "start without waiting for the health gates"}},
+	Short:   "Replace the Talos or the Kubernetes CA",
+	Long: `Moves every machine to the CA in the next secrets bundle, which revokes all existing talosconfigs or
+kubeconfigs. First run 'ichor secrets rotate' and merge the result. The command needs --age-identity
+to read the two CAs, and you must type the cluster's name.`,
+	summary: summarizeRotation,
+}, {
 	Kind: OperationShutdown, Body: "shutdown", Target: TargetCluster, Confirm: TargetCluster, Override: true,
 	Short: "Power off a whole cluster; completes when the machines are back",
 	Long: `Takes a snapshot, then shuts down the workers, the control planes, and the agent's own machine last.

@@ -147,7 +147,7 @@ func refusals() []refusal {
 		{"an operation without the cluster's ID", operation(", id: 1f3a9c0d2b4e6f78", ""), `6:3: spec.clusterRef.id is missing`, structural},
 		{"an operation without its body", strings.Split(operationYAML, "  node:")[0], `7:9: spec.kind is node, but spec.node is missing`, structural},
 		{"an operation with another's body", operationYAML + "  adopt: {machineRef: {name: a, uuid: 4c4c4544-0039-3510-8052-b4c04f4e3733}}\n", `13:3: spec.adopt is not allowed with spec.kind node; remove it`, structural},
-		{"an operation that isn't built yet", operation("kind: node", "kind: ca-rotation"), `7:9: spec.kind is "ca-rotation"; it is not supported yet (not-yet)`, structural},
+		{"a rotation without its body", strings.Split(operation("kind: node", "kind: ca-rotation"), "  node:")[0], `7:9: spec.kind is ca-rotation, but spec.caRotation is missing`, structural},
 		{"an operation that waits too long", operation("2026-11-30T10", "2026-12-06T11"), `9:14: spec.expiresAt is 169h0m0s after spec.createdAt, but an operation must expire within 7 days`, false},
 		{"an operation that is over before it begins", operation("2026-11-30T10", "2026-11-29T10"), `spec.expiresAt must be after spec.createdAt`, false},
 		{"a removal that waits over a day", edited(operation("action: reboot", "action: remove\n    confirm: w-1"), "2026-11-30T10", "2026-11-30T11"), `spec.expiresAt is 25h0m0s after spec.createdAt, but an operation that needs the override namespace must expire within 24 hours`, false},

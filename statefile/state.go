@@ -69,6 +69,8 @@ type State struct {
 	Manifests *ManifestSync `json:"manifests,omitempty"`
 	// Authorities lets commands show and check the CAs without the secrets bundle.
 	Authorities Authorities `json:"authorities,omitempty"`
+	// Rotation is set while a CA is rotated.
+	Rotation *CARotation `json:"rotation,omitempty"`
 }
 
 // Origin describes how a state was created.

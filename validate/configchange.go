@@ -119,7 +119,7 @@ func renderInputs(fleet *schema.Fleet) string {
 	}
 	for _, c := range fleet.Clusters {
 		p := c.Spec.Patches
-		add(c.Source.File, c.Spec, slices.Concat(p.All, p.ControlPlane, p.Worker, []schema.Patch{{File: c.Spec.Secrets.File}}))
+		add(c.Source.File, c.Spec, slices.Concat(p.All, p.ControlPlane, p.Worker, []schema.Patch{{File: c.Spec.Secrets.File}, {File: c.Spec.NextSecrets().File}}))
 	}
 	for _, m := range fleet.Machines {
 		add(m.Source.File, m.Spec, m.Spec.Patches)

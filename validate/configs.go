@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -164,6 +165,12 @@ func (k *clusterConfigs) open(c *configs) {
 		})
 	case own != nil:
 		bundle, k.opened = own, true
+		if _, err := bundles.WithNext(own, c.fleet, k.spec, c.identities); err != nil { // It stops only a rotation.
+			k.findings = append(k.findings, Finding{
+				Rule: RuleConfig, Severity: Warning, Position: k.spec.Source.At("spec.secrets.file"), Kind: schema.KindCluster,
+				Name: k.spec.Metadata.Name, Cluster: k.spec.Metadata.Name, Message: err.Error(), cause: err.Error(),
+			})
+		}
 	}
 	k.checker = talos.NewChecker(k.spec, bundle, talos.RenderOptions{
 		Identities: c.identities,

@@ -127,6 +127,11 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 			p.request.Restore.LocalDataLoss, proposal.ConfirmLocalDataLoss = "accepted", true
 		}
 	}
+	if request.Kind == schema.OperationCARotation {
+		if err := p.prepareRotation(); err != nil {
+			return nil, err
+		}
+	}
 	taken, err := p.taken(ctx)
 	if err != nil {
 		return nil, err

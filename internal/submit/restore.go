@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/sealed"
@@ -80,6 +81,11 @@ func (p *preparer) openSecrets() (*talos.Bundle, *sealed.Identities, error) {
 		return nil, nil, err
 	}
 	p.Scrubber.Add(bundle.Scalars()...)
+	if p.state != nil {
+		if bundle, err = bundles.Select(bundle, p.state); err != nil {
+			return nil, nil, err
+		}
+	}
 	return bundle, identities, nil
 }
 

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/forecast"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -197,7 +197,7 @@ func (c *clusterPlan) count(m Machine) {
 func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	step := Step{Action: string(s.Event), Machine: s.Machine, Refused: c.clean(s.Refused)}
 	if s.Event == forecast.EventSnapshot {
-		step.Sentence = fmt.Sprintf("backup %s takes a snapshot", upgrade.BackupFor(in.Cluster).Metadata.Name)
+		step.Sentence = fmt.Sprintf("backup %s takes a snapshot", steps.ActiveBackup(in.Cluster).Metadata.Name)
 		return step
 	}
 	if s.Action == nil {

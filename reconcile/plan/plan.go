@@ -342,7 +342,8 @@ func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *talos
 		c.refuse("WrongBundle", "the secrets bundle has a different cluster ID or cluster secret, which would orphan every backup; restore the previous bundle")
 		return nil, nil, false, true, nil
 	}
-	return old, proposed, true, false, nil
+	old, proposed, blocked = c.rotationBundles(old, proposed)
+	return old, proposed, !blocked, blocked, nil
 }
 
 func (c *clusterPlan) refuse(reason, message string) {

@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -67,7 +67,7 @@ func (c *clusterPlan) upgradeNotes(in reconcile.Input, f reconcile.Forecast) {
 			continue
 		}
 		c.note("reverting this change stops the upgrade, but downgrades nothing that has finished")
-		if upgrade.BackupFor(in.Cluster) == nil {
+		if steps.ActiveBackup(in.Cluster) == nil {
 			c.note("the cluster has no active backup, so no snapshot is taken before the upgrade")
 		}
 		if s.PointOfNoReturn {

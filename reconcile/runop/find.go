@@ -40,6 +40,8 @@ type Request struct {
 	// Digest and Pause apply to resume and cancel. They default to the values in the state.
 	Digest string
 	Pause  int
+	// Authority, From and To identify the CAs of a rotation. They come from the secrets bundles.
+	Authority, From, To string
 	// Restore holds the options of a restore.
 	Restore RestoreRequest
 }

@@ -19,6 +19,7 @@ func TestWrite_EveryTypeAndOption(t *testing.T) {
 		t.Run(string(typ.Kind)+" "+typ.Action, func(t *testing.T) {
 			base := request(typ.Kind, typ.Action, targets[typ.Target], of("prod"))
 			base.Confirm, base.Digest, base.Pause = typ.Confirmation("prod", base.Target), strings.Repeat("a", 64), 1
+			base.Authority, base.From, base.To = "talos", base.Digest, strings.Repeat("c", 64)
 			base.Restore.Snapshot = schema.SnapshotRef{Name: "etcd-20261129T100000Z.snapshot.age", SHA256: base.Digest}
 			for _, option := range typ.Options {
 				if option.Default != "" {

@@ -26,6 +26,8 @@ type APIServer struct {
 	Started time.Time
 	Crashes bool
 	image   string
+	// CAs are those that the container started with, the issuing one first.
+	CAs []string
 	// Status is what Talos last fetched from the kubelet.
 	Status    talos.StaticPod
 	refreshed time.Time
@@ -43,7 +45,7 @@ func (m *Machine) StepAPIServer(now time.Time) {
 	}
 	if a.Running == 0 || a.Running != a.Revision && now.Sub(a.changed) >= podFetch+podGrace {
 		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer)
-		a.image = m.Active.Images.APIServer
+		a.image, a.CAs = m.Active.Images.APIServer, m.Active.kubernetesCAs
 		a.Crashes = a.Crashes || m.Cluster.imageFault(a.image) == ImageNeverReady
 	}
 	if now.Sub(a.refreshed) < statusRefresh {

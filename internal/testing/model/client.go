@@ -38,6 +38,8 @@ type Call struct {
 // Client is one process's access to a cluster. All hooks are optional.
 type Client struct {
 	Cluster *Cluster
+	// Bundle, if set, limits the client to servers whose CA it has.
+	Bundle *talos.Bundle
 	// Reach runs before each request and can delay or fail it. For Kubernetes, m is nil.
 	Reach func(ctx context.Context, m *Machine, what string) error
 	// Around wraps each mutating call. For Kubernetes, s is nil.
@@ -103,7 +105,12 @@ func (c Client) connect(ctx context.Context, target talos.Target, what string, t
 	if m == nil {
 		return errors.New("no route to host")
 	}
-	return c.request(ctx, m, what, timeout, func() error { return do(m) })
+	return c.request(ctx, m, what, timeout, func() error {
+		if m.Answers() && m.Stage != StageMaintenance && !c.reaches(talos.AuthorityTalos, m.TalosCAs()) {
+			return errUnknownAuthority
+		}
+		return do(m)
+	})
 }
 
 // Observe implements talos.Machines.

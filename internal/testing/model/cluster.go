@@ -30,7 +30,9 @@ type Cluster struct {
 	Synced     map[string]string
 	Syncs      int
 	DaemonSets DaemonSets
-	Storage    Storage
+	// PodsRestartedFor lists the Kubernetes CAs that the system pods were restarted for.
+	PodsRestartedFor []string
+	Storage          Storage
 	// Journal lists the mutating calls that succeeded.
 	Journal []Call
 
@@ -91,6 +93,7 @@ func (c *Cluster) Tick() {
 	}
 	for _, m := range c.Machines {
 		m.stepBoot()
+		m.askTrustd()
 		m.StepAPIServer(c.now())
 	}
 	c.Heartbeats()

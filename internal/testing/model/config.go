@@ -32,7 +32,8 @@ type Config struct {
 	Images   talos.Images
 
 	// apiServer changes when the API server's pod must restart.
-	apiServer string
+	apiServer               string
+	talosCAs, kubernetesCAs []string
 	// address is the static address, if any.
 	address  string
 	settings sync.Map // caches Has
@@ -56,7 +57,8 @@ func ParseConfig(data []byte) (*Config, error) {
 	}
 	parsed := &Config{Bytes: data, Provider: provider, Digest: digest, apiServer: fmt.Sprint(provider.K8sAPIServerConfig().ExtraArgs())}
 	parsed.Images = talos.ImagesOf(provider)
-	parsed.apiServer += parsed.Images.APIServer
+	parsed.talosCAs, parsed.kubernetesCAs = talos.CAsOf(provider, talos.AuthorityTalos), talos.CAsOf(provider, talos.AuthorityKubernetes)
+	parsed.apiServer += fmt.Sprint(parsed.Images.APIServer, parsed.kubernetesCAs)
 	for _, link := range provider.NetworkCommonLinkConfigs() {
 		for _, address := range link.Addresses() {
 			parsed.address = address.Address().Addr().String()

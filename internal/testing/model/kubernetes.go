@@ -48,7 +48,7 @@ func (c *Cluster) Heartbeats() {
 	}
 	for _, m := range c.Machines {
 		running := m.Powered && m.Stage == StageRunning && !m.Partitioned &&
-			!m.KubeletStarted.IsZero() && m.elapsed(DelayHeartbeat, m.KubeletStarted, 8*time.Second)
+			!m.KubeletStarted.IsZero() && m.elapsed(DelayHeartbeat, m.KubeletStarted, 8*time.Second) && m.kubeletAuthenticated()
 		if running && m.Node == nil && !c.scripted {
 			m.Register()
 		}
@@ -86,6 +86,9 @@ func (k Kubernetes) call(ctx context.Context, what string, do func() error) erro
 	return k.request(ctx, nil, what, time.Minute, func() error {
 		if !k.Cluster.Served() {
 			return unavailable(cmp.Or(k.Cluster.KubernetesDown, "no API server is ready"))
+		}
+		if k.Bundle != nil && k.Cluster.find(func(m *Machine) bool { return m.Serves() && k.reaches(talos.AuthorityKubernetes, m.API.CAs) }) == nil {
+			return unavailable(errUnknownAuthority.Error())
 		}
 		return do()
 	})

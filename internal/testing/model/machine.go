@@ -37,6 +37,7 @@ type Machine struct {
 	// Version and Schematic describe the installed Talos.
 	Version, Schematic string
 	installer
+	trust trust
 	// lease is the DHCP address, once a static one has replaced it.
 	lease string
 	// KeyRenewals counts the maintenance certificates that were replaced without a reboot.
@@ -186,6 +187,7 @@ func (m *Machine) BootUp() {
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
 	m.ServesUntil, m.KubeletStarted = time.Time{}, time.Time{}
 	clear(m.ExtraServices)
+	m.trust.fromTrustd, m.trust.askedWith = nil, nil
 	if m.Persistent == nil {
 		m.Enter(StageMaintenance, 0, nil)
 		return

@@ -3,6 +3,7 @@ package model
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -157,9 +158,9 @@ func (e *Etcd) raiseStorage(c *Cluster) {
 	e.Storage = max(e.Storage, oldest)
 }
 
-// activate makes a config the running one. A new image restarts the kubelet.
+// activate makes a config the running one. A new image or CA restarts the kubelet.
 func (m *Machine) activate(c *Config) {
-	if m.Active != nil && m.Active.Images.Kubelet != c.Images.Kubelet {
+	if m.Active != nil && (m.Active.Images.Kubelet != c.Images.Kubelet || !slices.Equal(m.Active.kubernetesCAs, c.kubernetesCAs)) {
 		m.KubeletStarted = m.now()
 	}
 	m.Active = c

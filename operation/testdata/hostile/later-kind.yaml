@@ -4,7 +4,7 @@ metadata:
   name: 20261129-reboot-w1
 spec:
   clusterRef: {name: prod, id: 1f3a9c0d2b4e6f78}
-  kind: ca-rotation
+  kind: from-a-later-release
   createdAt: 2026-11-29T10:00:00Z
   expiresAt: 2026-11-30T10:00:00Z
   node:

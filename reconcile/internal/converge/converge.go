@@ -76,14 +76,15 @@ func NextAction(d *steps.Decision) {
 		}
 	}
 	var upgrading upgrade.Result
-	if action == nil {
+	rotating := d.Next.Rotation != nil
+	if action == nil && !rotating {
 		upgrading = upgrade.Next(d)
 		if action = upgrading.Action; upgrading.None() {
 			upgrade.SnapshotForEtcdImage(d)
 			d.Manifests = upgrade.SyncManifests(d)
 		}
 	}
-	if l := d.Next.Lock; (action == nil || d.Next.Rollout != nil) && (!upgrading.Active || l != nil && l.Holder == core.LockRollout) {
+	if l := d.Next.Lock; !rotating && (action == nil || d.Next.Rollout != nil) && (!upgrading.Active || l != nil && l.Holder == core.LockRollout) {
 		roll, says := rollout(d)
 		d.Report(says)
 		if action == nil {

@@ -66,12 +66,19 @@ const (
 	ActCheckKubernetes ActionKind = "check-kubernetes"
 	// ActSyncManifests is a job that applies the bootstrap manifests.
 	ActSyncManifests ActionKind = "sync-manifests"
+	// ActTryCAs changes the CAs in the active config until Talos reverts it. ActSetCAs also stores them.
+	ActTryCAs ActionKind = "try-cas"
+	ActSetCAs ActionKind = "set-cas"
+	// ActProbeCAs is a job that succeeds once new connections show a stage of a CA rotation.
+	ActProbeCAs ActionKind = "probe-cas"
+	// ActRestartPods is a job that restarts the system pods with a new Kubernetes CA.
+	ActRestartPods ActionKind = "restart-pods"
 )
 
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
 	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller ||
-		k == ActCheckKubernetes || k == ActSyncManifests
+		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods
 }
 
 // Installs reports whether a call runs the Talos installer.
@@ -122,6 +129,9 @@ type Action struct {
 	Pulled string
 	// Reads are the machines whose resources a job reads.
 	Reads []talos.Target
+	// Stage is the stage of a CA rotation to set or verify, and Port that of the API server.
+	Stage talos.CAStage
+	Port  int
 }
 
 // Recipient returns the machine that receives the call.

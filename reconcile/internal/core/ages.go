@@ -104,6 +104,9 @@ func moments(s *statefile.State) map[timeMark]bool {
 			add(DrainMoment(u.Node.Machine, e), e.Since)
 		}
 	}
+	if r := s.Rotation; r != nil {
+		add(RotationMoment, r.Since)
+	}
 	gateMoments(s, add)
 	return all
 }

@@ -105,6 +105,7 @@ type Input struct {
 	Kubernetes     *KubernetesView
 	wantKubernetes bool
 	Gates          Gates
+	NextBundle     NextBundle
 	// Operations is nil if the decision should ignore signed operations.
 	Operations *Operations
 	// turn names the operation that comes before any other change.

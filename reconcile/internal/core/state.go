@@ -41,6 +41,9 @@ func CloneState(s *statefile.State) *statefile.State {
 			u.Node.Evacuation = clonePointer(u.Node.Evacuation)
 		}
 	}
+	if c.Rotation = clonePointer(s.Rotation); c.Rotation != nil {
+		c.Rotation.Proved = slices.Clone(s.Rotation.Proved)
+	}
 	c.Cordons = slices.Clone(s.Cordons)
 	c.GateWaits, c.Evictions = cloneGateWaits(s.GateWaits), slices.Clone(s.Evictions)
 	c.Operations = cloneOperations(s.Operations)

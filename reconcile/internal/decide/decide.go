@@ -30,6 +30,7 @@ func decide(d *steps.Decision) {
 	recordObservations(d)
 	converge.FollowRollback(d)
 	converge.AdoptEtcd(d.In, d.Next, d.Etcd)
+	ops.FollowRotation(d)
 	ops.Admit(d)
 	if reason, is := core.Paused(d.In.Cluster.Object.Metadata); is {
 		d.Cluster = core.Verdict{Reason: "Paused", Message: "the cluster is paused: " + cmp.Or(reason, "no reason given") + "; no changes are made"}
@@ -60,6 +61,12 @@ func decide(d *steps.Decision) {
 		first = nil // A tried config reverts unless it is confirmed soon.
 	}
 	act := ops.Run(d)
+	if d.Next.Rotation != nil {
+		for _, held := range first {
+			d.Verdicts[held.Machine] = core.Verdictf("Waiting", "%s is configured after the CA rotation", held.Machine)
+		}
+		first = nil
+	}
 	switch {
 	case len(first) > 0:
 		d.Plan.Actions = first

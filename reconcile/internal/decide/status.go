@@ -58,7 +58,7 @@ func writeStatus(d *steps.Decision) {
 	setReady(d, &d.Next.Ready, false, clusterStatus(d, ready, total, notReady))
 	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
 	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
-	awaitsOperator := slices.Contains([]string{"Paused", "OperationPaused", "ClockSkew", "GateBlocked", "ShutDown"}, d.Next.Ready.Reason)
+	awaitsOperator := slices.Contains([]string{"Paused", "OperationPaused", "ClockSkew", "GateBlocked", "ShutDown", "RotationUnfinished"}, d.Next.Ready.Reason)
 	if !d.Next.Ready.Status && !awaitsRemoval && !awaitsOperator {
 		d.Plan.Busy = true
 	}
@@ -78,6 +78,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; set spec.approved: true on one TalosMachine of role controlplane"}
 	case d.Etcd.Split != "":
 		return core.Verdict{Reason: "EtcdSplit", Message: d.Etcd.Split + "; no changes are made; inspect both, and restore one from a backup"}
+	case d.Next.Rotation != nil:
+		return ops.RotationVerdict(d)
 	case !gates.None():
 		return gates
 	case transition != "" && ready < total:
@@ -130,6 +132,9 @@ func statusSuffix(d *steps.Decision) string {
 	also := ""
 	if len(d.UnknownMembers) > 0 {
 		also = fmt.Sprintf("; unmanaged etcd members: %s", strings.Join(d.UnknownMembers, ", "))
+	}
+	if reminder := ops.RotationReminder(d); reminder != "" {
+		also += "; " + reminder
 	}
 	for _, paused := range ops.PausedOperations(d.Next) {
 		also += "; " + paused

@@ -151,6 +151,22 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
 		send: sendSyncManifests,
 	},
+	core.ActTryCAs: {
+		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		Mode: talos.ApplyTry, send: sendConfig,
+	},
+	core.ActSetCAs: {
+		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		Mode: talos.ApplyNoReboot, send: sendConfig,
+	},
+	core.ActProbeCAs: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: callTimeout,
+		send: sendProbeCAs,
+	},
+	core.ActRestartPods: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		send: sendRestartPods,
+	},
 	core.ActDeleteNode: {
 		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"node"}, timeout: callTimeout,
 		send: sendDeleteNode,

@@ -9,7 +9,6 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -183,7 +182,7 @@ func (c clusterShutdown) refresh() {
 
 // snapshot stores a snapshot if the cluster has an active backup and etcd responds.
 func (c clusterShutdown) snapshot() move {
-	b := upgrade.BackupFor(c.In.Cluster)
+	b := steps.ActiveBackup(c.In.Cluster)
 	waited := c.Op.Step == stepRequested
 	switch {
 	case b == nil:

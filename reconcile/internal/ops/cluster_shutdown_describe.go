@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -40,7 +40,7 @@ func describeClusterShutdown(d *description) {
 	if why := otherMachines(*d.spec.Shutdown, machines); why != "" {
 		d.block("%s", why)
 	}
-	if b := upgrade.BackupFor(d.cluster); b != nil {
+	if b := steps.ActiveBackup(d.cluster); b != nil {
 		d.step("the backup %s takes a snapshot, unless etcd is down", b.Metadata.Name)
 	} else {
 		d.warn("the cluster has no active backup, so no snapshot is taken first")

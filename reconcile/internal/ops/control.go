@@ -54,6 +54,9 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		}
 		return nil
 	}
+	if why := cannotCancelRotation(d.Next, op); why != "" {
+		return no(refusedIsRunning, "%s", why)
+	}
 	if atGates(op) || op.Phase == statefile.OperationShutDown && op.Shutdown != nil {
 		return nil
 	}

@@ -102,6 +102,9 @@ func (d *description) others() {
 	case schema.OperationPause, schema.OperationResume, schema.OperationCancel, schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
 		return
 	}
+	if why := heldByRotation(d.state, d.spec); why != "" {
+		d.block("%s", why)
+	}
 	for _, other := range d.state.Operations {
 		if !blocksOthers(other) {
 			continue

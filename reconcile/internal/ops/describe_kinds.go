@@ -96,6 +96,8 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 		d.turn(op)
 	case op.Phase == statefile.OperationShutDown && op.Shutdown != nil:
 		d.step("%s stops waiting for the machines to return; rollouts, backups and alerts resume", op.Name)
+	case cannotCancelRotation(d.state, op) != "":
+		d.block("%s", cannotCancelRotation(d.state, op))
 	case op.Phase == statefile.OperationShutDown:
 		d.block("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	case atGates(op):
@@ -104,6 +106,8 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 		d.block("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(op.Step, "starting"))
 	case op.Phase == statefile.OperationPending:
 		d.step("%s (%s) is cancelled before it starts", op.Name, about(op))
+	case d.state.Rotation != nil && d.state.Rotation.Operation == op.Digest && d.state.Rotation.Phase == statefile.RotationAccept:
+		d.step("%s (%s) is cancelled, and a config rollout removes the new CA from the machines that accept it", op.Name, about(op))
 	default:
 		d.step("%s (%s) is cancelled at %s; completed steps are not undone", op.Name, about(op), stepOf(op))
 	}

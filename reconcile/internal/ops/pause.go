@@ -40,6 +40,10 @@ func blocksOthers(op *statefile.OperationState) bool {
 	switch schema.OperationKind(op.Kind) {
 	case schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
 		return false
+	case schema.OperationCARotation:
+		if op.Phase == statefile.OperationPaused {
+			return false // heldByRotation lets only repairs through.
+		}
 	}
 	// A failed upgrade has its own guards, and its remedy is another operation.
 	return !op.Unchanged && (op.Action != schema.ActionUpgrade || op.Phase != statefile.OperationPaused) && !atGates(op)

@@ -344,6 +344,12 @@ func NextRestore(s Situation) move {
 	m := move{Step: cmp.Or(view.Step, StepPreparing)}
 	switch {
 	case view.Done:
+		podsNote, restarting := s.restartAfterRestore(view)
+		if restarting {
+			order.Marked = true
+			s.Plan.Restore, s.Op.Undo = order, string(recovery.UndoEnd)
+			return move{Step: stepRestartPods, Wait: "etcd is restored; " + restartingPods}
+		}
 		note, pending := s.snapshotAfter(view)
 		if pending {
 			order.Marked = true
@@ -351,7 +357,7 @@ func NextRestore(s Situation) move {
 			return move{Step: stepRequested, Wait: "etcd is restored; taking a snapshot of it"}
 		}
 		m = s.finishRestore(view)
-		m.Done += note
+		m.Done += note + podsNote
 	case view.Problem != "" && !s.Op.Marked:
 		m.Pause = NothingChanged + view.Problem
 	case view.Problem != "":

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // finishRestore records what a finished restore leaves behind, and ends its operation.
@@ -21,6 +23,24 @@ func (s Situation) finishRestore(view *core.RestoreView) move {
 		s.Next.Cordons = append(s.Next.Cordons, statefile.LeftCordon{Machine: name, Evacuation: view.Cordons[name]})
 	}
 	return move{Step: view.Step, Done: view.Say, cancelled: view.Cancelled}
+}
+
+// restartAfterRestore restarts the system pods after the restore of an older snapshot, which may
+// have given them the Kubernetes CA from before a rotation. A failure only adds a note.
+func (s Situation) restartAfterRestore(view *core.RestoreView) (note string, pending bool) {
+	if !s.Spec.EtcdRestore.AcceptOlder || view.Restored == nil || view.Cancelled || s.Op.Cancelling {
+		return "", false
+	}
+	result, limit := s.restartPods(s.Next.Cluster.CAs[talos.AuthorityKubernetes.Key()])
+	switch {
+	case result.Done && result.Output != "":
+		return "; " + result.Output, false
+	case result.Done:
+		return "", false
+	case s.Op.Step == stepRequested, s.Op.Step == stepRestartPods && s.Since() >= limit:
+		return fmt.Sprintf("; the system pods may not have restarted (%s): check them with kubectl", cmp.Or(result.Failure, "still rolling out")), false
+	}
+	return "", true
 }
 
 // snapshotAfter records the restore, which makes a snapshot due at every destination, and waits for

@@ -117,6 +117,9 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 		_, wait := proc.check(newSituation(d, op, spec))
 		return wait
 	}
+	if why := heldByRotation(d.Next, spec); why != "" {
+		return why
+	}
 	for _, other := range d.Next.Operations {
 		if other.Phase == statefile.OperationPaused && blocksOthers(other) && needsLock(d, other) {
 			return fmt.Sprintf("waiting for %s, which is paused (%s); cancel it with 'ichor run-op cancel %s', or resume it with '%s'", other.Name,

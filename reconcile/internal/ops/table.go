@@ -34,6 +34,7 @@ func procedures() map[operationKey]Procedure {
 		{kind: schema.OperationAdopt}:        {check: refuseAdopt, next: nextAdopt, describe: describeAdopt},
 		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster, describe: describeAdoptCluster},
 		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap, lock: true},
+		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, describe: describeRotation, lock: true, pausable: betweenMachines},
 		{kind: schema.OperationEtcdBackup}:   {check: refuseBackup, next: nextBackup, describe: describeBackup},
 		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, describe: describeRestore, lock: true},
 		{kind: schema.OperationShutdown}:     {check: checkClusterShutdown, next: nextClusterShutdown, describe: describeClusterShutdown, lock: true, pausable: always},
@@ -56,6 +57,8 @@ var SignedResolvers = map[core.ActionKind]func(Situation, statefile.Intent) step
 	core.ActRestartService: resolveRestartService,
 	core.ActDefragment:     resolveDefragment,
 	core.ActForfeit:        resolveForfeit,
+	core.ActTryCAs:         resolveCAs,
+	core.ActSetCAs:         resolveCAs,
 	core.ActDeleteNode:     resolveDeleteNode,
 }
 

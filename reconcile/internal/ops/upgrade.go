@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 )
@@ -54,7 +55,7 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 	d.step("%s pulls %s", name, node.Image)
 	if m != nil && core.IsControlPlane(m) {
 		d.away(name, "down", "until it is back")
-		if b := upgrade.BackupFor(d.cluster); b != nil {
+		if b := steps.ActiveBackup(d.cluster); b != nil {
 			d.step("backup %s takes a snapshot", b.Metadata.Name)
 		} else {
 			d.warn("the cluster has no active backup, so no snapshot is taken first")

@@ -81,7 +81,7 @@ func etcdChange(in *core.Input, next *statefile.State, name string) (from, to st
 func EtcdImageObjection(in *core.Input, next *statefile.State, name string) string {
 	from, to := etcdChange(in, next, name)
 	why := EtcdObjection(in, name, from, to)
-	if why == "" && minor(to) > minor(from) && BackupFor(in.Cluster) != nil && (next.Upgrade == nil || !strings.HasSuffix(next.Upgrade.Snapshot, etcdImageOccasion)) {
+	if why == "" && minor(to) > minor(from) && steps.ActiveBackup(in.Cluster) != nil && (next.Upgrade == nil || !strings.HasSuffix(next.Upgrade.Snapshot, etcdImageOccasion)) {
 		return "a snapshot must precede the move to etcd " + to
 	}
 	return why

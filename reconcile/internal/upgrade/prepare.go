@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -130,45 +129,21 @@ func pull(d *steps.Decision, c change, retry int) (string, Result) {
 	return "", working("pulling %s on %s", c.image, c.machine)
 }
 
-// BackupFor returns the backup that takes the snapshots before an upgrade, or nil.
-func BackupFor(c core.Cluster) *schema.TalosEtcdBackup {
-	for _, b := range c.Backups {
-		if !b.Spec.Suspend {
-			return b
-		}
-	}
-	return nil
-}
-
 // snapshot returns the zero Result once a snapshot is stored for the occasion, or if the cluster
 // has no backup.
 func snapshot(d *steps.Decision, occasion string) Result {
-	u, b := d.Next.Upgrade, BackupFor(d.In.Cluster)
+	u, b := d.Next.Upgrade, steps.ActiveBackup(d.In.Cluster)
 	key := fmt.Sprintf("%s%d:%s", statefile.UpgradeSnapshotPrefix, u.Since.UnixMilli(), occasion)
 	if b == nil || u.Snapshot == key {
 		return Result{}
 	}
-	name := b.Metadata.Name
-	memory := cmp.Or(d.In.State.Backups[name], &statefile.BackupState{})
-	failed := func(why string) Result {
+	switch p := steps.AwaitSnapshot(d, b.Metadata.Name, key); {
+	case p.Stuck != "":
 		return Result{Verdict: core.Verdictf("SnapshotFailed", "backup %s cannot take the snapshot before the upgrade: %s; repair the backup, or suspend it",
-			name, why)}
+			b.Metadata.Name, p.Stuck)}
+	case p.Wait != "":
+		return working("%s", p.Wait)
 	}
-	if hold := steps.BackupHold(d.In.Cluster, d.Next, *d.In); hold.Reason != "" {
-		return failed(hold.Message)
-	}
-	switch r := memory.Request; {
-	case r != nil && r.Done.IsZero():
-		if r.Started.IsZero() && d.In.Now.Sub(r.At) >= d.In.Timing.ComeBack {
-			return failed(memory.Ready.Message)
-		}
-	case r != nil && r.Digest == key && r.Stored():
-		u.Snapshot = key
-		return Result{}
-	case r != nil && r.Digest == key && d.In.Now.Sub(r.Done).Abs() < d.In.Timing.ComeBack:
-		return failed(r.Outcome)
-	case len(d.Plan.Backups) == 0:
-		d.Plan.Backups = []core.BackupOrder{{Backup: name, Digest: key, At: d.In.Timestamp()}}
-	}
-	return working("taking a snapshot (backup %s)", name)
+	u.Snapshot = key
+	return Result{}
 }

@@ -1,0 +1,213 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// A CA rotation moves every machine through three stages, and completes each everywhere before the
+// next. Machines one stage apart trust each other, so it can stop at any point.
+
+const (
+	stepRestartPods   = "restart pods"
+	stepSnapshotAfter = "final snapshot"
+)
+
+func signedRotation(spec schema.OperationSpec) talos.Rotation {
+	r := spec.CARotation
+	return talos.Rotation{Authority: talos.Authority(r.Authority), From: r.From, To: r.To}
+}
+
+func nextRotation(s Situation) move {
+	r := s.Next.Rotation
+	switch {
+	case r == nil || r.Operation != s.Op.Digest:
+		return s.startRotation()
+	case s.Op.FailureReason != "":
+		return s.pauseRotation(s.Op.FailureReason)
+	case r.Phase == statefile.RotationRestart:
+		return s.restartForRotation(r)
+	case r.Phase == statefile.RotationDone:
+		return s.finishRotation(r)
+	}
+	return s.rotateMachines(r)
+}
+
+// startRotation passes the gates, takes a snapshot and records the rotation. It changes no machine.
+func (s Situation) startRotation() move {
+	refuse, wait := checkRotation(s)
+	switch {
+	case refuse != "":
+		return move{Pause: refuse}
+	case wait != "":
+		return move{Wait: wait}
+	case s.In.Kubernetes == nil:
+		return move{needKubernetes: true}
+	}
+	if s.Next.Rotation != nil {
+		return s.takeOverRotation()
+	}
+	if s.Op.Step != stepRequested {
+		request := steps.GateRequest{Purpose: steps.ForComponent, Operation: s.Op.Digest, Skip: s.Spec.CARotation.SkipGates}
+		if p := steps.AwaitGates(s.Decision, s.Wanted[0], cordonOwner(s.Op), request); !p.Done() {
+			return move{Step: stepGates, Wait: p.Wait, Pause: p.Stuck}
+		}
+	}
+	switch p := s.rotationSnapshot("before"); {
+	case p.Stuck != "":
+		return move{Step: stepRequested, Pause: NothingChanged + p.Stuck + "; repair or suspend the backup, then resume this operation"}
+	case p.Wait != "":
+		return move{Step: stepRequested, Wait: p.Wait}
+	}
+	signed := s.Spec.CARotation
+	s.Next.Rotation = &statefile.CARotation{Authority: signed.Authority, From: signed.From, To: signed.To, Operation: s.Op.Digest}
+	return s.enterPhase(statefile.RotationAccept)
+}
+
+// takeOverRotation continues a rotation from what the machines show. The gates are not consulted,
+// because the unfinished rotation may be what closes them.
+func (s Situation) takeOverRotation() move {
+	r := s.Next.Rotation
+	if earlier := core.OperationOf(s.Next, r.Operation); earlier != nil && !earlier.Phase.Over() {
+		finish(s.Decision, earlier, statefile.OperationCancelled, "continued by "+s.Op.Name)
+	}
+	r.Operation = s.Op.Digest
+	return s.enterPhase(r.Phase)
+}
+
+// enterPhase stores a phase before any machine is changed for it.
+func (s Situation) enterPhase(phase statefile.RotationPhase) move {
+	setRotationPhase(s.Decision, phase)
+	switch phase {
+	case statefile.RotationRestart:
+		return move{Step: stepRestartPods, Wait: restartingPods}
+	case statefile.RotationDone:
+		return move{Step: stepSnapshotAfter, Wait: "every machine has dropped the old CA"}
+	}
+	return move{Step: string(phase), Wait: phaseGoal(s.Next.Rotation)}
+}
+
+func phaseGoal(r *statefile.CARotation) string {
+	goal := [...]string{talos.CAAccept: "accepting the new", talos.CAIssue: "switching to the new", talos.CADrop: "dropping the old"}
+	return fmt.Sprintf("%s %s CA", goal[bundles.StageOf(r.Phase)], bundles.RotationOf(r).Authority.Title())
+}
+
+// rotateMachines advances the phase on one machine at a time.
+func (s Situation) rotateMachines(r *statefile.CARotation) move {
+	names := rotationOrder(s.Decision, r)
+	if !slices.Contains(names, r.Machine) {
+		next := slices.IndexFunc(names, func(name string) bool { return !s.stillProved(r, name) })
+		if next < 0 {
+			return s.endPhase(r)
+		}
+		r.Machine, r.Since, r.Kubelet = names[next], s.In.Timestamp(), ""
+		// Appending to nil keeps an empty list in its decoded form.
+		r.Proved = append([]string(nil), slices.DeleteFunc(r.Proved, func(name string) bool { return name == r.Machine })...)
+	}
+	name := r.Machine
+	p := s.rotateMachine(r, name)
+	progress := fmt.Sprintf("%s (%d of %d machines done)", phaseGoal(r), len(r.Proved), len(names))
+	switch limit := s.In.Timing.ComeBack; {
+	case p.Done():
+		r.Proved, r.Machine, r.Kubelet = slices.Sorted(slices.Values(append(r.Proved, name))), "", ""
+		return move{Step: string(r.Phase), Wait: fmt.Sprintf("%s: %s is done", progress, name)}
+	case s.rotationAge(r) >= limit:
+		return s.pauseRotation(fmt.Sprintf("%s has not finished %s within %s: %s", name, phaseGoal(r), core.FormatDuration(limit),
+			cmp.Or(p.Wait, "its config does not keep the change")))
+	}
+	s.report(name, "Operating", fmt.Sprintf("%s is %s (operation %s)", name, phaseGoal(r), s.Op.Name))
+	if p.Act != nil {
+		p.Act.Why = progress + ": " + p.Act.Why
+		return move{Step: string(r.Phase), act: p.Act}
+	}
+	return move{Step: string(r.Phase), Wait: progress + ": " + p.Wait}
+}
+
+// rotationAge returns the time spent on the current machine or phase since the last resume.
+func (s Situation) rotationAge(r *statefile.CARotation) time.Duration {
+	return min(s.In.ElapsedAtLeast(core.RotationMoment, r.Since), s.Since())
+}
+
+func (s Situation) endPhase(r *statefile.CARotation) move {
+	if why := leftBehind(s.Decision); why != "" {
+		return s.pauseRotation(why)
+	}
+	switch {
+	case r.Phase == statefile.RotationAccept:
+		return s.enterPhase(statefile.RotationIssue)
+	case r.Phase == statefile.RotationDrop:
+		return s.enterPhase(statefile.RotationDone)
+	case bundles.RotationOf(r).Authority == talos.AuthorityKubernetes:
+		return s.enterPhase(statefile.RotationRestart)
+	}
+	return s.enterPhase(statefile.RotationDrop)
+}
+
+func (s Situation) pauseRotation(why string) move {
+	return move{Pause: why + "; the rotation is safe to leave paused: repair or remove the machine, then resume this operation"}
+}
+
+const restartingPods = "restarting kube-proxy, the CNI and CoreDNS with the current Kubernetes CA"
+
+// restartPods returns the result of the job that restarts the system pods for a Kubernetes CA, and
+// how long that may take. DaemonSets restart one node at a time.
+func (s Situation) restartPods(fingerprint string) (core.JobResult, time.Duration) {
+	job := core.Action{Kind: core.ActRestartPods, Digest: fingerprint, Attempt: s.Op.Pause + 1, Operation: s.Op.Digest}
+	return s.In.Job(job), s.In.Timing.Return + time.Duration(len(s.In.Cluster.Machines))*s.In.Timing.Quiet
+}
+
+func (s Situation) restartForRotation(r *statefile.CARotation) move {
+	result, limit := s.restartPods(r.To)
+	switch {
+	case result.Done:
+		r.OlderPods = result.Output
+		return s.enterPhase(statefile.RotationDrop)
+	case s.rotationAge(r) >= limit:
+		return move{Pause: fmt.Sprintf("the system pods have not restarted within %s: %s; fix the cause, then resume this operation",
+			core.FormatDuration(limit), cmp.Or(result.Failure, "they are still rolling out"))}
+	case result.Failure != "":
+		return move{Step: stepRestartPods, Wait: restartingPods + ": " + result.Failure}
+	}
+	return move{Step: stepRestartPods, Wait: restartingPods}
+}
+
+// finishRotation takes the first snapshot with the new CA. A failure only adds a note.
+func (s Situation) finishRotation(r *statefile.CARotation) move {
+	p := s.rotationSnapshot("after")
+	if p.Wait != "" {
+		return move{Step: stepSnapshotAfter, Wait: p.Wait}
+	}
+	done := fmt.Sprintf("rotated the %s CA on %s, and certificates from the old CA are refused; %s", bundles.RotationOf(r).Authority.Title(),
+		plural.Of(len(rotationOrder(s.Decision, r)), "machine", "machines"), finishHint(s.In.Cluster))
+	if r.OlderPods != "" {
+		done += "; " + r.OlderPods
+	}
+	if p.Stuck != "" {
+		done += "; " + p.Stuck + ": run 'ichor backup now'"
+	}
+	s.Next.Rotation = nil
+	return move{Step: stepSnapshotAfter, Done: done}
+}
+
+// rotationSnapshot is done at once if the cluster has no backup. A resume requests another snapshot.
+func (s Situation) rotationSnapshot(when string) steps.Progress {
+	b := steps.ActiveBackup(s.In.Cluster)
+	if b == nil {
+		return steps.Progress{}
+	}
+	p := steps.AwaitSnapshot(s.Decision, b.Metadata.Name, fmt.Sprintf("rotation:%.12s:%d:%s", s.Op.Digest, s.Op.Pause, when))
+	if p.Stuck != "" {
+		p.Stuck = fmt.Sprintf("backup %s cannot take the snapshot %s the rotation (%s)", b.Metadata.Name, when, p.Stuck)
+	}
+	return p
+}

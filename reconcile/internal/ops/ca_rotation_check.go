@@ -1,0 +1,147 @@
+package ops
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// checkRotation requires the signed bundles, and that every machine that trusts the old CA can be
+// changed. One that is left out would be cut off.
+func checkRotation(s Situation) (refuse, wait string) {
+	if s.In.NextBundle.Stale {
+		return "", "reading the secrets bundles of the new commit"
+	}
+	s.In.RequestKubernetes()
+	for _, check := range []func() string{s.checkBundles, s.checkRotatingMachines, s.checkIdle} {
+		if why := check(); why != "" {
+			return NothingChanged + why, ""
+		}
+	}
+	return "", ""
+}
+
+func (s Situation) checkBundles() string {
+	signed, next, cluster := signedRotation(s.Spec), s.In.NextBundle, s.In.Cluster
+	switch {
+	case s.Spec.CARotation.Confirm != cluster.Name():
+		return fmt.Sprintf("a CA rotation must have confirm: %s, the cluster's name", cluster.Name())
+	case s.Next.Rotation == nil && s.Next.Cluster.CAs[signed.Authority.Key()] == signed.To:
+		return "the machines already use the new CA; cancel this operation"
+	case next.Problem != "":
+		return next.Problem
+	case next.Rotation == talos.Rotation{}:
+		return fmt.Sprintf("commit %.12s has no next secrets bundle (%s); merge it, then resume this operation", cluster.Commit, cluster.Object.Spec.NextSecrets().File)
+	case next.Rotation != signed:
+		return fmt.Sprintf("the bundles in Git rotate the %s CA from %.12s to %.12s, which is not what was signed; cancel this operation and sign a new one",
+			next.Rotation.Authority.Title(), next.Rotation.From, next.Rotation.To)
+	}
+	return ""
+}
+
+func (s Situation) checkRotatingMachines() string {
+	signed := signedRotation(s.Spec)
+	// The effects of an unfinished rotation must not prevent its completion.
+	mustBeHealthy := signed.Authority == talos.AuthorityKubernetes && s.Next.Rotation == nil
+	for _, m := range s.InOrder() {
+		name := m.Metadata.Name
+		memory := s.Next.Machines[name]
+		seen, observed := s.In.Observed(name)
+		switch {
+		case observed && seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == seen.Fingerprint:
+			return name + " is being installed; resume this operation once it is Ready"
+		case !rotates(s.Decision, name) && (observed || memory.Removed || !m.Spec.Approved):
+			continue
+		}
+		seen, _, why := s.rotatable(signed, name)
+		switch {
+		case why != "":
+			return why + "; every machine must take part, so repair or remove it, then resume this operation"
+		case s.Next.Rotation == nil && (unsettledConfig(seen) || memory.StagedDigest != ""):
+			return stagedConfig(name)
+		case signed.Authority == talos.AuthorityKubernetes && seen.APIServer.Blocked:
+			return fmt.Sprintf("the agent cannot connect to the API server on %s, so it could not verify the new CA; allow the agent through the firewall", name)
+		case mustBeHealthy && !core.RunsReady(seen):
+			return fmt.Sprintf("%s is not Ready: %s", name, core.Unhealthy(s.In, s.Next, name))
+		}
+	}
+	if view := s.In.Kubernetes; view != nil && view.Problem != "" && mustBeHealthy {
+		return view.Problem
+	}
+	return leftBehind(s.Decision)
+}
+
+func (s Situation) checkIdle() string {
+	switch u, r := s.Next.Upgrade, s.Next.Rollout; {
+	case s.Next.Rotation != nil:
+		return ""
+	case len(s.Wanted) == 0 || s.Next.Bootstrap == nil || s.Next.Bootstrap.Done.IsZero():
+		return "etcd is not bootstrapped yet"
+	case u != nil && (u.Reason != "" || u.Node != nil || u.Component != nil):
+		return "an upgrade is in progress; resume this operation once it has finished, or revert it"
+	case r != nil:
+		return fmt.Sprintf("a config change on %s has not finished; correct or revert the commit, then resume this operation", r.Machine)
+	}
+	return ""
+}
+
+// rotates reports whether a machine in Git has, or may have, a config.
+func rotates(d *steps.Decision, name string) bool {
+	memory := d.Next.Machines[name]
+	if seen, observed := d.In.Observed(name); observed {
+		return seen.Mode == talos.ModeConfigured && !memory.Removed
+	}
+	return !memory.Removed && (memory.Managed || memory.ConfigSentFor != "")
+}
+
+// rotationOrder returns the machines of a phase, in order.
+func rotationOrder(d *steps.Decision, r *statefile.CARotation) []string {
+	var controlPlanes, workers []string
+	for _, m := range d.InOrder() {
+		switch name := m.Metadata.Name; {
+		case !rotates(d, name):
+		case core.IsControlPlane(m):
+			controlPlanes = append(controlPlanes, name)
+		default:
+			workers = append(workers, name)
+		}
+	}
+	// A kubelet keeps its certificate until its own machine drops the old CA, so API servers must
+	// drop it last. They also switch last, because pods fail from then until they are restarted.
+	if talos.Authority(r.Authority) == talos.AuthorityKubernetes && r.Phase != statefile.RotationAccept {
+		return append(workers, controlPlanes...)
+	}
+	// Workers get their Talos certificates and CAs from the control planes.
+	return append(controlPlanes, workers...)
+}
+
+// leftBehind describes members of the cluster that Git does not declare, or returns "".
+func leftBehind(d *steps.Decision) string {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(d.Next.Machines)) {
+		if memory := d.Next.Machines[name]; d.In.Cluster.Machine(name) == nil && memory.Managed && !memory.Removed {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 && d.Next.Rotation == nil {
+		names = slices.Clone(d.UnknownMembers)
+		if view := d.In.Kubernetes; view != nil {
+			for _, node := range view.Strangers {
+				if node.Ready == kube.Yes {
+					names = append(names, "Node "+node.Name)
+				}
+			}
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the rotation would cut off machines that are not in Git (%s); declare or remove them first", strings.Join(names, ", "))
+}

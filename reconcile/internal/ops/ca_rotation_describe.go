@@ -1,0 +1,77 @@
+package ops
+
+import (
+	"maps"
+	"slices"
+
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/healthgate"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/talos"
+)
+
+func describeRotation(d *description) {
+	signed := signedRotation(d.spec)
+	d.rotationBlockers(signed)
+	b := steps.ActiveBackup(d.cluster)
+	if d.state != nil && d.state.Rotation != nil {
+		d.step("continue the unfinished rotation in phase %s; finished phases are not repeated", d.state.Rotation.Phase)
+	} else {
+		d.step("check that every configured machine responds, and that no upgrade or config change is in progress")
+		if gates := healthgate.Names(d.cluster.Object.Spec.Rollout); gates != "" && d.spec.CARotation.SkipGates {
+			d.warn("these health gates are skipped: %s", gates)
+		} else if gates != "" {
+			d.step("wait for the health gates (%s)", gates)
+		}
+		if b != nil {
+			d.step("take a snapshot (backup %s)", b.Metadata.Name)
+		}
+	}
+	ca := signed.Authority.Title()
+	d.step("accept: every machine also trusts the new %s CA (%.12s); this is the last phase that can be cancelled", ca, signed.To)
+	d.step("issue: the new CA issues all certificates")
+	if signed.Authority == talos.AuthorityKubernetes {
+		d.step("restart kube-proxy, the CNI and CoreDNS")
+	}
+	d.step("drop: every machine stops trusting the old CA (%.12s)", signed.From)
+	if b != nil {
+		d.step("take another snapshot")
+	} else {
+		d.warn("the cluster has no active backup, so no snapshot is taken")
+	}
+	d.step("afterwards, %s", finishHint(d.cluster))
+	if signed.Authority == talos.AuthorityKubernetes {
+		d.warn("every existing kubeconfig stops working")
+		d.warn("each kubelet and API server restarts three times, one machine at a time; no machine reboots")
+		d.warn("running pods trust only the old CA: those that call the Kubernetes API fail until they restart, and the result lists them")
+	} else {
+		d.warn("every existing talosconfig stops working; no machine reboots")
+	}
+	d.warn("config changes, upgrades and new machines wait, and restoring an earlier snapshot needs --accept-older")
+	d.warn("this revokes leaked client certificates, but not a leaked secrets bundle, whose tokens and other keys stay valid")
+}
+
+// rotationBlockers adds what the state shows of the agent's checks.
+func (d *description) rotationBlockers(signed talos.Rotation) {
+	if d.state == nil {
+		return
+	}
+	switch r, current := d.state.Rotation, d.state.Cluster.CAs[signed.Authority.Key()]; {
+	case r != nil && bundles.RotationOf(r) != signed:
+		d.block("another rotation is unfinished (the %s CA, to %.12s); restore its secrets bundles in Git", bundles.RotationOf(r).Authority.Title(), r.To)
+	case r != nil:
+	case current == signed.To:
+		d.block("the machines already use the new CA; %s", finishHint(d.cluster))
+	case current != signed.From:
+		d.block("the machines use the %s CA %.12s, and the secrets bundle in Git has %.12s", signed.Authority.Title(), current, signed.From)
+	case d.state.Upgrade != nil && d.state.Upgrade.Reason != "":
+		d.block("an upgrade is in progress; wait until it has finished, or revert it")
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.state.Machines)) {
+		m := d.state.Machines[name]
+		if slices.Contains([]string{"Unreachable", "WrongMachine", "Paused", "Adopting", "ManagedElsewhere", "ForeignConfig"}, m.Ready.Reason) ||
+			m.Ready.Reason == "Unmanaged" && m.Managed && !m.Removed {
+			d.block("every machine must take part, but %s", m.Ready.Message)
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// setRotationPhase starts a phase, and records the CA that issues certificates in it.
+func setRotationPhase(d *steps.Decision, phase statefile.RotationPhase) {
+	r := d.Next.Rotation
+	r.Phase, r.Since, r.Proved, r.Machine, r.Kubelet = phase, d.In.Timestamp(), nil, "", ""
+	if bundles.StageOf(phase) >= talos.CAIssue {
+		d.Next.Cluster.CAs = maps.Clone(d.Next.Cluster.CAs)
+		d.Next.Cluster.CAs[talos.Authority(r.Authority).Key()] = r.To
+	}
+}
+
+// FollowRotation maintains the record of a rotation that no operation drives: one that was
+// cancelled, or that the machines show after the state was lost.
+func FollowRotation(d *steps.Decision) {
+	if r := d.Next.Rotation; r != nil && r.Operation != "" {
+		op := core.OperationOf(d.Next, r.Operation)
+		switch {
+		case op != nil && !op.Phase.Over():
+			return
+		case r.Phase == statefile.RotationDone, r.Phase == statefile.RotationAccept && op != nil && op.Phase == statefile.OperationCancelled:
+			d.Next.Rotation = nil // An ordinary rollout removes a CA that is only accepted.
+			return
+		}
+		r.Operation = ""
+	}
+	rotation := d.In.NextBundle.Rotation
+	if d.In.NextBundle.Stale || rotation == (talos.Rotation{}) || d.Next.Rotation == nil && rotated(d) {
+		return
+	}
+	if shown := shownStage(d, rotation); shown > talos.CAOld && (d.Next.Rotation == nil || shown > bundles.StageOf(d.Next.Rotation.Phase)) {
+		d.Next.Rotation = &statefile.CARotation{Authority: string(rotation.Authority), From: rotation.From, To: rotation.To}
+		setRotationPhase(d, statefile.RotationPhase(shown.String()))
+	}
+	if r := d.Next.Rotation; r != nil && r.Phase == statefile.RotationDrop && !slices.ContainsFunc(rotationOrder(d, r), func(name string) bool {
+		seen, _ := d.In.Observed(name)
+		at, _ := rotation.StageOf(seen.Active)
+		return at != talos.CADrop || unsettledConfig(seen)
+	}) {
+		d.Next.Rotation = nil
+	}
+}
+
+// shownStage returns the furthest stage of a control plane. Workers are not trusted with this.
+func shownStage(d *steps.Decision, rotation talos.Rotation) (furthest talos.CAStage) {
+	for _, m := range d.In.Cluster.Machines {
+		seen, _ := d.In.Observed(m.Metadata.Name)
+		if !core.IsControlPlane(m) {
+			continue
+		}
+		if at, _ := rotation.StageOf(seen.Active); !core.LeftAccepting(d.In.State, m.Metadata.Name, at) {
+			furthest = max(furthest, at)
+		}
+	}
+	return furthest
+}
+
+// rotated reports whether the CA of the next bundle issues certificates.
+func rotated(d *steps.Decision) bool {
+	r := d.In.NextBundle.Rotation
+	return r.To != "" && d.Next.Cluster.CAs[r.Authority.Key()] == r.To
+}
+
+func finishHint(c core.Cluster) string {
+	return fmt.Sprintf("run 'ichor secrets rotate --finish --cluster %s' and merge the result", c.Name())
+}
+
+// RotationVerdict returns the status of a cluster whose CA is being rotated, or the zero Verdict.
+func RotationVerdict(d *steps.Decision) core.Verdict {
+	r := d.Next.Rotation
+	if r == nil {
+		return core.Verdict{}
+	}
+	ca, name := bundles.RotationOf(r).Authority.Title(), d.In.Cluster.Name()
+	switch op := core.OperationOf(d.Next, r.Operation); {
+	case op != nil && op.Phase == statefile.OperationPaused:
+		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and config changes wait: %s; to continue, run '%s'",
+			ca, r.Phase, op.FailureReason, resumeCommand(d.In.Cluster, op))
+	case op != nil:
+		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Message)
+	}
+	return core.Verdictf("RotationUnfinished", "a rotation of the %s CA stopped in phase %s, and config changes wait; "+
+		"to continue, run 'ichor run-op ca-rotation --cluster %s --confirm %[3]s'", ca, r.Phase, name)
+}
+
+// RotationReminder returns what is left to do in Git after a rotation, or "".
+func RotationReminder(d *steps.Decision) string {
+	if d.Next.Rotation != nil || d.In.NextBundle.Stale || !rotated(d) {
+		return ""
+	}
+	return fmt.Sprintf("the %s CA was rotated: %s", d.In.NextBundle.Rotation.Authority.Title(), finishHint(d.In.Cluster))
+}
+
+// heldByRotation returns why an operation that needs the cluster lock must wait for an unfinished
+// rotation, or "". Operations that can repair what stopped the rotation go ahead.
+func heldByRotation(s *statefile.State, spec schema.OperationSpec) string {
+	repairs := spec.Node != nil && slices.Contains([]string{schema.ActionReboot, schema.ActionRemove, schema.ActionRestartService}, spec.Node.Action)
+	if s.Rotation == nil || repairs || spec.EtcdRestore != nil || spec.CARotation != nil {
+		return ""
+	}
+	return fmt.Sprintf("the rotation of the %s CA must finish first", bundles.RotationOf(s.Rotation).Authority.Title())
+}
+
+// cannotCancelRotation returns why an operation's rotation can only go forward, or "".
+func cannotCancelRotation(s *statefile.State, op *statefile.OperationState) string {
+	r := cmp.Or(s.Rotation, &statefile.CARotation{})
+	if r.Operation != op.Digest || r.Phase == statefile.RotationAccept || r.Phase == statefile.RotationDone {
+		return ""
+	}
+	return fmt.Sprintf("%s cannot be cancelled in phase %s, because machines already use the new CA; resume it instead", op.Name, r.Phase)
+}

@@ -1,0 +1,32 @@
+package plan
+
+import (
+	"maps"
+
+	"ichor.maesh.dev/talos"
+)
+
+// rotationBundles explains a change of CAs in Git, and returns the bundles to render both sides
+// with. Such a change never rolls out: a signed operation does that, or the agent refuses it.
+func (c *clusterPlan) rotationBundles(old, proposed *talos.Bundle) (before, after *talos.Bundle, refused bool) {
+	was, is := old.Rotation(), proposed.Rotation()
+	switch {
+	case maps.Equal(old.CAs(), proposed.CAs()):
+		if was != is && was != (talos.Rotation{}) {
+			c.note("this removes the next secrets bundle; the agent refuses that once a rotation to it has started")
+		}
+		if was != is && is != (talos.Rotation{}) {
+			c.note("this adds a new %s CA, which no machine uses until you run 'ichor run-op ca-rotation'", is.Authority.Title())
+		}
+		return old, proposed, false
+	case maps.Equal(old.Rotated().CAs(), proposed.CAs()):
+		c.note("this finishes the rotation of the %s CA; the agent refuses it until the rotation has completed", was.Authority.Title())
+		return proposed, proposed, false
+	case maps.Equal(old.CAs(), proposed.Rotated().CAs()):
+		c.note("this puts the previous %s CA back into Git; the machines keep the current one", is.Authority.Title())
+		return old, old, false
+	}
+	c.refuse("WrongBundle", "the secrets bundle has different CAs, which would make the machines unreachable; "+
+		"restore the previous bundle, and change a CA only with 'ichor secrets rotate'")
+	return nil, nil, true
+}
