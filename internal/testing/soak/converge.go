@@ -69,6 +69,7 @@ func (r *run) person() {
 		r.seeToCount(c, state)
 		r.seeToRollout(c, state)
 		r.seeToUpgrade(c, state)
+		r.seeToRotation(c, state)
 		r.seeToMachines(c, state)
 	}
 }
@@ -127,6 +128,9 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 		resume := op.Pause <= 1 && r.lot.IntN(2) == 0
 		if op.Kind == kindRestore {
 			resume = op.Pause <= 3 && (op.Marked || r.takeIn(c, op))
+		}
+		if rotation := state.Rotation; rotation != nil && rotation.Operation == op.Digest && rotation.Phase != statefile.RotationAccept {
+			resume = true // It cannot be cancelled any more.
 		}
 		r.control(c, op, resume, ": "+op.FailureReason)
 	}
@@ -292,6 +296,9 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 		if !op.Phase.Over() {
 			left = append(left, fmt.Sprintf("%s %s is %s (%s): %s %s", op.Name, op.Action, op.Phase, op.Step, op.Message, op.FailureReason))
 		}
+	}
+	if c.rotations.pending && s.Cluster.CAs[c.rotations.next().Authority.Key()] == c.rotations.next().To {
+		left = append(left, "its rotation is not finished in Git")
 	}
 	if c.lower != 0 {
 		left = append(left, fmt.Sprintf("its count is to be %d again", c.lower))

@@ -41,8 +41,10 @@ type wantedCluster struct {
 	// backups says that snapshots of its etcd are taken.
 	backups bool
 	// versions and contract are empty for the defaults.
-	versions versions
-	contract string
+	versions  versions
+	contract  string
+	keepLast  int // zero for keptSnapshots
+	rotations rotations
 }
 
 // backupName is what each cluster's backup is called.
@@ -95,6 +97,7 @@ func (f *fleet) files() map[string]string {
 	for _, c := range f.clusters {
 		folder := "clusters/" + c.c.Name + "/"
 		files[folder+"secrets.age"] = c.c.keys.Sealed
+		c.rotations.write(files, folder)
 		files[folder+"all.yaml"] = c.patch()
 		files[folder+"controlplane.yaml"] = c.controlPlanePatch()
 		bump := strings.NewReplacer(upgradePath[0].talos, c.declared().talos, upgradePath[0].kubernetes, c.declared().kubernetes,
@@ -114,7 +117,7 @@ spec:
   destination:
     s3: {endpoint: https://s3.example.com, region: eu-1, bucket: backups, prefix: %s}
   retention: {keepLast: %d}
-`, backupName, c.c.Name, c.c.Name, keptSnapshots)
+`, backupName, c.c.Name, c.c.Name, cmp.Or(c.keepLast, keptSnapshots))
 		}
 		for _, name := range c.names() {
 			m := c.machines[name]

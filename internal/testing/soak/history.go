@@ -19,7 +19,7 @@ type event struct {
 func events() []event {
 	return []event{
 		{6, (*run).pushLive}, {4, (*run).pushReboot}, {2, (*run).pushBad}, {2, (*run).pushOverCap}, {2, (*run).pushSpoiled}, {2, (*run).pushGrow}, {1, (*run).pushShrink},
-		{2, (*run).pushWorker}, {2, (*run).renew}, {3, (*run).pushUpgrade}, {3, (*run).pushRevert},
+		{2, (*run).pushWorker}, {2, (*run).renew}, {3, (*run).pushUpgrade}, {3, (*run).pushRevert}, {3, (*run).rotate},
 		{7, (*run).signReboot}, {3, (*run).signShutdown}, {2, (*run).signRestart}, {2, (*run).signDefrag}, {2, (*run).signForfeit}, {3, (*run).signRemove},
 		{3, (*run).signControl}, {3, (*run).signForged},
 		{2, (*run).shutDownCluster}, {4, (*run).signPause},

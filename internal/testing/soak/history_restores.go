@@ -111,6 +111,9 @@ func (r *run) restore(c *wantedCluster, nth int, why string) bool {
 	if without != "" {
 		body += "    without:\n" + without
 	}
+	if c.rotations.steps != nil {
+		body += "    acceptOlder: true\n"
+	}
 	name, digest := r.signed(c.c, body, true, time.Hour)
 	r.locked(func() { r.w.monitor.restores[digest] = counts.Keys })
 	r.push(fmt.Sprintf("%s: restore %s from %s, which has %d keys%s", name, c.c.Name, s.Name, counts.Keys, why))

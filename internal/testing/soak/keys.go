@@ -36,6 +36,8 @@ type ClusterKeys struct {
 	Owner backup.Owner
 	// Sealed is the text of its secrets.age.
 	Sealed string
+	// rotations are two sequences of bundles that follow Bundle, by the CA that is rotated first.
+	rotations map[talos.Authority][]nextBundle
 }
 
 // clusterNames are the clusters that a history may have.
@@ -72,7 +74,11 @@ func allowing(signers ...ssh.Signer) (*operation.AllowedSigners, error) {
 }
 
 func newClusterKeys(key fleettest.Key, bundle *talos.Bundle) *ClusterKeys {
-	return &ClusterKeys{Bundle: bundle, ID: fleettest.ID(bundle), Sealer: fleettest.Sealer(bundle), Owner: fleettest.Owner(bundle), Sealed: key.EncryptBundle(bundle)}
+	return &ClusterKeys{Bundle: bundle, ID: fleettest.ID(bundle), Sealer: fleettest.Sealer(bundle), Owner: fleettest.Owner(bundle), Sealed: key.EncryptBundle(bundle),
+		rotations: map[talos.Authority][]nextBundle{
+			talos.AuthorityTalos:      newRotations(key, bundle, talos.AuthorityTalos, talos.AuthorityKubernetes),
+			talos.AuthorityKubernetes: newRotations(key, bundle, talos.AuthorityKubernetes, talos.AuthorityTalos),
+		}}
 }
 
 func newSigner() (ssh.Signer, error) {

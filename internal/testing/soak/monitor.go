@@ -149,6 +149,7 @@ func (o *monitor) accepted(p *process, t taken) {
 		}
 	}
 	o.upgrades(t, i, state, what)
+	o.rotations(t, state, what)
 	if t.Action == "legacy-upgrade" {
 		t.Action = "reboot"
 	}
@@ -160,10 +161,13 @@ func (o *monitor) accepted(p *process, t taken) {
 	o.workers(t, what)
 }
 
+// configEdits maps the intents that edit a config to the calls that a machine sees.
+var configEdits = map[string]string{"set-image": "config-confirm", "set-cas": "config-confirm", "try-cas": "config-try"}
+
 // explains finds the intent of a call: the newest for this machine in this boot that has this action.
 func (o *monitor) explains(t taken, state *statefile.State) *meant {
 	fits := func(i *meant) bool {
-		if i.cluster != t.Machine.Cluster.Name || i.Action != t.Action && (i.Action != "set-image" || t.Action != "config-confirm") {
+		if i.cluster != t.Machine.Cluster.Name || cmp.Or(configEdits[i.Action], i.Action) != t.Action {
 			return false
 		}
 		if t.Action == "delete-node" {
@@ -342,7 +346,7 @@ func (o *monitor) operations(what, cluster string, before, after *statefile.Stat
 			o.breach("%s has %s refused without a reason", what, op.Name)
 		}
 		if op.Phase == statefile.OperationCompleted && (was == nil || was.Phase != statefile.OperationCompleted) {
-			if why := cmp.Or(o.undone(cluster, op), o.notReturned(cluster, was)); why != "" {
+			if why := cmp.Or(o.undone(cluster, op, after), o.notReturned(cluster, was)); why != "" {
 				o.breach("%s says that %s is completed (%s), and %s", what, op.Name, op.Message, why)
 			}
 		}
@@ -350,7 +354,10 @@ func (o *monitor) operations(what, cluster string, before, after *statefile.Stat
 }
 
 // undone says what an operation that is said to be completed has not done.
-func (o *monitor) undone(cluster string, op *statefile.OperationState) string {
+func (o *monitor) undone(cluster string, op *statefile.OperationState, state *statefile.State) string {
+	if op.Kind == kindRotation {
+		return o.unrotated(cluster, state)
+	}
 	if op.Kind == kindRestore {
 		return o.unrestored(cluster, op)
 	}

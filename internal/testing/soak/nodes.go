@@ -21,6 +21,8 @@ type route struct {
 	c *cluster
 	// restore marks the calls of a restore, whose intents are in the marker.
 	restore bool
+	// bundle has the CAs that the process trusts.
+	bundle *talos.Bundle
 }
 
 // session is a connection as a sabotage sees it.
@@ -30,7 +32,7 @@ type session struct {
 }
 
 func (r route) client() model.Client {
-	return model.Client{Cluster: r.c.Cluster, Reach: r.reach, Around: r.around, Accepted: r.accepted, View: r.p.w.see}
+	return model.Client{Cluster: r.c.Cluster, Bundle: r.bundle, Reach: r.reach, Around: r.around, Accepted: r.accepted, View: r.p.w.see}
 }
 
 func (r route) reach(ctx context.Context, m *model.Machine, what string) error {
@@ -148,5 +150,5 @@ func (n hostNodes[S]) Observe(ctx context.Context, target talos.Target) talos.Ob
 }
 
 func (n hostNodes[S]) Recovery() recovery.Nodes {
-	return nodesOf[recovery.Session](route{n.route.p, n.route.c, true})
+	return nodesOf[recovery.Session](route{n.route.p, n.route.c, true, n.route.bundle})
 }

@@ -290,10 +290,10 @@ func (p *process) config() reconcile.Config {
 			return statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: fleettest.Sealer(bundle), WriterID: p.id, Clock: wall})
 		},
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
-			return nodesOf[reconcile.Session](route{p: p, c: w.clusterOf(bundle)})
+			return nodesOf[reconcile.Session](route{p: p, c: w.clusterOf(bundle), bundle: bundle})
 		},
 		OpenKubernetes: func(bundle *talos.Bundle, _ []string) (reconcile.Kubernetes, error) {
-			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle)}.client()}, nil
+			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle), bundle: bundle}.client()}, nil
 		},
 		Backups: p.backups(), NodeName: h.nodeName(),
 		Inbox: func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, false, nil },

@@ -282,7 +282,11 @@ func (r *run) secrets() {
 		texts["the object "+key] = string(data)
 	}
 	for _, keys := range r.keys.Clusters[:len(r.w.clusters)] {
-		for _, secret := range keys.Bundle.Scalars() {
+		secrets := keys.Bundle.Scalars()
+		for _, steps := range keys.rotations {
+			secrets = append(secrets, steps[len(steps)-1].bundle.Scalars()...)
+		}
+		for _, secret := range slices.Compact(slices.Sorted(slices.Values(secrets))) {
 			for line := range strings.Lines(secret) { // what has several is escaped between them
 				line = strings.TrimSpace(line)
 				if len(line) < 8 || strings.HasPrefix(line, "-----") {
