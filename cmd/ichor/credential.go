@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -10,14 +11,15 @@ import (
 	"golang.org/x/term"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
-// openCluster gives a cluster of a checkout and its secrets bundle, which must be the cluster's own.
-func (a *app) openCluster(folder, name string, files []string) (*schema.Fleet, *schema.TalosCluster, *talos.Bundle, error) {
+// openCluster returns a cluster of a checkout and the bundle that issues a credential of an authority.
+func (a *app) openCluster(folder, name string, files []string, nextCA bool, authority talos.Authority) (*schema.Fleet, *schema.TalosCluster, *talos.Bundle, error) {
 	identities, err := sealed.LoadIdentities(files...)
 	if err != nil {
 		return nil, nil, nil, cannot(err, "")
@@ -35,6 +37,15 @@ func (a *app) openCluster(folder, name string, files []string) (*schema.Fleet, *
 	if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
 		return nil, nil, nil, answerNo(fmt.Errorf("the secrets bundle belongs to cluster %s, but %s has spec.id: %s", id, cluster.Source.File, a.clean(cluster.Spec.ID)), "restore this cluster's bundle, or "+
 			"correct spec.id")
+	}
+	bundle, nextErr := bundles.WithNext(bundle, fleet, cluster, identities)
+	switch rotating := bundle.Rotation().Authority == authority; {
+	case nextCA && !rotating:
+		return nil, nil, nil, answerNo(cmp.Or(nextErr, fmt.Errorf("%s has no next %s CA", a.clean(name), authority.Title())), "omit --next-ca")
+	case nextCA:
+		bundle = bundle.At(talos.CAIssue)
+	case rotating:
+		fmt.Fprintf(a.err, "warning: this uses the current %s CA, which a rotation revokes; once it has, add --next-ca\n", authority.Title())
 	}
 	return fleet, cluster, bundle, nil
 }

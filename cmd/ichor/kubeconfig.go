@@ -21,6 +21,7 @@ type kubeconfigFlags struct {
 	identities       []string
 	groups           []string
 	life             time.Duration
+	nextCA           bool
 }
 
 func (a *app) kubeconfigCommand() *cobra.Command {
@@ -31,8 +32,8 @@ func (a *app) kubeconfigCommand() *cobra.Command {
 		Long: `Issues a client certificate from the cluster's Kubernetes CA, without contacting a node. The server
 is the cluster's spec.endpoint. Files are written with mode 0600.
 
-The default group, system:masters, bypasses RBAC. The certificate cannot be revoked before it
-expires.`,
+The default group, system:masters, bypasses RBAC. The certificate can be revoked only by rotating
+the CA.`,
 		Example: `  ichor kubeconfig prod --age-identity key.txt --user alice@example.com --out ~/prod.kubeconfig
   kubectl --kubeconfig ~/prod.kubeconfig get nodes`,
 		Args: cobra.ExactArgs(1),
@@ -44,6 +45,7 @@ expires.`,
 	flags.StringVar(&f.user, "user", "", "Kubernetes user name, shown in audit logs (default: your login name)")
 	flags.StringSliceVar(&f.groups, "group", []string{talos.GroupMasters}, "Kubernetes group (may be repeated)")
 	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
+	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation")
 	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
 	return cmd
 }
@@ -55,7 +57,7 @@ func (a *app) kubeconfig(f *kubeconfigFlags, name string) error {
 	if f.user == "" {
 		f.user = whoIsHere()
 	}
-	_, cluster, bundle, err := a.openCluster(f.fleet, name, f.identities)
+	_, cluster, bundle, err := a.openCluster(f.fleet, name, f.identities, f.nextCA, talos.AuthorityKubernetes)
 	if err != nil {
 		return err
 	}

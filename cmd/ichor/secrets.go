@@ -32,18 +32,18 @@ type secretsFlags struct {
 func (a *app) secretsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secrets",
-		Short: "Generate, import and encrypt secrets",
-		Long: `Secrets are encrypted with age to the recipients.txt beside them, which lists one age or SSH public
+		Short: "Generate, import, encrypt and rotate secrets",
+		Long: `Secrets are encrypted with age to the nearest recipients.txt, which lists one age or SSH public
 key per line. These commands never write plaintext to disk.`,
 	}
-	cmd.AddCommand(a.secretsGenerateCommand(), a.secretsImportCommand(), a.secretsSealCommand(), a.secretsRekeyCommand())
+	cmd.AddCommand(a.secretsGenerateCommand(), a.secretsImportCommand(), a.secretsSealCommand(), a.secretsRekeyCommand(), a.secretsRotateCommand())
 	return cmd
 }
 
 func (f *secretsFlags) add(cmd *cobra.Command, out string) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.out, "out", out, "encrypted file to write")
-	flags.StringVar(&f.recipients, "recipients", "", "file with one recipient per line (default: recipients.txt beside the output)")
+	flags.StringVar(&f.recipients, "recipients", "", "file with one recipient per line (default: the nearest recipients.txt in the checkout)")
 	addOutput(flags, &f.output, "text", "json")
 }
 
@@ -220,7 +220,7 @@ func (f *secretsFlags) write(data []byte) (int, error) {
 	}
 	list := f.recipients
 	if list == "" {
-		list = filepath.Join(filepath.Dir(f.out), "recipients.txt")
+		list = nearestRecipients(filepath.Dir(f.out))
 	}
 	text, err := os.ReadFile(list)
 	if err != nil {
@@ -238,6 +238,29 @@ func (f *secretsFlags) write(data []byte) (int, error) {
 		return 0, cannot(fmt.Errorf("writing %s: %w", f.out, err), "")
 	}
 	return len(recipients), nil
+}
+
+// nearestRecipients returns the recipients.txt in a directory or, within a Git checkout, above it.
+// If there is none, it returns the one that the directory should have.
+func nearestRecipients(dir string) string {
+	beside, found := filepath.Join(dir, "recipients.txt"), ""
+	for at, _ := filepath.Abs(dir); at != filepath.Dir(at); at = filepath.Dir(at) {
+		if list := filepath.Join(at, "recipients.txt"); found == "" && exists(list) {
+			found = list
+		}
+		if exists(filepath.Join(at, ".git")) {
+			if found != "" && !exists(beside) {
+				return found
+			}
+			break
+		}
+	}
+	return beside
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }
 
 // sameFile says whether two names are of one file that is there.

@@ -19,6 +19,7 @@ type talosconfigFlags struct {
 	identities []string
 	role       string
 	life       time.Duration
+	nextCA     bool
 	out        string
 }
 
@@ -28,7 +29,7 @@ func (a *app) talosconfigCommand() *cobra.Command {
 		Use:   "talosconfig CLUSTER",
 		Short: "Create a short-lived talosconfig",
 		Long: `Issues a client certificate from the cluster's Talos CA. Files are written with mode 0600. The
-certificate cannot be revoked before it expires.
+certificate can be revoked only by rotating the CA.
 
 The roles are reader (read-only), operator (reboots and service restarts), etcd-backup (snapshots)
 and admin (full access).`,
@@ -42,6 +43,7 @@ and admin (full access).`,
 	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 	flags.StringVar(&f.role, "role", "reader", "reader, operator, etcd-backup or admin")
 	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
+	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation")
 	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
 	return cmd
 }
@@ -54,7 +56,7 @@ func (a *app) talosconfig(f *talosconfigFlags, name string) error {
 	if err != nil {
 		return usageError(err, "use reader, operator, etcd-backup or admin")
 	}
-	fleet, _, bundle, err := a.openCluster(f.fleet, name, f.identities)
+	fleet, _, bundle, err := a.openCluster(f.fleet, name, f.identities, f.nextCA, talos.AuthorityTalos)
 	if err != nil {
 		return err
 	}

@@ -110,6 +110,9 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 	if r.marker, err = r.openMarker(ctx); err != nil {
 		return err
 	}
+	if err = r.selectCAs(ctx); err != nil {
+		return err
+	}
 	r.client = talos.NewClient(r.source.Bundle, talos.ClientOptions{Clock: r.Clock, Scrubber: r.source.Scrubber})
 	r.nodes = recovery.TalosNodes(r.client)
 	if !r.UseFleet {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
@@ -55,6 +56,7 @@ func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, erro
 		return nil, r.interrupted(err)
 	}
 	if ended.Recovered != nil {
+		r.restartPods(ctx, p, kubernetes)
 		r.snapshotAfter(ctx, ended, p.spool)
 	}
 	what := "the cluster was recovered from " + ended.Snapshot.Name
@@ -121,5 +123,6 @@ func (r *Recovery) storeSnapshot(ctx context.Context, machines []recovery.Machin
 	}
 	defer func() { _ = taken.Close() }()
 	snapshot := r.marker.destination.Describe(taken, "", "")
+	snapshot.CAs = cainfo.Of(r.source.Bundle).ForSnapshot()
 	return snapshot.Name, r.marker.destination.Store(ctx, snapshot, taken)
 }

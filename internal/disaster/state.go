@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // loadState returns the cluster's state, or an empty one if there is none.
@@ -104,7 +105,8 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 	}
 	fence := r.fence(m.ID)
 	fence.Revision, fence.Replaces = m.Snapshot.Highest(), replaced
-	identity := statefile.ClusterIdentity{Name: r.Name, ID: r.source.Owner.ClusterID, BundleFingerprint: r.source.Bundle.Fingerprint(), CAs: r.source.Bundle.CAs()}
+	// A new state starts at the current bundle. The agent finds a rotation on the machines.
+	identity := statefile.ClusterIdentity{Name: r.Name, ID: r.source.Owner.ClusterID, BundleFingerprint: r.source.Bundle.Fingerprint(), CAs: r.source.Bundle.At(talos.CAOld).CAs()}
 	if err := fence.Take(ctx, identity, r.Clock.Now().UTC()); err != nil {
 		return nil, r.stateError(err)
 	}

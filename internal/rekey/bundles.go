@@ -32,7 +32,8 @@ func (p *Plan) checkBundles() error {
 		if err != nil || !slices.ContainsFunc(p.Files, func(f *File) bool { return f.Name == name }) {
 			continue
 		}
-		used[name] = true
+		next, _, _ := fleet.ReadRef(cluster.Source.File, cluster.Spec.NextSecrets())
+		used[name], used[next] = true, true
 		bundle := bundles[name]
 		if bundle == nil {
 			return failure.Refuse(fmt.Errorf("%s is not a valid secrets bundle for %s; nothing was changed", name, cluster.Metadata.Name), "restore it from Git history")

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
@@ -87,6 +88,11 @@ func (s *Source) loadOwner() error {
 	bundle, err := talos.LoadBundle(plain)
 	if err != nil {
 		return failure.New(fmt.Errorf("%s: %w", name, err), "")
+	}
+	if s.BundleFile == "" {
+		cluster, _ := s.FindCluster()                                        // readBundle has found it.
+		bundle, _ = bundles.WithNext(bundle, s.Fleet, cluster, s.Identities) // An unusable one must not stop a restore.
+		s.Scrubber.Add(bundle.Scalars()...)
 	}
 	s.Bundle = bundle
 	material := bundle.SealingMaterial()

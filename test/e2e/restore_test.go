@@ -211,9 +211,10 @@ func (r *restorable) paused(name, body, says string) {
 	r.awaitState(name+" cancelled", inPhase(name, text, statefile.OperationCancelled))
 }
 
-func newRestorable(t *testing.T) *restorable {
-	t.Helper()
-	r := &restorable{world: newWorld(t, "127.0.98.1", 3, 0)}
+// withBackups brings a world's cluster up and waits for its first snapshot.
+func withBackups(w *world) *restorable {
+	w.t.Helper()
+	r := &restorable{world: w}
 	r.signers = r.meet()
 	r.key(r.signers.alice)
 	r.files[clusterDir+"/backup.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
@@ -232,6 +233,12 @@ spec:
 	r.repo.Git("-C", r.checked, "config", "user.name", "Alice")
 	r.repo.Git("-C", r.checked, "config", "user.email", "alice@example.com")
 	r.older = r.list()[0]
+	return r
+}
+
+func newRestorable(t *testing.T) *restorable {
+	t.Helper()
+	r := withBackups(newWorld(t, "127.0.98.1", 3, 0))
 	r.put("/registry/kept")
 	r.newer = r.snapshotNow()
 	require.Greater(t, r.newer.Name, r.older.Name)

@@ -120,6 +120,13 @@ spec:
   secrets: {file: secrets.age}
   install: {disk: /dev/sda}
 `, schema.ClusterID(w.bundle.ClusterID()), endpoint, controlPlanes)}}
+	if w.next != nil {
+		plain, err = w.next.Marshal()
+		require.NoError(t, err)
+		secrets, err = sealed.Seal(recipients, plain)
+		require.NoError(t, err)
+		files["secrets.next.age"] = &fstest.MapFile{Data: secrets, Mode: 0o644}
+	}
 	for _, node := range farm.Nodes() {
 		files["machines/"+node.Name()+".yaml"] = &fstest.MapFile{Mode: 0o644, Data: fmt.Appendf(nil, `apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine
@@ -150,7 +157,7 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	require.NoError(t, err)
 	signer, err := ssh.NewSignerFromKey(private)
 	require.NoError(t, err)
-	signers, err := operation.ParseAllowedSigners("allowed_signers", fmt.Appendf(nil, `alice namespaces="ichor-operation@prod" %s`, ssh.MarshalAuthorizedKey(signer.PublicKey())))
+	signers, err := operation.ParseAllowedSigners("allowed_signers", fmt.Appendf(nil, `alice namespaces="ichor-override@prod" %s`, ssh.MarshalAuthorizedKey(signer.PublicKey())))
 	require.NoError(t, err)
 	store, err := statefile.OpenFolder(t.TempDir(), statefile.FolderOptions{})
 	require.NoError(t, err)
@@ -200,7 +207,7 @@ func (a *agent) signs(name, body string) {
 	created := a.clock.Now().Add(-time.Minute).UTC()
 	text := fmt.Appendf(nil, "apiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosOperation\nmetadata:\n  name: %s\nspec:\n  clusterRef:\n    name: prod\n    id: \"%s\"\n  createdAt: %s\n  expiresAt: %s\n%s",
 		name, schema.ClusterID(a.w.bundle.ClusterID()), created.Format(time.RFC3339), created.Add(6*time.Hour).Format(time.RFC3339), body)
-	signature, err := operation.Sign(text, operation.Namespace("prod"), a.signer)
+	signature, err := operation.Sign(text, "ichor-override@prod", a.signer)
 	require.NoError(a.t, err)
 	require.NoError(a.t, statefile.PutInbox(a.t.Context(), a.store, "prod", name, text, signature))
 }

@@ -22,6 +22,11 @@ func startFarm(t *testing.T, first, endpoint string, controlPlanes, workers int)
 	t.Helper()
 	tier.Integration(t)
 	w := withSecrets(t)
+	return w, w.startFarm(t, first, endpoint, controlPlanes, workers)
+}
+
+func (w *world) startFarm(t *testing.T, first, endpoint string, controlPlanes, workers int) *talossim.Farm {
+	t.Helper()
 	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: first, ControlPlanes: controlPlanes, Workers: workers, TimeScale: 20, LooseMembership: true, ForeignKubernetes: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, farm.Close()) })
@@ -47,7 +52,7 @@ func startFarm(t *testing.T, first, endpoint string, controlPlanes, workers int)
 	for _, server := range w.servers {
 		harness.Eventually(t, server+" is ready", func() error { return w.client(t, server).Ready(within(t)) })
 	}
-	return w, farm
+	return farm
 }
 
 // dialled does something over a connection of its own to a machine.

@@ -24,7 +24,9 @@ import (
 
 // world is a Kubernetes with the authorities of a generated Talos secrets bundle.
 type world struct {
-	bundle  *talos.Bundle
+	bundle *talos.Bundle
+	// next, if set, is the next secrets bundle in Git.
+	next    *talos.Bundle
 	secrets *harness.Secrets
 	etcd    harness.Etcd
 	server  *harness.APIServer

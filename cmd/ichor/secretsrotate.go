@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+type rotateFlags struct {
+	fleet, cluster, recipients string
+	finish                     bool
+	state                      stateFlags
+}
+
+func (a *app) secretsRotateCommand() *cobra.Command {
+	f := &rotateFlags{}
+	cmd := &cobra.Command{
+		Use:   "rotate [talos|kubernetes]",
+		Short: "Prepare or finish the rotation of a CA",
+		Long: `Writes secrets.next.age beside the cluster's bundle: a copy with a new Talos or Kubernetes CA. Merging
+it changes no machine; 'ichor run-op ca-rotation' does that.
+
+After that operation, --finish moves the next bundle over the current one. With --state it first
+checks that the rotation has completed. The agent refuses the commit until then.`,
+		Example: `  ichor secrets rotate talos --cluster prod        # then commit and merge
+  ichor run-op ca-rotation --cluster prod --follow
+  ichor secrets rotate --finish --cluster prod     # then commit and merge`,
+		Args:      cobra.MaximumNArgs(1),
+		ValidArgs: []string{string(talos.AuthorityTalos), string(talos.AuthorityKubernetes)},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.finish == (len(args) == 1) {
+				return usageError(errors.New("specify either a CA or --finish"), "use 'ichor secrets rotate talos', 'ichor secrets rotate kubernetes' or 'ichor secrets rotate --finish'")
+			}
+			identities, err := f.state.load()
+			if err != nil {
+				return cannot(err, "")
+			}
+			files, err := bundles.OpenFiles(f.fleet, f.cluster, identities)
+			if err != nil {
+				return err
+			}
+			if f.finish {
+				return a.finishRotation(cmd.Context(), f, files)
+			}
+			return a.prepareRotation(f, files, talos.Authority(args[0]))
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.StringVar(&f.cluster, "cluster", "", "name of the cluster, if the fleet has several")
+	flags.StringVar(&f.recipients, "recipients", "", "file with one recipient per line (default: the nearest recipients.txt in the checkout)")
+	flags.BoolVar(&f.finish, "finish", false, "replace the bundle with the next one, after the rotation")
+	f.state.add(cmd)
+	return cmd
+}
+
+func (a *app) prepareRotation(f *rotateFlags, files *bundles.Files, authority talos.Authority) error {
+	next, err := files.GenerateNext(authority, a.clock.Now())
+	if err != nil {
+		return err
+	}
+	text, err := next.Marshal()
+	if err != nil {
+		return cannot(err, "")
+	}
+	if _, err := (&secretsFlags{out: files.Next, recipients: f.recipients}).write(text); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.out, "Wrote %s with a new %s CA (%.12s).\nCommit and merge it, which changes no machine. Then run:\n  ichor run-op ca-rotation --cluster %s --follow\n",
+		a.clean(files.Next), authority.Title(), next.CAs()[authority.Key()], files.Cluster)
+	return nil
+}
+
+func (a *app) finishRotation(ctx context.Context, f *rotateFlags, files *bundles.Files) error {
+	state, err := a.rotationState(ctx, f, files)
+	if err != nil {
+		return err
+	}
+	if err := files.Finish(state); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.out, "Moved %s over %s.\nCommit and merge the change, and replace any offline copy of the bundle.\n", a.clean(filepath.Base(files.Next)), a.clean(files.Current))
+	if state == nil {
+		fmt.Fprintln(a.err, "warning: without --state the rotation was not checked; the agent refuses the commit until it has completed")
+	}
+	return nil
+}
+
+// rotationState returns nil without --state.
+func (a *app) rotationState(ctx context.Context, f *rotateFlags, files *bundles.Files) (*statefile.State, error) {
+	if f.state.url == "" {
+		return nil, nil
+	}
+	scrubber := scrub.New()
+	store, err := f.state.open(ctx, scrubber, false)
+	if err != nil {
+		return nil, err
+	}
+	defer store.Close()
+	sealer, err := access.Sealer(files.Bundle)
+	if err != nil {
+		return nil, cannot(err, "")
+	}
+	handle, err := statefile.OpenCluster(store, statefile.Options{Name: files.Cluster, Sealer: sealer, Clock: a.clock})
+	if err != nil {
+		return nil, cannot(err, "")
+	}
+	state, err := handle.Load(ctx)
+	if err != nil {
+		return nil, cannot(scrubber.Error(err), "")
+	}
+	return state, nil
+}

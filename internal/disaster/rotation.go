@@ -1,0 +1,93 @@
+package disaster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/cainfo"
+	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/talos"
+)
+
+// selectCAs decides which CAs new configs get if the checkout has a next secrets bundle. The state
+// knows best, then the machines that survived, then the newest snapshot.
+func (r *Recovery) selectCAs(ctx context.Context) error {
+	declared := r.source.Bundle
+	rotation := declared.Rotation()
+	if rotation == (talos.Rotation{}) {
+		return nil
+	}
+	state, err := r.loadState(ctx)
+	if err != nil {
+		return err
+	}
+	bundle, err := bundles.Select(declared, state)
+	evidence := "the state"
+	if err != nil || len(state.Cluster.CAs) == 0 {
+		var stage talos.CAStage
+		stage, evidence = r.stageWithoutState(ctx, declared)
+		bundle = declared.At(stage)
+	}
+	r.source.Bundle = bundle
+	which := "current"
+	if bundle.CAs()[rotation.Authority.Key()] == rotation.To {
+		which = "next"
+	}
+	r.source.Noticef("Using the %s CA of the %s secrets bundle, according to %s", rotation.Authority.Title(), which, evidence)
+	return nil
+}
+
+func (r *Recovery) stageWithoutState(ctx context.Context, declared *talos.Bundle) (stage talos.CAStage, evidence string) {
+	client := talos.NewClient(declared, talos.ClientOptions{Clock: r.Clock, Scrubber: r.source.Scrubber})
+	defer client.Close()
+	var targets []talos.Target
+	for _, m := range slices.Concat(r.machines, r.workers) {
+		targets = append(targets, talos.Target{Name: m.Name, Endpoint: m.Endpoint})
+	}
+	rotation := declared.Rotation()
+	for _, o := range reconcile.Observe(ctx, client, targets, reconcile.DefaultTiming()) {
+		if shown, known := rotation.StageOf(o.Active); known {
+			stage, evidence = max(stage, shown), "the machines that still run"
+		}
+	}
+	if evidence != "" {
+		return stage, evidence
+	}
+	if len(r.marker.snapshots) == 0 {
+		return talos.CAOld, "spec.secrets; if the rotation had completed, run 'ichor secrets rotate --finish' first"
+	}
+	if cas := r.marker.snapshots[0].CAs; cas.Talos == rotation.To || cas.Kubernetes == rotation.To {
+		stage = talos.CADrop
+	}
+	return stage, "the newest snapshot"
+}
+
+// restartPods gives the system pods of a snapshot from before a rotation the current Kubernetes CA.
+// A failure does not fail the recovery.
+func (r *Recovery) restartPods(ctx context.Context, p *Proposal, api recovery.Kubernetes) {
+	cas := cainfo.Of(r.source.Bundle)
+	// A resumed recovery may no longer have the snapshot's index entry; its time then decides.
+	var listed *backup.Snapshot
+	if p.Snapshot != nil {
+		listed = p.Snapshot.Listed
+	}
+	restarter, able := api.(*kube.Client)
+	if !able || !slices.Contains(restorecheck.RotatedSince(cas, p.Marker.Snapshot.Name, listed), "Kubernetes") {
+		return
+	}
+	r.progress("restarting kube-proxy, the CNI and CoreDNS with the current Kubernetes CA")
+	ctx, cancel := context.WithTimeout(ctx, r.Timing.Converge)
+	defer cancel()
+	older, err := restarter.RestartSystemPods(ctx, cas["kubernetes"].SHA256)
+	if err != nil {
+		r.progress(fmt.Sprintf("cannot restart the system pods (%s); use 'kubectl rollout restart'", err))
+	} else if len(older) > 0 {
+		r.progress(kube.DescribeOlderPods(older))
+	}
+}

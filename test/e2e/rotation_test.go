@@ -1,0 +1,135 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// local runs a command in the checkout with the age identity.
+func (r *restorable) local(args ...string) result {
+	r.t.Helper()
+	return r.ichorIn(r.checked, append(args, "--age-identity", r.path("age.key"))...)
+}
+
+func (r *restorable) succeeds(got result) result {
+	r.t.Helper()
+	require.Zero(r.t, got.code, "%s%s", got.out, got.err)
+	return got
+}
+
+// merge commits the checkout's changes and pushes them.
+func (r *restorable) merge() {
+	r.repo.Git("-C", r.checked, "add", "--all")
+	r.repo.Git("-C", r.checked, "commit", "--quiet", "--message", "secrets")
+	r.repo.Git("-C", r.checked, "push", "--quiet")
+}
+
+// talosctlWith calls both machines directly, with a talosconfig that the flags issue.
+func (r *restorable) talosctlWith(flags ...string) (errs []error) {
+	r.succeeds(r.local(append([]string{"talosconfig", "prod", "--out", r.path("talosconfig")}, flags...)...))
+	for _, node := range r.farm.Nodes() {
+		errs = append(errs, r.talosctl(r.t.Context(), "version", "-e", node.Address(), "-n", node.Address()))
+	}
+	return errs
+}
+
+func (r *restorable) wipeAll(bundle *talos.Bundle) {
+	client := talos.NewClient(bundle, talos.ClientOptions{})
+	defer client.Close()
+	for _, node := range r.farm.Nodes() {
+		target := talos.Target{Name: node.Name(), Endpoint: node.Address()}
+		await(r.t, "maintenance mode", func(ctx context.Context) error {
+			if client.Observe(ctx, target).Mode == talos.ModeMaintenance {
+				return nil
+			}
+			session, err := client.Dial(ctx, target, talos.RoleAdmin)
+			if err != nil {
+				return err
+			}
+			defer session.Close()
+			return fmt.Errorf("reset: %v", session.Reset(ctx, talos.ResetRequest{Partitions: []string{"EPHEMERAL", "STATE"}, Reboot: true}))
+		})
+	}
+}
+
+// nextBundle decrypts the next bundle in the checkout.
+func (r *restorable) nextBundle() *talos.Bundle {
+	data, err := os.ReadFile(filepath.Join(r.checked, clusterDir, "secrets.next.age"))
+	require.NoError(r.t, err)
+	plain, _, err := r.identity.Identities.Open("secrets.next.age", data)
+	require.NoError(r.t, err)
+	bundle, err := talos.LoadBundle(plain)
+	require.NoError(r.t, err)
+	return bundle
+}
+
+func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
+	tier.Program(t, "talosctl")
+	t.Parallel()
+	w := newWorld(t, "127.0.191.1", 1, 1)
+	w.files[clusterDir+"/recipients.txt"] = w.identity.Recipient().String() + "\n"
+	r := withBackups(w)
+	r.put("/registry/kept")
+	finish := append([]string{"secrets", "rotate", "--finish"}, r.stateArguments()...)
+	rotate := []string{"run-op", "ca-rotation", "--cluster", "prod", "--follow", "--confirm"}
+
+	r.succeeds(r.local("secrets", "rotate", "talos", "--cluster", "prod"))
+	r.merge()
+	require.Equal(t, []error{nil, nil}, r.talosctlWith())
+	require.Contains(t, r.local(finish...).err, "do not use the new Talos CA yet")
+	require.NotZero(t, r.handIn(append(rotate, "prd")...).code)
+	got := r.succeeds(r.handIn(append(rotate, "prod")...))
+	t.Log(got.out)
+	require.Contains(t, got.out, "Completed: rotated the Talos CA on 2 machines")
+	for _, err := range r.talosctlWith() {
+		require.ErrorContains(t, err, "tls: unknown certificate authority")
+	}
+	require.Equal(t, []error{nil, nil}, r.talosctlWith("--next-ca"))
+	require.Contains(t, r.statusText().out, "ichor secrets rotate --finish --cluster prod")
+	secrets := r.nextBundle().Scalars()
+	r.succeeds(r.local(finish...))
+	r.merge()
+
+	r.succeeds(r.local("secrets", "rotate", "kubernetes"))
+	r.merge()
+	r.awaitState("the next bundle", readyAt(r.repo.Tip("main")))
+	got = r.succeeds(r.handIn(append(rotate, "prod")...))
+	t.Log(got.out)
+	require.Contains(t, got.out, "Completed: rotated the Kubernetes CA on 2 machines")
+	require.Empty(t, r.disruptions())
+	next := r.nextBundle()
+
+	// The machines and the state are lost before the rotation is finished in Git.
+	r.agent.stop(syscall.SIGTERM)
+	r.wipeAll(next)
+	recoverCluster := []string{"restore", "--recover-cluster", "--fleet", ".", "--cluster", "prod", "--confirm", "prod", "--s3-credentials", r.path("s3.yaml"),
+		"--trust-maintenance-network", "127.0.191.0/24", "--time-scale", fmt.Sprint(timeScale)}
+	require.Contains(t, r.local(append(recoverCluster, "--snapshot", r.older.Name)...).err, "from before a rotation of the Talos CA and the Kubernetes CA")
+	require.Contains(t, r.succeeds(r.local(recoverCluster...)).err, "Using the Kubernetes CA of the next secrets bundle, according to the newest snapshot")
+	found, _ := r.holds("cp-1", "/registry/kept")
+	require.Len(t, found, 1)
+	r.succeeds(r.local("backup", "verify", r.older.Name, "--s3-credentials", r.path("s3.yaml")))
+
+	r.folder = r.path("new-state")
+	require.NoError(t, os.Mkdir(r.folder, 0o700))
+	agent := r.startAgent("two")
+	r.awaitState("the new CAs", func(s *statefile.State) error {
+		if cp := s.Machines["cp-1"]; cp == nil || !cp.Ready.Status || s.Rotation != nil || s.Cluster.CAs["kubernetes"] != next.CAs()["kubernetes"] {
+			return fmt.Errorf("%+v: %+v", s.Ready, cp)
+		}
+		return nil
+	})
+	for _, secret := range append(secrets, next.Scalars()...) {
+		require.NotContains(t, r.printed.String()+r.agent.log.String()+agent.log.String(), secret)
+	}
+}
