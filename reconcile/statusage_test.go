@@ -126,7 +126,7 @@ func TestStatus_ExpiresWhileLeaseIsHeld(t *testing.T) {
 		}
 		agent, stop := start(config)
 		defer stop()
-		for want, fault := range map[string]*atomic.Bool{"IdentityUnusable": &fail, "has not completed a pass": &hang} {
+		for want, fault := range map[string]*atomic.Bool{"IdentityUnusable": &fail, "has not reconciled": &hang} {
 			require.False(t, b.statusAfter(time.Minute, 0).Freshness.Stale)
 			fault.Store(true)
 			status, served := b.statusAfter(time.Minute, 0), agent.Report().Clusters[0].Status(time.Now())

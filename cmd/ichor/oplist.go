@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/access"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/internal/submit"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
@@ -169,7 +170,7 @@ func (a *app) opList(ctx context.Context, f *opListFlags) error {
 	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(table, "CLUSTER\tOPERATION\tKIND\tTARGET\tPHASE\tSTEP\tSINCE")
 	for _, e := range entries {
-		kind, phase, step, since := e.Kind, e.Phase, e.Step, e.FirstSeen
+		kind, phase, step, since := e.Kind, e.Phase, stepname.Text(e.Step), e.FirstSeen
 		if e.Action != "" {
 			kind += "/" + e.Action
 		}

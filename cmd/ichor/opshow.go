@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
@@ -171,7 +172,7 @@ func (a *app) printCourse(d runop.Detail) {
 	if len(d.Steps) > 0 {
 		fmt.Fprintln(a.out, "steps:")
 		for _, step := range d.Steps {
-			fmt.Fprintf(a.out, "  %s  %s\n", a.clean(step.At), a.clean(step.Name))
+			fmt.Fprintf(a.out, "  %s  %s\n", a.clean(step.At), a.clean(stepname.Text(step.Name)))
 		}
 	}
 	if len(d.Events) > 0 {

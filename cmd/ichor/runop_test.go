@@ -157,11 +157,11 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 	op := b.accepted("20261130-reboot-w-1")
 	code, out, errText := b.run(b.withState("op", "list")...)
 	require.Zero(t, code, errText)
-	require.Regexp(t, `(?m)^prod +20261130-reboot-w-1 +node/reboot +w-1 +Paused +evacuate +`, out)
+	require.Regexp(t, `(?m)^prod +20261130-reboot-w-1 +node/reboot +w-1 +Paused +drain +`, out)
 	code, out, errText = b.run(b.withState("op", "show", op.Name)...)
 	require.Zero(t, code, errText)
 	require.NotContains(t, out, "\x1b")
-	for _, want := range []string{"status:   Paused (evacuate): shop/cart can't be evicted", "signer:   alice@example.com", "pauses:   2", "OperationAccepted git operations/",
+	for _, want := range []string{"status:   Paused (drain): shop/cart can't be evicted", "signer:   alice@example.com", "pauses:   2", "OperationAccepted git operations/",
 		"Intent w-1 reboot", "ichor run-op resume 20261130-reboot-w-1 --cluster prod --digest " + op.Digest + " --pause 2", "ichor run-op cancel "} {
 		require.Contains(t, out, want)
 	}
@@ -270,7 +270,7 @@ func TestFollowingEndsWithTheOperationsOwnAnswer(t *testing.T) {
 			}}
 			code, out, errText := b.runFor(t.Context(), hurried{}, watch, b.withState("run-op", "node", "reboot", "w-1", "--key", b.key, "--yes", "--follow")...)
 			require.Equal(t, want, code, errText)
-			require.Contains(t, out, "Running (evacuate): 2 pods are left\n")
+			require.Contains(t, out, "Running (drain): 2 pods are left\n")
 			require.Contains(t, out, "2026-11-30T10:00:00Z  Running (reboot): it goes down\n")
 			require.Contains(t, out, string(phase))
 			require.Equal(t, phase == statefile.OperationPaused, strings.Contains(errText, "ichor run-op resume "), errText)
@@ -285,9 +285,9 @@ func TestWhoStopsFollowingDoesNotStopTheOperation(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	code, out, errText := b.runFor(ctx, hurried{}, &cueWriter{cues: map[string]func(){"evacuate): shop/cart": cancel}}, b.withState("op", "show", op.Name, "--follow")...)
+	code, out, errText := b.runFor(ctx, hurried{}, &cueWriter{cues: map[string]func(){"drain): shop/cart": cancel}}, b.withState("op", "show", op.Name, "--follow")...)
 	require.Equal(t, exitCannot, code)
-	require.Contains(t, out, "Running (evacuate)")
+	require.Contains(t, out, "Running (drain)")
 	require.Contains(t, errText, "stopped following 20261130-reboot-w-1; the operation continues")
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -109,7 +110,7 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(table, "  OPERATION\tTYPE\tTARGET\tPHASE\tSTEP\tSTARTED")
 	for _, op := range shown {
-		phase, step := op.Phase, op.Step
+		phase, step := op.Phase, stepname.Text(op.Step)
 		if statefile.OperationPhase(op.Phase).Over() {
 			step = ""
 		}

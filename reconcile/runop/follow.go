@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -80,7 +81,7 @@ func (f Follower) tell(told *followed, status *reconcile.ClusterStatus, digest s
 	for n, step := range op.Steps {
 		// The last step of what runs is in its sentence.
 		if n >= told.steps && (n < len(op.Steps)-1 || !runs || step.Name != op.Step) {
-			f.Say(timeOf(step.At, f.Clock), "step: "+step.Name)
+			f.Say(timeOf(step.At, f.Clock), "step: "+stepname.Text(step.Name))
 		}
 	}
 	changed := !told.seen || op.Phase != told.phase || op.Step != told.step || op.Message != told.message
@@ -131,7 +132,7 @@ func unseen(status *reconcile.ClusterStatus) string {
 func Sentence(op reconcile.OperationStatus) string {
 	text := op.Phase
 	if op.Step != "" && !statefile.OperationPhase(op.Phase).Over() {
-		text += " (" + op.Step + ")"
+		text += " (" + stepname.Text(op.Step) + ")"
 	}
 	why := op.Message
 	if op.FailureReason != "" && op.FailureReason != op.Message {

@@ -75,8 +75,8 @@ func TestFollowingSaysEachStepOnceAndEndsWithTheOperation(t *testing.T) {
 		"10:00:02 no agent has seen the operation yet; the newest observed commit is 0123456789ab",
 		"10:00:06 the store can't be reached",
 		"10:00:10 Pending: accepted and queued",
-		"10:00:00 Running (evacuate): 3 pods are left on w-1",
-		"10:00:16 Running (evacuate): 1 pod is left on w-1",
+		"10:00:00 Running (drain): 3 pods are left on w-1",
+		"10:00:16 Running (drain): 1 pod is left on w-1",
 		"10:01:00 step: reboot",
 		"10:02:00 Running (back): w-1 is booting",
 		"10:00:20 Completed: w-1 is back",
@@ -86,13 +86,13 @@ func TestFollowingSaysEachStepOnceAndEndsWithTheOperation(t *testing.T) {
 func TestWhatWentFasterThanItWasLookedAtIsSaidToo(t *testing.T) {
 	said, _, err := follow(t, looked(&reconcile.OperationStatus{Phase: "Completed", Step: "reboot", Message: "w-1 is back", Steps: steps("evacuate", "reboot")}))
 	require.NoError(t, err)
-	require.Equal(t, []string{"10:00:00 step: evacuate", "10:01:00 step: reboot", "10:00:02 Completed: w-1 is back"}, said)
+	require.Equal(t, []string{"10:00:00 step: drain", "10:01:00 step: reboot", "10:00:02 Completed: w-1 is back"}, said)
 }
 
 func TestFollowingEndsWhereNothingHappensByItself(t *testing.T) {
 	for phase, want := range map[string]string{
-		"Paused":    "10:00:02 Paused (evacuate): the budget shop/cart allows 0 disruptions",
-		"ShutDown":  "10:00:02 ShutDown (evacuate): the budget shop/cart allows 0 disruptions",
+		"Paused":    "10:00:02 Paused (drain): the budget shop/cart allows 0 disruptions",
+		"ShutDown":  "10:00:02 ShutDown (drain): the budget shop/cart allows 0 disruptions",
 		"Cancelled": "10:00:02 Cancelled: the budget shop/cart allows 0 disruptions",
 	} {
 		t.Run(phase, func(t *testing.T) {

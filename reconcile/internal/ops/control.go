@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -66,7 +67,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	case statefile.OperationShutDown:
 		return no(refusedIsRunning, "%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	}
-	return no(refusedIsRunning, "%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(op.Step, "starting"))
+	return no(refusedIsRunning, "%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
 }
 
 // mayNotTurn returns why a restore that has written its marker cannot be cancelled, or "".

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -114,7 +115,7 @@ func (d *description) others() {
 			d.block("operation %s is paused (%s); resume or cancel it first ('ichor run-op resume %[1]s', 'ichor run-op cancel %[1]s')",
 				other.Name, cmp.Or(other.FailureReason, "no reason given"))
 		case statefile.OperationRunning:
-			d.block("operation %s is running (%s); wait for it to finish", other.Name, cmp.Or(other.Step, "starting"))
+			d.block("operation %s is running (%s); wait for it to finish", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
 		case statefile.OperationShutDown:
 			if other.Shutdown != nil {
 				d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)

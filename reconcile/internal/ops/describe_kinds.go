@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -103,7 +104,7 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	case atGates(op):
 		d.step("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op))
 	case op.Phase == statefile.OperationRunning:
-		d.block("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(op.Step, "starting"))
+		d.block("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
 	case op.Phase == statefile.OperationPending:
 		d.step("%s (%s) is cancelled before it starts", op.Name, about(op))
 	case d.state.Rotation != nil && d.state.Rotation.Operation == op.Digest && d.state.Rotation.Phase == statefile.RotationAccept:
@@ -135,5 +136,5 @@ func stepOf(op *statefile.OperationState) string {
 	if op.Step == "" {
 		return "the start"
 	}
-	return "step " + op.Step
+	return "step " + stepname.Text(op.Step)
 }

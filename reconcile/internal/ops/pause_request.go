@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -83,7 +84,7 @@ func awaitPause(d *steps.Decision, op *statefile.OperationState, spec schema.Ope
 	} else if refusal := checkControl(d, spec); refusal != nil {
 		refuseAccepted(d, op, refusal.Reason, refusal.Message)
 	} else {
-		op.Message = fmt.Sprintf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(other.Step, "starting"))
+		op.Message = fmt.Sprintf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
 	}
 }
 

@@ -345,7 +345,7 @@ func (d *description) changedSince(say func(string, ...any)) {
 	case len(nodes) == 0:
 		say("the snapshot has no Nodes: it was taken before any machine joined Kubernetes, or from an unrelated etcd")
 	case len(joined)+len(gone) == 0:
-		say("no Nodes: the snapshot's %s the same as in Git", IsOrAre(len(nodes), "Node"))
+		say("no Node is lost: the snapshot's %s the same as in Git", IsOrAre(len(nodes), "Node"))
 	}
 	if len(nodes) > 0 && len(joined) > 0 {
 		say("the Nodes of machines that joined since then: %s; their kubelets register them again, without manually added labels, taints and cordons",

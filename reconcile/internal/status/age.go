@@ -49,12 +49,12 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 	case dead:
 		f.Problem = fmt.Sprintf("the agent's last heartbeat was at %s; check that 'ichor agent' is running and can reach the state", OptionalTime(h.RenewedAt))
 	case h.Problem != "":
-		f.Problem = "the agent's last pass failed: " + h.Problem
+		f.Problem = "the agent's last reconciliation failed: " + h.Problem
 	case f.Once:
 	case !h.Lease.Held:
 		f.Problem = "no agent is running; start 'ichor agent'"
 	case !h.Current:
-		f.Problem = "the agent has not completed a pass since; see its log if this lasts"
+		f.Problem = "the agent has not reconciled the cluster since then; see its log if this lasts"
 	}
 	return f
 }

@@ -49,7 +49,7 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 	seen, looked := d.In.Seen[name]
 	switch {
 	case !looked:
-		return core.Verdictf("NotLookedAt", "%s was not probed in this pass", name)
+		return core.Verdictf("NotLookedAt", "%s has not been probed yet", name)
 	case seen.Mode == talos.ModeUnknown:
 		if seen.DialProblem != "" { // Problem already names the machine and its address.
 			return core.Verdict{Reason: "Unreachable", Message: seen.Problem}

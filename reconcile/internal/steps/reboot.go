@@ -43,7 +43,7 @@ func awaitMachine(d *Decision, name, left string) string {
 		return fmt.Sprintf("%s has not rebooted yet (boot %s)", name, core.Short(left))
 	}
 	if why := core.Unhealthy(d.In, d.Next, name); why != "" {
-		return fmt.Sprintf("%s is up but not Ready: %s", name, why)
+		return fmt.Sprintf("%s has booted: %s", name, why)
 	}
 	m := d.In.Cluster.Machine(name)
 	if m != nil && core.IsControlPlane(m) && !d.Etcd.Joined[name] {
