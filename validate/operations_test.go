@@ -127,6 +127,9 @@ func TestWhatTheRepositoryKnowsOfANewOperation(t *testing.T) {
 		{"a restore of a machine that isn't approved", fleetOfThree, restoreOf("", three, nil), func(f *schema.Fleet) { f.Machines[0].Spec.Approved = false }, "restore-control-planes control-plane-count"},
 		{"a restore where workloads run on control planes", strings.Replace(fleetOfThree, " schedulable=false", "", 1), restoreOf("", three, nil), nil, "restore-local-data"},
 		{"a restore that says so", strings.Replace(fleetOfThree, " schedulable=false", "", 1), restoreOf("accepted", three, nil), nil, ""},
+		{"a rotation in a paused cluster", fleetOfThree, operationOf("rotate", schema.OperationCARotation, func(s *schema.OperationSpec) {
+			s.CARotation = &schema.CARotationOperation{Authority: "talos", Confirm: "prod"}
+		}), func(f *schema.Fleet) { paused(&f.Clusters[0].Metadata) }, "target-paused"},
 		{"a restore of a paused cluster", fleetOfThree, restoreOf("", three, nil), func(f *schema.Fleet) { paused(&f.Clusters[0].Metadata) }, "target-paused"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -188,12 +191,15 @@ func TestAResumeOrCancelNamesWhatIsThere(t *testing.T) {
 	engine, err := New()
 	require.NoError(t, err)
 	paused := nodeOf("reboot", "w-1")
-	for _, kind := range []schema.OperationKind{schema.OperationResume, schema.OperationCancel} {
+	for _, kind := range []schema.OperationKind{schema.OperationPause, schema.OperationResume, schema.OperationCancel} {
 		for digest, want := range map[string]string{operation.Digest(paused.Raw): "", operation.Digest(nil): "operation-digest"} {
 			op := operationOf(string(kind), kind, func(s *schema.OperationSpec) {
-				if kind == schema.OperationResume {
+				switch kind {
+				case schema.OperationPause:
+					s.Pause = &schema.PauseOperation{Operation: paused.Metadata.Name, Digest: digest}
+				case schema.OperationResume:
 					s.Resume = &schema.ResumeOperation{Operation: paused.Metadata.Name, Digest: digest, Pause: 1}
-				} else {
+				default:
 					s.Cancel = &schema.CancelOperation{Operation: paused.Metadata.Name, Digest: digest}
 				}
 			})

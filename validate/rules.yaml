@@ -758,7 +758,7 @@ spec:
   - name: target-paused
     scope: operation
     field: spec
-    when: "!oldSelf.hasValue() && self.spec.kind in ['node', 'adopt', 'adopt-cluster', 'bootstrap', 'etcd-restore', 'shutdown']"
+    when: "!oldSelf.hasValue() && self.spec.kind in ['node', 'adopt', 'adopt-cluster', 'bootstrap', 'etcd-restore', 'shutdown', 'ca-rotation']"
     expr: "!('ichor.maesh.dev/paused' in cluster.metadata.annotations)"
     message: >-
       "%s cannot act on %s: the cluster is paused (%s); remove the annotation ichor.maesh.dev/paused first"
@@ -825,17 +825,17 @@ spec:
       "%s wipes control planes of %s, which may run workloads; their local volumes would be lost, so the restore does not start without localDataLoss: accepted"
       .format([self.metadata.name, cluster.metadata.name])
 
-  # A resume or cancel must have the digest of the target operation's file.
+  # A pause, resume or cancel must have the digest of the target operation's file.
   - name: operation-digest
     scope: operation
     field: spec
-    when: "!oldSelf.hasValue() && self.spec.kind in ['resume', 'cancel']"
+    when: "!oldSelf.hasValue() && self.spec.kind in ['pause', 'resume', 'cancel']"
     expr: >-
-      cel.bind(named, self.spec.kind == 'resume' ? self.spec.resume.operation : self.spec.cancel.operation,
-        cel.bind(hash, self.spec.kind == 'resume' ? self.spec.resume.digest : self.spec.cancel.digest,
+      cel.bind(named, self.spec.?pause.operation.or(self.spec.?resume.operation).or(self.spec.?cancel.operation).value(),
+        cel.bind(hash, self.spec.?pause.digest.or(self.spec.?resume.digest).or(self.spec.?cancel.digest).value(),
           operations.all(o, o.metadata.name != named || digest(o) == hash)))
     message: >-
-      cel.bind(named, self.spec.kind == 'resume' ? self.spec.resume.operation : self.spec.cancel.operation,
+      cel.bind(named, self.spec.?pause.operation.or(self.spec.?resume.operation).or(self.spec.?cancel.operation).value(),
         "%s has the wrong digest for %s; the correct one is %s"
         .format([self.metadata.name, named, digest(operations.filter(o, o.metadata.name == named)[0])]))
 
