@@ -201,6 +201,34 @@ func TestShutdown_StopsWhenThePowerHasReturned(t *testing.T) {
 	})
 }
 
+func TestShutdown_DoesNotWaitForAClusterThatIsOff(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		s.locked(func() { s.machine("cp-1").PowerOff(); s.machine("cp-1").TouchedAt = time.Now() })
+		require.Contains(s.t, s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationPaused).FailureReason, "no configured machine responds")
+		s.powerUpAll()
+		s.awaitStatus("cp-1", "^Ready")
+		require.Empty(s.t, s.calls("shutdown"))
+	})
+}
+
+func TestMonitor_ReportsBrokenShutdowns(t *testing.T) {
+	play(t, 1, 1, func(s *scenario) {
+		op := &statefile.OperationState{Digest: "d", Kind: kindShutdown, Phase: statefile.OperationRunning, Shutdown: &statefile.ClusterShutdown{
+			Prepared: true, Machines: []statefile.ShutdownMachine{{Name: "w-1", BootID: s.machine("w-1").BootID(), Sent: true}}}}
+		var said, returned string
+		s.locked(func() {
+			o := s.w.monitor
+			for _, digest := range []string{"d", "d", "another"} {
+				o.clusterShutdown(taken{Call: model.Call{Machine: s.machine("cp-1"), Action: "shutdown"}}, &meant{Intent: statefile.Intent{Operation: digest}},
+					&statefile.State{Operations: []*statefile.OperationState{op}}, "it")
+			}
+			said, returned, o.broken = fmt.Sprint(o.broken), o.notReturned("prod", op), nil
+		})
+		require.Regexp(s.t, "while the worker w-1 runs.*not the machine's one call.*during a cluster shutdown", said)
+		require.Equal(s.t, "w-1 has not restarted", returned)
+	})
+}
+
 func TestShutdown_DegradedCluster(t *testing.T) {
 	play(t, 3, 1, func(s *scenario) {
 		s.locked(func() { s.machine("cp-2").PowerOff(); s.machine("cp-2").TouchedAt = time.Now() })

@@ -40,7 +40,8 @@ func checkClusterShutdown(s Situation) (refuse, wait string) {
 		responds = true
 	}
 	if !responds {
-		return "", "no configured machine responds"
+		// Waiting would shut the cluster down as soon as its power returns.
+		return "no configured machine responds; cancel if the cluster is already off, or repair the agent's network and resume", ""
 	}
 	return "", ""
 }
