@@ -264,3 +264,16 @@ func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
 		require.Equal(s.t, []string{m.Name}, s.having("second"))
 	})
 }
+
+// After a cold start, one control plane may be staged before another is known to be broken.
+func TestRollout_DeferredRebootYieldsToARepair(t *testing.T) {
+	play(t, 3, 1, func(s *scenario) {
+		release := s.holdDrain("cp-2")
+		s.commit(fileWith("valid"))
+		s.await("a failed drain", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "reboot-later" })
+		s.locked(func() { s.patchByHand(s.machine("cp-3"), apiServerFlag(model.FlagStopsAPIServer)) })
+		release()
+		s.awaitReady()
+		require.Equal(s.t, "cp-3", s.calls("reboot")[0])
+	})
+}

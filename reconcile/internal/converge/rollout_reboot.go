@@ -140,6 +140,10 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 		if why == "" && compared && state == configStaged {
 			why = f.awaitGates(name)
 		}
+		if why != "" && otherNeedsRepair(f.Decision, name) {
+			endRollout(f.Next) // It may be waiting for that machine, whose repair is queued behind it.
+			return nil, true
+		}
 		if why != "" {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s has a config change that needs a reboot; %s", name, why)
 		} else if compared && state == configStaged {

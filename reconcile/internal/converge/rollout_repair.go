@@ -23,6 +23,14 @@ func noWorseAfterReboot(r *statefile.RolloutState, seen core.Seen) bool {
 	return slices.Contains(before, health.Boot) || !r.WasReady && !slices.ContainsFunc(health.Check(seen.Observation), isNew)
 }
 
+// otherNeedsRepair reports whether a control plane other than name is failing and differs from Git.
+func otherNeedsRepair(d *steps.Decision, name string) bool {
+	return slices.ContainsFunc(d.Wanted, func(other string) bool {
+		seen, _ := d.In.Observed(other)
+		return other != name && seen.Config.Active != seen.Config.Wanted && core.NeedsRepair(d.In, d.Next, other)
+	})
+}
+
 // bootstrapAwaitsRepair reports whether etcd fails to start on the bootstrap target, and Git has a
 // different config for it. The bootstrap record still rules out every other target.
 func bootstrapAwaitsRepair(d *steps.Decision) bool {
