@@ -79,6 +79,7 @@ type (
 	RefusedRevision     = status.RefusedRevision
 	RevisionStatus      = status.RevisionStatus
 	RolloutStatus       = status.RolloutStatus
+	RotationStatus      = status.RotationStatus
 	SnapshotStatus      = status.SnapshotStatus
 	Status              = status.Status
 	StatusReader        = status.StatusReader

@@ -8,6 +8,8 @@ type Details struct {
 	Etcd *EtcdSummary `json:"etcd,omitempty"`
 	// Backups holds the settings of each TalosEtcdBackup in the applied revision, by name.
 	Backups map[string]BackupSettings `json:"backups,omitempty"`
+	// NextCA names the CA that a next secrets bundle in Git would replace.
+	NextCA string `json:"nextCA,omitempty"`
 }
 
 // EtcdSummary is etcd's membership as the agent last observed it.

@@ -37,7 +37,7 @@ and plans, signs and submits operations as 'ichor run-op' does. Run it in a chec
 repository. It does not use the Kubernetes API.
 
 With --allowed-signers, a key that lacks permission is rejected before anything is submitted.
-Restores need --age-identity.`,
+Restores and CA rotations need --age-identity.`,
 		Example: "  ichor ui --state s3://ichor/prod\n  ichor ui --state s3://ichor/prod --branch operations",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runUI(cmd.Context(), f) },

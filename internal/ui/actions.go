@@ -65,6 +65,9 @@ var actions = []action{
 				return slices.ContainsFunc(b.Snapshots, func(s reconcile.SnapshotStatus) bool { return !s.Unavailable })
 			})
 		}},
+	{id: "ca-rotation", kind: schema.OperationCARotation, on: schema.TargetCluster, label: "Rotate the CA", title: "Rotate the CA of %s",
+		help: "Move every machine to the CA in the next secrets bundle. Existing talosconfigs or kubeconfigs stop working", danger: true,
+		applies: func(s subject) bool { return s.cluster.NextCA != "" && s.cluster.Reason != "RotatingCA" }},
 	{id: "cluster-shutdown", kind: schema.OperationShutdown, on: schema.TargetCluster, label: "Shut down the cluster", title: "Shut down cluster %s",
 		help: "Take a snapshot and power off every machine. You must power them on yourself", danger: true,
 		applies: func(s subject) bool {

@@ -14,7 +14,7 @@ import (
 func TestActions_Offered(t *testing.T) {
 	suspended := healthy("suspended", 0)
 	suspended.Backups[0].Suspended, suspended.Backups[0].Snapshots = true, nil
-	f := newFixture(healthy("prod", 1), failing("edge"), upgrading("staging"), suspended)
+	f := newFixture(healthy("prod", 1), failing("edge"), upgrading("staging"), rotating("keys"), suspended)
 	for url, want := range map[string]string{
 		"/clusters/prod/machines/w-1":           "reboot restart-service upgrade shutdown remove",
 		"/clusters/prod/machines/cp-1":          "reboot restart-service upgrade etcd-defrag shutdown remove",
@@ -27,6 +27,7 @@ func TestActions_Offered(t *testing.T) {
 		"/clusters/prod":                        "etcd-restore cluster-shutdown",
 		"/clusters/staging/operations/backup-2": "pause",
 		"/clusters/suspended":                   "cluster-shutdown",
+		"/clusters/keys":                        "etcd-restore ca-rotation cluster-shutdown",
 		"/clusters/suspended/backups":           "",
 	} {
 		page := f.get(t, url)
@@ -64,6 +65,7 @@ func TestChoice_Command(t *testing.T) {
 		{"etcd-backup", "target=hourly", "ichor run-op etcd-backup hourly --cluster prod"},
 		{"etcd-restore", "snapshot=hourly/etcd-20261130T110000Z.snapshot.age&without=cp-3&acceptOlder=on",
 			"ichor run-op etcd-restore hourly --cluster prod --snapshot etcd-20261130T110000Z.snapshot.age --without cp-3 --accept-older"},
+		{"ca-rotation", "skipGates=on", "ichor run-op ca-rotation --cluster prod --skip-gates"},
 		{"cluster-shutdown", "", "ichor run-op shutdown --cluster prod"},
 		{"resume", "target=op&digest=" + digest, "ichor run-op resume op --cluster prod --digest " + digest},
 		{"approve", "target=w-9&reason=x", "ichor approve w-9 --cluster prod --push"},

@@ -35,7 +35,7 @@ type option struct {
 // and help of its flag.
 var optionTexts = map[string]option{
 	"skipDrain":      {Label: "Skip the drain", Help: "Pods stop with the machine, and PodDisruptionBudgets are ignored."},
-	"skipGates":      {Label: "Skip health gates", Help: "Storage checks are skipped too. The quorum check still applies."},
+	"skipGates":      {Label: "Skip health gates", Help: "Storage checks are skipped too. Checks of etcd still apply."},
 	"allowLeader":    {Label: "Allow on the leader", Help: "Writes pause while the leader is defragmented."},
 	"allowDowngrade": {Label: "Allow a downgrade", Help: "By at most one minor version."},
 	"gone":           {Label: "The machine is permanently off", Help: "Remove only its etcd member and its Node."},

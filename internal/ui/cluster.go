@@ -46,7 +46,7 @@ type clusterView struct {
 	Danger     []actionLink
 }
 
-// progress is a rollout or an upgrade.
+// progress is a rollout, an upgrade or a CA rotation.
 type progress struct {
 	Title, Detail, Stopped string
 	Done, Total            int
@@ -163,6 +163,13 @@ func progressOf(c *reconcile.ClusterStatus) (all []progress) {
 		}
 		if p.Stopped == "" && u.Reason != "" && u.Reason != "Upgrading" {
 			p.Stopped = u.Reason
+		}
+		all = append(all, p)
+	}
+	if r := c.Rotation; r != nil {
+		p := progress{Title: capitalize(r.Authority) + " CA rotation", Detail: "phase " + r.Phase, Done: r.Done, Total: countMachines(c).Total, Unit: "machines"}
+		if r.Machine != "" {
+			p.Detail += " on " + r.Machine
 		}
 		all = append(all, p)
 	}

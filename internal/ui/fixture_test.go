@@ -211,6 +211,14 @@ func upgrading(name string) reconcile.ClusterStatus {
 	return c
 }
 
+// rotating returns a cluster whose CA rotation was cancelled or lost halfway.
+func rotating(name string) reconcile.ClusterStatus {
+	c := healthy(name, 1)
+	c.Ready, c.Reason, c.NextCA = false, "RotationUnfinished", "talos"
+	c.Rotation = &reconcile.RotationStatus{Authority: "talos", Phase: "issue", Done: 1, Machine: "cp-2"}
+	return c
+}
+
 // stale returns a cluster whose agent has stopped.
 func stale(name string) reconcile.ClusterStatus {
 	c := healthy(name, 1)

@@ -212,7 +212,7 @@ func (r *restorable) paused(name, body, says string) {
 }
 
 // withBackups brings a world's cluster up and waits for its first snapshot.
-func withBackups(w *world) *restorable {
+func withBackups(w *world, agentFlags ...string) *restorable {
 	w.t.Helper()
 	r := &restorable{world: w}
 	r.signers = r.meet()
@@ -226,7 +226,7 @@ spec:
   destination: {s3: {endpoint: %q, region: %s, bucket: %s, prefix: %s, addressing: path}}
 `, (time.Now().UTC().Hour()+12)%24, r.bucket.Endpoint, s3gateway.Region, bucketName, snapshotsAt)
 	r.push()
-	r.agent = r.startAgent("one", append(r.signing(), "--backup-destination", "s3://"+bucketName+"/"+snapshotsAt)...)
+	r.agent = r.startAgent("one", slices.Concat(r.signing(), agentFlags, []string{"--backup-destination", "s3://" + bucketName + "/" + snapshotsAt})...)
 	r.awaitState("the cluster Ready", ready)
 	r.awaitState("a first snapshot", backupIs("stored", func(b *statefile.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
 	r.checked = r.clone("desk")

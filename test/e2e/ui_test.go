@@ -17,7 +17,6 @@ import (
 
 	"ichor.maesh.dev/internal/testing/browser"
 	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 )
 
 // uiScenario is a browser on `ichor ui`, for a simulated cluster with an agent.
@@ -38,7 +37,7 @@ func TestUI(t *testing.T) {
 		do   func()
 	}{
 		{"approve", s.approve}, {"backup", s.backUp}, {"refused removal", s.refuseRemoval}, {"other origin", s.otherOrigin},
-		{"reboot", s.reboot}, {"restore", s.restore}, {"agent", s.readOnly},
+		{"reboot", s.reboot}, {"restore", s.restore}, {"agent", s.readOnly}, {"CA rotation", s.planRotation},
 	} {
 		if !t.Run(step.name, func(t *testing.T) {
 			s.t, s.tab = t, s.tab.For(t)
@@ -52,24 +51,12 @@ func TestUI(t *testing.T) {
 }
 
 func newUIScenario(t *testing.T) *uiScenario {
-	s := &uiScenario{tab: browser.Start(t), restorable: &restorable{world: newWorld(t, "127.0.171.1", 3, 1)}}
-	s.signers = s.meet()
-	worker := s.farm.Node("w-1")
-	s.files[machineFile("w-1")] = fleettest.Machine("prod", "w-1", worker.Address(), worker.UUID(), time.Time{})
-	s.files[clusterDir+"/backup.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosEtcdBackup
-metadata: {name: daily}
-spec:
-  clusterRef: {name: prod}
-  schedule: "30 %d * * *"
-  destination: {s3: {endpoint: %q, region: %s, bucket: %s, prefix: %s, addressing: path}}
-`, (time.Now().UTC().Hour()+12)%24, s.bucket.Endpoint, s3gateway.Region, bucketName, snapshotsAt)
-	s.push()
-	s.agent = s.startAgent("one", append(s.signing(), "--listen", "127.0.0.1:0", "--backup-destination", "s3://"+bucketName+"/"+snapshotsAt)...)
-	s.awaitState("the cluster Ready", ready)
-	s.checked = s.clone("checkout")
-	s.repo.Git("-C", s.checked, "config", "user.name", "Alice")
-	s.repo.Git("-C", s.checked, "config", "user.email", "alice@example.com")
+	tab := browser.Start(t)
+	w := newWorld(t, "127.0.171.1", 3, 1)
+	worker := w.farm.Node("w-1")
+	w.files[machineFile("w-1")] = fleettest.Machine("prod", "w-1", worker.Address(), worker.UUID(), time.Time{})
+	w.files[clusterDir+"/recipients.txt"] = w.identity.Recipient().String() + "\n"
+	s := &uiScenario{tab: tab, restorable: withBackups(w, "--listen", "127.0.0.1:0")}
 	args := []string{"ui", "--repo", s.checked, "--key", s.key(s.signers.alice), "--age-identity", s.path("age.key"), "--s3-credentials", s.path("s3.yaml")}
 	s.server = s.startProcess("ui", append(append(args, s.signing()...), s.stateArguments()...), s.environment())
 	login := s.awaitOutput(s.server, `(http://\S+/login\?token=\w+)`)
@@ -213,7 +200,7 @@ func (s *uiScenario) restore() {
 	s.put("/registry/lost")
 	s.tab.Open(s.base + "/clusters/prod")
 	s.tab.Click("[data-dialog=etcd-restore]")
-	s.tab.Click(`[value="daily/` + s.snapshot + `"]`)
+	s.tab.Click(`[value="hourly/` + s.snapshot + `"]`)
 	s.screenshot("restore-choose")
 	s.tab.Click("footer .primary[data-go=review]")
 	s.submitPlan(func() {
@@ -236,11 +223,25 @@ func (s *uiScenario) restore() {
 	s.tab.WaitText("tbody", "Pre-restore")
 }
 
+// planRotation stops at the plan. The rotation itself has its own tests.
+func (s *uiScenario) planRotation() {
+	s.tab.Open(s.base + "/clusters/prod")
+	require.NotContains(s.t, s.tab.Text("#danger"), "Rotate")
+	s.repo.Git("-C", s.checked, "pull", "--quiet", "--ff-only")
+	s.succeeds(s.local("secrets", "rotate", "talos"))
+	s.merge()
+	s.tab.Click("[data-dialog=ca-rotation]")
+	s.tab.WaitText("#review[data-submit]", "every existing talosconfig stops working")
+	require.Contains(s.t, s.tab.Text(".confirm"), "ichor-override@prod")
+	require.Contains(s.t, s.tab.Text(".confirm"), "Type prod to confirm")
+	s.screenshot("rotation")
+}
+
 func (s *uiScenario) readOnly() {
 	s.tab.Open(s.agentURL + "/clusters/prod/backups")
 	s.tab.WaitText("main", "Daily at")
 	s.tab.Click("[data-dialog=etcd-backup]")
-	s.tab.WaitText("dialog", "ichor run-op etcd-backup daily --cluster prod")
+	s.tab.WaitText("dialog", "ichor run-op etcd-backup hourly --cluster prod")
 	api, _ := s.tab.Eval("fetch('/api/v1/clusters/prod').then(response => response.text())").(string)
 	for _, want := range []string{`"destination": "s3://fleet/backups/prod`, `"keepLast": 24`, `"suspended": false`, `"lastRequest": {`, `"pendingRequest": null`} {
 		require.Contains(s.t, api, want)

@@ -61,7 +61,7 @@ func (s *Server) prepareApproval(ctx context.Context, p *prepared, choice ui.Cho
 // changedLines returns the part of after that differs from before, with some context. A file can
 // hold many machines.
 func changedLines(before, after []byte) []string {
-	const context = 6
+	const around = 6
 	old, changed := lines(before), lines(after)
 	prefix, suffix := 0, 0
 	for prefix < min(len(old), len(changed)) && old[prefix] == changed[prefix] {
@@ -70,5 +70,5 @@ func changedLines(before, after []byte) []string {
 	for prefix+suffix < min(len(old), len(changed)) && old[len(old)-1-suffix] == changed[len(changed)-1-suffix] {
 		suffix++
 	}
-	return changed[max(prefix-context, 0) : len(changed)-max(suffix-context, 0)]
+	return changed[max(prefix-around, 0) : len(changed)-max(suffix-around, 0)]
 }

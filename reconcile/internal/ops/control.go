@@ -49,14 +49,22 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		}
 		return nil
 	}
+	return mayNotCancel(d.Next, op)
+}
+
+// mayNotCancel returns why an unfinished operation cannot be cancelled, or nil.
+func mayNotCancel(state *statefile.State, op *statefile.OperationState) *operation.Refusal {
+	no := func(format string, args ...any) *operation.Refusal {
+		return &operation.Refusal{Reason: refusedIsRunning, Message: fmt.Sprintf(format, args...)}
+	}
 	if op.Marked {
 		if why := mayNotTurn(op); why != "" {
-			return no(refusedIsRunning, "%s", why)
+			return no("%s", why)
 		}
 		return nil
 	}
-	if why := cannotCancelRotation(d.Next, op); why != "" {
-		return no(refusedIsRunning, "%s", why)
+	if why := cannotCancelRotation(state, op); why != "" {
+		return no("%s", why)
 	}
 	if atGates(op) || op.Phase == statefile.OperationShutDown && op.Shutdown != nil {
 		return nil
@@ -65,9 +73,17 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	case statefile.OperationPending, statefile.OperationPaused:
 		return nil
 	case statefile.OperationShutDown:
-		return no(refusedIsRunning, "%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
+		return no("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	}
-	return no(refusedIsRunning, "%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
+	return no("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
+}
+
+// Controls reports whether a pause and a cancel of the operation would be accepted now.
+func Controls(state *statefile.State, op *statefile.OperationState) (pausable, cancellable bool) {
+	if op.Phase.Over() || IsControl(schema.OperationKind(op.Kind)) {
+		return false, false
+	}
+	return mayNotPause(op) == nil, mayNotCancel(state, op) == nil
 }
 
 // mayNotTurn returns why a restore that has written its marker cannot be cancelled, or "".

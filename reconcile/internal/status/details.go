@@ -38,6 +38,16 @@ type UpgradeStatus struct {
 	Stopped string `json:"stopped"`
 }
 
+// RotationStatus is the progress of a CA rotation.
+type RotationStatus struct {
+	// Authority is "talos" or "kubernetes".
+	Authority string `json:"authority"`
+	Phase     string `json:"phase"`
+	// Done counts the machines that have completed the phase. Machine is being changed.
+	Done    int    `json:"done"`
+	Machine string `json:"machine"`
+}
+
 // BackupRequestStatus is an etcd-backup operation in a BackupStatus.
 type BackupRequestStatus struct {
 	Operation   string `json:"operation"`
@@ -58,6 +68,9 @@ func DetailsOf(in *core.Input) *statefile.Details {
 			settings.DrillSchedule = b.Spec.Drill.Schedule
 		}
 		details.Backups[b.Metadata.Name] = settings
+	}
+	if next := in.NextBundle.Rotation; next.To != "" && (in.State.Rotation != nil || in.State.Cluster.CAs[next.Authority.Key()] != next.To) {
+		details.NextCA = string(next.Authority)
 	}
 	etcd := core.ViewEtcd(in)
 	if !etcd.Known {
@@ -81,7 +94,7 @@ func AddDetails(c *ClusterStatus, details *statefile.Details) {
 	if details == nil {
 		return
 	}
-	c.Etcd = details.Etcd
+	c.Etcd, c.NextCA = details.Etcd, details.NextCA
 	for n := range c.Backups {
 		b := &c.Backups[n]
 		if s, known := details.Backups[b.Name]; known {
@@ -108,6 +121,13 @@ func upgradeStatus(u *statefile.Upgrade) *UpgradeStatus {
 		status.Machine, status.Target, status.Stopped = c.Machine, c.To, c.Stopped
 	}
 	return status
+}
+
+func rotationStatus(r *statefile.CARotation) *RotationStatus {
+	if r == nil {
+		return nil
+	}
+	return &RotationStatus{Authority: r.Authority, Phase: string(r.Phase), Done: len(r.Proved), Machine: r.Machine}
 }
 
 // backupRequests returns the newest finished and the oldest unfinished request for a backup.

@@ -42,9 +42,12 @@ type ClusterStatus struct {
 	OperationsRefusedMore int               `json:"operationsRefusedMore,omitempty"`
 	// Etcd is nil unless a running agent has read the member list.
 	Etcd *statefile.EtcdSummary `json:"etcd,omitempty"`
-	// Rollout and Upgrade are nil unless one is in progress.
-	Rollout *RolloutStatus `json:"rollout,omitempty"`
-	Upgrade *UpgradeStatus `json:"upgrade,omitempty"`
+	// Rollout, Upgrade and Rotation are nil unless one is in progress.
+	Rollout  *RolloutStatus  `json:"rollout,omitempty"`
+	Upgrade  *UpgradeStatus  `json:"upgrade,omitempty"`
+	Rotation *RotationStatus `json:"rotation,omitempty"`
+	// NextCA is "talos" or "kubernetes" if Git has a next secrets bundle that is not in use yet.
+	NextCA string `json:"nextCA,omitempty"`
 	// CAs are the cluster's certificate authorities, the first to expire first.
 	CAs []CAStatus `json:"cas,omitempty"`
 }
@@ -191,7 +194,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: s.Ready.Status, Reason: s.Ready.Reason, Message: s.Ready.Message,
 		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem, NotYet: s.Revision.NotYet},
 		Lock:     s.Lock, Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
-		Rollout: rolloutStatus(s.Rollout), Upgrade: upgradeStatus(s.Upgrade),
+		Rollout: rolloutStatus(s.Rollout), Upgrade: upgradeStatus(s.Upgrade), Rotation: rotationStatus(s.Rotation),
 	}
 	if s.Revision.Refused != nil {
 		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings}
@@ -215,7 +218,9 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		status.Backups = append(status.Backups, one)
 	}
 	for _, op := range s.Operations {
-		status.Operations = append(status.Operations, operationStatus(op))
+		one := operationStatus(op)
+		one.Pausable, one.Cancellable = ops.Controls(s, op)
+		status.Operations = append(status.Operations, one)
 	}
 	status.OperationsRefusedMore = s.RefusedMore
 	for name, ca := range s.Authorities {
@@ -250,7 +255,7 @@ func operationStatus(op *statefile.OperationState) OperationStatus {
 		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: op.Message, FailureReason: cmp.Or(op.FailureReason, op.Refusal),
 		StartedAt: OptionalTime(op.StartedAt), FinishedAt: OptionalTime(op.FinishedAt), FirstSeen: OptionalTime(op.FirstSeen), ExpiresAt: OptionalTime(op.ExpiresAt),
 		Source: op.Source, File: op.File, Steps: []OperationStepStatus{},
-		Snapshot: op.Snapshot, SnapshotTime: snapshotTime(op.Snapshot), Pausable: ops.Pausable(op), Cancellable: ops.Cancellable(op)}
+		Snapshot: op.Snapshot, SnapshotTime: snapshotTime(op.Snapshot)}
 	if !op.Phase.Over() {
 		status.WayOut = op.WayOut
 	}
