@@ -1,7 +1,9 @@
 package reconcile
 
 import (
+	"crypto/sha256"
 	"errors"
+	"io/fs"
 
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/sealed"
@@ -38,6 +40,11 @@ func (w *worker) openBundle(f *fleetAt) error {
 	if err != nil {
 		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
+	inputs, known := bundleInputsOf(f.fleet, cluster, identities)
+	if known && w.declared != nil && w.nextErr == nil && inputs == w.openedFrom {
+		w.opened = f
+		return nil
+	}
 	bundle, err := bundles.Open(f.fleet, cluster, identities)
 	if err != nil {
 		reason := "SecretsUnreadable"
@@ -61,8 +68,33 @@ func (w *worker) openBundle(f *fleetAt) error {
 	if w.declared == nil || !w.declared.Same(bundle) {
 		w.declared = bundle
 	}
-	w.opened, w.nextErr = f, nextErr
+	w.opened, w.openedFrom, w.nextErr = f, inputs, nextErr
 	return nil
+}
+
+// bundleInputs is everything that the result of OpenBundle depends on. Most commits change none of
+// it, and decrypting and validating a bundle costs more than a pass.
+type bundleInputs struct {
+	// current and next are digests of the encrypted files. next is zero if there is no such file.
+	current, next [sha256.Size]byte
+	clusterID     string
+	identities    *sealed.Identities
+}
+
+// bundleInputsOf returns false if a file cannot be read.
+func bundleInputsOf(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (bundleInputs, bool) {
+	_, current, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
+	if err != nil {
+		return bundleInputs{}, false
+	}
+	inputs := bundleInputs{current: sha256.Sum256(current), clusterID: cluster.Spec.ID, identities: identities}
+	switch _, next, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.NextSecrets()); {
+	case err == nil:
+		inputs.next = sha256.Sum256(next)
+	case !errors.Is(err, fs.ErrNotExist):
+		return bundleInputs{}, false
+	}
+	return inputs, true
 }
 
 // selectBundle sets w.bundle to the CAs that the machines use according to the state.

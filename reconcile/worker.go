@@ -26,6 +26,8 @@ type worker struct {
 	// The rest belongs to the goroutine that runs the cluster.
 	good   *fleetAt
 	opened *fleetAt // the bundle was last opened from
+	// openedFrom identifies the files and identities that declared was decrypted from.
+	openedFrom bundleInputs
 	// declared has the bundles of opened, and nextErr is why its next bundle is unusable. bundle
 	// is the form of declared that the machines use.
 	declared *talos.Bundle
