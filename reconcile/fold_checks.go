@@ -87,7 +87,7 @@ type stepContent struct {
 func (h *history) content(base, revision *gitsource.Revision) stepContent {
 	return oncePerStep(h, h.contents, base, revision, func() stepContent {
 		secretsOf := func(r *gitsource.Revision) []validate.Finding {
-			return validate.FindSecrets(r.Tree, h.roots, h.fleetOf(r)).Findings
+			return h.searched.Find(r.Tree, h.roots, h.fleetOf(r)).Findings
 		}
 		secrets := secretsOf(revision)
 		if base != nil && len(secrets) > 0 {
