@@ -1,8 +1,6 @@
 package validate
 
 import (
-	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -56,9 +54,9 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 // which may be nil. It renders nothing.
 func ChangedClusters(old, proposed *schema.Fleet) map[string]bool {
 	changed := map[string]bool{}
-	for _, cluster := range proposed.Clusters {
-		name := cluster.Metadata.Name
-		if old == nil || renderInputs(onlyCluster(old, name)) != renderInputs(onlyCluster(proposed, name)) {
+	before := byCluster(old)
+	for name, after := range byCluster(proposed) {
+		if before[name] == nil || !sameRenderInputs(before[name], after) {
 			changed[name] = true
 		}
 	}
@@ -92,42 +90,6 @@ func (c *configs) reports(f Finding) bool {
 		}
 	}
 	return c.causes[[3]string{f.Rule, f.Cluster, f.cause}]
-}
-
-// onlyCluster returns a fleet with one cluster and its machines.
-func onlyCluster(fleet *schema.Fleet, name string) *schema.Fleet {
-	part := &schema.Fleet{Tree: fleet.Tree}
-	if cluster := fleet.Cluster(name); cluster != nil {
-		part.Clusters, part.Machines = []*schema.TalosCluster{cluster}, fleet.MachinesOf(name)
-	}
-	return part
-}
-
-// renderInputs returns a digest of the specs and files that a fleet's configs are rendered from.
-func renderInputs(fleet *schema.Fleet) string {
-	sum := sha256.New()
-	add := func(from string, spec any, files []schema.Patch) {
-		if json.NewEncoder(sum).Encode(spec) != nil {
-			fmt.Fprintf(sum, "%p", fleet) // equal to no other fleet
-		}
-		for _, file := range files {
-			if file.File != "" {
-				_, data, _ := fleet.ReadRef(from, schema.FileRef{File: file.File}) // file-exists reports errors
-				fmt.Fprintf(sum, "%d:%s", len(data), data)
-			}
-		}
-	}
-	for _, c := range fleet.Clusters {
-		p := c.Spec.Patches
-		add(c.Source.File, c.Spec, slices.Concat(p.All, p.ControlPlane, p.Worker, []schema.Patch{{File: c.Spec.Secrets.File}, {File: c.Spec.NextSecrets().File}}))
-	}
-	for _, m := range fleet.Machines {
-		add(m.Source.File, m.Spec, m.Spec.Patches)
-		if c := fleet.Cluster(m.Spec.ClusterRef.Name); c != nil {
-			fmt.Fprint(sum, c.Spec.Target(m.Spec).Schematic)
-		}
-	}
-	return string(sum.Sum(nil))
 }
 
 // installation identifies one installation of Talos: a machine is installed once per approval.
