@@ -42,7 +42,9 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	exited := make(chan int, 1)
-	go func() { exited <- a.execute(ctx, []string{"status", "--follow", "--max-age", "24h", "--state", "file://" + b.state}) }()
+	go func() {
+		exited <- a.execute(ctx, []string{"status", "--follow", "--max-age", "24h", "--state", "file://" + b.state})
+	}()
 	// A tick is received only between reads, so three of them enclose two whole reads.
 	readTwice := func() {
 		for range 3 {

@@ -270,7 +270,9 @@ func TestRollout_DeferredRebootYieldsToARepair(t *testing.T) {
 	play(t, 3, 1, func(s *scenario) {
 		release := s.holdDrain("cp-2")
 		s.commit(fileWith("valid"))
-		s.await("a failed drain", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "reboot-later" })
+		s.await("a failed drain", func(state *statefile.State) bool {
+			return state.Rollout != nil && state.Rollout.Phase == "reboot-later"
+		})
 		s.locked(func() { s.patchByHand(s.machine("cp-3"), apiServerFlag(model.FlagStopsAPIServer)) })
 		release()
 		s.awaitReady()
