@@ -119,7 +119,7 @@ func Render(cluster *schema.TalosCluster, target *schema.TalosMachine, bundle *B
 func (r *renderer) guarded(render func() (*Rendered, error)) (rendered *Rendered, err error) {
 	defer func() {
 		if recover() != nil {
-			rendered, err = nil, errors.New("Talos cannot process the patched config; check the patches for null and "+
+			rendered, err = nil, errors.New("the patched config cannot be processed; check the patches for null and "+
 				"empty entries")
 		}
 	}()

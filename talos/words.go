@@ -105,7 +105,7 @@ func goName(kind string) string {
 	case kind == "bool":
 		return "true or false"
 	case kind == "string":
-		return "text"
+		return "a string"
 	case strings.HasPrefix(kind, "int"), strings.HasPrefix(kind, "uint"), strings.HasPrefix(kind, "float"):
 		return "a number"
 	}
