@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -188,11 +189,20 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 		}
 	}()
 	var parts []minio.CompletePart
+	partAt := func(offset int64) *io.SectionReader {
+		return io.NewSectionReader(content, offset, min(b.part, content.Size()-offset))
+	}
+	// The next part is hashed while one is sent, so that the connection does not sit idle.
+	nextSums := startChecksums(partAt(0))
+	defer func() { _, _ = nextSums() }() // Nothing may read content after the return.
 	for offset := int64(0); offset < content.Size(); offset += b.part {
-		part := io.NewSectionReader(content, offset, min(b.part, content.Size()-offset))
-		sums, err := checksumsOf(part)
+		part := partAt(offset)
+		sums, err := nextSums()
 		if err != nil {
 			return err
+		}
+		if next := offset + b.part; next < content.Size() {
+			nextSums = startChecksums(partAt(next))
 		}
 		number := len(parts) + 1
 		err = b.attempt(ctx, "uploading", key, func(ctx context.Context) error {
@@ -211,6 +221,13 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 		_, err := b.s3.core.CompleteMultipartUpload(ctx, b.s3.bucket, name, id, parts, opts)
 		return err
 	})
+}
+
+// startChecksums runs checksumsOf in the background, and returns a function that waits for it.
+func startChecksums(content io.Reader) func() (checksums, error) {
+	result := sync.OnceValues(func() (checksums, error) { return checksumsOf(content) })
+	go func() { _, _ = result() }()
+	return result
 }
 
 // create sends the request that makes an object appear, with If-None-Match unless the store rejects it.
