@@ -97,3 +97,14 @@ func StageOf(phase statefile.RotationPhase) talos.CAStage {
 	}
 	return talos.CADrop
 }
+
+// ShownStage returns the furthest stage of a rotation in the machines' configs, and false if none
+// shows a stage. It stands in for Select when the state is not available.
+func ShownStage(rotation talos.Rotation, observed map[string]talos.Observation) (furthest talos.CAStage, shown bool) {
+	for _, o := range observed {
+		if stage, known := rotation.StageOf(o.Active); known {
+			furthest, shown = max(furthest, stage), true
+		}
+	}
+	return furthest, shown
+}

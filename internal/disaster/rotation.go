@@ -51,13 +51,8 @@ func (r *Recovery) stageWithoutState(ctx context.Context, declared *talos.Bundle
 		targets = append(targets, talos.Target{Name: m.Name, Endpoint: m.Endpoint})
 	}
 	rotation := declared.Rotation()
-	for _, o := range reconcile.Observe(ctx, client, targets, reconcile.DefaultTiming()) {
-		if shown, known := rotation.StageOf(o.Active); known {
-			stage, evidence = max(stage, shown), "the machines that still run"
-		}
-	}
-	if evidence != "" {
-		return stage, evidence
+	if stage, shown := bundles.ShownStage(rotation, reconcile.Observe(ctx, client, targets, reconcile.DefaultTiming())); shown {
+		return stage, "the machines that still run"
 	}
 	if len(r.marker.snapshots) == 0 {
 		return talos.CAOld, "spec.secrets; if the rotation had completed, run 'ichor secrets rotate --finish' first"

@@ -132,6 +132,11 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 		}
 	}
 	observed := p.observeWithRetry(ctx, reconcile.TalosNodes(client), targets)
+	if rotation := bundle.Rotation(); p.state == nil && rotation != (talos.Rotation{}) {
+		// Git does not say which of its two bundles is in use.
+		stage, _ := bundles.ShownStage(rotation, observed)
+		p.known.Authorities = cainfo.Of(bundle.At(stage))
+	}
 	for _, o := range observed {
 		if o.Mode != talos.ModeUnknown {
 			p.known.Seen, p.known.NotAsked = reconcile.SeenForRestore(observed), ""

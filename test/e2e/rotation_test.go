@@ -96,6 +96,11 @@ func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
 	}
 	require.Equal(t, []error{nil, nil}, r.talosctlWith("--next-ca"))
 	require.Contains(t, r.statusText().out, "ichor secrets rotate --finish --cluster prod")
+	// Without the state, a restore plan learns from the machines that the next bundle is in use.
+	planRestore := []string{"restore", "--live", "--dry-run", "--repo", r.checked, "--s3-credentials", r.path("s3.yaml"), "--local-data-loss", "accepted", "--snapshot"}
+	got = r.local(append(planRestore, r.older.Name)...)
+	require.Contains(t, got.out+got.err, "from before a rotation of the Talos CA")
+	r.succeeds(r.local(append(planRestore, "latest")...))
 	secrets := r.nextBundle().Scalars()
 	r.succeeds(r.local(finish...))
 	r.merge()
