@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/go-git/go-billy/v5/osfs"
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/cache"
 	"github.com/go-git/go-git/v5/plumbing/object"
@@ -64,8 +65,6 @@ type store struct {
 	mu sync.Mutex
 	// storage is nil while there is no clone.
 	storage *filesystem.Storage
-	// objects are the recently read objects. They outlive a fetch, which only adds a pack.
-	objects cache.Object
 	// broken is set when an object that must be there can't be read.
 	broken  bool
 	commits map[plumbing.Hash]*commit
@@ -73,9 +72,7 @@ type store struct {
 	entries int // in dirs
 }
 
-func newStore(folder string) *store {
-	return &store{folder: folder, objects: cache.NewObjectLRU(objectCache)}
-}
+func newStore(folder string) *store { return &store{folder: folder} }
 
 // reopen looks at the clone anew, after a fetch or at the start.
 func (s *store) reopen() {
@@ -89,7 +86,6 @@ func (s *store) replace(swap func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closeLocked()
-	s.objects.Clear()
 	defer s.reopenLocked()
 	return swap()
 }
@@ -97,14 +93,12 @@ func (s *store) replace(swap func() error) error {
 func (s *store) reopenLocked() {
 	s.closeLocked()
 	s.commits, s.dirs, s.entries = map[plumbing.Hash]*commit{}, map[plumbing.Hash]*dir{}, 0
-	if s.broken {
-		s.objects.Clear()
-	}
 	s.broken = false
 	if _, err := os.Stat(filepath.Join(s.folder, "objects", "pack")); err != nil {
 		return
 	}
-	s.storage = filesystem.NewStorageWithOptions(cloneFiles(s.folder), s.objects, filesystem.Options{MaxOpenDescriptors: 64})
+	s.storage = filesystem.NewStorageWithOptions(osfs.New(s.folder, osfs.WithBoundOS()), cache.NewObjectLRU(objectCache),
+		filesystem.Options{MaxOpenDescriptors: 64})
 }
 
 func (s *store) close() {
