@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -91,9 +92,16 @@ func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
 	got := r.succeeds(r.handIn(append(rotate, "prod")...))
 	t.Log(got.out)
 	require.Contains(t, got.out, "Completed: rotated the Talos CA on 2 machines")
-	for _, err := range r.talosctlWith() {
-		require.ErrorContains(t, err, "tls: unknown certificate authority")
-	}
+	// With TLS 1.3 a refused client may see a broken pipe before it reads the server's alert.
+	await(t, "the alert of each machine", func(context.Context) error {
+		for _, err := range r.talosctlWith() {
+			require.Error(t, err, "the old CA is still accepted")
+			if !strings.Contains(err.Error(), "tls: unknown certificate authority") {
+				return err
+			}
+		}
+		return nil
+	})
 	require.Equal(t, []error{nil, nil}, r.talosctlWith("--next-ca"))
 	require.Contains(t, r.statusText().out, "ichor secrets rotate --finish --cluster prod")
 	// Without the state, a restore plan learns from the machines that the next bundle is in use.
