@@ -23,6 +23,8 @@ func (c *clusterPlan) documents() {
 		after = append(after, name)
 		was := before[name]
 		switch {
+		case c.change.Base == nil && (c.stateUnknown || c.state != nil && c.state.Backups[name] != nil):
+			c.note("changes to backup %s are shown only with --base", name)
 		case was == nil:
 			c.backup("new", b)
 		case !reflect.DeepEqual(was.Spec, b.Spec):
@@ -84,7 +86,7 @@ func (c *clusterPlan) backup(change string, b *schema.TalosEtcdBackup) {
 	c.out.Backups = append(c.out.Backups, Document{b.Metadata.Name, change, c.clean(sentence)})
 }
 
-// operations lists those that the base doesn't have.
+// operations lists those that the base, or without one the state, does not have.
 func (c *clusterPlan) operations() {
 	var had []string
 	if c.change.Base != nil {
@@ -92,6 +94,10 @@ func (c *clusterPlan) operations() {
 			if o.Spec.ClusterRef.Name == c.name {
 				had = append(had, o.Metadata.Name)
 			}
+		}
+	} else if c.state != nil {
+		for _, o := range c.state.Operations {
+			had = append(had, o.Name)
 		}
 	}
 	for _, o := range c.change.Proposed.Operations {

@@ -22,7 +22,7 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 		if in.State, err = look.State(ctx, c.name, bundle); err != nil {
 			return nil, fmt.Errorf("cannot read the state of %s: %w", c.name, err)
 		}
-		known = in.State != nil
+		c.state, known = in.State, in.State != nil
 	}
 	if !known {
 		in.State = &statefile.State{SchemaVersion: statefile.SchemaVersion, Writer: statefile.Writer{ID: "plan", Epoch: 1, Since: in.Now}}
@@ -77,7 +77,7 @@ func (c *clusterPlan) remember(in *reconcile.Input, seen map[string]talos.Observ
 		return
 	}
 	found := slices.Sorted(maps.Keys(marks))
-	in.Mark = found[0]
+	in.Mark, c.stateUnknown = found[0], true
 	c.after.compare = reconcile.NewComparer(c.change.Proposed, c.after.cluster.Object, c.bundle, c.options.Identities, in.Mark)
 	c.note("the state of %s is unknown without --state; this plan assumes that the agent manages the machines with state ID %s", c.name, in.Mark)
 }

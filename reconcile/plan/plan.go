@@ -149,6 +149,9 @@ type clusterPlan struct {
 	// bundle is the one that the change has, and nodes reach the machines where they are looked at.
 	bundle *talos.Bundle
 	nodes  Nodes
+	// state is the stored state in a live plan. stateUnknown is set if an agent has one that was not read.
+	state        *statefile.State
+	stateUnknown bool
 }
 
 // side is a cluster in one of the two fleets, with what renders its configs.
