@@ -112,6 +112,9 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 	case action.Kind == core.ActSetImage:
 		// Editing the active config keeps other changes from skipping try mode.
 		edited, err := talos.SetImage(in.Seen[action.Machine].Active, action.Component, action.Image)
+		if err == nil && action.Scheduler != "" {
+			edited, err = talos.SetImage(edited.Config, talos.Scheduler, action.Scheduler)
+		}
 		if err != nil {
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}

@@ -65,9 +65,12 @@ type ComponentUpgrade struct {
 	Machine   string `json:"machine"`
 	Component string `json:"component"`
 	// From and To are images. They are equal while the step is being reverted.
-	From  string    `json:"from"`
-	To    string    `json:"to"`
-	Since time.Time `json:"since"`
+	From string `json:"from"`
+	To   string `json:"to"`
+	// SchedulerFrom and SchedulerTo are set if an API server's step also changes the scheduler.
+	SchedulerFrom string    `json:"schedulerFrom,omitempty"`
+	SchedulerTo   string    `json:"schedulerTo,omitempty"`
+	Since         time.Time `json:"since"`
 	// Failures counts refused calls.
 	Failures int    `json:"failures,omitempty"`
 	Stopped  string `json:"stopped,omitempty"`

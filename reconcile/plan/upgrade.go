@@ -24,7 +24,12 @@ func upgradeSentence(s reconcile.Step, in reconcile.Input) string {
 		if a.Component == talos.Talos {
 			return s.Machine + " records the new installer in its config"
 		}
-		return fmt.Sprintf("%s on %s moves from %s to %s", a.Component, s.Machine, talos.ReleaseOf(seen.Config.Images.Of(a.Component)), talos.ReleaseOf(a.Image))
+		text = fmt.Sprintf("%s on %s moves from %s to %s", a.Component, s.Machine, talos.ReleaseOf(seen.Config.Images.Of(a.Component)), talos.ReleaseOf(a.Image))
+		if a.Scheduler != "" {
+			text += fmt.Sprintf(", and %s to %s in the same restart", talos.Scheduler, talos.ReleaseOf(a.Scheduler))
+		} else if a.Component == talos.Scheduler {
+			text += "; Talos also restarts the API server there"
+		}
 	case core.ActLegacyUpgrade:
 		text = fmt.Sprintf("%s installs %s and reboots", s.Machine, a.Image)
 	default:

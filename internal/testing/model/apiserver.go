@@ -76,7 +76,9 @@ func (m *Machine) observeAPIServer(o *talos.Observation) {
 	}
 	// The other static pods restart at once.
 	for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler} {
-		o.StaticPods = append(o.StaticPods, talos.StaticPod{Name: string(c), Image: m.Active.Images.Of(c), Started: time.Unix(1, 0), Current: true, Ready: true})
+		image := m.Active.Images.Of(c)
+		o.StaticPods = append(o.StaticPods, talos.StaticPod{Name: string(c), Image: image, Started: time.Unix(1, 0), Current: true,
+			Ready: m.Cluster.imageFault(image) != ImageNeverReady})
 	}
 }
 

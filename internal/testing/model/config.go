@@ -58,7 +58,8 @@ func ParseConfig(data []byte) (*Config, error) {
 	parsed := &Config{Bytes: data, Provider: provider, Digest: digest, apiServer: fmt.Sprint(provider.K8sAPIServerConfig().ExtraArgs())}
 	parsed.Images = talos.ImagesOf(provider)
 	parsed.talosCAs, parsed.kubernetesCAs = talos.CAsOf(provider, talos.AuthorityTalos), talos.CAsOf(provider, talos.AuthorityKubernetes)
-	parsed.apiServer += fmt.Sprint(parsed.Images.APIServer, parsed.kubernetesCAs)
+	// Talos versions the files of the API server and the scheduler together.
+	parsed.apiServer += fmt.Sprint(parsed.Images.APIServer, parsed.Images.Scheduler, parsed.kubernetesCAs)
 	for _, link := range provider.NetworkCommonLinkConfigs() {
 		for _, address := range link.Addresses() {
 			parsed.address = address.Address().Addr().String()

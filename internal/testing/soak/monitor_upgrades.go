@@ -24,18 +24,25 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 	if t.Config == nil {
 		return
 	}
-	kubelet := talos.ReleaseOf(t.Config.Images.Kubelet)
 	for _, other := range m.Cluster.Machines {
 		if other.Active == nil || other.Etcd == nil || !other.Etcd.Has(other.Member) {
 			continue
 		}
-		if server := talos.ReleaseOf(other.Active.Images.APIServer); semver.Compare(semver.MajorMinor(kubelet), server) > 0 {
-			o.breach("%s sets kubelet %s, and the API server on %s is at %s", what, kubelet, other.Name, server)
+		server := talos.ReleaseOf(other.Active.Images.APIServer)
+		if other == m {
+			server = talos.ReleaseOf(t.Config.Images.APIServer)
+		}
+		// Through KubePrism, each of these may reach any API server.
+		for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
+			if client := talos.ReleaseOf(t.Config.Images.Of(c)); semver.Compare(semver.MajorMinor(client), server) > 0 {
+				o.breach("%s sets %s %s, and the API server on %s is at %s", what, c, client, other.Name, server)
+			}
 		}
 	}
 	for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
 		u := state.Upgrade
-		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name && u.Component.Component == string(c)
+		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name &&
+			(u.Component.Component == string(c) || c == talos.Scheduler && u.Component.Component == string(talos.APIServer))
 		if m.Active != nil && !unfinished && semver.Compare(talos.ReleaseOf(t.Config.Images.Of(c)), talos.ReleaseOf(m.Active.Images.Of(c))) < 0 {
 			o.breach("%s downgrades %s", what, c)
 		}

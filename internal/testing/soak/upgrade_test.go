@@ -109,7 +109,7 @@ func TestUpgrade_ByCommitsAlone(t *testing.T) {
 		s.awaitUpgraded()
 		require.Equal(s.t, []string{"cp-1", "cp-3", "cp-2", "w-1", "w-2"}, s.calls("install"))
 		require.Equal(s.t, []string{"cp-1", "cp-2"}, s.calls("forfeit-leadership"))
-		require.Len(s.t, s.calls("set-image"), 2*5+4*3+5)
+		require.Len(s.t, s.calls("set-image"), 2*5+4*3-1+5)
 		require.Empty(s.t, s.journal("config-try", "remove-member", "leave"))
 		require.Equal(s.t, 2, s.fewestServing)
 		require.Empty(s.t, s.conditions())

@@ -56,7 +56,7 @@ const (
 	// ActInstall writes a Talos installation for the next boot. ActLegacyUpgrade also reboots.
 	ActInstall       ActionKind = "install"
 	ActLegacyUpgrade ActionKind = "legacy-upgrade"
-	// ActSetImage changes one image in the active and the stored config.
+	// ActSetImage changes an image in the active and the stored config.
 	ActSetImage ActionKind = "set-image"
 	// ActPull is a job that pulls an image.
 	ActPull ActionKind = "pull"
@@ -125,6 +125,8 @@ type Action struct {
 	// Component and Image are what an upgrade changes.
 	Component talos.Component
 	Image     string
+	// Scheduler is the scheduler's image, if an ActSetImage changes it with the API server's.
+	Scheduler string
 	// Pulled is the image's name in the node's store.
 	Pulled string
 	// Reads are the machines whose resources a job reads.

@@ -22,6 +22,10 @@ func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 		c.Images = c.Images.With(a.Component, a.Image)
 		s.KubeletImage, s.ProxyImage = c.Images.Kubelet, c.Images.Proxy
 		s.StaticPods = []talos.StaticPod{{Name: string(a.Component), Image: a.Image, Started: time.Unix(1, 0), Current: true, Ready: true}}
+		if a.Scheduler != "" {
+			c.Images.Scheduler = a.Scheduler
+			s.StaticPods = append(s.StaticPods, talos.StaticPod{Name: string(talos.Scheduler), Image: a.Scheduler, Started: time.Unix(1, 0), Current: true, Ready: true})
+		}
 		s.APIServer = talos.Readyz{Ready: talos.Yes, Version: talos.ReleaseOf(c.Images.APIServer)}
 		if a.Component == talos.Talos && c.OnlyInstaller {
 			c.Active, c.Persistent = c.Wanted, c.Wanted

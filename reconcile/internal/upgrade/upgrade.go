@@ -61,6 +61,8 @@ func Next(d *steps.Decision) Result {
 	if r.None() {
 		core.ReleaseLock(d.Next, core.LockUpgrade)
 		r = start(d)
+	} else {
+		recount(d)
 	}
 	switch {
 	case !r.Active:
@@ -122,6 +124,16 @@ func enterStage(u *statefile.Upgrade, stage string, left int) {
 	u.Left = left
 }
 
+// recount updates what is left during a step, since a commit may have changed the target.
+func recount(d *steps.Decision) {
+	switch u := d.Next.Upgrade; {
+	case u.Component != nil:
+		u.Left = componentsLeft(d, u.Component)
+	case u.Node != nil && u.Stage == stageTalos:
+		u.Left = 1 + len(slices.DeleteFunc(talosQueue(d), func(m *schema.TalosMachine) bool { return m.Metadata.Name == u.Node.Machine }))
+	}
+}
+
 // Report puts a result into the status of the cluster and of the current machine.
 func Report(d *steps.Decision, r Result) {
 	u := d.Next.Upgrade
@@ -130,6 +142,10 @@ func Report(d *steps.Decision, r Result) {
 	}
 	if name := machineOf(u); name != "" {
 		d.Verdicts[name] = r.Verdict
+	}
+	if u.Stage != "" && u.Left == 0 { // The last step is being reverted.
+		d.Upgrade = core.Verdictf(r.Reason, "%s: %s", u.Stage, r.Message)
+		return
 	}
 	unit := ""
 	if u.Stage == stageKubernetes {

@@ -1,0 +1,91 @@
+package upgrade
+
+import (
+	"cmp"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/talos"
+)
+
+// maxLag is how many minor versions Kubernetes's version skew policy lets a component be behind
+// an API server. None may be ahead of one: through KubePrism, each can reach every API server.
+var maxLag = map[talos.Component]int{talos.ControllerManager: 1, talos.Scheduler: 1, talos.Proxy: 3, talos.Kubelet: 3}
+
+// releaseOn returns the release of a component on a machine, or "" if it is disabled or unknown.
+func releaseOn(d *steps.Decision, name string, c talos.Component) string {
+	seen, _ := d.In.Observed(name)
+	switch memory := d.Next.Machines[name]; {
+	case memory.Removed:
+	case c == talos.APIServer || c == talos.Kubelet:
+		return cmp.Or(talos.ReleaseOf(seen.Config.Images.Of(c)), memory.Kubernetes)
+	case seen.Config.Targets.Of(c) != "":
+		return talos.ReleaseOf(seen.Config.Images.Of(c))
+	}
+	return ""
+}
+
+// olderAPIServer returns a control plane whose API server is a minor version behind the image,
+// or "". It skips the machine named by except.
+func olderAPIServer(d *steps.Decision, image, except string) string {
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		if running := minor(releaseOn(d, name, talos.APIServer)); name != except && d.Etcd.Holds(name) && running != 0 && running < minor(talos.ReleaseOf(image)) {
+			return name
+		}
+	}
+	return ""
+}
+
+// tooOldFor reports whether a step would move an API server too far ahead of a machine's component.
+func tooOldFor(d *steps.Decision, step change, name string, c talos.Component) bool {
+	running, to := minor(releaseOn(d, name, c)), minor(talos.ReleaseOf(step.image))
+	return step.component == talos.APIServer && c != talos.APIServer && running != 0 &&
+		to > running+maxLag[c] && to > minor(releaseOn(d, step.machine, talos.APIServer))
+}
+
+// skewObjection checks the next step against the components that the upgrade leaves behind.
+func skewObjection(d *steps.Decision, next change) core.Verdict {
+	to := talos.ReleaseOf(next.image)
+	if name := olderAPIServer(d, next.image, ""); name != "" && next.component != talos.APIServer {
+		return core.Verdictf("VersionGap", "%s %s would be newer than the API server on %s (%s); update the patch that sets its image",
+			next.component, to, name, releaseOn(d, name, talos.APIServer))
+	}
+	for _, m := range d.In.Cluster.Machines {
+		for _, c := range components {
+			if name := m.Metadata.Name; tooOldFor(d, next, name, c) {
+				return core.Verdictf("VersionGap", "%s on %s is at %s, too old for Kubernetes %s; raise it to a v1.%d release first, "+
+					"with the patch that sets its image or with kubernetesVersion, or remove that machine", c, name, releaseOn(d, name, c), to, minor(to)-1)
+			}
+		}
+	}
+	return core.Verdict{}
+}
+
+// laggardsFirst moves to the front the steps that the next API server would otherwise wait for.
+func laggardsFirst(d *steps.Decision, queue []change) []change {
+	var first, rest []change
+	for _, c := range queue {
+		if c.image != "" && tooOldFor(d, queue[0], c.machine, c.component) && olderAPIServer(d, c.image, "") == "" {
+			first = append(first, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	return append(first, rest...)
+}
+
+// schedulerWith returns the scheduler's step if it can join the next one. Talos restarts the API
+// server for a change to the scheduler, so changing both at once saves a restart.
+func schedulerWith(d *steps.Decision, queue []change) (change, bool) {
+	next := queue[0]
+	n := slices.IndexFunc(queue, func(c change) bool {
+		return c.machine == next.machine && c.component == talos.Scheduler && c.image != ""
+	})
+	if next.component != talos.APIServer || n < 0 {
+		return change{}, false
+	}
+	scheduler := queue[n]
+	return scheduler, minor(talos.ReleaseOf(scheduler.image)) <= minor(talos.ReleaseOf(next.image)) && olderAPIServer(d, scheduler.image, next.machine) == ""
+}
