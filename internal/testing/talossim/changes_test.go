@@ -39,10 +39,8 @@ func runningBench(t *testing.T, first string, workers int) (*bench, *talossim.No
 	return b, nodes[0]
 }
 
-// apply sends a machine its original config with the given patches.
-func (b *bench) apply(n *talossim.Node, mode machineapi.ApplyConfigurationRequest_Mode, patches ...string) {
+func (b *bench) patched(data []byte, patches ...string) []byte {
 	b.t.Helper()
-	data := b.config(n.Role())
 	for _, text := range patches {
 		patch, err := configpatcher.LoadPatch([]byte(text))
 		require.NoError(b.t, err)
@@ -51,6 +49,13 @@ func (b *bench) apply(n *talossim.Node, mode machineapi.ApplyConfigurationReques
 		data, err = out.Bytes()
 		require.NoError(b.t, err)
 	}
+	return data
+}
+
+// apply sends a machine its original config with the given patches.
+func (b *bench) apply(n *talossim.Node, mode machineapi.ApplyConfigurationRequest_Mode, patches ...string) {
+	b.t.Helper()
+	data := b.patched(b.config(n.Role()), patches...)
 	b.eventually("the config is accepted", func(ctx context.Context) error {
 		_, err := b.admin(n).ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{Data: data, Mode: mode})
 		return err

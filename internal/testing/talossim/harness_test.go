@@ -37,6 +37,8 @@ type bench struct {
 	farm  *talossim.Farm
 	input *generate.Input
 	talos *clientconfig.Config
+	// patch, if set, is part of every config.
+	patch string
 
 	mu sync.Mutex
 	// clients are those that aren't closed yet.
@@ -87,6 +89,9 @@ func (b *bench) config(role talossim.Role) []byte {
 	require.NoError(b.t, err)
 	data, err := p.Bytes()
 	require.NoError(b.t, err)
+	if b.patch != "" {
+		return b.patched(data, b.patch)
+	}
 	return data
 }
 

@@ -153,6 +153,18 @@ func (n *Node) KubeletUp() bool {
 	return m != nil && m.KubeletUp()
 }
 
+// ReachesAPI reports whether the machine has a route to a running API server.
+func (n *Node) ReachesAPI() bool {
+	m := n.current()
+	return m != nil && m.ReachesAPI()
+}
+
+// HasCNI reports whether the machine's cluster has a network plugin.
+func (n *Node) HasCNI() bool {
+	m := n.current()
+	return m != nil && m.HasCNI()
+}
+
 // APIServerArgs returns the extra arguments that the API server's current pod was started with.
 func (n *Node) APIServerArgs() []string {
 	if m := n.current(); m != nil {

@@ -38,6 +38,8 @@ type Kubelet struct {
 type kubeletState struct {
 	Running bool
 	BootID  string
+	// NotReady is the problem that it reports, or "".
+	NotReady string
 }
 
 // kubeletPeriod is how often it looks; a real one is told. Its Lease is renewed as often, for 40 s each time.
@@ -132,7 +134,7 @@ func (k *Kubelet) run(ctx context.Context) {
 	defer tick.Stop()
 	for ctx.Err() == nil {
 		if state := k.state(); state.Running && (k.registered == state.BootID || k.register(ctx, state.BootID) == nil) {
-			k.beat(ctx)
+			k.beat(ctx, state.NotReady)
 			k.sync(ctx)
 		}
 		select {
@@ -142,8 +144,8 @@ func (k *Kubelet) run(ctx context.Context) {
 	}
 }
 
-// beat renews the Lease, and says that the node is ready where it doesn't stand so.
-func (k *Kubelet) beat(ctx context.Context) {
+// beat renews the Lease and corrects the Node's Ready condition.
+func (k *Kubelet) beat(ctx context.Context, notReady string) {
 	now := metav1.NowMicro()
 	leases := k.client.CoordinationV1().Leases(corev1.NamespaceNodeLease)
 	lease, err := leases.Get(ctx, k.node.Name, metav1.GetOptions{})
@@ -156,21 +158,25 @@ func (k *Kubelet) beat(ctx context.Context) {
 		_, _ = leases.Update(ctx, lease, metav1.UpdateOptions{})
 	}
 	node, err := k.client.CoreV1().Nodes().Get(ctx, k.node.Name, metav1.GetOptions{})
-	if err != nil || ready(node) {
+	condition := corev1.NodeCondition{Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady",
+		Message: "kubelet is posting ready status", LastHeartbeatTime: metav1.Now(), LastTransitionTime: metav1.Now()}
+	if notReady != "" {
+		condition.Status, condition.Reason, condition.Message = corev1.ConditionFalse, "KubeletNotReady", notReady
+	}
+	if err != nil || readiness(node) == condition.Status {
 		return
 	}
-	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady",
-		Message: "kubelet is posting ready status", LastHeartbeatTime: metav1.Now(), LastTransitionTime: metav1.Now()}}
+	node.Status.Conditions = []corev1.NodeCondition{condition}
 	_, _ = k.client.CoreV1().Nodes().UpdateStatus(ctx, node, metav1.UpdateOptions{})
 }
 
-func ready(node *corev1.Node) bool {
+func readiness(node *corev1.Node) corev1.ConditionStatus {
 	for _, condition := range node.Status.Conditions {
 		if condition.Type == corev1.NodeReady {
-			return condition.Status == corev1.ConditionTrue
+			return condition.Status
 		}
 	}
-	return false
+	return corev1.ConditionUnknown
 }
 
 // sync brings the node's pods where they should be.

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/talossim/machined"
 	"ichor.maesh.dev/internal/testing/talossim/member"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 )
@@ -45,7 +46,21 @@ const staticPodPeriod = 100 * time.Millisecond
 // ("foreign") Kubernetes.
 func StartSimulated(t testing.TB, farm *talossim.Farm, secrets *Secrets, endpoint string) *Simulated {
 	t.Helper()
-	path, address := Servers(t), net.JoinHostPort(endpoint, strconv.Itoa(Port))
+	return startSimulated(t, farm, secrets, endpoint, Port)
+}
+
+// StartSimulatedWithVIP is StartSimulated for machines that serve the endpoint as their virtual IP.
+// [Simulated.Endpoint] is then a load balancer on another port, which stands in for KubePrism.
+func StartSimulatedWithVIP(t testing.TB, farm *talossim.Farm, secrets *Secrets, vip string) *Simulated {
+	t.Helper()
+	return startSimulated(t, farm, secrets, vip, kubePrismPort)
+}
+
+const kubePrismPort = 7445
+
+func startSimulated(t testing.TB, farm *talossim.Farm, secrets *Secrets, endpoint string, port int) *Simulated {
+	t.Helper()
+	path, address := Servers(t), net.JoinHostPort(endpoint, strconv.Itoa(port))
 	s := &Simulated{Endpoint: "https://" + address, Kubelets: map[string]*Kubelet{}}
 	var fronts []string
 	ctx, cancel := context.WithCancel(context.Background())
@@ -174,7 +189,11 @@ func (p *staticPod) show(t testing.TB) {
 func startSimulatedKubelet(t testing.TB, api kubernetes.Interface, node *talossim.Node, secrets *Secrets) *Kubelet {
 	t.Helper()
 	k := newKubelet(api, node.Name(), func() kubeletState {
-		return kubeletState{Running: node.KubeletUp(), BootID: node.BootID()}
+		state := kubeletState{Running: node.KubeletUp() && node.ReachesAPI(), BootID: node.BootID()}
+		if !node.HasCNI() {
+			state.NotReady = machined.NoCNI
+		}
+		return state
 	})
 	k.node.Status.NodeInfo.SystemUUID = node.UUID()
 	k.node.Status.Addresses[0].Address = node.Address()

@@ -77,7 +77,8 @@ func (m *Machine) platform() string {
 	return "metal"
 }
 
-func (m *Machine) publishAddresses() {
+// publishAddresses shows the machine's own address, and the virtual IPs that it holds.
+func (m *Machine) publishAddresses(vips ...netip.Addr) {
 	prefix := netip.PrefixFrom(m.cfg.Address, 24)
 	for _, id := range []string{
 		network.NodeAddressDefaultID, network.NodeAddressCurrentID, network.NodeAddressRoutedID, network.NodeAddressAccumulativeID,
@@ -86,6 +87,11 @@ func (m *Machine) publishAddresses() {
 	} {
 		r := network.NewNodeAddress(network.NamespaceName, id)
 		r.TypedSpec().Addresses = []netip.Prefix{prefix}
+		for _, vip := range vips {
+			if id != network.NodeAddressDefaultID {
+				r.TypedSpec().Addresses = append(r.TypedSpec().Addresses, netip.PrefixFrom(vip, vip.BitLen()))
+			}
+		}
 		r.TypedSpec().SortAlgorithm = nethelpers.AddressSortAlgorithmV1
 		m.put(r)
 	}

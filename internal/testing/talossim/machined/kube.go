@@ -44,6 +44,7 @@ func (k *kubeControl) run(ctx context.Context) {
 	for m.pace.wait(ctx, max(m.pace.Of(kubePeriod), pollFloor)) == nil {
 		if m.conf.machineType().IsControlPlane() {
 			m.pods.sync()
+			m.vip.sync(m.conf.current())
 			k.serve(m.conf.current(), m.pods.pod(k8s.APIServerID).working(m.pace.Clock.Now()))
 		}
 	}

@@ -58,9 +58,7 @@ func (k *kubelet) connect(ctx context.Context, p config.Provider) (*kubeClient, 
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	m, id := k.m, clusterID(p)
-	reachable := slices.DeleteFunc(m.cfg.World.Kubernetes.APIs(id), func(a netip.Addr) bool {
-		return !m.cfg.World.Network.Reachable(m.cfg.Address, a)
-	})
+	reachable := m.reachableAPIs(p)
 	if k.client != nil {
 		if k.client.cluster == id && bytes.Equal(k.client.accepted, kubernetesCAs(p)) && slices.Contains(reachable, k.client.addr) {
 			return k.client, nil

@@ -136,6 +136,7 @@ func (m *Machine) kubeCallLimit() time.Duration { return max(m.pace.Of(kubeAttem
 func (k *kubelet) reports() bool { return !k.up.IsZero() && !k.m.cfg.ForeignKubernetes }
 
 func (k *kubelet) work(ctx context.Context, c *kubeClient, p config.Provider) error {
+	k.findCNI(ctx, c, p)
 	name := k.m.hostname()
 	node, err := c.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	switch {
@@ -209,8 +210,8 @@ func (k *kubelet) newLease(node *corev1.Node) *coordinationv1.Lease {
 func (k *kubelet) report(ctx context.Context, c *kubeClient, node *corev1.Node) (*corev1.Node, error) {
 	m := k.m
 	now := m.pace.Clock.Now()
-	ready := k.inOrder.Load()
-	next := k.withStatus(node, ready)
+	next := k.withStatus(node, k.inOrder.Load())
+	ready := isReady(next)
 	again := now.Sub(k.reported) >= max(m.pace.Of(reportPeriod), reportFloor)
 	if !again && isReady(node) == ready && node.Status.NodeInfo == next.Status.NodeInfo {
 		k.settled = ready

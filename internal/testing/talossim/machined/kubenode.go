@@ -44,7 +44,9 @@ func (k *kubelet) withStatus(node *corev1.Node, ready bool) *corev1.Node {
 		Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastHeartbeatTime: now, LastTransitionTime: now,
 		Reason: "KubeletReady", Message: "kubelet is posting ready status",
 	}
-	if !ready {
+	if !m.HasCNI() {
+		condition.Status, condition.Reason, condition.Message = corev1.ConditionFalse, "KubeletNotReady", NoCNI
+	} else if !ready {
 		condition.Status, condition.Reason = corev1.ConditionFalse, "KubeletNotReady"
 		condition.Message = "container runtime status check may not have completed yet"
 	}

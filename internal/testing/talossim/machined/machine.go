@@ -118,6 +118,7 @@ type Machine struct {
 	kube     *kubeControl
 	pods     *staticPods
 	kubelet  *kubelet
+	vip      *virtualIP
 	listener *bufconn.Listener
 	server   *grpc.Server
 	apply    applyState
@@ -148,6 +149,7 @@ func New(cfg Config) *Machine {
 	m.kube = &kubeControl{m: m}
 	m.pods = &staticPods{m: m, runs: map[string]*podRun{}}
 	m.kubelet = newKubelet(m)
+	m.vip = &virtualIP{m: m}
 	return m
 }
 
@@ -184,6 +186,7 @@ func (m *Machine) Run(ctx context.Context) (Outcome, error) {
 	}
 	m.cancel()
 	m.cfg.World.Network.Switch(m.cfg.Address, false)
+	m.vip.gone()
 	m.kube.gone()
 	m.etcd.kill()
 	m.server.Stop()

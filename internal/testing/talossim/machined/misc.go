@@ -18,8 +18,6 @@ import (
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/role"
 	"google.golang.org/grpc"
@@ -135,26 +133,6 @@ func (a *api) GenerateClientConfiguration(_ context.Context, in *machine.Generat
 	return &machine.GenerateClientConfigurationResponse{Messages: []*machine.GenerateClientConfiguration{{
 		Ca: ca.Crt, Crt: cert.Crt, Key: cert.Key, Talosconfig: data,
 	}}}, nil
-}
-
-// Containers knows the two drivers' rule about namespaces, and of all containers the API server's.
-func (a *api) Containers(_ context.Context, in *machine.ContainersRequest) (*machine.ContainersResponse, error) {
-	switch {
-	case in.GetNamespace() == "":
-		return nil, status.Error(codes.InvalidArgument, "namespace can't be empty")
-	case in.GetDriver() == common.ContainerDriver_CRI && in.GetNamespace() != constants.K8sContainerdNamespace:
-		return nil, errors.New("CRI inspector is supported only for K8s namespace")
-	}
-	list := &machine.Container{}
-	run := a.m.pods.pod(k8s.APIServerID)
-	if in.GetDriver() == common.ContainerDriver_CRI && run != nil && run.container(a.m.pace.Clock.Now()).running {
-		pod := "kube-system/" + k8s.APIServerID + "-" + a.m.hostname()
-		list.Containers = []*machine.ContainerInfo{
-			{Namespace: in.GetNamespace(), Id: pod, Uid: pod, PodId: pod, Name: pod, Status: "SANDBOX_READY"},
-			{Namespace: in.GetNamespace(), Id: pod + ":" + k8s.APIServerID, PodId: pod, Name: k8s.APIServerID, Image: run.spec.image, Status: "CONTAINER_RUNNING"},
-		}
-	}
-	return &machine.ContainersResponse{Messages: []*machine.Container{list}}, nil
 }
 
 // Logs of a service are its events, one a line.

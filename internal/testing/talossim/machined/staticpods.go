@@ -2,6 +2,7 @@ package machined
 
 import (
 	"encoding/json"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +19,8 @@ const (
 	podFetchPeriod = 20 * time.Second
 	// podStatusPeriod is how often Talos reads their status (controllers/k8s/kubelet_static_pod.go).
 	podStatusPeriod = 15 * time.Second
+	// authorizationCache is how long the kubelet remembers that Talos may list its pods.
+	authorizationCache = 5 * time.Minute
 )
 
 // staticPodNames are the control plane's components.
@@ -69,6 +72,7 @@ type staticPods struct {
 	configured, published, fetched map[string]podSpec
 	runs                           map[string]*podRun
 	nextFetch, nextStatus          time.Time
+	authorizedUntil                time.Time
 }
 
 // configure sets the pods that the active config asks for.
@@ -101,6 +105,7 @@ func (s *staticPods) sync() {
 	if !m.services.isUp("kubelet") {
 		// Containers outlive the kubelet, but Talos lists none of them.
 		s.nextFetch, s.nextStatus = now, now.Add(m.pace.Of(podStatusPeriod))
+		s.authorizedUntil = time.Time{}
 		s.report(nil, now)
 		return
 	}
@@ -112,8 +117,19 @@ func (s *staticPods) sync() {
 	}
 	if !now.Before(s.nextStatus) {
 		s.nextStatus = now.Add(m.pace.Of(podStatusPeriod))
-		s.report(s.runs, now)
+		if s.authorized(now) {
+			s.report(s.runs, now)
+		}
 	}
+}
+
+// authorized reports whether the kubelet answers Talos. It asks the API server, so without one the
+// statuses freeze once its cache has expired.
+func (s *staticPods) authorized(now time.Time) bool {
+	if !now.Before(s.authorizedUntil) && s.m.ReachesAPI() {
+		s.authorizedUntil = now.Add(s.m.pace.Of(authorizationCache))
+	}
+	return now.Before(s.authorizedUntil)
 }
 
 // publish updates the StaticPod resources. Talos removes them when etcd stops, and leaves them
@@ -182,6 +198,9 @@ func (s *staticPods) report(runs map[string]*podRun, now time.Time) {
 	for r := range all.All() {
 		if !listed[r.Metadata().ID()] {
 			m.drop(r)
+			if strings.HasPrefix(r.Metadata().ID(), metav1.NamespaceSystem+"/"+k8s.APIServerID+"-") {
+				m.vip.apiServerStatusDeleted()
+			}
 		}
 	}
 }

@@ -15,6 +15,16 @@ type KubeletSigner func(ctx context.Context, token string, csr []byte) (cert []b
 type Kubernetes struct {
 	mu       sync.Mutex
 	clusters map[string]map[netip.Addr]KubeletSigner
+	cni      sync.Map
+}
+
+// InstallCNI records that a cluster has a network plugin.
+func (k *Kubernetes) InstallCNI(clusterID string) { k.cni.Store(clusterID, true) }
+
+// HasCNI reports whether a cluster has a network plugin.
+func (k *Kubernetes) HasCNI(clusterID string) bool {
+	_, installed := k.cni.Load(clusterID)
+	return installed
 }
 
 // Serve makes a machine one that serves the API of a cluster; nil ends it.

@@ -13,6 +13,7 @@ type World struct {
 	Discovery  *Discovery
 	Kubernetes *Kubernetes
 	Trustd     *Trustd
+	VIPs       *VIPs
 	Registry   Registry
 	Versions   Versions
 	// MemberChange is held by a machine while it changes the members of etcd.
@@ -26,5 +27,6 @@ func New(clk clock.WithTicker, scale float64) *World {
 		Discovery:  &Discovery{clk: clk, scale: scale, clusters: map[string]map[string]*entry{}},
 		Kubernetes: &Kubernetes{clusters: map[string]map[netip.Addr]KubeletSigner{}},
 		Trustd:     &Trustd{servers: map[string]Signer{}},
+		VIPs:       &VIPs{clk: clk, queues: map[netip.Addr][]candidate{}},
 	}
 }
