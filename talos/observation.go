@@ -87,6 +87,8 @@ type Observation struct {
 	// Preinstalled is read in maintenance mode. It is Yes if Talos is on a disk already, as with a
 	// disk image, so that a first config runs no installer; and No for an ISO or network boot.
 	Preinstalled Fact
+	// Unattended is the state of a first install on Talos 1.14 and later.
+	Unattended UnattendedInstall
 }
 
 // Service is a Talos service, such as etcd, kubelet or trustd.
@@ -101,6 +103,9 @@ type Service struct {
 	// Started is when the service last started, by the machine's clock. It is zero if the service
 	// is not running or its start is not among the last 64 events, which is all that Talos keeps.
 	Started time.Time
+	// Loaded is the time of the oldest event. It changes when Talos replaces the service, as a
+	// bootstrap does with etcd, and when Talos drops that event.
+	Loaded time.Time
 }
 
 // ServiceNamed returns the service with the given ID and reports whether it was found.

@@ -67,6 +67,7 @@ func (l *look) dependent(ctx context.Context) {
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)*2/3)
 	defer cancel()
+	l.unattendedInstall(ctx)
 	l.installation(ctx)
 	l.kubelet(ctx)
 	l.controlPlane(ctx)

@@ -30,6 +30,9 @@ type Installation struct {
 	Dedicated string
 	// Platform, such as metal or nocloud, is read in maintenance mode only.
 	Platform string
+	// Cmdline is the kernel command line of a configured machine. It can contain tokens, so it must
+	// not be printed.
+	Cmdline string
 }
 
 // cache returns what was read earlier over this connection.
@@ -107,6 +110,12 @@ func (s *Session) readImage(ctx context.Context) (Installation, error) {
 func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
 	found, err := s.readImage(ctx)
 	if err != nil {
+		return Installation{}, err
+	}
+	cmdline, err := get[*runtimeres.KernelCmdline](ctx, s.state, runtimeres.NamespaceName, runtimeres.KernelCmdlineType, runtimeres.KernelCmdlineID)
+	if err == nil {
+		found.Cmdline = cmdline.TypedSpec().Cmdline
+	} else if !errors.Is(err, errMissing) {
 		return Installation{}, err
 	}
 	for _, id := range coreconfig.PromotableSystemVolumeNames {

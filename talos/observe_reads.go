@@ -214,7 +214,7 @@ func (s *Session) services(ctx context.Context) ([]Service, error) {
 			last := events[len(events)-1]
 			service.Message = sane(s.scrubber, last.GetMsg())
 			service.Changed = last.GetTs().AsTime()
-			service.Started = startedAt(events)
+			service.Started, service.Loaded = startedAt(events), events[0].GetTs().AsTime()
 		}
 		services = append(services, service)
 	}

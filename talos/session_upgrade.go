@@ -45,6 +45,31 @@ func (s *Session) PullImage(ctx context.Context, store ImageStore, image string)
 	return name, s.failed(doing, err)
 }
 
+// RefreshImage is PullImage for the image that the registry has under that name now. Talos does
+// not ask the registry for a name that it has, so the name is removed first. The layers stay,
+// because Talos also stores each image under its digest. Before Talos 1.13, nothing can be removed.
+func (s *Session) RefreshImage(ctx context.Context, store ImageStore, image string) (string, error) {
+	version, err := s.version(ctx)
+	if err == nil && !s.maintenance && talosrelease.AtLeast(version, "v1.13") && !strings.Contains(image, "@") {
+		_, err = machineapi.NewImageServiceClient(s.channel).Remove(ctx, &machineapi.ImageServiceRemoveRequest{Containerd: store.instance(), ImageRef: storedName(image)})
+	}
+	if err != nil && status.Code(err) != codes.NotFound {
+		return "", s.failed("removing the cached "+s.scrubber.Text(image), err)
+	}
+	return s.PullImage(ctx, store, image)
+}
+
+// storedName expands a short Docker Hub name, which Talos accepts for a pull but not for a removal.
+func storedName(image string) string {
+	switch host, _, found := strings.Cut(image, "/"); {
+	case !found:
+		return "docker.io/library/" + image
+	case host != "localhost" && !strings.ContainsAny(host, ".:"):
+		return "docker.io/" + image
+	}
+	return image
+}
+
 func (s *Session) pull(ctx context.Context, into *common.ContainerdInstance, image string) (string, error) {
 	if err := s.configuredOnly(); err != nil {
 		return "", err
@@ -147,21 +172,37 @@ func (s *Session) InstallerRunning(ctx context.Context) (bool, error) {
 // LegacyUpgrade makes the machine pull an installer, check etcd, drain, install and reboot. It
 // returns after the checks, whose failures are OutcomeRefused. As with Reboot, OK proves nothing.
 func (s *Session) LegacyUpgrade(ctx context.Context, image string, mode RebootMode) error {
+	_, err := s.startLegacyUpgrade(ctx, image, mode)
+	return err
+}
+
+// LegacyUpgradeAndWait is LegacyUpgrade, but returns nil only once the installer has succeeded. If
+// Talos reports a failure, the error is ErrInstallFailed. The machine reboots in both cases.
+func (s *Session) LegacyUpgradeAndWait(ctx context.Context, image string, mode RebootMode) error {
+	actor, err := s.startLegacyUpgrade(ctx, image, mode)
+	if err != nil {
+		return err
+	}
+	return s.awaitInstaller(ctx, "upgrade", actor)
+}
+
+// startLegacyUpgrade returns the actor ID that the upgrade's events have.
+func (s *Session) startLegacyUpgrade(ctx context.Context, image string, mode RebootMode) (string, error) {
 	const doing = "upgrading"
 	if err := errors.Join(mode.check(), s.configuredOnly()); err != nil {
-		return s.failed(doing, err)
+		return "", s.failed(doing, err)
 	}
 	request := &machineapi.UpgradeRequest{Image: image}
 	if mode == RebootPowercycle {
 		request.RebootMode = machineapi.UpgradeRequest_POWERCYCLE
 	}
 	reply, err := s.machine.Upgrade(ctx, request)
-	_, err = single(reply.GetMessages(), err)
+	accepted, err := single(reply.GetMessages(), err)
 	switch {
 	case answerStartsWith(err, "error validating installer image"):
-		return s.refused(doing, err, strings.Contains(err.Error(), "not found"))
+		return "", s.refused(doing, err, strings.Contains(err.Error(), "not found"))
 	case answerStartsWith(err, "failed to create etcd client", "failed to acquire upgrade mutex", "error validating etcd for upgrade"):
-		return s.refused(doing, err, false)
+		return "", s.refused(doing, err, false)
 	}
-	return s.failed(doing, err)
+	return accepted.GetActorId(), s.failed(doing, err)
 }

@@ -151,13 +151,24 @@ func (d *draft) imageFields() map[Component]*string {
 	return found
 }
 
-var releasePrefix = regexp.MustCompile(`^v\d+\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?`)
+var releasePrefix = regexp.MustCompile(`^v?\d+\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?`)
 
 // ReleaseOf returns the release in an image's tag: v1.36.2 for kubelet:v1.36.2-slim. It returns ""
-// if the tag does not start with one.
+// if the tag does not start with one. For etcd, see EtcdReleaseOf.
 func ReleaseOf(image string) string {
 	_, version := splitImage(image)
+	if !strings.HasPrefix(version, "v") {
+		return ""
+	}
 	return releasePrefix.FindString(version)
+}
+
+// EtcdReleaseOf is ReleaseOf for etcd, whose tags may lack the v: v3.7.1 for etcd:3.7.1-0.
+func EtcdReleaseOf(image string) string {
+	if release := releasePrefix.FindString(TagOf(image)); release != "" {
+		return "v" + strings.TrimPrefix(release, "v")
+	}
+	return ""
 }
 
 // TagOf returns an image's tag with its digest, if any.
