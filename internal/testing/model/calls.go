@@ -79,6 +79,7 @@ func (s *Session) Reset(ctx context.Context, request talos.ResetRequest) error {
 			return
 		}
 		m.WipeEtcd()
+		clear(m.stored)
 		if state {
 			m.Persistent = nil
 			m.Wiped++
@@ -111,12 +112,12 @@ func (m *Machine) checkBootstrap() error {
 	case m.Service != "Preparing" && m.Service != "Finished" && m.Service != "Failed":
 		return refusal("bootstrap is not available yet")
 	}
-	return nil
+	return m.interruptEtcd()
 }
 
 func (s *Session) Bootstrap(ctx context.Context) error {
 	return s.change(ctx, Call{Method: "Bootstrap", Action: "bootstrap"}, func(m *Machine) (func(), error) {
-		return m.Bootstrap, m.checkBootstrap()
+		return func() { m.prepareEtcd(m.Bootstrap) }, m.checkBootstrap()
 	})
 }
 
@@ -135,7 +136,7 @@ func (s *Session) UploadSnapshot(ctx context.Context, snapshot io.Reader) error 
 
 func (s *Session) RecoverEtcd(ctx context.Context) error {
 	return s.change(ctx, Call{Method: "Bootstrap", Action: "recover"}, func(m *Machine) (func(), error) {
-		return m.Recover, m.checkBootstrap()
+		return func() { m.prepareEtcd(m.Recover) }, m.checkBootstrap()
 	})
 }
 

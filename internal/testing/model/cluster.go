@@ -42,6 +42,8 @@ type Cluster struct {
 
 	// Images lists the faulty images.
 	Images map[string]ImageFault
+	// Slowdown multiplies the time that machines need for their work, if it is above 1.
+	Slowdown int
 }
 
 // New returns a cluster that runs at the pace of Talos, with delays derived from the seed.

@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,6 +29,10 @@ const (
 	DelayHeartbeat     = "first heartbeat"
 	DelayNodeTimeout   = "node timeout"
 )
+
+// slowSteps depend on the machine's speed. The other steps are timers of Talos or Kubernetes.
+var slowSteps = []string{"taking", "installing", "mount", "kubelet", "kubelet health", "booting", "join", "promotion", "away",
+	DelayGoingDown, DelayHeartbeat, DelayPull, DelayServicePull, DelayInstaller}
 
 // Machine is one Talos machine.
 type Machine struct {
@@ -70,6 +75,9 @@ type Machine struct {
 	// Service is the state of the etcd service, or "" before it exists.
 	Service, ServiceMessage string
 	ServiceChanged          time.Time
+	// serviceLoaded is when the boot or a bootstrap registered it. afterPull continues its start.
+	serviceLoaded time.Time
+	afterPull     func()
 	// Upload is the snapshot received in this boot.
 	Upload []byte
 
@@ -126,7 +134,7 @@ func (m *Machine) ControlPlane() bool { return m.Role == schema.RoleControlPlane
 
 // Answers reports whether the Talos API answers.
 func (m *Machine) Answers() bool {
-	return m.Powered && m.Stage != StageAway && m.Stage != StageInstalling
+	return m.Powered && m.Stage != StageAway && (m.Stage != StageInstalling || m.installing != nil)
 }
 
 // Configured reports whether the machine has a config to boot with.
@@ -147,6 +155,9 @@ func (m *Machine) Scrapped() bool { return m.Wiped > 0 && !m.Powered }
 func (m *Machine) Delay(step string, least, most time.Duration) time.Duration {
 	if d, set := m.Delays[step]; set || m.Cluster.scripted {
 		return d
+	}
+	if m.Cluster.Slowdown > 1 && slices.Contains(slowSteps, step) {
+		least, most = least*time.Duration(m.Cluster.Slowdown), most*time.Duration(m.Cluster.Slowdown)
 	}
 	if least == most {
 		return least
@@ -186,6 +197,7 @@ func (m *Machine) BootUp() {
 	m.Active, m.BeforeTry, m.PersistentShown = m.Persistent, nil, false
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
 	m.ServesUntil, m.KubeletStarted = time.Time{}, time.Time{}
+	m.afterPull, m.pulling, m.installing = nil, nil, nil
 	clear(m.ExtraServices)
 	m.trust.fromTrustd, m.trust.askedWith = nil, nil
 	if m.Persistent == nil {
@@ -203,7 +215,7 @@ func (m *Machine) mounted() bool {
 }
 
 func (m *Machine) startServices() {
-	if m.KubeletStarted.IsZero() && m.elapsed("kubelet", m.Since, 4*time.Second) {
+	if m.KubeletStarted.IsZero() && (m.Stage == StageRunning || m.elapsed("kubelet", m.Since, 4*time.Second)) && m.pullLeft(m.Active.Images.Kubelet) == 0 {
 		m.KubeletStarted = m.now()
 	}
 	switch {
@@ -211,9 +223,9 @@ func (m *Machine) startServices() {
 	case m.Active.Has(FlagStopsEtcd), m.Etcd != nil && talosrelease.Etcd(m.Version) < m.Etcd.Storage:
 		m.SetEtcdService("Waiting", "going to restart forever")
 	case m.Etcd != nil:
-		m.SetEtcdService("Running", "started")
+		m.prepareEtcd(func() { m.SetEtcdService("Running", "started") })
 	default:
-		m.SetEtcdService("Preparing", "running pre state")
+		m.prepareEtcd(nil)
 	}
 }
 
@@ -225,11 +237,11 @@ func (m *Machine) stepBoot() {
 	m.startServices()
 	if m.ControlPlane() {
 		m.stepEtcd()
-		if m.Service == "Waiting" || m.Etcd == nil || m.Learner || !m.Etcd.Has(m.Member) {
+		if m.Service == "Waiting" || !m.HasImage(m.etcdImage()) && m.Service != "Running" || m.Etcd == nil || m.Learner || !m.Etcd.Has(m.Member) {
 			return
 		}
 	}
-	if m.Stage == StageBooting && m.now().Sub(m.Since) >= m.Delay("booting", 8*time.Second, 30*time.Second) {
+	if m.Stage == StageBooting && m.pullLeft(m.Active.Images.Kubelet) == 0 && m.now().Sub(m.Since) >= m.Delay("booting", 8*time.Second, 30*time.Second) {
 		m.Stage, m.Since = StageRunning, m.now()
 	}
 }

@@ -33,13 +33,16 @@ func (m *Machine) Observe() talos.Observation {
 		}
 		return o
 	}
+	if m.installing != nil {
+		return m.observeInstall(o)
+	}
 	o.Mode, o.BootID, o.MachineType = talos.ModeConfigured, m.BootID(), string(m.Role)
 	o.Active, o.ActiveDigest = m.Active.Provider, m.Active.Digest
 	if m.PersistentShown || m.Cluster.scripted {
 		o.Persistent, o.PersistentDigest = m.Persistent.Provider, m.Persistent.Digest
 	}
 	o.Discovery, o.EphemeralMounted = m.Cluster.discovery(), fact(m.mounted())
-	o.Services, o.Installation = m.services(), talos.Installation{Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot)}
+	o.Services, o.Installation = m.services(), m.installation()
 	o.KubeletImage, o.ProxyImage = m.Active.Images.Kubelet, m.Active.Images.Proxy
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
 		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)
@@ -86,7 +89,7 @@ func (m *Machine) services() (services []talos.Service) {
 			m.Cluster.imageFault(m.Active.Images.Kubelet) != ImageNeverReady, m.KubeletStarted)
 	}
 	if m.Service != "" {
-		services = append(services, talos.Service{ID: "etcd", State: m.Service, Message: m.ServiceMessage, Changed: m.ServiceChanged, Started: m.Since})
+		services = append(services, talos.Service{ID: "etcd", State: m.Service, Message: m.ServiceMessage, Changed: m.ServiceChanged, Started: m.Since, Loaded: m.serviceLoaded})
 	}
 	return services
 }

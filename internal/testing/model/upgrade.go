@@ -2,79 +2,51 @@ package model
 
 import (
 	"context"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
-	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/talos"
 )
 
-// ImageFault is what goes wrong with an image. The keys of [Cluster.Images] are image suffixes.
-type ImageFault int
-
-// The faults of images. A Kubernetes image can be missing or never ready.
-const (
-	ImageMissing ImageFault = iota + 1
-	ImageFailsInstall
-	ImageFallsBack
-	ImageNeverReady
-	ImageLosesConfig
-)
-
-// DelayPull is a key of [Machine.Delays].
-const DelayPull = "pull"
-
-const (
-	installTime = 30 * time.Second
-	imageLife   = time.Hour
-)
+// DelayInstaller is a key of [Machine.Delays].
+const DelayInstaller = "installer"
 
 // installer is the part of a machine that upgrades change.
 type installer struct {
 	// Image is the installer of the running Talos, if the model installed it.
 	Image string
+	// KernelArgs are the extra arguments of the running kernel.
+	KernelArgs string
 	// Preinstalled means that the machine booted a disk image, so its first config installs nothing.
-	Preinstalled bool
-	SecureBoot   bool
-	// next becomes the running installation at a boot after installEnds.
-	next        string
+	Preinstalled       bool
+	SecureBoot, SDBoot bool
+	bootLoader
+	imageStore
+	installing *firstInstall
+	next       string
+	// written becomes the default entry at a boot after installEnds.
+	written     *bootEntry
 	installEnds time.Time
-	pulled      map[string]time.Time
 }
 
-func (c *Cluster) imageFault(image string) ImageFault {
-	for suffix, fault := range c.Images {
-		if strings.HasSuffix(image, suffix) {
-			return fault
-		}
-	}
-	return 0
+func (m *Machine) installation() talos.Installation {
+	return talos.Installation{Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot), SDBoot: fact(m.SDBoot), Cmdline: "talos.platform=metal " + m.KernelArgs}
 }
 
-// bootInstallation switches to the installation that the last boot completed.
-func (m *Machine) bootInstallation() {
-	image, fault := m.next, m.Cluster.imageFault(m.next)
-	if m.next = ""; image == "" || fault == ImageFallsBack || fault == ImageFailsInstall {
-		return
-	}
-	m.Image, m.Version, m.Schematic = image, talos.ReleaseOf(image), ""
-	if id, _, _ := strings.Cut(path.Base(image), ":"); schematic.IsID(id) {
-		m.Schematic = id
-	}
-	if fault == ImageLosesConfig {
-		m.Persistent = nil
-	}
+func (m *Machine) startInstaller(image storedImage, kernelArgs []string) time.Duration {
+	length := m.Delay(DelayInstaller, 30*time.Second, 30*time.Second)
+	m.written, m.installEnds = m.newEntry(image, kernelArgs), m.now().Add(length)
+	return length
 }
 
 // stopInstaller loses an install that has not ended.
 func (m *Machine) stopInstaller() {
 	if m.now().Before(m.installEnds) {
-		m.next, m.installEnds = "", time.Time{}
+		m.written, m.installEnds = nil, time.Time{}
 	}
 }
 
@@ -87,39 +59,31 @@ func (s *Session) wait(ctx context.Context, method string, d time.Duration, then
 	return s.call(ctx, method, then)
 }
 
-func (s *Session) PullImage(ctx context.Context, _ talos.ImageStore, image string) (string, error) {
-	delay, err := read(ctx, s, "ImagePull "+image, func(m *Machine) time.Duration { return m.Delay(DelayPull, 5*time.Second, 20*time.Second) })
-	if err != nil {
-		return "", err
-	}
-	return image, s.wait(ctx, "ImagePull "+image, delay, func(m *Machine) error {
-		if m.Cluster.imageFault(image) == ImageMissing {
-			return failure(codes.NotFound, image+": not found")
-		}
-		if m.pulled == nil {
-			m.pulled = map[string]time.Time{}
-		}
-		m.pulled[image] = m.now()
-		return nil
-	})
+// resolve returns the image that an install would use.
+func (s *Session) resolve(name string) (storedImage, bool) {
+	s.Machine.Cluster.Lock()
+	defer s.Machine.Cluster.Unlock()
+	return s.Machine.resolve(name)
 }
 
-// Install starts an installer that outlives the call.
-func (s *Session) Install(ctx context.Context, image string) (result talos.InstallResult, err error) {
-	err = s.change(ctx, Call{Method: "Install", Action: "install", Note: image}, func(m *Machine) (func(), error) {
+// Install starts an installer that outlives the call. It drops the extra kernel arguments.
+func (s *Session) Install(ctx context.Context, name string) (result talos.InstallResult, err error) {
+	var length time.Duration
+	image, stored := s.resolve(name)
+	err = s.change(ctx, Call{Method: "Install", Action: "install", Note: image.name}, func(m *Machine) (func(), error) {
 		switch {
 		case !talosrelease.AtLeast(m.Version, "v1.13"):
 			return nil, failure(codes.Unimplemented, "unknown service LifecycleService")
 		case m.now().Before(m.installEnds):
 			return nil, refusal("an installer is running")
-		case m.now().Sub(m.pulled[image]) > imageLife:
+		case !stored:
 			return nil, refusal("the image is not in the store")
 		}
-		return func() { m.next, m.installEnds = image, m.now().Add(installTime) }, nil
+		return func() { length = m.startInstaller(image, nil) }, nil
 	})
 	if err == nil {
-		err = s.wait(ctx, "Install", installTime, func(m *Machine) error {
-			if m.Cluster.imageFault(image) == ImageFailsInstall {
+		err = s.wait(ctx, "Install", length, func(*Machine) error {
+			if image.fault == ImageFailsInstall {
 				result = talos.InstallResult{ExitCode: 1, Output: "no space left on device"}
 			}
 			return nil
@@ -132,10 +96,34 @@ func (s *Session) InstallerRunning(ctx context.Context) (bool, error) {
 	return read(ctx, s, "InstallerRunning", func(m *Machine) bool { return m.now().Before(m.installEnds) })
 }
 
-func (s *Session) LegacyUpgrade(ctx context.Context, image string, _ talos.RebootMode) error {
-	return s.sequence(ctx, Call{Method: "Upgrade", Action: "legacy-upgrade", Note: image}, StageRebooting, func(m *Machine) {
-		m.next = image
-		m.BootUp()
+// LegacyUpgrade returns before the installer runs. The machine reboots whether or not that succeeds.
+func (s *Session) LegacyUpgrade(ctx context.Context, name string, _ talos.RebootMode) error {
+	image, _ := s.resolve(name)
+	return s.change(ctx, Call{Method: "Upgrade", Action: "legacy-upgrade", Note: image.name}, func(m *Machine) (func(), error) {
+		if m.GoingDown() {
+			return nil, nil
+		}
+		if !strings.Contains(name, "@") { // The call pulls into a store that each boot empties.
+			image.fault = m.Cluster.imageFault(name)
+		}
+		return func() {
+			m.DownBy = "legacy-upgrade"
+			length := m.startInstaller(image, talos.Observation{Active: m.Active.Provider}.ExtraKernelArgs())
+			m.Enter(StageRebooting, length, func() { m.GoDown(StageRebooting, m.BootUp) })
+		}, nil
+	})
+}
+
+func (s *Session) LegacyUpgradeAndWait(ctx context.Context, name string, mode talos.RebootMode) error {
+	if err := s.LegacyUpgrade(ctx, name, mode); err != nil {
+		return err
+	}
+	return s.follow(ctx, func(m *Machine) (bool, string) {
+		ended := m.written != nil && !m.now().Before(m.installEnds)
+		if ended && m.written.fault == ImageFailsInstall {
+			return true, installerError
+		}
+		return ended, ""
 	})
 }
 
@@ -161,7 +149,9 @@ func (e *Etcd) raiseStorage(c *Cluster) {
 // activate makes a config the running one. A new image or CA restarts the kubelet.
 func (m *Machine) activate(c *Config) {
 	if m.Active != nil && (m.Active.Images.Kubelet != c.Images.Kubelet || !slices.Equal(m.Active.kubernetesCAs, c.kubernetesCAs)) {
-		m.KubeletStarted = m.now()
+		if m.KubeletStarted = m.now(); m.pullLeft(c.Images.Kubelet) > 0 {
+			m.KubeletStarted = time.Time{}
+		}
 	}
 	m.Active = c
 }

@@ -1,0 +1,81 @@
+package model
+
+import (
+	"path"
+	"strings"
+
+	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/talos"
+)
+
+// bootEntry is an installed system that does not run.
+type bootEntry struct {
+	image, version, schematic, kernelArgs string
+	fault                                 ImageFault
+}
+
+// bootLoader has two entries. That of the running system is nil, unless it was overwritten.
+type bootLoader struct {
+	entries              [2]*bootEntry
+	booted, defaultEntry int
+}
+
+// RunsDefault reports whether an install would keep the running system. The installer keeps the
+// default entry and overwrites the other.
+func (m *Machine) RunsDefault() bool { return m.booted == m.defaultEntry && m.entries[m.booted] == nil }
+
+// Rollback is 'talosctl rollback': it makes the other entry the default, and reboots.
+func (m *Machine) Rollback() {
+	m.defaultEntry = 1 - m.defaultEntry
+	m.GoDown(StageRebooting, m.BootUp)
+}
+
+// newEntry returns what an installer writes. systemd-boot's command line is part of the image.
+func (m *Machine) newEntry(image storedImage, kernelArgs []string) *bootEntry {
+	e := &bootEntry{image: image.name, version: talos.ReleaseOf(image.name), fault: image.fault}
+	if id, _, _ := strings.Cut(path.Base(image.name), ":"); schematic.IsID(id) {
+		e.schematic = id
+	}
+	if !m.SDBoot {
+		e.kernelArgs = strings.Join(kernelArgs, " ")
+	}
+	return e
+}
+
+// bootInstallation completes the last boot's install, and starts an entry.
+func (m *Machine) bootInstallation() {
+	if m.next != "" {
+		m.written, m.next = m.newEntry(storedImage{name: m.next}, nil), ""
+	}
+	if m.written != nil && m.written.fault != ImageFailsInstall {
+		m.defaultEntry = 1 - m.defaultEntry
+		m.entries[m.defaultEntry] = m.written
+	}
+	m.written = nil
+	n := m.defaultEntry
+	switch e := m.entries[n]; {
+	case e != nil && e.fault == ImageFallsBack:
+		m.defaultEntry = 1 - n
+		n = 1 - n
+	case e != nil && e.fault == ImageUnbootable:
+		n = 1 - n
+	}
+	e := m.entries[n]
+	if e == nil {
+		return
+	}
+	if m.entries[m.booted] == nil {
+		m.entries[m.booted] = &bootEntry{image: m.Image, version: m.Version, schematic: m.Schematic, kernelArgs: m.KernelArgs}
+	}
+	m.Image, m.Version, m.Schematic, m.KernelArgs = e.image, e.version, e.schematic, e.kernelArgs
+	m.booted, m.entries[n] = n, nil
+	if e.fault == ImageLosesConfig {
+		m.Persistent = nil
+	}
+}
+
+// BootOtherEntry power-cycles the machine, and selects the other entry in the boot menu from then on.
+func (m *Machine) BootOtherEntry() {
+	m.entries[m.booted] = &bootEntry{image: m.Image, version: m.Version, schematic: m.Schematic, fault: ImageUnbootable}
+	m.PowerCycle()
+}

@@ -1,0 +1,47 @@
+package model
+
+import (
+	"time"
+
+	"google.golang.org/grpc/codes"
+)
+
+// etcdFirstWrites is the end of a slow start, during which a second bootstrap finds partial data.
+const etcdFirstWrites = 15 * time.Second
+
+// prepareEtcd loads the etcd service, and calls start, which may be nil, once it has its image.
+// Like Talos, it cancels a pull that is in progress.
+func (m *Machine) prepareEtcd(start func()) {
+	delete(m.pulling, m.etcdImage())
+	m.serviceLoaded, m.afterPull = m.now(), start
+	m.SetEtcdService("Preparing", "running pre state")
+	m.pullEtcd()
+}
+
+// pullEtcd reports whether the preparing etcd service has its image.
+func (m *Machine) pullEtcd() bool {
+	if m.pullLeft(m.etcdImage()) > 0 {
+		return false
+	}
+	start := m.afterPull
+	m.afterPull = nil
+	if !m.HasImage(m.etcdImage()) {
+		m.SetEtcdService("Failed", "failed to pull image "+m.etcdImage()+": not found")
+		return false
+	}
+	if start != nil {
+		start()
+	}
+	return true
+}
+
+// interruptEtcd is a bootstrap that meets the first seconds of an earlier one. Talos stops etcd,
+// finds data, and leaves the service stopped. That data has no voters.
+func (m *Machine) interruptEtcd() error {
+	if m.afterPull == nil || m.Service != "Preparing" || m.pullLeft(m.etcdImage()) > etcdFirstWrites {
+		return nil
+	}
+	m.Etcd, m.afterPull = &Etcd{}, nil
+	m.SetEtcdService("Finished", "Bootstrap requested")
+	return failure(codes.Unknown, "etcd data directory is not empty")
+}

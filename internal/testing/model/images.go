@@ -1,0 +1,160 @@
+package model
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/talos"
+)
+
+// ImageFault is what goes wrong with an image. The keys of [Cluster.Images] are image suffixes.
+// Changing an image's fault moves its tag to another digest.
+type ImageFault int
+
+// The faults of images. A Kubernetes image can be missing or never ready.
+const (
+	ImageMissing ImageFault = iota + 1
+	ImageFailsInstall
+	// ImageFallsBack makes Talos revert the default boot entry.
+	ImageFallsBack
+	ImageNeverReady
+	ImageLosesConfig
+	// ImageUnbootable stays the default entry, while GRUB's fallback or the boot menu starts the other.
+	ImageUnbootable
+)
+
+// Keys of [Machine.Delays].
+const (
+	// DelayPull is a pull through the API.
+	DelayPull = "pull"
+	// DelayServicePull is a pull by Talos or the kubelet. It is zero unless the cluster is slow.
+	DelayServicePull = "service pull"
+)
+
+// imageLife is how long an unused installer survives garbage collection.
+const imageLife = time.Hour
+
+// storedImage is the content of an image at the time of its pull.
+type storedImage struct {
+	name  string
+	fault ImageFault
+	at    time.Time
+}
+
+func (i storedImage) digestName() string {
+	return fmt.Sprintf("%s@sha256:%064x", strings.TrimSuffix(i.name, ":"+talos.TagOf(i.name)), Draw(0, i.name, i.fault))
+}
+
+// imageStore is containerd's store on EPHEMERAL.
+type imageStore struct {
+	// stored has each image under its tag and under its digest.
+	stored map[string]storedImage
+	// pulling has the start of each pull by a service in this boot.
+	pulling map[string]time.Time
+}
+
+func (c *Cluster) imageFault(image string) ImageFault {
+	for suffix, fault := range c.Images {
+		if strings.HasSuffix(image, suffix) {
+			return fault
+		}
+	}
+	return 0
+}
+
+// resolve returns the stored image of that name, or else the registry's.
+func (m *Machine) resolve(name string) (image storedImage, stored bool) {
+	if image, stored = m.stored[name]; stored && m.now().Sub(image.at) <= imageLife {
+		return image, true
+	}
+	if strings.Contains(name, "@") && stored { // The registry still has the digest.
+		return image, false
+	}
+	return storedImage{name: name, fault: m.Cluster.imageFault(name)}, false
+}
+
+func (m *Machine) store(image storedImage) {
+	if m.stored == nil {
+		m.stored = map[string]storedImage{}
+	}
+	image.at = m.now()
+	m.stored[image.name], m.stored[image.digestName()] = image, image
+}
+
+// HasImage reports whether the machine has pulled an image.
+func (m *Machine) HasImage(name string) bool {
+	_, stored := m.stored[name]
+	return stored
+}
+
+// pullLeft starts a service's pull unless the machine has the image, and returns the time left.
+func (m *Machine) pullLeft(name string) time.Duration {
+	if m.HasImage(name) {
+		return 0
+	}
+	if m.pulling == nil {
+		m.pulling = map[string]time.Time{}
+	}
+	if m.pulling[name].IsZero() {
+		m.pulling[name] = m.now()
+	}
+	length := m.Delays[DelayServicePull]
+	if m.Cluster.Slowdown > 1 {
+		length = m.Delay(DelayServicePull, 10*time.Second, 30*time.Second)
+	}
+	left := max(0, length-m.now().Sub(m.pulling[name]))
+	if image, _ := m.resolve(name); left == 0 && image.fault != ImageMissing {
+		m.store(image)
+	}
+	return left
+}
+
+// etcdImage is the image of the etcd service.
+func (m *Machine) etcdImage() string {
+	defaults, _ := talosrelease.DefaultImages(m.Version)
+	return cmp.Or(m.Active.Images.Etcd, defaults.Etcd)
+}
+
+// PullImage does not ask the registry for a name that the machine has.
+func (s *Session) PullImage(ctx context.Context, _ talos.ImageStore, name string) (pulled string, err error) {
+	delay, err := read(ctx, s, "ImagePull "+name, func(m *Machine) time.Duration {
+		if image, stored := m.resolve(name); stored || m.HasImage(image.digestName()) {
+			return 0
+		}
+		return m.Delay(DelayPull, 5*time.Second, 20*time.Second)
+	})
+	if err != nil {
+		return "", err
+	}
+	err = s.wait(ctx, "ImagePull "+name, delay, func(m *Machine) error {
+		image, _ := m.resolve(name)
+		if image.fault == ImageMissing {
+			return failure(codes.NotFound, name+": not found")
+		}
+		m.store(image)
+		if pulled = name; talosrelease.AtLeast(m.Version, "v1.13") {
+			pulled = image.digestName()
+		}
+		return nil
+	})
+	return pulled, err
+}
+
+func (s *Session) RefreshImage(ctx context.Context, store talos.ImageStore, name string) (string, error) {
+	err := s.call(ctx, "ImageRemove "+name, func(m *Machine) error {
+		if talosrelease.AtLeast(m.Version, "v1.13") {
+			delete(m.stored, name)
+		}
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	return s.PullImage(ctx, store, name)
+}
