@@ -101,6 +101,7 @@ func TestChartMonitoring(t *testing.T) {
 	require.NotEmpty(t, selector)
 	require.Subset(t, helmtest.Objects[corev1.Service](t, m, "Service")[0].Labels, selector)
 	require.Contains(t, m, `credentials: {name: "ichor", key: "web-token"}`)
+	require.Contains(t, helmtest.Render(t, "serviceMonitor.enabled=true,serviceMonitor.tokenKey=scrape"), `credentials: {name: "ichor", key: "scrape"}`)
 	require.Equal(t, "prometheus", helmtest.Objects[unstructured.Unstructured](t, m, "PrometheusRule")[0].GetLabels()["release"])
 
 	files, err := filepath.Glob("../../examples/*-rules.yaml")

@@ -59,6 +59,8 @@ serviceMonitor:
   enabled: false
   labels: {}
   interval: 30s
+  # The key of the Secret that Prometheus sends: one token, with no newline. It defaults to the key of token-file.
+  tokenKey: ""
   # Used when secret.files has tls-cert.
   tlsConfig: {}
 prometheusRule:

@@ -18,7 +18,7 @@ spec:
     honorLabels: true
     {{- with index .Values.secret.files "token-file" }}
     authorization:
-      credentials: {name: {{ quote $.Values.secret.name }}, key: {{ quote . }}}
+      credentials: {name: {{ quote $.Values.secret.name }}, key: {{ $.Values.serviceMonitor.tokenKey | default . | quote }}}
     {{- end }}
     {{- with .Values.serviceMonitor.tlsConfig }}
     tlsConfig: {{- toYaml . | nindent 6 }}
