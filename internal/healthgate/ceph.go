@@ -63,7 +63,8 @@ func (o observer) readOSDs(ctx context.Context, namespace string) error {
 	}
 	add := func(host string, object metav1.ObjectMeta) {
 		if host != "" {
-			o.OSDs[host] = append(o.OSDs[host], "osd."+printable.Text(object.Labels["ceph-osd-id"]))
+			name := "osd." + printable.Text(object.Labels["ceph-osd-id"])
+			o.OSDs[host], o.portableOSDs[name] = append(o.OSDs[host], name), object.Labels["portable"] == "true"
 		}
 	}
 	for _, d := range deployments {
@@ -74,6 +75,11 @@ func (o observer) readOSDs(ctx context.Context, namespace string) error {
 		add(pod.Spec.NodeName, pod.ObjectMeta)
 	}
 	return err
+}
+
+// FixedOSDsOn is OSDsOn without the portable OSDs, whose volumes follow their pods to another node.
+func (v *View) FixedOSDsOn(node kube.Node) []string {
+	return slices.DeleteFunc(v.OSDsOn(node), func(name string) bool { return v.portableOSDs[name] })
 }
 
 // OSDsOn returns the sorted names of the OSDs on a node.

@@ -45,20 +45,21 @@ type LonghornNode struct {
 	} `json:"status"`
 }
 
-// Evicted is open once the node holds no data and can receive none.
-func (n LonghornNode) Evicted() Result {
+// Evicted is open once a node holds no data and can receive none.
+func (v *View) Evicted(n LonghornNode) Result {
 	for disk := range n.Spec.Disks {
 		if n.Status.Disks[disk] == nil {
 			return closed("Longhorn has not reported every disk of %s", n.Name)
 		}
 	}
-	var left []string
+	left := slices.Clone(v.longhornData[n.Name])
 	for _, disk := range n.Status.Disks {
 		if disk != nil {
 			left = slices.AppendSeq(slices.AppendSeq(left, maps.Keys(disk.Replicas)), maps.Keys(disk.Images))
 		}
 	}
-	switch {
+	slices.Sort(left)
+	switch left = slices.Compact(left); {
 	case len(left) > 0:
 		return closed("%s still holds %s, which Longhorn can move only to a node with free space and no other copy", n.Name, summarize(left))
 	case n.Spec.AllowScheduling:
@@ -105,6 +106,9 @@ func (o observer) longhorn(ctx context.Context, namespace string) Result {
 	}
 	if len(o.LonghornNodes[namespace]) == 0 { // A wrong namespace has no unhealthy volumes either.
 		return failed(fmt.Errorf("the namespace %s has no Longhorn nodes", namespace))
+	}
+	if err := o.readLonghornData(ctx, namespace); err != nil {
+		return failed(err)
 	}
 	volumes, err := list[longhornVolume](ctx, o, kube.Query{APIVersion: longhornAPI, Kind: "Volume", Namespace: namespace})
 	if err != nil {

@@ -31,9 +31,13 @@ type View struct {
 	LonghornNodes map[string]LonghornNodes
 	// OSDs lists Ceph's OSDs by Node name or hostname label.
 	OSDs map[string][]string
+
+	portableOSDs map[string]bool
+	// longhornData lists replicas and shards by node, and lastReplicas the volumes that block its drain.
+	longhornData, lastReplicas map[string][]string
 }
 
-// HoldsData reports whether a node has Longhorn replicas or Ceph OSDs.
+// HoldsData reports whether a node has Longhorn replicas, shards or Ceph OSDs.
 func (v *View) HoldsData(node kube.Node) bool {
 	for _, nodes := range v.LonghornNodes {
 		for _, disk := range nodes[node.Name].Status.Disks {
@@ -42,12 +46,15 @@ func (v *View) HoldsData(node kube.Node) bool {
 			}
 		}
 	}
-	return len(v.OSDsOn(node)) > 0
+	return len(v.longhornData[node.Name])+len(v.OSDsOn(node)) > 0
 }
 
 // Observe evaluates every gate once. Without an API, each reports ErrUnsupported.
 func Observe(ctx context.Context, api API, r Request) *View {
-	o := observer{api, &View{Results: map[string]Result{}, LonghornNodes: map[string]LonghornNodes{}, OSDs: map[string][]string{}}}
+	o := observer{api, &View{
+		Results: map[string]Result{}, LonghornNodes: map[string]LonghornNodes{}, OSDs: map[string][]string{},
+		portableOSDs: map[string]bool{}, longhornData: map[string][]string{},
+	}}
 	for _, gate := range r.Spec.Gates {
 		o.Results[gate.Name] = o.declared(ctx, gate)
 	}

@@ -68,7 +68,7 @@ func TestEvicted(t *testing.T) {
 	} {
 		view := observe(t, bothSystems, "Node", "{metadata: {name: w-1}, "+node+"}")
 		require.Len(t, view.LonghornNodes["longhorn-system"], 1)
-		require.Regexp(t, want, describe(view.LonghornNodes["longhorn-system"]["w-1"].Evicted()), node)
+		require.Regexp(t, want, describe(view.Evicted(view.LonghornNodes["longhorn-system"]["w-1"])), node)
 	}
 }
 
@@ -90,4 +90,28 @@ func TestOSDsOn_MatchesHostnameLabel(t *testing.T) {
 	view := observe(t, bothSystems, "Deployment", "{metadata: {labels: {ceph-osd-id: '7'}}, spec: {template: {spec: {nodeSelector: {kubernetes.io/hostname: w-1}}}}}")
 	require.Equal(t, []string{"osd.7"}, view.OSDsOn(kube.Node{Name: "w-1.example.com", Metadata: []string{"kubernetes.io/hostname=w-1"}}))
 	require.Empty(t, view.OSDsOn(kube.Node{Name: "w-2"}))
+}
+
+// Longhorn lists neither shards nor the replicas of a disk that is not Ready in a node's status.
+func TestEvicted_SeesDataThatTheNodeOmits(t *testing.T) {
+	for _, kind := range []string{"Replica", "Shard"} {
+		for node, want := range map[string]string{"w-1": "^closed: w-1 still holds data-0", "w-2": "^open"} {
+			view := observe(t, bothSystems, kind, "{metadata: {name: data-0}, spec: {nodeID: "+node+"}}")
+			require.Regexp(t, want, describe(view.Evicted(view.LonghornNodes["longhorn-system"]["w-1"])), kind)
+			require.Equal(t, node == "w-1", view.HoldsData(kube.Node{Name: "w-1"}), kind)
+		}
+	}
+}
+
+func TestLastReplicas(t *testing.T) {
+	var replicas []longhornReplica
+	for _, fields := range [][4]string{
+		{"single", "w-1", "t"}, {"mirrored", "w-1", "t"}, {"mirrored", "w-2", "t"}, {"degraded", "w-1", "t", "t"}, {"degraded", "w-2", "t"},
+		{"colocated", "w-3", "t"}, {"colocated", "w-3", "t"}, {"unused", "w-1"},
+	} {
+		var r longhornReplica
+		r.Spec.Volume, r.Spec.Node, r.Spec.HealthyAt, r.Spec.FailedAt = fields[0], fields[1], fields[2], fields[3]
+		replicas = append(replicas, r)
+	}
+	require.Equal(t, map[string][]string{"w-1": {"single"}, "w-2": {"degraded"}, "w-3": {"colocated"}}, lastReplicas(replicas))
 }

@@ -3,6 +3,7 @@ package soak
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -174,4 +175,35 @@ func TestStorage_AgentKilled(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestStorage_PortableOSDMovesWithTheDrain(t *testing.T) {
+	play(t, 1, 2, func(s *scenario) {
+		s.installStorage("rookCeph: {}")
+		s.setObject("Pod", "{metadata: {labels: {ceph-osd-id: '3', portable: 'true'}}, spec: {nodeName: w-1}}")
+		s.awaitOperation(s.signAction("remove", "w-1", ""), statefile.OperationCompleted)
+	})
+}
+
+func TestStorage_LastReplicaStopsBeforeTheCordon(t *testing.T) {
+	const replica = "{metadata: {name: db-r}, spec: {volumeName: db, nodeID: w-1, healthyAt: '2026-01-01T00:00:00Z'}}"
+	play(t, 1, 2, func(s *scenario) {
+		s.installStorage("longhorn: {}")
+		s.setObject("Replica", replica)
+		op := s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationPaused)
+		require.Regexp(s.t, "last replica of db.*node-drain-policy", op.FailureReason)
+		require.Empty(s.t, s.journal("cordon"))
+		s.storage(func(st *model.Storage) { st.Objects["Setting"] = "value: allow-if-replica-is-stopped" })
+		s.control(s.cluster, op, true, "")
+		s.awaitOperation(op.Name, statefile.OperationCompleted)
+
+		s.setObject("Replica", replica)
+		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), statefile.OperationCompleted)
+	})
+	play(t, 1, 0, func(s *scenario) { // A sole node is not drained.
+		s.installStorage("longhorn: {}")
+		s.setObject("Replica", strings.Replace(replica, "w-1", "cp-1", 1))
+		s.storage(func(st *model.Storage) { st.Objects["Node"] = "metadata: {name: cp-1}" })
+		s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+	})
 }

@@ -18,7 +18,7 @@ func atGates(op *statefile.OperationState) bool {
 
 // gateRequest describes a node operation to the health gates.
 func (s Situation) gateRequest() steps.GateRequest {
-	r := steps.GateRequest{Operation: s.Op.Digest, Skip: s.Spec.Node.SkipGates}
+	r := steps.GateRequest{Operation: s.Op.Digest, Skip: s.Spec.Node.SkipGates, SkipDrain: s.Spec.Node.SkipDrain}
 	switch s.Spec.Node.Action {
 	case schema.ActionShutdown:
 		r.Purpose = steps.ForShutdown

@@ -31,6 +31,8 @@ type GateRequest struct {
 	// Operation is the digest of the signed operation, if any, and Skip is its skipGates.
 	Operation string
 	Skip      bool
+	// SkipDrain is its skipDrain.
+	SkipDrain bool
 }
 
 // AwaitGates is done once the health gates and storage permit the disruption of a machine. It must
@@ -53,14 +55,19 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	if d.In.RequestKubernetes(); !d.gatesObserved() || d.In.Kubernetes == nil {
 		return Progress{Wait: "checking the health gates"}
 	}
-	if osds := d.In.Gates.View.OSDsOn(w.node()); r.Purpose == ForRemoval && len(osds) > 0 {
+	if osds := d.In.Gates.View.FixedOSDsOn(w.node()); r.Purpose == ForRemoval && len(osds) > 0 {
 		return Progress{Stuck: fmt.Sprintf("%s still has Ceph OSDs (%s); remove them with Rook, then resume this operation", machine, strings.Join(osds, ", "))}
 	}
 	var statuses []statefile.GateStatus
+	drains, evicts := r.Purpose != ForComponent && !repair, healthgate.Evicts(spec, r.Purpose == ForRemoval)
 	for _, gate := range gates {
-		statuses = append(statuses, w.track(gate, d.In.Gates.View.Results[gate.Name]))
+		result := d.In.Gates.View.Results[gate.Name]
+		if gate.Name == healthgate.Longhorn && drains && !evicts && !r.SkipDrain && podsCanMove(d.In, machine) {
+			result = d.In.Gates.View.LonghornDrain(w.node().Name)
+		}
+		statuses = append(statuses, w.track(gate, result))
 	}
-	if r.Purpose != ForComponent && !repair && healthgate.Evicts(spec, r.Purpose == ForRemoval) {
+	if drains && evicts {
 		statuses = w.evict(*spec.Storage, statuses)
 	} else {
 		w.Evicting = false

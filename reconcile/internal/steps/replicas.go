@@ -27,7 +27,7 @@ func (w gateWait) evict(storage schema.StorageSpec, others []statefile.GateStatu
 		w.Evicting = false
 		return others
 	}
-	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: storage.Limit()}, node.Evicted())
+	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: storage.Limit()}, w.In.Gates.View.Evicted(node))
 	// After a timeout, the eviction is undone for the same length of time and then retried.
 	w.Evicting = !g.Blocked || w.age(g.Since)/storage.Limit()%2 == 0
 	recorded := slices.ContainsFunc(w.Next.Evictions, func(e statefile.ReplicaEviction) bool { return e.UID == string(node.UID) })

@@ -94,7 +94,7 @@ func (n node) disrupt(from steps.Stage) steps.Step {
 	m := n.In.Cluster.Machine(n.Machine)
 	x := steps.Disruption{
 		Machine: n.Machine, Owner: cordonOwner, Record: &n.Evacuation, Boot: n.BootID, Drain: steps.DrainIfPossible(m, n.seen()),
-		Gates: steps.GateRequest{Operation: n.Operation, Skip: n.signed != nil && n.signed.SkipGates},
+		Gates: steps.GateRequest{Operation: n.Operation, Skip: n.signed != nil && n.signed.SkipGates, SkipDrain: n.signed != nil && n.signed.SkipDrain},
 		Check: func() (string, string) { return checkMachine(n.Decision, m, n.signed) },
 	}
 	if n.signed != nil && n.signed.SkipDrain {

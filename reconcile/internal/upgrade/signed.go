@@ -83,7 +83,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if _, r := pull(d, change{name, talos.Talos, spec.Image}, op.Pause); !r.None() {
 		return r
 	}
-	if r := awaitGates(d, name, steps.GateRequest{Operation: op.Digest, Skip: spec.SkipGates}); !r.None() {
+	if r := awaitGates(d, name, steps.GateRequest{Operation: op.Digest, Skip: spec.SkipGates, SkipDrain: spec.SkipDrain}); !r.None() {
 		return r
 	}
 	if core.IsControlPlane(m) && d.Etcd.Known {
