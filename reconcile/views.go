@@ -221,14 +221,14 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	c.mu.Lock()
 	known, ok := c.views[key]
 	c.mu.Unlock()
-	if ok {
-		return known
+	if !ok {
+		c.compare(&v, m, o, wanted)
+		c.mu.Lock()
+		c.views[key], known = v, v
+		c.mu.Unlock()
 	}
-	c.compare(&v, m, o, wanted)
-	c.mu.Lock()
-	c.views[key] = v
-	c.mu.Unlock()
-	return v
+	known.Unsafe = cmp.Or(known.Unsafe, effect.SkipsUpgrade(o, wanted.Config)) // The key lacks the running images.
+	return known
 }
 
 func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
@@ -238,7 +238,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 		v.Problem = err.Error()
 		return
 	}
-	change, err := effect.Classify(o.Active, wanted.Config)
+	change, err := effect.Classify(o.Active, wanted.Config, o.TalosVersion)
 	if err != nil {
 		v.Problem = err.Error()
 		return

@@ -24,6 +24,8 @@ type Inspection struct {
 	Files []*RenderError
 	// Restricted are the taints and labels from patches that a worker may not set on its Node.
 	Restricted []*RenderError
+	// Defaulted are the Kubernetes components whose image a patch deletes.
+	Defaulted []*RenderError
 	// Encryption is the encryption provider of each system volume, or "none".
 	Encryption map[string]string
 	// Settings is nil if the config could not be rendered.
@@ -32,7 +34,7 @@ type Inspection struct {
 
 // inspect examines a config that r rendered.
 func (r *renderer) inspect(provider config.Provider) Inspection {
-	found := Inspection{Encryption: map[string]string{}}
+	found := Inspection{Encryption: map[string]string{}, Defaulted: r.defaultedImages(provider)}
 	for _, label := range []string{constants.StatePartitionLabel, constants.EphemeralPartitionLabel} {
 		volume, _ := provider.Volumes().ByName(label)
 		encryption := volume.Encryption()

@@ -23,6 +23,7 @@ type Settings struct {
 	PodSubnets, ServiceSubnets []string
 	TalosVersion               string
 	Images                     Images
+	Tokens                     TokenIssuer
 	// Patched holds the position of each hostname, endpoint, subnet and image that a patch sets.
 	Patched map[string]schema.Position
 	// Warnings are from Talos's validator.
@@ -44,6 +45,7 @@ var settingKeys = []string{"hostname", "endpoint", "podSubnets", "serviceSubnets
 func (r *renderer) settings(rendered *Rendered) *Settings {
 	provider := rendered.Config
 	s := &Settings{TalosVersion: rendered.Installer.Version, Images: rendered.Desired, Patched: map[string]schema.Position{}, hidden: r.hidden}
+	s.Tokens = TokenIssuerOf(provider)
 	if r.machine.Spec.Hostname == "" {
 		s.Hostname = rendered.hostname
 	}

@@ -59,6 +59,11 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleTalosWarning, "# Talos's validator has no warning.\n# This is not a CEL rule: it checks the rendered configs.\n"},
 	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n# This " +
 		"is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleComponentImage, "# Each enabled Kubernetes component has an image.\n# This is not a CEL rule: it checks the rendered configs.\n"},
+	{rulePinnedImage, "# No patch holds a Kubernetes component at another version than kubernetesVersion.\n# This is " +
+		"not a CEL rule: it checks the rendered configs.\n"},
+	{ruleIssuer, "# The API servers keep accepting the service account tokens of running pods.\n# This is not a CEL " +
+		"rule: it compares the rendered configs with those of the base.\n"},
 	{ruleCredentials, "# The credentials of each backup parse.\n# This is not a CEL rule: it decrypts them with " +
 		"--age-identity.\n"},
 	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n# This " +

@@ -40,6 +40,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 				return Rendering{}, err
 			}
 			result.Findings = append(result.Findings, encryptionChanges(name, before, after, history)...)
+			result.Findings = append(result.Findings, issuerChanges(name, before, after)...)
 		}
 		for n, f := range result.Findings {
 			if f.Cluster == name && f.Rule != RuleConfig && before.reports(f) {

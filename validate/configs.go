@@ -253,6 +253,7 @@ func (c *configs) gather() Rendering {
 		case try.rendered:
 			result.Rendered++
 			add(RuleMachineFiles, try.Files...)
+			add(ruleComponentImage, try.Defaulted...)
 			add(RuleNodeRestriction, try.Restricted...)
 			machine := renderedMachine{try.Settings, try.cluster, c.fleet.Machines[n], &groups}
 			machine.check()

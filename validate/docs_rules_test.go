@@ -101,10 +101,10 @@ func TestEachRuleHasItsSection(t *testing.T) {
 	for _, name := range withoutCEL() {
 		severities[name] = map[Severity]bool{Error: true}
 	}
-	for _, name := range []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, ruleUnquotedValue, ruleUnfilledVariable, ruleDocumentVersion} {
+	for _, name := range []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, ruleUnquotedValue, ruleUnfilledVariable, ruleDocumentVersion, ruleComponentImage} {
 		severities[name] = map[Severity]bool{Error: true, Warning: true}
 	}
-	for _, name := range []string{ruleTalosWarning, ruleEndpointPort} {
+	for _, name := range []string{ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleIssuer} {
 		severities[name] = map[Severity]bool{Warning: true}
 	}
 	for name, of := range severities {

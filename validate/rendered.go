@@ -19,6 +19,8 @@ const (
 	ruleDocumentVersion  = "document-version"
 	ruleTalosWarning     = "talos-warning"
 	ruleEndpointPort     = "endpoint-port"
+	ruleComponentImage   = "component-image"
+	rulePinnedImage      = "pinned-image"
 )
 
 // renderedMachine applies the rules to what patches make of a spec. The CEL rules of the same
@@ -91,10 +93,15 @@ func (r renderedMachine) checkVersions() {
 	}
 	for _, component := range []talos.Component{talos.Kubelet, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy} {
 		image := r.Images.Of(component)
-		if release := talos.ReleaseOf(image); release != "" && (overridden || release != spec.KubernetesVersion) &&
+		release := talos.ReleaseOf(image)
+		if release != "" && (overridden || release != spec.KubernetesVersion) &&
 			talosrelease.CheckKubernetes(version, strings.TrimPrefix(release, "v")) != nil {
 			r.report("kubernetes-version", Error, []string{image, r.Images.Installer}, "Talos v1.%v does not support %s %s"+advice, minorVersion(version), component, release)
 			return
+		}
+		if release != "" && release != spec.KubernetesVersion {
+			r.report(rulePinnedImage, Warning, []string{image}, "the patch pins %s at %s, but kubernetesVersion is %s; "+
+				"update the patch with each upgrade, which stops before it would break the version skew policy", component, release, spec.KubernetesVersion)
 		}
 	}
 }

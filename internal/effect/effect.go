@@ -14,6 +14,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/talos"
 )
 
@@ -35,8 +36,9 @@ type Change struct {
 	Deferred []string
 }
 
-// Classify compares the config that a machine runs with the desired one.
-func Classify(active, desired config.Provider) (Change, error) {
+// Classify compares the config that a machine runs with the desired one. talosVersion is the
+// version that it runs.
+func Classify(active, desired config.Provider, talosVersion string) (Change, error) {
 	_, reboot, err := talos.NeedsReboot(active, desired)
 	if err != nil {
 		return Change{}, err
@@ -44,7 +46,7 @@ func Classify(active, desired config.Provider) (Change, error) {
 	change := Change{Reboot: reboot}
 	for _, f := range fields {
 		switch {
-		case !f.changed(active, desired):
+		case f.liveFrom != "" && talosrelease.AtLeast(talosVersion, f.liveFrom), !f.changed(active, desired):
 		case f.when == AtReboot:
 			change.Reboot = append(change.Reboot, f.name)
 		default:

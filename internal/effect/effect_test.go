@@ -56,6 +56,9 @@ func TestClassify(t *testing.T) {
 		{"", "cluster: {etcd: {extraArgs: {quota-backend-bytes: '1'}}}", AtReboot, "cluster.etcd"},
 		{"", "machine: {env: {A: b}}", AtReboot, "machine.env"},
 		{"", "apiVersion: v1alpha1\nkind: EnvironmentConfig\nvariables: {A: b}", AtReboot, "EnvironmentConfig"},
+		{"", "machine: {registries: {config: {a: {auth: {password: b}}}}}", AtReboot, "registries.auth"},
+		{"", "machine: {registries: {config: {a: {tls: {insecureSkipVerify: true}}}, mirrors: {b: {endpoints: ['https://a']}}}}", Live, ""},
+		{"machine: {registries: {config: {a: {auth: {password: b}}}}}", "apiVersion: v1alpha1\nkind: RegistryAuthConfig\nname: a\npassword: b", Live, ""},
 		{module, "", AtReboot, "machine.kernel.modules"},
 		{encrypted("old"), encrypted("new"), AtReboot, "volumes.encryption"},
 		{"", "machine: {install: {image: 'example.com/other:v1.13.6'}}", AtUpgrade, InstallImage},
@@ -79,7 +82,7 @@ func TestClassify(t *testing.T) {
 			require.Contains(t, Explain(c.when, want.Deferred), c.field)
 			require.NotEqual(t, Hash(from, c.field), Hash(to, c.field))
 		}
-		got, err := Classify(from, to)
+		got, err := Classify(from, to, "v1.13.6")
 		require.NoError(t, err)
 		require.Equal(t, want, got, "from %q to %q", c.from, c.to)
 	}

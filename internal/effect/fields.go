@@ -35,6 +35,8 @@ type field struct {
 	name   string
 	when   When
 	remedy string
+	// liveFrom is the first Talos release that acts on a change at once, if any.
+	liveFrom string
 	// controlPlane is set if workers ignore the field.
 	controlPlane bool
 	// addIsLive is set if Talos acts on a new item, and removeIsLive if also on a removed one.
@@ -48,6 +50,8 @@ var fields = []field{
 	{name: "SecurityProfileConfig", when: AtReboot, read: workloadIsolation},
 	{name: "machine.kernel.modules", when: AtReboot, addIsLive: true, read: kernelModules},
 	{name: "volumes.encryption", when: AtReboot, addIsLive: true, removeIsLive: true, read: encryptionKeys},
+	// containerd reads credentials only when it starts. Talos 1.14 restarts it.
+	{name: "registries.auth", when: AtReboot, liveFrom: "v1.14", read: registryCredentials},
 
 	{name: InstallImage, when: AtUpgrade, remedy: byUpgrade, read: installImage},
 	{name: "machine.install", when: AtUpgrade, remedy: byUpgrade, read: installOptions},
@@ -107,6 +111,14 @@ func kernelModules(c config.Provider) values {
 	found := values{}
 	for _, module := range c.KernelModuleConfigs() {
 		found[module.Name()] = module.Parameters()
+	}
+	return found
+}
+
+func registryCredentials(c config.Provider) values {
+	found := values{}
+	for host, auth := range c.RegistryAuthConfigs() {
+		found[host] = []string{auth.Username(), auth.Password(), auth.Auth(), auth.IdentityToken()}
 	}
 	return found
 }

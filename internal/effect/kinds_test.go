@@ -22,6 +22,7 @@ var (
 	delayedKinds = []struct{ kind, from, to, field string }{
 		{"EnvironmentConfig", "variables: {A: a}", "variables: {A: b}", "EnvironmentConfig"},
 		{"SecurityProfileConfig", "workloadIsolation: true", "workloadIsolation: false", "SecurityProfileConfig"},
+		{"RegistryAuthConfig", "name: a\npassword: a", "name: a\npassword: b", "registries.auth"},
 		{"KernelModuleConfig", "name: zfs", "name: zfs\nparameters: [a]", "machine.kernel.modules"},
 		{"VolumeConfig", "name: ETCD", "name: ETCD\nprovisioning: {maxSize: 1GiB}", "volumes.provisioning"},
 		{"UserVolumeConfig", "name: a", "name: a\nprovisioning: {maxSize: 1GiB}", "volumes.provisioning"},
@@ -53,7 +54,7 @@ var (
 		"KubeStaticPodConfig", "KubeTalosAPIAccessConfig", "KubeletConfig", "LVMLogicalVolumeConfig",
 		"LVMVolumeGroupConfig", "Layer2VIPConfig", "LinkAliasConfig", "LinkConfig",
 		"NetworkDefaultActionConfig", "NetworkRuleConfig", "OOMConfig", "PCIDriverRebindConfig",
-		"RAIDArrayConfig", "RegistryAuthConfig", "RegistryMirrorConfig", "RegistryTLSConfig",
+		"RAIDArrayConfig", "RegistryMirrorConfig", "RegistryTLSConfig",
 		"ResolverConfig", "RoutingRuleConfig", "SideroLinkConfig", "StaticHostConfig", "SysctlConfig",
 		"SysfsConfig", "TCPProbeConfig", "TimeSyncConfig", "TrustedRootsConfig", "UdevRulesConfig",
 		"VLANConfig", "VRFConfig", "VethConfig", "WatchdogTimerConfig", "WireguardConfig",
@@ -64,7 +65,7 @@ var (
 func TestClassify_DocumentKinds(t *testing.T) {
 	for _, c := range delayedKinds {
 		head := "apiVersion: v1alpha1\nkind: " + c.kind + "\n"
-		change, err := Classify(patched(t, head+c.from), patched(t, head+c.to))
+		change, err := Classify(patched(t, head+c.from), patched(t, head+c.to), "v1.13.6")
 		require.NoError(t, err)
 		require.Equal(t, []string{c.field}, slices.Concat(change.Reboot, change.Deferred), c.kind)
 	}

@@ -6,14 +6,19 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
-// noteMoves explains changes to a machine's address or hostname.
+// noteMoves explains changes to a machine's address or hostname, or to the cluster's endpoint.
 func (c *clusterPlan) noteMoves(in reconcile.Input) {
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
 		if strings.Contains(in.Seen[name].Config.Why, core.FieldHostname) {
 			c.note("%s registers a new Kubernetes Node; local volumes and labels set outside Git stay with the old one, which you must delete", name)
+		}
+		if !c.hasBase && in.Seen[name].Config.Diff != "" { // With a base, validation reports it.
+			c.noteIssuer(m, in.Seen[name].Observation)
 		}
 		record := in.State.Machines[name]
 		if record == nil || !record.Managed || record.Address == "" || record.Address == m.Spec.Endpoint {
@@ -23,5 +28,12 @@ func (c *clusterPlan) noteMoves(in reconcile.Input) {
 		if endpoint, err := url.Parse(in.Cluster.Object.Spec.Endpoint); err == nil && endpoint.Hostname() == core.Host(record.Address) {
 			c.note("the cluster's endpoint is the old address of %s; move it to a virtual IP or DNS name first", name)
 		}
+	}
+}
+
+func (c *clusterPlan) noteIssuer(m *schema.TalosMachine, o talos.Observation) {
+	if desired, err := c.after.compare.Desired(m, o); err == nil && !talos.TokenIssuerOf(o.Active).Compatible(talos.TokenIssuerOf(desired.Config)) {
+		c.note("the API servers will reject the service account tokens of running pods, because their issuer or audience changes; " +
+			"plan with --base for the patch that keeps them valid")
 	}
 }
