@@ -53,7 +53,7 @@ func (r *rig) readyAfter(n *talossim.Node, oldBoot string) talos.Observation {
 
 func (r *rig) pull(n *talossim.Node, version string) string {
 	r.t.Helper()
-	name, err := r.session(n).PullImage(r.soon(), talos.SystemImages, installer+":"+version)
+	name, err := r.session(n).RefreshImage(r.soon(), talos.SystemImages, installer+":"+version)
 	require.NoError(r.t, err)
 	return name
 }
@@ -87,7 +87,7 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 	requireImageNotFound(t, err)
 	requireImageNotFound(t, r.session(n).LegacyUpgrade(r.soon(), installer+":v1.99.0", talos.RebootDefault))
 
-	require.NoError(t, r.session(n).LegacyUpgrade(r.soon(), installer+":v1.13.6", talos.RebootDefault))
+	require.NoError(t, r.session(n).LegacyUpgradeAndWait(r.soon(), installer+":v1.13.6", talos.RebootDefault))
 	o = r.readyAfter(n, o.BootID)
 	require.Equal(t, []string{"v1.13.6", "v3.6.12", "v3.6.0"}, []string{o.TalosVersion, o.Etcd.Version, o.Etcd.StorageVersion})
 	require.False(t, o.NeedsLegacyUpgrade())
@@ -105,7 +105,7 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 	require.Equal(t, []string{"v1.14.1", "v3.7.1", "v3.7.0"}, []string{o.TalosVersion, o.Etcd.Version, o.Etcd.StorageVersion})
 	require.Equal(t, talos.Installation{
 		Known: true, Schematic: schematic, Extensions: "iscsi-tools, zfs",
-		SecureBoot: talos.No, SDBoot: talos.Yes, StateEncrypted: talos.No, EphemeralEncrypted: talos.No,
+		SecureBoot: talos.No, SDBoot: talos.Yes, StateEncrypted: talos.No, EphemeralEncrypted: talos.No, Cmdline: "talos.platform=metal",
 	}, o.Installation)
 	require.Equal(t, "powercycle", n.Accepted("Reboot")[0].Request["mode"])
 

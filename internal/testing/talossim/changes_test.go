@@ -3,6 +3,7 @@ package talossim_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,7 +11,9 @@ import (
 	"time"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/client"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
@@ -132,9 +135,12 @@ func TestStaticPods_FollowTheConfig(t *testing.T) {
 	b.eventually("the API server is ready", readyz)
 
 	b.apply(n, live, fmt.Sprintf(`cluster: {apiServer: %s, controllerManager: %[1]s, scheduler: %[1]s}`, `{extraArgs: {no-such-flag: x}}`))
+	hostname, err := b.hostname(t.Context(), n)
+	require.NoError(t, err)
 	for _, name := range []string{k8s.APIServerID, k8s.ControllerManagerID, k8s.SchedulerID} {
 		crashed := b.awaitContainer(n, name, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 && c.State.Waiting != nil })
 		require.Equal(t, "CrashLoopBackOff", crashed.State.Waiting.Reason)
+		require.Contains(t, b.logs(n, "k8s.io", fmt.Sprintf("kube-system/%s-%s:%[1]s", name, hostname)), "no-such-flag")
 	}
 	require.ErrorContains(t, readyz(t.Context()), "connection refused")
 
@@ -145,8 +151,20 @@ func TestStaticPods_FollowTheConfig(t *testing.T) {
 		return err == nil && lease.Spec.AcquireTime.After(repaired) && lease.Spec.RenewTime.After(lease.Spec.AcquireTime.Time), err
 	})
 	b.ready(n)
-	_, err := safe.StateGetByID[*k8s.StaticPod](t.Context(), b.admin(n).COSI, k8s.SchedulerID)
+	_, err = safe.StateGetByID[*k8s.StaticPod](t.Context(), b.admin(n).COSI, k8s.SchedulerID)
 	require.ErrorContains(t, err, "doesn't exist")
+}
+
+// logs returns the last five lines of a log.
+func (b *bench) logs(n *talossim.Node, namespace, id string) string {
+	stream, err := b.admin(n).Logs(b.t.Context(), namespace, common.ContainerDriver_CRI, id, false, 5)
+	require.NoError(b.t, err)
+	reader, err := client.ReadStream(stream)
+	require.NoError(b.t, err)
+	text, err := io.ReadAll(reader)
+	require.NoError(b.t, err)
+	require.LessOrEqual(b.t, strings.Count(string(text), "\n"), 5)
+	return string(text)
 }
 
 func TestServices_CrashLoopOnUnknownFlags(t *testing.T) {
@@ -154,6 +172,7 @@ func TestServices_CrashLoopOnUnknownFlags(t *testing.T) {
 	const badEtcd = `cluster: {etcd: {extraArgs: {no-such-flag: x}}}`
 	b.apply(n, live, badEtcd, `machine: {kubelet: {extraArgs: {no-such-flag: x}}}`)
 	b.awaitEvent(n, "kubelet", "going to restart forever")
+	require.Contains(t, b.logs(n, "system", "kubelet"), "no-such-flag")
 	spec, err := safe.StateGetByID[*etcd.Spec](t.Context(), b.admin(n).COSI, etcd.SpecID)
 	require.NoError(t, err)
 	require.Contains(t, spec.TypedSpec().ExtraArgs, "no-such-flag")
@@ -162,6 +181,7 @@ func TestServices_CrashLoopOnUnknownFlags(t *testing.T) {
 
 	b.reboot(n)
 	b.awaitEvent(n, "etcd", "going to restart forever")
+	require.Contains(t, b.logs(n, "system", "etcd"), "no-such-flag")
 	b.apply(n, live)
 	corrected := time.Now()
 	b.until("etcd crashes again with its old flags", func(ctx context.Context) (bool, error) {

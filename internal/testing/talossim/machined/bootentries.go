@@ -1,38 +1,50 @@
 package machined
 
+import (
+	"cmp"
+	"strings"
+
+	"ichor.maesh.dev/internal/testing/talossim/world"
+)
+
 // bootEntries are the two systems on a disk, named by their installer images. An empty name is the
 // system of a disk image.
 type bootEntries struct {
 	// Image is the default entry.
 	Image    string  `json:"image,omitempty"`
 	Previous *string `json:"previous,omitempty"`
+	// System and PreviousSystem are what an installer wrote. If nil, the registry describes the entry.
+	System         *system `json:"system,omitempty"`
+	PreviousSystem *system `json:"previousSystem,omitempty"`
 	// Fallback is set from an upgrade until the machine is first running and ready.
 	Fallback bool `json:"fallback,omitempty"`
 }
 
+// system is the content of a boot entry. It does not follow its tag.
+type system struct {
+	world.Image
+	KernelArgs []string `json:"kernelArgs,omitempty"`
+}
+
 func (e *bootEntries) swap() {
 	if e.Previous != nil {
-		*e = bootEntries{Image: *e.Previous, Previous: new(e.Image)}
+		*e = bootEntries{Image: *e.Previous, System: e.PreviousSystem, Previous: new(e.Image), PreviousSystem: e.System}
 	}
 }
 
 // SetImage records the installer image of the system on the disk. The next boot runs it.
-func (s *Store) SetImage(image string) error {
-	return s.changeDisks(func(d *diskState) { d.bootEntries = bootEntries{Image: image} })
+func (s *Store) SetImage(image string) error { return s.setSystem(image, nil) }
+
+func (s *Store) setSystem(image string, content *system) error {
+	return s.changeDisks(func(d *diskState) { d.bootEntries = bootEntries{Image: image, System: content} })
 }
 
-// image returns the installer image of the system on the disk, or "" if there is none.
-func (s *Store) image() string {
-	if !s.Installed() {
-		return ""
-	}
-	return s.disks().Image
-}
-
-// upgrade overwrites the entry that is not the default, and makes it the default. A second call on
-// one boot therefore overwrites the system that is running.
-func (s *Store) upgrade(image string) error {
-	return s.changeDisks(func(d *diskState) { d.bootEntries = bootEntries{Image: image, Previous: new(d.Image), Fallback: true} })
+// upgrade overwrites the entry that is not the default, and makes it the default. That is the
+// running system after an earlier call on this boot, or if the default entry did not boot.
+func (s *Store) upgrade(image string, content *system) error {
+	return s.changeDisks(func(d *diskState) {
+		d.bootEntries = bootEntries{Image: image, System: content, Previous: new(d.Image), PreviousSystem: d.System, Fallback: true}
+	})
 }
 
 func (s *Store) rollBack() error { return s.changeDisks((*diskState).swap) }
@@ -46,4 +58,45 @@ func (s *Store) fallBack() error {
 
 func (s *Store) dropFallback() error {
 	return s.changeDisks(func(d *diskState) { d.Fallback = false })
+}
+
+// bootedSystem returns what a boot runs: the default entry, the other one if that is unbootable, or
+// the medium.
+func bootedSystem(cfg Config) system {
+	entries := cfg.Store.disks().bootEntries
+	if !cfg.Store.Installed() {
+		entries = bootEntries{}
+	}
+	booted := entries.defaultSystem(cfg)
+	if booted.Fault == world.Unbootable {
+		entries.swap() // Only in memory: the default stays.
+		booted = entries.defaultSystem(cfg)
+	}
+	if booted.Fault == world.Unbootable || entries.Image != "" && cfg.SecureBoot && !strings.Contains(entries.Image, "secureboot") {
+		booted.Fault = world.Hangs
+	}
+	return booted
+}
+
+func (e *bootEntries) defaultSystem(cfg Config) system {
+	switch {
+	case e.Image == "":
+		return system{Image: world.Image{Version: cmp.Or(cfg.MediumVersion, Version), Schematic: cfg.MediumSchematic}}
+	case e.System != nil:
+		return *e.System
+	}
+	return system{Image: cfg.World.Registry.Get(e.Image)}
+}
+
+// newSystem returns what an installer writes. Only GRUB's own command line takes extra arguments,
+// and only the install sequence and the one-call upgrade pass them.
+func (m *Machine) newSystem(image world.Image, withKernelArgs bool) *system {
+	written := &system{Image: image}
+	if !withKernelArgs || !m.cfg.GRUB || !m.conf.configured() {
+		return written
+	}
+	if install := m.conf.current().Machine().Install(); install != nil && !install.GrubUseUKICmdline() {
+		written.KernelArgs = install.ExtraKernelArgs()
+	}
+	return written
 }

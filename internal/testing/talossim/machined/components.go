@@ -30,7 +30,11 @@ func (k *kubeControl) publishComponents(p config.Provider) {
 		}
 		spec := podSpec{name: name, image: image, args: flagset.Format(extra)}
 		spec.version = podVersion{config: m.resourceVersion(r), secrets: secrets}
-		spec.crashes = flagset.CheckKubernetes(name, spec.args) != nil || !m.imageRuns(image)
+		if err := flagset.CheckKubernetes(name, spec.args); err != nil {
+			spec.crashes, spec.cause = true, err.Error()
+		} else if !m.imageRuns(image) {
+			spec.crashes, spec.cause = true, "image "+image+" does not run"
+		}
 		spec.refused = flagset.OverridesReserved(name, extra)
 		if m.atLeast("v1.14") && !spec.refused {
 			spec.version.config = m.publishFinal(r)

@@ -155,6 +155,7 @@ func resourceTypes() []meta.ResourceWithRD {
 		&runtime.ExtensionServiceConfigStatus{},
 		&runtime.ExtensionStatus{},
 		&runtime.KernelCmdline{},
+		&runtime.UnattendedInstallStatus{},
 		&runtime.KernelModuleSpec{},
 		&runtime.KernelParamSpec{},
 		&runtime.KernelParamDefaultSpec{},

@@ -161,7 +161,7 @@ func (e *etcdService) configure() error {
 
 func (e *etcdService) pre(ctx context.Context) error {
 	m := e.m
-	if err := m.pace.Sleep(ctx, time.Second); err != nil { // the image
+	if err := m.pullForService(ctx, m.etcdImage()); err != nil {
 		return err
 	}
 	e.initialCluster, e.learner = "", 0

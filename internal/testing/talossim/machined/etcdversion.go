@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/testing/talossim/member"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 )
@@ -26,23 +27,16 @@ const (
 	storageMark = etcdDataPath + "/member/storage-3.7"
 )
 
-// etcdBinary returns the version that etcd starts with under the active config.
-func (m *Machine) etcdBinary() string {
+// etcdImage returns the image that etcd starts with under the active config.
+func (m *Machine) etcdImage() string {
 	if etcd := m.conf.current().RawV1Alpha1().ClusterConfig.EtcdConfig; etcd != nil && etcd.ContainerImage != "" {
-		return strings.TrimPrefix(m.image(etcd.ContainerImage).Version, "v")
+		return etcd.ContainerImage
 	}
-	switch {
-	case m.atLeast("v1.14"):
-		return "3.7.1"
-	case m.release.Version == "v1.13.0":
-		return "3.6.9"
-	case m.atLeast("v1.13"):
-		return "3.6.12"
-	case m.atLeast("v1.12"):
-		return "3.6.11"
-	}
-	return "3.6.5"
+	defaults, _ := talosrelease.DefaultImages(m.release.Version)
+	return defaults.Etcd
 }
+
+func (m *Machine) etcdBinary() string { return strings.TrimPrefix(m.image(m.etcdImage()).Version, "v") }
 
 func reads37(binary string) bool { return semver.Compare("v"+binary, "v3.7") >= 0 }
 

@@ -2,10 +2,7 @@ package machined
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
@@ -13,72 +10,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // imageLifetime is how long an unused image survives garbage collection.
 const imageLifetime = time.Hour
-
-// imageKey names an image in one containerd and namespace.
-type imageKey struct {
-	driver    common.ContainerDriver
-	namespace common.ContainerdNamespace
-	name      string
-}
-
-func keyOf(instance *common.ContainerdInstance, name string) imageKey {
-	return imageKey{instance.GetDriver(), instance.GetNamespace(), name}
-}
-
-type pulledImage struct {
-	name    string
-	expires time.Time
-}
-
-// imageStore holds the images pulled during this boot, by name and by digest.
-type imageStore struct {
-	mu     sync.Mutex
-	pulled map[imageKey]pulledImage
-	// collected is set once the fault world.Expired has struck.
-	collected bool
-}
-
-func (s *imageStore) find(key imageKey, now time.Time) (name string, found bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.pulled[key].name, now.Before(s.pulled[key].expires)
-}
-
-func (s *imageStore) add(key imageKey, expires time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.pulled == nil {
-		s.pulled = map[imageKey]pulledImage{}
-	}
-	s.pulled[key] = pulledImage{key.name, expires}
-	s.pulled[imageKey{key.driver, key.namespace, digestName(key.name)}] = s.pulled[key]
-}
-
-// collectOnce removes all images and returns true, on its first call only.
-func (s *imageStore) collectOnce() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.collected {
-		return false
-	}
-	s.pulled, s.collected = nil, true
-	return true
-}
-
-// digestName replaces an image's tag with a digest.
-func digestName(name string) string {
-	colon := strings.LastIndex(name, ":")
-	if colon < 0 || strings.Contains(name, "@") {
-		return name
-	}
-	return fmt.Sprintf("%s@sha256:%x", name[:colon], sha256.Sum256([]byte(name)))
-}
 
 func (m *Machine) image(name string) world.Image { return m.cfg.World.Registry.Get(name) }
 
@@ -95,30 +33,62 @@ func (m *Machine) recordStart(component, image string) string {
 	return version
 }
 
-func (m *Machine) pull(ctx context.Context, key imageKey) error {
-	if _, found := m.images.find(key, m.pace.Clock.Now()); found {
-		return nil
+// pull does not ask the registry for a name that the store has. A cancelled pull starts over.
+func (m *Machine) pull(ctx context.Context, key imageKey) (world.Image, error) {
+	if image, found := m.images.find(key, m.pace.Clock.Now()); found {
+		return image, nil
 	}
 	if key.namespace == common.ContainerdNamespace_NS_UNKNOWN {
-		return status.Error(codes.InvalidArgument, "invalid containerd namespace")
+		return world.Image{}, status.Error(codes.InvalidArgument, "invalid containerd namespace")
 	}
 	if key.driver == common.ContainerDriver_CRI && !m.services.isUp("cri") {
-		return status.Error(codes.Unavailable, "error connecting to containerd")
+		return world.Image{}, status.Error(codes.Unavailable, "error connecting to containerd")
 	}
 	image := m.image(key.name)
 	if image.Fault == world.Missing {
-		return status.Errorf(codes.NotFound, "error pulling image: %s: not found", key.name)
+		return image, status.Errorf(codes.NotFound, "error pulling image: %s: not found", key.name)
 	}
-	if err := m.pace.Sleep(ctx, image.PullTime); err != nil {
-		return err
+	if _, hasLayers := m.images.find(imageKey{key.driver, key.namespace, image.ByDigest}, m.pace.Clock.Now()); !hasLayers {
+		if err := m.pace.Sleep(ctx, image.PullTime); err != nil {
+			return image, err
+		}
 	}
-	m.images.add(key, m.pace.Clock.Now().Add(max(m.pace.Of(imageLifetime), time.Minute)))
+	m.storeImage(key, image)
+	return image, nil
+}
+
+func (m *Machine) storeImage(key imageKey, image world.Image) {
+	m.images.add(key, image, m.pace.Clock.Now().Add(max(m.pace.Of(imageLifetime), time.Minute)))
+}
+
+// pullForService is the pull in the pre stage of etcd and the kubelet.
+func (m *Machine) pullForService(ctx context.Context, name string) error {
+	key := imageKey{common.ContainerDriver_CRI, common.ContainerdNamespace_NS_SYSTEM, name}
+	if _, found := m.images.find(key, time.Time{}); found {
+		return m.pace.Sleep(ctx, time.Second)
+	}
+	if _, err := m.pull(ctx, key); err != nil {
+		return fmt.Errorf("failed to pull image %q: %s", name, status.Convert(err).Message())
+	}
 	return nil
+}
+
+// slowPart is how much a pull delays a step whose duration includes an ordinary pull.
+func slowPart(image world.Image) time.Duration { return max(0, image.PullTime-world.DefaultPullTime) }
+
+// pullForPod starts the kubelet's pull of a pod's image, and returns the delay that it causes.
+func (m *Machine) pullForPod(name string) time.Duration {
+	key, image := imageKey{common.ContainerDriver_CRI, common.ContainerdNamespace_NS_CRI, name}, m.image(name)
+	if _, found := m.images.find(key, time.Time{}); found || image.Fault == world.Missing {
+		return 0
+	}
+	m.spawn(func(ctx context.Context) { _, _ = m.pull(ctx, key) }) // It fails only when the boot ends.
+	return slowPart(image)
 }
 
 // ImagePull always uses the on-disk containerd.
 func (a *api) ImagePull(ctx context.Context, in *machine.ImagePullRequest) (*machine.ImagePullResponse, error) {
-	if err := a.m.pull(ctx, imageKey{common.ContainerDriver_CRI, in.GetNamespace(), in.GetReference()}); err != nil {
+	if _, err := a.m.pull(ctx, imageKey{common.ContainerDriver_CRI, in.GetNamespace(), in.GetReference()}); err != nil {
 		return nil, err
 	}
 	return &machine.ImagePullResponse{Messages: []*machine.ImagePull{{}}}, nil
@@ -131,8 +101,17 @@ type imageAPI struct {
 
 // Pull answers with the image's name by digest.
 func (i *imageAPI) Pull(in *machine.ImageServicePullRequest, srv grpc.ServerStreamingServer[machine.ImageServicePullResponse]) error {
-	if err := i.m.pull(srv.Context(), keyOf(in.GetContainerd(), in.GetImageRef())); err != nil {
+	image, err := i.m.pull(srv.Context(), keyOf(in.GetContainerd(), in.GetImageRef()))
+	if err != nil {
 		return err
 	}
-	return srv.Send(&machine.ImageServicePullResponse{Response: &machine.ImageServicePullResponse_Name{Name: digestName(in.GetImageRef())}})
+	return srv.Send(&machine.ImageServicePullResponse{Response: &machine.ImageServicePullResponse_Name{Name: image.ByDigest}})
+}
+
+// Remove deletes one name of an image.
+func (i *imageAPI) Remove(_ context.Context, in *machine.ImageServiceRemoveRequest) (*emptypb.Empty, error) {
+	if !i.m.images.remove(keyOf(in.GetContainerd(), in.GetImageRef())) {
+		return nil, status.Errorf(codes.NotFound, "image %s not found", in.GetImageRef())
+	}
+	return &emptypb.Empty{}, nil
 }

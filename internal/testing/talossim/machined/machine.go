@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -100,7 +101,7 @@ type Machine struct {
 	log      *slog.Logger
 	bootID   string
 	bootTime time.Time
-	release  world.Image
+	release  system
 
 	ctx    context.Context // the boot
 	cancel context.CancelFunc
@@ -125,6 +126,8 @@ type Machine struct {
 	images   imageStore
 	// installer is held while LifecycleService runs one.
 	installer sync.Mutex
+	// installing is set during the boot of an unattended install.
+	installing atomic.Bool
 
 	outcome chan Outcome
 	fatal   sync.Once
@@ -135,7 +138,8 @@ func New(cfg Config) *Machine {
 	m := &Machine{
 		cfg: cfg, pace: cfg.Pace, log: cfg.Log.With("machine", cfg.Name), bootID: uuid.NewString(), bootTime: cfg.Pace.Clock.Now(),
 		outcome: make(chan Outcome, 1), listener: bufconn.Listen(1 << 20),
-		events: newEventLog(cfg.Pace.Clock), lock: newSequenceLock(cfg.Pace), release: bootedRelease(cfg),
+		events: newEventLog(cfg.Pace.Clock), lock: newSequenceLock(cfg.Pace), release: bootedSystem(cfg),
+		images: imageStore{disk: cfg.Store},
 	}
 	if cfg.Container {
 		m.bootID = cfg.HostBootID

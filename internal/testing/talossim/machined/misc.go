@@ -135,23 +135,6 @@ func (a *api) GenerateClientConfiguration(_ context.Context, in *machine.Generat
 	}}}, nil
 }
 
-// Logs of a service are its events, one a line.
-func (a *api) Logs(in *machine.LogsRequest, srv grpc.ServerStreamingServer[common.Data]) error {
-	svc := a.m.services.get(in.GetId())
-	if svc == nil {
-		return fmt.Errorf("log %q was not registered", in.GetId())
-	}
-	var text strings.Builder
-	for _, e := range svc.info().GetEvents().GetEvents() {
-		fmt.Fprintf(&text, "%s %s: %s\n", e.GetTs().AsTime().Format(time.RFC3339), e.GetState(), e.GetMsg())
-	}
-	if err := sendChunks(strings.NewReader(text.String()), srv); err != nil || !in.GetFollow() {
-		return err
-	}
-	<-srv.Context().Done()
-	return srv.Context().Err()
-}
-
 // Mounts are those of the system partitions.
 func (a *api) Mounts(context.Context, *emptypb.Empty) (*machine.MountsResponse, error) {
 	mounts := &machine.Mounts{}

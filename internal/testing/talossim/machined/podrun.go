@@ -35,6 +35,8 @@ type podRun struct {
 	// admitted is on the machine's clock; startTime is the same instant on the clock of resource
 	// metadata, which clients compare it with.
 	admitted, startTime time.Time
+	// pull delays the first container.
+	pull time.Duration
 	// terminated is when the pod received SIGTERM, or zero.
 	terminated time.Time
 }
@@ -53,7 +55,7 @@ func (r *podRun) container(now time.Time) containerState {
 		now = r.terminated
 	}
 	age := now.Sub(r.admitted)
-	c := containerState{started: r.pace.Of(containerStart)}
+	c := containerState{started: r.pace.Of(r.pull + containerStart)}
 	c.created = age >= c.started
 	if !c.created || !r.spec.crashes {
 		c.running = c.created
@@ -80,7 +82,7 @@ func (r *podRun) working(now time.Time) bool {
 	if r.spec.name == k8s.APIServerID {
 		warmUp = apiServerWarmUp
 	}
-	return now.Sub(r.admitted) >= r.pace.Of(containerStart+warmUp)
+	return now.Sub(r.admitted) >= r.pace.Of(r.pull+containerStart+warmUp)
 }
 
 // ended reports whether a terminated pod is gone, so that its successor can start.

@@ -1,7 +1,6 @@
 package machined
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -11,24 +10,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"ichor.maesh.dev/internal/talosrelease"
-	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // Version is the default Talos version of a boot medium.
 const Version = "v1.13.6"
-
-// bootedRelease returns the system that a boot runs: the default entry's, or the medium's.
-func bootedRelease(cfg Config) world.Image {
-	name := cfg.Store.image()
-	if name == "" {
-		return world.Image{Version: cmp.Or(cfg.MediumVersion, Version), Schematic: cfg.MediumSchematic}
-	}
-	release := cfg.World.Registry.Get(name)
-	if cfg.SecureBoot && !strings.Contains(name, "secureboot") {
-		release.Fault = world.Hangs
-	}
-	return release
-}
 
 // TalosVersion returns the version that this boot runs.
 func (m *Machine) TalosVersion() string { return m.release.Version }
@@ -44,6 +29,11 @@ func (m *Machine) publishRelease() {
 	version := runtime.NewVersion()
 	version.TypedSpec().Name, version.TypedSpec().Version = "Talos", m.release.Version
 	m.put(version)
+	if !m.cfg.Container {
+		cmdline := runtime.NewKernelCmdline()
+		cmdline.TypedSpec().Cmdline = strings.Join(append([]string{"talos.platform=metal"}, m.release.KernelArgs...), " ")
+		m.put(cmdline)
+	}
 	// Talos identifies extensions by position, not by name.
 	publish := func(position int, name, version string) {
 		extension := runtime.NewExtensionStatus(runtime.NamespaceName, strconv.Itoa(position))

@@ -7,8 +7,6 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	machineconfig "github.com/siderolabs/talos/pkg/machinery/config/machine"
-
-	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // The times of phases that in Talos depend on the machine; those that Talos itself fixes stand where they are used.
@@ -84,50 +82,6 @@ func (m *Machine) loadConfig(ctx context.Context) error {
 	}
 }
 
-// installPhases are empty where nothing has to be installed; the sequence runs all the same.
-func (m *Machine) installPhases() []phase {
-	if m.cfg.Container || m.cfg.Store.Installed() {
-		return nil
-	}
-	return []phase{
-		m.takes("env", "setUserEnvVars", phaseTime),
-		one("install", "install", m.install),
-		m.takes("meta", "reloadMeta", phaseTime),
-		m.takes("saveMeta", "flushMeta", phaseTime),
-		one("volumeFinalize", "teardownVolumeLifecycle", m.finalizeVolumes),
-		one("stopEverything", "stopAllServices", m.stopEverything),
-		m.takes("kexec", "kexecPrepare", phaseTime),
-		one("reboot", "reboot", func(context.Context) error { return m.end(Kexec) }),
-	}
-}
-
-func (m *Machine) install(ctx context.Context) error {
-	disk, err := m.installDisk(ctx)
-	if err != nil {
-		return err
-	}
-	var image string
-	if p := m.conf.current(); p.UnattendedInstallConfig() != nil {
-		image = p.UnattendedInstallConfig().InstallerImage()
-	} else {
-		image = p.Machine().Install().Image()
-	}
-	if image != "" && m.image(image).Fault == world.Missing {
-		return fmt.Errorf("error pulling image: %s: not found", image)
-	}
-	if err := m.runInstaller(ctx, image); err != nil {
-		return err
-	}
-	if err := m.cfg.Store.SetImage(image); err != nil {
-		return err
-	}
-	if err := m.cfg.Store.Install(disk); err != nil {
-		return err
-	}
-	m.volumes.locate()
-	return nil
-}
-
 func (m *Machine) bootPhases() []phase {
 	phases := []phase{
 		m.takes("memorySizeCheck", "memorySizeCheck", phaseTime),
@@ -140,6 +94,9 @@ func (m *Machine) bootPhases() []phase {
 	}
 	phases = append(phases, one("ephemeral", "mountEphemeralPartition", func(ctx context.Context) error {
 		if err := m.pace.Sleep(ctx, earlyTime); err != nil {
+			return err
+		}
+		if err := m.awaitInstall(ctx); err != nil {
 			return err
 		}
 		if err := m.volumes.awaitEncryption(ctx); err != nil {

@@ -33,23 +33,12 @@ func (s *services) load(def serviceDef) *service {
 	return svc
 }
 
-// replace registers a service anew, with new flags. The old one must be stopped.
-func (s *services) replace(def serviceDef) *service {
+// replace registers a service again, with new flags and without its events, as Talos's Unload and
+// Load do. The old one must be stopped.
+func (s *services) replace(def serviceDef) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	svc := newService(s.m, def)
-	if old := s.running[def.id]; old != nil {
-		svc.events = old.history()
-	}
-	s.running[def.id] = svc
-	return svc
-}
-
-// history is what happened to the service so far.
-func (s *service) history() []serviceEvent {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return append([]serviceEvent(nil), s.events...)
+	s.running[def.id] = newService(s.m, def)
 }
 
 func (s *services) get(id string) *service {
@@ -191,7 +180,12 @@ func (m *Machine) serviceDef(id string) serviceDef {
 			m.kubelet.version.Store(m.recordStart(id, settings.Image()))
 			return flagset.CheckKubernetes(id, flagset.Format(settings.ExtraArgs()))
 		}
-		def.pre = func(ctx context.Context) error { return m.pace.Sleep(ctx, time.Second) } // the image
+		def.pre = func(ctx context.Context) error {
+			if image := m.conf.current().K8sKubeletConfig().Image(); m.imageRuns(image) {
+				return m.pullForService(ctx, image)
+			}
+			return nil
+		}
 		return def
 	case "etcd":
 		return m.etcdDef(&etcdService{m: m})

@@ -36,8 +36,9 @@ type podSpec struct {
 	name, image string
 	args        []string
 	version     podVersion
-	// crashes is set if the program rejects args.
+	// crashes is set if the program exits at once, and cause is what it logs.
 	crashes bool
+	cause   string
 	// refused is set if Talos rejects args.
 	refused bool
 }
@@ -176,7 +177,7 @@ func (s *staticPods) converge(name string, now time.Time) {
 		delete(s.runs, name)
 	}
 	if wanted {
-		s.runs[name] = &podRun{spec: spec, pace: s.m.pace, uid: uuid.NewString(), admitted: now, startTime: time.Now()}
+		s.runs[name] = &podRun{spec: spec, pace: s.m.pace, uid: uuid.NewString(), admitted: now, startTime: time.Now(), pull: s.m.pullForPod(spec.image)}
 	}
 }
 

@@ -26,10 +26,11 @@ func (a *api) Upgrade(ctx context.Context, in *machine.UpgradeRequest) (*machine
 	if !a.m.cfg.Store.Installed() {
 		return nil, status.Error(codes.FailedPrecondition, "Talos is not installed")
 	}
-	m, image := a.m, in.GetImage()
+	m, name := a.m, in.GetImage()
 	// This is the in-memory containerd, so an earlier ImagePull saves no time.
-	if err := m.pull(ctx, imageKey{common.ContainerDriver_CONTAINERD, common.ContainerdNamespace_NS_SYSTEM, image}); err != nil {
-		return nil, fmt.Errorf("error validating installer image %q: %s", image, status.Convert(err).Message())
+	image, err := m.pull(ctx, imageKey{common.ContainerDriver_CONTAINERD, common.ContainerdNamespace_NS_SYSTEM, name})
+	if err != nil {
+		return nil, fmt.Errorf("error validating installer image %q: %s", name, status.Convert(err).Message())
 	}
 	if m.conf.machineType().IsControlPlane() && !in.GetForce() && !in.GetPreserve() {
 		if err := m.checkEtcdForUpgrade(ctx); err != nil {
@@ -38,7 +39,7 @@ func (a *api) Upgrade(ctx context.Context, in *machine.UpgradeRequest) (*machine
 	}
 	actor := uuid.NewString()
 	if !m.cfg.Faults.dropped(ctx) {
-		m.start(ctx, actor, seqUpgrade, false, func() []phase { return m.upgradePhases(in) })
+		m.start(ctx, actor, seqUpgrade, false, func() []phase { return m.upgradePhases(in, image) })
 	}
 	return &machine.UpgradeResponse{Messages: []*machine.Upgrade{{Ack: "Upgrade request received", ActorId: actor}}}, nil
 }
@@ -71,13 +72,13 @@ func (m *Machine) checkEtcdForUpgrade(ctx context.Context) error {
 }
 
 // upgradePhases are a reboot's, with a drain first and the installer after the services have stopped.
-func (m *Machine) upgradePhases(in *machine.UpgradeRequest) []phase {
+func (m *Machine) upgradePhases(in *machine.UpgradeRequest, image world.Image) []phase {
 	mode := machine.RebootRequest_DEFAULT
 	if in.GetRebootMode() == machine.UpgradeRequest_POWERCYCLE {
 		mode = machine.RebootRequest_POWERCYCLE
 	}
 	phases := m.rebootPhases(mode)
-	install := one("upgrade", "upgrade", func(ctx context.Context) error { return m.installUpgrade(ctx, in.GetImage()) })
+	install := one("upgrade", "upgrade", func(ctx context.Context) error { return m.installUpgrade(ctx, m.newSystem(image, true)) })
 	phases = slices.Insert(phases, slices.IndexFunc(phases, func(p phase) bool { return p.name == "kexec" }), install)
 	if !m.skipsNodeRegistration() {
 		phases = slices.Insert(phases, 0, one("drain", "cordonAndDrainNode", m.drain))
@@ -85,22 +86,22 @@ func (m *Machine) upgradePhases(in *machine.UpgradeRequest) []phase {
 	return phases
 }
 
-func (m *Machine) installUpgrade(ctx context.Context, name string) error {
+func (m *Machine) installUpgrade(ctx context.Context, written *system) error {
 	if err := m.cfg.Faults.fails(ctx, DuringInstall); err != nil {
 		return err
 	}
-	if err := m.runInstaller(ctx, name); err != nil {
+	if err := m.runInstaller(ctx, written.Image); err != nil {
 		return err
 	}
-	return m.cfg.Store.upgrade(name)
+	return m.cfg.Store.upgrade(written.ByDigest, written)
 }
 
-// runInstaller takes an installer's time and makes its checks. An empty name is the medium's own.
-func (m *Machine) runInstaller(ctx context.Context, name string) error {
-	if err := m.pace.Sleep(ctx, installTime); err != nil || name == "" {
+// runInstaller takes an installer's time and makes its checks. The zero Image is the medium's own.
+func (m *Machine) runInstaller(ctx context.Context, image world.Image) error {
+	if err := m.pace.Sleep(ctx, installTime); err != nil || image.Version == "" {
 		return err
 	}
-	image, p := m.image(name), m.conf.current()
+	p := m.conf.current()
 	if image.Fault == world.FailsInstall {
 		return errors.New("cannot write the boot files")
 	}
@@ -128,24 +129,25 @@ func (l *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, srv g
 	if image == "" {
 		return status.Error(codes.InvalidArgument, "installer image name is required")
 	}
-	name, found := l.m.images.find(keyOf(in.GetContainerd(), image), l.m.pace.Clock.Now())
-	if !found || l.m.image(name).Fault == world.Expired && l.m.images.collectOnce() {
+	key := keyOf(in.GetContainerd(), image)
+	content, found := l.m.images.find(key, l.m.pace.Clock.Now())
+	if !found || content.Fault == world.Expired && l.m.images.collectOnce(key) {
 		return status.Errorf(codes.Internal, "upgrade failed: installer image %q not found in containerd store", image)
 	}
-	return l.install(name, srv)
+	return l.install(content, srv)
 }
 
 // install outlives its stream, and reports a failure as an exit code.
-func (l *lifecycleAPI) install(name string, srv grpc.ServerStreamingServer[machine.LifecycleServiceUpgradeResponse]) error {
+func (l *lifecycleAPI) install(image world.Image, srv grpc.ServerStreamingServer[machine.LifecycleServiceUpgradeResponse]) error {
 	output := func(line string) {
 		message := &machine.LifecycleServiceInstallProgress_Message{Message: line + "\n"}
 		_ = srv.Send(&machine.LifecycleServiceUpgradeResponse{Progress: &machine.LifecycleServiceInstallProgress{Response: message}})
 	}
-	output("installing " + name)
+	output("installing " + image.ByDigest)
 	exit := &machine.LifecycleServiceInstallProgress_ExitCode{}
 	if !l.m.cfg.Faults.dropped(srv.Context()) {
 		apid.CallFrom(srv.Context()).SetAccepted(true, "")
-		if err := l.m.installUpgrade(l.m.ctx, name); err != nil {
+		if err := l.m.installUpgrade(l.m.ctx, l.m.newSystem(image, false)); err != nil {
 			output("Error: " + err.Error())
 			exit.ExitCode = 1
 		}

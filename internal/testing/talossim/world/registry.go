@@ -2,6 +2,8 @@ package world
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"regexp"
 	"strings"
 	"sync"
@@ -27,13 +29,15 @@ const (
 	FallsBack ImageFault = "falls-back"
 	// Hangs never brings up the network.
 	Hangs ImageFault = "hangs"
+	// Unbootable stays the default entry, while GRUB's fallback or the boot menu starts the other.
+	Unbootable ImageFault = "unbootable"
 	// NeverReady starts and does not become Ready.
 	NeverReady ImageFault = "never-ready"
 )
 
 // ImageFaults lists the faults.
 func ImageFaults() []ImageFault {
-	return []ImageFault{Missing, Expired, FailsInstall, FallsBack, Hangs, NeverReady}
+	return []ImageFault{Missing, Expired, FailsInstall, FallsBack, Hangs, Unbootable, NeverReady}
 }
 
 // Image describes a container image. Empty fields are derived from its name.
@@ -45,9 +49,13 @@ type Image struct {
 	// Schematic and Extensions are what a machine reports after installing it.
 	Schematic  string   `json:"schematic,omitempty"`
 	Extensions []string `json:"extensions,omitempty"`
+	// ByDigest is set by Get: a name for this content. A change to the other fields, except
+	// PullTime, moves the tag to another digest.
+	ByDigest string `json:"byDigest,omitempty"`
 }
 
-const defaultPullTime = 2 * time.Second
+// DefaultPullTime is the PullTime of an image that sets none.
+const DefaultPullTime = 2 * time.Second
 
 var (
 	imageVersion   = regexp.MustCompile(`:v?(\d+\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?)[^/]*$`)
@@ -59,6 +67,8 @@ var (
 type Registry struct {
 	mu     sync.Mutex
 	images map[string]Image
+	// digests has all content that Get has returned.
+	digests map[string]Image
 }
 
 // Set describes the images whose names end with suffix, such as ":v1.14.1". The longest suffix wins.
@@ -75,7 +85,10 @@ func (r *Registry) Set(suffix string, image Image) {
 func (r *Registry) Get(name string) Image {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var image Image
+	image, known := r.digests[name]
+	if known {
+		return image
+	}
 	for start, found := 0, false; start < len(name) && !found; start++ {
 		image, found = r.images[name[start:]]
 	}
@@ -85,10 +98,19 @@ func (r *Registry) Get(name string) Image {
 	if match := imageSchematic.FindStringSubmatch(name); match != nil {
 		image.Schematic = cmp.Or(image.Schematic, match[1])
 	}
-	image.PullTime = cmp.Or(image.PullTime, defaultPullTime)
-	if image.Version == "" || strings.Contains(name, "installer") && !Simulated(image.Version) ||
+	image.PullTime = cmp.Or(image.PullTime, DefaultPullTime)
+	if image.Version == "" && !strings.Contains(name, "/pause:") || strings.Contains(name, "installer") && !Simulated(image.Version) ||
 		strings.HasPrefix(name, "ghcr.io/siderolabs/installer:") && talosrelease.AtLeast(image.Version, "v1.14") {
 		image.Fault = Missing
+	}
+	image.ByDigest = name
+	if colon := strings.LastIndex(name, ":"); colon >= 0 && !strings.Contains(name, "@") {
+		content := fmt.Append(nil, name, image.Fault, image.Version, image.Schematic, image.Extensions)
+		image.ByDigest = fmt.Sprintf("%s@sha256:%x", name[:colon], sha256.Sum256(content))
+		if r.digests == nil {
+			r.digests = map[string]Image{}
+		}
+		r.digests[image.ByDigest] = image
 	}
 	return image
 }

@@ -1,0 +1,103 @@
+package talos_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/talos"
+)
+
+// newMachine returns a control plane with GRUB in maintenance mode.
+func newMachine(t *testing.T, address, version, contract string) (*rig, *talossim.Node) {
+	r := startRig(t, talossim.Options{First: address, TimeScale: 100, Nodes: []talossim.NodeSpec{
+		{Name: "cp-1", Role: talossim.ControlPlane, TalosVersion: version, GRUB: true},
+	}})
+	spec := &r.cluster.Spec
+	spec.TalosVersion, spec.Contract, spec.KubernetesVersion, spec.Install.Image, spec.ControlPlane.Count = version, contract, "v1.34.1", installer, 1
+	return r, r.farm.Nodes()[0]
+}
+
+func TestBootstrap_DuringPullReplacesTheService(t *testing.T) {
+	r, n := newMachine(t, "127.0.40.111", "v1.13.6", "v1.13")
+	r.farm.SetImage("etcd:v3.6.12", world.Image{PullTime: 1000 * time.Hour})
+	r.configure(n, r.render(n))
+	loaded := func() time.Time {
+		o := r.seen(n, "pulls etcd", func(o talos.Observation) bool { return o.Etcd.Service == "Preparing" && o.Etcd.Data == talos.No })
+		service, _ := talos.ServiceNamed(o.Services, "etcd")
+		return service.Loaded
+	}
+	before := loaded()
+	require.Equal(t, before, loaded())
+	require.NoError(t, r.session(n).Bootstrap(r.soon()))
+	require.True(t, loaded().After(before))
+
+	r.farm.SetImage("etcd:v3.6.12", world.Image{Fault: world.Missing})
+	require.NoError(t, r.session(n).Bootstrap(r.soon()))
+	o := r.seen(n, "fails", func(o talos.Observation) bool { return o.Etcd.Service == "Failed" })
+	require.Contains(t, o.Etcd.ServiceMessage, "failed to pull image")
+}
+
+func TestFirstInstall_Fails(t *testing.T) {
+	t.Run("sequence", func(t *testing.T) {
+		r, n := newMachine(t, "127.0.40.112", "v1.13.6", "v1.13")
+		r.farm.SetImage(":v1.13.6", world.Image{Fault: world.FailsInstall, PullTime: 5 * time.Minute})
+		release := n.Inject(talossim.Fault{Method: talossim.BeforeGoingDown, Kind: talossim.Hang})
+		r.configure(n, r.render(n))
+		r.seen(n, "installs", func(o talos.Observation) bool { return o.Mode == talos.ModeConfigured && o.Installing() })
+		err := r.session(n).AwaitFirstInstall(r.soon())
+		require.ErrorIs(t, err, talos.ErrInstallFailed)
+		require.ErrorContains(t, err, "cannot write the boot files")
+		release()
+		r.seen(n, "has lost its config", func(o talos.Observation) bool { return o.Mode == talos.ModeMaintenance })
+	})
+	t.Run("unattended", func(t *testing.T) {
+		r, n := newMachine(t, "127.0.40.113", "v1.14.1", "v1.14")
+		r.farm.SetImage(":v1.14.1", world.Image{Fault: world.FailsInstall})
+		r.configure(n, r.render(n))
+		o := r.seen(n, "shows the error", func(o talos.Observation) bool { return o.Unattended.Error != "" && o.Stage == "booting" })
+		require.Equal(t, talos.UnattendedInstall{Pending: true, Error: "cannot write the boot files"}, o.Unattended)
+		require.Equal(t, talos.Unknown, o.Etcd.Data)
+		r.farm.SetImage(":v1.14.1", world.Image{})
+		r.awaitEmptyEtcd(n, o.BootID)
+		require.False(t, r.client.Observe(t.Context(), r.target(n)).Installing())
+	})
+}
+
+func TestUpgrade_FailuresOnGRUB(t *testing.T) {
+	r, n := newMachine(t, "127.0.40.114", "v1.13.6", "v1.13")
+	r.configure(n, r.render(n))
+	r.awaitEmptyEtcd(n, "")
+	require.NoError(t, r.session(n).Bootstrap(r.soon()))
+	r.readyAfter(n, "")
+	withArgs := r.render(n, map[string]any{"machine": map[string]any{"install": map[string]any{"extraKernelArgs": []string{"quiet"}, "grubUseUKICmdline": false}}})
+	require.NoError(t, r.session(n).ApplyConfig(r.soon(), talos.ApplyRequest{Config: withArgs.Bytes, Mode: talos.ApplyNoReboot}))
+
+	r.farm.SetImage(":v1.13.7", world.Image{Fault: world.FailsInstall})
+	broken, boot := r.pull(n, "v1.13.7"), n.BootID()
+	release := n.Inject(talossim.Fault{Method: talossim.BeforeGoingDown, Kind: talossim.Hang})
+	require.ErrorIs(t, r.session(n).LegacyUpgradeAndWait(r.soon(), broken, talos.RebootDefault), talos.ErrInstallFailed)
+	release()
+	o := r.readyAfter(n, boot)
+	require.Equal(t, talos.No, o.HasKernelArgs())
+
+	r.farm.SetImage(":v1.13.7", world.Image{})
+	cached, err := r.session(n).PullImage(r.soon(), talos.SystemImages, installer+":v1.13.7")
+	require.NoError(t, err)
+	require.Equal(t, broken, cached, "the store outlives a reboot")
+	repaired := r.pull(n, "v1.13.7")
+	require.NotEqual(t, broken, repaired)
+	require.NoError(t, r.session(n).LegacyUpgradeAndWait(r.soon(), repaired, talos.RebootDefault))
+	o = r.readyAfter(n, o.BootID)
+	require.Equal(t, talos.Yes, o.HasKernelArgs())
+
+	r.farm.SetImage(":v1.13.8", world.Image{Fault: world.Unbootable})
+	r.install(n, "v1.13.8")
+	require.Equal(t, "v1.13.7", r.readyAfter(n, r.reboot(n)).TalosVersion)
+	r.install(n, "v1.13.8")
+	r.reboot(n)
+	r.seen(n, "has no working entry left", func(talos.Observation) bool { return n.TalosVersion() == "v1.13.8" })
+}
