@@ -60,6 +60,10 @@ const (
 	ActSetImage ActionKind = "set-image"
 	// ActPull is a job that pulls an image.
 	ActPull ActionKind = "pull"
+	// ActRefreshImage is a job that pulls an image even if the machine has one of that name.
+	ActRefreshImage ActionKind = "refresh-image"
+	// ActAwaitFirstInstall is a job whose output is the error of a first install, if any.
+	ActAwaitFirstInstall ActionKind = "await-first-install"
 	// ActAwaitInstaller is a job that succeeds once no installer runs.
 	ActAwaitInstaller ActionKind = "await-installer"
 	// ActCheckKubernetes is a job that succeeds if the next Kubernetes version removes nothing in use.
@@ -78,6 +82,7 @@ const (
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
 	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller ||
+		k == ActRefreshImage || k == ActAwaitFirstInstall ||
 		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods
 }
 
@@ -111,8 +116,9 @@ type Action struct {
 	// Operation is the digest of the requesting operation, or "" for automatic actions.
 	Operation string
 
-	// Service is the service to restart. Force makes a shutdown skip the drain, and an eviction
-	// include pods without a controller. PowerOff leaves the machine off after a reset.
+	// Service is the service to restart, or identifies the one that a bootstrap replaces. Force makes
+	// a shutdown skip the drain, and an eviction include pods without a controller. PowerOff leaves
+	// the machine off after a reset.
 	Service         string
 	Force, PowerOff bool
 	// Node and NodeUID identify the Node of a Kubernetes call. Owner owns its cordon, and Drain

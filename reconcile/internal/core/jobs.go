@@ -15,11 +15,17 @@ type JobResult struct {
 // SetJobResults provides the results that Job returns.
 func (in *Input) SetJobResults(result func(Action) JobResult) { in.jobResult = result }
 
-// Job returns the result of a job, and requests the job unless it is done.
-func (in *Input) Job(job Action) (result JobResult) {
-	if in.jobResult != nil {
-		result = in.jobResult(job)
+// LastJobResult returns the result of a job without requesting it.
+func (in *Input) LastJobResult(job Action) JobResult {
+	if in.jobResult == nil {
+		return JobResult{}
 	}
+	return in.jobResult(job)
+}
+
+// Job returns the result of a job, and requests the job unless it is done.
+func (in *Input) Job(job Action) JobResult {
+	result := in.LastJobResult(job)
 	if !result.Done {
 		in.jobs = append(in.jobs, job)
 	}

@@ -18,7 +18,7 @@ type Timing struct {
 	MendCap time.Duration
 	// WriterQuiet is how long a new writer waits until an inherited intent can no longer be sent.
 	WriterQuiet time.Duration
-	// BootstrapQuiet is how long a target must have no etcd data before a bootstrap is retried.
+	// BootstrapQuiet is the least time before a bootstrap that failed or did not arrive is retried.
 	BootstrapQuiet time.Duration
 	// TryTimeout is how long a tried config lives before the node reverts it.
 	TryTimeout time.Duration
@@ -52,7 +52,7 @@ type Timing struct {
 	Reread time.Duration
 	// Timeouts for observing one machine, for a mutating call and for a defragmentation.
 	Observe, Call, Defragment time.Duration
-	// Install bounds an install or an image pull. Zero means the default.
+	// Install bounds an install. An image pull may take three times as long. Zero means the default.
 	Install time.Duration
 }
 

@@ -128,7 +128,7 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		send: withUpgrader(sendInstall),
 	},
 	core.ActLegacyUpgrade: {
-		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: core.InstallTimeout,
+		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: legacyUpgradeTimeout,
 		send: withUpgrader(sendLegacyUpgrade),
 	},
 	core.ActSetImage: {
@@ -136,8 +136,16 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		Mode: talos.ApplyNoReboot, send: sendConfig,
 	},
 	core.ActPull: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout,
 		onNode: true, send: withUpgrader(sendPull),
+	},
+	core.ActRefreshImage: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout,
+		onNode: true, send: withUpgrader(sendPull),
+	},
+	core.ActAwaitFirstInstall: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout,
+		onNode: true, send: sendAwaitFirstInstall,
 	},
 	core.ActAwaitInstaller: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: callTimeout,

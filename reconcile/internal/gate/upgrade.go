@@ -1,9 +1,11 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"ichor.maesh.dev/internal/intent"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -20,7 +22,23 @@ type Upgrader interface {
 	LegacyUpgrade(ctx context.Context, image string, mode talos.RebootMode) error
 }
 
-var _ Upgrader = (*talos.Session)(nil)
+// installWatcher is an optional extension of Upgrader.
+type installWatcher interface {
+	RefreshImage(ctx context.Context, store talos.ImageStore, image string) (string, error)
+	LegacyUpgradeAndWait(ctx context.Context, image string, mode talos.RebootMode) error
+	AwaitFirstInstall(ctx context.Context) error
+}
+
+var (
+	_ Upgrader       = (*talos.Session)(nil)
+	_ installWatcher = (*talos.Session)(nil)
+)
+
+// pullTimeout is generous, because a pull that is cancelled may have to start over.
+func pullTimeout(t core.Timing) time.Duration { return 3 * core.InstallTimeout(t) }
+
+// legacyUpgradeTimeout covers the call's own pull and drain, and the install.
+func legacyUpgradeTimeout(t core.Timing) time.Duration { return 2 * core.InstallTimeout(t) }
 
 // errInstallerFailed marks an install that ran and exited with a non-zero code.
 var errInstallerFailed = errors.New("the installer exited")
@@ -37,10 +55,14 @@ func withUpgrader(send func(context.Context, Upgrader, delivery) error) func(con
 
 func sendPull(ctx context.Context, s Upgrader, d delivery) (err error) {
 	store := talos.CRIImages
-	if c := d.Action.Component; c == talos.Talos || c == talos.Kubelet {
+	if c := d.Action.Component; c == talos.Talos || c == talos.Kubelet || c == talos.Etcd {
 		store = talos.SystemImages
 	}
-	*d.Output, err = s.PullImage(ctx, store, d.Action.Image)
+	pull := s.PullImage
+	if watcher, ok := s.(installWatcher); ok && d.Action.Kind == core.ActRefreshImage {
+		pull = watcher.RefreshImage
+	}
+	*d.Output, err = pull(ctx, store, d.Action.Image)
 	return err
 }
 
@@ -61,7 +83,23 @@ func sendAwaitInstaller(ctx context.Context, s Upgrader, _ delivery) error {
 }
 
 func sendLegacyUpgrade(ctx context.Context, s Upgrader, d delivery) error {
-	return s.LegacyUpgrade(ctx, d.Action.Image, rebootMode(d))
+	image := cmp.Or(d.Action.Pulled, d.Action.Image)
+	if watcher, ok := s.(installWatcher); ok {
+		return watcher.LegacyUpgradeAndWait(ctx, image, rebootMode(d))
+	}
+	return cmp.Or(s.LegacyUpgrade(ctx, image, rebootMode(d)), errors.New("this Talos client cannot read the installer's result"))
+}
+
+func sendAwaitFirstInstall(ctx context.Context, d delivery) error {
+	watcher, ok := d.session.(installWatcher)
+	if !ok {
+		return nil
+	}
+	err := watcher.AwaitFirstInstall(ctx)
+	if errors.Is(err, talos.ErrInstallFailed) {
+		*d.Output, err = d.gate.Scrubber.Text(err.Error()), nil
+	}
+	return err
 }
 
 func rebootMode(d delivery) talos.RebootMode {
@@ -72,7 +110,7 @@ func rebootMode(d delivery) talos.RebootMode {
 }
 
 func classify(err error) statefile.Outcome {
-	if errors.Is(err, errInstallerFailed) {
+	if errors.Is(err, errInstallerFailed) || errors.Is(err, talos.ErrInstallFailed) {
 		return statefile.OutcomeFailed
 	}
 	return intent.Classify(err)
