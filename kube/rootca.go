@@ -1,19 +1,15 @@
 package kube
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
@@ -30,8 +26,9 @@ const (
 )
 
 // RestartSystemPods waits until new pods are given the CA with a fingerprint, and rolls out
-// kube-proxy, the CNI and CoreDNS again. Repeating it for the same CA restarts nothing. It returns
-// the other pods that started with an earlier CA, as namespace/name.
+// kube-proxy, the CNI, CoreDNS and the approvers of kubelet serving certificates again. Repeating
+// it for the same CA restarts nothing. It returns the other pods that started with an earlier CA,
+// as namespace/name.
 func (c *Client) RestartSystemPods(ctx context.Context, caFingerprint string) (older []string, err error) {
 	published, err := c.awaitRootCA(ctx, caFingerprint)
 	if err != nil {
@@ -41,29 +38,48 @@ func (c *Client) RestartSystemPods(ctx context.Context, caFingerprint string) (o
 	if err != nil {
 		return nil, err
 	}
-	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%q:%q}}}}}`, annotationCA, caFingerprint))
-	// New pods of a Deployment need the network, so the DaemonSets finish first.
-	for _, group := range []struct {
-		kind  string
-		names []string
-	}{{"DaemonSet", agentDaemonSets()}, {"Deployment", []string{"cilium-operator", "coredns"}}} {
-		var restarted []*unstructured.Unstructured
-		for _, name := range group.names {
-			o := &unstructured.Unstructured{}
-			o.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind(group.kind))
-			o.SetNamespace(metav1.NamespaceSystem)
-			o.SetName(name)
-			if err := api.Patch(ctx, o, patch); err == nil {
-				restarted = append(restarted, o)
-			} else if !apierrors.IsNotFound(err) {
-				return nil, failure("restarting "+objectName(o), err)
-			}
-		}
-		if err := c.awaitWorkloads(ctx, api, restarted); err != nil {
+	daemonSets, deployments, err := c.systemWorkloads(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// New pods of a Deployment need the network, so the DaemonSets go first. One that is stuck must
+	// leave time for the Deployments.
+	first, cancel := context.WithCancel(ctx)
+	if deadline, has := ctx.Deadline(); has {
+		cancel()
+		first, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+	}
+	defer cancel()
+	stuck := c.restartWorkloads(first, api, daemonSets, caFingerprint)
+	if err := c.restartWorkloads(ctx, api, deployments, caFingerprint); err != nil {
+		return nil, cmp.Or(stuck, err)
+	}
+	if stuck != nil {
+		if err := c.restartWorkloads(ctx, api, daemonSets, caFingerprint); err != nil {
 			return nil, err
 		}
 	}
 	return c.podsStartedBefore(ctx, published)
+}
+
+// restartWorkloads annotates the pod templates with a CA and waits until they have rolled out.
+func (c *Client) restartWorkloads(ctx context.Context, api client.Client, workloads []*unstructured.Unstructured, ca string) error {
+	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%q:%q}}}}}`, annotationCA, ca))
+	for _, o := range workloads {
+		if err := api.Patch(ctx, o, patch); client.IgnoreNotFound(err) != nil {
+			return failure("restarting "+objectName(o), err)
+		}
+	}
+	return poll(ctx, func() (first error) {
+		for _, o := range workloads {
+			err := client.IgnoreNotFound(c.checkWorkload(ctx, api, o.DeepCopy()))
+			if err != nil && o.GetKind() == "DaemonSet" {
+				err = cmp.Or(c.replaceOutdatedPod(ctx, o, ca), err)
+			}
+			first = cmp.Or(first, failure(objectName(o)+" has not rolled out", err))
+		}
+		return first
+	})
 }
 
 // DescribeOlderPods formats the result of [Client.RestartSystemPods].
@@ -77,22 +93,12 @@ func DescribeOlderPods(older []string) string {
 }
 
 // awaitRootCA returns when the CA was published, by the API server's clock.
-func (c *Client) awaitRootCA(ctx context.Context, fingerprint string) (time.Time, error) {
-	var last error
-	for {
-		published, err := c.rootCAPublished(ctx, fingerprint)
-		if err == nil {
-			return published, nil
-		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		select {
-		case <-ctx.Done():
-			return time.Time{}, failure("waiting for the ConfigMap "+rootCAConfigMap, last)
-		case <-time.After(2 * workloadPoll):
-		}
-	}
+func (c *Client) awaitRootCA(ctx context.Context, fingerprint string) (published time.Time, err error) {
+	err = poll(ctx, func() (err error) {
+		published, err = c.rootCAPublished(ctx, fingerprint)
+		return err
+	})
+	return published, failure("waiting for the ConfigMap "+rootCAConfigMap, err)
 }
 
 func (c *Client) rootCAPublished(ctx context.Context, fingerprint string) (time.Time, error) {
@@ -108,10 +114,8 @@ func (c *Client) rootCAPublished(ctx context.Context, fingerprint string) (time.
 			published = write.Time.Time
 		}
 	}
-	for block, rest := pem.Decode([]byte(found.Data["ca.crt"])); block != nil; block, rest = pem.Decode(rest) {
-		if sum := sha256.Sum256(block.Bytes); hex.EncodeToString(sum[:]) == fingerprint {
-			return published, nil
-		}
+	if slices.Contains(fingerprints(found.Data["ca.crt"]), fingerprint) {
+		return published, nil
 	}
 	return time.Time{}, errors.New("kube-controller-manager has not published the new CA")
 }

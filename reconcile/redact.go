@@ -65,6 +65,7 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	}
 	if s.Rotation != nil {
 		redact(&s.Rotation.OlderPods)
+		redact(&s.Rotation.Failure)
 	}
 	if s.Rollback != nil {
 		redact(&s.Rollback.Cause)

@@ -31,6 +31,8 @@ type CARotation struct {
 	Since   time.Time `json:"since"`
 	// Kubelet identifies the run of the machine's kubelet that the change must end.
 	Kubelet string `json:"kubelet,omitempty"`
+	// Failure is why the last call to Machine failed, in the part of a rotation that cannot pause.
+	Failure string `json:"failure,omitempty"`
 	// OlderPods describes the pods that may still trust only the old Kubernetes CA.
 	OlderPods string `json:"olderPods,omitempty"`
 }

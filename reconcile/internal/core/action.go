@@ -77,13 +77,15 @@ const (
 	ActProbeCAs ActionKind = "probe-cas"
 	// ActRestartPods is a job that restarts the system pods with a new Kubernetes CA.
 	ActRestartPods ActionKind = "restart-pods"
+	// ActPruneClientCAs is a job that makes the controller manager and the scheduler refuse old CAs.
+	ActPruneClientCAs ActionKind = "prune-client-cas"
 )
 
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
 	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller ||
 		k == ActRefreshImage || k == ActAwaitFirstInstall ||
-		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods
+		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods || k == ActPruneClientCAs
 }
 
 // Installs reports whether a call runs the Talos installer.

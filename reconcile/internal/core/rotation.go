@@ -14,6 +14,9 @@ type NextBundle struct {
 	Stale bool
 }
 
+// FactDroppedCA is the fact of an ActPruneClientCAs that holds the old CA's fingerprint.
+const FactDroppedCA = "dropped"
+
 // RotationMoment names the moment of CARotation.Since.
 const RotationMoment = "rotation"
 

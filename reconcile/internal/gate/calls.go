@@ -175,6 +175,10 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
 		send: sendRestartPods,
 	},
+	core.ActPruneClientCAs: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendPruneClientCAs,
+	},
 	core.ActDeleteNode: {
 		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"node"}, timeout: callTimeout,
 		send: sendDeleteNode,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/talos"
 )
 
@@ -20,9 +21,15 @@ type PodRestarter interface {
 	RestartSystemPods(ctx context.Context, caFingerprint string) (older []string, err error)
 }
 
+// ClientCAPruner is the optional part of Kubernetes that removes the last trust in an old CA.
+type ClientCAPruner interface {
+	PruneClientCAs(ctx context.Context, current, dropped string) error
+}
+
 var (
-	_ CAProber     = (*talos.Client)(nil)
-	_ PodRestarter = (*kube.Client)(nil)
+	_ ClientCAPruner = (*kube.Client)(nil)
+	_ CAProber       = (*talos.Client)(nil)
+	_ PodRestarter   = (*kube.Client)(nil)
 )
 
 // sendProbeCAs polls, because a server needs a moment to load its new certificates.
@@ -61,4 +68,12 @@ func sendRestartPods(ctx context.Context, d delivery) error {
 		*d.Output = d.gate.Scrubber.Text(kube.DescribeOlderPods(older))
 	}
 	return err
+}
+
+func sendPruneClientCAs(ctx context.Context, d delivery) error {
+	pruner, ok := d.gate.Kubernetes.(ClientCAPruner)
+	if !ok {
+		return errors.New("this Kubernetes client cannot remove old CAs")
+	}
+	return pruner.PruneClientCAs(ctx, d.Action.Digest, d.Action.Facts[core.FactDroppedCA])
 }
