@@ -153,6 +153,14 @@ func (n *Node) KubeletUp() bool {
 	return m != nil && m.KubeletUp()
 }
 
+// KubeletVersion returns the version that the kubelet last started with, or "".
+func (n *Node) KubeletVersion() string {
+	if m := n.current(); m != nil {
+		return m.KubeletVersion()
+	}
+	return ""
+}
+
 // ReachesAPI reports whether the machine has a route to a running API server.
 func (n *Node) ReachesAPI() bool {
 	m := n.current()

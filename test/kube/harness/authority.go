@@ -30,6 +30,8 @@ type Secrets struct {
 	bundle secrets.Bundle
 	// trusted holds further CAs for servers' certificates.
 	trusted string
+	// unverified turns off the verification of servers.
+	unverified bool
 }
 
 // ReadSecrets reads a secrets bundle as `talosctl gen secrets` writes it.
@@ -46,7 +48,12 @@ func (s *Secrets) CA() []byte { return s.bundle.Certs.K8s.Crt }
 // Trust makes the clients that are created from now on also trust servers with these PEM CAs.
 func (s *Secrets) Trust(cas []byte) { s.trusted += string(cas) }
 
-func (s *Secrets) roots() []byte { return append([]byte(s.trusted), s.CA()...) }
+func (s *Secrets) roots() []byte {
+	if s.unverified {
+		return nil
+	}
+	return append([]byte(s.trusted), s.CA()...)
+}
 
 // Issue returns a PEM certificate signed by the Kubernetes CA, and its key. It is a server
 // certificate for addresses, or a client certificate if there are none.
@@ -90,7 +97,7 @@ func (s *Secrets) Client(t testing.TB, url string) kubernetes.Interface {
 	certificate, key := s.Issue(t, "test", []string{"system:masters"})
 	client, err := kubernetes.NewForConfig(&rest.Config{
 		Host: url, QPS: -1, Timeout: time.Minute,
-		TLSClientConfig: rest.TLSClientConfig{CAData: s.roots(), CertData: certificate, KeyData: key},
+		TLSClientConfig: rest.TLSClientConfig{CAData: s.roots(), Insecure: s.unverified, CertData: certificate, KeyData: key},
 	})
 	require.NoError(t, err)
 	return client
@@ -101,7 +108,7 @@ func (s *Secrets) kubeconfig(t testing.TB, dir, user, url string) string {
 	t.Helper()
 	certificate, key := s.Issue(t, user, nil)
 	config := clientcmdapi.NewConfig()
-	config.Clusters["c"] = &clientcmdapi.Cluster{Server: url, CertificateAuthorityData: s.roots()}
+	config.Clusters["c"] = &clientcmdapi.Cluster{Server: url, CertificateAuthorityData: s.roots(), InsecureSkipTLSVerify: s.unverified}
 	config.AuthInfos["u"] = &clientcmdapi.AuthInfo{ClientCertificateData: certificate, ClientKeyData: key}
 	config.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
 	config.CurrentContext = "x"

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"testing"
@@ -40,6 +41,8 @@ type kubeletState struct {
 	BootID  string
 	// NotReady is the problem that it reports, or "".
 	NotReady string
+	// Version, if set, replaces the Node's kubelet version.
+	Version string
 }
 
 // kubeletPeriod is how often it looks; a real one is told. Its Lease is renewed as often, for 40 s each time.
@@ -134,7 +137,7 @@ func (k *Kubelet) run(ctx context.Context) {
 	defer tick.Stop()
 	for ctx.Err() == nil {
 		if state := k.state(); state.Running && (k.registered == state.BootID || k.register(ctx, state.BootID) == nil) {
-			k.beat(ctx, state.NotReady)
+			k.beat(ctx, state)
 			k.sync(ctx)
 		}
 		select {
@@ -144,8 +147,8 @@ func (k *Kubelet) run(ctx context.Context) {
 	}
 }
 
-// beat renews the Lease and corrects the Node's Ready condition.
-func (k *Kubelet) beat(ctx context.Context, notReady string) {
+// beat renews the Lease and corrects the Node's Ready condition and version.
+func (k *Kubelet) beat(ctx context.Context, state kubeletState) {
 	now := metav1.NowMicro()
 	leases := k.client.CoordinationV1().Leases(corev1.NamespaceNodeLease)
 	lease, err := leases.Get(ctx, k.node.Name, metav1.GetOptions{})
@@ -160,12 +163,17 @@ func (k *Kubelet) beat(ctx context.Context, notReady string) {
 	node, err := k.client.CoreV1().Nodes().Get(ctx, k.node.Name, metav1.GetOptions{})
 	condition := corev1.NodeCondition{Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady",
 		Message: "kubelet is posting ready status", LastHeartbeatTime: metav1.Now(), LastTransitionTime: metav1.Now()}
-	if notReady != "" {
-		condition.Status, condition.Reason, condition.Message = corev1.ConditionFalse, "KubeletNotReady", notReady
+	if state.NotReady != "" {
+		condition.Status, condition.Reason, condition.Message = corev1.ConditionFalse, "KubeletNotReady", state.NotReady
 	}
-	if err != nil || readiness(node) == condition.Status {
+	if err != nil {
 		return
 	}
+	version := cmp.Or(state.Version, node.Status.NodeInfo.KubeletVersion)
+	if readiness(node) == condition.Status && node.Status.NodeInfo.KubeletVersion == version {
+		return
+	}
+	node.Status.NodeInfo.KubeletVersion = version
 	node.Status.Conditions = []corev1.NodeCondition{condition}
 	_, _ = k.client.CoreV1().Nodes().UpdateStatus(ctx, node, metav1.UpdateOptions{})
 }

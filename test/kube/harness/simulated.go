@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,8 @@ type Simulated struct {
 	API kubernetes.Interface
 	// Kubelets are those of the machines, by name.
 	Kubelets map[string]*Kubelet
+	// issuing is the CA of the API server that started last, in PEM.
+	issuing atomic.Value
 }
 
 // hiddenPort is where an API server listens behind its machine's port 6443, which a machine that is off doesn't have.
@@ -71,6 +74,7 @@ func startSimulated(t testing.TB, farm *talossim.Farm, secrets *Secrets, endpoin
 		}
 		fronts = append(fronts, net.JoinHostPort(node.Address(), strconv.Itoa(Port)))
 		pod := newStaticPod(t, farm, node, secrets, path, endpoint)
+		pod.issuing = &s.issuing
 		running = append(running, make(chan struct{}))
 		go pod.run(ctx, running[len(running)-1])
 		t.Cleanup(func() { pod.show(t) })
@@ -104,6 +108,7 @@ type staticPod struct {
 	front     *world.Relay
 	secrets   *Secrets
 	endpoint  string
+	issuing   *atomic.Value
 }
 
 func newStaticPod(t testing.TB, farm *talossim.Farm, node *talossim.Node, secrets *Secrets, path, endpoint string) *staticPod {
@@ -160,6 +165,7 @@ func (p *staticPod) followCAs() {
 	for _, ca := range cas.AcceptedCAs() {
 		accepted = slices.Concat(accepted, ca.Crt)
 	}
+	p.issuing.Store(string(cas.IssuingCA().Crt))
 	certificate, key := issue(p.t, cas.IssuingCA(), "kube-apiserver", nil, []string{p.endpoint, p.address.String()})
 	write(p.t, p.server.dir, "server.crt", certificate)
 	write(p.t, p.server.dir, "server.key", key)
@@ -189,7 +195,7 @@ func (p *staticPod) show(t testing.TB) {
 func startSimulatedKubelet(t testing.TB, api kubernetes.Interface, node *talossim.Node, secrets *Secrets) *Kubelet {
 	t.Helper()
 	k := newKubelet(api, node.Name(), func() kubeletState {
-		state := kubeletState{Running: node.KubeletUp() && node.ReachesAPI(), BootID: node.BootID()}
+		state := kubeletState{Running: node.KubeletUp() && node.ReachesAPI(), BootID: node.BootID(), Version: node.KubeletVersion()}
 		if !node.HasCNI() {
 			state.NotReady = machined.NoCNI
 		}

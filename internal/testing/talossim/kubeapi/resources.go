@@ -7,6 +7,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
@@ -89,6 +90,14 @@ func resources() []*resource {
 			empty: func() object { return &corev1.Secret{} },
 		},
 		{
+			group: rbacv1.GroupName, version: "v1", kind: "ClusterRole", plural: "clusterroles", prefix: registry + "clusterroles/", blind: true,
+			empty: func() object { return &rbacv1.ClusterRole{} },
+		},
+		{
+			group: rbacv1.GroupName, version: "v1", kind: "ClusterRoleBinding", plural: "clusterrolebindings", prefix: registry + "clusterrolebindings/", blind: true,
+			empty: func() object { return &rbacv1.ClusterRoleBinding{} },
+		},
+		{
 			group: storagev1.GroupName, version: "v1", kind: "VolumeAttachment", plural: "volumeattachments", prefix: registry + "volumeattachments/",
 			empty: func() object { return &storagev1.VolumeAttachment{} },
 		},
@@ -158,7 +167,7 @@ func (r *resource) knowsField(name string) bool {
 func newScheme() (*runtime.Scheme, serializer.CodecFactory, error) {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
-		corev1.AddToScheme, coordinationv1.AddToScheme, policyv1.AddToScheme, appsv1.AddToScheme, storagev1.AddToScheme,
+		corev1.AddToScheme, coordinationv1.AddToScheme, policyv1.AddToScheme, appsv1.AddToScheme, storagev1.AddToScheme, rbacv1.AddToScheme,
 	} {
 		if err := add(s); err != nil {
 			return nil, serializer.CodecFactory{}, err

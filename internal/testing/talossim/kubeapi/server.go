@@ -29,8 +29,8 @@ type Config struct {
 	// Certificate is the server's, and ClientCAs are who vouches for callers.
 	Certificate tls.Certificate
 	ClientCAs   *x509.CertPool
-	// RootCA, if set, is published for pods.
-	RootCA []byte
+	// RootCA, if set, is published for pods, and AcceptedCAs for the other components.
+	RootCA, AcceptedCAs []byte
 	// Etcd is a client of the control plane's own member. The server closes it.
 	Etcd *clientv3.Client
 	// Version is Kubernetes', as in v1.36.2.
@@ -78,7 +78,7 @@ func Start(cfg Config) (*Server, error) {
 		},
 	}
 	s.wg.Go(func() { _ = s.http.ServeTLS(&linked{listener, cfg.Link}, "", "") }) // ends with Close
-	s.wg.Go(func() { s.makeNamespaces(ctx); s.publishRootCA(ctx) })
+	s.wg.Go(func() { s.makeNamespaces(ctx); s.publishRootCA(ctx); s.publishClientCAs(ctx) })
 	s.wg.Go(func() { s.monitor(ctx) })
 	return s, nil
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/google/uuid"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -80,7 +82,11 @@ func (s *Server) create(ctx context.Context, req *request, body []byte, dry bool
 
 // check judges an object's metadata.
 func check(res *resource, o object) error {
-	if problems := validation.ValidateObjectMetaAccessor(o, res.namespaced, validation.NameIsDNSSubdomain, field.NewPath("metadata")); len(problems) > 0 {
+	validName := validation.NameIsDNSSubdomain
+	if res.group == rbacv1.GroupName {
+		validName = func(name string, _ bool) []string { return content.IsPathSegmentName(name) }
+	}
+	if problems := validation.ValidateObjectMetaAccessor(o, res.namespaced, validName, field.NewPath("metadata")); len(problems) > 0 {
 		return apierrors.NewInvalid(res.groupVersionKind().GroupKind(), o.GetName(), problems)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (m *Machine) startAPIServer(p config.Provider, version string) (*kubeapi.Se
 	server, err := kubeapi.Start(kubeapi.Config{
 		Address: m.cfg.Address, Link: m.cfg.World.Network.Link(m.cfg.Address).Wrap,
 		Certificate: cert, ClientCAs: pool(kubernetesCAs(p)), Etcd: etcd,
-		Version: version, RootCA: p.K8sAPIServerCAConfig().IssuingCA().Crt,
+		Version: version, AcceptedCAs: kubernetesCAs(p), RootCA: p.K8sAPIServerCAConfig().IssuingCA().Crt,
 		Clock: m.pace.Clock, RequestTimeout: max(m.pace.Of(apiRequestTimeout), workFloor),
 		MonitorPeriod: max(m.pace.Of(nodeMonitorPeriod), monitorFloor), NodeGrace: max(m.pace.Of(nodeGrace), graceFloor),
 		Log: m.log,

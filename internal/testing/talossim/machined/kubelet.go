@@ -137,6 +137,9 @@ func (k *kubelet) reports() bool { return !k.up.IsZero() && !k.m.cfg.ForeignKube
 
 func (k *kubelet) work(ctx context.Context, c *kubeClient, p config.Provider) error {
 	k.findCNI(ctx, c, p)
+	if err := k.renewServingCert(ctx, c, p); err != nil {
+		k.m.log.Debug("renewing the kubelet's serving certificate", "err", err)
+	}
 	name := k.m.hostname()
 	node, err := c.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	switch {
@@ -158,7 +161,8 @@ func (k *kubelet) work(ctx context.Context, c *kubeClient, p config.Provider) er
 	}
 	// Talos watches the Node by itself, so pods that cannot be listed do not hide it.
 	k.show(k.applyNode(ctx, c, p, node))
-	if k.reports() {
+	// With Kubernetes's own servers, mirror pods are only kept where Ichor needs them.
+	if k.reports() || !k.up.IsZero() && requestsServingCert(p) && p.Machine().Type().IsControlPlane() {
 		return k.pods(ctx, c, node)
 	}
 	return nil

@@ -11,6 +11,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// KubeletVersion returns the version that the kubelet last started with, or "".
+func (m *Machine) KubeletVersion() string {
+	version, _ := m.kubelet.version.Load().(string)
+	return version
+}
+
 // isReady says whether a node's Ready condition is true.
 func isReady(node *corev1.Node) bool {
 	i := slices.IndexFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady })
@@ -31,7 +37,7 @@ func (k *kubelet) newNode(p config.Provider) *corev1.Node {
 func (k *kubelet) withStatus(node *corev1.Node, ready bool) *corev1.Node {
 	m := k.m
 	next := node.DeepCopy()
-	version, _ := k.version.Load().(string)
+	version := m.KubeletVersion()
 	next.Status.NodeInfo = corev1.NodeSystemInfo{
 		BootID: m.bootID, SystemUUID: m.cfg.UUID, MachineID: strings.ReplaceAll(m.cfg.UUID, "-", ""), OSImage: "Talos (" + m.release.Version + ")",
 		KubeletVersion: version, OperatingSystem: "linux", Architecture: runtime.GOARCH,

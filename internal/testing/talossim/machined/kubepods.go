@@ -59,6 +59,12 @@ func podsOf(node string) metav1.ListOptions {
 
 func (k *kubelet) pod(ctx context.Context, c *kubeClient, pod *corev1.Pod) error {
 	now := k.m.pace.Clock.Now()
+	switch {
+	case pod.Annotations[corev1.MirrorPodAnnotationKey] != "" && pod.DeletionTimestamp == nil && podReady(pod):
+		return k.reportMirror(ctx, c, pod)
+	case k.m.cfg.ForeignKubernetes:
+		return nil
+	}
 	if pod.DeletionTimestamp != nil {
 		since, known := k.ending[pod.UID]
 		if !known {
