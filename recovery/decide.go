@@ -175,9 +175,18 @@ func decide(in input) nextStep {
 	return stop("the marker has phase %q, which this ichor does not support", d.m.Phase)
 }
 
+// progressing reports whether a machine recently accepted a call that advances the restore. The
+// number of such calls is limited, so they cannot extend it forever.
+func (d *decision) progressing() bool {
+	return slices.ContainsFunc(d.m.Intents, func(i Intent) bool {
+		advances := i.Action == ActLeave || i.Action == ActReset || i.Action == ActRecover || i.Action == ActReboot
+		return advances && i.Outcome != statefile.OutcomeRefused && d.since(&i) < d.Timing.Recover
+	})
+}
+
 // limited ends a wait that has become too long.
 func (d *decision) limited(step nextStep, limit time.Duration) nextStep {
-	if spent := d.spent(); step.Wait != "" && spent > limit {
+	if spent := d.spent(); step.Wait != "" && spent > limit && !d.progressing() {
 		return stop("timed out after %s (limit %s): %s", spent.Round(time.Minute), limit, step.Wait)
 	}
 	return step

@@ -143,6 +143,8 @@ func (d *decision) unjam(on string, members []talos.EtcdMember) nextStep {
 	for _, member := range members {
 		grace := d.Timing.Learner
 		switch {
+		case member.Name == "" && member.Learner && d.Seen[d.machineOf(member)].Etcd.Service == "Running":
+			// A member gets its name once it has received the data, and Talos is still promoting it.
 		case member.Name == "":
 			grace = d.Timing.Nameless
 		case !member.Learner:

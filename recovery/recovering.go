@@ -50,10 +50,10 @@ func (d *decision) recovering() nextStep {
 	case seen.Stage != "booting" && seen.Stage != "running":
 		return wait("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))
 	case begun != nil && seen.Etcd.Data == talos.Yes: // in this boot or, where it rebooted since, in the one before
-		return d.restored()
+		return d.restored(begun)
 	case begun != nil && begun.BootID == seen.BootID && seen.Etcd.Data == talos.No:
 		return d.restoring(begun)
-	case begun != nil && seen.Etcd.Data == talos.Unknown:
+	case begun != nil && (seen.Etcd.Data == talos.Unknown || seen.BootID == ""):
 		return wait("cannot tell yet whether %s has etcd data: %s", name, nameOr(seen.Problem, "it is booting"))
 	}
 	// Nothing is under way in this boot.
@@ -122,13 +122,14 @@ func (d *decision) restoring(begun *Intent) nextStep {
 	name := d.m.Target
 	seen := d.Seen[name]
 	etcd := seen.Etcd
-	untouched := service(seen.Services) == begun.Facts[factService]
+	// A second call would cancel the pull or the restore of an accepted one.
+	untouched := begun.Outcome != statefile.OutcomeOK && (etcd.Service != "" || seen.Problem == "") && service(seen.Services) == begun.Facts[factService]
 	switch {
 	case untouched && d.certainly(begun) < d.Timing.Trace:
 		return wait("%s was asked to recover etcd; waiting for its etcd service to react", name)
 	case untouched: // it never arrived
 		return d.send("")
-	case etcd.Service == "Failed":
+	case etcd.Stopped():
 		if d.since(begun) < d.Timing.Retry {
 			return wait("the recovery on %s failed (%s) and will be retried", name, etcd.ServiceMessage)
 		}
@@ -138,7 +139,7 @@ func (d *decision) restoring(begun *Intent) nextStep {
 }
 
 // restored is a target that holds data since its recovery was begun.
-func (d *decision) restored() nextStep {
+func (d *decision) restored(begun *Intent) nextStep {
 	name := d.m.Target
 	etcd := d.Seen[name].Etcd
 	for _, member := range etcd.Members {
@@ -154,10 +155,13 @@ func (d *decision) restored() nextStep {
 			return nextStep{Phase: PhaseJoining, Member: member.ID}
 		}
 	}
+	// An etcd that runs in the boot of its recovery has complete data, and may only be slow. After a
+	// reboot, the data may be partial.
+	interrupted := etcd.Service == "Running" && d.Seen[name].BootID != "" && d.Seen[name].BootID != begun.BootID
 	switch {
 	case etcd.Service == "Failed":
 		return d.broken(etcd.ServiceMessage)
-	case d.Silent > d.Timing.Broken:
+	case d.Silent > d.Timing.Broken && (etcd.Stopped() || etcd.CrashLooping() || interrupted):
 		return d.broken(fmt.Sprintf("it has data but etcd is not responding: the service is %s (%s)", nameOr(etcd.Service, "missing"), etcd.ServiceMessage))
 	}
 	return wait("%s has recovered the data; waiting for etcd to respond (%s: %s)", name, nameOr(etcd.Service, "no service"), etcd.ServiceMessage)

@@ -383,7 +383,8 @@ func (r *Run) look(ctx context.Context) {
 	r.seen = seen
 	r.watchHealth()
 	on := seen[r.marker.Target]
-	if on.Etcd.Data != talos.Yes || on.Etcd.Members != nil {
+	// While the service prepares, Talos is pulling the image or restoring the snapshot.
+	if on.Etcd.Data != talos.Yes || on.Etcd.Members != nil || on.Etcd.Service == "Preparing" {
 		r.silent = notSeen
 	} else if r.silent == notSeen {
 		r.silent = r.passed()

@@ -111,7 +111,7 @@ func TestWhatGoesWrongOnTheWayIsGotOver(t *testing.T) {
 	}{
 		"a reset is dropped":                   {func(w *world) { w.machines["cp-3"].Inject(times(1, dropResets)) }, 1, 1, 2},
 		"a reset takes long":                   {func(w *world) { w.machines["cp-3"].Delays[model.DelayGoingDown] = 5 * time.Minute }, 1, 1, 1},
-		"a recovery is dropped":                {func(w *world) { w.machines["cp-1"].Inject(times(1, dropRecoveries)) }, 2, 2, 1},
+		"a recovery is dropped":                {func(w *world) { w.machines["cp-1"].Inject(times(1, dropRecoveries)) }, 1, 2, 1},
 		"a recovery is refused for a while":    {func(w *world) { w.machines["cp-1"].Inject(times(20, refuseRecoveries)) }, 1, 1, 1},
 		"uploads break":                        {func(w *world) { w.machines["cp-1"].Inject(times(5, breakUploads)) }, 1, 1, 1},
 		"an upload is damaged":                 {func(w *world) { w.machines["cp-1"].Inject(times(1, damageUploads)) }, 2, 2, 2},

@@ -23,6 +23,7 @@ func TestACallOfADriverWhoseClockWasAheadHoldsNothingUpForThatLong(t *testing.T)
 		"a reset of which nothing is seen is asked for again": {PhaseConfiguring, ActReset, func(in *input) { in.holds("cp-2", 2) }, ActReset, ""},
 		"a recovery that left no trace is sent again": {PhaseRecovering, ActRecover, func(in *input) {
 			in.Marker.Intents[0].Machine, in.Marker.Intents[0].Facts = "cp-1", map[string]string{factService: service(nil)}
+			in.Marker.Intents[0].Outcome = statefile.OutcomeUnknown
 		}, ActUpload, ""},
 		"the API server of one that left is not waited for any more": {PhaseLeaving, ActLeave, func(in *input) {
 			in.Marker.Holder, in.Marker.Machines = "cp-3", in.Marker.Machines[1:]
@@ -59,6 +60,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTwice(t *testing.T) {
 		"a wipe": {PhaseConfiguring, ActReset, 7 * time.Minute, "to wipe its EPHEMERAL partition", func(in *input) { in.holds("cp-2", 2) }},
 		"a recovery": {PhaseRecovering, ActRecover, 50 * time.Second, "was asked to recover", func(in *input) {
 			in.Marker.Intents[0].Machine, in.Marker.Intents[0].Facts = "cp-1", map[string]string{factService: service(nil)}
+			in.Marker.Intents[0].Outcome = statefile.OutcomeUnknown
 		}},
 		"a leave that is cancelled": {PhaseCancelling, ActLeave, 7 * time.Minute, "may still do so", func(in *input) {
 			in.Marker.Holder, in.Marker.Wipe, in.Marker.Intents[0].Outcome, in.Marker.Intents[0].Machine = "cp-3", nil, "", "cp-1"

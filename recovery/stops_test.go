@@ -115,7 +115,7 @@ var stops = []struct {
 		in.begun(ActLeave, "cp-2", maxLeaves, statefile.OutcomeUnknown, "unhealthy cluster")
 	}, "cp-2 did not leave etcd after 8 attempts: unhealthy cluster"},
 	{"recoveries that leave no trace", PhaseRecovering, func(in *input) {
-		in.begun(ActRecover, "cp-1", maxRecoveries, statefile.OutcomeOK, "").Facts = map[string]string{factService: "not there"}
+		in.begun(ActRecover, "cp-1", maxRecoveries, statefile.OutcomeUnknown, "").Facts = map[string]string{factService: "not there"}
 	}, "cp-1 did not recover etcd after 5 attempts; check its console"},
 	{"recoveries that fail each time", PhaseRecovering, func(in *input) {
 		in.begun(ActRecover, "cp-1", maxRecoveries, statefile.OutcomeOK, "").Facts = map[string]string{factService: "Preparing since long ago"}

@@ -24,7 +24,7 @@ type Timing struct {
 	Again time.Duration
 	// Trace is how long a recover call may show no effect before it is considered lost.
 	Trace time.Duration
-	// Broken is how long a machine may have etcd data while its etcd does not respond.
+	// Broken is how long a machine may have etcd data while its etcd is stopped or keeps exiting.
 	Broken time.Duration
 	// Servers is the longest wait for API servers to exit on machines that left etcd. The kubelet
 	// checks every 20 seconds and allows 30 seconds for termination.
@@ -45,7 +45,8 @@ type Timing struct {
 	// Quiet is how long a machine must stay healthy before the restore ends.
 	Quiet time.Duration
 	// Recover limits the time until the target has recovered, and All the entire restore. Both
-	// count from the start or the last resume.
+	// count from the start or the last resume, and neither ends it within Recover of a leave, reset,
+	// recovery or reboot.
 	Recover, All time.Duration
 }
 

@@ -166,7 +166,7 @@ func (w *world) showPod(machine string, pod talos.StaticPod) {
 var (
 	failLeaves       = model.Fault{Method: "EtcdLeaveCluster", Kind: model.Fail, Code: codes.Unknown, Text: "etcdserver: unhealthy cluster"}
 	dropResets       = model.Fault{Method: "Reset", Kind: model.DropEffect}
-	dropRecoveries   = model.Fault{Method: "Bootstrap", Kind: model.DropEffect}
+	dropRecoveries   = model.Fault{Method: "Bootstrap", Kind: model.Fail, Code: codes.Unavailable, Text: "the connection broke"}
 	refuseRecoveries = model.Fault{Method: "Bootstrap", Kind: model.Fail, Code: codes.FailedPrecondition, Text: "time is not in sync yet"}
 	breakUploads     = model.Fault{Method: "EtcdRecover", Kind: model.Fail, Code: codes.Unavailable, Text: "the connection broke"}
 	damageUploads    = model.Fault{Method: "EtcdRecover", Kind: model.Damage}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -13,7 +14,9 @@ const etcdFirstWrites = 15 * time.Second
 // Like Talos, it cancels a pull that is in progress.
 func (m *Machine) prepareEtcd(start func()) {
 	delete(m.pulling, m.etcdImage())
-	m.serviceLoaded, m.afterPull = m.now(), start
+	m.afterPull = start
+	// A scripted clock may not have advanced since the last time.
+	m.serviceLoaded = slices.MaxFunc([]time.Time{m.now(), m.serviceLoaded.Add(time.Nanosecond)}, time.Time.Compare)
 	m.SetEtcdService("Preparing", "running pre state")
 	m.pullEtcd()
 }

@@ -93,6 +93,9 @@ func (m *Machine) HasImage(name string) bool {
 	return stored
 }
 
+// ForgetImages empties the store.
+func (m *Machine) ForgetImages() { clear(m.stored) }
+
 // pullLeft starts a service's pull unless the machine has the image, and returns the time left.
 func (m *Machine) pullLeft(name string) time.Duration {
 	if m.HasImage(name) {
