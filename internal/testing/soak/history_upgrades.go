@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/mod/semver"
@@ -39,17 +40,39 @@ func (r *run) moveVersions(by int) bool {
 	return true
 }
 
+const bootEntryChecked = "    bootEntryChecked: true\n"
+
 // signUpgrade signs the upgrade of a machine to the version in Git.
 func (r *run) signUpgrade(c *wantedCluster, name, more string) string {
 	image := schema.ClusterSpec{TalosVersion: c.declared().talos}.Target(schema.MachineSpec{}).Image
-	op := r.sign(c.c, nodeBody(c.machines[name].m, schema.ActionUpgrade, "    image: "+image+"\n"+more), more != "", 2*time.Hour)
+	op := r.sign(c.c, nodeBody(c.machines[name].m, schema.ActionUpgrade, "    image: "+image+"\n"+more), more != "" && more != bootEntryChecked, 2*time.Hour)
 	r.push(fmt.Sprintf("%s: upgrade %s of %s", op, name, c.c.Name))
 	return op
 }
 
+// seeToBootEntries checks the default boot entry where the status asks for it, and signs the retry.
+func (r *run) seeToBootEntries(c *wantedCluster, state *statefile.State) (asked bool) {
+	for _, name := range c.names() {
+		if !strings.Contains(state.Ready.Message, "upgrade "+name+" --boot-entry-checked") {
+			continue
+		}
+		asked = true
+		m, key := c.machines[name].m, fmt.Sprint("boot entry ", name, time.Now().Truncate(time.Hour))
+		switch {
+		case r.resumed[key] || m.Stage != model.StageRunning:
+		case m.RunsDefault():
+			r.resumed[key] = true
+			r.signUpgrade(c, name, bootEntryChecked)
+		default:
+			r.locked(func() { m.TouchedAt = time.Now(); m.Rollback() })
+		}
+	}
+	return asked
+}
+
 // seeToUpgrade retries a stopped Talos upgrade, as the status advises.
 func (r *run) seeToUpgrade(c *wantedCluster, state *statefile.State) {
-	if state.Upgrade == nil || state.Upgrade.Node == nil {
+	if r.seeToBootEntries(c, state) || state.Upgrade == nil || state.Upgrade.Node == nil {
 		return
 	}
 	n := state.Upgrade.Node

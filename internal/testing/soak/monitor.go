@@ -24,8 +24,8 @@ type monitor struct {
 	intents map[string]*meant
 	// signed are the digests of the operations that somebody who may signed.
 	signed map[string]bool
-	// bootstraps counts the bootstraps that were accepted, by cluster.
-	bootstraps map[string]int
+	// bootstraps has the last bootstrap that was accepted, by cluster.
+	bootstraps map[string]model.Call
 	// onBoot are the calls that a boot of a machine accepted of what it must accept once.
 	onBoot map[string][]time.Time
 	// byOperation counts the calls accepted for an operation, by digest and action.
@@ -54,7 +54,7 @@ type taken struct {
 }
 
 func newMonitor(w *World) *monitor {
-	return &monitor{w: w, intents: map[string]*meant{}, signed: map[string]bool{}, bootstraps: map[string]int{}, onBoot: map[string][]time.Time{},
+	return &monitor{w: w, intents: map[string]*meant{}, signed: map[string]bool{}, bootstraps: map[string]model.Call{}, onBoot: map[string][]time.Time{},
 		byOperation: map[string]int{}, notReadyAt: map[sighting]uint64{}, watch: newWatch()}
 }
 
@@ -149,6 +149,7 @@ func (o *monitor) accepted(p *process, t taken) {
 		}
 	}
 	o.upgrades(t, i, state, what)
+	o.wayBack(t, what)
 	o.rotations(t, state, what)
 	if t.Action == "legacy-upgrade" {
 		t.Action = "reboot"
@@ -202,9 +203,7 @@ func (o *monitor) explains(t taken, state *statefile.State) *meant {
 func (o *monitor) once(t taken, i *meant, what string) {
 	switch t.Action {
 	case "bootstrap":
-		if o.bootstraps[t.Machine.Cluster.Name]++; o.bootstraps[t.Machine.Cluster.Name] > 1 {
-			o.breach("a second bootstrap: %s", what)
-		}
+		o.bootstrap(t, what)
 	case "reboot", "shutdown", "reset-ephemeral", "reset-machine":
 		// What another operation or another change asks for is another matter than what the first one asked for.
 		key := strings.Join([]string{t.Action, t.Machine.UUID, t.Machine.BootID(), i.Operation, i.Digest, i.Facts["image"]}, " ")

@@ -62,6 +62,9 @@ type run struct {
 	enough func([]string) bool
 }
 
+// slowdown is the factor of [Options.Slow].
+const slowdown = 10
+
 // Options say which of the histories of a seed is run; the zero value is the whole of the seed's own.
 type Options struct {
 	// Only are the numbers of the events that happen; nil: all do. What each of the others is doesn't change with it, nor when it happens.
@@ -69,6 +72,8 @@ type Options struct {
 	// Restores lets clusters have backups, Frozen lets agents freeze often and long; else the seed says whether they do.
 	// Hosted lets agents live on control planes.
 	Restores, Frozen, Hosted bool
+	// Slow makes the machines ten times slower, and spreads the events over ten times as long.
+	Slow bool
 	sabotage
 	// events are what the history is made of instead of the usual ones; enough ends it early, before anything converges.
 	events []event
@@ -97,6 +102,10 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		defer func() { _ = os.RemoveAll(dir) }()
 		r.w.spools = dir
 	}
+	pace := time.Duration(1)
+	if options.Slow {
+		pace, r.w.slowdown = slowdown, slowdown
+	}
 	r.build()
 	worldStops := make(chan struct{})
 	var world sync.WaitGroup
@@ -106,12 +115,12 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		r.supervised.Go(func() { r.supervise(h) })
 	}
 	if r.lot.IntN(3) > 0 {
-		r.until(12*time.Minute, func() bool { return r.ready() || r.told() })
+		r.until(12*time.Minute*pace, func() bool { return r.ready() || r.told() })
 	}
 	steps := 12 + r.lot.IntN(20)
 	for n := 0; n < steps && !r.told(); n++ {
 		r.lot = lotOf(seed, n+1)
-		r.sleep(time.Duration(2+r.lot.IntN(60))*time.Second + time.Duration(r.lot.IntN(1e9)))
+		r.sleep(time.Duration(2+r.lot.IntN(60))*time.Second*pace + time.Duration(r.lot.IntN(1e9)))
 		if options.Only == nil || slices.Contains(options.Only, n+1) {
 			r.w.say("event %d", n+1)
 			r.step()
@@ -121,7 +130,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	lasted := time.Since(epoch)
 	var unsettled []string
 	if r.enough == nil {
-		unsettled = r.converge(cmp.Or(options.patience, patience))
+		unsettled = r.converge(cmp.Or(options.patience, patience*pace))
 	}
 	stacks := make([]byte, 4<<20)
 	if len(unsettled) > 0 {

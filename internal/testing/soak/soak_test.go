@@ -23,6 +23,7 @@ var (
 	restores = flag.Bool("soak.restores", false, "let every cluster have backups, and be restored from them")
 	frozen   = flag.Bool("soak.frozen", false, "let agents freeze often and long")
 	hosted   = flag.Bool("soak.hosted", false, "let agents live on control planes")
+	slow     = flag.Bool("soak.slow", false, "make the machines ten times slower")
 	verbose  = flag.Bool("soak.v", false, "print every history, and the agents' logs of one that failed")
 )
 
@@ -48,7 +49,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -68,6 +69,9 @@ func command(seed uint64, options Options) string {
 	}
 	if options.Hosted {
 		text += " HOSTED=1"
+	}
+	if options.Slow {
+		text += " SLOW=1"
 	}
 	switch {
 	case options.Only == nil:

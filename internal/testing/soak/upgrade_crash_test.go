@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -62,10 +63,19 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 						s.push("the upgrade")
 					}
 					s.await("the end", func(state *statefile.State) bool {
-						return state.Ready.Status && state.Lock == nil || state.Ready.Reason == "UpgradeStopped"
+						return state.Ready.Status && state.Lock == nil || state.Ready.Reason == "UpgradeStopped" ||
+							strings.Contains(state.Ready.Message, "--boot-entry-checked")
 					})
-					if state := s.state(); !state.Ready.Status {
-						// Only an unsent reboot needs the operator: nothing proves that it will not happen.
+					operation := "op-1"
+					if state := s.state(); strings.Contains(state.Ready.Message, "--boot-entry-checked") {
+						// An install that was not sent looks like one whose system did not boot.
+						require.Empty(s.t, s.calls("install"))
+						if c.signed {
+							s.control(s.cluster, state.Operations[0], false, "")
+						}
+						operation = s.signUpgrade(s.cluster, "cp-1", bootEntryChecked)
+					} else if !state.Ready.Status {
+						// Nothing proves that an unsent reboot will not happen.
 						require.Contains(s.t, state.Ready.Message, "has not rebooted yet")
 						if c.signed {
 							s.control(s.cluster, state.Operations[0], true, "")
@@ -74,7 +84,7 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 						}
 					}
 					if c.signed {
-						s.awaitOperation("op-1", statefile.OperationCompleted)
+						s.awaitOperation(operation, statefile.OperationCompleted)
 						require.Equal(s.t, "v1.13.7 v1.13.6 v1.13.6 v1.13.6", s.each(talosOf))
 						require.Empty(s.t, s.each(cordonOf))
 					} else {

@@ -28,6 +28,8 @@ type World struct {
 	// adapt, if set, gives a process other machines than the modelled ones; nothing is judged by the monitor then.
 	adapt func(*process, reconcile.Config) reconcile.Config
 	sabotage
+	// slowdown is the [model.Cluster.Slowdown] of each cluster.
+	slowdown int
 
 	// mu guards all of the world. Nobody sleeps while holding it.
 	mu       sync.Mutex
@@ -95,7 +97,7 @@ func (w *World) span(least, most time.Duration, parts ...any) time.Duration {
 
 func (w *World) addCluster(name string, number int, keys *ClusterKeys) *cluster {
 	c := &cluster{Cluster: model.New(name, w.seed), number: number, keys: keys}
-	c.Locker = &w.mu
+	c.Locker, c.Slowdown = &w.mu, w.slowdown
 	w.clusters = append(w.clusters, c)
 	return c
 }
