@@ -19,25 +19,37 @@ import (
 
 // Manifests are the objects of Talos's bootstrap manifests. They can hold secrets.
 type Manifests struct {
-	// Selected are synced. Others are only known not to be leftovers.
+	// Selected are synced. Others are only reported if they are missing.
 	Selected, Others []*unstructured.Unstructured
+	// CheckOnly makes a sync report and clean up the inventory, but apply nothing.
+	CheckOnly bool
 }
 
 // ManifestReport names objects and fields, and never has their values.
 type ManifestReport struct {
 	// Skipped objects belong to another tool. Leftovers are no longer in any manifest.
 	Skipped, Leftovers []string
+	// Missing objects are not synced, and Talos skips them because its inventory has them.
+	Missing []string
 	// Edits are the manual changes that a sync would undo. Only PreviewManifests sets it.
 	Edits []string
 }
 
 // SyncManifests applies the manifests with Talos's field manager and inventory, and waits for their
-// workloads until ctx ends. It deletes nothing.
+// workloads until ctx ends. It deletes no object, and restarts kube-proxy or Flannel if it changes
+// their ConfigMap.
 func (c *Client) SyncManifests(ctx context.Context, manifests Manifests) (ManifestReport, error) {
 	ctx = klog.NewContext(ctx, logr.Discard())
 	s, err := c.surveyManifests(ctx, manifests)
 	if err != nil {
 		return ManifestReport{}, failure("reading the manifests' objects", err)
+	}
+	if err := s.pruneInventory(ctx); err != nil || manifests.CheckOnly {
+		return s.report, failure("updating the manifest inventory", err)
+	}
+	restarts, err := s.markRestarts(ctx)
+	if err != nil {
+		return s.report, failure("marking DaemonSets for a restart", err)
 	}
 	manager, err := ssa.NewManager(ctx, c.RESTConfig(), constants.KubernetesFieldManagerName, inventory.Namespace, inventory.Name)
 	if err != nil {
@@ -47,6 +59,11 @@ func (c *Client) SyncManifests(ctx context.Context, manifests Manifests) (Manife
 	objects := slices.Concat(s.existing, s.missing)
 	if _, err := manager.Apply(ctx, objects, ssa.ApplyOptions{NoPrune: true, InventoryPolicy: ssa.InventoryPolicyAdoptIfNoInventory}); err != nil {
 		return s.report, fmt.Errorf("applying the manifests: %s", clean(err.Error()))
+	}
+	for _, daemonSet := range restarts {
+		if err := s.restart(ctx, daemonSet); err != nil {
+			return s.report, failure("restarting "+daemonSet.Name, err)
+		}
 	}
 	return s.report, c.awaitWorkloads(ctx, s.api, objects)
 }

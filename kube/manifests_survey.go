@@ -27,7 +27,11 @@ type manifestSurvey struct {
 	api client.Client
 	// existing and missing are copies of the objects to apply.
 	existing, missing []*unstructured.Unstructured
-	report            ManifestReport
+	changedConfigMaps []client.ObjectKey
+	// applied is the inventory. Its stale entries are in no manifest, and their objects are gone.
+	applied corev1.ConfigMap
+	stale   []string
+	report  ManifestReport
 }
 
 func (c *Client) surveyManifests(ctx context.Context, manifests Manifests) (*manifestSurvey, error) {
@@ -36,6 +40,9 @@ func (c *Client) surveyManifests(ctx context.Context, manifests Manifests) (*man
 		return nil, err
 	}
 	s, declared := &manifestSurvey{api: api}, map[string]bool{}
+	if err := api.Get(ctx, inventory, &s.applied); client.IgnoreNotFound(err) != nil {
+		return nil, err
+	}
 	for n, o := range slices.Concat(manifests.Selected, manifests.Others) {
 		o = o.DeepCopy()
 		if err := s.defaultNamespace(o); err != nil {
@@ -43,10 +50,16 @@ func (c *Client) surveyManifests(ctx context.Context, manifests Manifests) (*man
 		}
 		// As in Talos, the first definition of an object wins.
 		id := object.UnstructuredToObjMetadata(o).String()
-		if !declared[id] && n < len(manifests.Selected) {
-			if err := s.add(ctx, o); err != nil {
-				return nil, err
-			}
+		_, applied := s.applied.Data[id]
+		switch {
+		case declared[id]:
+		case n < len(manifests.Selected):
+			err = s.add(ctx, o)
+		case applied:
+			err = s.reportIfMissing(ctx, o)
+		}
+		if err != nil {
+			return nil, err
 		}
 		declared[id] = true
 	}
@@ -76,16 +89,35 @@ func (s *manifestSurvey) add(ctx context.Context, o *unstructured.Unstructured) 
 		s.report.Skipped = append(s.report.Skipped, fmt.Sprintf("%s (%s)", objectName(o), managedBy(live)))
 	default:
 		s.existing = append(s.existing, o)
+		if o.GetKind() == "ConfigMap" && changesData(o, live) {
+			s.changedConfigMaps = append(s.changedConfigMaps, client.ObjectKeyFromObject(o))
+		}
 	}
 	return nil
 }
 
-func (s *manifestSurvey) findLeftovers(ctx context.Context, declared map[string]bool) error {
-	var applied corev1.ConfigMap
-	if err := s.api.Get(ctx, inventory, &applied); err != nil {
-		return client.IgnoreNotFound(err)
+func (s *manifestSurvey) reportIfMissing(ctx context.Context, o *unstructured.Unstructured) error {
+	live, err := liveObject(ctx, s.api, object.UnstructuredToObjMetadata(o))
+	if err == nil && live == nil {
+		s.report.Missing = append(s.report.Missing, objectName(o))
 	}
-	for _, key := range slices.Sorted(maps.Keys(applied.Data)) {
+	return err
+}
+
+// pruneInventory lets Talos create the objects of stale entries if their manifest returns.
+func (s *manifestSurvey) pruneInventory(ctx context.Context) error {
+	if len(s.stale) == 0 {
+		return nil
+	}
+	data := map[string]any{}
+	for _, key := range s.stale {
+		data[key] = nil
+	}
+	return s.patch(ctx, &s.applied, map[string]any{"data": data})
+}
+
+func (s *manifestSurvey) findLeftovers(ctx context.Context, declared map[string]bool) error {
+	for _, key := range slices.Sorted(maps.Keys(s.applied.Data)) {
 		id, err := object.ParseObjMetadata(key)
 		if err != nil || declared[key] {
 			continue
@@ -94,7 +126,9 @@ func (s *manifestSurvey) findLeftovers(ctx context.Context, declared map[string]
 		if err != nil {
 			return err
 		}
-		if live != nil && managedBy(live) == "" && !declared[object.UnstructuredToObjMetadata(live).String()] {
+		if live == nil {
+			s.stale = append(s.stale, key)
+		} else if managedBy(live) == "" && !declared[object.UnstructuredToObjMetadata(live).String()] {
 			s.report.Leftovers = append(s.report.Leftovers, objectName(live))
 		}
 	}

@@ -84,6 +84,8 @@ type Observation struct {
 	// KubeletImage is in Talos's definition of the kubelet, and ProxyImage in a control plane's
 	// kube-proxy manifest. They are empty if unknown.
 	KubeletImage, ProxyImage string
+	// Manifests are read on control planes.
+	Manifests ManifestDigests
 	// Preinstalled is read in maintenance mode. It is Yes if Talos is on a disk already, as with a
 	// disk image, so that a first config runs no installer; and No for an ISO or network boot.
 	Preinstalled Fact

@@ -72,6 +72,7 @@ func (l *look) dependent(ctx context.Context) {
 	l.kubelet(ctx)
 	l.controlPlane(ctx)
 	l.proxy(ctx)
+	l.manifests(ctx)
 	l.wg.Wait()
 }
 

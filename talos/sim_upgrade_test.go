@@ -225,7 +225,11 @@ func TestUpgrade_KubernetesComponents(t *testing.T) {
 		require.NoError(t, r.session(n).ApplyConfig(r.soon(), talos.ApplyRequest{Config: edited.Bytes, Mode: talos.ApplyNoReboot}))
 		o = r.seen(n, "runs "+image, func(o talos.Observation) bool { return o.ActiveDigest == edited.Digest && done(o, image) })
 	}
-	raise(talos.Proxy, func(o talos.Observation, image string) bool { return o.ProxyImage == image })
+	before := o.Manifests
+	require.NotEmpty(t, before.Builtin)
+	raise(talos.Proxy, func(o talos.Observation, image string) bool {
+		return o.ProxyImage == image && o.Manifests.Builtin != before.Builtin && o.Manifests.User == before.User
+	})
 	require.NotContains(t, fmt.Sprint(safety.Check(safety.Of(r.farm))), "a kubelet ahead")
 	raise(talos.Kubelet, func(o talos.Observation, image string) bool {
 		node, err := api.CoreV1().Nodes().Get(t.Context(), n.Name(), metav1.GetOptions{})

@@ -3,7 +3,6 @@ package manifests
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"ichor.maesh.dev/kube"
@@ -11,14 +10,10 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// builtinID matches the manifests that Talos renders itself. The ID of a user's manifest is 99-NAME
-// or a priority followed by a URL.
-var builtinID = regexp.MustCompile(`^[01]\d-[a-z0-9-]+$`)
-
 // Select divides a control plane's manifests according to rollout.manifests.
 func Select(all []talos.Manifest, policy string) (m kube.Manifests) {
 	for _, one := range all {
-		if policy == schema.ManifestsAll || policy == schema.ManifestsBuiltin && builtinID.MatchString(one.ID) {
+		if policy == schema.ManifestsAll || policy == schema.ManifestsBuiltin && one.Builtin() {
 			m.Selected = append(m.Selected, one.Objects...)
 		} else {
 			m.Others = append(m.Others, one.Objects...)
@@ -32,6 +27,9 @@ func Describe(report kube.ManifestReport) string {
 	var parts []string
 	if len(report.Leftovers) > 0 {
 		parts = append(parts, "no longer in any manifest, and not deleted: "+list(report.Leftovers))
+	}
+	if len(report.Missing) > 0 {
+		parts = append(parts, "deleted, and Talos does not create them again (use 'kubectl apply'): "+list(report.Missing))
 	}
 	if len(report.Skipped) > 0 {
 		parts = append(parts, "managed by another tool, and not synced: "+list(report.Skipped))

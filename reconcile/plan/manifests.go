@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/internal/manifests"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
@@ -28,11 +28,27 @@ const previewTimeout = time.Minute
 
 // manifestSync adds the sync to a plan that leads to one and, in a live plan, what it would undo.
 func (c *clusterPlan) manifestSync(ctx context.Context, in reconcile.Input, f reconcile.Forecast) {
-	changed := slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool { return in.Seen[s.Machine].Config.Synced != "" })
+	policy, changed := in.Cluster.Object.Spec.Rollout.ManifestPolicy(), false
+	closedPort := 0
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		seen := in.Seen[name]
+		if seen.Active == nil || seen.Config.Diff == "" || f.Seen[name].Config.Active != seen.Config.Wanted {
+			continue
+		}
+		if desired, err := c.after.compare.Desired(m, seen.Observation); err == nil {
+			changed = changed || effect.ExpectsSync(policy, seen.Active, desired.Config, seen.TalosVersion)
+			if port := effect.KubePrismPort(seen.Active); port != effect.KubePrismPort(desired.Config) {
+				closedPort = max(closedPort, port)
+			}
+		}
+	}
+	if closedPort != 0 {
+		c.noteKubePrism(closedPort, changed)
+	}
 	if !changed && !f.SyncsManifests {
 		return
 	}
-	policy := in.Cluster.Object.Spec.Rollout.ManifestPolicy()
 	c.out.Steps = append(c.out.Steps, Step{Action: string(core.ActSyncManifests),
 		Sentence: fmt.Sprintf("the bootstrap manifests (%s) are synced; this overwrites manual edits and deletes nothing", policy)})
 	if c.options.Look == nil {
@@ -48,6 +64,14 @@ func (c *clusterPlan) manifestSync(ctx context.Context, in reconcile.Input, f re
 	if text := manifests.Describe(report); text != "" {
 		c.note("%s", c.clean(text))
 	}
+}
+
+func (c *clusterPlan) noteKubePrism(port int, synced bool) {
+	until := "until you update them, because no manifest sync follows"
+	if synced {
+		until = "until the manifest sync restarts them"
+	}
+	c.note("KubePrism stops listening on port %d, so kube-proxy and Flannel lose the API %s; update other clients of that port, such as Cilium, yourself", port, until)
 }
 
 // previewManifests uses the current manifests, since only an upgraded node can render the next.

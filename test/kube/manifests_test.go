@@ -1,6 +1,7 @@
 package kubetest
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -90,6 +91,56 @@ func TestManifests(t *testing.T) {
 		applied, err := inventory()
 		require.NoError(t, err)
 		require.Len(t, applied.Data, 6)
+	})
+	t.Run("deleted objects", func(t *testing.T) {
+		for _, name := range []string{"gone", "user"} {
+			require.NoError(t, configMaps.Delete(t.Context(), name, metav1.DeleteOptions{}))
+		}
+		next := selected(t, configMap("plain", "unchecked"))
+		next.Others, next.CheckOnly = selected(t, configMap("user", "a"), configMap("added", "a")).Selected, true
+		report, err := client.SyncManifests(within(t), next)
+		require.NoError(t, err)
+		require.Equal(t, kube.ManifestReport{Missing: []string{"ConfigMap/default/user"}}, report)
+		require.Equal(t, "new", value("plain"))
+		applied, err := inventory()
+		require.NoError(t, err)
+		require.NotContains(t, applied.Data, "default_gone__ConfigMap")
+		require.Contains(t, applied.Data, "default_user__ConfigMap")
+	})
+	t.Run("a changed ConfigMap restarts kube-proxy once", func(t *testing.T) {
+		daemonSets := w.api.AppsV1().DaemonSets("kube-system")
+		// No controller runs, so the test reports the rollout.
+		sync := func(server string) (generation int64) {
+			ctx, done := within(t), make(chan error, 1)
+			go func() {
+				_, err := client.SyncManifests(ctx, selected(t, configMap("kubeconfig-in-cluster, namespace: kube-system", server),
+					`{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: kube-proxy, namespace: kube-system}, spec: {selector: {matchLabels: {a: b}},
+  template: {metadata: {labels: {a: b}}, spec: {containers: [{name: a, image: proxy}]}}}}`))
+				done <- err
+			}()
+			harness.Eventually(t, "the sync", func() error {
+				ended := len(done) > 0
+				proxy, err := daemonSets.Get(ctx, "kube-proxy", metav1.GetOptions{})
+				if err != nil || ended {
+					generation = proxy.Generation
+					return err
+				}
+				_, err = daemonSets.Patch(ctx, "kube-proxy", types.MergePatchType, fmt.Appendf(nil, `{"status": {"observedGeneration": %d, "desiredNumberScheduled": 1,
+"currentNumberScheduled": 1, "updatedNumberScheduled": 1, "numberAvailable": 1, "numberReady": 1}}`, proxy.Generation), metav1.PatchOptions{}, "status")
+				return errors.Join(err, errors.New("it has not ended"))
+			})
+			require.NoError(t, <-done)
+			return generation
+		}
+		require.Equal(t, []int64{1, 1, 2, 2}, []int64{sync("a"), sync("a"), sync("b"), sync("b")})
+
+		// The next sync is interrupted after it has updated the ConfigMap.
+		_, err := client.SyncManifests(within(t), selected(t, configMap("kubeconfig-in-cluster, namespace: kube-system", "c"),
+			"{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: kube-proxy, namespace: kube-system}, spec: {minReadySeconds: -1}}"))
+		require.Error(t, err)
+		_, err = w.api.CoreV1().ConfigMaps("kube-system").Patch(t.Context(), "kubeconfig-in-cluster", types.MergePatchType, []byte(`{"data": {"key": "c"}}`), metav1.PatchOptions{})
+		require.NoError(t, err)
+		require.EqualValues(t, 3, sync("c"))
 	})
 	t.Run("errors have no values", func(t *testing.T) {
 		for _, fields := range []string{"metadata: {name: s}, stringData: {pin: 73917391}", "metadata: {name: s, labels: {a: '73917391!'}}"} {

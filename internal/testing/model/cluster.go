@@ -27,8 +27,10 @@ type Cluster struct {
 	// KubernetesDown is the error that the Kubernetes API returns, or "".
 	KubernetesDown string
 	// Synced has the spec of each object that a manifest sync applied. Syncs counts the syncs.
-	Synced     map[string]string
-	Syncs      int
+	Synced map[string]string
+	Syncs  int
+	// Deleted are objects that Talos has in its inventory, and therefore does not create again.
+	Deleted    map[string]bool
 	DaemonSets DaemonSets
 	// PodsRestartedFor lists the Kubernetes CAs that the system pods were restarted for.
 	PodsRestartedFor []string

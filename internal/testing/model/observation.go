@@ -50,6 +50,7 @@ func (m *Machine) Observe() talos.Observation {
 	if m.ControlPlane() {
 		o.Etcd = m.observeEtcd()
 		m.observeAPIServer(&o)
+		o.Manifests = m.manifestDigests()
 	}
 	o.Ready = m.Stage == StageRunning && (!m.ControlPlane() || o.Etcd.ServiceHealthy == talos.Yes)
 	if !o.Ready && !m.Cluster.scripted {

@@ -55,7 +55,7 @@ func TestManifests_PolicyAndLeftovers(t *testing.T) {
 		s.commit("cluster: {inlineManifests: [{name: a, contents: 'kind: One'}]}")
 		s.awaitReady()
 		s.commit("cluster: {proxy: {mode: ipvs}, inlineManifests: [{name: a, contents: 'kind: Two'}]}")
-		s.awaitSynced(1, `core-dns:\s*]`)
+		s.awaitSynced(1, `cluster:\S+\s*]`)
 		require.Regexp(s.t, "^NotInEffect: the change to cluster.inlineManifests does", s.conditions())
 		s.syncPolicy("all")
 		s.awaitSynced(2, "99-a:kind: Two")

@@ -34,6 +34,7 @@ func sendSyncManifests(ctx context.Context, d delivery) error {
 	if age, held := d.gate.Lease.Age(); !held || age >= FreshLease {
 		return fmt.Errorf("%w: the lease expired during the reads", ErrRefused)
 	}
+	agreed.CheckOnly = d.Action.Facts["checkOnly"] != ""
 	report, err := api.SyncManifests(ctx, agreed)
 	*d.Output = d.gate.Scrubber.Text(manifests.Describe(report))
 	return err

@@ -27,16 +27,21 @@ func SyncManifests(d *steps.Decision) core.Verdict {
 	if policy == schema.ManifestsNone || !d.Next.Manifests.Pending() && Unsynced(d) == "" {
 		d.Next.Manifests = nil
 	}
-	if !d.Next.Manifests.Pending() && manifestChanged(d, policy) {
+	if !d.Next.Manifests.Pending() && (manifestChanged(d, policy) || slices.ContainsFunc(d.Wanted, func(name string) bool { return AwaitsSync(d, name) })) {
 		requestSync(d)
 	}
-	if !d.Next.Manifests.Pending() || len(d.Wanted) == 0 || mixedVersions(d) || d.Next.Upgrade != nil && d.Next.Revision.Refused != nil {
+	// A change to manifests that the policy does not select is checked for missing objects and leftovers.
+	checkOnly := !d.Next.Manifests.Pending()
+	if checkOnly && !slices.ContainsFunc(d.Wanted, func(name string) bool { return renderedChanged(d, name, userManifests) }) {
 		return core.Verdict{}
 	}
-	if why := cmp.Or(clusterBusy(d), manifestsUnsettled(d)); why != "" {
+	if len(d.Wanted) == 0 || mixedVersions(d) || d.Next.Upgrade != nil && d.Next.Revision.Refused != nil {
+		return core.Verdict{}
+	}
+	if why := cmp.Or(clusterBusy(d), manifestsUnsettled(d, checkOnly || policy == schema.ManifestsAll)); why != "" {
 		return core.Verdictf("SyncingManifests", "waiting to sync the bootstrap manifests: %s", why)
 	}
-	result := d.In.Job(clusterJob(d, core.ActSyncManifests, d.Wanted, fmt.Sprint(policy, d.Next.Manifests.Requested.UnixMilli())))
+	result := syncJob(d, policy, checkOnly)
 	if result.Failure != "" {
 		return core.Verdictf("ManifestSyncFailed", "cannot sync the bootstrap manifests: %s; Ichor retries, unless you set spec.rollout.manifests to none", result.Failure)
 	}
@@ -45,15 +50,31 @@ func SyncManifests(d *steps.Decision) core.Verdict {
 			d.Next.Manifests = &statefile.ManifestSync{Unsynced: result.Output, Acknowledged: acknowledged}
 		}
 		for _, name := range d.Wanted {
-			memory := d.Next.Machines[name]
-			memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(r statefile.DeferredChange) bool {
-				return effect.Synced(policy, d.In.Seen[name].Active, r.Field)
-			})
+			if markHandled(d, name, userManifests); !checkOnly {
+				markHandled(d, name, builtinManifests)
+				memory := d.Next.Machines[name]
+				memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(r statefile.DeferredChange) bool {
+					return effect.Synced(policy, d.In.Seen[name].Active, r.Field)
+				})
+			}
 		}
 	}
 	// After a success, the next decision updates the machines' conditions and reports Ready.
 	d.Plan.Busy = true
 	return core.Verdictf("SyncingManifests", "syncing the bootstrap manifests and waiting for their workloads")
+}
+
+func syncJob(d *steps.Decision, policy string, checkOnly bool) core.JobResult {
+	if !checkOnly {
+		return d.In.Job(clusterJob(d, core.ActSyncManifests, d.Wanted, fmt.Sprint(policy, d.Next.Manifests.Requested.UnixMilli())))
+	}
+	job := clusterJob(d, core.ActSyncManifests, d.Wanted, "check")
+	job.Facts = map[string]string{"checkOnly": "yes"}
+	result := d.In.Job(job)
+	if result.Failure != "" { // Nothing depends on the check, and the agent may have no route to the API.
+		return core.JobResult{Done: true, Output: "the objects of the changed manifests were not checked: " + result.Failure}
+	}
+	return result
 }
 
 // Unsynced lists the objects that the last sync left alone, until they are acknowledged.
@@ -64,7 +85,8 @@ func Unsynced(d *steps.Decision) string {
 	return ""
 }
 
-// manifestChanged reports whether a control plane has confirmed a change that needs a sync.
+// manifestChanged reports whether the policy selects a field that is recorded as not in effect. That
+// covers a widened policy, a change that an earlier release applied, and unreadable manifests.
 func manifestChanged(d *steps.Decision, policy string) bool {
 	return slices.ContainsFunc(d.Wanted, func(name string) bool {
 		seen, _ := d.In.Observed(name)
@@ -90,12 +112,21 @@ func mixedVersions(d *steps.Decision) bool {
 	return len(versions) > 1
 }
 
-func manifestsUnsettled(d *steps.Decision) string {
+// manifestsUnsettled returns why the control planes may still render different manifests, or "".
+func manifestsUnsettled(d *steps.Decision, withUser bool) string {
+	rendered := map[talos.ManifestDigests]bool{}
+	for _, name := range d.Wanted {
+		seen, _ := d.In.Observed(name)
+		if !withUser {
+			seen.Manifests.User = ""
+		}
+		rendered[seen.Manifests] = true
+	}
 	for _, name := range d.Wanted {
 		switch seen, _ := d.In.Observed(name); {
 		case seen.Config.Active == "":
 			return "cannot read the config of " + name
-		case seen.Config.Active != seen.Config.Wanted && seen.Config.Synced != "":
+		case seen.Config.Active != seen.Config.Wanted && (seen.Config.Synced != "" || len(rendered) > 1):
 			return name + " does not have the manifests in Git yet"
 		}
 	}

@@ -32,6 +32,11 @@ func (m *Machine) publishManifests(p config.Provider) {
 	token := p.Cluster().Token()
 	texts := map[string]string{"00-kubelet-bootstrapping-token": fmt.Sprintf(tokenManifest, token.ID(),
 		base64.StdEncoding.EncodeToString([]byte(token.Secret())))}
+	server := p.K8sClusterConfig().ClusterEndpoint().String()
+	if prism := p.K8sKubePrismConfig(); prism != nil {
+		server = fmt.Sprint("https://127.0.0.1:", prism.Port())
+	}
+	texts["11-kube-config-in-cluster"] = fmt.Sprintf(kubeconfigManifest, server)
 	if proxy := p.K8sProxyConfig(); proxy.Enabled() {
 		texts["10-kube-proxy"] = fmt.Sprintf(workloadManifest, "DaemonSet", "kube-proxy", proxy.Image())
 	}
@@ -68,6 +73,12 @@ metadata: {name: bootstrap-token-%s, namespace: kube-system}
 type: bootstrap.kubernetes.io/token
 data: {token-secret: %q}`
 
+const kubeconfigManifest = `
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: kubeconfig-in-cluster, namespace: kube-system}
+data: {kubeconfig: "server: %s"}`
+
 const workloadManifest = `
 apiVersion: apps/v1
 kind: %[1]s
@@ -89,7 +100,7 @@ func (m *Machine) coreDNSVersion() string {
 }
 
 // createManifests creates the missing objects after each boot and config change. Like Talos, it
-// never updates or deletes any.
+// never updates or deletes any, and from v1.13 skips those in its inventory.
 func (m *Machine) createManifests(ctx context.Context) {
 	for !m.cfg.ForeignKubernetes && m.pace.wait(ctx, max(m.pace.Of(settlePeriod), askFloor)) == nil {
 		if !m.etcd.isHealthy() || !m.KubeletUp() || !m.kube.manifestsDue.Swap(false) {
@@ -115,10 +126,22 @@ func (m *Machine) createMissing(ctx context.Context, c *kubeClient) error {
 		return err
 	}
 	inventory := map[string]string{}
+	if m.atLeast("v1.13") {
+		applied, err := c.CoreV1().ConfigMaps(constants.KubernetesInventoryNamespace).Get(ctx, constants.KubernetesBootstrapManifestsInventoryName, metav1.GetOptions{})
+		if err == nil {
+			maps.Copy(inventory, applied.Data)
+		} else if !apierrors.IsNotFound(err) {
+			return err
+		}
+	}
 	for manifest := range manifests.All() {
 		for _, item := range manifest.TypedSpec().Items {
 			object := &kubeobject.Unstructured{Object: item.Object}
 			kind, name := object.GroupVersionKind(), object.GetName()
+			key := strings.Join([]string{object.GetNamespace(), name, kind.Group, kind.Kind}, "_")
+			if _, applied := inventory[key]; applied {
+				continue
+			}
 			plural, _ := meta.UnsafeGuessKindToResource(kind)
 			objects := client.Resource(plural).Namespace(object.GetNamespace())
 			_, err := objects.Get(ctx, name, metav1.GetOptions{})
@@ -126,7 +149,7 @@ func (m *Machine) createMissing(ctx context.Context, c *kubeClient) error {
 				_, err = objects.Apply(ctx, name, object, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName})
 			}
 			if err == nil {
-				inventory[strings.Join([]string{object.GetNamespace(), name, kind.Group, kind.Kind}, "_")] = ""
+				inventory[key] = ""
 			} else if !apierrors.IsNotFound(err) { // The stand-in API serves few kinds.
 				return err
 			}
