@@ -79,6 +79,9 @@ type Observation struct {
 	APIServer  Readyz
 	// KubeletOutdated reports that Talos has not shown a kubelet definition for the active config.
 	KubeletOutdated bool
+	// ServingCertificate reports whether a kubelet that requests its serving certificate from the
+	// cluster's CA has one. It is unknown for a kubelet that signs its own.
+	ServingCertificate Fact
 	// Installation describes the boot image while the machine is in maintenance mode.
 	Installation Installation
 	// KubeletImage is in Talos's definition of the kubelet, and ProxyImage in a control plane's

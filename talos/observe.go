@@ -70,6 +70,7 @@ func (l *look) dependent(ctx context.Context) {
 	l.unattendedInstall(ctx)
 	l.installation(ctx)
 	l.kubelet(ctx)
+	l.servingCertificate(ctx)
 	l.controlPlane(ctx)
 	l.proxy(ctx)
 	l.manifests(ctx)

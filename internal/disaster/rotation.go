@@ -2,8 +2,10 @@ package disaster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/bundles"
@@ -63,23 +65,36 @@ func (r *Recovery) stageWithoutState(ctx context.Context, declared *talos.Bundle
 	return stage, "the newest snapshot"
 }
 
-// restartPods gives the system pods of a snapshot from before a rotation the current Kubernetes CA.
-// A failure does not fail the recovery.
-func (r *Recovery) restartPods(ctx context.Context, p *Proposal, api recovery.Kubernetes) {
+// dropEarlierCAs removes what a snapshot may have brought back of an earlier Kubernetes CA. A failure
+// does not fail the recovery.
+func (r *Recovery) dropEarlierCAs(ctx context.Context, p *Proposal, api recovery.Kubernetes) {
 	cas := cainfo.Of(r.source.Bundle)
 	// A resumed recovery may no longer have the snapshot's index entry; its time then decides.
 	var listed *backup.Snapshot
 	if p.Snapshot != nil {
 		listed = p.Snapshot.Listed
 	}
-	restarter, able := api.(*kube.Client)
-	if !able || !slices.Contains(restorecheck.RotatedSince(cas, p.Marker.Snapshot.Name, listed), "Kubernetes") {
+	client, able := api.(*kube.Client)
+	rotated := slices.Contains(restorecheck.RotatedSince(cas, p.Marker.Snapshot.Name, listed), "Kubernetes")
+	if !rotated && !restorecheck.KubernetesCAReplaced(cas) {
 		return
 	}
-	r.progress("restarting kube-proxy, the CNI and CoreDNS with the current Kubernetes CA")
+	err := errors.New("there is no Kubernetes client")
+	if able {
+		prune, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		err = client.PruneClientCAs(prune, cas["kubernetes"].SHA256, "")
+	}
+	if err != nil {
+		r.progress(fmt.Sprintf("the controller manager and the scheduler may accept an earlier Kubernetes CA (%s); run '%s'", err, kube.PruneClientCAsCommand))
+	}
+	if !able || !rotated {
+		return
+	}
+	r.progress("restarting kube-proxy, the CNI, CoreDNS and certificate approvers with the current Kubernetes CA")
 	ctx, cancel := context.WithTimeout(ctx, r.Timing.Converge)
 	defer cancel()
-	older, err := restarter.RestartSystemPods(ctx, cas["kubernetes"].SHA256)
+	older, err := client.RestartSystemPods(ctx, cas["kubernetes"].SHA256)
 	if err != nil {
 		r.progress(fmt.Sprintf("cannot restart the system pods (%s); use 'kubectl rollout restart'", err))
 	} else if len(older) > 0 {

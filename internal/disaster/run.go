@@ -56,7 +56,7 @@ func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, erro
 		return nil, r.interrupted(err)
 	}
 	if ended.Recovered != nil {
-		r.restartPods(ctx, p, kubernetes)
+		r.dropEarlierCAs(ctx, p, kubernetes)
 		r.snapshotAfter(ctx, ended, p.spool)
 	}
 	what := "the cluster was recovered from " + ended.Snapshot.Name

@@ -37,6 +37,12 @@ func RotatedSince(current statefile.Authorities, name string, listed *backup.Sna
 	return rotated
 }
 
+// KubernetesCAReplaced reports whether the Kubernetes CA was made apart from the rest of the bundle.
+// Any snapshot may then list an earlier CA, even one taken after the rotation.
+func KubernetesCAReplaced(current statefile.Authorities) bool {
+	return current["kubernetes"].NotBefore.Sub(current["etcd"].NotBefore).Abs() >= generationSpan
+}
+
 // CheckRotation returns an error for a snapshot from before a CA rotation, unless that is accepted.
 func CheckRotation(current statefile.Authorities, name string, listed *backup.Snapshot, acceptOlder bool) error {
 	rotated := RotatedSince(current, name, listed)

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,7 +11,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -74,11 +77,28 @@ func (r *restorable) nextBundle() *talos.Bundle {
 	return bundle
 }
 
+// requireOnlyClientCA checks the CAs that the controller manager and the scheduler accept.
+func (r *restorable) requireOnlyClientCA(bundle *talos.Bundle) {
+	r.t.Helper()
+	var configMap struct{ Data map[string]string }
+	require.NoError(r.t, r.with("cp-1", func(ctx context.Context, c *clientv3.Client) error {
+		found, err := c.Get(ctx, "/registry/configmaps/kube-system/extension-apiserver-authentication")
+		if err != nil || found.Count == 0 {
+			return err
+		}
+		return json.Unmarshal(found.Kvs[0].Value, &configMap)
+	}))
+	require.Equal(r.t, string(bundle.KubernetesCA()), configMap.Data["client-ca-file"])
+}
+
 func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
 	tier.Program(t, "talosctl")
 	t.Parallel()
 	w := newWorld(t, "127.0.191.1", 1, 1)
 	w.files[clusterDir+"/recipients.txt"] = w.identity.Recipient().String() + "\n"
+	w.files[clusterDir+"/patches/kubelet.yaml"] = "machine: {kubelet: {extraConfig: {serverTLSBootstrap: true}}}\n"
+	w.files[clusterDir+"/patches/approver.yaml"] = fmt.Sprintf("cluster: {inlineManifests: [{name: approver, contents: %q}]}\n", fleettest.Approver)
+	w.change(clusterDir+"/cluster.yaml", "patches: {all: [", "patches: {controlPlane: [{file: patches/approver.yaml}], all: [{file: patches/kubelet.yaml}, ")
 	r := withBackups(w)
 	r.put("/registry/kept")
 	finish := append([]string{"secrets", "rotate", "--finish"}, r.stateArguments()...)
@@ -121,6 +141,7 @@ func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
 	require.Contains(t, got.out, "Completed: rotated the Kubernetes CA on 2 machines")
 	require.Empty(t, r.disruptions())
 	next := r.nextBundle()
+	r.requireOnlyClientCA(next)
 
 	// The machines and the state are lost before the rotation is finished in Git.
 	r.agent.stop(syscall.SIGTERM)
@@ -132,6 +153,10 @@ func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
 	found, _ := r.holds("cp-1", "/registry/kept")
 	require.Len(t, found, 1)
 	r.succeeds(r.local("backup", "verify", r.older.Name, "--s3-credentials", r.path("s3.yaml")))
+
+	r.wipeAll(next)
+	r.succeeds(r.local(append(recoverCluster, "--snapshot", r.older.Name, "--accept-older")...))
+	r.requireOnlyClientCA(next)
 
 	r.folder = r.path("new-state")
 	require.NoError(t, os.Mkdir(r.folder, 0o700))

@@ -34,7 +34,12 @@ type Cluster struct {
 	DaemonSets DaemonSets
 	// PodsRestartedFor lists the Kubernetes CAs that the system pods were restarted for.
 	PodsRestartedFor []string
-	Storage          Storage
+	// RolloutStuck names a system workload that cannot restart. ApproverDown stops the approval of
+	// kubelet serving certificates.
+	RolloutStuck string
+	ApproverDown bool
+	pods         podTrust
+	Storage      Storage
 	// Journal lists the mutating calls that succeeded.
 	Journal []Call
 
@@ -100,6 +105,7 @@ func (c *Cluster) Tick() {
 		m.askTrustd()
 		m.StepAPIServer(c.now())
 	}
+	c.stepTrust()
 	c.Heartbeats()
 	c.Storage.tick(c)
 }

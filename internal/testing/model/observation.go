@@ -52,6 +52,7 @@ func (m *Machine) Observe() talos.Observation {
 		m.observeAPIServer(&o)
 		o.Manifests = m.manifestDigests()
 	}
+	m.observeServingCertificate(&o)
 	o.Ready = m.Stage == StageRunning && (!m.ControlPlane() || o.Etcd.ServiceHealthy == talos.Yes)
 	if !o.Ready && !m.Cluster.scripted {
 		o.Unmet = []string{"services: not all are healthy"}

@@ -3,7 +3,6 @@ package model
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -17,6 +16,8 @@ type trust struct {
 	fromTrustd, askedWith []string
 	// kubeletIssuer signed the kubelet's client certificate, which survives a reboot.
 	kubeletIssuer string
+	// servingIssuer signed the kubelet's serving certificate, unless that is self-signed.
+	servingIssuer string
 }
 
 // CAs returns the CAs of an authority in the config.
@@ -107,19 +108,4 @@ func (c Client) ProbeCAs(ctx context.Context, target talos.Target, _ int) (stage
 		return nil
 	})
 	return stage, err
-}
-
-// RestartSystemPods is that of kube.Client. It fails until every controller manager publishes the CA.
-func (k Kubernetes) RestartSystemPods(ctx context.Context, ca string) (older []string, err error) {
-	err = k.call(ctx, "RestartSystemPods", func() error {
-		if m := k.Cluster.find(func(m *Machine) bool { return m.Serves() && m.API.CAs[0] != ca }); m != nil {
-			return fmt.Errorf("%s publishes another CA", m.Name)
-		}
-		if !slices.Contains(k.Cluster.PodsRestartedFor, ca) {
-			k.Cluster.PodsRestartedFor = append(k.Cluster.PodsRestartedFor, ca)
-		}
-		older = []string{"shop/web-0"}
-		return nil
-	})
-	return older, err
 }

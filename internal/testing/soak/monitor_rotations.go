@@ -37,6 +37,9 @@ func (o *monitor) rotations(t taken, state *statefile.State, what string) {
 
 // unrotated returns what a completed rotation has not done, or "".
 func (o *monitor) unrotated(cluster string, state *statefile.State) string {
+	if cas := o.w.cluster(cluster).ClientCAs(); state.Rotation == nil && len(cas) > 1 {
+		return fmt.Sprintf("the controller manager accepts the CAs %.8s", cas)
+	}
 	for _, m := range managed(o.w.cluster(cluster).Cluster, state) {
 		for _, a := range authorities {
 			shown := [][]string{m.Active.CAs(a), m.Persistent.CAs(a)}

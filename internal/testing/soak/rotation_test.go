@@ -374,7 +374,10 @@ func TestRotation_AgentKilled(t *testing.T) {
 					s.awaitReady()
 					killed = first.isDead()
 					require.True(s.t, killed || n > 20, "the crash points were not reached")
-				})
+					if authority == talos.AuthorityKubernetes {
+						s.requireOnlyNewCA()
+					}
+				}, withSignedKubelets)
 			})
 		}
 	}
@@ -410,8 +413,7 @@ func TestRotation_SignedPauseFinishesTheMachine(t *testing.T) {
 	play(t, 3, 2, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationAccept, "cp-1")
-		s.sign(s.cluster.c, fmt.Sprintf("  kind: pause\n  pause:\n    operation: %s\n    digest: %s\n", name, s.state().Rotation.Operation), true, time.Hour)
-		s.push("pause")
+		s.signPause(name)
 		op := s.awaitOperation(name, statefile.OperationPaused)
 		r := s.state().Rotation
 		require.NotEmpty(s.t, r.Proved)

@@ -16,7 +16,8 @@ import (
 )
 
 // A CA rotation moves every machine through three stages, and completes each everywhere before the
-// next. Machines one stage apart trust each other, so it can stop at any point.
+// next. Machines one stage apart trust each other, so it can stop at any point at which pods work;
+// see ca_rotation_switch.go.
 
 const (
 	stepRestartPods   = "restart pods"
@@ -33,10 +34,12 @@ func nextRotation(s Situation) move {
 	switch {
 	case r == nil || r.Operation != s.Op.Digest:
 		return s.startRotation()
-	case s.Op.FailureReason != "":
-		return s.pauseRotation(s.Op.FailureReason)
 	case r.Phase == statefile.RotationRestart:
 		return s.restartForRotation(r)
+	case switching(s.Decision):
+		return s.switchControlPlanes(r)
+	case s.Op.FailureReason != "":
+		return s.pauseRotation(s.Op.FailureReason)
 	case r.Phase == statefile.RotationDone:
 		return s.finishRotation(r)
 	}
@@ -110,24 +113,35 @@ func (s Situation) rotateMachines(r *statefile.CARotation) move {
 		if next < 0 {
 			return s.endPhase(r)
 		}
-		r.Machine, r.Since, r.Kubelet = names[next], s.In.Timestamp(), ""
-		// Appending to nil keeps an empty list in its decoded form.
-		r.Proved = append([]string(nil), slices.DeleteFunc(r.Proved, func(name string) bool { return name == r.Machine })...)
+		s.startTurn(r, names[next])
 	}
+	p := s.rotateMachine(r, r.Machine)
+	if limit := s.In.Timing.ComeBack; !p.Done() && s.rotationAge(r) >= limit {
+		return s.pauseRotation(fmt.Sprintf("%s has not finished %s within %s: %s", r.Machine, phaseGoal(r), core.FormatDuration(limit),
+			cmp.Or(p.Wait, "its config does not keep the change")))
+	}
+	return s.turnMove(r, p)
+}
+
+func (s Situation) startTurn(r *statefile.CARotation, name string) {
+	r.Machine, r.Since, r.Kubelet, r.Failure = name, s.In.Timestamp(), "", ""
+	// Appending to nil keeps an empty list in its decoded form.
+	r.Proved = append([]string(nil), slices.DeleteFunc(r.Proved, func(proved string) bool { return proved == name })...)
+}
+
+// turnMove returns the move for the current machine's progress, and ends its turn if it is done.
+func (s Situation) turnMove(r *statefile.CARotation, p steps.Progress) move {
 	name := r.Machine
-	p := s.rotateMachine(r, name)
-	progress := fmt.Sprintf("%s (%d of %d machines done)", phaseGoal(r), len(r.Proved), len(names))
-	switch limit := s.In.Timing.ComeBack; {
-	case p.Done():
+	progress := fmt.Sprintf("%s (%d of %d machines done)", phaseGoal(r), len(r.Proved), len(rotationOrder(s.Decision, r)))
+	if p.Done() {
 		r.Proved, r.Machine, r.Kubelet = slices.Sorted(slices.Values(append(r.Proved, name))), "", ""
 		return move{Step: string(r.Phase), Wait: fmt.Sprintf("%s: %s is done", progress, name)}
-	case s.rotationAge(r) >= limit:
-		return s.pauseRotation(fmt.Sprintf("%s has not finished %s within %s: %s", name, phaseGoal(r), core.FormatDuration(limit),
-			cmp.Or(p.Wait, "its config does not keep the change")))
 	}
 	s.report(name, "Operating", fmt.Sprintf("%s is %s (operation %s)", name, phaseGoal(r), s.Op.Name))
 	if p.Act != nil {
 		p.Act.Why = progress + ": " + p.Act.Why
+		// ApplyMove limits a step's first call by the step's age. A phase has many calls and its own limits.
+		p.Act.Attempt = s.sent(p.Act.Kind) + 1
 		return move{Step: string(r.Phase), act: p.Act}
 	}
 	return move{Step: string(r.Phase), Wait: progress + ": " + p.Wait}
@@ -147,42 +161,34 @@ func (s Situation) endPhase(r *statefile.CARotation) move {
 		return s.enterPhase(statefile.RotationIssue)
 	case r.Phase == statefile.RotationDrop:
 		return s.enterPhase(statefile.RotationDone)
-	case bundles.RotationOf(r).Authority == talos.AuthorityKubernetes:
-		return s.enterPhase(statefile.RotationRestart)
 	}
 	return s.enterPhase(statefile.RotationDrop)
 }
 
+const safeToPause = "; the rotation is safe to leave paused"
+
 func (s Situation) pauseRotation(why string) move {
-	return move{Pause: why + "; the rotation is safe to leave paused: repair or remove the machine, then resume this operation"}
-}
-
-const restartingPods = "restarting kube-proxy, the CNI and CoreDNS with the current Kubernetes CA"
-
-// restartPods returns the result of the job that restarts the system pods for a Kubernetes CA, and
-// how long that may take. DaemonSets restart one node at a time.
-func (s Situation) restartPods(fingerprint string) (core.JobResult, time.Duration) {
-	job := core.Action{Kind: core.ActRestartPods, Digest: fingerprint, Attempt: s.Op.Pause + 1, Operation: s.Op.Digest}
-	return s.In.Job(job), s.In.Timing.Return + time.Duration(len(s.In.Cluster.Machines))*s.In.Timing.Quiet
-}
-
-func (s Situation) restartForRotation(r *statefile.CARotation) move {
-	result, limit := s.restartPods(r.To)
-	switch {
-	case result.Done:
-		r.OlderPods = result.Output
-		return s.enterPhase(statefile.RotationDrop)
-	case s.rotationAge(r) >= limit:
-		return move{Pause: fmt.Sprintf("the system pods have not restarted within %s: %s; fix the cause, then resume this operation",
-			core.FormatDuration(limit), cmp.Or(result.Failure, "they are still rolling out"))}
-	case result.Failure != "":
-		return move{Step: stepRestartPods, Wait: restartingPods + ": " + result.Failure}
+	if r := s.Next.Rotation; r.OlderPods != "" {
+		why += "; " + r.OlderPods
 	}
-	return move{Step: stepRestartPods, Wait: restartingPods}
+	return move{Pause: why + safeToPause + ": repair or remove the machine, then resume this operation"}
 }
 
-// finishRotation takes the first snapshot with the new CA. A failure only adds a note.
+// finishRotation removes the last trust in the old CA and takes the first snapshot without it. A
+// failed snapshot only adds a note.
 func (s Situation) finishRotation(r *statefile.CARotation) move {
+	if bundles.RotationOf(r).Authority == talos.AuthorityKubernetes {
+		job := pruneClientCAs(r.To, r.From)
+		job.Operation, job.Attempt = s.Op.Digest, s.Op.Pause+1
+		switch result := s.In.Job(job); {
+		case result.Done:
+		case result.Failure != "" && s.rotationAge(r) >= s.In.Timing.ComeBack:
+			return move{Pause: "the controller manager, the scheduler and aggregated API servers may still accept the old CA: " + result.Failure +
+				"; fix the cause, then resume this operation"}
+		default:
+			return move{Step: stepSnapshotAfter, Wait: cmp.Or(result.Failure, "removing the old CA from the controller manager and the scheduler")}
+		}
+	}
 	p := s.rotationSnapshot("after")
 	if p.Wait != "" {
 		return move{Step: stepSnapshotAfter, Wait: p.Wait}

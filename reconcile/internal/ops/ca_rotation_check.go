@@ -57,6 +57,8 @@ func (s Situation) checkRotatingMachines() string {
 		switch {
 		case observed && seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == seen.Fingerprint:
 			return name + " is being installed; resume this operation once it is Ready"
+		case switching(s.Decision): // The pods must not wait for a machine that is down.
+			continue
 		case !rotates(s.Decision, name) && (observed || memory.Removed || !m.Spec.Approved):
 			continue
 		}
@@ -68,6 +70,8 @@ func (s Situation) checkRotatingMachines() string {
 			return stagedConfig(name)
 		case signed.Authority == talos.AuthorityKubernetes && seen.APIServer.Blocked:
 			return fmt.Sprintf("the agent cannot connect to the API server on %s, so it could not verify the new CA; allow the agent through the firewall", name)
+		case mustBeHealthy && seen.ServingCertificate == talos.No:
+			return unapproved(name)
 		case mustBeHealthy && !core.RunsReady(seen):
 			return fmt.Sprintf("%s is not Ready: %s", name, core.Unhealthy(s.In, s.Next, name))
 		}

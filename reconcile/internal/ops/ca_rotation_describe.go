@@ -31,9 +31,12 @@ func describeRotation(d *description) {
 	d.step("accept: every machine also trusts the new %s CA (%.12s); this is the last phase that can be cancelled", ca, signed.To)
 	d.step("issue: the new CA issues all certificates")
 	if signed.Authority == talos.AuthorityKubernetes {
-		d.step("restart kube-proxy, the CNI and CoreDNS")
+		d.step("restart kube-proxy, the CNI, CoreDNS and certificate approvers; from the first API server's switch until then, it cannot be paused")
 	}
 	d.step("drop: every machine stops trusting the old CA (%.12s)", signed.From)
+	if signed.Authority == talos.AuthorityKubernetes {
+		d.step("delete the ConfigMap kube-system/extension-apiserver-authentication, and check that its replacement lacks the old CA")
+	}
 	if b != nil {
 		d.step("take another snapshot")
 	} else {
@@ -41,14 +44,20 @@ func describeRotation(d *description) {
 	}
 	d.step("afterwards, %s", finishHint(d.cluster))
 	if signed.Authority == talos.AuthorityKubernetes {
-		d.warn("every existing kubeconfig stops working")
+		d.warn("every kubeconfig with a client certificate stops working; one with a token only needs the new CA")
+		d.warn("a kubelet with a CA-signed serving certificate needs a new one approved in drop; with a VIP, the endpoint is then down while its holder's API server restarts")
 		d.warn("each kubelet and API server restarts three times, one machine at a time; no machine reboots")
 		d.warn("running pods trust only the old CA: those that call the Kubernetes API fail until they restart, and the result lists them")
 	} else {
 		d.warn("every existing talosconfig stops working; no machine reboots")
 	}
 	d.warn("config changes, upgrades and new machines wait, and restoring an earlier snapshot needs --accept-older")
-	d.warn("this revokes leaked client certificates, but not a leaked secrets bundle, whose tokens and other keys stay valid")
+	d.warn("this revokes only certificates from the old %s CA; the other CAs, the service account key and its tokens, both join tokens and the encryption key stay valid", ca)
+	if signed.Authority == talos.AuthorityKubernetes {
+		d.warn("whoever had an admin kubeconfig may keep access through service account tokens or the bootstrap token")
+	} else {
+		d.warn("whoever had an admin talosconfig could read the whole secrets bundle, and may keep access through it")
+	}
 }
 
 // rotationBlockers adds what the state shows of the agent's checks.

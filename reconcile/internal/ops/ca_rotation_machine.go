@@ -43,8 +43,12 @@ func stagedConfig(name string) string {
 	return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor run-op node reboot %s' first", name, name)
 }
 
-// betweenMachines reports whether no machine has a change that is still to be verified and stored.
+// betweenMachines reports whether the system pods work, and no machine has a change that is still
+// to be verified and stored.
 func betweenMachines(s Situation) bool {
+	if switching(s.Decision) {
+		return false
+	}
 	r := s.Next.Rotation
 	if r == nil || s.In.Cluster.Machine(r.Machine) == nil {
 		return true
@@ -82,7 +86,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 	case !kubernetes: // Talos rolls back a change that locks the agent out.
 		return steps.Progress{Act: call(core.ActTryCAs, stage, "trying the change on "+name)}
 	default:
-		if why := core.OtherAPIServerDown(s.In, s.Next, s.Wanted, name); why != "" && controlPlane {
+		if why := s.apiServerNeeded(name); why != "" && controlPlane {
 			return steps.Progress{Wait: why}
 		}
 		r.Kubelet = core.StartedFact(seen.Services, "kubelet")
@@ -92,6 +96,10 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 		if why := s.kubeletUnproved(r, name, seen, controlPlane); why != "" {
 			return steps.Progress{Wait: why}
 		}
+	}
+	if kubernetes && stage == talos.CADrop && seen.ServingCertificate == talos.No {
+		s.restartPods(r.To) // An earlier release did not restart the approver.
+		return steps.Progress{Wait: unapproved(name)}
 	}
 	if !kubernetes || controlPlane {
 		proof := call(core.ActProbeCAs, stage, "")
@@ -106,6 +114,20 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 		return steps.Progress{Act: call(core.ActSetCAs, at, "confirming the change on "+name)}
 	}
 	return steps.Progress{}
+}
+
+// apiServerNeeded returns why a control plane's API server must not restart now, or "". While pods are
+// cut off, one other server that has proved the new CA is enough.
+func (s Situation) apiServerNeeded(name string) string {
+	if switching(s.Decision) && slices.ContainsFunc(s.Wanted, func(other string) bool { return other != name && servesNewCA(s.Decision, other) }) {
+		return ""
+	}
+	return core.OtherAPIServerDown(s.In, s.Next, s.Wanted, name)
+}
+
+func unapproved(name string) string {
+	return fmt.Sprintf("the kubelet on %s has no serving certificate; find its request with 'kubectl get csr', "+
+		"and repair the approver or run 'kubectl certificate approve' on it", name)
 }
 
 // kubeletUnproved returns "" once the kubelet has restarted and the API server has accepted it.

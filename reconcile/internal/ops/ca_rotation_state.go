@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -17,7 +18,7 @@ import (
 // setRotationPhase starts a phase, and records the CA that issues certificates in it.
 func setRotationPhase(d *steps.Decision, phase statefile.RotationPhase) {
 	r := d.Next.Rotation
-	r.Phase, r.Since, r.Proved, r.Machine, r.Kubelet = phase, d.In.Timestamp(), nil, "", ""
+	r.Phase, r.Since, r.Proved, r.Machine, r.Kubelet, r.Failure = phase, d.In.Timestamp(), nil, "", "", ""
 	if bundles.StageOf(phase) >= talos.CAIssue {
 		d.Next.Cluster.CAs = maps.Clone(d.Next.Cluster.CAs)
 		d.Next.Cluster.CAs[talos.Authority(r.Authority).Key()] = r.To
@@ -27,6 +28,7 @@ func setRotationPhase(d *steps.Decision, phase statefile.RotationPhase) {
 // FollowRotation maintains the record of a rotation that no operation drives: one that was
 // cancelled, or that the machines show after the state was lost.
 func FollowRotation(d *steps.Decision) {
+	defer finishUnattended(d)
 	if r := d.Next.Rotation; r != nil && r.Operation != "" {
 		op := core.OperationOf(d.Next, r.Operation)
 		switch {
@@ -86,15 +88,23 @@ func RotationVerdict(d *steps.Decision) core.Verdict {
 		return core.Verdict{}
 	}
 	ca, name := bundles.RotationOf(r).Authority.Title(), d.In.Cluster.Name()
-	switch op := core.OperationOf(d.Next, r.Operation); {
+	op, waiting := core.OperationOf(d.Next, r.Operation), "config changes wait"
+	if switching(d) {
+		waiting = "system pods may be cut off from the API until it continues"
+	}
+	switch {
 	case op != nil && op.Phase == statefile.OperationPaused:
-		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and config changes wait: %s; to continue, run '%s'",
-			ca, r.Phase, op.FailureReason, resumeCommand(d.In.Cluster, op))
+		why := op.FailureReason
+		if switching(d) { // Earlier releases paused here, and called it safe.
+			why, _, _ = strings.Cut(why, safeToPause)
+		}
+		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and %s: %s; to continue, run '%s'",
+			ca, r.Phase, waiting, why, resumeCommand(d.In.Cluster, op))
 	case op != nil:
 		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Message)
 	}
-	return core.Verdictf("RotationUnfinished", "a rotation of the %s CA stopped in phase %s, and config changes wait; "+
-		"to continue, run 'ichor run-op ca-rotation --cluster %s --confirm %[3]s'", ca, r.Phase, name)
+	return core.Verdictf("RotationUnfinished", "a rotation of the %s CA stopped in phase %s, and %s; "+
+		"to continue, run 'ichor run-op ca-rotation --cluster %s --confirm %[4]s'", ca, r.Phase, waiting, name)
 }
 
 // RotationReminder returns what is left to do in Git after a rotation, or "".

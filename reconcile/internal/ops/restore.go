@@ -348,7 +348,7 @@ func NextRestore(s Situation) move {
 		if restarting {
 			order.Marked = true
 			s.Plan.Restore, s.Op.Undo = order, string(recovery.UndoEnd)
-			return move{Step: stepRestartPods, Wait: "etcd is restored; " + restartingPods}
+			return move{Step: stepRestartPods, Wait: "etcd is restored; making sure that it brought back no earlier Kubernetes CA"}
 		}
 		note, pending := s.snapshotAfter(view)
 		if pending {

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -25,22 +27,35 @@ func (s Situation) finishRestore(view *core.RestoreView) move {
 	return move{Step: view.Step, Done: view.Say, cancelled: view.Cancelled}
 }
 
-// restartAfterRestore restarts the system pods after the restore of an older snapshot, which may
-// have given them the Kubernetes CA from before a rotation. A failure only adds a note.
+// restartAfterRestore removes what a snapshot may have brought back of an earlier Kubernetes CA: the
+// trust of the controller manager and the scheduler, and the CA of the system pods. A failure only
+// adds a note.
 func (s Situation) restartAfterRestore(view *core.RestoreView) (note string, pending bool) {
-	if !s.Spec.EtcdRestore.AcceptOlder || view.Restored == nil || view.Cancelled || s.Op.Cancelling {
+	older := s.Spec.EtcdRestore.AcceptOlder
+	if !older && !restorecheck.KubernetesCAReplaced(s.Next.Authorities) || view.Restored == nil || view.Cancelled || s.Op.Cancelling {
 		return "", false
 	}
-	result, limit := s.restartPods(s.Next.Cluster.CAs[talos.AuthorityKubernetes.Key()])
-	switch {
-	case result.Done && result.Output != "":
-		return "; " + result.Output, false
-	case result.Done:
-		return "", false
-	case s.Op.Step == stepRequested, s.Op.Step == stepRestartPods && s.Since() >= limit:
-		return fmt.Sprintf("; the system pods may not have restarted (%s): check them with kubectl", cmp.Or(result.Failure, "still rolling out")), false
+	ca := s.Next.Cluster.CAs[talos.AuthorityKubernetes.Key()]
+	job := pruneClientCAs(ca, "")
+	job.Operation, job.Attempt = s.Op.Digest, s.Op.Pause+1
+	pruned, restarted, limit := s.In.Job(job), core.JobResult{Done: true}, s.In.Timing.ComeBack
+	if older {
+		restarted, limit = s.restartPods(ca)
 	}
-	return "", true
+	late := s.Op.Step == stepRequested || s.Op.Step == stepRestartPods && s.Since() >= limit
+	if !late && (!pruned.Done || !restarted.Done) {
+		return "", true
+	}
+	if !pruned.Done {
+		note = fmt.Sprintf("; the controller manager and the scheduler may accept an earlier Kubernetes CA (%s): run '%s'",
+			cmp.Or(pruned.Failure, "not checked yet"), kube.PruneClientCAsCommand)
+	}
+	if !restarted.Done {
+		note += fmt.Sprintf("; the system pods may not have restarted (%s): check them with kubectl", cmp.Or(restarted.Failure, "still rolling out"))
+	} else if restarted.Output != "" {
+		note += "; " + restarted.Output
+	}
+	return note, false
 }
 
 // snapshotAfter records the restore, which makes a snapshot due at every destination, and waits for
