@@ -56,7 +56,7 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 		s.Endpoint = cluster.ClusterEndpoint().String()
 	}
 	if server := provider.K8sAPIServerConfig(); server != nil && r.machine.Spec.Role == schema.RoleControlPlane {
-		s.APIPort, s.VirtualIPs = server.APIPort(), virtualIPs(provider)
+		s.APIPort, s.VirtualIPs = server.APIPort(), VirtualIPs(provider)
 	}
 	if network := provider.K8sNetworkConfig(); network != nil {
 		for _, subnet := range network.PodCIDRs() {
@@ -98,7 +98,8 @@ func (r *renderer) warningPosition(warning string) schema.Position {
 	return positionOf(r.cluster.Source, "spec.patches")
 }
 
-func virtualIPs(provider config.Provider) []string {
+// VirtualIPs returns the addresses that a config shares with the other control planes.
+func VirtualIPs(provider config.Provider) []string {
 	var addresses []string
 	for _, vip := range provider.NetworkVirtualIPConfigs() {
 		addresses = append(addresses, vip.VIP().String())
@@ -106,6 +107,11 @@ func virtualIPs(provider config.Provider) []string {
 	for _, device := range provider.Machine().Network().Devices() {
 		if vip := device.VIPConfig(); vip != nil {
 			addresses = append(addresses, vip.IP())
+		}
+		for _, vlan := range device.Vlans() {
+			if vip := vlan.VIPConfig(); vip != nil {
+				addresses = append(addresses, vip.IP())
+			}
 		}
 	}
 	return addresses

@@ -12,6 +12,7 @@ import (
 const (
 	apiServerContainer = "kube-apiserver"
 	criRunning         = "CONTAINER_RUNNING"
+	criExited          = "CONTAINER_EXITED"
 )
 
 // APIServer reports whether the container runtime is running a Kubernetes API server. It requires
@@ -21,12 +22,18 @@ func (s *Session) APIServer(ctx context.Context) (Fact, error) {
 	if err := s.configuredOnly(); err != nil {
 		return Unknown, s.failed(doing, err)
 	}
-	reply, err := s.machine.Containers(ctx, &machineapi.ContainersRequest{Namespace: constants.K8sContainerdNamespace, Driver: common.ContainerDriver_CRI})
-	one, err := single(reply.GetMessages(), err)
+	containers, err := s.containers(ctx)
 	if err != nil {
 		return Unknown, s.failed(doing, err)
 	}
-	return apiServerAmong(one.GetContainers()), nil
+	return apiServerAmong(containers), nil
+}
+
+// containers lists the Kubernetes containers and their sandboxes.
+func (s *Session) containers(ctx context.Context) ([]*machineapi.ContainerInfo, error) {
+	reply, err := s.machine.Containers(ctx, &machineapi.ContainersRequest{Namespace: constants.K8sContainerdNamespace, Driver: common.ContainerDriver_CRI})
+	one, err := single(reply.GetMessages(), err)
+	return one.GetContainers(), err
 }
 
 // apiServerAmong looks for a running API server. A pod's sandbox is listed beside its containers, under the pod's name.

@@ -105,6 +105,7 @@ type link struct {
 	installation atomic.Pointer[Installation]
 	// kubeletImage and proxyImage are the latest that were read.
 	kubeletImage, proxyImage atomic.Value
+	exits                    exitLog
 }
 
 // observeLink gives a kept connection or makes one. fresh says that it was made now.

@@ -70,7 +70,10 @@ type Observation struct {
 	Disks            []Disk
 	// Discovery is what cluster discovery lists: it lags up to 30 minutes. Nil when not read.
 	Discovery []DiscoveredMember
-	// NodeReady is the readiness of the machine's Kubernetes Node, as the machine reports it.
+	// Volumes are those that the active config declares.
+	Volumes []Volume
+	// NodeReady is the readiness of the machine's Kubernetes Node, as the machine reports it. A
+	// machine that has lost the API keeps its last value.
 	NodeReady Fact
 	// Unschedulable is whether that Node is cordoned.
 	Unschedulable Fact

@@ -69,6 +69,7 @@ func (l *look) dependent(ctx context.Context) {
 	defer cancel()
 	l.unattendedInstall(ctx)
 	l.installation(ctx)
+	l.volumes(ctx)
 	l.kubelet(ctx)
 	l.servingCertificate(ctx)
 	l.controlPlane(ctx)

@@ -48,7 +48,12 @@ func (l *look) controlPlane(ctx context.Context) {
 			return nil, err
 		}
 		pods := expectedPods(active)
-		err = l.readStaticPods(ctx, admin, pods)
+		if err = l.readStaticPods(ctx, admin, pods); err == nil {
+			containers, _ := l.session.containers(ctx) // Without the list, the statuses count as they are.
+			for n := range pods {
+				l.cache().exits.correct(&pods[n], containers)
+			}
+		}
 		return func(o *Observation) { o.StaticPods = pods }, err
 	})
 	l.observation.APIServer = Readyz{Ready: No, Detail: "not checked, because etcd is not healthy"}
