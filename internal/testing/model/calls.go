@@ -93,7 +93,7 @@ func (s *Session) Reset(ctx context.Context, request talos.ResetRequest) error {
 func (s *Session) RestartService(ctx context.Context, id string) error {
 	return s.change(ctx, Call{Method: "ServiceRestart", Action: "restart-service", Note: id}, func(m *Machine) (func(), error) {
 		if id == "kubelet" {
-			return func() { m.KubeletStarted = m.now() }, nil
+			return func() { m.KubeletStarted = m.now(); m.deletePodStatuses() }, nil
 		}
 		if _, exists := m.ExtraServices[id]; exists {
 			return func() { m.ExtraServices[id] = m.now() }, nil

@@ -26,6 +26,14 @@ type Cluster struct {
 	NextID uint64
 	// KubernetesDown is the error that the Kubernetes API returns, or "".
 	KubernetesDown string
+	// DeadEndpoint is a host at which nothing serves the API.
+	DeadEndpoint string
+	// InstallCNIAfter is how long the API must have served before a cluster without Flannel has a CNI.
+	InstallCNIAfter time.Duration
+	firstServed     time.Time
+	// vipQueue is the election for the virtual IP, and vips has every address that it was for.
+	vipQueue []candidate
+	vips     []string
 	// Synced has the spec of each object that a manifest sync applied. Syncs counts the syncs.
 	Synced map[string]string
 	Syncs  int
@@ -106,6 +114,7 @@ func (c *Cluster) Tick() {
 		m.StepAPIServer(c.now())
 	}
 	c.stepTrust()
+	c.electVIP()
 	c.Heartbeats()
 	c.Storage.tick(c)
 }

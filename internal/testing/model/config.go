@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -35,8 +36,12 @@ type Config struct {
 	apiServer               string
 	talosCAs, kubernetesCAs []string
 	// address is the static address, if any.
-	address  string
-	settings sync.Map // caches Has
+	address string
+	// vip is the virtual IP, if any.
+	vip        string
+	blackholes []netip.Prefix
+	volumes    []talos.Volume
+	settings   sync.Map // caches Has
 }
 
 var parsedConfigs sync.Map // Tests apply the same configs many times.
@@ -65,6 +70,15 @@ func ParseConfig(data []byte) (*Config, error) {
 			parsed.address = address.Address().Addr().String()
 		}
 	}
+	for _, vip := range talos.VirtualIPs(provider) {
+		parsed.vip = vip
+	}
+	for _, route := range provider.NetworkBlackholeRouteConfigs() {
+		if network, err := netip.ParsePrefix(route.Name()); err == nil {
+			parsed.blackholes = append(parsed.blackholes, network)
+		}
+	}
+	parsed.readVolumes()
 	parsedConfigs.Store(key, parsed)
 	return parsed, nil
 }

@@ -23,6 +23,8 @@ type Node struct {
 	Silent   bool
 
 	boot int // the boot that BootID was computed for
+	// reported is what the kubelet last wrote.
+	reported kube.Fact
 }
 
 // Served reports whether the Kubernetes API answers.
@@ -46,8 +48,11 @@ func (c *Cluster) Heartbeats() {
 	if !c.Served() {
 		return
 	}
+	if c.firstServed.IsZero() {
+		c.firstServed = c.now()
+	}
 	for _, m := range c.Machines {
-		running := m.Powered && m.Stage == StageRunning && !m.Partitioned &&
+		running := m.Powered && m.Stage == StageRunning && !m.cutOff() &&
 			!m.KubeletStarted.IsZero() && m.elapsed(DelayHeartbeat, m.KubeletStarted, 8*time.Second) && m.kubeletAuthenticated()
 		if running && m.Node == nil && !c.scripted {
 			m.Register()
@@ -62,30 +67,47 @@ func (c *Cluster) Heartbeats() {
 	}
 }
 
+// leasePeriod is how often a kubelet renews its lease.
+const leasePeriod = 10 * time.Second
+
 func (m *Machine) heartbeat() {
 	n := m.Node
 	if n.boot != m.Boot {
 		n.boot, n.BootID = m.Boot, m.BootID()
 	}
-	n.Ready, n.ReadyReason, n.Heartbeat = kube.Yes, n.NotReady, m.now().Add(m.ClockOffset)
+	if now := m.now().Add(m.ClockOffset); m.Cluster.scripted || now.Sub(n.Heartbeat).Abs() >= leasePeriod {
+		n.Heartbeat = now
+	}
+	n.Ready, n.ReadyReason = kube.Yes, n.NotReady
+	if c := m.Cluster; c.InstallCNIAfter > 0 && c.now().Sub(c.firstServed) < c.InstallCNIAfter {
+		n.ReadyReason = "KubeletNotReady: cni plugin not initialized"
+	}
 	if image := m.Active.Images.Kubelet; !strings.HasSuffix(image, n.KubeletVersion) && image != "" {
 		n.KubeletVersion = talos.ReleaseOf(image)
 	}
-	if n.NotReady != "" {
+	if n.ReadyReason != "" {
 		n.Ready = kube.No
 	}
+	n.reported = n.Ready
 	if !m.Cluster.scripted && !n.Unschedulable && n.Pods < 2 && Draw(m.Cluster.seed, "pods", m.UUID, m.now().Unix())%20 == 0 {
 		n.Pods++
 	}
 }
 
 // Kubernetes is a Client's access to the Kubernetes API. Its methods are those of kube.Client.
-type Kubernetes struct{ Client }
+type Kubernetes struct {
+	Client
+	// Servers are the addresses that it may use. Only a sole one is modelled, as the cluster endpoint.
+	Servers []string
+}
 
 func (k Kubernetes) call(ctx context.Context, what string, do func() error) error {
 	return k.request(ctx, nil, what, time.Minute, func() error {
 		if !k.Cluster.Served() {
 			return unavailable(cmp.Or(k.Cluster.KubernetesDown, "no API server is ready"))
+		}
+		if len(k.Servers) == 1 && !k.Cluster.EndpointServes(k.Servers[0]) {
+			return unavailable("connection refused")
 		}
 		if k.Bundle != nil && k.Cluster.find(func(m *Machine) bool { return m.Serves() && k.reaches(talos.AuthorityKubernetes, m.API.CAs) }) == nil {
 			return unavailable(errUnknownAuthority.Error())

@@ -96,6 +96,8 @@ type Machine struct {
 	Unmet string
 	// DataUnreadable hides whether the machine holds etcd data, until it reboots.
 	DataUnreadable bool
+	// DataDiskDead fails the declared volumes.
+	DataDiskDead bool
 	// Alarm is an etcd alarm raised by this member.
 	Alarm string
 	// ClockOffset shifts the kubelet's start time and heartbeats.

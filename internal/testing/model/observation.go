@@ -47,6 +47,13 @@ func (m *Machine) Observe() talos.Observation {
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
 		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)
 	}
+	if n := m.Node; n != nil && m.cutOff() && !m.Cluster.scripted {
+		// Talos keeps what it last saw in this boot.
+		o.NodeReady = fact(m.Stage == StageRunning && n.boot == m.Boot && n.reported == kube.Yes)
+	}
+	if o.Volumes = m.volumes(); m.Cluster.VIPHolder() == m {
+		o.Addresses = append(o.Addresses, m.Active.vip)
+	}
 	if m.ControlPlane() {
 		o.Etcd = m.observeEtcd()
 		m.observeAPIServer(&o)
