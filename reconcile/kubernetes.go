@@ -52,12 +52,18 @@ func (w *worker) kubernetes(desired Cluster) (Kubernetes, string) {
 
 // lookAtKubernetes asks the Kubernetes API what it says of the cluster's machines.
 func (w *worker) lookAtKubernetes(ctx context.Context, desired Cluster, in *core.Input) *KubernetesView {
-	view := &KubernetesView{Nodes: map[string]kube.Node{}, Drain: w.kube.drain, DrainOf: w.kube.drainOf}
 	api, problem := w.kubernetes(desired)
-	if problem != "" {
-		view.Problem = problem
-		return view
+	view := &KubernetesView{Nodes: map[string]kube.Node{}, Problem: problem}
+	if problem == "" {
+		view = w.readNodes(ctx, api, in)
 	}
+	view.Drain, view.DrainOf = w.kube.drain, w.kube.drainOf
+	return view
+}
+
+// readNodes reads the Nodes and matches them to the machines.
+func (w *worker) readNodes(ctx context.Context, api Kubernetes, in *core.Input) *KubernetesView {
+	view := &KubernetesView{Nodes: map[string]kube.Node{}}
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)

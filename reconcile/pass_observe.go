@@ -33,7 +33,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		return Plan{}, core.Input{}, err
 	}
 	plan := decide.Decide(in)
-	if plan.NeedKubernetes {
+	if plan.NeedKubernetes && in.Kubernetes == nil {
 		in.Kubernetes = w.lookAtKubernetes(ctx, desired, &in)
 		plan = decide.Decide(in)
 	}
@@ -99,6 +99,7 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 		in.Seen[name] = s
 	}
 	w.observePrevious(in)
+	in.SetOutside(w.observeOutside(ctx, desired, in))
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
 	w.agent.hideOpened(w.compare.identities)
 	w.noteCompared(desired, in)

@@ -254,6 +254,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.Synced = strings.Join(slices.DeleteFunc(strings.Fields(v.Deferred), func(field string) bool {
 		return !effect.Synced(c.cluster.Spec.Rollout.ManifestPolicy(), wanted.Config, field)
 	}), " ")
+	v.RestartsAPIServer = effect.MayRestartAPIServer(o.Active, wanted.Config)
 	v.EtcdChanges = core.IsControlPlane(m) && talos.VersionsOf(wanted.Config).Etcd != talos.VersionsOf(o.Active).Etcd
 	if image := talos.ImagesOf(wanted.Config).Installer; image != v.Images.Installer {
 		edited, err := talos.SetImage(o.Active, talos.Talos, image)

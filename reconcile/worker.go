@@ -64,11 +64,13 @@ type worker struct {
 
 	// kube is the way to the cluster's Kubernetes API, and what the last round of a drain left.
 	kube struct {
-		api     Kubernetes
-		servers []string
-		bundle  *talos.Bundle
-		drain   *kube.Drain
-		drainOf string
+		api      Kubernetes
+		servers  []string
+		bundle   *talos.Bundle
+		drain    *kube.Drain
+		drainOf  string
+		endpoint endpointProbe
+		leases   core.Leases
 	}
 
 	// opFiles are the operation files of the newest revision, inbox those given without Git. begun, taken and judged are what this

@@ -165,6 +165,10 @@ type MachineState struct {
 	StagedDigest string `json:"stagedDigest,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
+	// FailedVolumes are the declared volumes that failed while nothing was changing.
+	FailedVolumes []string `json:"failedVolumes,omitempty"`
+	// VIPMoves counts the attempts to take the virtual IP off the machine before its next change.
+	VIPMoves int `json:"vipMoves,omitempty"`
 	// Deferred are changes that are not in effect.
 	Deferred []DeferredChange `json:"deferred,omitempty"`
 	// Node is nil unless Ichor sets labels or taints for the machine.
@@ -267,6 +271,8 @@ type RolloutState struct {
 	WasReady bool   `json:"wasReady,omitempty"`
 	// Failing lists the components that failed before the change, separated by commas.
 	Failing string `json:"failing,omitempty"`
+	// Passed lists the outside checks that passed before a live change, separated by commas.
+	Passed string `json:"passed,omitempty"`
 	// Cause is the latest reason why the change, or the drain for it, was failing.
 	Cause string `json:"cause,omitempty"`
 	// DrainSettings are those with which the drain failed.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/statefile"
 )
@@ -24,6 +25,7 @@ func countOperationCall(s *statefile.State, a core.Action) {
 // the approval used, the bootstrap target, and the repair or rollout step.
 func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	s.Intent = &intent
+	steps.CountVIPMove(s, intent)
 	if a.Lock != "" && s.Lock == nil {
 		s.Lock = &statefile.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
 	}
@@ -73,7 +75,8 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 // newRollout starts a rollout on a machine, keeping earlier failures of the same config.
 func newRollout(s *statefile.State, a core.Action, phase string, intent statefile.Intent) *statefile.RolloutState {
 	r := &statefile.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
-		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"], Epoch: s.Writer.Epoch}
+		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"],
+		Passed: a.Facts["passed"], Epoch: s.Writer.Epoch}
 	if had := s.Rollout; had != nil && had.Machine == a.Machine && had.Digest == a.Digest {
 		r.Failures, r.WasReady, r.Failing = had.Failures, had.WasReady, had.Failing
 	}

@@ -22,6 +22,8 @@ var OwnResolvers = map[core.ActionKind]func(*core.Input, *statefile.State, state
 	core.ActRemoveMember: resolveRemoval,
 	core.ActReset:        resolveRepair,
 	core.ActReboot:       resolveOwnReboot,
+
+	core.ActRestartService: steps.ResolveVIPMove,
 }
 
 // resolveOwnReboot tells a rolling reboot from one that repairs a join.

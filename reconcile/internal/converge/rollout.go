@@ -263,8 +263,7 @@ func rollAgain(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted
 		says[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 		return nil
 	}
-	seen, _ := in.Observed(name)
-	return configAction(in, next, kindOf(state, seen), name, seen)
+	return change(in, next, wanted, state, name, says)
 }
 
 // again records an ineffective call and schedules a retry, up to maxFailures attempts.
@@ -318,9 +317,25 @@ func begin(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []s
 			says[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s", name, why)
 			return nil
 		}
-		return configAction(in, next, kindOf(states[name], seen), name, seen)
+		return change(in, next, wanted, states[name], name, says)
 	}
 	return nil
+}
+
+// change returns the call that changes a machine, after taking the virtual IP off it if necessary.
+func change(in *core.Input, next *statefile.State, wanted []string, state configState, name string, says map[string]core.Verdict) *core.Action {
+	seen, _ := in.Observed(name)
+	kind := kindOf(state, seen)
+	if kind == core.ActTry && seen.Config.RestartsAPIServer {
+		if move := steps.MoveVIP(in, next, wanted, name); move.Act != nil {
+			says[name] = core.Verdict{Reason: "RollingOut", Message: move.Act.Why}
+			return move.Act
+		} else if !move.Done() {
+			says[name] = core.Verdict{Reason: "RollingOut", Message: move.Wait}
+			return nil
+		}
+	}
+	return configAction(in, next, kind, name, seen)
 }
 
 // abandonedTry reports a try that outlived its rollout, as when the machine was paused briefly.
@@ -352,6 +367,9 @@ func configAction(in *core.Input, next *statefile.State, kind core.ActionKind, n
 	}
 	if failing := problemKeys(seen); failing != "" {
 		action.Facts["failing"] = failing
+	}
+	if passed := core.PassedChecks(in, name); passed != "" && kind == core.ActTry {
+		action.Facts["passed"] = passed
 	}
 	return action
 }

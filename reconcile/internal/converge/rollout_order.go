@@ -13,9 +13,10 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The order of a rollout. Changes without a reboot use only controlPlaneTurn and WorkerTurn.
+// The order of a rollout. Changes without a reboot use only controlPlaneTurn, vipTurn and WorkerTurn.
 const (
 	controlPlaneTurn = iota
+	vipTurn          // so that the virtual IP moves once, to a machine that has the change
 	leaderTurn       // last among the control planes, so that etcd holds one election
 	cordonedTurn     // already unavailable, so every other worker may be waiting for it
 	WorkerTurn
@@ -38,6 +39,8 @@ func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
 		return agentTurn
 	case reboots && seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader:
 		return leaderTurn
+	case core.HeldVIP(seen) != "":
+		return vipTurn
 	case core.IsControlPlane(m):
 		return controlPlaneTurn
 	case reboots && seen.Unschedulable == talos.Yes:

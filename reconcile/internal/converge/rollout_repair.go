@@ -20,7 +20,7 @@ func noWorseAfterReboot(r *statefile.RolloutState, seen core.Seen) bool {
 		before = append(before, component)
 	}
 	isNew := func(p health.Problem) bool { return !slices.Contains(before, p.Component) }
-	return slices.Contains(before, health.Boot) || !r.WasReady && !slices.ContainsFunc(health.Check(seen.Observation), isNew)
+	return slices.Contains(before, health.Boot) || !r.WasReady && !slices.ContainsFunc(core.Problems(seen), isNew)
 }
 
 // otherNeedsRepair reports whether a control plane other than name is failing and differs from Git.

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -18,11 +19,18 @@ func verifyTry(in *core.Input, next *statefile.State, m *schema.TalosMachine, se
 	limit := core.TryTimeout(in.Timing, core.IsControlPlane(m))
 	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
 	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && in.Elapsed(core.RolloutMoment(r), r.Since) >= limit/2
-	if why == "" || noWorse {
+	lost, blame := core.LostCheck(in, r)
+	if lost == "" && (why == "" || noWorse) {
 		return configAction(in, next, core.ActConfirm, name, seen)
 	}
-	if len(caused) > 0 {
+	why = cmp.Or(why, lost)
+	switch {
+	case len(caused) > 0:
 		r.Cause = caused.String()
+	case blame:
+		r.Cause = lost
+	case lost != "" && why == lost:
+		r.Cause = "" // The try is repeated, with the checks that pass then.
 	}
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
 	if apiServerCrashes(r, seen) && r.From == next.Machines[name].ConfigDigest && startRollback(next, r.Cause) {
@@ -35,7 +43,7 @@ func verifyTry(in *core.Input, next *statefile.State, m *schema.TalosMachine, se
 // problemKeys lists a machine's problems in the form of RolloutState.Failing.
 func problemKeys(seen core.Seen) string {
 	var keys []string
-	for _, problem := range health.Check(seen.Observation) {
+	for _, problem := range core.Problems(seen) {
 		keys = append(keys, problem.Key())
 	}
 	return strings.Join(keys, ",")
@@ -45,7 +53,7 @@ func problemKeys(seen core.Seen) string {
 // that the change reconfigured always counts.
 func newProblems(r *statefile.RolloutState, seen core.Seen) health.Problems {
 	before := strings.Split(r.Failing, ",")
-	return slices.DeleteFunc(health.Check(seen.Observation), func(p health.Problem) bool {
+	return slices.DeleteFunc(core.Problems(seen), func(p health.Problem) bool {
 		return slices.Contains(before, p.Key())
 	})
 }
@@ -53,7 +61,7 @@ func newProblems(r *statefile.RolloutState, seen core.Seen) health.Problems {
 // apiServerCrashes reports a failure that is not worth waiting out. Other components do not
 // qualify: they exit whenever their API server restarts.
 func apiServerCrashes(r *statefile.RolloutState, seen core.Seen) bool {
-	return r.WasReady && slices.ContainsFunc(health.Check(seen.Observation), func(p health.Problem) bool {
+	return r.WasReady && slices.ContainsFunc(core.Problems(seen), func(p health.Problem) bool {
 		return p.Component == health.APIServer && p.CrashLoop
 	})
 }

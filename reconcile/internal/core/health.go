@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/health"
@@ -11,18 +12,24 @@ import (
 
 // RunsReady reports whether every component is ready in this observation. Use it to decide what is
 // available now. To report success, use Unhealthy, which also requires the quiet period.
-func RunsReady(seen Seen) bool { return len(health.Check(seen.Observation)) == 0 }
+func RunsReady(seen Seen) bool { return len(Problems(seen)) == 0 }
 
 // Unhealthy returns why a machine is not healthy, or "" if it is.
 func Unhealthy(in *Input, s *statefile.State, name string) string {
 	seen, _ := in.Observed(name)
-	if problems := health.Check(seen.Observation); len(problems) > 0 {
+	if problems := Problems(seen); len(problems) > 0 {
 		return problems.String()
 	}
-	if memory := s.Machines[name]; memory != nil && memory.Unhealthy != nil {
-		return fmt.Sprintf("its components are ready and must stay ready for %s", in.Timing.Quiet)
+	memory := s.Machines[name]
+	if memory == nil || memory.Unhealthy == nil {
+		return ""
 	}
-	return ""
+	if since := memory.Unhealthy.QuietSince; !since.IsZero() {
+		if quiet := in.Elapsed(quietMoment(name), since); quiet >= in.Timing.Quiet && !leaseRenewed(in, seen, quiet) {
+			return leaseNotRenewed
+		}
+	}
+	return fmt.Sprintf("its components are ready and must stay ready for %s", in.Timing.Quiet)
 }
 
 // TrackHealth advances a machine's quiet period. It must run before the boot ID is recorded.
@@ -55,7 +62,7 @@ func TrackHealth(in *Input, name string, memory *statefile.MachineState) {
 		record.QuietSince, record.Instance = in.Timestamp(), instance
 	}
 	memory.Unhealthy = &record
-	if ready && in.Elapsed(quietMoment(name), record.QuietSince) >= in.Timing.Quiet {
+	if quiet := in.Elapsed(quietMoment(name), record.QuietSince); ready && quiet >= in.Timing.Quiet && leaseRenewed(in, seen, quiet) {
 		memory.Unhealthy = nil
 	}
 }
@@ -95,12 +102,12 @@ func NeedsRepair(in *Input, s *statefile.State, name string) bool {
 
 // OtherAPIServerDown returns why the API server on name must not be interrupted, or "".
 func OtherAPIServerDown(in *Input, s *statefile.State, controlPlanes []string, name string) string {
-	if seen, _ := in.Observed(name); health.Check(seen.Observation).Has(health.APIServer) {
+	if seen, _ := in.Observed(name); Problems(seen).Has(health.APIServer) {
 		return ""
 	}
 	for _, other := range controlPlanes {
 		seen, _ := in.Observed(other)
-		problems := health.Check(seen.Observation)
+		problems := Problems(seen)
 		switch why := Unhealthy(in, s, other); {
 		case other == name || why == "":
 		case problems.Has(health.APIServer):
@@ -117,10 +124,12 @@ func InspectHint(in *Input, name string) string {
 	seen, _ := in.Observed(name)
 	talosctl := "talosctl -n " + in.Cluster.Machine(name).Spec.Host()
 	command := talosctl + " dmesg"
-	if problems := health.Check(seen.Observation); len(problems) > 0 {
+	if problems := Problems(seen); len(problems) > 0 {
 		switch first := problems[0]; {
 		case first.Component == health.Etcd || first.Component == health.Kubelet:
 			command = talosctl + " logs " + first.Component
+		case strings.HasPrefix(first.Component, volumePrefix):
+			command = talosctl + " get volumestatus " + strings.TrimPrefix(first.Component, volumePrefix) + " -o yaml"
 		case first.Revision != "":
 			command = talosctl + " containers -k"
 		case first.Component == health.Node:

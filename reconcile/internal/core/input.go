@@ -41,6 +41,7 @@ type Seen struct {
 	Config ConfigView
 	// Previous compares the machine with the config that it is being rolled back to.
 	Previous *ConfigView
+	outside  outsideView
 }
 
 // ConfigView compares a machine's configs with the desired one. Digests are the hex SHA-256 of the
@@ -61,6 +62,8 @@ type ConfigView struct {
 	Deferred string
 	// Synced lists those of them that a manifest sync brings into effect.
 	Synced string
+	// RestartsAPIServer is set if the change can restart the machine's API server.
+	RestartsAPIServer bool
 	// EtcdChanges is set if the desired config has another etcd version.
 	EtcdChanges bool
 	// Unsafe is why the desired config must not be applied to this machine.
@@ -104,6 +107,7 @@ type Input struct {
 	// Kubernetes is nil if the Kubernetes API was not queried in this pass.
 	Kubernetes     *KubernetesView
 	wantKubernetes bool
+	outside        *Outside
 	Gates          Gates
 	NextBundle     NextBundle
 	// Operations is nil if the decision should ignore signed operations.

@@ -102,6 +102,7 @@ func foreignLock(d *steps.Decision) bool {
 func recordObservations(d *steps.Decision) {
 	d.Next.AgentOn = agentOn(d)
 	for name, memory := range d.Next.Machines {
+		memory.FailedVolumes = core.ToleratedVolumes(d.In, name)
 		core.TrackHealth(d.In, name, memory)
 		if m := d.In.Cluster.Machine(name); m != nil {
 			updateConditions(d, m, memory)
@@ -111,6 +112,9 @@ func recordObservations(d *steps.Decision) {
 			continue
 		}
 		converge.FollowStaged(memory, seen.Config)
+		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && core.HeldVIP(seen) == "" {
+			memory.VIPMoves = 0
+		}
 		versions := talos.VersionsOf(seen.Active)
 		kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 		keep(&memory.Kubernetes, kubernetes)

@@ -95,6 +95,9 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	case !bootstrapped:
 		return core.Verdict{Reason: "NotBootstrapped", Message: "etcd is not bootstrapped yet"}
 	}
+	if v := endpointVerdict(d); !v.None() {
+		return v
+	}
 	if list := ops.PausedOperations(d.Next); len(list) > 0 {
 		return core.Verdict{Reason: "OperationPaused", Message: strings.Join(list, "; ") + "; run 'ichor run-op resume NAME' or 'ichor run-op cancel NAME'"}
 	}
@@ -104,7 +107,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	if !d.Manifests.None() {
 		return d.Manifests
 	}
-	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + statusSuffix(d)}
+	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + caveats(d.Next.Machines) + statusSuffix(d)}
 }
 
 // readySummary claims that the machines match Git only if every change is in effect.

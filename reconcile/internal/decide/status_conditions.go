@@ -62,6 +62,10 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
 	}
 	set(conditionReadyzUnreachable, blocked)
+	node, endpoint, volumes := outsideConditions(d, m, seen)
+	set(conditionNodeUnchecked, node)
+	set(conditionEndpointUnreachable, endpoint)
+	set(conditionVolumeNotReady, volumes...)
 	if _, registered := core.NodeOf(d.In, m.Metadata.Name); registered || seen.UUID == "" {
 		set(conditionStaleNode, staleNodes(d.In.Kubernetes, seen.UUID)...)
 	} else if core.FindCondition(memory, conditionStaleNode) != nil {

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -115,6 +116,9 @@ func (w *clusterModel) apply(a core.Action) {
 	case core.ActEvict:
 		w.drained = a.Drain
 		return
+	case core.ActRestartService:
+		w.moveVIP(a.Machine, a.Facts[steps.FactVIP])
+		return
 	}
 	s := w.seen[a.Machine]
 	if a.Image != "" {
@@ -150,6 +154,19 @@ func (w *clusterModel) apply(a core.Action) {
 	}
 	w.seen[a.Machine] = s
 	w.spread()
+}
+
+// moveVIP gives a virtual IP to the first other candidate.
+func (w *clusterModel) moveVIP(from, vip string) {
+	for _, name := range w.etcds {
+		if to := w.seen[name]; name != from && core.MayHold(to, vip) {
+			holder := w.seen[from]
+			holder.Addresses = slices.DeleteFunc(slices.Clone(holder.Addresses), func(a string) bool { return a == vip })
+			to.Addresses = append(slices.Clone(to.Addresses), vip)
+			w.seen[from], w.seen[name] = holder, to
+			return
+		}
+	}
 }
 
 // schedulable updates a machine's observation to match its cordon.

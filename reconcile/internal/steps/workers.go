@@ -51,6 +51,6 @@ func TooManyWorkersDown(in *core.Input, next *statefile.State, name string, drai
 // acceptsPods reports whether a machine runs and accepts pods, whatever else fails on it.
 func acceptsPods(in *core.Input, name string) bool {
 	seen, ok := in.Observed(name)
-	problems := health.Check(seen.Observation)
+	problems := core.Problems(seen)
 	return ok && seen.Unschedulable != talos.Yes && !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)
 }

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -15,7 +16,7 @@ import (
 // kubernetesQueue returns the remaining steps in order. open is false once no machine, not even a
 // paused one, can be behind.
 func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
-	machines := d.InOrder()
+	machines := holdersLast(d)
 	for _, c := range components {
 		for _, m := range machines {
 			name := m.Metadata.Name
@@ -39,6 +40,22 @@ func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
 		}
 	}
 	return laggardsFirst(d, queue), open
+}
+
+// holdersLast orders the machines so that a virtual IP moves once, to an upgraded control plane.
+func holdersLast(d *steps.Decision) []*schema.TalosMachine {
+	var controlPlanes, holders, workers []*schema.TalosMachine
+	for _, m := range d.InOrder() {
+		switch seen, _ := d.In.Observed(m.Metadata.Name); {
+		case !core.IsControlPlane(m):
+			workers = append(workers, m)
+		case core.HeldVIP(seen) != "":
+			holders = append(holders, m)
+		default:
+			controlPlanes = append(controlPlanes, m)
+		}
+	}
+	return slices.Concat(controlPlanes, holders, workers)
 }
 
 // kubernetesObjection returns why the queue must not start, however long it waits.
@@ -94,6 +111,11 @@ func startKubernetes(d *steps.Decision, queue []change) Result {
 	if u.Done == 0 && next.component == talos.APIServer {
 		if r := snapshot(d, stageKubernetes); !r.None() {
 			return r
+		}
+	}
+	if next.component == talos.APIServer || next.component == talos.Scheduler { // Both restart the API server.
+		if move := steps.MoveVIP(d.In, d.Next, d.Wanted, next.machine); move.Act != nil {
+			return sending(move.Act)
 		}
 	}
 	seen, _ := d.In.Observed(next.machine)

@@ -1,0 +1,156 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Outside is a cluster as a client of its Kubernetes API sees it. A machine's own report is not
+// enough: one that has lost the API keeps showing its Node as Ready.
+type Outside struct {
+	// Nodes has a Problem if the API could not be read.
+	Nodes *KubernetesView
+	// Renewed bounds, by Node UID, how long ago each kubelet renewed its lease.
+	Renewed map[string]time.Duration
+	// EndpointProblem is why spec.endpoint does not answer, or "". EndpointDown reports that it
+	// has answered this agent before, so that a missing route is not the explanation.
+	EndpointProblem string
+	EndpointDown    bool
+}
+
+// outsideView is what a machine's observation gains from [Input.SetOutside].
+type outsideView struct {
+	problems health.Problems
+	// read is set if its Node was read, and reporting if the kubelet still updates it.
+	read, reporting bool
+	// unread is why its Node was not read, if it should have one.
+	unread string
+	// renewed is at least the age of its lease, if leased is set.
+	leased  bool
+	renewed time.Duration
+}
+
+// The checks that a change must not break. The names are stored.
+const (
+	checkNode     = "node"
+	checkReadyz   = "readyz"
+	checkEndpoint = "endpoint"
+)
+
+// longestLease is the longest nodeLeaseDurationSeconds whose renewals, at a quarter of it, fit into a try.
+const longestLease = 120
+
+// SetOutside adds the Nodes and the declared volumes to the health of the observed machines.
+func (in *Input) SetOutside(o *Outside) {
+	in.outside = o
+	for name := range in.Seen {
+		seen, ok := in.Observed(name)
+		if !ok || seen.Mode != talos.ModeConfigured {
+			continue
+		}
+		if o != nil && seen.Active != nil && seen.Active.Machine() != nil && !seen.Active.K8sNodeConfig().SkipNodeRegistration() {
+			seen.addNode(o, name)
+		}
+		seen.outside.problems = append(seen.outside.problems, volumeProblems(in, name, seen)...)
+		in.Seen[name] = seen
+	}
+}
+
+// Outside returns nil if the cluster was not observed from outside, as in a forecast.
+func (in *Input) Outside() *Outside { return in.outside }
+
+func (s *Seen) addNode(o *Outside, name string) {
+	node, found := o.Nodes.Nodes[name]
+	problem := ""
+	switch {
+	case o.Nodes.Problem != "":
+		s.outside.unread = "the agent cannot read the Kubernetes API"
+	case !found && (o.Nodes.Doubts[name] != "" || len(o.Nodes.Strangers) > 0):
+		s.outside.unread = "no Kubernetes Node matches the machine's UUID and name"
+	case !found:
+		problem = "it has no Node in Kubernetes"
+	case node.Ready != kube.Yes:
+		problem = fmt.Sprintf("its Kubernetes Node is not Ready (%s)", cmp.Or(node.ReadyReason, "no reason given"))
+	}
+	if s.outside.read = found; found {
+		seconds, _ := s.Active.K8sKubeletConfig().ExtraConfig()["nodeLeaseDurationSeconds"].(int)
+		s.outside.reporting = node.Ready != kube.Unknown
+		s.outside.leased, s.outside.renewed = seconds <= longestLease, o.Renewed[node.UID]
+	}
+	if problem != "" {
+		s.NodeReady, s.outside.problems = talos.No, health.Problems{{Component: health.Node, Message: problem}}
+	}
+}
+
+// Problems returns what fails on a machine, by its own report and from outside.
+func Problems(seen Seen) health.Problems {
+	problems := health.Check(seen.Observation)
+	for _, outside := range seen.outside.problems {
+		if n := slices.IndexFunc(problems, func(p health.Problem) bool { return p.Component == outside.Component }); n >= 0 {
+			problems[n] = outside // Kubernetes gives the reason.
+		} else {
+			problems = append(problems, outside)
+		}
+	}
+	return problems
+}
+
+// NodeUnchecked returns why a machine's Node could not be read from Kubernetes, or "".
+func NodeUnchecked(seen Seen) string { return seen.outside.unread }
+
+// leaseRenewed reports whether a machine's kubelet has reached the API since a change that is age
+// old. A renewal in the first moments does not count, because the change may not have been in effect.
+func leaseRenewed(in *Input, seen Seen, age time.Duration) bool {
+	return !seen.outside.leased || seen.outside.renewed <= age-in.Timing.Quiet/2
+}
+
+const leaseNotRenewed = "its kubelet has not renewed its Node's lease since the change"
+
+// PassedChecks lists the outside checks that a machine passes now, in the form of RolloutState.Passed.
+func PassedChecks(in *Input, name string) string {
+	if in.outside == nil {
+		return ""
+	}
+	seen, _ := in.Observed(name)
+	var passed []string
+	if seen.outside.reporting {
+		passed = append(passed, checkNode)
+	}
+	if seen.APIServer.Ready == talos.Yes {
+		passed = append(passed, checkReadyz)
+	}
+	if IsControlPlane(in.Cluster.Machine(name)) && in.outside.EndpointProblem == "" {
+		passed = append(passed, checkEndpoint)
+	}
+	return strings.Join(passed, ",")
+}
+
+// LostCheck describes a check that passed before a rollout's change and does not pass now, or
+// returns "". blame is false if the change need not be the cause.
+func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
+	if in.outside == nil {
+		return "", false
+	}
+	seen, _ := in.Observed(r.Machine)
+	passed, age := strings.Split(r.Passed, ","), in.Elapsed(RolloutMoment(r), r.Since)
+	switch {
+	case slices.Contains(passed, checkReadyz) && seen.APIServer.Blocked:
+		return "the agent can no longer connect to its API server; a firewall rule must allow the agent's address", true
+	case slices.Contains(passed, checkEndpoint) && in.outside.EndpointProblem != "":
+		return fmt.Sprintf("the cluster endpoint %s no longer answers", in.Cluster.Object.Spec.Endpoint), true
+	case !slices.Contains(passed, checkNode):
+	case seen.outside.unread != "":
+		return "its Node cannot be checked, because " + seen.outside.unread, false
+	case seen.outside.read && (!seen.outside.reporting || !leaseRenewed(in, seen, age)):
+		return leaseNotRenewed, age >= in.Timing.Quiet
+	}
+	return "", false
+}

@@ -1,0 +1,76 @@
+package steps
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Talos leaves a virtual IP on a machine whose API server restarts, which takes the cluster
+// endpoint down for a minute. It has no call to move one, but the holder resigns when its API
+// server's pod status is deleted, and a kubelet restart does that without stopping any container.
+
+// maxVIPMoves bounds the attempts before one change. The change then goes ahead, because it may be
+// a correction.
+const maxVIPMoves = 3
+
+// FactVIP marks the intent of a move, and holds the address.
+const FactVIP = "vip"
+
+// MoveVIP takes the virtual IP off a machine whose API server is about to restart. It is done at
+// once if there is nothing to gain.
+func MoveVIP(in *core.Input, next *statefile.State, controlPlanes []string, name string) Progress {
+	seen, _ := in.Observed(name)
+	moves, vip := next.Machines[name].VIPMoves, core.HeldVIP(seen)
+	if problems := core.Problems(seen); moves > 0 && len(problems) > 0 && !core.NeedsRepair(in, next, name) {
+		// A change is verified less strictly on a machine that was not ready before it.
+		return Progress{Wait: fmt.Sprintf("%s is recovering from the kubelet restart that moves the virtual IP: %s", name, problems)}
+	}
+	hasStatus := slices.ContainsFunc(seen.StaticPods, func(pod talos.StaticPod) bool {
+		return pod.Name == health.APIServer && !pod.Started.IsZero()
+	})
+	hasSuccessor := vip != "" && slices.ContainsFunc(controlPlanes, func(other string) bool {
+		candidate, ok := in.Observed(other)
+		problems := core.Problems(candidate)
+		return other != name && ok && core.MayHold(candidate, vip) && !problems.Has(health.APIServer) && !problems.Has(health.Etcd) && !problems.Has(health.Boot)
+	})
+	if !hasSuccessor || !hasStatus || moves >= maxVIPMoves {
+		return Progress{}
+	}
+	action := &core.Action{
+		Kind: core.ActRestartService, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: moves + 1, Service: health.Kubelet,
+		Facts: map[string]string{"started": core.StartedFact(seen.Services, health.Kubelet), "service": health.Kubelet, FactVIP: vip},
+		Why:   fmt.Sprintf("moving the virtual IP %s off %s before its API server restarts, by restarting its kubelet", vip, name),
+	}
+	if next.Lock != nil {
+		action.Lock = next.Lock.Holder
+	}
+	return Progress{Act: action}
+}
+
+// CountVIPMove updates a machine's count of moves for a new intent. The next change starts again.
+func CountVIPMove(s *statefile.State, intent statefile.Intent) {
+	if memory := s.Machines[intent.Machine]; memory != nil && intent.Facts[FactVIP] != "" {
+		memory.VIPMoves++
+	} else if memory != nil {
+		memory.VIPMoves = 0
+	}
+}
+
+// ResolveVIPMove waits until another machine holds the address.
+func ResolveVIPMove(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (Resolution, string) {
+	vip := intent.Facts[FactVIP]
+	for _, name := range core.ControlPlaneNames(in) {
+		if seen, _ := in.Observed(name); name != intent.Machine && slices.Contains(seen.Addresses, vip) {
+			return ResolveDone, fmt.Sprintf("%s holds the virtual IP %s", name, vip)
+		}
+	}
+	if Elapsed(in, next, intent, in.Timing.Patience/2) {
+		return ResolveTimedOut, fmt.Sprintf("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip)
+	}
+	return ResolveWait, fmt.Sprintf("waiting for another control plane to take the virtual IP %s", vip)
+}

@@ -1,0 +1,94 @@
+package reconcile
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+const (
+	// endpointTimeout bounds a probe of the cluster endpoint.
+	endpointTimeout = 5 * time.Second
+	// An endpoint that has never answered, and took longer than slowFailure to fail, is probed
+	// only once per unroutedRetry: without a route, every pass would wait for it.
+	slowFailure, unroutedRetry = time.Second, time.Minute
+)
+
+// endpointProbe checks one value of spec.endpoint.
+type endpointProbe struct {
+	url    string
+	bundle *talos.Bundle
+	api    Kubernetes
+
+	problem string
+	// answered is set once the endpoint has answered this process.
+	answered bool
+	// failing is when the current failure began, and probed when the last probe ended.
+	failing, probed statefile.Instant
+	slow            bool
+}
+
+// observeOutside reads the Nodes and probes the endpoint. It returns nil before the bootstrap, and
+// for an agent without a Kubernetes client.
+func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.Input) *core.Outside {
+	direct, configured := false, false
+	for _, seen := range in.Seen {
+		direct, configured = direct || seen.APIServer.Ready == talos.Yes, configured || seen.Mode == talos.ModeConfigured
+	}
+	if w.agent.config.OpenKubernetes == nil || in.State.Bootstrap == nil || !configured {
+		return nil
+	}
+	began := w.agent.clocks.Now()
+	var probe sync.WaitGroup
+	probe.Go(func() { w.probeEndpoint(ctx, desired.Object.Spec.Endpoint) })
+	// Servers that are known to be down or blocked are not asked, so that they delay no correction.
+	nodes := &KubernetesView{Problem: "no API server answers"}
+	if direct {
+		nodes = w.lookAtKubernetes(ctx, desired, in)
+		in.Kubernetes = nodes
+	}
+	probe.Wait()
+	e := &w.kube.endpoint
+	if !direct && e.problem == "" {
+		nodes = w.readNodes(ctx, e.api, in)
+	}
+	now := w.agent.clocks.Now()
+	return &core.Outside{
+		Nodes: nodes, Renewed: w.kube.leases.Update(nodes, began, now), EndpointProblem: e.problem,
+		EndpointDown: e.problem != "" && e.answered && now.Passed(e.failing) >= w.agent.timing.Quiet,
+	}
+}
+
+// probeEndpoint makes a read through the endpoint that only a working API server can answer.
+func (w *worker) probeEndpoint(ctx context.Context, url string) {
+	e, began := &w.kube.endpoint, w.agent.clocks.Now()
+	if e.url != url {
+		*e = endpointProbe{url: url}
+	}
+	if !e.answered && e.slow && began.Passed(e.probed) < unroutedRetry {
+		return
+	}
+	var err error
+	if e.api == nil || e.bundle != w.bundle {
+		e.api, err = w.agent.config.OpenKubernetes(w.bundle, []string{url})
+		e.bundle = w.bundle
+	}
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, endpointTimeout)
+		defer cancel()
+		_, err = e.api.Revision(ctx)
+	}
+	e.probed = w.agent.clocks.Now()
+	if err == nil {
+		e.problem, e.answered = "", true
+		return
+	}
+	if e.problem == "" {
+		e.failing = began
+	}
+	e.problem, e.slow = w.agent.scrubber.Text(err.Error()), e.probed.Passed(began) > slowFailure
+}
