@@ -45,6 +45,8 @@ type wantedCluster struct {
 	contract  string
 	keepLast  int // zero for keptSnapshots
 	rotations rotations
+	// reference is set by makeReference.
+	reference bool
 }
 
 // backupName is what each cluster's backup is called.
@@ -64,7 +66,7 @@ func (c *wantedCluster) settings() map[string]string {
 	if c.live > 0 {
 		s["vm.max_map_count"] = fmt.Sprint(c.live)
 	}
-	if c.spoiled != "" && c.spoiled != model.FlagStopsAPIServer {
+	if c.spoiled == model.SettingRefused || c.spoiled == model.SettingLocksOut {
 		s[c.spoiled] = "1"
 	}
 	return s
@@ -84,6 +86,13 @@ func (c *wantedCluster) patch() string {
 
 // controlPlanePatch restarts the API servers at every second live change.
 func (c *wantedCluster) controlPlanePatch() string {
+	if c.reference {
+		args := fmt.Sprintf("event-ttl: %dh", 1+c.live/2)
+		if c.spoiled == model.FlagStopsAPIServer {
+			args += ", " + model.FlagStopsAPIServer + ": x"
+		}
+		return apiServerDocument(args)
+	}
 	text := fmt.Sprintf("cluster:\n  apiServer:\n    extraArgs:\n      event-ttl: %dh\n", 1+c.live/2)
 	if c.spoiled == model.FlagStopsAPIServer {
 		text += "      " + model.FlagStopsAPIServer + ": x\n"
@@ -107,6 +116,9 @@ func (f *fleet) files() map[string]string {
     all: [{file: all.yaml}]
     controlPlane: [{file: controlplane.yaml}]
 `, strings.TrimSuffix(c.reboots+", "+c.rollout, ", "))
+		if c.reference {
+			c.referenceFiles(files, folder)
+		}
 		if c.backups {
 			files[folder+"backup.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosEtcdBackup

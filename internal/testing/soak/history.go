@@ -150,6 +150,9 @@ func (r *run) pushSpoiled() bool {
 	if r.w.draw("spoiled", r.steps)%3 == 0 {
 		c.spoiled = model.FlagStopsAPIServer
 	}
+	if n := r.w.draw("spoiled reference", r.steps) % 4; c.reference && n < 2 {
+		c.spoiled = []string{spoilsRoute, spoilsVolume}[n]
+	}
 	r.push("spoiled: " + c.spoiled + " on " + c.c.Name)
 	c.spoiled = ""
 	return true

@@ -31,7 +31,7 @@ func (r *run) pushRevert() bool { return r.moveVersions(-1) }
 func (r *run) moveVersions(by int) bool {
 	c := r.aCluster()
 	n := slices.Index(upgradePath, c.declared()) + by
-	if n < 0 || n >= len(upgradePath) {
+	if n < 0 || n >= len(upgradePath) || n == 0 && c.reference { // Its contract needs Talos 1.14.
 		return false
 	}
 	c.versions = upgradePath[n]

@@ -1,8 +1,12 @@
 package soak
 
 import (
+	"slices"
+
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
 )
 
 // sighting is one process's view of one machine.
@@ -15,6 +19,10 @@ type sighting struct {
 // called at each observation with the agent's report, so it also sees passes that write nothing.
 func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report) {
 	key, why := sighting{p, m}, m.NotReady()
+	byNode := why == "" && m.Node != nil && m.Node.Ready != kube.Yes
+	if byNode {
+		why = "its Node is not Ready"
+	}
 	if why == "" {
 		delete(o.notReadyAt, key)
 		return
@@ -31,8 +39,12 @@ func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report
 		if !known || c.Passes.Count < first+2 || c.Blocked || c.State == nil {
 			return
 		}
-		if said := c.State.Machines[m.Name]; said != nil && said.Ready.Status {
+		if said := c.State.Machines[m.Name]; said != nil && said.Ready.Status && !(byNode && hasCondition(c.State, m.Name, "NodeUnchecked")) {
 			o.breach("%s reports %s/%s Ready after a fresh observation, and %s", p.id, m.Cluster.Name, m.Name, why)
 		}
 	}
+}
+
+func hasCondition(state *statefile.State, machine, kind string) bool {
+	return slices.ContainsFunc(state.Machines[machine].Conditions, func(c statefile.Condition) bool { return c.Type == kind })
 }

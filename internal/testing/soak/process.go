@@ -292,8 +292,8 @@ func (p *process) config() reconcile.Config {
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
 			return nodesOf[reconcile.Session](route{p: p, c: w.clusterOf(bundle), bundle: bundle})
 		},
-		OpenKubernetes: func(bundle *talos.Bundle, _ []string) (reconcile.Kubernetes, error) {
-			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle), bundle: bundle}.client()}, nil
+		OpenKubernetes: func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
+			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle), bundle: bundle}.client(), Servers: servers}, nil
 		},
 		Backups: p.backups(), NodeName: h.nodeName(),
 		Inbox: func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, false, nil },

@@ -57,6 +57,8 @@ type run struct {
 	frozen bool
 	// hosted: agents live on control planes.
 	hosted bool
+	// reference: the first cluster has the shape of the reference cluster.
+	reference bool
 	// events and enough are those of [Options].
 	events []event
 	enough func([]string) bool
@@ -74,6 +76,8 @@ type Options struct {
 	Restores, Frozen, Hosted bool
 	// Slow makes the machines ten times slower, and spreads the events over ten times as long.
 	Slow bool
+	// Reference forces the shape of the reference cluster, which a third of the seeds have.
+	Reference bool
 	sabotage
 	// events are what the history is made of instead of the usual ones; enough ends it early, before anything converges.
 	events []event
@@ -93,6 +97,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	r := newRun(seed, keys)
 	r.events, r.enough, r.w.sabotage = options.events, options.enough, options.sabotage
 	r.hosted = options.Hosted || r.w.draw("hosted")%5 == 0
+	r.reference = options.Reference || options.events == nil && r.w.draw("reference")%3 == 0
 	r.frozen = options.Frozen || r.w.draw("frozen")%5 == 0
 	if options.Restores || r.w.draw("backups")%3 == 0 {
 		dir, err := os.MkdirTemp("", "soak-spools-")
@@ -192,6 +197,10 @@ func (r *run) build() {
 			r.want(want, fmt.Sprintf("w-%d", k+1), schema.RoleWorker, k < workers)
 		}
 		shape = append(shape, fmt.Sprintf("%s: %d control planes and %d workers", c.Name, want.count, workers))
+		if n == 0 && r.reference {
+			want.makeReference()
+			shape = append(shape, "like the reference cluster")
+		}
 		r.fleet.clusters = append(r.fleet.clusters, want)
 	}
 	for n := range agents {

@@ -17,14 +17,15 @@ import (
 )
 
 var (
-	seeds    = flag.Int("soak.seeds", 6, "how many histories of modelled machines are run")
-	first    = flag.Uint64("soak.first", 1, "the first seed")
-	only     = flag.String("soak.only", "", "let only these events of a history happen: their numbers, with commas between them")
-	restores = flag.Bool("soak.restores", false, "let every cluster have backups, and be restored from them")
-	frozen   = flag.Bool("soak.frozen", false, "let agents freeze often and long")
-	hosted   = flag.Bool("soak.hosted", false, "let agents live on control planes")
-	slow     = flag.Bool("soak.slow", false, "make the machines ten times slower")
-	verbose  = flag.Bool("soak.v", false, "print every history, and the agents' logs of one that failed")
+	seeds     = flag.Int("soak.seeds", 6, "how many histories of modelled machines are run")
+	first     = flag.Uint64("soak.first", 1, "the first seed")
+	only      = flag.String("soak.only", "", "let only these events of a history happen: their numbers, with commas between them")
+	restores  = flag.Bool("soak.restores", false, "let every cluster have backups, and be restored from them")
+	frozen    = flag.Bool("soak.frozen", false, "let agents freeze often and long")
+	hosted    = flag.Bool("soak.hosted", false, "let agents live on control planes")
+	reference = flag.Bool("soak.reference", false, "shape the first cluster like the reference cluster")
+	slow      = flag.Bool("soak.slow", false, "make the machines ten times slower")
+	verbose   = flag.Bool("soak.v", false, "print every history, and the agents' logs of one that failed")
 )
 
 // madeKeys are made once: to make them takes longer than many a history.
@@ -49,7 +50,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -69,6 +70,9 @@ func command(seed uint64, options Options) string {
 	}
 	if options.Hosted {
 		text += " HOSTED=1"
+	}
+	if options.Reference {
+		text += " REFERENCE=1"
 	}
 	if options.Slow {
 		text += " SLOW=1"
