@@ -13,32 +13,7 @@ import (
 	"ichor.maesh.dev/internal/testing/s3gateway"
 )
 
-// steps run in order on one cluster. Each one between the first and the last starts and ends with a
-// healthy cluster and a running agent.
-var steps = []struct {
-	name string
-	run  func(*cluster, *testing.T)
-}{
-	{"bring-up", (*cluster).bringUp},
-	{"good-change", (*cluster).goodChange},
-	{"bad-change-and-revert", (*cluster).badChange},
-	{"reboot", (*cluster).reboot},
-	{"backup", (*cluster).backup},
-	{"live-restore", (*cluster).liveRestore},
-	{"removal", (*cluster).removal},
-	{"total-loss", (*cluster).totalLoss},
-	{"wipe", (*cluster).tearDown},
-}
-
-var (
-	ichorFlag    = flag.String("ichor", "", "path of the ichor binary; the acceptance run is skipped without it")
-	nodesFlag    = flag.String("nodes", "", "addresses of three control planes and then the workers (default: simulated machines)")
-	diskFlag     = flag.String("install-disk", "/dev/sda", "disk to wipe and install Talos on")
-	initFlag     = flag.String("init-flags", "", "more flags for ichor init")
-	patchFlag    = flag.String("patch", "", "file with a Talos patch for all machines")
-	scaleFlag    = flag.Float64("time-scale", 1, "how many times faster than Talos the simulated machines run")
-	waitTimeFlag = flag.Duration("wait", 45*time.Minute, "limit of each command and each wait")
-)
+var flags = bindSettings(flag.CommandLine)
 
 // callTimeout bounds one check against the Talos or Kubernetes API.
 const callTimeout = 30 * time.Second
@@ -49,21 +24,27 @@ func TestMain(m *testing.M) {
 }
 
 func TestAcceptance(t *testing.T) {
-	if *ichorFlag == "" {
+	if flags.program == "" {
 		t.Skip("run `make test-talos`")
 	}
-	machines, err := parseNodes(*nodesFlag, *scaleFlag)
-	require.NoError(t, err)
-	c := newCluster(t)
-	if len(machines) == 0 {
-		c.useSimulator(t)
+	c := &cluster{settings: flags}
+	chosen, skipped, err := c.plan()
+	if err != nil {
+		t.Fatalf("%v; no machine was changed", err)
+	}
+	for _, why := range skipped {
+		t.Log("skipping " + why)
+	}
+	c.makeDirectory(t)
+	if c.simulated() {
+		c.useSimulator(t, chosen)
 	} else {
-		c.useMachines(t, machines)
+		c.useMachines(t, chosen)
 	}
 	c.startBucket(t)
-	c.connect(t)
+	c.connect(t, "")
 	defer c.stopAgent(t) // while its bucket is still served
-	for _, step := range steps {
+	for _, step := range chosen {
 		if !t.Run(step.name, func(t *testing.T) { step.run(c, t) }) {
 			return
 		}
@@ -72,36 +53,51 @@ func TestAcceptance(t *testing.T) {
 
 // cluster is the state that the steps share.
 type cluster struct {
+	*settings
 	binary, dir string
 	// machines are the control planes, followed by the workers that have not been removed.
 	machines []*machine
-	s3       string
-	agent    *agent
+	// powerOn has all machines powered on.
+	powerOn func()
+	s3      string
+	agent   *agent
+	// revokedCA is the Kubernetes CA from before its rotation, in PEM.
+	revokedCA string
 }
 
-func newCluster(t *testing.T) *cluster {
-	binary, err := filepath.Abs(*ichorFlag)
+// plan validates the settings and chooses the steps. It contacts no machine.
+func (c *cluster) plan() (chosen []step, skipped []string, err error) {
+	if c.machines, err = c.resolve(); err != nil {
+		return nil, nil, err
+	}
+	return c.chooseSteps()
+}
+
+func (c *cluster) makeDirectory(t *testing.T) {
+	var err error
+	c.binary, err = filepath.Abs(c.program)
 	require.NoError(t, err)
-	dir, err := os.MkdirTemp("", "ichor-acceptance-")
+	c.dir, err = os.MkdirTemp("", "ichor-acceptance-")
 	require.NoError(t, err)
-	t.Logf("the fleet, keys, talosconfig and agent.log are in %s, which is kept if the run fails", dir)
+	t.Logf("the fleet, keys, talosconfig and agent.log are in %s, which is kept if the run fails", c.dir)
 	t.Cleanup(func() {
 		if !t.Failed() {
-			require.NoError(t, os.RemoveAll(dir))
+			require.NoError(t, os.RemoveAll(c.dir))
 		}
 	})
-	return &cluster{binary: binary, dir: dir}
 }
 
 func (c *cluster) path(name string) string { return filepath.Join(c.dir, name) }
 
-func (c *cluster) controlPlanes() []*machine { return c.machines[:controlPlaneCount] }
+func (c *cluster) controlPlanes() []*machine { return c.machines[:c.controlPlaneCount] }
+
+func (c *cluster) workers() []*machine { return c.machines[c.controlPlaneCount:] }
 
 // await polls until check succeeds.
 func (c *cluster) await(t *testing.T, what string, check func(context.Context) error) {
 	t.Helper()
 	t.Logf("waiting for %s", what)
-	for deadline := time.Now().Add(*waitTimeFlag); ; time.Sleep(time.Second) {
+	for deadline := time.Now().Add(c.wait); ; time.Sleep(time.Second) {
 		ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
 		err := check(ctx)
 		cancel()

@@ -4,14 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	machineconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ichor.maesh.dev/internal/testing/fleettest"
 )
 
 const (
@@ -20,117 +25,133 @@ const (
 	badFlag             = "no-such-flag"
 )
 
+// setting reports whether a config has a change.
+type setting func(machineconfig.Provider) bool
+
+func apiServerArg(name string) setting {
+	return func(p machineconfig.Provider) bool {
+		_, found := p.K8sAPIServerConfig().ExtraArgs()[name]
+		return found
+	}
+}
+
 func (c *cluster) goodChange(t *testing.T) {
 	c.watchAvailability(t)
+	c.watchEndpoint(t)
 	boots := c.bootIDs(t)
 	c.setAPIServerArgs(t, goodFlag+": "+goodValue)
 	c.push(t, "Set a valid API server flag")
 	c.awaitReady(t)
-	require.NoError(t, c.runsGoodConfig(call(t)))
+	for _, m := range c.controlPlanes() {
+		header, err := m.readyz(call(t))
+		require.NoError(t, err)
+		require.Equal(t, goodValue, header.Get("Strict-Transport-Security"), "the API server of %s runs without --%s", m.name, goodFlag)
+		for _, id := range []string{config.ActiveID, config.PersistentID} {
+			has, err := m.has(call(t), id, apiServerArg(goodFlag))
+			require.True(t, has, "config %q of %s lacks %s: %v", id, m.name, goodFlag, err)
+		}
+	}
 	require.Equal(t, boots, c.bootIDs(t), "no machine reboots")
 }
 
 func (c *cluster) badChange(t *testing.T) {
 	c.watchAvailability(t)
-	var first atomic.Pointer[machine]
-	watch(t, func(ctx context.Context) error {
-		for _, m := range c.controlPlanes() {
-			// A failed read is repeated in the next round.
-			if has, _ := m.hasAPIServerArg(ctx, config.ActiveID, badFlag); has && !first.CompareAndSwap(nil, m) && first.Load() != m {
-				return fmt.Errorf("the invalid flag reached both %s and %s", first.Load().name, m.name)
-			}
-		}
-		return nil
-	})
+	c.watchEndpoint(t)
 	c.setAPIServerArgs(t, badFlag+": x")
-	c.push(t, "Set an invalid API server flag")
+	victim := c.pushToOne(t, "Set an invalid API server flag", c.controlPlanes(), apiServerArg(badFlag))
 	c.await(t, "the flag to stop one API server", func(ctx context.Context) error {
-		if first.Load() == nil {
-			return errors.New("no machine has the flag")
-		}
-		if _, err := first.Load().readyz(ctx); err == nil {
+		if _, err := victim.readyz(ctx); err == nil {
 			return errors.New("the API server is ready")
 		}
 		return nil
 	})
-	c.await(t, "the rollback", c.runsGoodConfig)
-	c.await(t, "Ichor to name the machine and the component", func(ctx context.Context) error {
+	c.awaitRollback(t, victim, apiServerArg(badFlag), "kube-apiserver", func(ctx context.Context) error {
+		_, err := victim.readyz(ctx)
+		return err
+	})
+}
+
+// isolatingRoute drops the workers' packets to the control planes. Talos still reports them ready.
+func (c *cluster) isolatingRoute(t *testing.T) {
+	var routes []string
+	isolate := func(address netip.Addr) {
+		routes = append(routes, fleettest.BlackholePatch(netip.PrefixFrom(address, address.BitLen()).String()))
+	}
+	for _, m := range c.controlPlanes() {
+		isolate(m.address)
+	}
+	if c.vip != "" {
+		isolate(netip.MustParseAddr(c.vip))
+	}
+	blackholed := func(p machineconfig.Provider) bool { return len(p.NetworkBlackholeRouteConfigs()) >= len(routes) }
+	c.write(t, clusterDir+"patches/routes.yaml", strings.Join(routes, "---\n"))
+	c.appendTo(t, clusterDir+"cluster.yaml", "    worker: [{file: patches/routes.yaml}]\n")
+	victim := c.pushToOne(t, "Cut the workers off from the control planes", c.workers(), blackholed)
+
+	// The first lease that is read after the rollback is the one to move on from.
+	var before time.Time
+	c.awaitRollback(t, victim, blackholed, "", func(ctx context.Context) error {
+		lease, err := c.machines[0].kube.CoordinationV1().Leases(corev1.NamespaceNodeLease).Get(ctx, victim.name, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		if before.IsZero() {
+			before = lease.Spec.RenewTime.Time
+		}
+		if !lease.Spec.RenewTime.After(before) {
+			return errors.New("the kubelet has not renewed its lease")
+		}
+		return nil
+	})
+}
+
+// pushToOne pushes a bad change and returns the machine that gets it. The step fails if a second
+// machine gets it, or any stores it.
+func (c *cluster) pushToOne(t *testing.T, subject string, machines []*machine, change setting) *machine {
+	var first atomic.Pointer[machine]
+	watch(t, func(ctx context.Context) error {
+		for _, m := range machines {
+			// A failed read is repeated in the next round.
+			if has, _ := m.has(ctx, config.ActiveID, change); has && !first.CompareAndSwap(nil, m) && first.Load() != m {
+				return fmt.Errorf("the change reached both %s and %s", first.Load().name, m.name)
+			}
+			if stored, _ := m.has(ctx, config.PersistentID, change); stored {
+				return fmt.Errorf("the change was confirmed on %s", m.name)
+			}
+		}
+		return nil
+	})
+	c.push(t, subject)
+	c.await(t, "the change to reach a machine", func(context.Context) error {
+		if first.Load() == nil {
+			return errors.New("no machine has it")
+		}
+		return nil
+	})
+	return first.Load()
+}
+
+// awaitRollback waits until a machine has lost a change and works again, and Ichor reports the
+// cause. It then reverts the commit.
+func (c *cluster) awaitRollback(t *testing.T, victim *machine, change setting, cause string, works func(context.Context) error) {
+	c.await(t, "the rollback on "+victim.name, func(ctx context.Context) error {
+		if has, err := victim.has(ctx, config.ActiveID, change); has || err != nil {
+			return errors.Join(err, errors.New("it may still have the change"))
+		}
+		return works(ctx)
+	})
+	c.await(t, "Ichor to name the machine and the cause", func(ctx context.Context) error {
 		status, err := c.status(ctx)
 		require.False(t, status.Ready, "Ready although the commit was rolled back")
 		for _, m := range status.Machines {
-			if m.Name == first.Load().name && m.Reason == "RolloutStopped" && strings.Contains(m.Message, "kube-apiserver") {
+			if m.Name == victim.name && m.Reason == "RolloutStopped" && strings.Contains(m.Message, cause) {
 				t.Log(m.Message)
 				return nil
 			}
 		}
 		return errors.Join(err, fmt.Errorf("%+v", status))
 	})
-
 	c.git(t, "revert", "--no-commit", "HEAD")
-	c.push(t, "Revert the invalid flag")
+	c.push(t, "Revert the bad change")
 	c.awaitReady(t)
-	require.NoError(t, c.runsGoodConfig(call(t)))
-}
-
-// runsGoodConfig returns nil if every control plane serves with the valid flag and has stored it.
-func (c *cluster) runsGoodConfig(ctx context.Context) error {
-	for _, m := range c.controlPlanes() {
-		header, err := m.readyz(ctx)
-		if err != nil {
-			return err
-		}
-		if header.Get("Strict-Transport-Security") != goodValue {
-			return fmt.Errorf("the API server of %s runs without --%s", m.name, goodFlag)
-		}
-		for _, id := range []string{config.ActiveID, config.PersistentID} {
-			if has, err := m.hasAPIServerArg(ctx, id, goodFlag); !has {
-				return errors.Join(err, fmt.Errorf("config %q of %s lacks %s", id, m.name, goodFlag))
-			}
-		}
-	}
-	return nil
-}
-
-// watchAvailability fails the step if fewer than two API servers are ready at any poll.
-func (c *cluster) watchAvailability(t *testing.T) {
-	servers := c.controlPlanes()
-	watch(t, func(ctx context.Context) error {
-		// The poll ends at the second success: a rebooting machine may not answer at all.
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		answers := make(chan error, len(servers))
-		for _, m := range servers {
-			go func() {
-				_, err := m.readyz(ctx)
-				answers <- err
-			}()
-		}
-		var failures error
-		ready := 0
-		for range servers {
-			if err := <-answers; err != nil {
-				failures = errors.Join(failures, err)
-			} else if ready++; ready == 2 {
-				return nil
-			}
-		}
-		return fmt.Errorf("fewer than two API servers are ready: %w", failures)
-	})
-}
-
-// watch checks an invariant in the background until the step ends.
-func watch(t *testing.T, invariant func(context.Context) error) {
-	var polling sync.WaitGroup
-	t.Cleanup(polling.Wait)
-	polling.Go(func() {
-		for ; t.Context().Err() == nil; time.Sleep(500 * time.Millisecond) {
-			ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
-			err := invariant(ctx)
-			cancel()
-			if err != nil && t.Context().Err() == nil {
-				t.Error(err)
-				return
-			}
-		}
-	})
 }

@@ -30,7 +30,7 @@ func (c *cluster) command(ctx context.Context, program string, args ...string) *
 // run runs a program that must succeed, and shows its output as it comes.
 func (c *cluster) run(t *testing.T, program string, args ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), *waitTimeFlag)
+	ctx, cancel := context.WithTimeout(t.Context(), c.wait)
 	defer cancel()
 	cmd := c.command(ctx, program, args...)
 	cmd.Stdout = t.Output()
@@ -61,7 +61,7 @@ func (c *cluster) stateFlags() []string {
 
 // installFlags are for commands that configure machines: they trust the given addresses only.
 func (c *cluster) installFlags() []string {
-	flags := append(c.stateFlags(), "--time-scale", fmt.Sprint(*scaleFlag))
+	flags := append(c.stateFlags(), "--time-scale", fmt.Sprint(c.scale))
 	for _, m := range c.machines {
 		flags = append(flags, "--trust-maintenance-network", netip.PrefixFrom(m.address, m.address.BitLen()).String())
 	}

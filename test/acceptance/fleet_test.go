@@ -3,6 +3,7 @@ package acceptance
 import (
 	"crypto/rand"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 )
 
@@ -18,14 +20,18 @@ const (
 	clusterDir  = "fleet/clusters/" + clusterName + "/"
 )
 
-// initFleet creates the fleet repository and the operator's keys.
-func (c *cluster) initFleet(t *testing.T, endpoint string) {
-	args := append([]string{"init", "fleet", "--endpoint", endpoint}, strings.Fields(*initFlag)...)
+// initFleet creates and validates the fleet repository and the operator's keys.
+func (c *cluster) initFleet(t *testing.T, chosen []step) {
+	args := []string{"init", "fleet", "--talos-version", firstTalos, "--kubernetes-version", firstKubernetes, "--endpoint", c.machines[0].apiServerURL()}
+	if c.vip != "" {
+		args = append(args, "--endpoint", "https://"+net.JoinHostPort(c.vip, "6443"), "--vip-link", c.vipLink)
+	}
+	args = append(args, strings.Fields(c.initFlags)...)
 	// These come last, so that the extra flags cannot replace the disk that was confirmed.
-	args = append(args, "--cluster", clusterName, "--age-identity-out", "age.key", "--approve", "--install-disk", *diskFlag)
+	args = append(args, "--cluster", clusterName, "--age-identity-out", "age.key", "--approve", "--install-disk", c.disk)
 	for i, m := range c.machines {
 		role := "--control-plane"
-		if i >= controlPlaneCount {
+		if i >= c.controlPlaneCount {
 			role = "--worker"
 		}
 		args = append(args, role, fmt.Sprintf("%s=%s,%s", m.name, m.address, m.uuid))
@@ -37,14 +43,9 @@ func (c *cluster) initFleet(t *testing.T, endpoint string) {
 	for _, m := range c.machines {
 		c.appendTo(t, m.file(), "  install: {wipe: true}\n")
 	}
-	c.setAPIServerArgs(t, "")
-	c.appendTo(t, clusterDir+"cluster.yaml", "  patches:\n    controlPlane: [{file: patches/apiserver.yaml}]\n")
-	if *patchFlag != "" {
-		patch, err := os.ReadFile(*patchFlag)
-		require.NoError(t, err)
-		c.write(t, clusterDir+"patches/site.yaml", string(patch))
-		c.appendTo(t, clusterDir+"cluster.yaml", "    all: [{file: patches/site.yaml}]\n")
-	}
+	c.addPatches(t)
+	c.ichor(t, "validate", "fleet")
+	c.validateUpgrades(t, chosen)
 
 	c.git(t, "init", "--quiet", "--bare", "--initial-branch=main", c.path("fleet.git"))
 	c.git(t, "init", "--quiet", "--initial-branch=main")
@@ -53,6 +54,43 @@ func (c *cluster) initFleet(t *testing.T, endpoint string) {
 	c.git(t, "config", "user.email", "acceptance@example.com")
 	c.run(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "operator.key")
 	c.write(t, "allowed_signers", `acceptance@example.com namespaces="ichor-*@`+clusterName+`" `+c.read(t, "operator.key.pub"))
+}
+
+// addPatches gives the cluster the parts of the reference cluster that the settings ask for. It
+// leaves spec.patches last in the file, so that a step can append to it.
+func (c *cluster) addPatches(t *testing.T) {
+	noFlannel, signedKubelet := fleettest.NoFlannelPatch, fleettest.SignedKubeletPatch
+	if !c.contractAtLeast("v1.14") {
+		noFlannel = "cluster: {network: {cni: {name: none}}}\n"
+		signedKubelet = "machine: {kubelet: {extraArgs: {rotate-server-certificates: \"true\"}}}\n"
+	}
+	var patches string
+	if !strings.Contains(c.read(t, clusterDir+"cluster.yaml"), "\n  patches:\n") { // --vip-link starts the list.
+		patches = "  patches:\n    controlPlane:\n"
+	}
+	c.setAPIServerArgs(t, "")
+	patches += "    - file: patches/apiserver.yaml\n"
+	if c.cni.given() {
+		c.write(t, clusterDir+"patches/cni.yaml", noFlannel)
+		patches += "    - file: patches/cni.yaml\n"
+	}
+	var all []string
+	add := func(name, patch string) {
+		c.write(t, clusterDir+"patches/"+name, patch)
+		all = append(all, "{file: patches/"+name+"}")
+	}
+	if c.approver.given() {
+		add("kubelet.yaml", signedKubelet)
+	}
+	if c.volumeDisk != "" {
+		add("volume.yaml", fleettest.VolumePatch(clusterName, fmt.Sprintf("disk.dev_path == %q", c.volumeDisk)))
+	}
+	if c.patch != "" {
+		patch, err := os.ReadFile(c.patch)
+		require.NoError(t, err, "TALOS_PATCH")
+		add("site.yaml", string(patch))
+	}
+	c.appendTo(t, clusterDir+"cluster.yaml", patches+"    all: ["+strings.Join(all, ", ")+"]\n")
 }
 
 // startBucket serves S3 on this host, for the state and the backups.
@@ -66,7 +104,11 @@ func (c *cluster) startBucket(t *testing.T) {
 }
 
 func (c *cluster) setAPIServerArgs(t *testing.T, args string) {
-	c.write(t, clusterDir+"patches/apiserver.yaml", "cluster: {apiServer: {extraArgs: {"+args+"}}}\n")
+	patch := "apiVersion: v1alpha1\nkind: KubeAPIServerConfig\nextraArgs: {" + args + "}\n"
+	if !c.contractAtLeast("v1.14") {
+		patch = "cluster: {apiServer: {extraArgs: {" + args + "}}}\n"
+	}
+	c.write(t, clusterDir+"patches/apiserver.yaml", patch)
 }
 
 // push validates, commits and pushes the checkout.

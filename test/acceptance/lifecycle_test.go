@@ -1,8 +1,10 @@
 package acceptance
 
 import (
+	"context"
 	"os"
 	"testing"
+	"time"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/stretchr/testify/require"
@@ -13,12 +15,42 @@ import (
 func (c *cluster) bringUp(t *testing.T) {
 	c.push(t, "Create the cluster")
 	c.startAgent(t)
+	if c.cni.given() || c.approver.given() {
+		c.awaitNodes(t)
+	}
+	for _, a := range []addon{c.cni, c.approver} {
+		if a.given() {
+			c.install(t, a)
+		}
+	}
 	c.awaitReady(t)
+	c.await(t, "the kubelets' serving certificates", c.servingCertificates)
+}
+
+// awaitNodes waits until every machine has registered. Without a CNI, nothing may be Ready then.
+func (c *cluster) awaitNodes(t *testing.T) {
+	c.await(t, "every Node to register", func(ctx context.Context) error {
+		for _, m := range c.machines {
+			node, err := c.machines[0].kube.CoreV1().Nodes().Get(ctx, m.name, metav1.GetOptions{})
+			if err != nil {
+				return err
+			}
+			require.False(t, c.cni.given() && nodeReady(node), "%s is Ready without a CNI", m.name)
+		}
+		return nil
+	})
+	status, err := c.status(call(t))
+	require.NoError(t, err)
+	require.False(t, c.cni.given() && status.Ready, "Ichor reports Ready without a CNI")
 }
 
 func (c *cluster) reboot(t *testing.T) {
 	c.watchAvailability(t)
-	for _, target := range []string{"cp-2", "w-1"} {
+	targets := []string{c.controlPlanes()[c.controlPlaneCount/2].name}
+	if len(c.workers()) > 0 {
+		targets = append(targets, "w-1")
+	}
+	for _, target := range targets {
 		before := c.bootIDs(t)
 		c.operate(t, "run-op", "node", "reboot", target)
 		c.requireHealthy(t)
@@ -27,6 +59,24 @@ func (c *cluster) reboot(t *testing.T) {
 		}
 		c.awaitReady(t)
 	}
+}
+
+func (c *cluster) shutDown(t *testing.T) {
+	before, marker := c.bootIDs(t), c.createMarker(t)
+	c.operate(t, "run-op", "shutdown", "--cluster", clusterName, "--confirm", clusterName)
+	for _, m := range c.machines {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		_, err := m.talos(t).Version(ctx)
+		cancel()
+		require.Error(t, err, "%s still responds", m.name)
+	}
+	c.powerOn()
+	c.awaitReady(t)
+	for name, id := range c.bootIDs(t) {
+		require.NotEqual(t, before[name], id, "%s must have booted again", name)
+	}
+	_, err := c.machines[0].configMaps().Get(call(t), marker.Name, metav1.GetOptions{})
+	require.NoError(t, err, "etcd must have kept its data")
 }
 
 func (c *cluster) removal(t *testing.T) {

@@ -7,18 +7,15 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
-	"slices"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/cosi-project/runtime/pkg/safe"
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -30,22 +27,29 @@ type machine struct {
 	name, uuid  string
 	address     netip.Addr
 	talosconfig string
-	// http and kube reach a control plane's own API server.
-	http *http.Client
-	kube kubernetes.Interface
+	// These reach a control plane's own API server.
+	http       *http.Client
+	kube       kubernetes.Interface
+	kubeconfig *rest.Config
 }
 
-// connect gives every machine administrator credentials.
-func (c *cluster) connect(t *testing.T) {
-	c.ichor(t, "talosconfig", clusterName, "--fleet", "fleet", "--ttl", "24h", "--out", "talosconfig", "--role", "admin")
-	c.ichor(t, "kubeconfig", clusterName, "--fleet", "fleet", "--ttl", "24h", "--out", "kubeconfig", "--user", clusterName)
+// connect gives every machine new administrator credentials. rotated is "talos" or "kubernetes" if
+// that CA must come from the next secrets bundle.
+func (c *cluster) connect(t *testing.T, rotated string) {
+	for authority, args := range map[string][]string{"talos": {"talosconfig", "--role", "admin"}, "kubernetes": {"kubeconfig", "--user", clusterName}} {
+		if authority == rotated {
+			args = append(args, "--next-ca")
+		}
+		require.NoError(t, os.RemoveAll(c.path(args[0])))
+		c.ichor(t, append(args, clusterName, "--fleet", "fleet", "--ttl", "24h", "--out", args[0])...)
+	}
 	for _, m := range c.machines {
 		kubeconfig, err := clientcmd.BuildConfigFromFlags(m.apiServerURL(), c.path("kubeconfig"))
 		require.NoError(t, err)
 		kubeconfig.ServerName = "kubernetes.default.svc"
 		credentials, err := rest.TLSConfigFor(kubeconfig)
 		require.NoError(t, err)
-		m.talosconfig = c.path("talosconfig")
+		m.talosconfig, m.kubeconfig = c.path("talosconfig"), kubeconfig
 		m.http = &http.Client{Timeout: callTimeout, Transport: &http.Transport{TLSClientConfig: credentials, DisableKeepAlives: true}}
 		m.kube, err = kubernetes.NewForConfigAndClient(kubeconfig, m.http)
 		require.NoError(t, err)
@@ -79,8 +83,8 @@ func (m *machine) bootID(t *testing.T) string {
 	return strings.TrimSpace(string(id))
 }
 
-// hasAPIServerArg reports whether the active or the persistent config sets an API server flag.
-func (m *machine) hasAPIServerArg(ctx context.Context, configID, name string) (bool, error) {
+// has reports whether the active or the persistent config has a setting.
+func (m *machine) has(ctx context.Context, configID string, present setting) (bool, error) {
 	talos, err := m.dial(ctx, client.WithConfigFromFile(m.talosconfig))
 	if err != nil {
 		return false, err
@@ -90,8 +94,7 @@ func (m *machine) hasAPIServerArg(ctx context.Context, configID, name string) (b
 	if err != nil {
 		return false, err
 	}
-	_, found := r.Provider().K8sAPIServerConfig().ExtraArgs()[name]
-	return found, nil
+	return present(r.Provider()), nil
 }
 
 // inMaintenance returns nil if the machine waits for a config.
@@ -124,31 +127,6 @@ func (m *machine) readyz(ctx context.Context) (http.Header, error) {
 		return nil, fmt.Errorf("/readyz of %s: %s", m.name, response.Status)
 	}
 	return response.Header, nil
-}
-
-// requireHealthy checks, without waiting, for one etcd of three voters, three ready API servers and
-// a ready, schedulable Node for every machine.
-func (c *cluster) requireHealthy(t *testing.T) {
-	t.Helper()
-	for _, m := range c.controlPlanes() {
-		list, err := m.talos(t).EtcdMemberList(call(t), &machineapi.EtcdMemberListRequest{QueryLocal: true})
-		require.NoError(t, err, m.name)
-		voters := map[string]bool{}
-		for _, member := range list.GetMessages()[0].GetMembers() {
-			voters[member.GetHostname()] = !member.GetIsLearner()
-		}
-		require.Equal(t, map[string]bool{"cp-1": true, "cp-2": true, "cp-3": true}, voters, "etcd's voters on %s", m.name)
-		_, err = m.readyz(call(t))
-		require.NoError(t, err)
-	}
-	for _, m := range c.machines {
-		node, err := c.machines[0].kube.CoreV1().Nodes().Get(call(t), m.name, metav1.GetOptions{})
-		require.NoError(t, err)
-		require.False(t, node.Spec.Unschedulable, "%s is cordoned", m.name)
-		require.True(t, slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		}), "the Node of %s is not ready", m.name)
-	}
 }
 
 func (c *cluster) bootIDs(t *testing.T) map[string]string {

@@ -56,7 +56,7 @@ func (c *cluster) backup(t *testing.T) {
 
 func (c *cluster) liveRestore(t *testing.T) {
 	c.checkRestore(t, func() {
-		c.operate(t, "restore", "--live", "--confirm", clusterName, "--local-data-loss", "accepted", "--time-scale", fmt.Sprint(*scaleFlag))
+		c.operate(t, "restore", "--live", "--confirm", clusterName, "--local-data-loss", "accepted", "--time-scale", fmt.Sprint(c.scale))
 	})
 	c.awaitReady(t)
 }
@@ -85,6 +85,7 @@ func (c *cluster) checkRestore(t *testing.T, restore func()) {
 	restore()
 
 	c.requireHealthy(t)
+	c.requireCARevoked(t)
 	for _, m := range c.controlPlanes() {
 		found, err := m.configMaps().Get(call(t), saved.Name, metav1.GetOptions{})
 		require.NoError(t, err, m.name)
