@@ -180,7 +180,17 @@ func (s *story) machine(name string, options map[string]string) {
 		case "boot": // put back to a boot: what was asked for did not happen
 			node.Boot = number(s.t, value)
 		case "service":
-			node.SetEtcdService(value, "")
+			state, message, _ := strings.Cut(strings.ReplaceAll(value, "_", " "), ":")
+			node.SetEtcdService(state, message)
+		case "pull": // how long etcd's image takes
+			node.ForgetImages()
+			node.Delays[model.DelayServicePull] = length(s.t, value)
+		case "kubelet": // the state that it shows, or "running"
+			if delete(s.overlay, name); value != "running" {
+				s.over(name, func(seen *Seen) { seen.Services = []talos.Service{{ID: "kubelet", State: value}} })
+			}
+		case "loses-bootstrap":
+			node.Inject(model.Fault{Method: "Bootstrap", Kind: model.DropEffect, Times: 1})
 		case "uuid":
 			node.UUID = value
 		case "config":

@@ -181,6 +181,8 @@ type MachineState struct {
 	PreviousAddress string `json:"previousAddress,omitempty"`
 	// InstalledOn is the boot to which an install was sent, until that boot ends.
 	InstalledOn string `json:"installedOn,omitempty"`
+	// DefaultEntry is a system that may be the default boot entry and has not been seen to work.
+	DefaultEntry *BootEntry `json:"defaultEntry,omitempty"`
 	// HeldImages has an entry for an etcd or CoreDNS image that a patch sets: the tag in Git that is
 	// not rolled out, or "" if the image follows Git.
 	HeldImages map[string]string `json:"heldImages,omitempty"`

@@ -9,6 +9,12 @@ type UpgradeRequest struct {
 	From string `json:"from,omitempty"`
 }
 
+// BootEntry identifies an installed system. It is empty if the machine cannot tell it from the other.
+type BootEntry struct {
+	Version   string `json:"version,omitempty"`
+	Schematic string `json:"schematic,omitempty"`
+}
+
 // Upgrade is the progress of a Talos or Kubernetes upgrade.
 type Upgrade struct {
 	// Since is when the target last changed.
@@ -40,6 +46,10 @@ type NodeUpgrade struct {
 	Schematic string `json:"schematic,omitempty"`
 	// Reinstall is set if the node showed both already, so that they prove nothing.
 	Reinstall bool `json:"reinstall,omitempty"`
+	// AddsKernelArgs is set for a reinstall whose result the kernel's command line shows.
+	AddsKernelArgs bool `json:"addsKernelArgs,omitempty"`
+	// Pulled is Image by the digest that the registry had before the drain, if Talos reported it.
+	Pulled string `json:"pulled,omitempty"`
 	// Operation is the digest of the signed operation that drives the upgrade, if any.
 	Operation string    `json:"operation,omitempty"`
 	Phase     string    `json:"phase"`

@@ -43,7 +43,7 @@ func (m *Machine) StepAPIServer(now time.Time) {
 	if flags := m.Active.apiServer; flags != a.flags {
 		a.flags, a.Revision, a.changed = flags, a.Revision+1, now
 	}
-	if a.Running == 0 || a.Running != a.Revision && now.Sub(a.changed) >= podFetch+podGrace {
+	if (a.Running == 0 || a.Running != a.Revision && now.Sub(a.changed) >= podFetch+podGrace) && m.pullLeft(m.Active.Images.APIServer) == 0 {
 		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer)
 		a.image, a.CAs = m.Active.Images.APIServer, m.Active.kubernetesCAs
 		a.Crashes = a.Crashes || m.Cluster.imageFault(a.image) == ImageNeverReady

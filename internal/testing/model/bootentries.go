@@ -44,9 +44,6 @@ func (m *Machine) newEntry(image storedImage, kernelArgs []string) *bootEntry {
 
 // bootInstallation completes the last boot's install, and starts an entry.
 func (m *Machine) bootInstallation() {
-	if m.next != "" {
-		m.written, m.next = m.newEntry(storedImage{name: m.next}, nil), ""
-	}
 	if m.written != nil && m.written.fault != ImageFailsInstall {
 		m.defaultEntry = 1 - m.defaultEntry
 		m.entries[m.defaultEntry] = m.written

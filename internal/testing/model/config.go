@@ -124,14 +124,7 @@ func (m *Machine) apply(c *Config, request talos.ApplyRequest) {
 	defer m.followAddress()
 	switch {
 	case m.Stage == StageMaintenance:
-		m.Enter(StageMaintenance, m.Delay("taking", time.Second, 5*time.Second), func() {
-			m.Enter(StageInstalling, m.Delay("installing", 15*time.Second, 60*time.Second), func() {
-				if m.Persistent = c; !m.Preinstalled {
-					m.next = c.Images.Installer
-				}
-				m.BootUp()
-			})
-		})
+		m.Enter(StageMaintenance, m.Delay("taking", time.Second, 5*time.Second), func() { m.install(c) })
 	case request.Mode == talos.ApplyTry:
 		m.BeforeTry = cmp.Or(m.BeforeTry, m.Active)
 		m.Active, m.tryEnds = c, m.now().Add(cmp.Or(request.TryFor, time.Minute))

@@ -38,10 +38,22 @@ func (m *Machine) pullEtcd() bool {
 	return true
 }
 
+// EtcdStarting reports whether an accepted bootstrap or recovery waits for its image.
+func (m *Machine) EtcdStarting() bool { return m.afterPull != nil && m.Service == "Preparing" }
+
+// AfterEtcdStart calls f once the start that is in progress, if any, has happened.
+func (m *Machine) AfterEtcdStart(f func()) {
+	if start := m.afterPull; m.EtcdStarting() {
+		m.afterPull = func() { start(); f() }
+		return
+	}
+	f()
+}
+
 // interruptEtcd is a bootstrap that meets the first seconds of an earlier one. Talos stops etcd,
 // finds data, and leaves the service stopped. That data has no voters.
 func (m *Machine) interruptEtcd() error {
-	if m.afterPull == nil || m.Service != "Preparing" || m.pullLeft(m.etcdImage()) > etcdFirstWrites {
+	if !m.EtcdStarting() || m.pullLeft(m.etcdImage()) > etcdFirstWrites {
 		return nil
 	}
 	m.Etcd, m.afterPull = &Etcd{}, nil

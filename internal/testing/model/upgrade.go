@@ -27,7 +27,6 @@ type installer struct {
 	bootLoader
 	imageStore
 	installing *firstInstall
-	next       string
 	// written becomes the default entry at a boot after installEnds.
 	written     *bootEntry
 	installEnds time.Time

@@ -55,7 +55,7 @@ func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible 
 	}
 	seen, _ := in.Observed(target)
 	return &core.Action{
-		Kind: core.ActBootstrap, Machine: target, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1,
+		Kind: core.ActBootstrap, Machine: target, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1, Service: EtcdServiceID(seen),
 		Facts: map[string]string{"data": "absent"},
 		Why: fmt.Sprintf("all desired control planes (%d) are configured, booted and have no etcd data; %s was approved first",
 			len(wanted), target),
@@ -112,6 +112,8 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 			return fmt.Sprintf("cannot read the discovered members on %s: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		case seen.Etcd.MemberID != 0 || seen.Etcd.Members != nil:
 			return fmt.Sprintf("etcd is already running on %s", name)
+		case seen.Etcd.Service == "":
+			return fmt.Sprintf("%s does not list its etcd service: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		}
 	}
 	return otherMembers(in, next, wanted)

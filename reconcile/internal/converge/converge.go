@@ -42,7 +42,14 @@ func EnrollMachines(d *steps.Decision) []core.Action {
 			}
 			continue
 		}
+		if seen.Installing() {
+			d.Verdicts[name] = followInstall(d, name, seen)
+			continue
+		}
 		memory := d.Next.Machines[name]
+		if seen.EphemeralMounted == talos.Yes {
+			core.DropCondition(memory, conditionInstallFailed)
+		}
 		installed := !memory.Managed && memory.ConfigSentTo != ""
 		if v := Adopt(d.In, d.Next, m, seen); !v.None() {
 			d.Verdicts[name] = v

@@ -31,9 +31,9 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 		if memory.ConfigSentTo == seen.Fingerprint && memory.ConfigSentTo != "" {
 			return nil, core.Verdictf("Configuring", "%s received its config and has not left maintenance mode yet", name)
 		}
-		return nil, core.Verdictf("NeedsApproval", "%s (%s) is in maintenance mode, but its approval of %s was already used to send a config; "+
+		return nil, core.Verdictf("NeedsApproval", "%s%s (%s) is in maintenance mode, but its approval of %s was already used to send a config; "+
 			"its address and UUID do not prove that it is the same machine, so check its console and renew spec.approvalDecision.at",
-			name, m.Spec.Endpoint, memory.ConfigSentFor)
+			installNote(in, name, memory), name, m.Spec.Endpoint, memory.ConfigSentFor)
 	}
 	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != "" {
 		return nil, core.Verdict{Reason: "NotTrusted", Message: why}

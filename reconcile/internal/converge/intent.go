@@ -2,6 +2,7 @@ package converge
 
 import (
 	"cmp"
+	"maps"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -44,8 +45,12 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	case core.ActFirstConfig:
 		m := s.Machines[a.Machine]
 		m.ConfigSentFor, m.ConfigSentTo, m.ConfigDigest, m.PersistentDigest = a.Approval, a.Boot, a.Digest, a.Digest
+		m.TalosVersion, m.DefaultEntry = "", nil // They describe the system that is replaced.
 		core.DropCondition(m, conditionRefused)
+		core.DropCondition(m, conditionInstallFailed)
 	case core.ActBootstrap:
+		intent.Facts = map[string]string{factEtcdService: a.Service}
+		maps.Copy(intent.Facts, a.Facts)
 		if s.Bootstrap == nil {
 			s.Bootstrap = &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At}
 		}

@@ -109,7 +109,9 @@ func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 			continue
 		}
 		kind, grace := "a learner", in.Timing.LearnerGrace
-		switch {
+		switch seen, _ := in.Observed(join.Machine); {
+		case member.Name == "" && member.Learner && seen.Etcd.Service == "Running":
+			// A member gets its name once it has received the data, and Talos is still promoting it.
 		case member.Name == "":
 			kind, grace = "an unnamed etcd member", in.Timing.NamelessGrace
 		case !member.Learner:

@@ -54,41 +54,14 @@ func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.
 				Message: fmt.Sprintf("%s refused its config: %s; %s", intent.Machine, intent.Message, upgrade.FirstConfigRemedy(seen))})
 			return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
 		}
-		memory.ConfigDigest = ""
+		if intent.Withdrawn() { // Otherwise a slow machine may still boot with it, and must then be adopted.
+			memory.ConfigDigest = ""
+		}
 		return steps.ResolveNoEffect, "the machine is still in maintenance mode and has not rebooted, so the config did not arrive"
 	case in.IntentAge(intent) > in.Timing.ComeBack:
 		return steps.ResolveTimedOut, fmt.Sprintf("the machine has been unreachable for %s; its config is treated as sent", in.Timing.ComeBack)
 	}
 	return steps.ResolveWait, "waiting for the machine to confirm its config"
-}
-
-func resolveBootstrap(in *core.Input, next *statefile.State, intent statefile.Intent, view core.EtcdView) (steps.Resolution, string) {
-	if view.Known {
-		// A member list from any machine proves that the cluster is bootstrapped.
-		next.Bootstrap.Done = in.Timestamp()
-		return steps.ResolveDone, fmt.Sprintf("etcd is running on %s (members: %d)", view.Source, len(view.Members))
-	}
-	seen, ok := in.Observed(intent.Machine)
-	if !ok || seen.Mode != talos.ModeConfigured {
-		return steps.ResolveWait, "the machine is unreachable; it may return with a running etcd, so no other machine is bootstrapped; " +
-			"start it, or see docs/operations/bootstrap.md if it is permanently down"
-	}
-	etcd := seen.Etcd
-	switch {
-	case etcd.Data == talos.Yes:
-		return steps.ResolveWait, "it has etcd data, but etcd has not responded yet"
-	case etcd.Data == talos.Unknown:
-		return steps.ResolveWait, "cannot tell whether it has etcd data"
-	case intent.BootID != seen.BootID:
-		return steps.ResolveNoEffect, "it rebooted without etcd data, so the bootstrap had no effect"
-	case etcd.Service == "Starting" || etcd.Service == "Running":
-		return steps.ResolveWait, "it has no etcd data yet, and its etcd service is " + etcd.Service
-	case intent.Outcome == statefile.OutcomeRefused && in.IntentAge(intent) >= in.Timing.Retry:
-		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
-	case intent.Outcome != statefile.OutcomeRefused && steps.NoEffect(in, next, intent, in.Timing.BootstrapQuiet):
-		return steps.ResolveNoEffect, fmt.Sprintf("it still has no etcd data after %s and has not rebooted", in.Timing.BootstrapQuiet)
-	}
-	return steps.ResolveWait, "it has no etcd data yet"
 }
 
 func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (steps.Resolution, string) {

@@ -120,7 +120,9 @@ func recordObservations(d *steps.Decision) {
 		keep(&memory.Kubernetes, kubernetes)
 		keep(&memory.BootID, seen.BootID)
 		keep(&memory.Hostname, seen.Hostname)
-		keep(&memory.TalosVersion, seen.TalosVersion)
+		if !seen.Installing() { // That is the version of the boot medium.
+			keep(&memory.TalosVersion, seen.TalosVersion)
+		}
 		if seen.Etcd.MemberID != 0 && (!d.Etcd.Known || d.Etcd.Has(seen.Etcd.MemberID)) {
 			memory.MemberID = core.HexID(seen.Etcd.MemberID)
 		}

@@ -24,6 +24,9 @@ func settleIntent(d *steps.Decision) bool {
 			return false
 		}
 		d.Cluster = core.Verdict{Reason: "InProgress", Message: say}
+		if converge.BootstrapFailure(d.In, intent) != "" {
+			d.Cluster.Reason = "BootstrapFailed"
+		}
 		if op := core.OperationOf(d.Next, intent.Operation); op != nil {
 			d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Message)
 		}

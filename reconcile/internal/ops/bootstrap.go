@@ -52,8 +52,9 @@ func nextSignedBootstrap(s Situation) move {
 	}
 	seen, _ := s.In.Observed(name)
 	return move{Step: stepBootstrap, act: &core.Action{Kind: core.ActBootstrap, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: s.sent(core.ActBootstrap) + 1,
-		Facts: map[string]string{"data": seen.Etcd.Data.Presence()},
-		Why:   fmt.Sprintf("operation %s permits a bootstrap even if the cluster ran before", s.Op.Name)}}
+		Service: converge.EtcdServiceID(seen),
+		Facts:   map[string]string{"data": seen.Etcd.Data.Presence()},
+		Why:     fmt.Sprintf("operation %s permits a bootstrap even if the cluster ran before", s.Op.Name)}}
 }
 
 func describeBootstrap(d *description) {

@@ -1,0 +1,52 @@
+package converge
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// conditionInstallFailed keeps the error of a first install. Talos forgets it when it retries or
+// returns to maintenance mode.
+const conditionInstallFailed = "InstallFailed"
+
+// followInstall returns the verdict for a machine that has its first config and is installing.
+func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict {
+	memory, failure := d.Next.Machines[name], seen.Unattended.Error
+	if !seen.Unattended.Pending && seen.BootID != "" {
+		failure = d.In.Job(awaitInstall(name, memory)).Output
+	}
+	recordInstallFailure(d.In, memory, failure)
+	if failed := core.FindCondition(memory, conditionInstallFailed); failed != nil && seen.Unattended.Pending {
+		return core.Verdictf("InstallFailed", "%s is retrying its install (%s); to change its config, correct Git, power-cycle the machine, "+
+			"which returns it to maintenance mode, and renew spec.approvalDecision.at", name, failed.Message)
+	}
+	return core.Verdictf("Configuring", "%s is installing Talos", name)
+}
+
+// awaitInstall is the job that follows the install of the last observed boot. Talos 1.13 and
+// earlier report a failure only in an event, seconds before they reboot.
+func awaitInstall(name string, memory *statefile.MachineState) core.Action {
+	return core.Action{Kind: core.ActAwaitFirstInstall, Machine: name, UUID: memory.UUID, Boot: memory.BootID}
+}
+
+func recordInstallFailure(in *core.Input, memory *statefile.MachineState, failure string) {
+	if failure != "" {
+		core.SetCondition(memory, statefile.Condition{Type: conditionInstallFailed, Status: true, Reason: conditionInstallFailed, Message: failure, Since: in.Timestamp()})
+	}
+}
+
+// installNote describes the install of a machine that is back in maintenance mode, as the start of a
+// message. It returns "" if the machine ran before.
+func installNote(in *core.Input, name string, memory *statefile.MachineState) string {
+	recordInstallFailure(in, memory, in.LastJobResult(awaitInstall(name, memory)).Output)
+	if failed := core.FindCondition(memory, conditionInstallFailed); failed != nil {
+		return fmt.Sprintf("%s could not install Talos (%s); ", name, failed.Message)
+	}
+	if !memory.Managed && memory.ConfigSentTo != "" {
+		return name + " has not booted an installed system since it received its config, so the install may have failed; "
+	}
+	return ""
+}
