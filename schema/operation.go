@@ -111,6 +111,8 @@ type NodeOperation struct {
 	AllowDowngrade bool `json:"allowDowngrade,omitempty"`
 	// SkipGates skips health gates and storage checks, but not the quorum check. It needs the override namespace.
 	SkipGates bool `json:"skipGates,omitempty"`
+	// BootEntryChecked states, for upgrade, that the running system is the default boot entry. It does not apply after a resume.
+	BootEntryChecked bool `json:"bootEntryChecked,omitempty"`
 }
 
 // EtcdBackupOperation requests one snapshot now.

@@ -64,6 +64,9 @@ func summarizeUpgrade(s OperationSpec) string {
 	if s.Node.AllowDowngrade {
 		text += ", even if that is a downgrade"
 	}
+	if s.Node.BootEntryChecked {
+		text += ", and confirms that its running system is the default boot entry"
+	}
 	return text
 }
 

@@ -95,6 +95,7 @@ To remove a machine that is no longer in Git, pass --state or --uuid.`,
 	Options: []OperationOption{
 		{Field: "image", Required: true, Help: "the installer that you expect Git to declare (default: from Git)"},
 		{Field: "allowDowngrade", Override: true, Help: "allow an older Talos version, by at most one minor (needs the override namespace)"},
+		{Field: "bootEntryChecked", Help: "confirm that the running system is the default boot entry; otherwise the install overwrites it"},
 		optionSkipDrain, optionSkipGates,
 	},
 	Short: "Upgrade Talos on a machine to the version in Git",

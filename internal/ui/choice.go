@@ -34,13 +34,14 @@ type option struct {
 // optionTexts has the wording for options of operation types. One that is missing gets the name
 // and help of its flag.
 var optionTexts = map[string]option{
-	"skipDrain":      {Label: "Skip the drain", Help: "Pods stop with the machine, and PodDisruptionBudgets are ignored."},
-	"skipGates":      {Label: "Skip health gates", Help: "Storage checks are skipped too. Checks of etcd still apply."},
-	"allowLeader":    {Label: "Allow on the leader", Help: "Writes pause while the leader is defragmented."},
-	"allowDowngrade": {Label: "Allow a downgrade", Help: "By at most one minor version."},
-	"gone":           {Label: "The machine is permanently off", Help: "Remove only its etcd member and its Node."},
-	"service":        {Label: "Service", Choices: []string{"kubelet", "containerd", "cri"}},
-	"then":           {Label: "After the wipe", Choices: []string{"powerOff", "reboot"}},
+	"skipDrain":        {Label: "Skip the drain", Help: "Pods stop with the machine, and PodDisruptionBudgets are ignored."},
+	"skipGates":        {Label: "Skip health gates", Help: "Storage checks are skipped too. Checks of etcd still apply."},
+	"allowLeader":      {Label: "Allow on the leader", Help: "Writes pause while the leader is defragmented."},
+	"allowDowngrade":   {Label: "Allow a downgrade", Help: "By at most one minor version."},
+	"bootEntryChecked": {Label: "The running system is the default boot entry", Help: "Needed after a failed boot. Otherwise the install overwrites the running system."},
+	"gone":             {Label: "The machine is permanently off", Help: "Remove only its etcd member and its Node."},
+	"service":          {Label: "Service", Choices: []string{"kubelet", "containerd", "cri"}},
+	"then":             {Label: "After the wipe", Choices: []string{"powerOff", "reboot"}},
 }
 
 // derivedOptions come from the state or Git, so dialogs do not ask for them.

@@ -33,6 +33,7 @@ type Request struct {
 	AllowLeader, Gone         bool
 	SkipDrain                 bool
 	SkipGates, AllowDowngrade bool
+	BootEntryChecked          bool
 	// Image is the installer of an upgrade. It defaults to what Git declares.
 	Image string
 	// UUID identifies a machine that is no longer in Git.

@@ -64,6 +64,9 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 		o.breach("%s was accepted, and there is no state or no marker", what)
 		return
 	}
+	if t.Action == string(recovery.ActRecover) && t.Machine.EtcdStarting() {
+		o.breach("%s repeats a recovery that was accepted and has not failed", what)
+	}
 	late := state.Writer.ID != p.id
 	if late {
 		o.late++

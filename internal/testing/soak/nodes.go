@@ -130,7 +130,7 @@ func (r route) accepted(call model.Call, effect func()) {
 		w.sayLocked("%s drops it", m.Name)
 	}
 	if call.Action == string(recovery.ActRecover) {
-		w.monitor.restored(r.c, m.Etcd)
+		m.AfterEtcdStart(func() { w.monitor.restored(r.c, m.Etcd) })
 	}
 }
 

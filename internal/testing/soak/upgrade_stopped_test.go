@@ -17,7 +17,7 @@ func TestUpgrade_PausedOperationBlocksNoOther(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
 		s.breakImage(":v1.13.7", 0)
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
 	}, manualReboots)
 }
 

@@ -157,7 +157,7 @@ func TestUpgrade_StopsAtFirstMachine(t *testing.T) {
 				require.Len(s.t, s.calls("reboot"), c.reboot)
 				require.Equal(s.t, c.cordon, s.each(cordonOf))
 				require.Nil(s.t, s.state().Lock)
-				if c.cordon == "" {
+				if c.cordon == "" && c.fault != model.ImageFallsBack { // TestUpgrade_KeepsTheWayBack continues that case.
 					s.bump("v1.13.8", "v1.36.2")
 					s.awaitUpgraded()
 				}
@@ -172,9 +172,8 @@ func TestUpgrade_SignedRetryRebootsBeforeSecondInstall(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("^InstallFailed")
 		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
-		s.control(s.cluster, op, true, "")
-		s.awaitCluster("waiting for cp-1")
 		s.breakImage(":v1.13.7", 0)
+		s.control(s.cluster, op, true, "")
 		s.awaitOperation(op.Name, statefile.OperationCompleted)
 		s.awaitUpgraded()
 		require.Equal(s.t, slices.Repeat([]string{"install cp-1", "reboot cp-1"}, 3), s.journal("install", "reboot"))

@@ -19,6 +19,7 @@ import (
 // that status can group them.
 const (
 	conditionAhead             = "Ahead"
+	conditionBootEntryUnknown  = "BootEntryUnknown"
 	conditionNotInEffect       = "NotInEffect"
 	conditionUnsyncedObjects   = "UnsyncedObjects"
 	conditionStaleNode         = "StaleNode"
@@ -49,15 +50,20 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if seen.APIServer.Blocked {
 		blocked = "the agent cannot connect to the API server's port, so it checks only that the pod stays up; allow the agent through the firewall to check /readyz"
 	}
+	pendingArgs, ignoredArgs := upgrade.KernelArgsConditions(seen)
+	if pendingArgs != "" || seen.Installation.SDBoot == talos.Yes { // Those options configure only GRUB.
+		applied = slices.DeleteFunc(applied, func(field string) bool { return field == "machine.install" })
+	}
 	set(conditionAhead, newer)
-	set(core.ConditionUpgradePending, pending, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
+	set(conditionBootEntryUnknown, upgrade.BootEntryCondition(memory, seen))
+	set(core.ConditionUpgradePending, pending, pendingArgs, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
 	awaitsSync := ""
 	for _, r := range memory.Deferred {
 		if n := slices.Index(applied, r.Field); n >= 0 && r.Sync && effect.Synced(d.In.Cluster.Object.Spec.Rollout.ManifestPolicy(), seen.Active, r.Field) {
 			applied, awaitsSync = slices.Delete(applied, n, n+1), "a changed manifest is synced once all control planes have the same manifests and versions"
 		}
 	}
-	set(conditionNotInEffect, awaitsSync, acknowledgeable(effect.Explain(effect.Never, applied)))
+	set(conditionNotInEffect, awaitsSync, ignoredArgs, acknowledgeable(effect.Explain(effect.Never, applied)))
 	if core.IsControlPlane(m) {
 		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
 	}

@@ -15,7 +15,7 @@ func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 	case core.ActReboot, core.ActLegacyUpgrade:
 		w.boot(s)
 		s.TalosVersion, s.Installation.Schematic = c.Installer.Version, c.Installer.Schematic
-		s.Etcd.Version = ""
+		s.Etcd.Version, s.Installation.Cmdline = "", ""
 	case core.ActForfeit:
 		s.Etcd.Leader = w.members[slices.IndexFunc(w.members, func(m talos.EtcdMember) bool { return m.ID != s.Etcd.MemberID })].ID
 	case core.ActSetImage:

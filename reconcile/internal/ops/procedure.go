@@ -46,6 +46,9 @@ type Procedure struct {
 	// next is called until it returns Done or Pause. It must depend only on the state and the
 	// machines, because another process may take over.
 	next func(Situation) move
+	// late, if set, returns the final message of a paused operation whose machine has succeeded
+	// after a timeout, or "". It makes no call, so it needs no resume.
+	late func(Situation) string
 	// describe writes the plan that is shown before signing.
 	describe func(*description)
 	// lock is set if the operation holds the cluster lock throughout.

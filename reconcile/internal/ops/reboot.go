@@ -49,7 +49,7 @@ func (s Situation) finishReboot(name string) move {
 	if step.Stage == steps.StageReturn {
 		if state = step.Wait; late {
 			return s.fail(name, fmt.Sprintf("%s did not come back within %s of its reboot: %s; this operation does not reboot it again; "+
-				"check its console, then resume %s once it is back, or cancel it", name, s.In.Timing.Return, state, s.Op.Name))
+				"check its console; %s completes once it is back, or cancel it", name, s.In.Timing.Return, state, s.Op.Name))
 		}
 	}
 	s.report(name, "Rebooting", fmt.Sprintf("rebooting %s (operation %s): %s", name, s.Op.Name, state))
@@ -60,6 +60,14 @@ func (s Situation) finishReboot(name string) move {
 		return s.fail(name, fmt.Sprintf("%s rebooted and is Ready (boot %s), but could not be uncordoned", name, core.Short(s.Op.BootID)))
 	}
 	return move{Step: StepRebooted, act: step.Act, Wait: step.Wait}
+}
+
+// lateReboot completes a reboot once its machine is back and uncordoned.
+func lateReboot(s Situation) string {
+	if s.sent(core.ActReboot) == 0 || steps.Disrupt(s.Decision, s.disruption(refuseReboot), steps.StageReturn).Stage != steps.StageDone {
+		return ""
+	}
+	return s.rebooted(s.Spec.Node.MachineRef.Name)
 }
 
 func (s Situation) rebooted(name string) string {

@@ -92,6 +92,8 @@ func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
 	switch {
 	case again && service.Healthy != talos.No:
 		return steps.Outcome{Result: steps.ResolveDone, Message: id + " restarted"}
+	case slices.Contains([]string{"Stopping", "Starting", "Waiting", "Preparing"}, service.State) && age < s.In.Timing.ComeBack:
+		// The restart can outlast its call.
 	case !again && intent.Outcome == statefile.OutcomeUnknown && intent.Message != "" && age >= s.In.Timing.ServiceQuiet:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it did not restart", Failure: fmt.Sprintf("%s did not restart %s: %s", name, id, intent.Message)}
 	case age >= s.In.Timing.Patience && !again:

@@ -26,6 +26,8 @@ func Run(d *steps.Decision) *core.Action {
 		switch op.Phase {
 		case statefile.OperationRunning, statefile.OperationShutDown:
 			advance(d, op)
+		case statefile.OperationPaused:
+			completeLate(d, op)
 		}
 	}
 	for _, op := range d.Next.Operations {
@@ -39,6 +41,25 @@ func Run(d *steps.Decision) *core.Action {
 		}
 	}
 	return d.OperationAct
+}
+
+// completeLate ends a paused operation whose result has appeared meanwhile.
+func completeLate(d *steps.Decision, op *statefile.OperationState) {
+	if len(op.Sent) == 0 || op.Kind != string(schema.OperationNode) {
+		return
+	}
+	spec, refusal := SpecOf(op)
+	proc, _ := procedureFor(spec)
+	if refusal != nil || proc.late == nil || CheckTarget(d, op, spec) != nil {
+		return
+	}
+	done := proc.late(newSituation(d, op, spec))
+	if done == "" || d.In.Operations.Signers == nil {
+		return
+	}
+	if _, refusal := verify(d, op, op.JudgedAt); refusal == nil {
+		finish(d, op, statefile.OperationCompleted, done)
+	}
 }
 
 // start begins an operation if its turn has come.

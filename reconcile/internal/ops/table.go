@@ -40,10 +40,10 @@ func procedures() map[operationKey]Procedure {
 		{kind: schema.OperationShutdown}:     {check: checkClusterShutdown, next: nextClusterShutdown, describe: describeClusterShutdown, lock: true, pausable: always},
 		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment), lock: true},
 		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit), lock: true},
-		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, describe: onNode(describeReboot), lock: true},
+		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, late: lateReboot, describe: onNode(describeReboot), lock: true},
 		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove), lock: true},
 		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService), lock: true},
-		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, describe: onNode(describeUpgrade), lock: true, pausable: beforeInstall},
+		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, describe: onNode(describeUpgrade), lock: true, pausable: beforeInstall},
 		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown), lock: true},
 	}
 }

@@ -16,7 +16,23 @@ func checkUpgrade(s Situation) (refuse, wait string) {
 	if refuse != "" {
 		return refuse, ""
 	}
-	return upgrade.CheckSigned(s.Decision, m, s.Spec.Node)
+	return upgrade.CheckSigned(s.Decision, m, upgradeSpec(s))
+}
+
+// upgradeSpec drops bootEntryChecked after a pause, because the default entry may have changed since.
+func upgradeSpec(s Situation) *schema.NodeOperation {
+	spec := *s.Spec.Node
+	spec.BootEntryChecked = spec.BootEntryChecked && s.Op.Pause == 0
+	return &spec
+}
+
+// lateUpgrade completes an upgrade once the agent has finished its machine.
+func lateUpgrade(s Situation) string {
+	name := s.Spec.Node.MachineRef.Name
+	if n := upgrade.NodeOf(s.Next); n != nil && n.Machine == name || !upgrade.Arrived(s.Decision, name, s.Op, s.Spec.Node) {
+		return ""
+	}
+	return fmt.Sprintf("%s runs %s and is Ready", name, s.Spec.Node.Image)
 }
 
 // nextUpgrade drives the state machine of package upgrade. If the operation pauses, the agent
@@ -26,12 +42,12 @@ func nextUpgrade(s Situation) move {
 	if refuse != "" {
 		return move{Pause: refuse}
 	}
-	name := m.Metadata.Name
-	r := upgrade.AdvanceSigned(s.Decision, m, s.Op, s.Spec.Node)
+	name, image := m.Metadata.Name, upgrade.Describe(s.Next, s.Op, s.Spec.Node)
+	r := upgrade.AdvanceSigned(s.Decision, m, s.Op, upgradeSpec(s))
 	upgrade.Report(s.Decision, r)
 	switch n := upgrade.NodeOf(s.Next); {
 	case r.None():
-		return move{Done: fmt.Sprintf("%s runs %s and is Ready", name, s.Spec.Node.Image)}
+		return move{Done: fmt.Sprintf("%s runs %s and is Ready", name, image)}
 	case r.Failed():
 		return move{Pause: r.Message}
 	case r.AtGates:
@@ -64,6 +80,9 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 	d.evacuates(name)
 	d.step("%s runs the installer and reboots", name)
 	d.step("it has 20 minutes to be Ready with the new version, and is then uncordoned")
+	if node.BootEntryChecked {
+		d.warn("if the running system is not the default boot entry of %s, the install overwrites it", name)
+	}
 	if node.AllowDowngrade {
 		d.warn("a downgrade is refused if the older Talos cannot run the current config, Kubernetes version or etcd data")
 	}

@@ -85,7 +85,7 @@ func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	case left >= in.Timing.Return:
 		return Outcome{Result: ResolveTimedOut, Message: fmt.Sprintf("it did not reboot within %s; the request is not repeated", in.Timing.Return),
 			Failure: fmt.Sprintf("%s did not reboot within %s (%s%s); the request is not repeated, because it may still take effect; "+
-				"check its console, then resume this operation once it is back, or cancel it and sign a new one",
+				"check its console; this operation completes once it is back, or cancel it and sign a new one",
 				intent.Machine, in.Timing.Return, DescribeBoot(in, intent), ResponseNote(intent))}
 	}
 	return Waiting(fmt.Sprintf("waiting for the reboot of %s, requested at %s: %s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent)))

@@ -50,7 +50,7 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 
 // etcdOf returns the etcd release that a control plane runs with a Talos version.
 func etcdOf(seen core.Seen, version string) string {
-	return cmp.Or(semver.MajorMinor(talos.ReleaseOf(seen.Config.Images.Etcd)), talosrelease.Etcd(version))
+	return cmp.Or(semver.MajorMinor(talos.EtcdReleaseOf(seen.Config.Images.Etcd)), talosrelease.Etcd(version))
 }
 
 // EtcdObjection returns why a member must not move between two etcd releases, or "".

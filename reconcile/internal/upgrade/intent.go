@@ -20,6 +20,9 @@ func RecordIntent(s *statefile.State, intent statefile.Intent) {
 		n.Forfeited = true
 	case core.ActInstall, core.ActLegacyUpgrade:
 		s.Machines[n.Machine].InstalledOn = intent.BootID
+		if !n.Reinstall {
+			s.Machines[n.Machine].DefaultEntry = entryOf(n)
+		}
 		n.Installs++
 		n.Phase, n.Since, n.BootID = phaseInstalling, intent.At, intent.BootID
 		if kind == core.ActLegacyUpgrade {
@@ -34,7 +37,7 @@ func RecordIntent(s *statefile.State, intent statefile.Intent) {
 var Resolvers = map[core.ActionKind]func(*steps.Decision, statefile.Intent) steps.Outcome{
 	core.ActForfeit:       resolveForfeit,
 	core.ActInstall:       resolveInstall,
-	core.ActLegacyUpgrade: resolveReboot,
+	core.ActLegacyUpgrade: resolveLegacyUpgrade,
 	core.ActReboot:        resolveReboot,
 	core.ActSetImage:      resolveSetImage,
 }
@@ -80,7 +83,7 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	n := node{Decision: d, NodeUpgrade: NodeOf(d.Next)}
 	switch core.ActionKind(intent.Action) {
 	case core.ActInstall, core.ActLegacyUpgrade:
-		d.Next.Machines[n.Machine].InstalledOn = ""
+		d.Next.Machines[n.Machine].InstalledOn, d.Next.Machines[n.Machine].DefaultEntry = "", nil
 		n.Installs--
 		n.setPhase(phaseInstall)
 	case core.ActReboot:
@@ -90,7 +93,7 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	}
 	if refused {
 		if n.Failures++; n.Failures >= maxFailures {
-			n.stopForRetry(core.Verdict{Reason: "InstallFailed", Message: outcome.Failure})
+			n.stopForRetry(core.Verdict{Reason: reasonInstallFailed, Message: outcome.Failure})
 		}
 	}
 	return outcome
@@ -114,16 +117,30 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		n.setPhase(phaseInstalled)
 		return steps.Outcome{Result: steps.ResolveDone, Message: "the installer exited with code 0"}
 	case statefile.OutcomeFailed:
-		n.stopForRetry(core.Verdictf("InstallFailed", "the install of %s on %s failed: %s", n.Image, n.Machine, intent.Message))
-		return steps.Outcome{Result: steps.ResolveDone, Message: intent.Message}
+		return n.installFailed(intent)
 	}
 	return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its result is unknown; it is not repeated before the next boot"}
 }
 
-func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	if intent.Action == string(core.ActLegacyUpgrade) && intent.Outcome == statefile.OutcomeOK {
-		NodeOf(d.Next).Confirmed = true
+// installFailed stops the upgrade. The installer changes the default entry last, so that is as before.
+func (n node) installFailed(intent statefile.Intent) steps.Outcome {
+	n.Next.Machines[n.Machine].DefaultEntry = nil
+	n.stopForRetry(core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message))
+	return steps.Outcome{Result: steps.ResolveDone, Message: intent.Message}
+}
+
+// resolveLegacyUpgrade waits for the reboot, which follows even a failed install.
+func resolveLegacyUpgrade(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	n := node{Decision: d, NodeUpgrade: NodeOf(d.Next)}
+	outcome := resolveReboot(d, intent)
+	if intent.Outcome == statefile.OutcomeFailed && outcome.Result != steps.ResolveWait {
+		return n.installFailed(intent)
 	}
+	n.Confirmed = intent.Outcome == statefile.OutcomeOK
+	return outcome
+}
+
+func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	if seen, _ := d.In.Observed(intent.Machine); seen.Mode == talos.ModeMaintenance {
 		return steps.Outcome{Result: steps.ResolveDone, Message: "it is in maintenance mode"}
 	}

@@ -27,8 +27,14 @@ const (
 // cordonOwner is the same for signed upgrades, so that a retry inherits the cordon.
 const cordonOwner = "upgrade"
 
-// maxInstalls permits one more install, on a new boot, after one with an unknown outcome.
+// maxInstalls permits one more install, on a new boot, after a reinstall with an unknown outcome.
 const maxInstalls = 2
+
+// Reasons for which an upgrade stops.
+const (
+	reasonRolledBack    = "RolledBack"
+	reasonInstallFailed = "InstallFailed"
+)
 
 // node is the state machine that upgrades Talos on one machine.
 type node struct {
@@ -38,12 +44,16 @@ type node struct {
 	signed *schema.NodeOperation
 }
 
-func newNode(d *steps.Decision, m *schema.TalosMachine) node {
+func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string) node {
 	seen, _ := d.In.Observed(m.Metadata.Name)
 	target := seen.Config.Installer
 	d.Next.Upgrade.Node = &statefile.NodeUpgrade{
 		Machine: m.Metadata.Name, Image: target.Image, Version: target.Version, Schematic: target.Schematic,
 		Reinstall: shows(seen, target), Phase: phaseDrain, Since: d.In.Timestamp(),
+		AddsKernelArgs: shows(seen, target) && lacksKernelArgs(seen),
+	}
+	if pulled != target.Image {
+		d.Next.Upgrade.Node.Pulled = pulled
 	}
 	return node{Decision: d, NodeUpgrade: d.Next.Upgrade.Node}
 }
@@ -115,7 +125,7 @@ func (n node) wanted() bool {
 	switch {
 	case !compared(seen):
 		return true // checkMachine waits.
-	case n.retargeted() || !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None():
+	case n.retargeted() || !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None() || defaultUnknown(n.Next.Machines[n.Machine], seen):
 		return false
 	case n.signed != nil:
 		return n.signed.Image == n.Image
@@ -164,12 +174,12 @@ func stepResult(step steps.Step, activity string) Result {
 
 func (n node) install() Result {
 	seen := n.seen()
-	name, pulled := pull(n.Decision, change{n.Machine, talos.Talos, n.Image}, n.Failures)
+	name, pulled := pull(n.Decision, change{n.Machine, talos.Talos, cmp.Or(n.Pulled, n.Image)}, n.Failures)
 	switch {
 	case pulled.Failed():
 		return n.stopForRetry(pulled.Verdict)
 	case n.after(n.In.Timing.Return):
-		return n.stopForRetry(core.Verdictf("InstallFailed", "the install on %s did not start within %s; the agent's log has the cause", n.Machine, n.In.Timing.Return))
+		return n.stopForRetry(core.Verdictf(reasonInstallFailed, "the install on %s did not start within %s; the agent's log has the cause", n.Machine, n.In.Timing.Return))
 	case !pulled.None():
 		return pulled
 	case leads(seen) && len(n.Etcd.Members) > 1 && !n.Forfeited:
@@ -181,14 +191,18 @@ func (n node) install() Result {
 		if !seen.NeedsLegacyUpgrade() && !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
 			return working("waiting for the previous installer on %s", n.Machine)
 		}
+		if seen.NeedsLegacyUpgrade() && seen.Stage == "running" {
+			n.Next.Machines[n.Machine].DefaultEntry = nil // That call reboots if it has any effect.
+		}
 		n.BootID = seen.BootID
 		return n.enter(phaseInstalled)
-	case seen.NeedsLegacyUpgrade():
-		return sending(withConfig(n.call(core.ActLegacyUpgrade, "installing Talos %s on %s and rebooting it", n.Version, n.Machine), seen))
 	}
-	install := withConfig(n.call(core.ActInstall, "installing Talos %s on %s", n.Version, n.Machine), seen)
+	install := n.call(core.ActInstall, "installing Talos %s on %s", withDigest(n.Version, name), n.Machine)
+	if seen.NeedsLegacyUpgrade() {
+		install.Kind, install.Why = core.ActLegacyUpgrade, install.Why+" and rebooting it"
+	}
 	install.Pulled = name
-	return sending(install)
+	return sending(withConfig(install, seen))
 }
 
 // reboot ends the boot on which an install was sent. From here on, a revert does not stop the machine.
@@ -216,20 +230,40 @@ func (n node) reboot() Result {
 
 // arrived reports whether the machine runs the new installation.
 func (n node) arrived() bool {
-	return shows(n.seen(), talos.Installer{Version: n.Version, Schematic: n.Schematic}) && (n.Confirmed || !n.Reinstall)
+	seen := n.seen()
+	if args := seen.HasKernelArgs(); n.AddsKernelArgs && args != talos.Unknown {
+		return args == talos.Yes
+	}
+	return shows(seen, talos.Installer{Version: n.Version, Schematic: n.Schematic}) && (n.Confirmed || !n.Reinstall)
+}
+
+// booted reports whether the machine has reported what it runs since the upgrade's reboot.
+func (n node) booted() bool {
+	seen := n.seen()
+	return seen.BootID != "" && seen.BootID != n.BootID && seen.TalosVersion != "" && seen.Installation.Known
+}
+
+// rolledBack reports whether the machine is seen to run its previous system after an install that
+// may have succeeded.
+func (n node) rolledBack() bool {
+	installed := n.Installs > 0 && (!n.Reinstall || n.AddsKernelArgs)
+	return n.booted() && !n.arrived() && (installed || defaultUnknown(n.Next.Machines[n.Machine], n.seen()))
 }
 
 // verify waits for the machine and reads what it has booted.
 func (n node) verify() Result {
 	seen, step := n.seen(), n.disrupt(steps.StageReturn)
-	booted := seen.BootID != "" && seen.BootID != n.BootID && seen.TalosVersion != "" && seen.Installation.Known
+	booted := n.booted()
 	switch returned := step.Stage > steps.StageReturn; {
 	case seen.Mode == talos.ModeMaintenance:
 		return n.stop(core.Verdictf("NeedsApproval", "%s came back from its upgrade in maintenance mode; check its console and boot media, then renew spec.approvalDecision.at", n.Machine))
 	case returned && n.arrived():
 		return n.enter(phaseUncordon)
-	case booted && !n.arrived() && (n.Confirmed || n.Installs >= maxInstalls):
-		return n.stopForRetry(core.Verdictf("RolledBack", "%s booted its previous installation (Talos %s) instead of %s; check its console, and detach any boot media", n.Machine, seen.TalosVersion, n.Image))
+	case n.rolledBack():
+		return n.stopRolledBack()
+	case booted && !n.arrived() && n.Installs >= maxInstalls:
+		return n.stopForRetry(core.Verdictf("UpgradeStopped", "the results of %d installs on %s were lost, and it cannot report which custom image it runs; "+
+			"make sure that the agent runs on another machine", n.Installs, n.Machine))
 	case booted && !n.arrived() && (returned || n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)):
 		return n.enter(phaseDrain)
 	case n.after(n.In.Timing.Return) && !step.NeedKubernetes && n.arrived():
@@ -252,6 +286,12 @@ func (n node) finish() Result {
 		}
 	}
 	memory := n.Next.Machines[n.Machine]
+	memory.DefaultEntry = nil
+	for _, op := range n.Next.Operations {
+		if op.Phase == statefile.OperationPaused && op.Target == n.Machine {
+			op.Reinstall = false // It has happened, so a resume must not repeat it.
+		}
+	}
 	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c statefile.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
 	if !n.retargeted() {
 		n.Next.Upgrade.Done++

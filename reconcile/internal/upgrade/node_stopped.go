@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -19,6 +20,13 @@ func (n node) stopForRetry(v core.Verdict) Result {
 	return n.stop(v)
 }
 
+func (n node) stopRolledBack() Result {
+	memory := n.Next.Machines[n.Machine]
+	memory.DefaultEntry = cmp.Or(memory.DefaultEntry, entryOf(n.NodeUpgrade))
+	return n.stop(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s; detach any boot media; "+
+		"even if you revert the commit, %s", n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), bootEntryHint(n.In, n.Machine)))
+}
+
 // goBack is the remedy for a machine that runs a broken installation.
 func goBack(machine string) string {
 	return fmt.Sprintf("repair it, or revert the commit and run 'ichor run-op node upgrade %s --allow-downgrade'", machine)
@@ -26,7 +34,7 @@ func goBack(machine string) string {
 
 // giveUp ends a stopped upgrade whose target has changed. The machine may run the failed image.
 func (n node) giveUp() Result {
-	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && n.Phase == phaseReboot && n.Reason != "RolledBack" {
+	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && n.Phase == phaseReboot && n.Reason != reasonRolledBack && n.Reason != reasonInstallFailed {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
 	}
 	return n.end()
@@ -48,6 +56,8 @@ func (n node) watchStopped() Result {
 		}
 		n.Reason, n.Stopped = "", ""
 		return n.enter(phaseUncordon)
+	case n.Reason == "UpgradeStopped" && n.Phase == phaseReboot && n.rolledBack():
+		return n.stopRolledBack()
 	case healthy && n.Reinstall && n.Next.Machines[n.Machine].Upgrade == nil:
 		return n.end() // A signed reinstall failed, and the machine matches Git.
 	case n.Phase == phaseDrain && n.DrainSettings != steps.DrainSettings(n.In):

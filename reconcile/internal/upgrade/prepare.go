@@ -116,17 +116,22 @@ func pullImages(d *steps.Decision, queue []change) (r Result) {
 	return r
 }
 
-// pull returns the stored name and the zero Result once the machine has the image. Each retry pulls again.
+// pull returns the stored name and the zero Result once the machine has the image. Each retry is a new
+// job, because Talos may have deleted the image meanwhile.
 func pull(d *steps.Decision, c change, retry int) (string, Result) {
 	job := action(d, core.ActPull, c.machine, c.component, c.image)
 	job.Attempt += retry
+	return awaitPull(d, job)
+}
+
+func awaitPull(d *steps.Decision, job *core.Action) (string, Result) {
 	switch result := d.In.Job(*job); {
 	case result.Done:
 		return result.Output, Result{}
 	case result.Failure != "":
-		return "", Result{Verdict: core.Verdictf("ImagePullFailed", "%s cannot pull %s: %s; check the version and the registry", c.machine, c.image, result.Failure)}
+		return "", Result{Verdict: core.Verdictf("ImagePullFailed", "%s cannot pull %s: %s; check the version and the registry", job.Machine, job.Image, result.Failure)}
 	}
-	return "", working("pulling %s on %s", c.image, c.machine)
+	return "", working("pulling %s on %s", job.Image, job.Machine)
 }
 
 // snapshot returns the zero Result once a snapshot is stored for the occasion, or if the cluster

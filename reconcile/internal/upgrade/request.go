@@ -24,6 +24,7 @@ func TrackRequests(d *steps.Decision) {
 		memory := d.Next.Machines[name]
 		seen, _ := d.In.Observed(name)
 		trackImages(memory, seen)
+		trackBootEntry(d, name, seen)
 		if memory.Upgrade == nil && memory.InstalledOn == "" {
 			continue
 		}

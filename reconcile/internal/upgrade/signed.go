@@ -8,7 +8,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // CheckSigned returns why a signed upgrade cannot start.
@@ -34,8 +33,10 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 		return fmt.Sprintf("%s already runs %s, and installing it again would overwrite the last working version; %s", name, spec.Image, goBack(name)), ""
 	case isAhead(seen) && !spec.AllowDowngrade:
 		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion), ""
-	default:
+	case spec.BootEntryChecked:
 		return objection(d, m, seen).Message, wait
+	default:
+		return cmp.Or(objection(d, m, seen), bootEntryObjection(d, name, seen)).Message, wait
 	}
 }
 
@@ -62,12 +63,25 @@ func Installing(s *statefile.State, operation string) bool {
 	return n != nil && n.Operation == operation && n.Phase != phaseDrain && n.Phase != phaseInstall
 }
 
-func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) Result {
-	u, name := d.Next.Upgrade, m.Metadata.Name
+// Arrived reports whether the machine has completed an operation's install while that was paused.
+func Arrived(d *steps.Decision, name string, op *statefile.OperationState, spec *schema.NodeOperation) bool {
 	seen, _ := d.In.Observed(name)
 	installed := op.Sent[string(core.ActInstall)]+op.Sent[string(core.ActLegacyUpgrade)] > 0
-	if installed && !op.Reinstall && spec.Image == seen.Config.Installer.Image && shows(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == "" {
-		return Result{} // The machine arrived while the operation was paused.
+	return installed && !op.Reinstall && spec.Image == seen.Config.Installer.Image && shows(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == ""
+}
+
+// Describe returns an operation's installer with the digest that its machine pulled, if known.
+func Describe(s *statefile.State, op *statefile.OperationState, spec *schema.NodeOperation) string {
+	if n := NodeOf(s); n != nil && n.Operation == op.Digest {
+		return withDigest(spec.Image, n.Pulled)
+	}
+	return spec.Image
+}
+
+func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) Result {
+	u, name := d.Next.Upgrade, m.Metadata.Name
+	if Arrived(d, name, op, spec) {
+		return Result{}
 	}
 	enterStage(u, stageTalos, max(1, len(talosQueue(d))))
 	if why := cmp.Or(CheckSigned(d, m, spec)); why != "" {
@@ -80,8 +94,9 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 		n.Operation = op.Digest
 		return Result{}
 	}
-	if _, r := pull(d, change{name, talos.Talos, spec.Image}, op.Pause); !r.None() {
-		return r
+	installer, pulled := pullForInstall(d, m, fmt.Sprint(op.Digest, op.Pause))
+	if !pulled.None() {
+		return pulled
 	}
 	if r := awaitGates(d, name, steps.GateRequest{Operation: op.Digest, Skip: spec.SkipGates, SkipDrain: spec.SkipDrain}); !r.None() {
 		return r
@@ -94,7 +109,10 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if n := u.Node; n != nil {
 		steps.ReleaseCordon(d.Next, name, n.Evacuation)
 	}
-	n := newNode(d, m)
+	if seen, _ := d.In.Observed(name); defaultUnknown(d.Next.Machines[name], seen) {
+		d.Next.Machines[name].DefaultEntry = nil // CheckSigned has required the operator's word.
+	}
+	n := newNode(d, m, installer)
 	n.Operation, op.Reinstall = op.Digest, n.Reinstall
 	return Result{}
 }

@@ -77,7 +77,7 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
 	var pulls []change
 	for _, m := range queue {
 		if seen, _ := d.In.Observed(m.Metadata.Name); compared(seen) && d.Eligible(m.Metadata.Name) {
-			if v := objection(d, m, seen); !v.None() {
+			if v := cmp.Or(objection(d, m, seen), bootEntryObjection(d, m.Metadata.Name, seen)); !v.None() {
 				return Result{Verdict: v}
 			}
 			pulls = append(pulls, change{m.Metadata.Name, talos.Talos, seen.Config.Installer.Image})
@@ -87,7 +87,10 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
 		return Result{}
 	}
 	m := queue[0]
-	pulled := pullImages(d, pulls)
+	installer, pulled := "", pullImages(d, pulls)
+	if u := d.Next.Upgrade; pulled.None() && len(pulls) > 0 && pulls[0].machine == m.Metadata.Name {
+		installer, pulled = pullForInstall(d, m, fmt.Sprint(u.Since.UnixMilli(), u.Done))
+	}
 	if pulled.Failed() {
 		return pulled
 	}
@@ -105,7 +108,7 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
 			return r
 		}
 	}
-	return newNode(d, m).advance()
+	return newNode(d, m, installer).advance()
 }
 
 func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {

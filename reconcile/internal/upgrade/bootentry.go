@@ -1,0 +1,78 @@
+package upgrade
+
+import (
+	"fmt"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The installer keeps the default boot entry, overwrites the other and makes that the default. If
+// a machine then runs its previous system, Talos may have reverted the default, or the boot menu or
+// GRUB's fallback may have bypassed it. The API does not show which, and in the second case another
+// install would overwrite the only system that boots. Only an operator can tell them apart.
+
+const bootEntryRemedy = "check which entry its boot menu selects; if that is not the running system, run 'talosctl -n %s rollback'; " +
+	"to install again, then run 'ichor run-op node upgrade %s --boot-entry-checked'"
+
+// runsEntry reports whether the machine is known to run the entry.
+func runsEntry(seen core.Seen, entry *statefile.BootEntry) bool {
+	return shows(seen, talos.Installer{Version: entry.Version, Schematic: entry.Schematic})
+}
+
+// defaultUnknown reports whether the running system may not be the default entry. It is false
+// between an install and its reboot, when no second install is sent anyway.
+func defaultUnknown(memory *statefile.MachineState, seen core.Seen) bool {
+	return memory.DefaultEntry != nil && compared(seen) && seen.BootID != "" && seen.BootID != memory.InstalledOn && !runsEntry(seen, memory.DefaultEntry)
+}
+
+// trackBootEntry notices a return to an older system, and forgets an entry that has proven to work.
+func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
+	memory, n := d.Next.Machines[name], NodeOf(d.Next)
+	switch upgrading := n != nil && n.Machine == name; {
+	case upgrading:
+		if memory.DefaultEntry == nil && n.Reason == reasonRolledBack { // It stopped under an earlier Ichor.
+			memory.DefaultEntry = entryOf(n)
+		}
+	case seen.BootID == "" || seen.TalosVersion == "" || seen.Installing() || !memory.Managed:
+	case memory.DefaultEntry != nil:
+		if runsEntry(seen, memory.DefaultEntry) && core.RunsReady(seen) {
+			memory.DefaultEntry = nil
+		}
+	case seen.BootID != memory.BootID && semver.Compare(seen.TalosVersion, memory.TalosVersion) < 0:
+		memory.DefaultEntry = &statefile.BootEntry{Version: memory.TalosVersion}
+	}
+}
+
+// entryOf returns the entry that an upgrade installs.
+func entryOf(n *statefile.NodeUpgrade) *statefile.BootEntry {
+	if n.Reinstall {
+		return &statefile.BootEntry{}
+	}
+	return &statefile.BootEntry{Version: n.Version, Schematic: n.Schematic}
+}
+
+// bootEntryObjection refuses an install that could overwrite the running system.
+func bootEntryObjection(d *steps.Decision, name string, seen core.Seen) core.Verdict {
+	if !defaultUnknown(d.Next.Machines[name], seen) {
+		return core.Verdict{}
+	}
+	return core.Verdictf("UpgradeRefused", "the running Talos %s may not be the default boot entry of %s, and an install would then overwrite it; %s",
+		seen.TalosVersion, name, bootEntryHint(d.In, name))
+}
+
+func bootEntryHint(in *core.Input, name string) string {
+	return fmt.Sprintf(bootEntryRemedy, core.Host(in.Endpoint(name)), name)
+}
+
+// BootEntryCondition returns the message of a machine's BootEntryUnknown condition, or "".
+func BootEntryCondition(memory *statefile.MachineState, seen core.Seen) string {
+	if !defaultUnknown(memory, seen) {
+		return ""
+	}
+	return "the machine returned to its previous system, and its next reboot may start the other one; " + fmt.Sprintf(bootEntryRemedy, "ADDRESS", "MACHINE")
+}
