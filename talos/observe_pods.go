@@ -89,6 +89,9 @@ func (l *look) readStaticPods(ctx context.Context, admin *Session, pods []Static
 	if err != nil {
 		return err
 	}
+	if len(statuses) == 0 && len(definitions) > 0 && signsServingCertificate(l.observation.Active) {
+		statuses = l.mirrorStatuses(ctx, definitions)
+	}
 	for n := range pods {
 		for _, definition := range definitions {
 			if definition.Metadata().ID() != pods[n].Name {

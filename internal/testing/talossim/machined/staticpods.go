@@ -118,7 +118,7 @@ func (s *staticPods) sync() {
 	}
 	if !now.Before(s.nextStatus) {
 		s.nextStatus = now.Add(m.pace.Of(podStatusPeriod))
-		if s.authorized(now) {
+		if s.authorized(now) && m.verifiesKubelet() {
 			s.report(s.runs, now)
 		}
 	}
