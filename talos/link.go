@@ -103,6 +103,7 @@ type link struct {
 	until   time.Time
 
 	installation atomic.Pointer[Installation]
+	manifests    atomic.Pointer[knownManifests]
 	// kubeletImage and proxyImage are the latest that were read.
 	kubeletImage, proxyImage atomic.Value
 	exits                    exitLog

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 )
@@ -46,18 +47,41 @@ func DigestManifests(all []Manifest, active config.Provider) ManifestDigests {
 	return ManifestDigests{Builtin: fmt.Sprintf("%.8x", builtin.Sum(nil)), User: fmt.Sprintf("%.8x", user.Sum(nil))}
 }
 
-// manifests reads a control plane's manifests. A failure is no problem of the machine: the sync reports it.
+// manifestsSettle is how long Talos gets to render and download the manifests of a config.
+const manifestsSettle = time.Minute
+
+// knownManifests are the latest digests that were read for a config.
+type knownManifests struct {
+	config  string
+	since   time.Time
+	settled bool
+	digests ManifestDigests
+}
+
+// manifests reads a control plane's manifests, which can be large, until they have settled. A
+// failure is no problem of the machine: the sync reports it.
 func (l *look) manifests(ctx context.Context) {
-	active := l.observation.Active
+	active, cache := l.observation.Active, l.cache()
 	if !l.target.ControlPlane || active == nil {
 		return
 	}
+	next := knownManifests{config: l.observation.ActiveDigest, since: l.observation.At}
+	if known := cache.manifests.Load(); known != nil && known.config == next.config {
+		next.since = known.since
+		if known.settled {
+			l.observation.Manifests = known.digests
+			return
+		}
+	}
+	next.settled = l.observation.At.Sub(next.since) >= manifestsSettle
 	l.read(ctx, "reading its manifests", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
-		var digests ManifestDigests
 		if admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false); err == nil {
 			all, _ := admin.Manifests(ctx)
-			digests = DigestManifests(all, active)
+			next.digests = DigestManifests(all, active)
 		}
-		return func(o *Observation) { o.Manifests = digests }, nil
+		if next.digests.Builtin != "" {
+			cache.manifests.Store(&next)
+		}
+		return func(o *Observation) { o.Manifests = next.digests }, nil
 	})
 }

@@ -70,6 +70,70 @@ func TestManifests_PolicyAndLeftovers(t *testing.T) {
 	})
 }
 
+func TestManifests_FollowWhatTalosRenders(t *testing.T) {
+	play(t, 3, 1, func(s *scenario) {
+		for n, c := range []struct{ patch, synced string }{
+			{"machine: {features: {kubePrism: {port: 7446}}}", "127.0.0.1:7446"},
+			{"machine: {features: {kubePrism: {enabled: false}}}", "cluster:https://10.0.1.10"},
+			{"machine: {network: {kubespan: {enabled: true, mtu: 1380}}}", "mtu 1380"},
+		} {
+			s.commit(c.patch)
+			s.awaitSynced(n+1, c.synced)
+			require.Empty(s.t, s.conditions())
+			require.Empty(s.t, s.state().Machines["cp-1"].Deferred)
+		}
+		s.hosts[0].process.kill("to be replaced")
+		s.cluster.live++
+		s.push("another change")
+		s.awaitSynced(3, "")
+	}, startingAt("v1.14.1", "v1.36.2"), func(s *scenario) { s.cluster.contract = "v1.13" })
+}
+
+func TestManifests_RestoredAfterCleanup(t *testing.T) {
+	cleanUp := func(s *scenario, name string) {
+		s.awaitReady()
+		s.locked(func() {
+			delete(s.cluster.c.Synced, name)
+			s.cluster.c.Deleted = map[string]bool{name: true}
+		})
+	}
+	t.Run("built in", func(t *testing.T) {
+		play(t, 1, 0, func(s *scenario) {
+			s.commit("cluster: {proxy: {disabled: true}}")
+			cleanUp(s, "10-kube-proxy")
+			s.commit("")
+			s.awaitSynced(2, "10-kube-proxy")
+			require.Empty(s.t, s.conditions())
+		})
+	})
+	t.Run("not synced", func(t *testing.T) {
+		play(t, 1, 0, func(s *scenario) {
+			cleanUp(s, "99-a")
+			s.commit("cluster: {inlineManifests: [{name: a, contents: 'kind: One'}]}")
+			s.awaitSynced(0, "")
+			require.Regexp(s.t, "^UnsyncedObjects: .*Talos does not create them again.*: 99-a", s.conditions())
+		})
+	})
+}
+
+func TestManifests_ChangeDuringSync(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		s.commit("machine: {features: {kubePrism: {port: 7446}}}")
+		s.await("the sync", func(*statefile.State) bool { return s.cluster.c.Syncs > 0 })
+		s.commit("machine: {features: {kubePrism: {port: 7447}}}")
+		s.awaitSynced(2, ":7447")
+	})
+}
+
+func TestManifests_CanaryPostponesSyncVisibly(t *testing.T) {
+	play(t, 3, 0, func(s *scenario) {
+		s.locked(func() { s.machine("cp-3").Version = "v1.13.7" })
+		s.commit("machine: {features: {kubePrism: {port: 7446}}}")
+		s.awaitSynced(0, "")
+		require.Contains(s.t, s.conditions(), "NotInEffect: a changed manifest is synced once")
+	})
+}
+
 func TestManifests_FailedSync(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		for _, remedy := range []func(){func() { s.commit("") }, func() { s.syncPolicy("none") }} {
@@ -103,10 +167,10 @@ func TestManifests_AgentKilled(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				first := s.hosts[0].process
 				killAtEffect(first, n)
-				s.commit(ipvs)
+				s.commit("machine: {features: {kubePrism: {port: 7446}}}")
 				s.awaitReady()
 				objects, _ := s.synced()
-				require.Contains(s.t, objects, "ipvs")
+				require.Contains(s.t, objects, ":7446")
 				require.Empty(s.t, s.conditions())
 				killed = first.isDead()
 			})

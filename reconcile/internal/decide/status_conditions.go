@@ -42,6 +42,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		return
 	}
 	applied := trackDeferred(d, memory, seen)
+	upgrade.TrackManifests(d, m.Metadata.Name)
 	pending, newer := upgrade.Conditions(d, m.Metadata.Name, seen)
 	blocked := ""
 	if pending != "" {
@@ -57,13 +58,17 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	set(conditionAhead, newer)
 	set(conditionBootEntryUnknown, upgrade.BootEntryCondition(memory, seen))
 	set(core.ConditionUpgradePending, pending, pendingArgs, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
-	awaitsSync := ""
+	awaitsSync := upgrade.AwaitsSync(d, m.Metadata.Name)
 	for _, r := range memory.Deferred {
 		if n := slices.Index(applied, r.Field); n >= 0 && r.Sync && effect.Synced(d.In.Cluster.Object.Spec.Rollout.ManifestPolicy(), seen.Active, r.Field) {
-			applied, awaitsSync = slices.Delete(applied, n, n+1), "a changed manifest is synced once all control planes have the same manifests and versions"
+			applied, awaitsSync = slices.Delete(applied, n, n+1), true
 		}
 	}
-	set(conditionNotInEffect, awaitsSync, ignoredArgs, acknowledgeable(effect.Explain(effect.Never, applied)))
+	unsynced := ""
+	if awaitsSync {
+		unsynced = "a changed manifest is synced once all control planes have the same manifests and versions"
+	}
+	set(conditionNotInEffect, unsynced, ignoredArgs, acknowledgeable(effect.Explain(effect.Never, applied)))
 	if core.IsControlPlane(m) {
 		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
 	}
@@ -118,6 +123,10 @@ func trackDeferred(d *steps.Decision, memory *statefile.MachineState, seen core.
 	}
 	memory.Deferred = nil
 	for _, record := range records {
+		if upgrade.IsRendered(record) {
+			memory.Deferred = append(memory.Deferred, record)
+			continue
+		}
 		keep(&record.While, circumstances(d, record.Field, seen))
 		record.Sync = record.Sync || effect.IsManifest(record.Field) && slices.Contains(pending, record.Field)
 		differs := effect.Hash(seen.Active, record.Field) != record.InEffect
