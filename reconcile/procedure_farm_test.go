@@ -278,9 +278,8 @@ func TestARequestThatTalosDropsPausesAndIsNotMadeTwice(t *testing.T) {
 		require.Contains(t, op.FailureReason, "w-1 did not reboot within "+config.Timing.Return.String())
 		require.Empty(t, l.cordonedNodes())
 
-		// Somebody cycles its power, and the resume finds that it is back. It is asked for nothing.
+		// Somebody cycles its power, which completes the operation without a resume or another call.
 		require.NoError(t, l.farm.Node("w-1").PowerCycle())
-		l.resume(op)
 		l.comes("reboot", statefile.OperationCompleted)
 		require.LessOrEqual(t, l.accepted("Reboot")["w-1"], 1)
 		require.Empty(t, l.cordonedNodes())

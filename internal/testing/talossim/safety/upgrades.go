@@ -20,8 +20,10 @@ func methodOf(e apid.Entry) string {
 	return path.Base(e.Method)
 }
 
-// isPull reports whether a call only pulls an image, which needs no intent.
-func isPull(e apid.Entry) bool { return methodOf(e) == "Pull" || methodOf(e) == "ImagePull" }
+// isPull reports whether a call only pulls an image or drops its tag for that, which needs no intent.
+func isPull(e apid.Entry) bool {
+	return methodOf(e) == "Pull" || methodOf(e) == "ImagePull" || e.Method == machine.ImageService_Remove_FullMethodName
+}
 
 func repeatedInstalls(calls []taken) (broken []string) {
 	last := map[string]taken{}
