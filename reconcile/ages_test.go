@@ -84,7 +84,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 				return converge.RepairMembers(in, s, etcd, map[string]core.Verdict{}, func(string) bool { return true }) != nil
 			},
 		},
-		"a bootstrap without a trace isn't asked for again": {
+		"a bootstrap whose service has failed isn't asked for again": {
 			wait: timing.BootstrapQuiet,
 			begin: func(s *statefile.State, at time.Time) {
 				s.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-3"}
@@ -92,7 +92,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 			},
 			spoil: func(s *ops.Situation) {
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-					change(*s, name, func(seen *Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.No, Service: "Preparing"} })
+					change(*s, name, func(seen *Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.No, Service: "Failed"} })
 				}
 			},
 			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {

@@ -143,7 +143,8 @@ func TestPause_BlocksNothingIfNothingChanged(t *testing.T) {
 	}
 	t.Run("a reboot that was sent still blocks", func(t *testing.T) {
 		w := m.newWorld(t, threeMachines+"machine w-1 drops=yes")
-		dropsAReboot(w)
+		w.sign("reboot-w-1", aboutNode("w-1", "reboot")(w))
+		w.reach("reboot-w-1", statefile.OperationPaused)
 		w.sign("next", aboutNode("cp-1", "reboot")(w))
 		require.NotEmpty(t, w.planOf().Blockers)
 		require.Contains(t, w.reach("next", statefile.OperationPending).Message, "which is paused")

@@ -45,7 +45,7 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 				change(s, "cp-3", func(seen *Seen) { seen.Mode, seen.Fingerprint = talos.ModeMaintenance, "print" })
 			case ActBootstrap:
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-					change(s, name, func(seen *Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.No, Service: "Preparing"} })
+					change(s, name, func(seen *Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.No, Service: "Failed"} })
 				}
 			case ActReboot, ActResetMachine:
 				intent.Operation = "d1"

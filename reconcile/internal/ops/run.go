@@ -45,7 +45,11 @@ func Run(d *steps.Decision) *core.Action {
 
 // completeLate ends a paused operation whose result has appeared meanwhile.
 func completeLate(d *steps.Decision, op *statefile.OperationState) {
-	if len(op.Sent) == 0 || op.Kind != string(schema.OperationNode) {
+	// A resume or cancel that is under way would be refused if its operation ended first.
+	control := func(other *statefile.OperationState) bool {
+		return !other.Phase.Over() && IsControl(schema.OperationKind(other.Kind))
+	}
+	if len(op.Sent) == 0 || op.Kind != string(schema.OperationNode) || slices.ContainsFunc(d.Next.Operations, control) {
 		return
 	}
 	spec, refusal := SpecOf(op)
