@@ -36,9 +36,9 @@ func TestRestore_WaitsForSlowMachines(t *testing.T) {
 		"the etcd image is pulled":  func(w *world) { w.machines["cp-1"].Delays[model.DelayServicePull] = 10 * time.Minute },
 		"the snapshot is restored":  silentWhile("Preparing"),
 		"the recovered etcd starts": silentWhile("Running"),
-		"a wipe and a pull exceed the limit together": func(w *world) {
+		"a wipe and a start exceed the limit together": func(w *world) {
 			w.machines["cp-3"].Delays[model.DelayGoingDown] = 45 * time.Minute
-			w.machines["cp-1"].Delays[model.DelayServicePull] = 19 * time.Minute
+			silentWhile("Preparing")(w)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
