@@ -35,18 +35,21 @@ type endpointProbe struct {
 // observeOutside reads the Nodes and probes the endpoint. It returns nil before the bootstrap, and
 // for an agent without a Kubernetes client.
 func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.Input) *core.Outside {
-	direct, configured := false, false
-	for _, seen := range in.Seen {
-		direct, configured = direct || seen.APIServer.Ready == talos.Yes, configured || seen.Mode == talos.ModeConfigured
-	}
-	if w.agent.config.OpenKubernetes == nil || in.State.Bootstrap == nil || !configured {
+	if w.agent.config.OpenKubernetes == nil || in.State.Bootstrap == nil {
 		return nil
+	}
+	// Servers that are known to be down or blocked are not asked, so that they delay no correction.
+	direct, blocked := false, false
+	for _, seen := range in.Seen {
+		direct, blocked = direct || seen.APIServer.Ready == talos.Yes, blocked || seen.APIServer.Blocked
+	}
+	nodes := &KubernetesView{Problem: "no API server is ready"}
+	if !direct && !blocked {
+		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem}
 	}
 	began := w.agent.clocks.Now()
 	var probe sync.WaitGroup
 	probe.Go(func() { w.probeEndpoint(ctx, desired.Object.Spec.Endpoint) })
-	// Servers that are known to be down or blocked are not asked, so that they delay no correction.
-	nodes := &KubernetesView{Problem: "no API server answers"}
 	if direct {
 		nodes = w.lookAtKubernetes(ctx, desired, in)
 		in.Kubernetes = nodes

@@ -31,6 +31,8 @@ type StaticPod struct {
 	Restarts int
 	// Image is that of the running container; empty if none runs.
 	Image string
+	// Mirrored reports that Talos has no status for the pod, so that its mirror pod was read.
+	Mirrored bool
 }
 
 // controlPlane reads the static pods and the API server's readiness. It runs after the other
@@ -89,7 +91,8 @@ func (l *look) readStaticPods(ctx context.Context, admin *Session, pods []Static
 	if err != nil {
 		return err
 	}
-	if len(statuses) == 0 && len(definitions) > 0 && signsServingCertificate(l.observation.Active) {
+	mirrored := len(statuses) == 0 && len(definitions) > 0 && signsServingCertificate(l.observation.Active)
+	if mirrored {
 		statuses = l.mirrorStatuses(ctx, definitions)
 	}
 	for n := range pods {
@@ -104,6 +107,7 @@ func (l *look) readStaticPods(ctx context.Context, admin *Session, pods []Static
 				return err
 			}
 			pods[n].Waiting, pods[n].Image = s.fact(pods[n].Waiting), s.fact(pods[n].Image)
+			pods[n].Mirrored = mirrored
 		}
 	}
 	return nil

@@ -25,7 +25,7 @@ import (
 func (w *world) makeReference(vip string, controlPlanes int) {
 	w.files[clusterDir+"/cluster.yaml"] = strings.NewReplacer("v1.13.6", fleettest.ReferenceTalos, "contract: v1.13", "contract: "+fleettest.ReferenceContract).
 		Replace(fleettest.Cluster("prod", fleettest.ID(w.bundle), vip, controlPlanes)) + `  patches:
-    all: [{file: patches/all.yaml}]
+    all: [{file: patches/sysctls.yaml}, {file: patches/secret.age}, {file: patches/all.yaml}]
     controlPlane: [{file: patches/controlplane.yaml}, {file: patches/apiserver.yaml}]
     worker: [{file: patches/worker.yaml}]
 `
@@ -74,7 +74,7 @@ func (w *world) watchVIP(vip string) *atomic.Bool {
 func TestReference_FromFirstBootToBadChanges(t *testing.T) {
 	t.Parallel()
 	const vip = "127.0.204.10"
-	w := newWorld(t, "127.0.204.1", 3, 2)
+	w := newWorldOn(t, fleettest.ReferenceTalos, "127.0.204.1", 3, 2)
 	w.makeReference(vip, 3)
 	commit := w.push()
 	w.startAgent("a")
@@ -88,10 +88,16 @@ func TestReference_FromFirstBootToBadChanges(t *testing.T) {
 	require.NoError(t, err)
 	var cni appsv1.DaemonSet
 	require.NoError(t, yaml.Unmarshal([]byte(fleettest.CNIManifest), &cni))
-	await(t, "the CNI's installation through the VIP", func(ctx context.Context) error {
-		_, err := kubernetes.NewForConfigOrDie(config).AppsV1().DaemonSets(cni.Namespace).Create(ctx, &cni, metav1.CreateOptions{})
+	var approver appsv1.Deployment
+	documents := strings.Split(fleettest.Approver, "---\n") // The simulator needs only the last, the Deployment.
+	require.NoError(t, yaml.Unmarshal([]byte(documents[len(documents)-1]), &approver))
+	apps := kubernetes.NewForConfigOrDie(config).AppsV1()
+	await(t, "the approver's installation through the VIP", func(ctx context.Context) error {
+		_, err := apps.Deployments(approver.Namespace).Create(ctx, &approver, metav1.CreateOptions{})
 		return err
 	})
+	_, err = apps.DaemonSets(cni.Namespace).Create(t.Context(), &cni, metav1.CreateOptions{})
+	require.NoError(t, err)
 	state := w.awaitState("Ready", readyAt(commit))
 	require.Equal(t, "5 machines are in sync with Git, and etcd is healthy with 3 members", state.Ready.Message)
 	stranded := w.watchVIP(vip)

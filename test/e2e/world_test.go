@@ -64,6 +64,12 @@ type world struct {
 // newWorld starts machines from an address on, in maintenance mode, and pushes a fleet repository that names them.
 func newWorld(t *testing.T, first string, controlPlanes, workers int) *world {
 	t.Helper()
+	return newWorldOn(t, "", first, controlPlanes, workers)
+}
+
+// newWorldOn is newWorld with machines that boot the given Talos version.
+func newWorldOn(t *testing.T, talosVersion, first string, controlPlanes, workers int) *world {
+	t.Helper()
 	tier.Integration(t)
 	w := &world{t: t, whole: t, program: program, dir: t.TempDir(), first: first, token: "git-" + statefile.NewNonce(), s3Secret: "s3-" + statefile.NewNonce(),
 		patch: "patch-" + statefile.NewNonce(), files: gittest.Files{}, printed: &transcript{}}
@@ -72,7 +78,7 @@ func newWorld(t *testing.T, first string, controlPlanes, workers int) *world {
 	t.Cleanup(cancel)
 	var err error
 	w.farm, err = talossim.Start(ctx, talossim.Options{Dir: filepath.Join(w.dir, "nodes"), First: first, ControlPlanes: controlPlanes,
-		Workers: workers, TimeScale: timeScale, LooseMembership: true})
+		Workers: workers, TimeScale: timeScale, LooseMembership: true, TalosVersion: talosVersion})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = w.farm.Close() })
 	w.startBucket()

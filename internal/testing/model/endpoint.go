@@ -50,7 +50,7 @@ func (c *Cluster) VIPHolder() *Machine {
 
 // deletePodStatuses is what Talos does when the kubelet stops.
 func (m *Machine) deletePodStatuses() {
-	if c := m.Cluster; c.VIPHolder() == m && !m.API.Status.Started.IsZero() {
+	if c := m.Cluster; c.VIPHolder() == m && !m.API.Status.Started.IsZero() && m.KubeletVerified() {
 		c.vipQueue = c.vipQueue[1:]
 	}
 	m.API.Status, m.API.refreshed = APIServer{}.Status, m.now()

@@ -45,11 +45,14 @@ func (m *Machine) observeServingCertificate(o *talos.Observation) {
 		return
 	}
 	o.ServingCertificate = fact(!m.LacksServingCertificate())
-	if m.KubeletVerified() || m.Serves() {
+	if m.KubeletVerified() {
 		return
 	}
 	for n := range o.StaticPods {
 		pod := &o.StaticPods[n]
-		*pod = talos.StaticPod{Name: pod.Name, Revision: pod.Revision}
+		if !m.Serves() {
+			*pod = talos.StaticPod{Name: pod.Name, Revision: pod.Revision}
+		}
+		pod.Mirrored = true
 	}
 }

@@ -112,6 +112,15 @@ func TestEndpoint_VIPStaysWithoutNeed(t *testing.T) {
 	}
 }
 
+func TestEndpoint_NoKubeletRestartWithoutPodStatus(t *testing.T) {
+	play(t, 3, 0, func(s *scenario) {
+		s.commitFile("controlplane.yaml", apiServerDocument("valid: '1'"))
+		s.awaitReady()
+		require.Len(s.t, s.having("valid"), 3)
+		require.Empty(s.t, s.calls("restart-service"), "Talos would not release the VIP")
+	}, asReference, func(s *scenario) { s.cluster.c.ApproverDown = true })
+}
+
 func TestEndpoint_ChangeGoesAheadIfVIPCannotMove(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.VIPHolder().Inject(model.Fault{Method: "ServiceRestart", Kind: model.DropEffect}) })

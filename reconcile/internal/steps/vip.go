@@ -31,7 +31,7 @@ func MoveVIP(in *core.Input, next *statefile.State, controlPlanes []string, name
 		return Progress{Wait: fmt.Sprintf("%s is recovering from the kubelet restart that moves the virtual IP: %s", name, problems)}
 	}
 	hasStatus := slices.ContainsFunc(seen.StaticPods, func(pod talos.StaticPod) bool {
-		return pod.Name == health.APIServer && !pod.Started.IsZero()
+		return pod.Name == health.APIServer && !pod.Started.IsZero() && !pod.Mirrored
 	})
 	hasSuccessor := vip != "" && slices.ContainsFunc(controlPlanes, func(other string) bool {
 		candidate, ok := in.Observed(other)
