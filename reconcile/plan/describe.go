@@ -57,6 +57,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.upgradeNotes(in, f)
 	c.assumptions(in, f)
 	c.noteMoves(in)
+	c.noteEndpoint(in, f)
 }
 
 // machineNames are the machines of a plan: control planes first, each by name, those that only the state knows last.

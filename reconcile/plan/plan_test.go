@@ -213,7 +213,7 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 		}, "cp-1", "reboot Ready", 15, "3 machines need a reboot"},
 		{"disabling kube-proxy never takes effect", func(r *repository) {
 			r.spec("  patches: {controlPlane: [{inline: {cluster: {proxy: {disabled: true}}}}]}\n")
-		}, "cp-1", "never Ready", 6, "cp-1, cp-2, cp-3 (NotInEffect): the change to cluster.proxy does not reach existing Kubernetes objects"},
+		}, "cp-1", "never Ready", 7, "cp-1, cp-2, cp-3 (NotInEffect): the change to cluster.proxy does not reach existing Kubernetes objects"},
 		{"a worker's role label is set through Kubernetes", func(r *repository) {
 			r.edit("clusters/prod/machines/w-1.yaml", "approved: true", "labels: {node-role.kubernetes.io/db: ''}\n  approved: true")
 		}, "w-1", "live Ready", 1, "set node-role.kubernetes.io/db="},
