@@ -73,3 +73,17 @@ func TestSlow_Upgrade(t *testing.T) {
 		require.Empty(s.t, s.journal("remove-member", "reset-ephemeral"))
 	}, slowMachines)
 }
+
+func TestBootstrap_WaitsForLiveCorrectionOfFailedPull(t *testing.T) {
+	const etcdImage = "etcd:v3.6.12"
+	play(t, 1, 0, func(s *scenario) { require.Equal(s.t, []string{"cp-1"}, s.calls("config-confirm")) }, func(s *scenario) {
+		s.cluster.c.Images[etcdImage] = model.ImageMissing
+		go func() {
+			time.Sleep(10 * time.Minute)
+			s.commit("machine: {registries: {mirrors: {mirror.example.com: {endpoints: ['https://10.0.0.5']}}}}")
+			if s.until(time.Hour, func() bool { return len(s.having("mirror.example.com")) > 0 }) {
+				s.locked(func() { clear(s.cluster.c.Images) })
+			}
+		}()
+	})
+}

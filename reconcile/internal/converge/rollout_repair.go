@@ -39,5 +39,6 @@ func bootstrapAwaitsRepair(d *steps.Decision) bool {
 		return false
 	}
 	seen, _ := d.In.Observed(b.Machine)
-	return seen.Etcd.Data == talos.No && seen.Etcd.Service != "Preparing" && seen.Config.NeedsReboot && core.NeedsRepair(d.In, d.Next, b.Machine)
+	differs := seen.Config.Wanted != "" && seen.Config.Wanted != seen.Config.Active
+	return seen.Etcd.Data == talos.No && seen.Etcd.Service != "Preparing" && differs && core.NeedsRepair(d.In, d.Next, b.Machine)
 }
