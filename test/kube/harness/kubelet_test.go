@@ -36,7 +36,7 @@ func TestAKubeletSaysThatItsNodeIsReadyAndRenewsItsLease(t *testing.T) {
 	api := fake.NewClientset()
 	k := newKubelet(api, "w-1", nil)
 	require.NoError(t, k.register(t.Context(), "boot-1"))
-	k.beat(t.Context())
+	k.beat(t.Context(), kubeletState{})
 	node, err := api.CoreV1().Nodes().Get(t.Context(), "w-1", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, corev1.ConditionTrue, readiness(node))
@@ -47,7 +47,7 @@ func TestAKubeletSaysThatItsNodeIsReadyAndRenewsItsLease(t *testing.T) {
 	node.Status.Conditions[0].Status = corev1.ConditionUnknown // as the controllers say of one that was silent
 	_, err = api.CoreV1().Nodes().UpdateStatus(t.Context(), node, metav1.UpdateOptions{})
 	require.NoError(t, err)
-	k.beat(t.Context())
+	k.beat(t.Context(), kubeletState{})
 	node, err = api.CoreV1().Nodes().Get(t.Context(), "w-1", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, corev1.ConditionTrue, readiness(node))
