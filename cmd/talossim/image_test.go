@@ -23,8 +23,9 @@ func TestCtlImage(t *testing.T) {
 	_, err = ctl(t, "--dir", dir, "image", "/installer:v1.14.1", "--fault", "hangs", "--pull-time", "5m", "--extensions", "zfs")
 	require.NoError(t, err)
 	registry := &farm.World().Registry
-	require.Equal(t, world.Image{Fault: world.Hangs, PullTime: 5 * time.Minute, Version: "v1.14.1", Extensions: []string{"zfs"}},
-		registry.Get("example.com/installer:v1.14.1"))
+	image := registry.Get("example.com/installer:v1.14.1")
+	require.Contains(t, image.ByDigest, "example.com/installer@sha256:")
+	require.Equal(t, world.Image{Fault: world.Hangs, PullTime: 5 * time.Minute, Version: "v1.14.1", Extensions: []string{"zfs"}, ByDigest: image.ByDigest}, image)
 	require.Empty(t, registry.Get("example.com/installer:v1.14.10").Fault)
 
 	_, err = ctl(t, "--dir", dir, "image", ":v1.14.1", "--fault", "burns")
