@@ -109,7 +109,13 @@ func controlWaits(d *steps.Decision, spec schema.OperationSpec) string {
 		if l := d.Next.Lock; l != nil && l.Holder == core.OperationLock(op.Digest) {
 			return "" // A restore with a marker keeps the lock while paused.
 		}
-		return cmp.Or(shutdownFirst(d, op), lockTaken(d))
+		if why := shutdownFirst(d, op); why != "" {
+			return why
+		}
+		if why := lockTaken(d); why != "" {
+			d.In.QueueOperation(op.Name) // Otherwise a long rollout keeps the lock until the resume expires.
+			return why
+		}
 	}
 	return ""
 }
