@@ -23,7 +23,7 @@ type limits struct {
 var defaultLimits = limits{dial: 4 * time.Second, read: 5 * time.Second, etcd: 10 * time.Second, all: 15 * time.Second}
 
 // Observe reads a machine's state concurrently, within 15 seconds, and modifies nothing. It uses
-// the os:reader role except for the config and boot ID, which require os:admin. Unreadable parts
+// the os:reader role except for configs, manifests and the boot ID, which require os:admin. Unreadable parts
 // are left unknown and explained in Problem. Connections are reused between calls and dropped on
 // any error.
 func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) {

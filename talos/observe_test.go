@@ -85,7 +85,8 @@ func TestAConfiguredMachineIsSeenWhole(t *testing.T) {
 			admin[call.method] = true
 		}
 	}
-	require.Equal(t, map[string]bool{"/machine.MachineService/Read": true, "/cosi.resource.State/Get": true}, admin, "os:admin is for config and boot ID only")
+	require.Equal(t, map[string]bool{"/machine.MachineService/Read": true, "/cosi.resource.State/Get": true, "/cosi.resource.State/List": true},
+		admin, "os:admin is for the config, the manifests and the boot ID only")
 	for _, call := range n.seen() {
 		require.Contains(t, []string{"os:reader", "os:admin"}, call.roles[0])
 	}
