@@ -31,6 +31,10 @@ func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report
 		if c.Name != m.Cluster.Name {
 			continue
 		}
+		if byNode && c.State != nil && c.State.Machines[m.Name] != nil && hasCondition(c.State, m.Name, "NodeUnchecked") {
+			delete(o.notReadyAt, key) // The status says that it does not cover the Node.
+			return
+		}
 		first, known := o.notReadyAt[key]
 		if !known {
 			o.notReadyAt[key] = c.Passes.Count
@@ -39,7 +43,7 @@ func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report
 		if !known || c.Passes.Count < first+2 || c.Blocked || c.State == nil {
 			return
 		}
-		if said := c.State.Machines[m.Name]; said != nil && said.Ready.Status && !(byNode && hasCondition(c.State, m.Name, "NodeUnchecked")) {
+		if said := c.State.Machines[m.Name]; said != nil && said.Ready.Status {
 			o.breach("%s reports %s/%s Ready after a fresh observation, and %s", p.id, m.Cluster.Name, m.Name, why)
 		}
 	}
