@@ -67,6 +67,14 @@ func TestFirstInstall_Fails(t *testing.T) {
 	})
 }
 
+// legacyUpgrade returns the installer's result. It keeps the machine up until then, because a
+// simulated reboot can close the event stream before a slow client has read it.
+func (r *rig) legacyUpgrade(n *talossim.Node, image string) error {
+	release := n.Inject(talossim.Fault{Method: talossim.BeforeGoingDown, Kind: talossim.Hang})
+	defer release()
+	return r.session(n).LegacyUpgradeAndWait(r.soon(), image, talos.RebootDefault)
+}
+
 func TestUpgrade_FailuresOnGRUB(t *testing.T) {
 	r, n := newMachine(t, "127.0.40.114", "v1.13.6", "v1.13")
 	r.configure(n, r.render(n))
@@ -78,9 +86,7 @@ func TestUpgrade_FailuresOnGRUB(t *testing.T) {
 
 	r.farm.SetImage(":v1.13.7", world.Image{Fault: world.FailsInstall})
 	broken, boot := r.pull(n, "v1.13.7"), n.BootID()
-	release := n.Inject(talossim.Fault{Method: talossim.BeforeGoingDown, Kind: talossim.Hang})
-	require.ErrorIs(t, r.session(n).LegacyUpgradeAndWait(r.soon(), broken, talos.RebootDefault), talos.ErrInstallFailed)
-	release()
+	require.ErrorIs(t, r.legacyUpgrade(n, broken), talos.ErrInstallFailed)
 	o := r.readyAfter(n, boot)
 	require.Equal(t, talos.No, o.HasKernelArgs())
 
@@ -90,7 +96,7 @@ func TestUpgrade_FailuresOnGRUB(t *testing.T) {
 	require.Equal(t, broken, cached, "the store outlives a reboot")
 	repaired := r.pull(n, "v1.13.7")
 	require.NotEqual(t, broken, repaired)
-	require.NoError(t, r.session(n).LegacyUpgradeAndWait(r.soon(), repaired, talos.RebootDefault))
+	require.NoError(t, r.legacyUpgrade(n, repaired))
 	o = r.readyAfter(n, o.BootID)
 	require.Equal(t, talos.Yes, o.HasKernelArgs())
 

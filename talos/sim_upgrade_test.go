@@ -87,7 +87,7 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 	requireImageNotFound(t, err)
 	requireImageNotFound(t, r.session(n).LegacyUpgrade(r.soon(), installer+":v1.99.0", talos.RebootDefault))
 
-	require.NoError(t, r.session(n).LegacyUpgradeAndWait(r.soon(), installer+":v1.13.6", talos.RebootDefault))
+	require.NoError(t, r.legacyUpgrade(n, installer+":v1.13.6"))
 	o = r.readyAfter(n, o.BootID)
 	require.Equal(t, []string{"v1.13.6", "v3.6.12", "v3.6.0"}, []string{o.TalosVersion, o.Etcd.Version, o.Etcd.StorageVersion})
 	require.False(t, o.NeedsLegacyUpgrade())
