@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"ichor.maesh.dev/internal/healthgate"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
+	"ichor.maesh.dev/backup/internal/childprocess"
 	"ichor.maesh.dev/backup/keyspace"
-	"ichor.maesh.dev/internal/childprocess"
 )
 
 // work is what a child is started for.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/internal/childprocess"
 	"ichor.maesh.dev/backup/keyspace"
-	"ichor.maesh.dev/internal/childprocess"
 )
 
 // needs is how many times the plaintext's size a drill takes on disk: itself, the restored copy, and a little for the rest.

@@ -16,8 +16,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"ichor.maesh.dev/backup/internal/childprocess"
 	"ichor.maesh.dev/backup/keyspace"
-	"ichor.maesh.dev/internal/childprocess"
 )
 
 // work is what a child is started for.

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/internal/childprocess"
 	"ichor.maesh.dev/backup/keyspace"
-	"ichor.maesh.dev/internal/childprocess"
 )
 
 // room is what the two files of a rewriting take on disk beside their size, in bytes.

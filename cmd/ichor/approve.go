@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/approval"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/wholefile"
-	"ichor.maesh.dev/internal/worktree"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/approval"
 )
 
 func TestApprove_NeedsAnExplicitYes(t *testing.T) {

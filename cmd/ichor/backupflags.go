@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 )
 
 // backupFlags select a cluster's snapshots.

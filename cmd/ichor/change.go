@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ichor.maesh.dev/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 )
 
 // printBase prints what the change was compared with.

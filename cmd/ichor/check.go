@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/cmd/ichor/internal/preflight"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/preflight"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/operation"

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 )
 
 func (a *app) configCommand() *cobra.Command {

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"ichor.maesh.dev/internal/addresses"
+	"ichor.maesh.dev/cmd/ichor/internal/addresses"
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/scaffold"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/addresses"
+	"ichor.maesh.dev/cmd/ichor/internal/addresses"
 	"ichor.maesh.dev/talos"
 )
 

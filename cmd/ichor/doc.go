@@ -1,6 +1,6 @@
 // Command ichor manages Talos Linux clusters from a Git repository.
 //
-// Commands parse flags, prompt and print. Their workflows are in internal/submit, internal/change
-// and internal/rekey; disaster recovery is prepared here, in restore*.go. See terminal.go for
-// output, exit.go for exit codes and environment.go for the ICHOR_* variables.
+// Commands parse flags, prompt and print. Their workflows are in the packages under
+// cmd/ichor/internal. See terminal.go for output, exit.go for exit codes and environment.go for the
+// ICHOR_* variables.
 package main

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/importer"
-	"ichor.maesh.dev/internal/importer/talhelper"
+	"ichor.maesh.dev/cmd/ichor/internal/importer"
+	"ichor.maesh.dev/cmd/ichor/internal/importer/talhelper"
 	"ichor.maesh.dev/talos"
 )
 

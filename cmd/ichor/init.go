@@ -16,8 +16,8 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/scaffold"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/internal/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/statefile"
 )

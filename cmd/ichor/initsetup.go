@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/crypto/ssh"
 
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/userconfig"
-	"ichor.maesh.dev/internal/worktree"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 )

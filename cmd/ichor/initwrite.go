@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"ichor.maesh.dev/internal/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

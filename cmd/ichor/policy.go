@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 )
 
 func (a *app) renderCommand() *cobra.Command {

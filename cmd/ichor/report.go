@@ -6,7 +6,7 @@ import (
 	"io"
 	"io/fs"
 
-	"ichor.maesh.dev/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/internal/disaster"
+	"ichor.maesh.dev/cmd/ichor/internal/disaster"
 	"ichor.maesh.dev/internal/failure"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/disaster"
-	"ichor.maesh.dev/internal/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/disaster"
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/disaster"
+	"ichor.maesh.dev/cmd/ichor/internal/disaster"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/disaster"
+	"ichor.maesh.dev/cmd/ichor/internal/disaster"
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/snapshots"
 	"ichor.maesh.dev/recovery"
 )
 

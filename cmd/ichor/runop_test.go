@@ -22,7 +22,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/operation"

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"ichor.maesh.dev/internal/submit"
-	"ichor.maesh.dev/internal/worktree"
+	"ichor.maesh.dev/cmd/ichor/internal/submit"
+	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/operation"
 )
 

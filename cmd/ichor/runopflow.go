@@ -8,8 +8,8 @@ import (
 	"io"
 	"strings"
 
+	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/submit"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/factory"
 	"ichor.maesh.dev/internal/schematic"
-	"ichor.maesh.dev/internal/schematic/factory"
 )
 
 func (a *app) schematicCommand() *cobra.Command {

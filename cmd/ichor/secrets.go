@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/rekey"
+	"ichor.maesh.dev/cmd/ichor/internal/rekey"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"

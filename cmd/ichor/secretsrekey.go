@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/change"
-	"ichor.maesh.dev/internal/rekey"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/rekey"
 	"ichor.maesh.dev/internal/sealed"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/statefile"
 )

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 
+	"ichor.maesh.dev/cmd/ichor/internal/operator"
+	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/submit"
-	"ichor.maesh.dev/internal/ui/operator"
 )
 
 type uiFlags struct {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"

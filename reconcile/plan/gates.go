@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"ichor.maesh.dev/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 )
 

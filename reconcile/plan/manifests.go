@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
-	"ichor.maesh.dev/internal/effect"
-	"ichor.maesh.dev/internal/manifests"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/effect"
+	"ichor.maesh.dev/reconcile/internal/manifests"
 	"ichor.maesh.dev/talos"
 )
 

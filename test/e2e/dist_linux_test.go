@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/scaffold"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 )
@@ -63,7 +62,11 @@ func installImage(t *testing.T) string {
 		return conn.Close()
 	})
 	image := output(t, "make", "--silent", "--no-print-directory", "-C", checkoutRoot, "push", "IMAGE="+address+"/ichor", "VERSION="+*distVersion)
-	text, err := scaffold.GitLab.Workflow(scaffold.Origin{Image: image}, ".")
+	fleet := t.TempDir()
+	output(t, "git", "init", "--quiet", fleet)
+	output(t, "env", "-C", fleet, "HOME="+t.TempDir(), "XDG_CONFIG_HOME=", installArchive(t), "init", "--cluster", "prod",
+		"--control-plane", "192.0.2.1", "--ci", "gitlab", "--ci-image", image)
+	text, err := os.ReadFile(filepath.Join(fleet, ".gitlab-ci.yml"))
 	require.NoError(t, err)
 	var workflow struct {
 		Ichor struct {

@@ -1,6 +1,7 @@
 package kubetest
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
@@ -9,11 +10,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"ichor.maesh.dev/internal/healthgate"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/kube/harness"
 )
@@ -49,6 +49,22 @@ spec:
 	return func(status string) { w.applyObject(t, at+"/status", "%sstatus: {%s}", head, status) }
 }
 
+type longhornNode struct {
+	Metadata metav1.ObjectMeta
+	Spec     struct {
+		AllowScheduling, EvictionRequested bool
+		Disks                              map[string]any
+	}
+}
+
+func (w *world) longhornNode(t *testing.T) (node longhornNode) {
+	t.Helper()
+	body, err := w.api.CoreV1().RESTClient().Get().AbsPath("/apis/longhorn.io/v1beta2/namespaces/default/nodes/w-1").DoRaw(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(body, &node))
+	return node
+}
+
 // TestGates takes a signed reboot through a declared gate, Longhorn and Ceph.
 func TestGates(t *testing.T) {
 	t.Parallel()
@@ -61,10 +77,6 @@ func TestGates(t *testing.T) {
 	setVolume("state: attached, robustness: degraded")
 	setNode("diskStatus: {main: {scheduledReplica: {data-r-1: 1073741824}}}")
 	setCeph("ceph: {health: HEALTH_OK, lastChecked: '2026-01-01T00:00:00Z'}")
-	longhornNode := func() healthgate.LonghornNode {
-		return healthgate.Observe(t.Context(), w.client(t), healthgate.Request{LonghornNamespaces: []string{"default"}}).LonghornNodes["default"]["w-1"]
-	}
-	t.Run("selection", func(t *testing.T) { gateSelection(t, w) })
 
 	a := startAgent(t, w, farm, endpoint, 1, `  rollout:
     gates: [{name: db, resource: {apiVersion: example.com/v1, kind: Database}, expr: self.status.ready + 1 > self.spec.instances, for: 1s}]
@@ -76,7 +88,7 @@ func TestGates(t *testing.T) {
 		}
 		return nil
 	})
-	worker, before := farm.Node("w-1"), longhornNode()
+	worker, before := farm.Node("w-1"), w.longhornNode(t)
 	waitsFor := func(text string) {
 		t.Helper()
 		a.until("reboot", text, func(op *statefile.OperationState) bool { return strings.Contains(op.Message, text) })
@@ -85,7 +97,7 @@ func TestGates(t *testing.T) {
 	awaitEviction := func(requested bool) {
 		t.Helper()
 		harness.Eventually(t, "Longhorn's Node is patched", func() error {
-			if spec := longhornNode().Spec; spec.EvictionRequested != requested || spec.AllowScheduling == requested {
+			if spec := w.longhornNode(t).Spec; spec.EvictionRequested != requested || spec.AllowScheduling == requested {
 				return fmt.Errorf("%+v", spec)
 			}
 			return nil
@@ -108,20 +120,11 @@ func TestGates(t *testing.T) {
 	a.until("reboot", "it completes", inPhase(statefile.OperationCompleted))
 	awaitEviction(false)
 	require.Len(t, worker.Accepted("Reboot"), 1)
-	require.ErrorIs(t, w.client(t).PatchSpec(t.Context(), *before.Patch(false, true)), kube.ErrChanged, "a late patch has no effect")
-	require.Equal(t, before.Spec, longhornNode().Spec)
-}
-
-func gateSelection(t *testing.T, w *world) {
-	for want, resource := range map[string]schema.GateResource{
-		"false for Namespace default$":       {APIVersion: "v1", Kind: "Namespace", Name: "default"},
-		"false for Namespace kube-system$":   {APIVersion: "v1", Kind: "Namespace", Selector: map[string]string{"kubernetes.io/metadata.name": "kube-system"}},
-		"no Database matches":                {APIVersion: "example.com/v1", Kind: "Database", Namespace: "kube-system"},
-		"not namespaced":                     {APIVersion: "v1", Kind: "Node", Namespace: "default"},
-		"no kind Database in example.com/v2": {APIVersion: "example.com/v2", Kind: "Database"},
-		"no kind Scale in apps/v1":           {APIVersion: "apps/v1", Kind: "Scale"},
-	} {
-		spec := schema.RolloutSpec{Gates: []schema.HealthGate{{Name: "g", Resource: resource, Expr: "self.kind == ''"}}}
-		require.Regexp(t, want, healthgate.Observe(t.Context(), w.client(t), healthgate.Request{Spec: spec}).Results["g"].Message)
+	late := kube.SpecPatch{
+		Object:          kube.Query{APIVersion: "longhorn.io/v1beta2", Kind: "Node", Namespace: "default", Name: "w-1"},
+		ResourceVersion: before.Metadata.ResourceVersion,
+		Spec:            map[string]any{"evictionRequested": true},
 	}
+	require.ErrorIs(t, w.client(t).PatchSpec(t.Context(), late), kube.ErrChanged, "a late patch has no effect")
+	require.Equal(t, before.Spec, w.longhornNode(t).Spec)
 }

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/kubecheck"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/test/kube/harness"
 )
@@ -174,8 +173,5 @@ func TestManifests(t *testing.T) {
 	t.Run("a missing namespace is named", func(t *testing.T) {
 		_, err := client.SyncManifests(within(t), selected(t, configMap("a, namespace: absent", "a")))
 		require.ErrorContains(t, err, `namespaces "absent" not found`)
-	})
-	t.Run("a removed API that is not served passes the checks", func(t *testing.T) {
-		require.NoError(t, kubecheck.Run(within(t), kubecheck.Cluster{API: client.RESTConfig()}, "v1.36.2", "v1.37.0"))
 	})
 }

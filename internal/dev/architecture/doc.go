@@ -1,3 +1,4 @@
-// Package architecture holds two tests: that the project's packages import each other downwards only, as
-// docs/architecture.md draws it, and that no two packages' tests take the same loopback address. It has no code of its own.
+// Package architecture tests the layout that docs/architecture.md describes: packages import only
+// lower layers, a package with one user lives beside it, and no two packages' tests take the same
+// loopback address. It has no code of its own.
 package architecture

@@ -60,6 +60,8 @@ func forbidden(from, to string) string {
 		return "product code may not use test or development packages"
 	case top == "internal" && within(to, "web"):
 		return "internal packages may not use a user interface"
+	case top == "internal" && within(to, "reconcile", "recovery") && !within(from, "internal/ui"):
+		return "shared libraries may not use the agent"
 	case top == "internal", top == "cmd":
 		return ""
 	case !known:
@@ -83,8 +85,10 @@ func TestForbidden(t *testing.T) {
 		{"schema", "talos", false},
 		{"statefile", "reconcile", false},
 		{"talos", "internal/scrub", true},
-		{"internal/submit", "reconcile/runop", true},
-		{"internal/submit", "web", false},
+		{"cmd/ichor/internal/submit", "reconcile/runop", true},
+		{"internal/scrub", "reconcile/runop", false},
+		{"internal/ui", "reconcile", true},
+		{"internal/ui", "web", false},
 		{"internal/scrub", "internal/testing/talossim", false},
 		{"cmd/ichor", "internal/testing/s3gateway", false},
 		{"internal/dev/demo", "internal/testing/s3gateway", true},

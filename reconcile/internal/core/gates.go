@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/healthgate"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/statefile"
 )
 

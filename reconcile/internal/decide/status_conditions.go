@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"

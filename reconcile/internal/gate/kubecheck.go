@@ -7,8 +7,8 @@ import (
 	"github.com/cosi-project/runtime/pkg/state"
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/kubecheck"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/kubecheck"
 	"ichor.maesh.dev/talos"
 )
 

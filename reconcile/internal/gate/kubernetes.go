@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"ichor.maesh.dev/internal/healthgate"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/talos"
 )
 

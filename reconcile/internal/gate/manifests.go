@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"reflect"
 
-	"ichor.maesh.dev/internal/manifests"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/manifests"
 	"ichor.maesh.dev/talos"
 )
 

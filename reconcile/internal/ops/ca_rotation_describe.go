@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/bundles"
-	"ichor.maesh.dev/internal/healthgate"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/talos"
 )

@@ -1,8 +1,8 @@
 package ops
 
 import (
-	"ichor.maesh.dev/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/healthgate"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

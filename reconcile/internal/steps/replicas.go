@@ -3,8 +3,8 @@ package steps
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

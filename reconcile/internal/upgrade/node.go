@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

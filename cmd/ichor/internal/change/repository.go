@@ -1,0 +1,96 @@
+package change
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"ichor.maesh.dev/cmd/ichor/internal/foldertree"
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
+)
+
+// Repository is a working tree. Paths are relative to Dir, and references cannot leave it.
+type Repository struct {
+	Dir      string
+	Tree     fs.FS
+	Roots    []string
+	Around   []string
+	Checkout *gitsource.Checkout // nil outside Git
+	Close    func() error
+}
+
+// OpenRepository opens the checkout that contains path or, outside Git, only its directory.
+func OpenRepository(path string) (*Repository, error) {
+	full, err := filepath.Abs(path)
+	if err == nil {
+		full, err = filepath.EvalSymlinks(full)
+	}
+	if err != nil {
+		return nil, failure.New(fmt.Errorf("cannot read %s: %w", path, err), "specify the path of a fleet repository")
+	}
+	folder := full
+	if info, err := os.Stat(full); err == nil && !info.IsDir() {
+		folder = filepath.Dir(full)
+	}
+	top := folder
+	checkout, err := gitsource.OpenCheckout(folder)
+	switch {
+	case errors.Is(err, gitsource.ErrNoCheckout):
+	case err != nil:
+		return nil, failure.New(err, "")
+	default:
+		if top, err = filepath.EvalSymlinks(checkout.Dir); err != nil {
+			return nil, failure.New(fmt.Errorf("cannot read %s: %w", checkout.Dir, err), "")
+		}
+	}
+	below, err := filepath.Rel(top, full)
+	if err != nil {
+		return nil, failure.New(fmt.Errorf("cannot read %s: %w", path, err), "")
+	}
+	if checkout == nil {
+		if err := checkEntryCount(path, top, maxEntriesOutsideGit); err != nil {
+			return nil, err
+		}
+	}
+	tree, err := foldertree.Open(top)
+	if err != nil {
+		return nil, failure.New(fmt.Errorf("cannot read %s: %w", top, err), "")
+	}
+	part := filepath.ToSlash(below)
+	return &Repository{Dir: top, Tree: tree, Roots: []string{part}, Around: validate.Around(tree, part), Checkout: checkout, Close: tree.Close}, nil
+}
+
+// maxEntriesOutsideGit is far above the few thousand files of a fleet with 1,000 machines.
+const maxEntriesOutsideGit = 50_000
+
+// checkEntryCount rejects a directory such as $HOME, which would take minutes to read.
+func checkEntryCount(path, top string, limit int) error {
+	entries := 0
+	err := filepath.WalkDir(top, func(_ string, _ fs.DirEntry, _ error) error {
+		if entries++; entries > limit {
+			return fs.SkipAll
+		}
+		return nil // the loader reports unreadable entries
+	})
+	if err != nil {
+		return failure.New(fmt.Errorf("cannot read %s: %w", path, err), "")
+	}
+	if entries > limit {
+		return failure.New(fmt.Errorf("%s does not look like a fleet repository: it is not in a Git checkout and has "+
+			"more than %d files and directories", path, limit),
+			"run this in a checkout of the fleet repository, or specify its path")
+	}
+	return nil
+}
+
+// load reads the documents under Roots and those in Around that apply to them.
+func (r *Repository) load(tree fs.FS, options ...schema.LoadOption) (*schema.Fleet, []schema.Problem) {
+	fleet, problems := schema.Load(tree, slices.Concat(r.Roots, r.Around), options...)
+	return validate.TrimAround(fleet, problems, r.Around)
+}

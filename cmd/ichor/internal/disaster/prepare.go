@@ -1,0 +1,264 @@
+package disaster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+	"ichor.maesh.dev/internal/cainfo"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/recovery"
+)
+
+// How long Prepare waits for the control planes to answer.
+const (
+	answerTimeout = 10 * time.Minute
+	dryRunTimeout = 20 * time.Second
+)
+
+// Action is what Run does with a proposal.
+type Action int
+
+// The actions. ReleaseLock is for a recovery whose process died after it had finished.
+const (
+	Start Action = iota + 1
+	Resume
+	ReleaseLock
+)
+
+// Proposal is what a recovery would do. The caller must close it.
+type Proposal struct {
+	Action Action
+	Marker *recovery.Marker
+	// Snapshot is nil if none is needed any more.
+	Snapshot *snapshots.Prepared
+	// Plan and Listed, the stored snapshots from newest to oldest, are set for Start.
+	Plan   recovery.Plan
+	Listed []backup.Snapshot
+
+	spool *backup.Spool
+	// abandonedPin is the snapshot copy of the recovery that StartOver replaces.
+	abandonedPin string
+}
+
+// Close deletes the decrypted snapshot.
+func (p *Proposal) Close() {
+	if p.Snapshot != nil {
+		_ = p.Snapshot.Close()
+	}
+}
+
+// Prepare plans a new recovery, or the rest of the one in progress. It changes nothing, but
+// except in a dry run it probes the bucket with a temporary object.
+func (r *Recovery) Prepare(ctx context.Context) (*Proposal, error) {
+	if last := r.lastRestore(ctx); last != nil {
+		r.restoredAt = last.At
+	}
+	found, err := r.findMarker(ctx)
+	switch {
+	case errors.Is(err, errReadOnlyMarker):
+		return nil, failure.Refuse(err, "use credentials with write access; if the bucket is a replica and that "+
+			"restore is no longer running, download a snapshot with 'ichor backup get' and recover with --file")
+	case errors.Is(err, recovery.ErrOtherRestore):
+		return nil, failure.Refuse(err, "let the agent finish it, or follow the instructions in 'ichor status'")
+	case err != nil:
+		return nil, failure.New(err, "")
+	case found != nil && found.Cluster.Name != r.Name && (!r.UseFleet || found.Phase != recovery.PhaseDone):
+		return nil, failure.Refuse(fmt.Errorf("%s belongs to a recovery of %s, not %s", backup.DisplayLocation(r.marker.Location()), found.Cluster.Name, r.Name),
+			"set --cluster "+found.Cluster.Name)
+	case found != nil && found.Phase != recovery.PhaseDone && !r.StartOver:
+		return r.prepareResume(ctx, found)
+	case found != nil && found.Phase == recovery.PhaseDone && r.state != nil:
+		holder, _, err := recovery.Standing(ctx, r.state)
+		if err != nil {
+			return nil, r.stateError(err)
+		}
+		if holder == found.ID {
+			return &Proposal{Action: ReleaseLock, Marker: found}, nil
+		}
+	}
+	return r.prepareStart(ctx, found)
+}
+
+func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*Proposal, error) {
+	switch {
+	case found.Cluster.ID != r.source.Owner.ClusterID:
+		return nil, failure.Refuse(fmt.Errorf("%s belongs to a recovery of another cluster", backup.DisplayLocation(r.marker.Location())), "use that cluster's bundle")
+	case r.Snapshot != "latest" && r.Snapshot != found.Snapshot.Name:
+		return nil, failure.Refuse(fmt.Errorf("a recovery from %s is in progress", found.Snapshot.Name), "omit --snapshot to resume it, or add "+
+			"--start-over")
+	}
+	if !r.DryRun {
+		r.source.Noticef("Resuming the recovery of %s from %s, started at %s (%s)", r.Name, found.Snapshot.Name,
+			found.Began.Format(time.RFC3339), found.Phase)
+	}
+	if found.Problem != "" {
+		r.source.Noticef("  the last run stopped: %s", found.Problem)
+	}
+	target := found.Target
+	if err := r.adjust(found); err != nil {
+		return nil, err
+	}
+	state, err := r.loadState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if r.superseded(found, state) {
+		return nil, failure.Refuse(fmt.Errorf("another restore has replaced the recovery in %s", r.WorkDir), "add --start-over if the cluster must be recovered again")
+	}
+	if err := found.RaiseAbove(max(state.RaisedRevision, r.MinRevision)); err != nil {
+		return nil, failure.New(err, "")
+	}
+	if max(found.Snapshot.Raised, found.Snapshot.Revision) < r.MinRevision {
+		return nil, failure.Refuse(errors.New("--min-revision can no longer be applied to the recovery in progress"), "omit the flag, or add --start-over")
+	}
+	found.Resume(r.Clock.Now(), found.Pause)
+	spool, err := backup.OpenSpool(r.SpoolDir)
+	if err != nil {
+		return nil, failure.New(err, "set --spool to another directory")
+	}
+	ready, err := r.prepareAgain(ctx, found, spool)
+	if err != nil {
+		return nil, err
+	}
+	if ready != nil && found.Recovered == nil {
+		if err := r.recheckEtcd(ctx, found, ready, found.Target != target); err != nil {
+			_ = ready.Close()
+			return nil, failure.Refuse(err, "to use another snapshot, add --start-over")
+		}
+	}
+	return &Proposal{Action: Resume, Marker: found, Snapshot: ready, spool: spool}, nil
+}
+
+// recheckEtcd repeats the etcd version check, because machines may have been reinstalled since the
+// recovery began. With retarget, it also chooses the machine that recovers.
+func (r *Recovery) recheckEtcd(ctx context.Context, m *recovery.Marker, ready *snapshots.Prepared, retarget bool) error {
+	plan := recovery.Assess(recovery.Assessment{Machines: m.Machines, Seen: recovery.LookAt(ctx, r.nodes, m.Machines, r.config)})
+	if retarget {
+		m.Target = plan.Target
+	}
+	return plan.Releases.Check(restorecheck.Snapshot{Storage: ready.Before.StorageVersion}, false)
+}
+
+// adjust applies changed addresses, Wipe and Without to the marker.
+func (r *Recovery) adjust(m *recovery.Marker) error {
+	if err := r.checkNames(m.Machines); err != nil {
+		return err
+	}
+	if err := m.Leave(r.Without); err != nil {
+		return failure.Refuse(err, "power it off permanently, then rerun with --start-over and --without")
+	}
+	if len(r.ControlPlanes) > 0 {
+		for _, given := range r.machines {
+			at := slices.IndexFunc(m.Machines, func(one recovery.Machine) bool { return one.Name == given.Name })
+			if at < 0 {
+				return failure.Refuse(fmt.Errorf("the recovery in progress does not use %s", given.Name), "add --start-over to recover from this snapshot")
+			}
+			m.Machines[at].Endpoint = given.Endpoint
+		}
+	}
+	for _, name := range r.Wipe {
+		if !slices.Contains(m.Wipe, name) {
+			m.Wipe = append(m.Wipe, name)
+		}
+	}
+	return nil
+}
+
+func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*Proposal, error) {
+	if err := r.checkNames(r.machines); err != nil {
+		return nil, err
+	}
+	spool, err := backup.OpenSpool(r.SpoolDir)
+	if err != nil {
+		return nil, failure.New(err, "set --spool to another directory")
+	}
+	state, err := r.loadState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	last := before
+	if shared := r.marker.shared; shared != nil && (last == nil || shared.Began.After(last.Began)) {
+		last = shared
+	}
+	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.Wipe, Mark: r.mark, LastTarget: recovery.LastTarget(last, state.LastRestore)}
+	plan, err := r.assess(ctx, assessment)
+	if err != nil {
+		return nil, err
+	}
+	if len(plan.Blockers) > 0 {
+		hint := ""
+		if plan.EtcdAnswers {
+			hint = "etcd is still responding, so use 'ichor restore --live'; to discard its data anyway, add --wipe to: " + r.RetryCommand
+		}
+		return nil, failure.Refuse(fmt.Errorf("cannot start the recovery; nothing was changed: %s", strings.Join(plan.Blockers, "; ")), hint)
+	}
+	known := r.revisions(ctx, state, before)
+	ready, err := r.source.Prepare(ctx, r.Snapshot, spool, func(own int64) (int64, error) {
+		if !r.BumpRevision {
+			return 0, nil
+		}
+		known.Snapshot = own
+		return revision.Target(known.Known)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := plan.Releases.Check(restorecheck.SnapshotOf(ready.Before, ready.Listed), r.AcceptOlder); err != nil {
+		_ = ready.Close()
+		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see each "+
+			"snapshot's versions")
+	}
+	if err := restorecheck.CheckRotation(cainfo.Of(r.source.Bundle), ready.Name, ready.Listed, r.AcceptOlder); err != nil {
+		_ = ready.Close()
+		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see the snapshots")
+	}
+	m := &recovery.Marker{
+		Cluster:  recovery.Cluster{Name: r.Name, ID: r.source.Owner.ClusterID},
+		Snapshot: recovery.Snapshot{Name: ready.Name, SHA256: ready.Digest, Revision: ready.Before.Revision, Keys: ready.Before.Keys},
+		Machines: plan.Machines, Target: plan.Target, Wipe: r.Wipe, Workers: r.workers,
+	}
+	m.Snapshot.Raise(ready.After.Revision, known.LastRestore)
+	p := &Proposal{Action: Start, Marker: m, Plan: plan, Snapshot: ready, Listed: r.marker.snapshots, spool: spool}
+	if before != nil {
+		m.Driver.Epoch = before.Driver.Epoch
+	}
+	if before != nil && before.Phase != recovery.PhaseDone {
+		m.ID, p.abandonedPin = before.ID, before.Pinned // It holds the lock.
+	}
+	return p, nil
+}
+
+// assess observes the machines until it can plan.
+func (r *Recovery) assess(ctx context.Context, assessment recovery.Assessment) (recovery.Plan, error) {
+	began, said, limit := r.Clock.Now(), "", answerTimeout
+	if r.DryRun {
+		limit = dryRunTimeout
+	}
+	for {
+		assessment.Seen = recovery.LookAt(ctx, r.nodes, r.machines, r.config)
+		assessment.Strangers, assessment.Others = recovery.Beside(ctx, r.nodes, r.machines, r.others(), assessment.Seen)
+		plan := recovery.Assess(assessment)
+		if len(plan.Blockers) > 0 || len(plan.Waits) == 0 {
+			return plan, nil
+		}
+		if line := strings.Join(plan.Waits, "; "); line != said {
+			said = line
+			r.progress("waiting: " + line)
+		}
+		if r.Clock.Since(began) > limit {
+			return plan, failure.Refuse(fmt.Errorf("timed out after %s; nothing was changed: %s", limit, said), "power on the unreachable machines, or "+
+				"skip them with --without NAME")
+		}
+		if err := r.sleep(ctx, r.Timing.Look); err != nil {
+			return plan, err
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// Options configure Build.
+type Options struct {
+	// Name is the cluster's name in Ichor. It defaults to its name in Talos.
+	Name string
+	// Now is the time at which running machines are approved.
+	Now time.Time
+}
+
+// Fleet is the directory of an imported cluster.
+type Fleet struct {
+	Name               string
+	Machines, Approved int
+	Notes              []string
+
+	// files are plain text, including those named *.age.
+	files map[string][]byte
+}
+
+// Files returns the files by their path in the cluster's directory, with secrets encrypted.
+func (f *Fleet) Files(recipients []sealed.Recipient) (map[string][]byte, error) {
+	var keys []string
+	for _, recipient := range recipients {
+		keys = append(keys, recipient.Text)
+	}
+	files := map[string][]byte{"recipients.txt": scaffold.Recipients(keys)}
+	for name, data := range f.files {
+		if strings.HasSuffix(name, ".age") {
+			var err error
+			if data, err = sealed.Seal(recipients, data); err != nil {
+				return nil, err
+			}
+		}
+		files[name] = data
+	}
+	return files, nil
+}
+
+type builder struct {
+	Source
+	cluster  schema.TalosCluster
+	machines []*machine
+	roles    map[schema.Role]int
+	files    map[string][]byte
+}
+
+type machine struct {
+	Node
+	object schema.TalosMachine
+	// target is the config to reproduce, and base is what Ichor renders without patches.
+	target configdiff.Tree
+	base   config.Provider
+	// changes lead from base to target. They are removed as patches take them over.
+	changes []change
+	// redacted are the fields that Talos considers secret.
+	redacted []configdiff.Change
+	// labels and taints are those that the machine may not set itself.
+	labels map[string]string
+	taints []string
+}
+
+type change struct {
+	configdiff.Change
+	key    string
+	secret bool
+}
+
+// Build returns a fleet that is valid and renders the source's configs.
+func Build(ctx context.Context, source *Source, options Options) (*Fleet, error) {
+	source.Secrets.Add(source.Bundle.Scalars()...)
+	fleet, err := build(ctx, source, options, true)
+	if err != nil && slices.ContainsFunc(source.Nodes, func(n *Node) bool { return len(n.Files) > 0 }) {
+		// The user's files may depend on talhelper's patch order.
+		fleet, err = build(ctx, source, options, false)
+	}
+	if err != nil {
+		return nil, errors.New(source.Secrets.Redact(err.Error()))
+	}
+	for i, note := range fleet.Notes {
+		fleet.Notes[i] = source.Secrets.Redact(note)
+	}
+	return fleet, nil
+}
+
+func build(ctx context.Context, source *Source, options Options, keepFiles bool) (*Fleet, error) {
+	b := &builder{Source: *source, roles: map[schema.Role]int{}, files: map[string][]byte{}}
+	b.Notes = slices.Clone(b.Notes)
+	if err := b.declare(options); err != nil {
+		return nil, err
+	}
+	fleet := &Fleet{Name: b.cluster.Metadata.Name, Machines: len(b.machines), files: b.files}
+	for _, m := range b.machines {
+		if err := errors.Join(ctx.Err(), b.compare(m)); err != nil {
+			return nil, fmt.Errorf("%s: %w", m.Origin, err)
+		}
+		if m.Running {
+			fleet.Approved++
+		}
+	}
+	if keepFiles {
+		b.keepFiles()
+	}
+	if err := errors.Join(b.factor(), b.encode()); err != nil {
+		return nil, err
+	}
+	err := b.verify(ctx, fleet)
+	fleet.Notes = b.Notes
+	return fleet, err
+}
+
+// compare finds what the machine's patches must change.
+func (b *builder) compare(m *machine) error {
+	cluster := b.cluster
+	if m.target.Find("UnattendedInstallConfig") != nil && cluster.Spec.Install.Disk == "" {
+		// Without a disk, Render drops the document that the patches will be merged into.
+		cluster.Spec.Install.Disk = "/dev/placeholder"
+	}
+	rendered, err := talos.Render(&cluster, withoutTaints(m.object), b.Bundle, talos.RenderOptions{Platform: "cloud"})
+	if err != nil {
+		return err
+	}
+	m.base = rendered.Config
+	base, err := m.tree(m.base)
+	if err != nil {
+		return err
+	}
+	redacted, err := m.tree(m.Config.RedactSecrets("redacted"))
+	if err != nil {
+		return err
+	}
+	m.redacted = configdiff.Diff(m.target, redacted)
+	for _, c := range configdiff.Diff(base, m.target) {
+		m.changes = append(m.changes, change{c, c.Key(), b.isSecret(m, c)})
+		if c.Value != nil && strings.HasSuffix(c.Field(), ".image") {
+			b.Notef("a patch sets %s, so it does not follow the versions in cluster.yaml", c.Field())
+		}
+	}
+	bindOrdered(m.changes)
+	m.target = configdiff.Tree{} // Release the memory.
+	return nil
+}

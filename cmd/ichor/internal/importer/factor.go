@@ -1,0 +1,177 @@
+package importer
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
+	"ichor.maesh.dev/internal/noderestriction"
+	"ichor.maesh.dev/schema"
+)
+
+// topics name the shared patch files. The first match applies.
+var topics = []struct {
+	name   string
+	fields *regexp.Regexp
+}{
+	{"dns", regexp.MustCompile(`^Resolver|^StaticHost|nameservers|earchDomain|hostDNS|extraHostEntries`)},
+	{"firewall", regexp.MustCompile(`^Network(Rule|DefaultAction)`)},
+	{"network", regexp.MustCompile(`^(machine\.(network|certSANs)|Hostname|Link|Dummy|Bond|Bridge|VLAN|VRF|DHCP|Wireguard|Ethernet|BGP|Routing|\w+VIP)`)},
+	{"storage", regexp.MustCompile(`^(machine\.(disks|install|systemDisk)|\w*Volume|UnattendedInstall)`)},
+	{"node", regexp.MustCompile(`^(machine\.node|KubeNode)`)},
+	{"kubelet", regexp.MustCompile(`^(machine\.kubelet|Kubelet)`)},
+	{"kernel", regexp.MustCompile(`^(machine\.(kernel|sys|udev)|Kernel|Sys|Udev)`)},
+	{"registries", regexp.MustCompile(`^(machine\.registries|Registry)`)},
+	{"files", regexp.MustCompile(`^(machine\.files|EtcFile)`)},
+	{"extensions", regexp.MustCompile(`^Extension`)},
+	{"manifests", regexp.MustCompile(`Manifest`)},
+	{"etcd", regexp.MustCompile(`^cluster\.etcd`)},
+	{"kubernetes", regexp.MustCompile(`^(cluster|Kube)`)},
+}
+
+func topic(c change) string {
+	for _, t := range topics {
+		if t.fields.MatchString(c.Field()) {
+			return t.name
+		}
+	}
+	return "machine"
+}
+
+var controlPlaneOnly = regexp.MustCompile(`^cluster\.(apiServer|controllerManager|scheduler|proxy|etcd|coreDNS|allowSch|adminKube)|` +
+	`^Kube(API|Admission|Au|Controller|Scheduler|Proxy|CoreDNS|Flannel)|Manifest|TalosAPIAccess|VIPConfig`)
+
+// scope places a change, given how many machines of each role have it. If the cluster is too small
+// to tell, it chooses the scope that is safe for machines that are added later.
+func (b *builder) scope(c change, role schema.Role, users map[schema.Role]int) Scope {
+	alone := users[schema.RoleControlPlane]+users[schema.RoleWorker] == 1
+	individual := slices.Contains([]string{"network", "storage", "node", "extensions"}, topic(c)) && c.Value != nil
+	switch {
+	case users[role] < b.roles[role], alone && individual:
+		return Machines
+	case !maps.Equal(users, b.roles):
+		return Scope(role)
+	case b.roles[schema.RoleWorker] == 0 && (c.Remove || controlPlaneOnly.MatchString(c.Field()) || slices.Contains(c.Scalars(), "vip")):
+		return ControlPlanes
+	}
+	return All
+}
+
+// factor writes each remaining change once, in the widest scope that shares it.
+func (b *builder) factor() error {
+	users, secret := map[string]map[schema.Role]int{}, map[string]bool{}
+	for _, m := range b.machines {
+		for _, c := range m.changes {
+			if users[c.key] == nil {
+				users[c.key] = map[schema.Role]int{}
+			}
+			users[c.key][m.role()]++
+			secret[c.key] = secret[c.key] || c.secret
+		}
+	}
+	shared, placed := map[Scope][]change{}, map[string]bool{}
+	for _, m := range b.machines {
+		var own []change
+		for _, c := range m.changes {
+			c.secret = secret[c.key]
+			switch scope := b.scope(c, m.role(), users[c.key]); {
+			case scope == Machines:
+				if !m.declareLabel(c) {
+					own = append(own, c)
+				}
+			case !placed[string(scope)+c.key]:
+				placed[string(scope)+c.key] = true
+				shared[scope] = append(shared[scope], c)
+			}
+		}
+		if err := b.writePatches(Machines, m, own); err != nil {
+			return err
+		}
+	}
+	for scope, changes := range shared {
+		if err := b.writePatches(scope, nil, changes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// declareLabel moves a node label into spec.labels, if that renders the same config.
+func (m *machine) declareLabel(c change) bool {
+	if c.secret || c.Remove || len(c.Path) == 0 {
+		return false
+	}
+	key, spec := c.Path[len(c.Path)-1], &m.object.Spec
+	if c.Field() != "machine.nodeLabels."+key && c.Field() != "KubeNodeConfig.labels."+key ||
+		spec.Role == schema.RoleWorker && !noderestriction.AllowsLabel(key) {
+		return false
+	}
+	if spec.Labels == nil {
+		spec.Labels = map[string]string{}
+	}
+	spec.Labels[key] = c.Value.Value
+	return true
+}
+
+// writePatches writes the patches of a scope. m is set for the scope Machines.
+func (b *builder) writePatches(scope Scope, m *machine, changes []change) error {
+	var all []configdiff.Change
+	files, prefix := map[string][]configdiff.Change{}, ""
+	for _, c := range changes {
+		name, extension := topic(c), ".yaml"
+		if m != nil {
+			name, prefix = m.object.Metadata.Name, m.object.Metadata.Name+"-"
+		}
+		if c.secret {
+			extension = ".age"
+		}
+		all, files[name+extension] = append(all, c.Change), append(files[name+extension], c.Change)
+	}
+	text, err := configdiff.Removals(all)
+	if err != nil {
+		return err
+	}
+	if text != nil {
+		const header = "# Talos defaults that are not used, or that a later patch replaces.\n"
+		b.reference(scope, m, b.addPatch(scope, prefix+"remove-defaults.yaml", append([]byte(header), text...)))
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if text, err = configdiff.Values(files[name]); err != nil {
+			return err
+		}
+		if text != nil {
+			b.reference(scope, m, b.addPatch(scope, name, text))
+		}
+	}
+	return nil
+}
+
+func (b *builder) addPatch(scope Scope, name string, text []byte) string {
+	return b.addFile(path.Join("patches", string(scope), strings.TrimSuffix(name, path.Ext(name))), path.Ext(name), text)
+}
+
+// reference lists a patch in the cluster, or in m for the scope Machines.
+func (b *builder) reference(scope Scope, m *machine, file string) {
+	patches := &b.cluster.Spec.Patches
+	list := map[Scope]*[]schema.Patch{All: &patches.All, ControlPlanes: &patches.ControlPlane, Workers: &patches.Worker}[scope]
+	if scope == Machines {
+		list, file = &m.object.Spec.Patches, "../"+file
+	}
+	*list = append(*list, schema.Patch{File: file})
+}
+
+// bindOrdered keeps the documents of an ordered kind in one file, so that their order survives.
+func bindOrdered(changes []change) {
+	original := slices.Clone(changes)
+	for i, c := range original {
+		for j := 0; c.Document.Ordered() && j < len(original); j++ {
+			if other := original[j]; other.Document.Kind == c.Document.Kind {
+				changes[i].key += other.key
+				changes[i].secret = changes[i].secret || other.secret
+			}
+		}
+	}
+}

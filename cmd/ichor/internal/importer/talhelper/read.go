@@ -1,0 +1,146 @@
+// Package talhelper computes the machine configs that talhelper 3.1 generates from a talconfig.yaml.
+package talhelper
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/cmd/ichor/internal/importer"
+	"ichor.maesh.dev/talos"
+)
+
+// defaultTalosVersion is what talhelper assumes, and has the newest contract that it supports.
+const defaultTalosVersion = "v1.13.9"
+
+// Options locate talhelper's inputs.
+type Options struct {
+	File string
+	// EnvFiles and SecretFile default to talhelper's names, in the directory of File.
+	EnvFiles   []string
+	SecretFile string
+	// NewSecrets generates a bundle instead of reading one.
+	NewSecrets bool
+	// Public names the variables that are not secret, wherever they come from.
+	Public []string
+
+	Getenv   func(name string) string
+	ReadFile func(name string) ([]byte, error)
+	// Decrypt returns the plain text of a SOPS file.
+	Decrypt func(name string) ([]byte, error)
+}
+
+// reader records its first error, so that its callers need not check every field.
+type reader struct {
+	Options
+	source    *importer.Source
+	err       error
+	variables map[string]variable
+	files     map[string]file
+	kept      map[string]*importer.PatchFile
+	top       section
+	version   string
+}
+
+// Read evaluates a talconfig. It contacts neither nodes nor an Image Factory.
+func Read(options Options) (*importer.Source, error) {
+	r := &reader{
+		Options: options, source: &importer.Source{Schematics: map[string][]byte{}},
+		variables: map[string]variable{}, files: map[string]file{}, kept: map[string]*importer.PatchFile{},
+	}
+	if r.read(); r.err != nil {
+		return nil, errors.New(r.source.Secrets.Redact(r.err.Error()))
+	}
+	return r.source, nil
+}
+
+func (r *reader) failf(at, format string, args ...any) {
+	if r.err == nil {
+		r.err = fmt.Errorf("%s: %s", at, strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
+	}
+}
+
+// ok records an error, and reports whether there has been none so far.
+func (r *reader) ok(at string, err error) bool {
+	if err != nil {
+		r.failf(at, "%v", err)
+	}
+	return r.err == nil
+}
+
+func (r *reader) read() {
+	r.readVariables()
+	talconfig := r.open("talconfig", r.File)
+	if talconfig.secret {
+		r.failf(r.File, "talhelper does not read an encrypted talconfig; move its secrets to talenv.sops.yaml")
+	}
+	documents := r.expand(talconfig, r.parse(talconfig))
+	if len(documents) == 0 {
+		r.failf(r.File, "the file is empty")
+	}
+	if r.err != nil {
+		return
+	}
+	r.top = r.section(field{file: r.File, node: documents[0]}, clusterKeys)
+	for _, key := range []string{"clusterName", "endpoint", "nodes"} {
+		if f := r.top[key]; f.empty() || f.node.Value == "" && len(f.node.Content) == 0 {
+			r.failf(r.File+":1", "%s is required", key)
+		}
+	}
+	r.readVersion()
+	r.readBundle()
+	input := r.input()
+	roles := map[bool]section{true: r.section(r.top["controlPlane"], roleKeys), false: r.section(r.top["worker"], roleKeys)}
+	for _, entry := range r.list(r.top["nodes"]) {
+		n := &node{reader: r, at: entry.at(), own: r.section(entry, nodeKeys)}
+		n.controlPlane = decode[bool](r, n.own["controlPlane"])
+		n.role = roles[n.controlPlane]
+		if r.err == nil {
+			n.add(input)
+		}
+	}
+}
+
+func (r *reader) readVersion() {
+	version := r.top["talosVersion"]
+	if version.empty() {
+		r.source.Notef("%s:1: talosVersion is not set; assuming %s", r.File, defaultTalosVersion)
+	}
+	r.version = "v" + strings.TrimPrefix(cmp.Or(decode[string](r, version), defaultTalosVersion), "v")
+	if semver.Canonical(r.version) != r.version {
+		r.failf(version.at(), "talosVersion must be a version such as %s", defaultTalosVersion)
+	}
+	r.source.Contract = semver.MajorMinor(r.version)
+	if newest := semver.MajorMinor(defaultTalosVersion); semver.Compare(r.source.Contract, newest) > 0 {
+		r.source.Contract = newest
+		r.source.Notef("%s: the configs use the format of Talos %s and may differ from talhelper's; prefer 'ichor import cluster'", version.at(), newest)
+	}
+}
+
+func (r *reader) readBundle() {
+	var err error
+	if r.err != nil {
+		return
+	}
+	if r.NewSecrets {
+		r.source.Bundle, err = talos.GenerateBundle(r.source.Contract)
+		r.source.Notef("the secrets are new, so this fleet cannot manage the existing cluster")
+		r.ok(r.File, err)
+		return
+	}
+	name := cmp.Or(append([]string{r.SecretFile}, r.defaultFiles("talsecret")...)...)
+	if name == "" {
+		r.failf(filepath.Join(filepath.Dir(r.File), "talsecret.sops.yaml"), "no such file; name it with --secret-file, or use --new-secrets for a trial")
+		return
+	}
+	secrets := r.open("secrets", name)
+	secrets.secret = true
+	r.source.Bundle, err = talos.LoadBundle(r.encode(name, r.expand(secrets, r.parse(secrets))...))
+	if r.ok(name, err) {
+		r.source.Secrets.Add(r.source.Bundle.Scalars()...)
+	}
+}

@@ -1,0 +1,73 @@
+package preflight
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+const parallelNodes = 32
+
+func (c *checker) checkNodes(ctx context.Context, cluster string, bundle *talos.Bundle) {
+	machines := c.fleet.MachinesOf(cluster)
+	results := make([]Result, len(machines))
+	var group errgroup.Group
+	group.SetLimit(parallelNodes)
+	for n, m := range machines {
+		group.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+			defer cancel()
+			seen := c.Observe(ctx, bundle, talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint})
+			results[n] = c.checkNode(m, seen, bundle != nil)
+			return nil
+		})
+	}
+	_ = group.Wait()
+	for _, result := range results {
+		c.report("node", result)
+	}
+}
+
+func (c *checker) checkNode(m *schema.TalosMachine, seen talos.Observation, haveSecrets bool) Result {
+	name := m.Metadata.Name + " at " + m.Spec.Endpoint
+	switch {
+	case seen.Mode == talos.ModeMaintenance:
+		return c.checkNewNode(name, m, seen)
+	case seen.ClientCertificateRequired && !haveSecrets:
+		return skipped(name + " is configured; checking it needs the cluster's secrets")
+	case seen.Mode != talos.ModeConfigured || seen.UUID == "":
+		return failed(fmt.Errorf("%s: %s", name, cmp.Or(seen.DialProblem, seen.Problem)),
+			"check that it is running, belongs to this cluster and is reachable on port 50000")
+	case !strings.EqualFold(seen.UUID, m.Spec.UUID):
+		return failed(fmt.Errorf("%s has UUID %s, but spec.uuid is %s", name, seen.UUID, m.Spec.UUID), "correct spec.endpoint in "+m.Source.File)
+	}
+	return passed("%s runs Talos %s", name, seen.TalosVersion)
+}
+
+func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.Observation) Result {
+	candidate, err := approval.Inspect(c.fleet, m, seen)
+	address, _ := netip.ParseAddr(m.Spec.Host())
+	trusted := slices.ContainsFunc(c.Trusted, func(network netip.Prefix) bool { return network.Contains(address.Unmap()) })
+	approve := fmt.Sprintf("run 'ichor approve %s --cluster %s --push'", m.Metadata.Name, m.Spec.ClusterRef.Name)
+	switch {
+	case err != nil:
+		return failed(err, "")
+	case !m.Spec.Approved:
+		return warned(name+" is not approved", approve)
+	case !trusted && m.Spec.Fingerprint != seen.Fingerprint:
+		return failed(errors.New(name+" does not match spec.fingerprint, which changes at every boot"), approve)
+	case candidate.DiskProblem != "":
+		return warned(name+": "+candidate.DiskProblem, "correct spec.install in "+m.Source.File)
+	}
+	return passed("%s is approved and in maintenance mode", name)
+}

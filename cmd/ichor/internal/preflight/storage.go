@@ -1,0 +1,112 @@
+package preflight
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+const (
+	// maxSkew is how far in the future an operation may be dated before the agent refuses it.
+	maxSkew  = 5 * time.Minute
+	warnSkew = 30 * time.Second
+)
+
+func (c *checker) checkState(ctx context.Context) Result {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	const fix = "check --state, --state-endpoint and the S3 keys, and that the bucket exists"
+	store, err := c.OpenState(ctx)
+	if err != nil {
+		return failed(err, fix)
+	}
+	defer store.Close()
+	c.stateLocation = store.Location()
+	probe, err := statefile.Probe(ctx, store)
+	where := "the state directory"
+	if access.StoreHost(store) != "" {
+		where = backup.DisplayLocation(c.stateLocation)
+		c.recordSkew(probe)
+	}
+	switch {
+	case errors.Is(err, statefile.ErrNoConditions) && c.SingleAgent:
+		return warned(where+" lacks conditional writes", "never run a second agent on this state")
+	case errors.Is(err, statefile.ErrNoConditions):
+		return failed(err, "use a server with conditional writes, or --single-agent")
+	case err != nil:
+		return failed(err, fix)
+	}
+	return passed("%s supports conditional writes", where)
+}
+
+func (c *checker) checkBackups(ctx context.Context, cluster string, bundle *talos.Bundle) {
+	found := false
+	for _, b := range c.fleet.Backups {
+		if b.Spec.ClusterRef.Name == cluster {
+			found = true
+			result := c.checkBackup(ctx, b, bundle)
+			result.Message = cluster + "/" + b.Metadata.Name + ": " + result.Message
+			c.report("backup", result)
+		}
+	}
+	if !found {
+		c.report("backup", warned(cluster+" has no backup", "add a TalosEtcdBackup"))
+	}
+}
+
+func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bundle *talos.Bundle) Result {
+	if bundle == nil {
+		return skipped("needs the cluster's secrets")
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	material := bundle.SealingMaterial()
+	owner, err := backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
+	if err != nil {
+		return failed(err, "restore the cluster's secrets bundle")
+	}
+	fix := "check the destination and credentials in " + b.Source.File + ", and that the bucket exists"
+	bucket, err := c.Backups(c.stateLocation).Open(ctx, c.fleet, b, owner)
+	if err != nil {
+		return failed(err, fix)
+	}
+	defer bucket.Close()
+	probe, err := bucket.Probe(ctx)
+	c.recordSkew(probe)
+	switch {
+	case err != nil:
+		return failed(err, fix)
+	case slices.Contains(probe.Missing, "delete"):
+		return warned("old snapshots cannot be pruned", "grant the delete permission, or expire them with a lifecycle rule")
+	}
+	return passed("%s is writable", backup.DisplayLocation(bucket.Location()))
+}
+
+func (c *checker) recordSkew(probe *statefile.ProbeResult) {
+	if probe != nil && !probe.StoreTime.IsZero() {
+		c.skews = append(c.skews, probe.LocalTime.Sub(probe.StoreTime).Abs())
+	}
+}
+
+func checkClock(skews []time.Duration) Result {
+	if len(skews) == 0 {
+		return skipped("no S3 server to compare with")
+	}
+	skew := slices.Max(skews).Round(time.Second)
+	if skew <= warnSkew {
+		return passed("within %s of the S3 server", max(skew, time.Second))
+	}
+	result := warned(fmt.Sprintf("differs from the S3 server by %s", skew), "enable NTP on this host and on the server")
+	if skew > maxSkew {
+		result.Status = Fail
+	}
+	return result
+}

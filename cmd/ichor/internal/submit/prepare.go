@@ -1,0 +1,244 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/runop"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/validate"
+)
+
+// Sources are what [Prepare] reads. Workspace, Rules, Scrubber and Clock are required.
+type Sources struct {
+	Workspace *Workspace
+	// State opens the state backend once the target is found. The caller closes it after [Submit].
+	// If State is nil, the plan ignores running and paused operations.
+	State func(context.Context) (statefile.Store, error)
+	// IdentityFiles hold the age identities that decrypt the cluster's secrets.
+	IdentityFiles []string
+	// Rules returns the engine that validates the operation.
+	Rules func() (*validate.Engine, error)
+	// Scrubber receives every secret that is decrypted.
+	Scrubber *scrub.Scrubber
+	Clock    clock.WithTicker
+	// Warn receives redacted warnings as they occur.
+	Warn    func(message string)
+	Restore RestoreSources
+}
+
+// Request describes an operation and its destination. Prepare sets Confirm.
+type Request struct {
+	runop.Request
+	Destination Destination
+	// Branch replaces the watched branch if Destination is [Git].
+	Branch string
+	// ProposeLocalDataLoss drafts a restore as if local data loss were accepted, so that the user
+	// can decide after reading the plan. See [Proposal.ConfirmLocalDataLoss].
+	ProposeLocalDataLoss bool
+	// At replaces the current time, so that a request can be prepared again and compared.
+	At time.Time
+}
+
+// Proposal is an unsigned operation with its plan. It is valid while its sources are open.
+type Proposal struct {
+	// Draft.Data holds the exact bytes to sign, in the namespace Plan.Namespace.
+	Draft *runop.Draft
+	// Plan.Confirm, if set, is a name that the user must type before signing.
+	Plan reconcile.OperationPlan
+	// ConfirmLocalDataLoss reports that the user must also accept local data loss before signing.
+	ConfirmLocalDataLoss bool
+	// Branch is the branch to push to if the destination is [Git].
+	Branch string
+
+	destination Destination
+	workspace   *Workspace
+	store       statefile.Store
+	scrubber    *scrub.Scrubber
+}
+
+// Blocked returns an error if the plan has blockers.
+func (p *Proposal) Blocked() error {
+	if len(p.Plan.Blockers) == 0 {
+		return nil
+	}
+	count := plural.Of(len(p.Plan.Blockers), "problem", "problems")
+	return failure.Refuse(fmt.Errorf("%s is blocked by %s", p.Draft.Operation.Metadata.Name, count), "resolve the problems listed under \"Blocked\"")
+}
+
+// preparer holds the intermediate results of one call to Prepare.
+type preparer struct {
+	Sources
+	request Request
+	target  *runop.Target
+	store   statefile.Store  // nil without a state backend
+	state   *statefile.State // nil if the cluster has no state
+
+	// For restores only.
+	known      *reconcile.RestoreKnown
+	passphrase backup.Passphrase
+}
+
+// Prepare drafts and plans an operation. It does not change the repository, the state or the
+// cluster. A blocked operation is not an error; see [Proposal.Blocked].
+func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, error) {
+	w := sources.Workspace
+	if request.Destination == Checkout && w.checkout == nil {
+		return nil, failure.New(errors.New("--no-push requires a checkout, but --repo is a URL"), "set --repo to a checkout, or use --print")
+	}
+	if request.Destination == Inbox && sources.State == nil {
+		return nil, errors.New("cannot use the inbox without a state backend")
+	}
+	target, err := runop.Find(w.Fleet, w.revision.Commit, request.Request)
+	if err != nil {
+		return nil, requestError(err)
+	}
+	if request.At.IsZero() {
+		request.At = sources.Clock.Now()
+	}
+	p := &preparer{Sources: sources, request: request, target: target}
+	if err := p.loadState(ctx); err != nil {
+		return nil, err
+	}
+	proposal := &Proposal{
+		Branch:      cmp.Or(request.Branch, w.Watched),
+		destination: request.Destination, workspace: w, store: p.store, scrubber: p.Scrubber,
+	}
+	p.request.Confirm = request.Type().Confirmation(target.Cluster.Name(), request.Target)
+	if request.Kind == schema.OperationEtcdRestore {
+		if err := p.prepareRestore(ctx); err != nil {
+			return nil, err
+		}
+		if request.ProposeLocalDataLoss && request.Restore.LocalDataLoss == "" && target.Cluster.Object.Spec.ControlPlanesSchedulable() {
+			p.request.Restore.LocalDataLoss, proposal.ConfirmLocalDataLoss = "accepted", true
+		}
+	}
+	if request.Kind == schema.OperationCARotation {
+		if err := p.prepareRotation(); err != nil {
+			return nil, err
+		}
+	}
+	taken, err := p.taken(ctx)
+	if err != nil {
+		return nil, err
+	}
+	now := p.request.At
+	proposal.Draft, err = runop.Write(target, p.request.Request, runop.Options{Now: now, Folder: w.operationsDir(), State: p.state, Taken: taken})
+	if err != nil {
+		return nil, requestError(err)
+	}
+	if proposal.Plan, err = p.plan(proposal.Draft, now); err != nil {
+		return nil, err
+	}
+	return proposal, nil
+}
+
+// plan returns the plan for a draft, redacted because it quotes machines.
+func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationPlan, error) {
+	engine, err := p.Rules()
+	if err != nil {
+		return reconcile.OperationPlan{}, err
+	}
+	plan := runop.Plan(engine, p.Workspace.Fleet, p.state, draft, p.known, now)
+	if p.store != nil {
+		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, access.StoreHost(p.store))...)
+	}
+	for _, lines := range [][]string{plan.Steps, plan.Restores, plan.Lost, plan.Warnings, plan.Blockers} {
+		for n := range lines {
+			lines[n] = p.Scrubber.Text(lines[n])
+		}
+	}
+	return plan, nil
+}
+
+func (p *preparer) warnf(format string, args ...any) {
+	if p.Warn != nil {
+		p.Warn(p.Scrubber.Text(fmt.Sprintf(format, args...)))
+	}
+}
+
+// requestError keeps the hint of an error from package runop.
+func requestError(err error) error {
+	var usage *runop.UsageError
+	if errors.As(err, &usage) {
+		return failure.New(err, usage.Hint)
+	}
+	return failure.New(err, "")
+}
+
+// loadState reads the cluster's state, if there is a backend.
+func (p *preparer) loadState(ctx context.Context) (err error) {
+	if p.State == nil {
+		return nil
+	}
+	if p.store, err = p.State(ctx); err != nil {
+		return err
+	}
+	cluster := p.target.Cluster
+	sealer, err := access.FleetSealer(p.Workspace.Fleet, cluster.Object, p.IdentityFiles)
+	if err != nil {
+		p.warnf("cannot check the integrity of the state of %s: %s", cluster.Name(), err)
+	}
+	handle, err := statefile.OpenCluster(p.store, statefile.Options{Name: cluster.Name(), Sealer: sealer, Clock: p.Clock})
+	if err == nil {
+		p.state, err = handle.Load(ctx)
+	}
+	switch {
+	case errors.Is(err, statefile.ErrNotFound):
+		p.warnf("cluster %s has no state yet", cluster.Name())
+	case err != nil:
+		return failure.New(p.Scrubber.Error(err), "fix the error, or omit --state to continue without checking for "+
+			"running operations and pauses")
+	}
+	return nil
+}
+
+// taken returns a test for operation names that are used in Git, the state or the destination.
+func (p *preparer) taken(ctx context.Context) (func(string) bool, error) {
+	used := map[string]bool{}
+	for _, op := range p.Workspace.Fleet.Operations {
+		used[op.Metadata.Name] = true
+	}
+	if p.state != nil {
+		for _, op := range p.state.Operations {
+			used[op.Name] = true
+		}
+	}
+	if p.request.Destination == Inbox {
+		files, _, err := statefile.ReadInbox(ctx, p.store, p.target.Cluster.Name())
+		if err != nil {
+			return nil, failure.New(p.Scrubber.Error(err), "")
+		}
+		for _, file := range files {
+			used[file.Name] = true
+		}
+	}
+	return func(name string) bool {
+		if used[name] {
+			return true
+		}
+		file := p.Workspace.operationsDir() + "/" + name + ".yaml"
+		if _, err := p.Workspace.revision.Tree.Open(file); err == nil || !errors.Is(err, os.ErrNotExist) {
+			return true
+		}
+		if p.request.Destination != Checkout {
+			return false
+		}
+		_, err := os.Lstat(filepath.Join(p.Workspace.checkout.Dir, filepath.FromSlash(file)))
+		return err == nil
+	}, nil
+}

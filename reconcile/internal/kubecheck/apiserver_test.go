@@ -1,0 +1,14 @@
+package kubecheck
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/test/kube/harness"
+)
+
+func TestRun_RemovedAPIIsNotServed(t *testing.T) {
+	client := harness.Standalone(t, "127.0.76.1")
+	require.NoError(t, Run(t.Context(), Cluster{API: client.RESTConfig()}, "v1.36.2", "v1.37.0"))
+}
