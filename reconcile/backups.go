@@ -82,7 +82,7 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 	}
 	owner, err := w.owner()
 	if err != nil {
-		w.tell("backups", err.Error(), func() { w.log.Error("cannot take backups", "problem", err) })
+		w.logOnce("backups", err.Error(), func() { w.log.Error("cannot take backups", "problem", err) })
 		return
 	}
 	if w.keeper == nil {

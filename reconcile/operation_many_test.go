@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/events"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -51,9 +52,9 @@ func (p *pile) pass() []statefile.Event {
 	require.LessOrEqual(p.t, len(plan.Refused), ops.MaxVerified)
 	p.judged += len(plan.Refused)
 	maps.Copy(p.in.Operations.Refused, plan.Refused)
-	events := operationEvents(p.in.State, plan.Next)
+	audit := events.Audit(events.Between(p.in.State, plan.Next, nil))
 	p.in.State, p.in.Now = plan.Next, p.in.Now.Add(time.Second)
-	return events
+	return audit
 }
 
 // settle makes passes until one has nothing to tell and nothing left to judge, and counts the events.

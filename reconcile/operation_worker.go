@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/gitsource"
@@ -204,7 +203,7 @@ func (w *worker) readInbox(ctx context.Context, state *statefile.State, gitProbl
 		w.inbox.at = time.Time{}
 		return
 	}
-	w.tell("inbox", w.inbox.problem, func() {
+	w.logOnce("inbox", w.inbox.problem, func() {
 		if w.inbox.problem != "" {
 			w.log.Warn("cannot read the inbox", "problem", w.inbox.problem)
 		}
@@ -212,7 +211,7 @@ func (w *worker) readInbox(ctx context.Context, state *statefile.State, gitProbl
 	if err != nil {
 		return
 	}
-	w.tell("inbox full", fmt.Sprint(more), func() {
+	w.logOnce("inbox full", fmt.Sprint(more), func() {
 		if more {
 			w.log.Warn(inboxFull, "read", len(files))
 		}
@@ -220,7 +219,7 @@ func (w *worker) readInbox(ctx context.Context, state *statefile.State, gitProbl
 	w.inbox.files, w.inbox.more = nil, more
 	for _, file := range files {
 		if file.Problem != "" {
-			w.tell("inbox "+file.Key, file.Problem, func() { w.log.Warn("skipping an inbox file", "file", file.Key, "problem", file.Problem) })
+			w.logOnce("inbox "+file.Key, file.Problem, func() { w.log.Warn("skipping an inbox file", "file", file.Key, "problem", file.Problem) })
 			continue
 		}
 		s := Submitted{Source: core.SourceInbox, File: file.Key, Data: file.Data, Signature: file.Signature, Digest: operation.Digest(file.Data)}
@@ -252,22 +251,4 @@ func (w *worker) beginOperations(ctx context.Context, plan Plan) (settled bool, 
 		settled = true
 	}
 	return settled, nil
-}
-
-// sayOperations logs what became of operations.
-func (w *worker) sayOperations(next *statefile.State) {
-	for _, op := range next.Operations {
-		w.tell("operation "+op.Digest+op.File, fmt.Sprint(op.Phase, op.Step, op.Pause, op.Refusal), func() {
-			args := []any{"operation", op.Name, "digest", core.Short(op.Digest), "phase", op.Phase, "what", strings.TrimSpace(op.Kind + " " + op.Action),
-				"target", op.Target, "message", op.Message}
-			if op.Step != "" {
-				args = append(args, "step", op.Step)
-			}
-			if op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused || op.Phase == statefile.OperationSkipped {
-				w.log.Warn("operation", append(args, "reason", cmp.Or(op.Refusal, op.FailureReason))...)
-				return
-			}
-			w.log.Info("operation", args...)
-		})
-	}
 }

@@ -12,11 +12,12 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/events"
 	"ichor.maesh.dev/statefile"
 )
 
-// problem is why a cluster can't be worked on in this pass: a reason and a sentence. It stands in the log and the status, and in
-// the state where that can be written.
+// problem is why a pass cannot reconcile a cluster. It appears in the log and the status, and in
+// the state if that can be written.
 type problem struct {
 	Reason string
 	Err    error
@@ -29,31 +30,32 @@ func trouble(reason string, format string, args ...any) error {
 	return &problem{Reason: reason, Err: fmt.Errorf(format, args...)}
 }
 
-// errFromMemory says that something is to be done, and that what is known of the state isn't fresh enough for it.
-var errFromMemory = errors.New("the state must be read first")
+// errCachedState means that there is work to do, which needs a fresh read of the state.
+var errCachedState = errors.New("the state must be read first")
 
-// pass looks at one cluster once, decides, and does what is due. It returns how soon the next pass should come. Where the last pass found
-// nothing to do, the state isn't read again at once, since reads are paid for: what is remembered of it serves to see that there still is
-// nothing. As soon as there is something, the pass is made anew with the state as it is in the store.
+// pass observes the cluster, decides and acts. It returns the delay until the next pass. State reads
+// cost money, so a recently idle cluster uses the cached state, and repeats the pass with a fresh
+// one if it finds work.
 func (w *worker) pass(ctx context.Context) (time.Duration, error) {
-	wait, err := w.passWith(ctx, w.rested())
-	if errors.Is(err, errFromMemory) {
+	wait, err := w.passWith(ctx, w.recentlyIdle())
+	if errors.Is(err, errCachedState) {
 		wait, err = w.passWith(ctx, false)
 	}
-	if err != nil { // the next pass may meet it too, and asks machines and store again
+	if err != nil { // Back off: the next pass may fail too.
 		wait = max(wait, w.agent.timing.Busy)
 	}
 	return wait, err
 }
 
-// rested says whether the last pass found nothing to do, a moment ago.
-func (w *worker) rested() bool {
+// recentlyIdle reports whether the last pass was idle and the cached state is still fresh.
+func (w *worker) recentlyIdle() bool {
 	age := w.agent.clock.Since(w.readAt)
 	return w.idle && age >= 0 && age < w.agent.timing.Reread
 }
 
-// passWith makes a pass with the state as it is in the store, or as it is remembered; errFromMemory then says that this isn't enough.
-func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, error) {
+// passWith makes a pass with the stored or the cached state. With the latter it returns
+// errCachedState instead of acting.
+func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, error) {
 	w.idle = false
 	head, gitProblem := w.agent.head()
 	if head == nil {
@@ -62,7 +64,7 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	if err := w.open(ctx, head); err != nil {
 		return w.agent.timing.Busy, err
 	}
-	state, err := w.ownOr(ctx, remembered)
+	state, err := w.ownOr(ctx, cached)
 	if err != nil {
 		return w.agent.timing.Busy, err
 	}
@@ -78,13 +80,13 @@ func (w *worker) passWith(ctx context.Context, remembered bool) (time.Duration, 
 	w.reportForcePush(state, plan.Next)
 	redactMessages(plan.Next, w.agent.scrubber) // before comparing: the stored messages are redacted
 	idle := core.Idle(plan, state)
-	if remembered && !idle {
-		return 0, errFromMemory
+	if cached && !idle {
+		return 0, errCachedState
 	}
-	w.say(plan, in)
 	if err := w.store(ctx, state, plan); err != nil {
 		return w.agent.timing.Busy, err
 	}
+	w.logChanges(plan)
 	w.noteObserved(&in)
 	w.stored = w.compared
 	if err := w.startJobs(ctx, plan, in); err != nil {
@@ -127,10 +129,10 @@ func (w *worker) plan(ctx context.Context, state, latest *statefile.State, head 
 	return w.decide(ctx, desired, state, next, w.operations(ctx, desired, state, head, gitProblem))
 }
 
-// open makes the handles on the cluster's nodes and state once the secrets bundle can be opened, and again when it changed.
-// Where it can't, a newer revision may hold one that can: the next pass does not insist on this one.
+// open creates the node and state clients once the secrets bundle decrypts, and again when it
+// changes. After a failure, the next pass selects a revision again.
 func (w *worker) open(ctx context.Context, head *gitsource.Revision) error {
-	f, err := w.standing(ctx, head)
+	f, err := w.bundleRevision(ctx, head)
 	if err == nil {
 		err = w.openBundle(f)
 	}
@@ -146,9 +148,10 @@ func (w *worker) open(ctx context.Context, head *gitsource.Revision) error {
 	return err
 }
 
-// standing is the revision that the bundle is read from: the one the cluster is on, else the newest where that is legal, else
-// the last that was, else the newest one before it that is. From that last one no state is made: it may be older than what the cluster is on.
-func (w *worker) standing(ctx context.Context, head *gitsource.Revision) (*fleetAt, error) {
+// bundleRevision selects the revision to read the bundle from: the applied one, a valid head, the
+// last good one, or the newest valid ancestor. An ancestor may predate the applied revision, so no
+// state is created from it.
+func (w *worker) bundleRevision(ctx context.Context, head *gitsource.Revision) (*fleetAt, error) {
 	if w.good != nil {
 		return w.good, nil
 	}
@@ -164,11 +167,11 @@ func (w *worker) standing(ctx context.Context, head *gitsource.Revision) (*fleet
 		}
 	}
 	if len(result.refused) > 0 {
-		// The state, where there is one, says what the cluster is on; to open it takes no more than a bundle of this cluster.
+		// Any bundle of this cluster opens the state, which names the applied revision.
 		var found *fleetAt
 		_, err := w.agent.history.newestThat(head, func(r *gitsource.Revision) bool {
 			if w.agent.history.commits.unsigned(r, now) != "" {
-				return false // what nobody signed isn't even read
+				return false // Never parse an unsigned commit.
 			}
 			f := w.agent.history.start(w.name, r, now).good
 			if f == nil || f.fleet.Cluster(w.name) == nil {
@@ -186,7 +189,7 @@ func (w *worker) standing(ctx context.Context, head *gitsource.Revision) (*fleet
 	return nil, trouble("NoCluster", "commit %.12s has no TalosCluster %s", head.Commit, w.name)
 }
 
-// deferral is a machine whose first config could not be sent: it is left out until a moment, so that the others go on.
+// deferral postpones a machine whose first config could not be sent, so that the others continue.
 type deferral struct {
 	why   string
 	until time.Time
@@ -216,26 +219,14 @@ func (w *worker) listBackups(ctx context.Context, desired Cluster) Listing {
 	return listing
 }
 
-// store writes the decided state where it differs from the one that was read. A pass that changes nothing writes nothing.
+// store writes the decided state if it differs from the one that was read. Its audit events are
+// part of the same write, so a crash keeps both or neither.
 func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan) error {
 	if core.SameState(state, plan.Next) {
 		return nil
 	}
-	var events []statefile.Event
-	if plan.Resolved != nil {
-		events = append(events, statefile.Event{Action: "Resolved", Machine: plan.Resolved.Intent.Machine, Operation: plan.Resolved.Intent.Operation, Message: plan.Resolved.Outcome,
-			Details: map[string]string{"call": plan.Resolved.Intent.Action, "nonce": plan.Resolved.Intent.Nonce}})
-	}
-	if state.Origin != plan.Next.Origin {
-		events = append(events, statefile.Event{Action: "OriginDecided", Message: string(plan.Next.Origin)})
-	}
-	if plan.Next.Bootstrap != nil && plan.Next.Bootstrap.Adopted && state.Bootstrap == nil {
-		events = append(events, statefile.Event{Action: "EtcdAdopted", Machine: plan.Next.Bootstrap.Machine,
-			Message: "found an existing etcd; the cluster will not be bootstrapped"})
-	}
-	events = append(events, operationEvents(state, plan.Next)...)
 	next := core.CloneState(plan.Next)
-	reconciled(state, next, core.Stamp(w.agent.clock.Now()))
+	stampReconciled(state, next, core.Stamp(w.agent.clock.Now()))
 	err := w.state.Swap(ctx, func(s *statefile.State) error {
 		if !core.SameState(s, state) {
 			return core.ErrStale
@@ -250,15 +241,16 @@ func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan) e
 			}
 		}
 		return nil
-	}, events...)
+	}, events.Audit(events.Between(state, plan.Next, plan.Resolved))...)
 	if err != nil {
 		return w.fenced(err)
 	}
 	return nil
 }
 
-// reconciled stamps machines that became Ready, or whose entry changes anyway: a pass that finds nothing new writes nothing.
-func reconciled(before, next *statefile.State, now time.Time) {
+// stampReconciled sets LastReconciled of Ready machines whose entry changes anyway, so that the
+// timestamp causes no write of its own.
+func stampReconciled(before, next *statefile.State, now time.Time) {
 	for name, m := range next.Machines {
 		if m.Ready.Status && (before.Machines[name] == nil || !reflect.DeepEqual(before.Machines[name], m)) {
 			m.LastReconciled = now

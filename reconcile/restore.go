@@ -270,7 +270,7 @@ func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restorati
 	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause}
 	switch op := core.AcceptedOperation(in.State, r.order.Digest); {
 	case err != nil:
-		w.tell("marker", decide.Stable(err.Error()), func() { w.log.Warn("cannot read the marker of a paused restore", "error", w.agent.scrubber.Error(err)) })
+		w.logOnce("marker", decide.Stable(err.Error()), func() { w.log.Warn("cannot read the marker of a paused restore", "error", w.agent.scrubber.Error(err)) })
 	case found == nil || found.Phase != recovery.PhaseDone:
 	case found.Operation == r.order.Digest:
 		w.endRestore(ctx, r, &view, found)

@@ -1,10 +1,10 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/events"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -25,7 +26,7 @@ type worker struct {
 
 	// The rest belongs to the goroutine that runs the cluster.
 	good   *fleetAt
-	opened *fleetAt // the bundle was last opened from
+	opened *fleetAt // the revision that the bundle was last opened from
 	// openedFrom identifies the files and identities that declared was decrypted from.
 	openedFrom bundleInputs
 	// declared has the bundles of opened, and nextErr is why its next bundle is unusable. bundle
@@ -38,31 +39,34 @@ type worker struct {
 	compare  *Comparer
 	foldKey  [2]string
 	folded   folded
-	// earlier is why the bundle was opened from an earlier commit than the newest, of which nobody knows whether the cluster was on it:
-	// no state is made with it. Empty where it wasn't.
+	// earlier is why the bundle was opened from an older commit that the cluster may never have had.
+	// No state is created from such a bundle.
 	earlier string
-	// owned says that this process is the writer, token under which lease it became that, lostTo under which it was ousted.
-	// epoch is the writer's number.
+	// owned means that this process is the writer. token is the lease under which it took over,
+	// lostTo the lease under which it was displaced, and epoch its writer epoch.
 	owned  bool
 	token  uint64
 	lostTo uint64
 	epoch  uint64
-	// quietSince is since when who ousted this process has written nothing, quietAt the state's generation then; 0: it was not looked at yet.
+	// quietSince is when the writer that displaced this process last wrote, and quietAt the state's
+	// generation then, or 0 if it has not been read yet.
 	quietSince statefile.Instant
 	quietAt    uint64
-	// ownedAt is when this process became the writer, readAt when it began to read the state last.
+	// ownedAt is when this process became the writer, and readAt when its last state read started.
 	ownedAt statefile.Instant
 	readAt  time.Time
 	known   core.KnownMoments
 	// unsent are the nonces of the last intents whose calls this process did not make.
 	unsent []string
-	// idle says that the last pass found nothing to do.
+	// idle means that the last pass found nothing to do.
 	idle bool
-	said map[string]string
+	// logged is the state that the log last described, and logKeys the last text of each logOnce key.
+	logged  *statefile.State
+	logKeys map[string]string
 	// deferred are machines that could not be given their first config.
 	deferred map[string]deferral
 
-	// kube is the way to the cluster's Kubernetes API, and what the last round of a drain left.
+	// kube holds the cluster's Kubernetes client and the progress of the current drain.
 	kube struct {
 		api      Kubernetes
 		servers  []string
@@ -73,8 +77,8 @@ type worker struct {
 		leases   core.Leases
 	}
 
-	// opFiles are the operation files of the newest revision, inbox those given without Git. begun, taken and judged are what this
-	// process found out of operations, as Operations has it.
+	// opFiles are the operation files of the newest revision, and inbox those delivered without Git.
+	// The other fields hold this process's results; see Operations.
 	opFiles      operationFiles
 	inbox        inboxFiles
 	begun, taken map[string]string
@@ -82,12 +86,12 @@ type worker struct {
 	unbegun      map[string]string
 	refused      refusals
 
-	// keeper keeps the cluster's backups, apart from the passes.
+	// keeper runs the cluster's backups, independently of the passes.
 	keeper *keeper.Keeper
-	// due does what is due for them, where the agent makes one pass.
+	// due runs the backups that are due, for an agent that makes a single pass.
 	due func(context.Context)
 
-	// restoration is the restore that this process drives; nil: none.
+	// restoration is the restore that this process drives, if any.
 	restoration *restoration
 
 	passes PassCount
@@ -112,7 +116,7 @@ type worker struct {
 }
 
 func newWorker(a *Agent, name string) *worker {
-	return &worker{agent: a, name: name, log: a.log.With("cluster", name), wake: make(chan struct{}, 1), said: map[string]string{},
+	return &worker{agent: a, name: name, log: a.log.With("cluster", name), wake: make(chan struct{}, 1), logKeys: map[string]string{},
 		deferred: map[string]deferral{}, begun: map[string]string{}, taken: map[string]string{}, judged: map[string]bool{}, unbegun: map[string]string{},
 		last: ClusterReport{Name: name, Blocked: true, Ready: statefile.Condition{Reason: "Starting", Message: "the cluster has not been reconciled yet"}}}
 }
@@ -153,14 +157,13 @@ func (w *worker) close() {
 	}
 }
 
-// once makes one pass, keeps what came of it, and says what is new. A pass that panics is a failed pass of this cluster
-// alone.
+// once makes one pass and records its result. A panic fails only this cluster's pass.
 func (w *worker) once(ctx context.Context) (wait time.Duration) {
 	wait = w.agent.timing.Busy
 	defer w.agent.scrubber.Recover(func(text string) {
-		w.keep(trouble("InternalError", "reconciliation failed: %s", text))
+		w.recordPass(trouble("InternalError", "reconciliation failed: %s", text))
 	})
-	began := w.agent.clock.Now()
+	started := w.agent.clock.Now()
 	w.observed = false
 	next, err := w.pass(ctx)
 	if !w.owned {
@@ -173,19 +176,19 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 		return next
 	}
 	w.passes.Count++
-	w.passes.Spent += w.agent.clock.Since(began)
+	w.passes.Spent += w.agent.clock.Since(started)
 	if err == nil {
 		w.passes.LastWhole = w.agent.clock.Now()
 	}
-	w.keep(err)
+	w.recordPass(err)
 	if w.good != nil {
 		w.agent.reached(w.name, w.good.revision.Commit)
 	}
 	return next
 }
 
-// keep notes how the cluster stands after a pass.
-func (w *worker) keep(err error) {
+// recordPass updates the cluster's report after a pass.
+func (w *worker) recordPass(err error) {
 	report := ClusterReport{Name: w.name, Passes: w.passes, Compared: w.compared}
 	if w.state != nil {
 		report.State, _ = w.state.Known()
@@ -204,11 +207,11 @@ func (w *worker) keep(err error) {
 		report.Ready = report.State.Ready
 	}
 	if report.Blocked {
-		w.tell("pass", logKey(report.Ready, err), func() {
-			w.log.Warn("reconciliation blocked", "reason", report.Ready.Reason, "message", report.Ready.Message)
+		w.logOnce("pass", logKey(report.Ready, err), func() {
+			events.LogStatus(w.log, "reconciliation blocked", w.name, "", report.Ready)
 		})
-	} else if w.said["pass"] != "" {
-		delete(w.said, "pass")
+	} else if w.logKeys["pass"] != "" {
+		delete(w.logKeys, "pass")
 		w.log.Info("reconciliation resumed")
 	}
 	w.mu.Lock()
@@ -231,52 +234,17 @@ func (w *worker) report() ClusterReport {
 	return w.last
 }
 
-// tell logs what is new under a key.
-func (w *worker) tell(key, text string, log func()) {
-	if w.said[key] != text {
-		w.said[key] = text
+// logOnce calls log if text differs from the last text under key.
+func (w *worker) logOnce(key, text string, log func()) {
+	if w.logKeys[key] != text {
+		w.logKeys[key] = text
 		log()
 	}
 }
 
-// say logs what a decision found, where it differs from what was said before.
-func (w *worker) say(plan Plan, in core.Input) {
-	next := plan.Next
-	w.tell("cluster", next.Ready.Reason+next.Ready.Message, func() {
-		w.log.Log(context.Background(), levelOf(next.Ready), "cluster", "ready", next.Ready.Status, "reason", next.Ready.Reason, "message", next.Ready.Message)
-	})
-	for name, m := range next.Machines {
-		w.tell("machine "+name, m.Ready.Reason+m.Ready.Message, func() {
-			w.log.Log(context.Background(), levelOf(m.Ready), "machine", "machine", name, "ready", m.Ready.Status, "reason", m.Ready.Reason, "message", m.Ready.Message)
-		})
-	}
-	w.sayOperations(next)
-	if r := next.Revision.Refused; r != nil {
-		w.tell("refused", r.Commit+strings.Join(r.Findings, ""), func() {
-			w.log.Error("revision refused; the cluster stays on the last good revision", "commit", r.Commit,
-				"applied", next.Revision.Applied, "findings", strings.Join(r.Findings, "; "))
-		})
-	}
-	if list := strings.Join(next.Revision.NotYet, "; "); list != "" {
-		w.tell("notyet", list, func() { w.log.Warn("ignoring unsupported documents", "documents", list) })
-	}
-	if plan.Resolved != nil {
-		w.log.Info("resolved", "action", plan.Resolved.Intent.Action, "machine", plan.Resolved.Intent.Machine, "outcome", plan.Resolved.Outcome)
-	}
-}
-
-// levelOf returns the log level of a Ready condition. A reason that is not listed is a warning.
-func levelOf(c statefile.Condition) slog.Level {
-	switch c.Reason {
-	case "RenderFailed", "RolloutStopped", "ChangeRefused", "EtcdSplit", "MendFailed", "BootstrapRefused", "WrongMachine":
-		return slog.LevelError
-	case "Ready", "NotApproved", "NotLookedAt", "Paused", "Waiting", "InProgress", "Configuring", "Booting", "WaitingForBootstrap",
-		"NotBootstrapped", "Bootstrapping", "Joining", "Transitioning", "ChangePending", "RollingOut", "Operating", "Locked",
-		"Restoring", "Removing", "Removed", "Stabilizing", "Upgrading", "UpgradePending", "Starting", "Standby", "NodeUpdatePending",
-		"RotatingCA", "ShuttingDown", "ShutDown":
-		return slog.LevelInfo
-	case "MachinesNotReady":
-		return slog.LevelInfo // each machine is logged at its own level
-	}
-	return slog.LevelWarn
+// logChanges logs how the stored decision differs from the last logged one. It does not compare
+// with the state that was read, which would miss the gate's writes and the status at startup.
+func (w *worker) logChanges(plan Plan) {
+	events.Log(w.log, w.name, events.Between(cmp.Or(w.logged, &statefile.State{}), plan.Next, plan.Resolved))
+	w.logged = plan.Next
 }
