@@ -53,6 +53,14 @@ groups:
     annotations:
       summary: "{{ $labels.cluster }} is not Ready."
       description: The status page shows the affected machine or etcd member, and the remedy.
+  - alert: IchorNeedsOperator
+    # Notices, such as a pause in Git or an unapproved machine, are deliberate.
+    expr: max by (cluster, kind, name, reason) (ichor_needs_operator{severity!="notice"}) unless on (cluster) ichor_cluster_shutdown
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.name }} of {{ $labels.cluster }} needs a person: {{ $labels.reason }}."
+      description: Ichor does not resolve this by itself. The status page and docs/reasons.md show the remedy.
   - alert: IchorRevisionRefused
     expr: max by (cluster) (ichor_cluster_revision_refused) == 1
     for: 10m

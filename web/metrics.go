@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -43,7 +44,7 @@ type collector struct {
 	gitReachable, gitPoll, gitPolls, gitFetches, gitClones          *prometheus.Desc
 	lease, hooks, s3Requests                                        *prometheus.Desc
 	clusterReady, clusterWorked, refused, lastPass, passes          *prometheus.Desc
-	pending, locked                                                 *prometheus.Desc
+	pending, locked, needsOperator                                  *prometheus.Desc
 	operations, operationsRefusedMore, operationStarted             *prometheus.Desc
 	machineReady, machineReconciled, machineCondition               *prometheus.Desc
 	backupReady, backupSuccess, backupFailures, backupSize          *prometheus.Desc
@@ -74,6 +75,8 @@ func newCollector(server *Server) *collector {
 	c.passes = desc("cluster_pass_duration_seconds", "Duration of reconciliations.", "cluster")
 	c.pending = desc("cluster_call_pending", "1 while the outcome of a call to a machine has not been observed.", "cluster")
 	c.locked = desc("cluster_locked", "1 while a disruptive change holds the cluster lock.", "cluster")
+	c.needsOperator = desc("needs_operator", "1 while a cluster, machine or backup has a reason that lasts until a person acts; absent otherwise.",
+		"cluster", "kind", "name", "reason", "severity")
 	c.operations = desc("operations", "Signed operations in the state, by phase. Paused ones need attention.", "cluster", "phase")
 	c.operationsRefusedMore = desc("operations_refused_more", "Refused operations beyond the 100 that the state lists.", "cluster")
 	c.operationStarted = desc("operation_started_timestamp_seconds", "Start time of the running operation.", "cluster", "operation")
@@ -129,7 +132,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	for _, cluster := range report.Clusters {
 		// Of what another agent works for, or nobody has looked at yet, nothing is known here.
-		if reason := cluster.Ready.Reason; reason != "Standby" && reason != "Starting" {
+		if why := cluster.Ready.Reason; why != "Standby" && why != "Starting" {
 			c.cluster(out, cluster)
 		}
 	}
@@ -143,6 +146,7 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 		stale = freshness != nil && freshness.Stale
 	}
 	out.truth(c.clusterReady, r.Ready.Status && !stale, r.Name)
+	c.attention(out, reason.Status.Of(r.Ready.Reason), r.Name, "cluster", r.Name)
 	out.truth(c.clusterWorked, !r.Blocked, r.Name)
 	out.moment(c.lastPass, r.Passes.LastWhole, r.Name)
 	out.summary(c.passes, r.Passes.Count, r.Passes.Spent, r.Name)
@@ -158,12 +162,15 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 	c.lifecycle.collect(out, r.Name, r.State)
 	for name, b := range r.State.Backups {
 		c.backup(out, b, r.Name, name)
+		c.attention(out, reason.Backup.Of(b.Ready.Reason), r.Name, "backup", name)
 	}
 	for name, m := range r.State.Machines {
 		out.truth(c.machineReady, m.Ready.Status && !stale, r.Name, name)
+		c.attention(out, reason.Status.Of(m.Ready.Reason), r.Name, "machine", name)
 		for _, condition := range m.Conditions {
 			if condition.Status {
 				out.gauge(c.machineCondition, 1, r.Name, name, condition.Type)
+				c.attention(out, reason.Condition.Of(condition.Type), r.Name, "condition", name)
 			}
 		}
 		compared := r.Compared[name]
@@ -171,6 +178,13 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 			compared = m.LastReconciled
 		}
 		out.moment(c.machineReconciled, compared, r.Name, name)
+	}
+}
+
+// attention reports a reason if it needs a person.
+func (c *collector) attention(out output, info reason.Info, cluster, kind, name string) {
+	if info.Is(reason.NeedsOperator) {
+		out.gauge(c.needsOperator, 1, cluster, kind, name, info.Name, info.Severity.String())
 	}
 }
 

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -229,17 +231,6 @@ func (t *tender) judge(s *statefile.State, m *statefile.BackupState) statefile.C
 	return judge(situation{Order: order, Hold: t.keeper.wanted().Hold, Memory: *m, Now: t.now(s), Latest: s.Latest, Clock: stamp(t.clock().Now()), Seen: seen})
 }
 
-// logLevel returns the level for a backup's status. An unlisted reason is a problem.
-func logLevel(reason string) slog.Level {
-	switch reason {
-	case "", "Succeeded", "Pending", "WaitingForBootstrap", "WaitingForEtcd", "Paused", "Suspended", "RestoreInProgress":
-		return slog.LevelInfo
-	case "Stale", "IndexForged", "DrillFailed":
-		return slog.LevelError
-	}
-	return slog.LevelWarn
-}
-
 // tell logs the verdict when it changed.
 func (t *tender) tell() {
 	s := t.known()
@@ -249,7 +240,7 @@ func (t *tender) tell() {
 	c := s.Backups[t.name].Ready
 	if text := c.Reason + c.Message; text != t.told {
 		t.told = text
-		t.log.Log(context.Background(), logLevel(c.Reason), "backup", "ready", c.Status, "reason", c.Reason, "message", c.Message)
+		t.log.Log(context.Background(), reason.Backup.Of(cmp.Or(c.Reason, "Pending")).Severity.Level(), "backup", "ready", c.Status, "reason", c.Reason, "message", c.Message)
 	}
 }
 

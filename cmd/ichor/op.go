@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
@@ -91,48 +92,5 @@ func refusedError(file string, refusal *operation.Refusal) error {
 	return answerNo(fmt.Errorf("%s would be refused (%s): %w", file, refusal.Reason, errors.New(refusal.Message)), wayOut(refusal.Reason))
 }
 
-// wayOut says what a person does about a refusal.
-func wayOut(reason operation.Reason) string {
-	switch reason {
-	case operation.Malformed:
-		return "correct the file, then sign it"
-	case operation.FileNameDiffers:
-		return "rename the file and its .sig; the signature stays valid"
-	case operation.SignatureMissing:
-		return "sign it with 'ichor op sign FILE'"
-	case operation.SignatureMalformed:
-		return "restore the original .sig (Git may change line endings unless .gitattributes has '*.sig -text'), or " +
-			"sign again"
-	case operation.SignatureWrong:
-		return "review the file, then sign it with 'ichor op sign --force FILE'"
-	case operation.NamespaceWrong:
-		return "sign again with 'ichor op sign --force FILE', which selects the right namespace"
-	case operation.KeyUnknown:
-		return "use a key listed in the allowed signers, or have your public key added with namespaces="
-	case operation.KeyWeak:
-		return "create a key with 'ssh-keygen -t ed25519' and have it added to the allowed signers"
-	case operation.KeyUntouched:
-		return "sign again, and touch the security key when it blinks"
-	case operation.KeyRevoked:
-		return "sign with another key; if you did not revoke this one, find out who did"
-	case operation.KeyNotYetValid, operation.KeyExpired:
-		return "use a key that is currently valid, or have its valid-after= and valid-before= updated in the allowed signers"
-	case operation.CertificateRefused:
-		return "request a certificate issued with 'ssh-keygen -s CA -I ID -n PRINCIPAL -V +8h' and no other options"
-	case operation.CertificateNotYetValid, operation.CertificateExpired:
-		return "request a new certificate and sign with it"
-	case operation.NamespacesMissing, operation.NamespaceNotAllowed:
-		return "have the key's namespaces= extended in the allowed signers, or ask someone else to sign"
-	case operation.ClusterUnknown, operation.ClusterDiffers:
-		return "create a new operation with the cluster's name and spec.id"
-	case operation.CreatedAhead:
-		return "check the clocks, wait until its creation time, or create a new operation"
-	case operation.Expired, operation.LivesTooLong:
-		return "create and sign a new operation with a new name and new times"
-	case operation.AlreadyAccepted, operation.NameUsed:
-		return "create a new operation with a different name"
-	case operation.BytesChanged:
-		return "revert the file, or cancel the operation and create a new one"
-	}
-	return ""
-}
+// wayOut returns the remedy for a refusal, or "".
+func wayOut(refusal operation.Reason) string { return reason.Refusal.Of(string(refusal)).Remedy }

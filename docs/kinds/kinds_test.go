@@ -125,30 +125,6 @@ func TestTheFieldsOfAllKindsAreNamed(t *testing.T) {
 	}
 }
 
-var reason = regexp.MustCompile(`(?:[vV]erdict\{|Verdictf\(|problem\{|return |Reason: *|reason :?= |trouble\(|conditionRefused = )"([A-Z][A-Za-z]+)"`)
-
-// Every reason that the agent gives stands in a table of the pages.
-func TestEveryReasonIsExplained(t *testing.T) {
-	var sources []string
-	for _, directory := range []string{"reconcile", "reconcile/internal/*", "backup/keeper"} {
-		files, err := filepath.Glob("../../" + directory + "/*.go")
-		require.NoError(t, err)
-		require.NotEmpty(t, files, directory)
-		sources = append(sources, files...)
-	}
-	explained := page(t, schema.KindCluster) + page(t, schema.KindMachine) + page(t, schema.KindBackup)
-	for _, name := range sources {
-		if strings.HasSuffix(name, "_test.go") {
-			continue
-		}
-		source, err := os.ReadFile(name)
-		require.NoError(t, err)
-		for _, match := range reason.FindAllStringSubmatch(string(source), -1) {
-			require.True(t, matches(`(?m)^\|.*\x60`+match[1]+`\x60.*\|`, explained), "%s gives the reason %s, and no page explains it", name, match[1])
-		}
-	}
-}
-
 func TestLinksBetweenPagesLead(t *testing.T) {
 	pages, err := filepath.Glob("*.md")
 	require.NoError(t, err)

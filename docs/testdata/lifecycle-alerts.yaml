@@ -47,3 +47,19 @@ tests:
     exp_samples:
     - {labels: '{ca="os"}', value: 1}
     - {labels: '{ca="etcd"}', value: 1}
+- name: only unexpected reasons that last ask for a person
+  interval: 5m
+  input_series:
+  - {series: 'ichor_needs_operator{cluster="prod",kind="machine",name="w-1",reason="RolloutStopped",severity="critical",instance="a"}', values: '1x12'}
+  - {series: 'ichor_needs_operator{cluster="prod",kind="machine",name="w-2",reason="NotApproved",severity="notice"}', values: '1x12'}
+  - {series: 'ichor_needs_operator{cluster="prod",kind="machine",name="w-3",reason="ForeignConfig",severity="fault"}', values: '_x11 1'}
+  - {series: 'ichor_needs_operator{cluster="off",kind="machine",name="w-1",reason="Unmanaged",severity="warning"}', values: '1x12'}
+  - {series: 'ichor_cluster_shutdown{cluster="off",stage="off"}', values: '1x12'}
+  alert_rule_test:
+  - alertname: IchorNeedsOperator
+    eval_time: 1h
+    exp_alerts:
+    - exp_labels: {cluster: prod, kind: machine, name: w-1, reason: RolloutStopped, severity: warning}
+      exp_annotations:
+        summary: "w-1 of prod needs a person: RolloutStopped."
+        description: Ichor does not resolve this by itself. The status page and docs/reasons.md show the remedy.

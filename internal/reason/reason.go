@@ -3,6 +3,7 @@
 package reason
 
 import (
+	"cmp"
 	"log/slog"
 	"strings"
 )
@@ -37,7 +38,7 @@ const (
 	Warning
 	// Fault means that something is broken.
 	Fault
-	// Critical is a fault that puts data at risk or stops all changes.
+	// Critical is a fault that puts data at risk or stops changes.
 	Critical
 )
 
@@ -81,8 +82,8 @@ type Info struct {
 	Severity Severity
 	Traits   Trait
 	Meaning  string
-	// Remedy is empty if there is nothing to do. Commands are in single quotes, and CLUSTER and
-	// MACHINE stand for names.
+	// Remedy is empty if there is nothing to do. Commands are in single quotes, and CLUSTER,
+	// MACHINE and BACKUP stand for names.
 	Remedy string
 	// Doc is a page of the manual, relative to docs/. It may be empty.
 	Doc string
@@ -91,16 +92,10 @@ type Info struct {
 // Is reports whether the reason has the trait.
 func (i Info) Is(t Trait) bool { return i.Traits&t != 0 }
 
-// RemedyFor returns the remedy with the names filled in. An empty name leaves its placeholder.
-func (i Info) RemedyFor(cluster, machine string) string {
-	remedy := i.Remedy
-	if cluster != "" {
-		remedy = strings.ReplaceAll(remedy, "CLUSTER", cluster)
-	}
-	if machine != "" {
-		remedy = strings.ReplaceAll(remedy, "MACHINE", machine)
-	}
-	return remedy
+// RemedyFor returns the remedy for a cluster and its machine or backup. An empty name leaves its
+// placeholder.
+func (i Info) RemedyFor(cluster, name string) string {
+	return strings.NewReplacer("CLUSTER", cmp.Or(cluster, "CLUSTER"), "MACHINE", cmp.Or(name, "MACHINE"), "BACKUP", cmp.Or(name, "BACKUP")).Replace(i.Remedy)
 }
 
 // All returns the rows of a kind. The caller must not modify them.

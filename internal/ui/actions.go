@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
@@ -35,9 +36,7 @@ var actions = []action{
 	{id: approveID, on: schema.TargetMachine, label: "Approve", title: "Approve %s", help: "Let the agent install this machine and give it the cluster's secrets",
 		applies: func(s subject) bool { return awaitsApproval(*s.machine) }},
 	{id: "adopt", kind: schema.OperationAdopt, on: schema.TargetMachine, label: "Adopt", title: "Adopt %s",
-		applies: func(s subject) bool {
-			return s.machine.Reason == "ForeignConfig" || s.machine.Reason == "ManagedElsewhere"
-		}},
+		applies: func(s subject) bool { return reason.Status.Of(s.machine.Reason).Is(reason.Adoptable) }},
 	{id: schema.ActionReboot, kind: schema.OperationNode, on: schema.TargetMachine, label: "Reboot", title: "Reboot %s", applies: operable},
 	{id: schema.ActionRestartService, kind: schema.OperationNode, on: schema.TargetMachine, label: "Restart a service", title: "Restart a service on %s",
 		help: "Restart a Talos service without draining the machine", applies: operable},
@@ -86,12 +85,11 @@ var actions = []action{
 // operable reports whether the agent can send calls to the machine.
 func operable(s subject) bool {
 	m := s.machine
-	return m.Managed && !m.Removed && !awaitsApproval(*m) &&
-		!slices.Contains([]string{"Unreachable", "WrongMachine", "Unmanaged", "ManagedElsewhere", "Removing", "ShuttingDown", "ShutDown"}, m.Reason)
+	return m.Managed && !m.Removed && !awaitsApproval(*m) && !reason.Status.Of(m.Reason).Is(reason.Inoperable)
 }
 
 func awaitsApproval(m reconcile.MachineStatus) bool {
-	return m.Reason == "NotApproved" && !m.Managed || m.Reason == "NeedsApproval" || m.Reason == "NotTrusted"
+	return m.Reason == "NotApproved" && !m.Managed || reason.Status.Of(m.Reason).Is(reason.Approvable)
 }
 
 func actionByID(id string) *action { return find(actions, func(a action) bool { return a.id == id }) }

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -18,6 +19,7 @@ const snapshotsPerPage = 10
 
 type backupView struct {
 	Name, Message, Destination, LastError string
+	Remedy                                string
 	Status                                badge
 	Suspended                             bool
 	// Cron is the schedule, and Schedule describes it if it is a common one.
@@ -72,11 +74,12 @@ func (s *Site) backupsPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 
 func newBackupView(c *reconcile.ClusterStatus, b *reconcile.BackupStatus, now time.Time) backupView {
 	v := backupView{
-		Name: b.Name, Message: b.Message, Destination: b.Destination, LastError: b.LastError, Status: badgeOf(b.Ready, b.Reason),
+		Name: b.Name, Message: b.Message, Destination: b.Destination, LastError: b.LastError, Status: badgeOf(reason.Backup, b.Ready, b.Reason),
 		Suspended: b.Suspended, Cron: b.Schedule, Schedule: describeCron(b.Schedule), DrillCron: b.DrillSchedule,
 		Retention: describeRetention(b.Retention), LastSuccess: parseInstant(b.LastSuccess, now), LastAttempt: parseInstant(b.LastAttempt, now),
 		Failures: b.Failures, Drill: b.Drill, LastRequest: newRequestView(c, b.LastRequest, now), PendingRequest: newRequestView(c, b.PendingRequest, now),
 		Actions: offered(subject{cluster: c, backup: b}, schema.TargetBackup), Chart: newChart(b.Snapshots),
+		Remedy: remedy(reason.Backup, b.Reason, c.Name, b.Name),
 	}
 	if schedule, err := backup.ParseSchedule(b.Schedule); err == nil && !b.Suspended {
 		v.Next = instantOf(schedule.Next(now), now)
@@ -93,7 +96,7 @@ func newRequestView(c *reconcile.ClusterStatus, r *reconcile.BackupRequestStatus
 	}
 	return &requestView{
 		Name: r.Operation, URL: OperationURL(c.Name, r.Operation, r.Digest), Signer: principal(r.Signer),
-		Status: badgeOf(false, r.Phase), At: parseInstant(r.RequestedAt, now),
+		Status: phaseBadge(r.Phase), At: parseInstant(r.RequestedAt, now),
 	}
 }
 

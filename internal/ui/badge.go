@@ -2,8 +2,8 @@ package ui
 
 import (
 	"cmp"
-	"strings"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -27,46 +27,60 @@ type badge struct {
 	Tone tone
 }
 
-// tones classifies reasons and phases. Any other is a fault.
-var tones = func() map[string]tone {
-	all := map[string]tone{}
-	for t, names := range map[tone]string{
-		toneOK:   "Completed",
-		toneIdle: "Cancelled Skipped Removed Standby NoCluster",
-		toneBusy: `Adopting Booting Bootstrapping ChangePending Configuring InProgress Joining Mending NodeUpdatePending
-			NotBootstrapped Operating Pending Removing RestoreInProgress Restoring RollingOut RotatingCA Running ShuttingDown
-			Stabilizing Starting Submitted SyncingManifests Upgrading Waiting WaitingForBootstrap WaitingForEtcd`,
-		toneWarn: `AddressPending ControlPlaneOverCap Locked NeedsApproval NoMachines NotApproved NotLookedAt OperationPaused
-			Paused RebootRequired ShutDown Suspended Transitioning Unknown Unmanaged`,
-	} {
-		for name := range strings.FieldsSeq(names) {
-			all[name] = t
-		}
-	}
-	return all
-}()
+var severityTones = map[reason.Severity]tone{
+	reason.None: toneIdle, reason.Progress: toneBusy, reason.Notice: toneWarn, reason.Warning: toneWarn, reason.Fault: toneBad, reason.Critical: toneBad,
+}
 
-func badgeOf(ready bool, reason string) badge {
-	reason = cmp.Or(reason, "Unknown")
-	if ready {
-		return badge{reason, toneOK}
+// badgeOf returns the badge of a cluster, machine or backup.
+func badgeOf(kind reason.Kind, ready bool, name string) badge {
+	b := badge{cmp.Or(name, "Unknown"), toneOK}
+	switch {
+	case ready:
+	case b.Text == "Unknown": // Any kind of status can be stale.
+		b.Tone = toneWarn
+	default:
+		b.Tone = severityTones[kind.Of(name).Severity]
 	}
-	if t, known := tones[reason]; known {
-		return badge{reason, t}
-	}
-	return badge{reason, toneBad}
+	return b
 }
 
 // clusterBadge does not show a fault for machines that are only being worked on.
 func clusterBadge(c *reconcile.ClusterStatus) badge {
-	b := badgeOf(c.Ready, c.Reason)
+	b := badgeOf(reason.Status, c.Ready, c.Reason)
 	if c.Reason == "MachinesNotReady" {
-		b.Tone = toneBusy
 		for _, m := range c.Machines {
-			b.Tone = max(b.Tone, badgeOf(m.Ready, m.Reason).Tone)
+			b.Tone = max(b.Tone, badgeOf(reason.Status, m.Ready, m.Reason).Tone)
 		}
 	}
 	return b
+}
+
+// phaseBadge returns the badge of an operation.
+func phaseBadge(phase string) badge {
+	b := badge{cmp.Or(phase, "Unknown"), toneBad}
+	switch statefile.OperationPhase(phase) {
+	case statefile.OperationCompleted:
+		b.Tone = toneOK
+	case statefile.OperationCancelled, statefile.OperationSkipped:
+		b.Tone = toneIdle
+	case PhaseSubmitted, statefile.OperationPending, statefile.OperationRunning:
+		b.Tone = toneBusy
+	case "", statefile.OperationPaused, statefile.OperationShutDown:
+		b.Tone = toneWarn
+	}
+	return b
+}
+
+// remedy returns what to do about a reason. A name that Git could not declare stays a placeholder,
+// so that it cannot alter a copied command.
+func remedy(kind reason.Kind, why, cluster, name string) string {
+	if !ValidName(cluster) {
+		cluster = ""
+	}
+	if !ValidName(name) {
+		name = ""
+	}
+	return kind.Of(why).RemedyFor(cluster, name)
 }
 
 // PhaseSubmitted is the phase of an operation that was delivered and that no agent has seen yet.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -21,6 +22,7 @@ const (
 
 type clusterView struct {
 	ID, Message, Seal, Holder string
+	Remedy                    string
 	Talos, Kubernetes         string
 	Revision                  reconcile.RevisionStatus
 	Findings, Ignored         excerpt
@@ -81,7 +83,10 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 		ID: c.ID, Message: c.Message, Seal: c.Seal, Holder: c.Lease.Holder, Revision: c.Revision,
 		Ignored: excerptOf(c.Revision.NotYet, listLimit), Progress: progressOf(c), Count: countMachines(c),
 		Filter: filter{"Filter machines", r.URL.Query().Get("q")}, Etcd: newEtcdView(c), Lock: c.Lock, Waiting: c.Waiting,
-		Danger: offered(subject{cluster: c}, schema.TargetCluster),
+		Danger: offered(subject{cluster: c}, schema.TargetCluster), Remedy: remedy(reason.Status, c.Reason, c.Name, ""),
+	}
+	if c.Upgrade != nil { // The reason of a stopped upgrade is about this machine.
+		v.Remedy = remedy(reason.Status, c.Reason, c.Name, c.Upgrade.Machine)
 	}
 	v.Talos, v.Kubernetes = versions(c)
 	if refused := c.Revision.Refused; refused != nil {
@@ -112,7 +117,7 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 	})
 	v.Machines, v.Pager = paginate(v.Machines, machinesPerPage, r.URL.Query(), "page")
 	for _, b := range c.Backups {
-		v.Backups = append(v.Backups, backupSummary{b.Name, badgeOf(b.Ready, b.Reason), parseInstant(b.LastSuccess, p.now)})
+		v.Backups = append(v.Backups, backupSummary{b.Name, badgeOf(reason.Backup, b.Ready, b.Reason), parseInstant(b.LastSuccess, p.now)})
 	}
 	for _, ca := range c.CAs {
 		at := parseTime(ca.ExpiresAt)
@@ -132,7 +137,7 @@ func recent(c *reconcile.ClusterStatus, operations []reconcile.OperationStatus, 
 func newMachineRow(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) machineRow {
 	row := machineRow{
 		Name: m.Name, URL: MachineURL(c.Name, m.Name), Role: m.Role, Address: m.Address, Talos: m.TalosVersion,
-		Kubernetes: m.KubernetesVersion, Status: badgeOf(m.Ready, m.Reason), Leader: leader(c) == m.Name,
+		Kubernetes: m.KubernetesVersion, Status: badgeOf(reason.Status, m.Ready, m.Reason), Leader: leader(c) == m.Name,
 	}
 	switch schema.Role(m.Role) {
 	case schema.RoleControlPlane:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -132,7 +133,7 @@ func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 		if at := parseTime(b.LastSuccess); at.After(newest) {
 			newest = at
 		}
-		if status := badgeOf(b.Ready, b.Reason); status.Tone > worst.Tone {
+		if status := badgeOf(reason.Backup, b.Ready, b.Reason); status.Tone > worst.Tone {
 			worst = status
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
@@ -11,15 +12,16 @@ import (
 type nodeView struct {
 	machineRow
 	Machine    reconcile.MachineStatus
+	Remedy     string
 	Conditions []conditionRow
 	Actions    []actionLink
 	Operations []operationRow
 }
 
 type conditionRow struct {
-	Type, Message string
-	Status        badge
-	Since         instant
+	Type, Message, Remedy string
+	Status                badge
+	Since                 instant
 }
 
 func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
@@ -29,7 +31,7 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 		p.notFound("Machine", name)
 		return
 	}
-	v := nodeView{machineRow: newMachineRow(c, m), Machine: *m}
+	v := nodeView{machineRow: newMachineRow(c, m), Machine: *m, Remedy: remedy(reason.Status, m.Reason, c.Name, name)}
 	v.Actions = slices.DeleteFunc(offered(subject{cluster: c, machine: m}, schema.TargetMachine), func(a actionLink) bool { return a.ID == approveID })
 	for n, condition := range m.Conditions {
 		row := conditionRow{Type: condition.Type, Message: condition.Message, Since: instantOf(condition.Since, p.now)}
@@ -37,7 +39,7 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 		case n == 0:
 			row.Status = v.Status
 		case condition.Status:
-			row.Status = badge{condition.Type, toneWarn}
+			row.Status, row.Remedy = badgeOf(reason.Condition, false, condition.Type), remedy(reason.Condition, condition.Type, c.Name, name)
 		default:
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -34,7 +35,7 @@ type operationView struct {
 	operationRow
 	Operation reconcile.OperationStatus
 	// Failure is why the operation paused or was refused.
-	Failure string
+	Failure, Remedy string
 	// SignerKey is the key, and where it is listed in the allowed signers.
 	SignerKey                        string
 	TargetURL                        string
@@ -104,7 +105,7 @@ func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatu
 	_, key, _ := strings.Cut(op.Signer, " (")
 	v.SignerKey = strings.TrimSuffix(key, ")")
 	if paused(*op) || op.Phase == string(statefile.OperationRefused) {
-		v.Failure = v.Detail
+		v.Failure, v.Remedy = v.Detail, reason.Refusal.Of(op.FailureReason).Remedy
 	}
 	if op.StartedAt == "" && !ended(*op) {
 		v.Expires = parseInstant(op.ExpiresAt, p.now)
@@ -154,7 +155,7 @@ func operationRows(c *reconcile.ClusterStatus, operations []reconcile.OperationS
 func newOperationRow(c *reconcile.ClusterStatus, op reconcile.OperationStatus, now time.Time) operationRow {
 	row := operationRow{
 		Title: operationTitle(c, op), Name: op.Name, URL: OperationURL(c.Name, op.Name, op.Digest), Signer: principal(op.Signer),
-		Status: badgeOf(false, op.Phase), At: parseInstant(cmp.Or(op.StartedAt, op.FirstSeen), now),
+		Status: phaseBadge(op.Phase), At: parseInstant(cmp.Or(op.StartedAt, op.FirstSeen), now),
 	}
 	switch {
 	case paused(op):
@@ -195,7 +196,7 @@ func stepRows(op reconcile.OperationStatus, now time.Time) (rows []stepRow) {
 		end := cmp.Or(parseTime(op.FinishedAt), now)
 		if n+1 < len(op.Steps) {
 			end = parseTime(op.Steps[n+1].At)
-		} else if row.Tone = badgeOf(false, op.Phase).Tone; !ended(op) && !paused(op) {
+		} else if row.Tone = phaseBadge(op.Phase).Tone; !ended(op) && !paused(op) {
 			row.Message = op.Message
 		}
 		row.Duration = duration(end.Sub(at))

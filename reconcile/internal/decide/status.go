@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
@@ -58,8 +59,7 @@ func writeStatus(d *steps.Decision) {
 	setReady(d, &d.Next.Ready, false, clusterStatus(d, ready, total, notReady))
 	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
 	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
-	awaitsOperator := slices.Contains([]string{"Paused", "OperationPaused", "ClockSkew", "GateBlocked", "ShutDown", "RotationUnfinished"}, d.Next.Ready.Reason)
-	if !d.Next.Ready.Status && !awaitsRemoval && !awaitsOperator {
+	if !d.Next.Ready.Status && !awaitsRemoval && !reason.Status.Of(d.Next.Ready.Reason).Is(reason.SlowPoll) {
 		d.Plan.Busy = true
 	}
 	d.Plan.Next = d.Next

@@ -28,12 +28,12 @@ const (
 
 // updateConditions refreshes them. Without the facts, the last known conditions remain.
 func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) {
-	set := func(kind string, messages ...string) {
+	set := func(condition string, messages ...string) {
 		if messages = slices.DeleteFunc(messages, func(s string) bool { return s == "" }); len(messages) == 0 {
-			core.DropCondition(memory, kind)
+			core.DropCondition(memory, condition)
 			return
 		}
-		core.SetCondition(memory, statefile.Condition{Type: kind, Status: true, Reason: kind, Message: strings.Join(messages, "; "), Since: d.In.Timestamp()})
+		core.SetCondition(memory, statefile.Condition{Type: condition, Status: true, Reason: condition, Message: strings.Join(messages, "; "), Since: d.In.Timestamp()})
 	}
 	seen, _ := d.In.Observed(m.Metadata.Name)
 	if seen.Mode == talos.ModeMaintenance || memory.Removed {
