@@ -80,6 +80,7 @@ type (
 	RevisionStatus      = status.RevisionStatus
 	RolloutStatus       = status.RolloutStatus
 	RotationStatus      = status.RotationStatus
+	ShardCache          = status.ShardCache
 	SnapshotStatus      = status.SnapshotStatus
 	Status              = status.Status
 	StatusReader        = status.StatusReader

@@ -151,24 +151,45 @@ type Heartbeat struct {
 }
 
 // ReadHeartbeat reads the heartbeat of a cluster of this shard. [ErrNotFound] means that no agent
-// ever held the lease.
+// ever held the lease. Use [ReadHeartbeats] for several clusters.
 func ReadHeartbeat(ctx context.Context, store Store, shard int, cluster string) (Heartbeat, error) {
+	heartbeats, err := ReadHeartbeats(ctx, store, shard)
+	return heartbeats.Of(cluster), err
+}
+
+// Heartbeats holds the heartbeats of the clusters of one shard.
+type Heartbeats struct {
+	shared   Heartbeat
+	progress *progressRecord
+}
+
+// Of returns the heartbeat of a cluster.
+func (h Heartbeats) Of(cluster string) Heartbeat {
+	if h.progress != nil {
+		h.shared.Progress = h.progress.Clusters[cluster]
+	}
+	return h.shared
+}
+
+// ReadHeartbeats reads the lease and the progress of a shard. [ErrNotFound] means that no agent ever
+// held the lease.
+func ReadHeartbeats(ctx context.Context, store Store, shard int) (Heartbeats, error) {
 	lease, modified, err := readLease(ctx, store, shard)
 	if err != nil {
-		return Heartbeat{}, err
+		return Heartbeats{}, err
 	}
 	progress, err := readProgress(ctx, store, shard, lease.Token)
 	if err != nil {
-		return Heartbeat{}, err
+		return Heartbeats{}, err
 	}
 	h := Heartbeat{Lease: *lease.status(), RenewedAt: lease.RenewedAt}
 	if server, is := store.(interface{ Skew() time.Duration }); is && !modified.IsZero() {
 		// Both clocks are measured against the S3 server's. A folder is on the agent's own machine.
 		h.Skew = server.Skew() + modified.Sub(lease.RenewedAt)
 	}
-	h.Current = true // an older agent publishes no progress: its lease is all there is
-	if progress != nil && progress.Token == lease.Token {
-		h.Progress = progress.Clusters[cluster]
+	if progress == nil || progress.Token != lease.Token {
+		h.Current = true // an older agent publishes no progress: its lease is all there is
+		return Heartbeats{shared: h}, nil
 	}
-	return h, nil
+	return Heartbeats{h, progress}, nil
 }

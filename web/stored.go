@@ -142,7 +142,8 @@ func (s *stored) readAll(ctx context.Context, names []string) {
 	s.mu.Lock()
 	old := s.old(names)
 	s.mu.Unlock()
-	reader := reconcile.StatusReader{Store: s.store, Now: s.clock.Now, Sealer: func(string) (*statefile.Sealer, error) { return nil, errNoSealer }}
+	reader := reconcile.StatusReader{Store: s.store, Now: s.clock.Now, Shards: &reconcile.ShardCache{},
+		Sealer: func(string) (*statefile.Sealer, error) { return nil, errNoSealer }}
 	var group errgroup.Group
 	group.SetLimit(readAtOnce)
 	for _, name := range old {

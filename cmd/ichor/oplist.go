@@ -128,7 +128,7 @@ func (l *opLook) readState(ctx context.Context, f *opLookFlags) (err error) {
 	if err != nil {
 		return cannot(l.scrubber.Error(err), "")
 	}
-	reader := reconcile.StatusReader{Store: l.store, Sealer: l.sealer(&f.state)}
+	reader := reconcile.StatusReader{Store: l.store, Sealer: l.sealer(&f.state), Shards: &reconcile.ShardCache{}}
 	for _, name := range names {
 		if f.cluster != "" && name != f.cluster {
 			continue

@@ -3,7 +3,6 @@ package status
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -20,17 +19,21 @@ type StatusReader struct {
 	Now func() time.Time
 	// MaxAge is passed to [ClusterStatus.Expire].
 	MaxAge time.Duration
+	// Shards lets several calls of Read share their reads of each shard. It may be nil.
+	Shards *ShardCache
 }
 
 // Read reads the status of the named clusters.
 func (r StatusReader) Read(ctx context.Context, clusters []string) (*Status, error) {
-	shards, err := statefile.ReadShards(ctx, r.Store)
-	if err != nil {
-		shards = 1
+	if r.Shards == nil {
+		r.Shards = &ShardCache{}
+	}
+	if r.Now == nil {
+		r.Now = time.Now
 	}
 	status := &Status{Clusters: []ClusterStatus{}}
 	for _, name := range clusters {
-		one, err := r.cluster(ctx, name, shards)
+		one, err := r.cluster(ctx, name)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
@@ -39,7 +42,7 @@ func (r StatusReader) Read(ctx context.Context, clusters []string) (*Status, err
 	return status, nil
 }
 
-func (r StatusReader) cluster(ctx context.Context, name string, shards int) (ClusterStatus, error) {
+func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, error) {
 	seal := "checked"
 	sealer, err := r.Sealer(name)
 	if err != nil {
@@ -53,16 +56,9 @@ func (r StatusReader) cluster(ctx context.Context, name string, shards int) (Clu
 	if err != nil {
 		return ClusterStatus{}, err
 	}
-	heartbeat, err := statefile.ReadHeartbeat(ctx, r.Store, statefile.ShardOf(name, shards), name)
-	if err != nil && !errors.Is(err, statefile.ErrNotFound) {
-		heartbeat.Lease.Problem = err.Error()
-	}
-	now := time.Now
-	if r.Now != nil {
-		now = r.Now
-	}
+	heartbeat := r.Shards.heartbeat(ctx, r.Store, name, r.Now)
 	one := StatusOf(state, &heartbeat.Lease)
-	one.Seal, one.Freshness = seal, FreshnessOf(state, heartbeat, now())
+	one.Seal, one.Freshness = seal, FreshnessOf(state, heartbeat, r.Now())
 	AddDetails(&one, heartbeat.Details)
 	return one.Expire(r.MaxAge), nil
 }

@@ -33,6 +33,7 @@ type source struct {
 	config  Config
 	sealers *sealers
 	names   cached[[]string]
+	shards  reconcile.ShardCache
 	reads   *semaphore.Weighted
 
 	mu       sync.Mutex
@@ -120,7 +121,7 @@ func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatu
 		return nil, errSlow
 	}
 	defer s.reads.Release(1)
-	reader := reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Sealer: func(name string) (*statefile.Sealer, error) {
+	reader := reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards, Sealer: func(name string) (*statefile.Sealer, error) {
 		return s.sealers.get(ctx, name)
 	}}
 	status, err := reader.Read(ctx, []string{name})
