@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -102,7 +103,7 @@ type ShardLease interface {
 type Agent struct {
 	config   Config
 	source   Source
-	history  *history
+	history  *revisions.History
 	leases   []ShardLease
 	backups  *Backups
 	mark     string
@@ -129,8 +130,8 @@ type Agent struct {
 	}
 	// inside is what the state's endpoint was last said to be, rights who was last said to be allowed to sign what.
 	inside, rights string
-	// sorted is the commit whose clusters were sorted last; empty where that failed. It belongs to who asks the repository.
-	sorted string
+	// discovered is the last commit whose clusters have workers, or empty. Only polling uses it.
+	discovered string
 	// single says that the agent makes one pass.
 	single bool
 	// aborted means that this pass was interrupted or could not start.
@@ -164,11 +165,8 @@ func New(config Config) *Agent {
 	a := &Agent{config: config, source: config.Source, leases: config.Leases, backups: config.Backups, mark: config.Mark,
 		trusted: config.TrustedNetworks, timing: config.Timing, clock: config.Clock, clocks: config.Clocks, log: config.Log,
 		scrubber: config.Scrubber, workers: map[string]*worker{}, on: map[string]string{}, polled: make(chan struct{}), poll: make(chan struct{}, 1)}
-	a.history = newHistory(config.Source, config.Validator, config.Paths, config.AllowRewind, config.Backups != nil)
-	a.history.identities = config.Identities
-	if config.CommitSigners != nil {
-		a.history.commits = &commitJudge{source: config.Source, signers: config.CommitSigners}
-	}
+	a.history = revisions.New(revisions.Config{Source: config.Source, Validator: config.Validator, Roots: config.Paths,
+		AllowRewind: config.AllowRewind, Backups: config.Backups != nil, Identities: config.Identities, Signers: config.CommitSigners})
 	return a
 }
 
@@ -263,7 +261,7 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 	case head == nil:
 		end(false)
 		return Report{}, fmt.Errorf("cannot read the repository: %s", gitProblem)
-	case a.sorted != head.Commit:
+	case a.discovered != head.Commit:
 		end(false)
 		return Report{}, fmt.Errorf("cannot determine the clusters at revision %.12s; see the log", head.Commit)
 	}
@@ -468,8 +466,8 @@ func (a *Agent) wakeAll() {
 	}
 }
 
-// distrusts says whether the newest revision was found unsigned when it was last looked at; who may sign can have changed since.
-func (a *Agent) distrusts() bool {
+// headUnsigned reports whether the newest revision lacked an allowed signature at the last check.
+func (a *Agent) headUnsigned() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.untrusted != ""

@@ -33,6 +33,7 @@ func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
 // noteObserved records that the stored state reflects the observations in the input.
 func (w *worker) noteObserved(in *core.Input) {
 	details := status.DetailsOf(in)
+	details.Revision = w.unstored.details()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.observed, w.observedAt, w.failure, w.details = true, in.Now, "", details

@@ -28,88 +28,106 @@ func (a *Agent) pollLoop(ctx context.Context) {
 	}
 }
 
-// pollOnce asks the repository, and goes on with what is in the cache where it doesn't answer.
+// pollOnce fetches the newest revision. If the repository is unreachable, it uses the cached one.
 func (a *Agent) pollOnce(ctx context.Context) {
 	defer a.scrubber.Recover(func(text string) { a.log.Error("polling the repository failed", "panic", text) })
 	revision, err := a.source.Poll(ctx)
 	if ctx.Err() != nil {
 		return
 	}
-	said := ""
+	problem := ""
 	var rewound *gitsource.RewoundError
 	errors.As(err, &rewound)
 	if err != nil {
-		said = decide.Stable(a.scrubber.Text(err.Error()))
+		problem = decide.Stable(a.scrubber.Text(err.Error()))
 		if revision, err = a.source.Seen(); err != nil {
 			revision = nil
 		}
 	}
 	a.mu.Lock()
-	moved := revision != nil && (a.newest == nil || a.newest.Commit != revision.Commit)
-	changed := said != a.gitProblem
+	previous := a.newest
+	moved := revision != nil && (previous == nil || previous.Commit != revision.Commit)
+	changed := problem != a.gitProblem
 	if revision != nil {
 		a.newest = revision
 	}
-	a.gitProblem, a.rewound = said, rewound
+	a.gitProblem, a.rewound = problem, rewound
 	a.mu.Unlock()
-	if changed && said != "" {
-		a.log.Error("cannot read the repository; clusters stay on their current revision", "problem", said)
+	if changed && problem != "" {
+		a.log.Error("cannot read the repository; clusters stay on their current revision", "problem", problem)
 	} else if changed {
 		a.log.Info("the repository is readable again")
 	}
 	if moved {
 		a.log.Info("revision", "commit", revision.Commit, "subject", revision.Subject, "author", revision.Author)
 	}
-	if moved || revision != nil && (a.sorted != revision.Commit || a.distrusts()) {
-		a.sortOrLater(revision)
+	wasUnsigned := a.headUnsigned()
+	if moved || revision != nil && (a.discovered != revision.Commit || wasUnsigned) {
+		a.tryDiscover(revision)
 	}
 	a.mu.Lock()
 	close(a.polled)
 	a.polled = make(chan struct{})
 	a.mu.Unlock()
-	if moved || changed {
+	switch {
+	case changed, moved && (previous == nil || a.discovered != revision.Commit || wasUnsigned || a.headUnsigned()):
 		a.wakeAll()
+	case moved:
+		a.wakeAffected(previous, revision)
 	}
 }
 
-// sortOrLater sorts the clusters of a revision. What came of a panic is tried again at the next poll, and keeps no cluster that has a worker
-// from the revision.
-func (a *Agent) sortOrLater(revision *gitsource.Revision) {
+// wakeAffected wakes the clusters that a new revision changes, refuses or may unblock. The others
+// move to it in their next regular pass.
+func (a *Agent) wakeAffected(previous, revision *gitsource.Revision) {
+	before, after, stopped := a.history.Load(previous), a.history.Load(revision), a.history.Validate(nil, revision)
+	for _, w := range a.current() {
+		report := w.report()
+		stuck := report.Blocked && report.Ready.Reason != "Standby" || report.State != nil && report.State.Revision.Refused != nil
+		if stuck || before.Digest(w.name) != after.Digest(w.name) || len(stopped.Of(w.name)) > 0 {
+			w.poke()
+		}
+	}
+}
+
+// tryDiscover calls discoverClusters. After a panic, the next poll retries it, and existing clusters
+// still get the revision.
+func (a *Agent) tryDiscover(revision *gitsource.Revision) {
 	defer a.scrubber.Recover(func(text string) {
 		a.log.Error("cannot determine the clusters of a revision; retrying at the next poll", "commit", revision.Commit, "panic", text)
 	})
-	a.sorted = ""
-	a.sortClusters(revision)
-	a.sorted = revision.Commit
+	a.discovered = ""
+	a.discoverClusters(revision)
+	a.discovered = revision.Commit
 }
 
-// sortClusters makes a worker for each cluster that the newest revision, or the last good one, speaks of. Where commits must be signed,
-// the newest that is says which clusters there are: who can push unsigned ones must not keep the agent busy with clusters that aren't.
-func (a *Agent) sortClusters(revision *gitsource.Revision) {
+// discoverClusters creates a worker for each cluster in the newest or the last good revision. It
+// ignores unsigned commits, so that whoever can push cannot load the agent with made-up clusters.
+func (a *Agent) discoverClusters(revision *gitsource.Revision) {
 	var names []string
-	trusted, why := a.history.trusted(revision, a.clock.Now())
+	trusted, why := a.history.NewestSigned(revision, a.clock.Now())
 	if trusted != nil {
-		names = a.history.load(trusted).clusters()
+		names = a.history.Load(trusted).Names()
 	}
 	if last, err := a.source.LastGood(); err == nil {
-		names = append(names, a.history.load(last).clusters()...)
+		names = append(names, a.history.Load(last).Names()...)
 	}
 	a.mu.Lock()
-	said := why == a.untrusted
+	logged := why == a.untrusted
 	a.untrusted = why
 	a.mu.Unlock()
 	switch {
 	case why == "":
-		f := a.history.load(revision)
-		for _, finding := range a.history.judge(nil, revision).All {
+		f := a.history.Load(revision)
+		for _, finding := range a.history.Validate(nil, revision).All {
 			a.log.Error("revision refused for all clusters", "commit", revision.Commit, "finding", finding.String())
 		}
-		a.warnInside(f.fleet)
-	case !said:
+		a.warnInside(f.Fleet)
+	case !logged:
 		a.log.Error("the newest revision is not applied", "commit", revision.Commit, "problem", why)
 	}
 	if trusted != nil {
-		a.sayRights(names)
+		a.logRights(names)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -120,7 +138,7 @@ func (a *Agent) sortClusters(revision *gitsource.Revision) {
 	}
 }
 
-// warnInside says, once as long as it is so, that the state is kept inside of what it is the memory of.
+// warnInside warns once if the state backend runs inside a managed cluster.
 func (a *Agent) warnInside(fleet *schema.Fleet) {
 	inside := ""
 	if a.config.StateEndpoint != "" {
@@ -132,10 +150,10 @@ func (a *Agent) warnInside(fleet *schema.Fleet) {
 	a.inside = inside
 }
 
-// sayRights says, once as long as it is so, who may sign what on which cluster.
-func (a *Agent) sayRights(clusters []string) {
+// logRights logs who may sign which operations, whenever that changes.
+func (a *Agent) logRights(clusters []string) {
 	if a.config.Signers == nil {
-		return // greet has said it
+		return // logged at start
 	}
 	signers, err := a.config.Signers()
 	if err != nil {
@@ -162,7 +180,7 @@ func (a *Agent) sayRights(clusters []string) {
 	}
 }
 
-// reached notes the revision that a cluster is on. The newest is the last good one once every cluster is on it.
+// reached records a cluster's commit. The newest commit is marked good once every cluster is on it.
 func (a *Agent) reached(cluster, commit string) {
 	a.mu.Lock()
 	a.on[cluster] = commit

@@ -1,13 +1,13 @@
 package reconcile
 
 import (
-	"crypto/sha256"
 	"errors"
-	"io/fs"
 
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -25,27 +25,27 @@ func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *s
 }
 
 // openBundle sets w.declared to the bundles of a revision, and opens the state with them.
-func (w *worker) openBundle(f *fleetAt) error {
+func (w *worker) openBundle(f *revisions.Contents) error {
 	if w.declared != nil && w.opened == f {
 		return nil
 	}
-	cluster := f.cluster(w.name).Object
+	cluster := f.Cluster(w.name).Object
 	switch {
 	case cluster == nil && w.declared != nil:
 		return nil // The state of a cluster that left Git is still written with its last bundle.
 	case cluster == nil:
-		return trouble("NoCluster", "commit %.12s has no TalosCluster %s", f.revision.Commit, w.name)
+		return trouble("NoCluster", "commit %.12s has no TalosCluster %s", f.Revision.Commit, w.name)
 	}
 	identities, err := w.agent.identities()
 	if err != nil {
 		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
-	inputs, known := bundleInputsOf(f.fleet, cluster, identities)
-	if known && w.declared != nil && w.nextErr == nil && inputs == w.openedFrom {
+	// Decrypting and validating a bundle costs more than a pass.
+	if w.declared != nil && w.nextErr == nil && w.openedWith == identities && w.opened.Digest(w.name) == f.Digest(w.name) {
 		w.opened = f
 		return nil
 	}
-	bundle, err := bundles.Open(f.fleet, cluster, identities)
+	bundle, err := bundles.Open(f.Fleet, cluster, identities)
 	if err != nil {
 		reason := "SecretsUnreadable"
 		if errors.Is(err, sealed.ErrNoIdentity) || errors.Is(err, sealed.ErrOtherRecipients) {
@@ -53,7 +53,7 @@ func (w *worker) openBundle(f *fleetAt) error {
 		}
 		return trouble(reason, "cannot manage %s: cannot decrypt its secrets bundle: %w", w.name, err)
 	}
-	bundle, nextErr := bundles.WithNext(bundle, f.fleet, cluster, identities)
+	bundle, nextErr := bundles.WithNext(bundle, f.Fleet, cluster, identities)
 	w.agent.scrubber.Add(bundle.Scalars()...)
 	w.agent.hideOpened(identities)
 	if w.declared != nil && w.declared.Fingerprint() != bundle.Fingerprint() {
@@ -68,33 +68,45 @@ func (w *worker) openBundle(f *fleetAt) error {
 	if w.declared == nil || !w.declared.Same(bundle) {
 		w.declared = bundle
 	}
-	w.opened, w.openedFrom, w.nextErr = f, inputs, nextErr
+	w.opened, w.openedWith, w.nextErr = f, identities, nextErr
 	return nil
 }
 
-// bundleInputs is everything that the result of OpenBundle depends on. Most commits change none of
-// it, and decrypting and validating a bundle costs more than a pass.
-type bundleInputs struct {
-	// current and next are digests of the encrypted files. next is zero if there is no such file.
-	current, next [sha256.Size]byte
-	clusterID     string
-	identities    *sealed.Identities
+// bundleSearchDepth bounds the search for a readable bundle, which loads a fleet for each commit.
+const bundleSearchDepth = 200
+
+// openEarlierBundle opens the state with the bundle of an earlier commit, because that of head cannot
+// be decrypted. The state then names the commit to use. Standby and sharded agents, and those with a
+// new cache, know no last good revision, so they search the history.
+func (w *worker) openEarlierBundle(head *gitsource.Revision) bool {
+	history := w.agent.history
+	if last, err := w.agent.source.LastGood(); err == nil && w.openBundle(history.Load(last)) == nil {
+		return true
+	}
+	if w.declared != nil || w.searchedFrom == head.Commit {
+		return w.declared != nil
+	}
+	depth, failure := 0, error(nil)
+	// An error means that the history ended without a match.
+	_, _ = history.Find(head, func(r *gitsource.Revision) bool {
+		if depth++; depth > bundleSearchDepth {
+			return true
+		}
+		if history.Unsigned(r, w.agent.clock.Now()) != "" {
+			return false
+		}
+		failure = w.openBundle(history.Load(r))
+		return !unreadableBundle(failure)
+	})
+	if why := new(problem); errors.As(failure, &why) && why.Reason != "StateUnavailable" {
+		w.searchedFrom = head.Commit
+	}
+	return w.declared != nil
 }
 
-// bundleInputsOf returns false if a file cannot be read.
-func bundleInputsOf(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (bundleInputs, bool) {
-	_, current, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
-	if err != nil {
-		return bundleInputs{}, false
-	}
-	inputs := bundleInputs{current: sha256.Sum256(current), clusterID: cluster.Spec.ID, identities: identities}
-	switch _, next, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.NextSecrets()); {
-	case err == nil:
-		inputs.next = sha256.Sum256(next)
-	case !errors.Is(err, fs.ErrNotExist):
-		return bundleInputs{}, false
-	}
-	return inputs, true
+func unreadableBundle(err error) bool {
+	why := new(problem)
+	return errors.As(err, &why) && why.Reason == "SecretsUnreadable"
 }
 
 // selectBundle sets w.bundle to the CAs that the machines use according to the state.
@@ -102,7 +114,7 @@ func (w *worker) selectBundle(state *statefile.State) error {
 	bundle, err := bundles.Select(w.declared, state)
 	if err != nil && state.Revision.Applied != "" {
 		// After a restart the bundles come from the newest commit, which may be refused for them.
-		if applied, missing := w.agent.source.At(state.Revision.Applied); missing == nil && w.openBundle(w.agent.history.load(applied)) == nil {
+		if applied, missing := w.agent.source.At(state.Revision.Applied); missing == nil && w.openBundle(w.agent.history.Load(applied)) == nil {
 			bundle, err = bundles.Select(w.declared, state)
 		}
 	}
@@ -121,7 +133,7 @@ func (w *worker) selectBundle(state *statefile.State) error {
 }
 
 func (w *worker) nextBundle() core.NextBundle {
-	next := core.NextBundle{Rotation: w.declared.Rotation(), Stale: w.opened.revision.Commit != w.good.revision.Commit}
+	next := core.NextBundle{Rotation: w.declared.Rotation(), Stale: w.opened.Digest(w.name) != w.good.Digest(w.name)}
 	if w.nextErr != nil {
 		next.Problem = w.agent.scrubber.Text(w.nextErr.Error())
 	}

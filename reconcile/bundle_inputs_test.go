@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -32,7 +33,7 @@ func TestOpenBundle_DecryptsAgainWhenAnInputChanges(t *testing.T) {
 		}
 		fleet, problems := schema.Load(tree, []string{"."})
 		require.Empty(t, problems)
-		f := newFleetAt(&gitsource.Revision{}, fleet, nil)
+		f := revisions.NewContents(&gitsource.Revision{}, fleet, nil)
 		err := w.openBundle(f)
 		require.Equal(t, err == nil, w.opened == f)
 		return err

@@ -9,9 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/internal/forecast"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -67,7 +69,7 @@ func TestAPatchThatCouldNotBeOpenedIsReadOnceTheIdentityIsThere(t *testing.T) {
 	fleet, problems := schema.Load(files, []string{"."})
 	require.Empty(t, problems)
 	desired := forecast.ClusterOf(fleet, "prod", "c1")
-	w := &worker{agent: &Agent{mark: "mark"}, bundle: bundle, good: &fleetAt{fleet: fleet}}
+	w := &worker{agent: &Agent{mark: "mark"}, bundle: bundle, good: revisions.NewContents(&gitsource.Revision{}, fleet, nil)}
 	look := talos.Observation{Mode: talos.ModeMaintenance}
 
 	w.renewComparer(desired, wrong)

@@ -19,6 +19,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/validate"
 )
 
@@ -30,11 +31,11 @@ type signedBranch struct {
 	t       *testing.T
 	repo    *gittest.Repository
 	source  *gitsource.Source
-	history *history
+	history *revisions.History
 	alice   *signer
 	signers CommitSigners
 	unread  error
-	last    folded // each walk goes on where the one before ended, as a worker's do
+	last    revisions.Selection // each walk goes on where the one before ended, as a worker's do
 }
 
 func newSignedBranch(t *testing.T, options string) *signedBranch {
@@ -52,8 +53,7 @@ func (b *signedBranch) open(rewind bool) {
 	b.source, err = gitsource.Open(gitsource.Config{URL: b.repo.URL(), Branch: "main", Cache: b.t.TempDir(), AllowRewind: rewind}, clocktest.NewFakeClock(commitsAt))
 	require.NoError(b.t, err)
 	b.t.Cleanup(func() { b.source.Close() })
-	b.history = newHistory(b.source, engine, nil, rewind, false)
-	b.history.commits = &commitJudge{source: b.source, signers: b.who}
+	b.history = revisions.New(revisions.Config{Source: b.source, Validator: engine, AllowRewind: rewind, Signers: b.who})
 }
 
 func (b *signedBranch) who() (CommitSigners, error) { return b.signers, b.unread }
@@ -68,9 +68,8 @@ func (b *signedBranch) work(file string, parents ...string) string {
 	}
 	files := gittest.Files{"notes/" + file: file}
 	if len(parents) == 0 {
-		for name, content := range (approvals{count: map[string]int{"prod": 1, "test": 1}, machines: map[string]map[string]bool{"prod": {"cp-1": true}, "test": {"cp-1": true}}}).files() {
-			files[name] = string(content.Data)
-		}
+		files["prod/cluster.yaml"], files["prod/secrets.age"] = benchCluster("prod", "1f3a9c0d2b4e6f70", 1), "encrypted"
+		files["prod/cp-1.yaml"] = benchMachine("prod", "cp-1", "10.0.0.1", 1)
 	}
 	return b.repo.Write(gittest.Commit{Branch: "work", Parents: parents, Root: len(parents) == 0, Subject: "Change " + file, Files: files})
 }
@@ -97,57 +96,57 @@ func (b *signedBranch) push(commit string) string {
 func (b *signedBranch) signed(file string) string { return b.push(b.signedBy(b.alice, b.work(file))) }
 
 // fold polls and walks prod on from a commit.
-func (b *signedBranch) fold(on place) folded {
+func (b *signedBranch) fold(on revisions.Position) revisions.Selection {
 	b.t.Helper()
 	head, err := b.source.Poll(context.Background())
 	require.NoError(b.t, err)
-	if on.now.IsZero() {
-		on.now = commitsAt
+	if on.Now.IsZero() {
+		on.Now = commitsAt
 	}
-	got, err := b.history.fold(context.Background(), "prod", on, head, b.last)
+	got, err := b.history.Select(context.Background(), "prod", on, head, b.last)
 	require.NoError(b.t, err)
 	b.last = got
 	return got
 }
 
-func (b *signedBranch) requireOn(got folded, commit string) {
+func (b *signedBranch) requireOn(got revisions.Selection, commit string) {
 	b.t.Helper()
-	require.NotNil(b.t, got.good, "%v", got.refused)
-	require.Equal(b.t, commit, got.good.revision.Commit, "%v", got.refused)
+	require.NotNil(b.t, got.Good, "%v", got.Refused)
+	require.Equal(b.t, commit, got.Good.Revision.Commit, "%v", got.Refused)
 }
 
 // requireStopped wants a walk that ended before a commit, with its author and the reason.
-func (b *signedBranch) requireStopped(got folded, commit, reason string) {
+func (b *signedBranch) requireStopped(got revisions.Selection, commit, reason string) {
 	b.t.Helper()
-	require.Len(b.t, got.refused, 1)
-	require.Contains(b.t, got.refused[0], "commit-signature: commit "+commit[:12]+" by Ada <ada@example.com> (Change ")
-	require.Contains(b.t, got.refused[0], reason)
+	require.Len(b.t, got.Refused, 1)
+	require.Contains(b.t, got.Refused[0], "commit-signature: commit "+commit[:12]+" by Ada <ada@example.com> (Change ")
+	require.Contains(b.t, got.Refused[0], reason)
 }
 
 func TestEachCommitSinceTheLastGoodOneMustBeSigned(t *testing.T) {
 	b := newSignedBranch(t, `namespaces="git"`)
 	first := b.signed("1")
-	b.requireOn(b.fold(place{}), first)
+	b.requireOn(b.fold(revisions.Position{}), first)
 	second, third := b.signed("2"), b.signed("3")
-	got := b.fold(place{applied: first})
+	got := b.fold(revisions.Position{Applied: first})
 	b.requireOn(got, third)
-	require.Equal(t, third, got.verified)
-	require.Empty(t, got.refused)
+	require.Equal(t, third, got.Verified)
+	require.Empty(t, got.Refused)
 
 	unsigned := b.push(b.work("4"))
-	got = b.fold(place{applied: third, verified: third})
+	got = b.fold(revisions.Position{Applied: third, Verified: third})
 	b.requireOn(got, third)
 	b.requireStopped(got, unsigned, "it is not signed")
-	require.Contains(t, got.refused[0], "git merge -S --no-ff "+unsigned[:12])
-	require.Contains(t, got.refused[0], "git checkout "+third[:12])
+	require.Contains(t, got.Refused[0], "git merge -S --no-ff "+unsigned[:12])
+	require.Contains(t, got.Refused[0], "git checkout "+third[:12])
 
 	// One on top of it that is signed doesn't make it good, nor is itself.
 	later := b.signed("5")
-	got = b.fold(place{applied: second})
+	got = b.fold(revisions.Position{Applied: second})
 	b.requireOn(got, third)
 	b.requireStopped(got, unsigned, "it is not signed")
-	require.NotContains(t, got.refused[0], "commit "+later[:12])
-	require.Equal(t, third, got.verified)
+	require.NotContains(t, got.Refused[0], "commit "+later[:12])
+	require.Equal(t, third, got.Verified)
 }
 
 func TestASignedMergeVouchesForWhatItMerges(t *testing.T) {
@@ -157,30 +156,30 @@ func TestASignedMergeVouchesForWhatItMerges(t *testing.T) {
 
 	merge := b.work("merge", good, unsigned)
 	b.push(merge)
-	b.requireStopped(b.fold(place{applied: good}), merge, "it is not signed")
+	b.requireStopped(b.fold(revisions.Position{Applied: good}), merge, "it is not signed")
 
 	// The way out that the refusal names: a signed merge on top of the last good commit, which the branch comes to without a rewind.
 	vouched := b.push(b.signedBy(b.alice, b.work("vouch", good, merge)))
-	got := b.fold(place{applied: good, verified: good})
+	got := b.fold(revisions.Position{Applied: good, Verified: good})
 	b.requireOn(got, vouched)
-	require.Equal(t, vouched, got.verified)
+	require.Equal(t, vouched, got.Verified)
 
 	// A merge the other way round has the unsigned commit on its first-parent line.
 	bad := b.push(b.signedBy(b.alice, b.work("wrong way", b.push(b.work("x")), good)))
-	got = b.fold(place{applied: vouched})
+	got = b.fold(revisions.Position{Applied: vouched})
 	b.requireOn(got, vouched)
-	require.NotContains(t, got.refused[0], "commit "+bad[:12])
+	require.NotContains(t, got.Refused[0], "commit "+bad[:12])
 }
 
 func TestAFirstStartJudgesTheTipAlone(t *testing.T) {
 	b := newSignedBranch(t, `namespaces="git"`)
 	unsigned := b.push(b.work("1"))
-	got := b.fold(place{})
-	require.Nil(t, got.good)
+	got := b.fold(revisions.Position{})
+	require.Nil(t, got.Good)
 	b.requireStopped(got, unsigned, "it is not signed")
-	require.Contains(t, got.refused[0], "push a commit on top of it that is signed")
+	require.Contains(t, got.Refused[0], "push a commit on top of it that is signed")
 	tip := b.signed("2")
-	b.requireOn(b.fold(place{}), tip)
+	b.requireOn(b.fold(revisions.Position{}), tip)
 }
 
 func TestARewindThatIsAllowedMustBeSignedToo(t *testing.T) {
@@ -188,22 +187,22 @@ func TestARewindThatIsAllowedMustBeSignedToo(t *testing.T) {
 	first := b.signed("1")
 	second := b.signed("2")
 	b.open(true)
-	b.requireOn(b.fold(place{applied: first}), second)
+	b.requireOn(b.fold(revisions.Position{Applied: first}), second)
 
 	b.push(b.work("elsewhere", first))
-	got := b.fold(place{applied: second, verified: second})
-	require.Nil(t, got.good)
+	got := b.fold(revisions.Position{Applied: second, Verified: second})
+	require.Nil(t, got.Good)
 	b.requireStopped(got, b.repo.Tip("main"), "it is not signed")
 	// The one rewind that is allowed is not used up by it.
 	tip := b.signed("on top")
-	b.requireOn(b.fold(place{applied: second, verified: second}), tip)
+	b.requireOn(b.fold(revisions.Position{Applied: second, Verified: second}), tip)
 }
 
 func TestARewindIsRefusedHoweverItIsSigned(t *testing.T) {
 	b := newSignedBranch(t, `namespaces="git"`)
 	first := b.signed("1")
 	second := b.signed("2")
-	b.requireOn(b.fold(place{applied: first}), second)
+	b.requireOn(b.fold(revisions.Position{Applied: first}), second)
 	b.push(first)
 	_, err := b.source.Poll(context.Background())
 	var rewound *gitsource.RewoundError
@@ -212,8 +211,8 @@ func TestARewindIsRefusedHoweverItIsSigned(t *testing.T) {
 	b.open(false)
 	head, err := b.source.Poll(context.Background())
 	require.NoError(t, err)
-	_, err = b.history.fold(context.Background(), "prod", place{applied: second, verified: second, now: commitsAt}, head, folded{})
-	require.ErrorIs(t, err, errRewound)
+	_, err = b.history.Select(context.Background(), "prod", revisions.Position{Applied: second, Verified: second, Now: commitsAt}, head, revisions.Selection{})
+	require.ErrorIs(t, err, revisions.ErrRewound)
 }
 
 func TestTheRightToSignCommitsIsJudgedNow(t *testing.T) {
@@ -221,22 +220,22 @@ func TestTheRightToSignCommitsIsJudgedNow(t *testing.T) {
 	first := b.signed("1")
 	second := b.signed("2")
 	before := commitsAt.AddDate(0, 0, -2)
-	b.requireOn(b.fold(place{applied: first, now: before}), second)
+	b.requireOn(b.fold(revisions.Position{Applied: first, Now: before}), second)
 
 	// The commits are of January, and their committer could have written any time: the key is out of date now.
-	got := b.fold(place{applied: first})
+	got := b.fold(revisions.Position{Applied: first})
 	b.requireOn(got, first)
 	b.requireStopped(got, second, "expired at 2026-11-29")
 
 	// What was found signed once isn't asked again: a rule that refused it meanwhile doesn't make the branch unusable.
-	b.requireOn(b.fold(place{applied: first, verified: second}), second)
+	b.requireOn(b.fold(revisions.Position{Applied: first, Verified: second}), second)
 	third := b.signed("3")
-	got = b.fold(place{applied: first, verified: second})
+	got = b.fold(revisions.Position{Applied: first, Verified: second})
 	b.requireOn(got, second)
 	b.requireStopped(got, third, "expired at 2026-11-29")
 
 	// A commit that isn't on the line vouches for nothing.
-	got = b.fold(place{applied: first, verified: b.signedBy(b.alice, b.work("side", first))})
+	got = b.fold(revisions.Position{Applied: first, Verified: b.signedBy(b.alice, b.work("side", first))})
 	b.requireOn(got, first)
 }
 
@@ -270,7 +269,7 @@ func TestWhoMaySignCommits(t *testing.T) {
 			if c.revoked {
 				require.NoError(t, b.signers.SSH.Revoke("revoked", []byte(strings.TrimSpace(string(ssh.MarshalAuthorizedKey(b.alice.key.PublicKey()))))))
 			}
-			got := b.fold(place{applied: first})
+			got := b.fold(revisions.Position{Applied: first})
 			if c.want == "" {
 				b.requireOn(got, second)
 				return
@@ -294,9 +293,9 @@ func TestACommitThatGitSignedWithSSHIsTaken(t *testing.T) {
 	key, err := ssh.NewPublicKey(public)
 	require.NoError(t, err)
 	second := b.push(b.repo.Sign(b.work("2"), "gpg.format=ssh", "user.signingkey="+file))
-	b.requireStopped(b.fold(place{applied: first}), second, "which is not in the allowed signers")
+	b.requireStopped(b.fold(revisions.Position{Applied: first}), second, "which is not in the allowed signers")
 	b.allow("bob@example.com " + string(ssh.MarshalAuthorizedKey(key)))
-	b.requireOn(b.fold(place{applied: first}), second)
+	b.requireOn(b.fold(revisions.Position{Applied: first}), second)
 }
 
 // Whoever can push can push any object.
@@ -344,7 +343,7 @@ func TestHostileCommitObjectsAreRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			revision, err := b.source.At(commit)
 			require.NoError(t, err)
-			why := b.history.commits.unsigned(revision, commitsAt)
+			why := b.history.Unsigned(revision, commitsAt)
 			if name == "good" {
 				require.Empty(t, why)
 				return
@@ -362,12 +361,12 @@ func TestWhichClustersThereAreIsAskedOfTheNewestSignedCommit(t *testing.T) {
 	b.push(b.work("3"))
 	head, err := b.source.Poll(context.Background())
 	require.NoError(t, err)
-	trusted, why := b.history.trusted(head, commitsAt)
+	trusted, why := b.history.NewestSigned(head, commitsAt)
 	require.Equal(t, first, trusted.Commit)
 	require.Contains(t, why, "it is not signed")
 
 	b.allow()
-	trusted, why = b.history.trusted(head, commitsAt)
+	trusted, why = b.history.NewestSigned(head, commitsAt)
 	require.Nil(t, trusted)
 	require.Contains(t, why, head.Commit[:12])
 }

@@ -97,13 +97,18 @@ func benchLoad(b *testing.B, shape loadShape) {
 	f.passes(ctx)
 	f.mustBeReady(b)
 
-	known = f.requests()
-	cluster := benchCluster("c-0", fleettest.ID(f.world.bundles["c-0"]), 3)
-	f.world.repository.Commit(gittest.Files{"clusters/c-0/cluster.yaml": cluster + "  rollout: {reboots: manual}\n"})
-	spent = measure(b, func() { f.catchUp(b, ctx) })
-	report(spent.wall.Seconds(), "s-commit")
-	report(spent.cpu.Seconds(), "cpu-s-commit")
-	report(float64(total(f.requests())-total(known)), "requests-commit")
+	// The first commit after a start also validates each unchanged cluster against itself, once.
+	for _, commit := range []struct{ name, reboots string }{{"first-commit", "manual"}, {"commit", "automatic"}} {
+		known = f.requests()
+		cluster := benchCluster("c-0", fleettest.ID(f.world.bundles["c-0"]), 3)
+		f.world.repository.Commit(gittest.Files{"clusters/c-0/cluster.yaml": cluster + "  rollout: {reboots: " + commit.reboots + "}\n"})
+		runtime.GC()
+		spent = measure(b, func() { f.catchUp(b, ctx) })
+		report(spent.wall.Seconds(), "s-"+commit.name)
+		report(spent.cpu.Seconds(), "cpu-s-"+commit.name)
+		report(float64(total(f.requests())-total(known)), "requests-"+commit.name)
+		report(float64(f.requests()["PutObject"]-known["PutObject"]), "writes-"+commit.name)
+	}
 
 	var cpu time.Duration
 	for b.Loop() {

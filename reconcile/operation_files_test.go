@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 )
 
@@ -37,7 +38,7 @@ func TestTheOperationFilesOfACluster(t *testing.T) {
 	write("operations/restore.yaml", operationText("restore", prod, now, time.Hour, "  kind: etcd-restore\n  etcdRestore:\n    backupRef:\n      name: hourly\n    snapshot:\n"+
 		"      name: etcd-20261129T100000Z.snapshot.age\n      sha256: "+strings.Repeat("ab", 32)+"\n    confirm: prod\n    controlPlanes:\n      cp-1: "+uuid+"\n"))
 	fleet, problems := schema.Load(files, []string{"."})
-	f := &fleetAt{revision: &gitsource.Revision{Commit: "c1", Tree: files}, fleet: fleet, problems: problems}
+	f := revisions.NewContents(&gitsource.Revision{Commit: "c1", Tree: files}, fleet, problems)
 	names := func(cluster, id string) []string {
 		var list []string
 		for _, s := range gitOperations(f, cluster, id) {
@@ -69,7 +70,7 @@ func TestAnOperationFileWithManyProblemsIsReadOnce(t *testing.T) {
 	files.MapFS["clusters/prod/flood.yaml"] = &fstest.MapFile{Data: []byte(strings.Repeat("---\napiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosOperation\nmetadata: {name: x}\n", 500))}
 	fleet, problems := schema.Load(files, []string{"."})
 	clear(files.read)
-	f := &fleetAt{revision: &gitsource.Revision{Commit: "c1", Tree: files}, fleet: fleet, problems: problems}
+	f := revisions.NewContents(&gitsource.Revision{Commit: "c1", Tree: files}, fleet, problems)
 	require.Len(t, gitOperations(f, "prod", prod), 1)
 	require.Equal(t, 1, files.read["clusters/prod/flood.yaml"])
 }

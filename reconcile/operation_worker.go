@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -71,7 +72,7 @@ func (w *worker) operations(ctx context.Context, desired Cluster, state *statefi
 	}
 	w.signers(ops)
 	ops.Refused = w.refused.under(head.Commit+" "+desired.Commit, ops.Signers)
-	f := w.agent.history.load(head)
+	f := w.agent.history.Load(head)
 	if w.opFiles.commit != head.Commit {
 		w.opFiles = operationFiles{commit: head.Commit, files: gitOperations(f, w.name, desired.Object.Spec.ID)}
 	}
@@ -111,7 +112,7 @@ func (w *worker) signers(ops *Operations) {
 }
 
 // gitOperations finds the operation files of a cluster in a revision, those that can't be read as operations included.
-func gitOperations(f *fleetAt, cluster, id string) []Submitted {
+func gitOperations(f *revisions.Contents, cluster, id string) []Submitted {
 	var files []Submitted
 	seen := map[string]bool{}
 	add := func(file string, data []byte, digest string, kind schema.OperationKind, expires time.Time) {
@@ -120,24 +121,24 @@ func gitOperations(f *fleetAt, cluster, id string) []Submitted {
 		}
 		seen[file] = true
 		s := Submitted{Source: core.SourceGit, File: file, Data: data, Digest: digest, Kind: kind, ExpiresAt: expires}
-		if _, signature, err := f.fleet.ReadRef(file, schema.FileRef{File: path.Base(file) + operation.SignatureSuffix}); err == nil {
+		if _, signature, err := f.Fleet.ReadRef(file, schema.FileRef{File: path.Base(file) + operation.SignatureSuffix}); err == nil {
 			s.Signature = signature
 		}
 		files = append(files, s)
 	}
 	mine := func(owner string) bool {
-		return owner == cluster || owner == "" && len(f.fleet.Clusters) == 1 && f.fleet.Clusters[0].Metadata.Name == cluster
+		return owner == cluster || owner == "" && len(f.Fleet.Clusters) == 1 && f.Fleet.Clusters[0].Metadata.Name == cluster
 	}
-	for _, p := range f.problems {
+	for _, p := range f.Problems {
 		if p.Kind == schema.KindOperation && !seen[p.File] && mine(p.Cluster) { // a file may have thousands of problems
-			if data, err := fs.ReadFile(f.revision.Tree, p.File); err == nil {
+			if data, err := fs.ReadFile(f.Revision.Tree, p.File); err == nil {
 				add(p.File, data[:min(len(data), largestOperation)], operation.Digest(data), "", time.Time{})
 			}
 		}
 	}
-	for _, op := range f.fleet.Operations {
+	for _, op := range f.Fleet.Operations {
 		ref := op.Spec.ClusterRef
-		if ref.Name != cluster && ref.ID != id && !(f.fleet.Cluster(ref.Name) == nil && mine(f.fleet.ClusterFor(op.Source.File, ref.Name))) {
+		if ref.Name != cluster && ref.ID != id && !(f.Fleet.Cluster(ref.Name) == nil && mine(f.Fleet.ClusterFor(op.Source.File, ref.Name))) {
 			continue
 		}
 		if ops.Supported(op.Spec) { // what isn't yet is left alone, and said

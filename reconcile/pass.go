@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/events"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -69,7 +70,7 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 		return w.agent.timing.Busy, err
 	}
 	plan, in, err := w.plan(ctx, state, state, head, gitProblem)
-	if err == nil && w.folded.outdatedBy(plan.Next) {
+	if err == nil && w.selection.OutdatedBy(plan.Next) {
 		// A commit was validated against stored versions, and the nodes now report others.
 		plan, in, err = w.plan(ctx, state, plan.Next, head, gitProblem)
 	}
@@ -79,6 +80,7 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 	desired := in.Cluster
 	w.reportForcePush(state, plan.Next)
 	redactMessages(plan.Next, w.agent.scrubber) // before comparing: the stored messages are redacted
+	w.skipRevisionWrite(state, plan)
 	idle := core.Idle(plan, state)
 	if cached && !idle {
 		return 0, errCachedState
@@ -87,6 +89,9 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 		return w.agent.timing.Busy, err
 	}
 	w.logChanges(plan)
+	if w.unstored != nil && w.unstored.Stored != plan.Next.Revision.Applied {
+		w.unstored = nil
+	}
 	w.noteObserved(&in)
 	w.stored = w.compared
 	if err := w.startJobs(ctx, plan, in); err != nil {
@@ -136,11 +141,9 @@ func (w *worker) open(ctx context.Context, head *gitsource.Revision) error {
 	if err == nil {
 		err = w.openBundle(f)
 	}
-	if why := new(problem); w.good == nil && errors.As(err, &why) && why.Reason == "SecretsUnreadable" {
-		// A commit with a broken bundle is refused, and a restart must not change that.
-		if last, missing := w.agent.source.LastGood(); missing == nil && w.openBundle(w.agent.history.load(last)) == nil {
-			w.earlier, err = why.Error(), nil
-		}
+	// A commit with a broken bundle is refused, and a restart or failover must not change that.
+	if w.good == nil && unreadableBundle(err) && w.openEarlierBundle(head) {
+		w.earlier, err = err.Error(), nil
 	}
 	if err != nil {
 		w.good = nil
@@ -151,40 +154,40 @@ func (w *worker) open(ctx context.Context, head *gitsource.Revision) error {
 // bundleRevision selects the revision to read the bundle from: the applied one, a valid head, the
 // last good one, or the newest valid ancestor. An ancestor may predate the applied revision, so no
 // state is created from it.
-func (w *worker) bundleRevision(ctx context.Context, head *gitsource.Revision) (*fleetAt, error) {
+func (w *worker) bundleRevision(ctx context.Context, head *gitsource.Revision) (*revisions.Contents, error) {
 	if w.good != nil {
 		return w.good, nil
 	}
 	now := w.agent.clock.Now()
 	w.earlier = ""
-	result := w.agent.history.start(w.name, head, now)
-	if result.good != nil && result.good.cluster(w.name).Object != nil {
-		return result.good, nil
+	result := w.agent.history.Standalone(w.name, head, now)
+	if result.Good != nil && result.Good.Cluster(w.name).Object != nil {
+		return result.Good, nil
 	}
 	if last, err := w.agent.source.LastGood(); err == nil {
-		if f := w.agent.history.load(last); f.cluster(w.name).Object != nil {
+		if f := w.agent.history.Load(last); f.Cluster(w.name).Object != nil {
 			return f, nil
 		}
 	}
-	if len(result.refused) > 0 {
+	if len(result.Refused) > 0 {
 		// Any bundle of this cluster opens the state, which names the applied revision.
-		var found *fleetAt
-		_, err := w.agent.history.newestThat(head, func(r *gitsource.Revision) bool {
-			if w.agent.history.commits.unsigned(r, now) != "" {
+		var found *revisions.Contents
+		_, err := w.agent.history.Find(head, func(r *gitsource.Revision) bool {
+			if w.agent.history.Unsigned(r, now) != "" {
 				return false // Never parse an unsigned commit.
 			}
-			f := w.agent.history.start(w.name, r, now).good
-			if f == nil || f.fleet.Cluster(w.name) == nil {
+			f := w.agent.history.Standalone(w.name, r, now).Good
+			if f == nil || f.Fleet.Cluster(w.name) == nil {
 				return false
 			}
 			found = f
 			return true
 		})
 		if err == nil {
-			w.earlier = fmt.Sprintf("commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(result.refused, "; "))
+			w.earlier = fmt.Sprintf("commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(result.Refused, "; "))
 			return found, nil
 		}
-		return nil, trouble("RevisionRefused", "commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(result.refused, "; "))
+		return nil, trouble("RevisionRefused", "commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(result.Refused, "; "))
 	}
 	return nil, trouble("NoCluster", "commit %.12s has no TalosCluster %s", head.Commit, w.name)
 }
@@ -212,7 +215,7 @@ func (w *worker) listBackups(ctx context.Context, desired Cluster) Listing {
 		return Listing{}
 	}
 	owner, err := w.owner()
-	listing := w.agent.backups.list(ctx, w.good.fleet, desired.Backups, owner, err)
+	listing := w.agent.backups.list(ctx, w.good.Fleet, desired.Backups, owner, err)
 	for name, problem := range listing.Problem {
 		listing.Problem[name] = w.agent.scrubber.Text(problem)
 	}

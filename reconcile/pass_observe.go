@@ -53,29 +53,32 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 	return plan, in, nil
 }
 
-// previous returns the cluster at the applied commit if a newer one is selected, or nil. Without
+// previous returns the cluster at the applied commit if a newer one changes it, or nil. Without
 // that commit, as after a force-push, no upgrade starts.
 func (w *worker) previous(state *statefile.State) *core.Previous {
-	if applied := state.Revision.Applied; applied == "" || applied == w.good.revision.Commit {
+	if state.Revision.Applied == "" || w.filesUnchanged(state) {
 		return nil
 	}
 	revision, err := w.agent.source.At(state.Revision.Applied)
 	if err != nil {
 		return nil
 	}
-	cluster := w.agent.history.load(revision).cluster(w.name)
+	cluster := w.agent.history.Load(revision).Cluster(w.name)
 	if cluster.Object == nil {
 		return nil
 	}
 	return &core.Previous{Cluster: cluster, Compared: func(name string) bool { return !w.stored[name].IsZero() }}
 }
 
-// renewComparer makes the comparer anew for another revision, and for other identities: they may open what could not be opened.
+// renewComparer replaces the comparer when the cluster's files or the identities have changed.
 func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
-	if w.compare != nil && w.compare.fleet == w.good.fleet && w.compare.identities == identities {
+	files := w.good.Digest(w.name)
+	if w.compare != nil && w.compare.files == files && w.compare.identities == identities {
+		w.compare.fleet = w.good.Fleet // releases the older revision
 		return
 	}
-	compare := NewComparer(w.good.fleet, desired.Object, w.bundle, identities, w.agent.mark)
+	compare := NewComparer(w.good.Fleet, desired.Object, w.bundle, identities, w.agent.mark)
+	compare.files = files
 	if w.compare != nil {
 		compare.follow(w.compare)
 	}

@@ -5,46 +5,46 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
-// selectRevision walks the commits up to head and sets w.good to the newest valid one.
+// selectRevision validates the commits up to head and sets w.good to the newest valid one. Latest is
+// the state with the newest evidence.
 func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision) error {
-	from := state.Revision.Applied
-	if w.good != nil && w.good.revision.Commit != from {
+	current := w.unstored.apply(state.Revision)
+	if w.good != nil && w.good.Revision.Commit != current.Applied {
 		w.good = nil
 	}
 	if _, err := w.agent.identities(); err != nil { // encrypted patches would pass unchecked
 		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
-	if w.folded.outdatedBy(latest) {
-		w.folded = folded{}
+	if w.selection.OutdatedBy(latest) {
+		w.selection = revisions.Selection{}
 	}
-	key := [2]string{from, head.Commit}
-	on := place{applied: from, verified: state.Revision.Verified, now: state.Time(w.agent.clock.Now())}
-	if w.foldKey != key || w.folded.good == nil && w.folded.head == "" || w.signedMeanwhile(on.now) {
-		on.evidence = evidenceOf(latest)
-		result, err := w.agent.history.fold(ctx, w.name, on, head, w.folded)
-		if errors.Is(err, errRewound) {
+	span, now := [2]string{current.Applied, head.Commit}, state.Time(w.agent.clock.Now())
+	if w.selectedFor != span || !w.agent.history.Settled(w.selection, now) {
+		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(latest)}
+		selection, err := w.agent.history.Select(ctx, w.name, at, head, w.selection)
+		if errors.Is(err, revisions.ErrRewound) {
 			return w.refuseRevision(ctx, state, head, []string{forcePushed}, &problem{Reason: "RevisionRewound", Err: err})
 		}
 		if err != nil {
 			return &problem{Reason: "GitUnavailable", Err: err}
 		}
-		w.folded, w.foldKey = result, key
+		w.selection, w.selectedFor = selection, span
 	}
-	if w.folded.good == nil {
-		return w.refuseRevision(ctx, state, head, w.folded.refused, &problem{Reason: "RevisionRefused",
-			Err: fmt.Errorf("commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(w.folded.refused, "; "))})
+	if w.selection.Good == nil {
+		return w.refuseRevision(ctx, state, head, w.selection.Refused, &problem{Reason: "RevisionRefused",
+			Err: fmt.Errorf("commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(w.selection.Refused, "; "))})
 	}
-	w.good = w.folded.good
+	w.good = w.selection.Good
 	return nil
 }
 
@@ -53,7 +53,7 @@ const forcePushed = "the branch was force-pushed"
 
 // refuseRevision records in the state that the cluster has no usable revision, and returns why.
 func (w *worker) refuseRevision(ctx context.Context, state *statefile.State, head *gitsource.Revision, findings []string, why *problem) error {
-	next := core.CloneState(state)
+	next := core.CloneState(w.unstored.applyToState(state))
 	next.Revision.Observed, next.Revision.Refused = head.Commit, &statefile.RefusedRevision{Commit: head.Commit, Findings: findings}
 	if next.Ready.Reason != "EtcdSplit" { // which suspends backups
 		next.Ready = w.notReady(state, why.Reason, why.Error())
@@ -89,25 +89,26 @@ func (w *worker) notReady(state *statefile.State, reason, message string) statef
 	return statefile.Condition{Type: "Ready", Reason: reason, Message: message, Since: since}
 }
 
-// desired returns the cluster at the selected revision, and puts what is remembered of revisions and approvals into next.
+// desired returns the cluster at the selected revision, and the next state with its revision and
+// approval times.
 func (w *worker) desired(ctx context.Context, state *statefile.State, head *gitsource.Revision, gitProblem string) (Cluster, *statefile.State, error) {
-	result := w.folded
-	desired := w.good.cluster(w.name)
+	result := w.selection
+	desired := w.good.Cluster(w.name)
 	if desired.Object == nil {
 		return Cluster{}, nil, w.gone(ctx, state)
 	}
 	next := core.CloneState(state)
-	steps.SetAside(next, desired) // before it is asked since when a machine is approved
-	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.notYet
-	next.Revision.Refused, next.Revision.Verified = nil, result.verified
-	if len(result.refused) > 0 {
-		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.refused}
+	steps.SetAside(next, desired) // before the approval times are read
+	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.Ignored
+	next.Revision.Refused, next.Revision.Verified = nil, result.Verified
+	if len(result.Refused) > 0 {
+		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.Refused}
 	}
 	next.SingleAgent, next.Authorities = w.agent.config.SingleAgent, cainfo.Of(w.bundle)
 	next.Cluster = statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID()),
 		BundleFingerprint: w.bundle.Fingerprint(), CAs: w.bundle.CAs()}
 	if w.agent.backups == nil {
-		// An agent that takes no backups refuses the documents that ask for them, as if they weren't there.
+		// An agent without backups ignores their documents.
 		desired.Backups = nil
 	}
 	if err := w.approvals(ctx, desired, next); err != nil {
@@ -116,20 +117,13 @@ func (w *worker) desired(ctx context.Context, state *statefile.State, head *gits
 	return desired, next, nil
 }
 
-// signedMeanwhile says whether the commit at which the walk ended is judged in another way by now: a signer was added, a key expired, the
-// file of signers can be read again.
-func (w *worker) signedMeanwhile(now time.Time) bool {
-	f := w.folded
-	return f.unsigned != nil && w.agent.history.commits.unsigned(f.unsigned, now) != f.unsignedWhy
-}
-
-// gone says, in the state too, that a cluster was taken out of Git.
+// gone records that a cluster was removed from Git, and returns that as a problem.
 func (w *worker) gone(ctx context.Context, state *statefile.State) error {
-	commit := w.good.revision.Commit
+	commit := w.good.Revision.Commit
 	why := trouble("NoCluster", "TalosCluster %s is no longer in Git (commit %.12s); its machines keep running unmanaged",
 		w.name, commit)
 	next := core.CloneState(state)
-	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: w.folded.verified}
+	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: w.selection.Verified}
 	if next.Ready.Reason != "NoCluster" {
 		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(w.agent.clock.Now())}
 	}
@@ -139,7 +133,7 @@ func (w *worker) gone(ctx context.Context, state *statefile.State) error {
 	return why
 }
 
-// approvals finds when machines without a time of their own were approved: in the commit that did it.
+// approvals takes the approval time of machines that declare none from the commit that approved them.
 func (w *worker) approvals(ctx context.Context, desired Cluster, next *statefile.State) error {
 	for _, m := range desired.Machines {
 		name := m.Metadata.Name
@@ -150,7 +144,7 @@ func (w *worker) approvals(ctx context.Context, desired Cluster, next *statefile
 		if memory != nil && !memory.FirstApproved.IsZero() {
 			continue
 		}
-		found, err := w.agent.source.Approved(ctx, w.good.revision, m.Source.File, func(r *gitsource.Revision) (bool, error) {
+		found, err := w.agent.source.Approved(ctx, w.good.Revision, m.Source.File, func(r *gitsource.Revision) (bool, error) {
 			fleet, _ := schema.Load(r.Tree, []string{"."})
 			for _, then := range fleet.MachinesOf(w.name) {
 				if then.Metadata.Name == name {

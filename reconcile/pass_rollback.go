@@ -45,20 +45,20 @@ const rollbackDepth = 200
 func (w *worker) findPrevious(machine, digest string, o talos.Observation) (found *previousConfig) {
 	history, depth := w.agent.history, 0
 	// An error means that the history ended without a match.
-	_, _ = history.newestThat(w.good.revision, func(r *gitsource.Revision) bool {
+	_, _ = history.Find(w.good.Revision, func(r *gitsource.Revision) bool {
 		if depth++; depth > rollbackDepth {
 			return true
 		}
-		if history.commits.unsigned(r, w.agent.clock.Now()) != "" {
+		if history.Unsigned(r, w.agent.clock.Now()) != "" {
 			return false
 		}
-		at := history.load(r)
-		cluster := at.cluster(w.name)
+		at := history.Load(r)
+		cluster := at.Cluster(w.name)
 		m := cluster.Machine(machine)
 		if m == nil {
 			return false
 		}
-		compare := NewComparer(at.fleet, cluster.Object, w.bundle, w.compare.identities, w.agent.mark)
+		compare := NewComparer(at.Fleet, cluster.Object, w.bundle, w.compare.identities, w.agent.mark)
 		compare.FollowState(w.compare.state)
 		if rendered, err := compare.Desired(m, o); err == nil && rendered.Digest == digest {
 			found = &previousConfig{digest: digest, compare: compare, machine: m}

@@ -32,7 +32,8 @@ type ClusterReport struct {
 	Ready statefile.Condition
 	// Blocked is set if the pass ended before a decision. Ready has the reason.
 	Blocked bool
-	// State is the state last read or written, or nil. It is shared and must not be modified.
+	// State is the state last read or written, or nil. Its revision is the current one, even if that
+	// is not stored yet. It is shared and must not be modified.
 	State *statefile.State
 	// Lease is the lease of the cluster's shard.
 	Lease statefile.LeaseStatus

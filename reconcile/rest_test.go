@@ -124,11 +124,11 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 	head, _ := w.agent.head()
 	op := &statefile.OperationState{Name: "reboot", Phase: statefile.OperationPending, Source: core.SourceInbox, File: statefile.InboxKey("c-0", "reboot")}
 	state := &statefile.State{Operations: []*statefile.OperationState{op}}
-	known := w.operations(t.Context(), w.good.cluster("c-0"), state, head, "")
+	known := w.operations(t.Context(), w.good.Cluster("c-0"), state, head, "")
 	require.False(t, known.Gone[core.FileLocation(op.Source, op.File)])
 	require.Contains(t, known.Stale, "the inbox has too many files", "what a lost state is to skip is not known either")
 	full = false
-	known = w.operations(t.Context(), w.good.cluster("c-0"), state, head, "")
+	known = w.operations(t.Context(), w.good.Cluster("c-0"), state, head, "")
 	require.True(t, known.Gone[core.FileLocation(op.Source, op.File)])
 	require.Empty(t, known.Stale)
 }

@@ -251,7 +251,7 @@ func (w *worker) openBackup(ctx context.Context, desired Cluster, name string) (
 	if err != nil {
 		return nil, err
 	}
-	return w.agent.backups.Opener.Open(ctx, w.good.fleet, desired.Backups[at], owner)
+	return w.agent.backups.Opener.Open(ctx, w.good.Fleet, desired.Backups[at], owner)
 }
 
 // watchRestore reads the marker of a paused restore, and leaves a view only if the restore is over.

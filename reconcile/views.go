@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -30,6 +31,8 @@ type Comparer struct {
 	bundle     *talos.Bundle
 	identities *sealed.Identities
 	mark       string
+	// files identifies the cluster's files in fleet. Only the worker uses it.
+	files revisions.Digest
 
 	mu       sync.Mutex
 	rendered map[renderKey]renderResult

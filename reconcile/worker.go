@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/events"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -25,10 +27,12 @@ type worker struct {
 	wake  chan struct{}
 
 	// The rest belongs to the goroutine that runs the cluster.
-	good   *fleetAt
-	opened *fleetAt // the revision that the bundle was last opened from
-	// openedFrom identifies the files and identities that declared was decrypted from.
-	openedFrom bundleInputs
+	good   *revisions.Contents
+	opened *revisions.Contents // the revision that the bundle was last opened from
+	// openedWith decrypted declared.
+	openedWith *sealed.Identities
+	// searchedFrom is a commit whose history has no readable bundle.
+	searchedFrom string
 	// declared has the bundles of opened, and nextErr is why its next bundle is unusable. bundle
 	// is the form of declared that the machines use.
 	declared *talos.Bundle
@@ -37,8 +41,13 @@ type worker struct {
 	state    StateStore
 	nodes    Nodes
 	compare  *Comparer
-	foldKey  [2]string
-	folded   folded
+	// selection is the last result of selecting a revision, for the applied and newest commits in
+	// selectedFor.
+	selection   revisions.Selection
+	selectedFor [2]string
+	// storedFiles are the cluster's files at the commit that the state names.
+	storedFiles clusterFiles
+	unstored    *unstoredCommit
 	// earlier is why the bundle was opened from an older commit that the cluster may never have had.
 	// No state is created from such a bundle.
 	earlier string
@@ -155,6 +164,7 @@ func (w *worker) close() {
 	if w.nodes != nil {
 		w.nodes.Close()
 	}
+	w.storeUnstored()
 }
 
 // once makes one pass and records its result. A panic fails only this cluster's pass.
@@ -182,7 +192,7 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 	}
 	w.recordPass(err)
 	if w.good != nil {
-		w.agent.reached(w.name, w.good.revision.Commit)
+		w.agent.reached(w.name, w.good.Revision.Commit)
 	}
 	return next
 }
@@ -191,7 +201,8 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 func (w *worker) recordPass(err error) {
 	report := ClusterReport{Name: w.name, Passes: w.passes, Compared: w.compared}
 	if w.state != nil {
-		report.State, _ = w.state.Known()
+		state, _ := w.state.Known()
+		report.State = w.unstored.applyToState(state)
 	}
 	var why *problem
 	switch {

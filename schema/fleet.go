@@ -24,7 +24,13 @@ type Fleet struct {
 	Broken []Broken
 	// seats are the folders in which TalosClusters stand, readable or not, with their names.
 	seats map[string][]string
+	// references holds the targets of the references in each file.
+	references map[string][]string
 }
+
+// References returns the paths, from the repository root, of the files that the documents in a file
+// reference. It is empty for a fleet that was not loaded.
+func (f *Fleet) References(file string) []string { return f.references[file] }
 
 // Broken identifies, as far as possible, an object that could not be decoded.
 type Broken struct {

@@ -204,8 +204,10 @@ func (l *loading) keep(object any) {
 // finish settles which foreign files were referred to, and to whom each problem belongs.
 func (l *loading) finish() (*Fleet, []Problem) {
 	referred := map[string]bool{}
+	l.fleet.references = map[string][]string{}
 	for _, ref := range l.refs {
 		referred[ref.to] = true
+		l.fleet.references[ref.from] = append(l.fleet.references[ref.from], ref.to)
 		if first, holds := l.kinds[ref.to]; holds {
 			l.add(trouble{located: located{ref.at, fmt.Sprintf("the referenced file %s contains an Ichor document on "+
 				"line %d; move the referenced content to a separate file",

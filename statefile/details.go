@@ -10,6 +10,15 @@ type Details struct {
 	Backups map[string]BackupSettings `json:"backups,omitempty"`
 	// NextCA names the CA that a next secrets bundle in Git would replace.
 	NextCA string `json:"nextCA,omitempty"`
+	// Revision is set while the cluster is on a newer commit than its state names.
+	Revision *RevisionDetails `json:"revision,omitempty"`
+}
+
+// RevisionDetails names the commit of a cluster whose files are unchanged since the stored commit.
+type RevisionDetails struct {
+	// Stored is [RevisionState.Applied]. If the state names another commit, the details are outdated.
+	Stored  string `json:"stored"`
+	Applied string `json:"applied"`
 }
 
 // EtcdSummary is etcd's membership as the agent last observed it.

@@ -95,6 +95,9 @@ func AddDetails(c *ClusterStatus, details *statefile.Details) {
 		return
 	}
 	c.Etcd, c.NextCA = details.Etcd, details.NextCA
+	if r := details.Revision; r != nil && r.Stored == c.Revision.Applied && c.Revision.Refused == nil {
+		c.Revision.Applied, c.Revision.Observed = r.Applied, r.Applied
+	}
 	for n := range c.Backups {
 		b := &c.Backups[n]
 		if s, known := details.Backups[b.Name]; known {

@@ -1,4 +1,4 @@
-package reconcile
+package revisions
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 )
 
 // Four control planes are approved and count is 3. Deleting cp-4 is valid only if cp-1 stays.
-func TestFold_CancelledRemovalKeepsItsMachine(t *testing.T) {
+func TestSelect_CancelledRemovalKeepsItsMachine(t *testing.T) {
 	const header = `apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosOperation
 metadata:
@@ -47,17 +47,17 @@ spec:
 		if test.cancels != "" {
 			files["operations/cancel.yaml"] = &fstest.MapFile{Data: fmt.Appendf(nil, header+"  kind: cancel\n  cancel:\n    operation: remove\n    digest: %s\n", "cancel", test.cancels)}
 		}
-		source := &memorySource{}
-		on := place{applied: source.Push(files)}
+		source := &branch{}
+		on := Position{Applied: source.Push(files)}
 		if op := test.stored; op.Phase != "" {
 			op.Kind, op.Action, op.Digest = "node", "remove", digest
-			on.evidence = evidenceOf(&statefile.State{Operations: []*statefile.OperationState{&op}})
+			on.Evidence = EvidenceOf(&statefile.State{Operations: []*statefile.OperationState{&op}})
 		}
 		delete(files, "clusters/prod/cp-4.yaml")
 		source.Push(files)
-		got, err := newHistory(source, engine, nil, false, false).fold(t.Context(), "prod", on, source.revisions()[1], folded{})
+		got, err := New(Config{Source: source, Validator: engine}).Select(t.Context(), "prod", on, source.revisions()[1], Selection{})
 		require.NoError(t, err)
-		require.Empty(t, got.good.problems)
-		require.Equal(t, test.refused, len(got.refused) > 0, "%s: %v", name, got.refused)
+		require.Empty(t, got.Good.Problems)
+		require.Equal(t, test.refused, len(got.Refused) > 0, "%s: %v", name, got.Refused)
 	}
 }

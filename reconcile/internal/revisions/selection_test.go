@@ -1,18 +1,29 @@
-package reconcile
+package revisions
 
 import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
+
+type branch struct{ fleettest.Branch }
+
+// revisions returns the commits, oldest first.
+func (b *branch) revisions() []*gitsource.Revision {
+	log := b.Log(b.Tip())
+	slices.Reverse(log)
+	return log
+}
 
 // approvals are which control planes of each cluster are approved; absent ones have no document.
 type approvals struct {
@@ -105,7 +116,7 @@ func (a approvals) step(cluster string, next approvals) (refused bool, over []st
 
 // An agent that comes late to a random history ends, for each cluster, at the commit that the steps one by one lead to. What
 // exceeds the cap on the way is named, and stops nothing.
-func TestALateAgentFoldsARandomHistoryStepByStep(t *testing.T) {
+func TestSelect_RandomHistories(t *testing.T) {
 	engine, err := validate.New()
 	require.NoError(t, err)
 	stayed, held := 0, 0
@@ -113,20 +124,20 @@ func TestALateAgentFoldsARandomHistoryStepByStep(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 5))
 		history := []approvals{{count: map[string]int{"prod": 3, "test": 1}, machines: map[string]map[string]bool{
 			"prod": {"cp-1": true, "cp-2": true, "cp-3": true}, "test": {"cp-1": true}}}}
-		source := &memorySource{}
+		source := &branch{}
 		source.Push(history[0].files())
 		for range 12 {
 			history = append(history, history[len(history)-1].edited(random))
 			source.Push(history[len(history)-1].files())
 		}
-		h := newHistory(source, engine, nil, false, false)
+		h := New(Config{Source: source, Validator: engine})
 		head := source.revisions()[len(source.revisions())-1]
 		for _, cluster := range []string{"prod", "test"} {
 			good, refusedAtHead := 0, false
 			for n := 1; n < len(history); n++ {
 				refused, over := history[good].step(cluster, history[n])
 				var named []string
-				for _, f := range h.judge(source.revisions()[good], source.revisions()[n]).Held {
+				for _, f := range h.Validate(source.revisions()[good], source.revisions()[n]).Held {
 					if f.Cluster == cluster {
 						named = append(named, f.Name)
 					}
@@ -137,10 +148,10 @@ func TestALateAgentFoldsARandomHistoryStepByStep(t *testing.T) {
 					good = n
 				}
 			}
-			got, err := h.fold(context.Background(), cluster, place{applied: source.revisions()[0].Commit}, head, folded{})
+			got, err := h.Select(context.Background(), cluster, Position{Applied: source.revisions()[0].Commit}, head, Selection{})
 			require.NoError(t, err)
-			require.Equal(t, source.revisions()[good].Commit, got.good.revision.Commit, "seed %d, %s", seed, cluster)
-			require.Equal(t, refusedAtHead, len(got.refused) > 0, "seed %d, %s: %v", seed, cluster, got.refused)
+			require.Equal(t, source.revisions()[good].Commit, got.Good.Revision.Commit, "seed %d, %s", seed, cluster)
+			require.Equal(t, refusedAtHead, len(got.Refused) > 0, "seed %d, %s: %v", seed, cluster, got.Refused)
 			requireTheSameInParts(t, h, cluster, source.revisions(), got, random)
 			if refusedAtHead {
 				stayed++
@@ -152,22 +163,22 @@ func TestALateAgentFoldsARandomHistoryStepByStep(t *testing.T) {
 }
 
 // requireTheSameInParts walks a history some commits at a time, each time from what the walk before ended with, as a worker does.
-func requireTheSameInParts(t *testing.T, h *history, cluster string, revisions []*gitsource.Revision, whole folded, random *rand.Rand) {
+func requireTheSameInParts(t *testing.T, h *History, cluster string, revisions []*gitsource.Revision, whole Selection, random *rand.Rand) {
 	t.Helper()
-	on, last := place{applied: revisions[0].Commit}, folded{}
+	on, last := Position{Applied: revisions[0].Commit}, Selection{}
 	for n := 1; n < len(revisions); n++ {
 		if n < len(revisions)-1 && random.IntN(3) == 0 {
 			continue
 		}
-		got, err := h.fold(context.Background(), cluster, on, revisions[n], last)
+		got, err := h.Select(context.Background(), cluster, on, revisions[n], last)
 		require.NoError(t, err)
 		last = got
 		if random.IntN(4) > 0 { // else the state couldn't be written
-			on.applied = got.good.revision.Commit
+			on.Applied = got.Good.Revision.Commit
 		}
 	}
-	require.Equal(t, whole.good.revision.Commit, last.good.revision.Commit)
-	require.Equal(t, whole.refused, last.refused)
+	require.Equal(t, whole.Good.Revision.Commit, last.Good.Revision.Commit)
+	require.Equal(t, whole.Refused, last.Refused)
 }
 
 // countingValidator counts the steps that are judged.
@@ -183,33 +194,33 @@ func (v *countingValidator) Check(old, proposed *schema.Fleet, opts ...validate.
 
 // A cluster can stay on its last good commit for weeks, while others push hundreds: each is judged once for it, not again with each one
 // that comes.
-func TestACommitThatIsRefusedIsJudgedOnce(t *testing.T) {
+func TestSelect_ValidatesRefusedCommitOnce(t *testing.T) {
 	engine, err := validate.New()
 	require.NoError(t, err)
 	validator := &countingValidator{Validator: engine}
-	source := &memorySource{}
+	source := &branch{}
 	legal := approvals{count: map[string]int{"prod": 3, "test": 1}, machines: map[string]map[string]bool{
 		"prod": {"cp-1": true, "cp-2": true, "cp-3": true}, "test": {"cp-1": true}}}
 	source.Push(legal.files())
 	broken := legal.files()
 	broken["broken.yaml"] = &fstest.MapFile{Data: []byte("apiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosMashine\n")}
-	h := newHistory(source, validator, nil, false, false)
+	h := New(Config{Source: source, Validator: validator})
 	base := source.revisions()[0].Commit
 	const pushed = 3 * 64 // more than fleets are remembered
-	var last folded
+	var last Selection
 	for n := range pushed {
 		source.Push(broken)
-		last, err = h.fold(context.Background(), "prod", place{applied: base}, source.revisions()[n+1], last)
+		last, err = h.Select(context.Background(), "prod", Position{Applied: base}, source.revisions()[n+1], last)
 		require.NoError(t, err)
-		require.NotEmpty(t, last.refused)
+		require.NotEmpty(t, last.Refused)
 	}
 	require.Equal(t, pushed, validator.steps, "for a cluster that was there all the time")
 
 	for _, cluster := range []string{"prod", "test"} {
-		got, err := h.fold(context.Background(), cluster, place{applied: base}, source.revisions()[pushed], folded{})
+		got, err := h.Select(context.Background(), cluster, Position{Applied: base}, source.revisions()[pushed], Selection{})
 		require.NoError(t, err)
-		require.Equal(t, base, got.good.revision.Commit)
-		require.Equal(t, last.refused, got.refused)
+		require.Equal(t, base, got.Good.Revision.Commit)
+		require.Equal(t, last.Refused, got.Refused)
 	}
 	require.Equal(t, pushed, validator.steps, "for others that come later")
 }

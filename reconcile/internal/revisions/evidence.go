@@ -1,4 +1,4 @@
-package reconcile
+package revisions
 
 import (
 	"reflect"
@@ -9,16 +9,17 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// evidence is what the state knows about a cluster and Git cannot show.
-type evidence struct {
+// Evidence is what the state knows about a cluster and Git cannot show.
+type Evidence struct {
 	running  validate.Running
 	removals map[string]bool
 	// cas has only the state's CAs and its unfinished rotation.
 	cas statefile.State
 }
 
-func evidenceOf(s *statefile.State) *evidence {
-	e := &evidence{running: RunningVersions(s), removals: RemovalOutcomes(s), cas: statefile.State{Cluster: s.Cluster}}
+// EvidenceOf extracts the evidence from a state.
+func EvidenceOf(s *statefile.State) *Evidence {
+	e := &Evidence{running: RunningVersions(s), removals: RemovalOutcomes(s), cas: statefile.State{Cluster: s.Cluster}}
 	if r := s.Rotation; r != nil {
 		e.cas.Rotation = &statefile.CARotation{Authority: r.Authority, From: r.From, To: r.To, Phase: r.Phase}
 	}
@@ -26,7 +27,7 @@ func evidenceOf(s *statefile.State) *evidence {
 }
 
 // couldClear reports whether it is worth validating again with the evidence.
-func (e *evidence) couldClear(f validate.Finding) bool {
+func (e *Evidence) couldClear(f validate.Finding) bool {
 	return len(e.removals) > 0 || slices.Contains([]string{"talos-upgrade", "kubernetes-upgrade"}, f.Rule)
 }
 
@@ -58,7 +59,7 @@ func RemovalOutcomes(s *statefile.State) map[string]bool {
 	return outcomes
 }
 
-// outdatedBy reports whether the result depends on evidence that differs from that of a state.
-func (f folded) outdatedBy(s *statefile.State) bool {
-	return f.evidence != nil && !reflect.DeepEqual(f.evidence, evidenceOf(s))
+// OutdatedBy reports whether the result depends on evidence that differs from that of a state.
+func (s Selection) OutdatedBy(state *statefile.State) bool {
+	return s.evidence != nil && !reflect.DeepEqual(s.evidence, EvidenceOf(state))
 }

@@ -1,0 +1,111 @@
+package revisions
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
+)
+
+// refusals returns the findings that keep a cluster from moving from base to a revision, and
+// whether the answer can change with the evidence.
+func (h *History) refusals(cluster string, base, revision *gitsource.Revision, known *Evidence) (findings []validate.Finding, provisional bool) {
+	findings = h.Validate(base, revision).Of(cluster)
+	// A document that does not parse is refused whatever the nodes run.
+	provisional = known != nil && len(findings) > 0 &&
+		!slices.ContainsFunc(findings, func(f validate.Finding) bool { return f.Rule == validate.RuleSchema })
+	if provisional && slices.ContainsFunc(findings, known.couldClear) {
+		contents := h.Load(revision)
+		findings = h.checkAll(h.Load(base), contents, validate.WithRunning(cluster, known.running), validate.WithRemovalOutcomes(known.removals))
+		findings = h.stops(contents, findings).Of(cluster)
+	}
+	if len(findings) == 0 {
+		findings = h.contentFindings(cluster, base, revision)
+	}
+	if len(findings) == 0 {
+		findings = h.bundleFindings(cluster, base, revision, known)
+		provisional = provisional || len(findings) > 0
+	}
+	return findings, provisional
+}
+
+// bundleFindings refuses a revision whose secrets bundles would not reach the machines: one that
+// finishes a CA rotation early, or reverts it. Base may be nil.
+func (h *History) bundleFindings(cluster string, base, revision *gitsource.Revision, known *Evidence) []validate.Finding {
+	if known == nil || h.config.Identities == nil || base == nil && !h.config.AllowRewind || !h.change(base, revision).render[cluster] {
+		return nil
+	}
+	contents := h.Load(revision)
+	object := contents.Cluster(cluster).Object
+	if object == nil {
+		return nil
+	}
+	identities, _ := h.config.Identities() // The caller of Select has checked them.
+	bundle, err := bundles.Open(contents.Fleet, object, identities)
+	if err == nil {
+		bundle, _ = bundles.WithNext(bundle, contents.Fleet, object, identities) // Select reports a missing one.
+		_, err = bundles.Select(bundle, &known.cas)
+	} else if known.cas.Rotation == nil {
+		return nil // The pass reports a bundle that it cannot decrypt.
+	}
+	if err == nil {
+		return nil
+	}
+	return []validate.Finding{{Rule: validate.RuleConfig, Severity: validate.Error, Position: object.Source.At("spec.secrets.file"),
+		Kind: schema.KindCluster, Name: cluster, Cluster: cluster, Message: err.Error()}}
+}
+
+// contentFindings runs the checks of `ichor validate` that are not CEL rules: rendered configs and
+// plaintext secrets. Base may be nil. What base already has is not reported, so that a cluster that
+// runs with a finding still gets other commits, such as new backup credentials.
+func (h *History) contentFindings(cluster string, base, revision *gitsource.Revision) []validate.Finding {
+	if h.config.Identities == nil {
+		return nil
+	}
+	change := h.change(base, revision)
+	secrets := change.secrets.Of(cluster)
+	if !change.render[cluster] {
+		return secrets
+	}
+	identities, _ := h.config.Identities() // The caller of Select has checked them.
+	findings, err := validate.NewConfigFindings(h.Load(base).fleet(), h.Load(revision).Fleet, cluster, identities)
+	if err != nil {
+		findings = []validate.Finding{{Rule: validate.RuleConfig, Severity: validate.Error, Cluster: cluster, Message: err.Error()}}
+	}
+	return append(findings, secrets...)
+}
+
+// contentChange is the part of contentFindings that all clusters share.
+type contentChange struct {
+	// render holds the clusters whose configs can differ.
+	render map[string]bool
+	// secrets are the plaintext secrets that the step introduces.
+	secrets validate.Stopped
+}
+
+// change compares two revisions once, so that a cluster that the step leaves alone reads neither.
+func (h *History) change(base, revision *gitsource.Revision) contentChange {
+	return oncePerStep(h, h.changes, base, revision, func() contentChange {
+		old, proposed := h.Load(base), h.Load(revision)
+		secretsOf := func(c *Contents) []validate.Finding {
+			return h.searched.Find(c.Revision.Tree, h.config.Roots, c.Fleet).Findings
+		}
+		secrets := secretsOf(proposed)
+		if old != nil && len(secrets) > 0 {
+			for _, known := range secretsOf(old) {
+				secrets = slices.DeleteFunc(secrets, func(f validate.Finding) bool { return f.File == known.File && f.Message == known.Message })
+			}
+		}
+		touched := map[string]bool{}
+		for cluster := range proposed.parts {
+			touched[cluster] = old.Digest(cluster) != proposed.Digest(cluster)
+		}
+		render := validate.ChangedClusters(old.only(touched), proposed.only(touched))
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.reserve(len(render) + len(secrets))
+		return contentChange{render, validate.Stops(secrets)}
+	})
+}

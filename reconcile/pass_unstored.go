@@ -1,0 +1,119 @@
+package reconcile
+
+import (
+	"context"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/statefile"
+)
+
+const (
+	// maxUnstored is how long the state may name an older commit. It bounds the commits that the
+	// next agent validates, and whose signatures it verifies, again.
+	maxUnstored = time.Hour
+	// exitWriteTimeout bounds the write of such a commit when the agent stops.
+	exitWriteTimeout = 5 * time.Second
+)
+
+// unstoredCommit is a commit that the cluster is on although its state names an older one. The
+// cluster's files are the same in both, so the commit alone is not worth a write. If the agent
+// dies, the next one validates the commits in between again.
+type unstoredCommit struct {
+	statefile.RevisionDetails
+	verified string
+	// since is when the state first fell behind.
+	since time.Time
+}
+
+// apply returns the cluster's revision, given the stored one. The receiver may be nil.
+func (u *unstoredCommit) apply(stored statefile.RevisionState) statefile.RevisionState {
+	if u == nil || stored.Applied != u.Stored {
+		return stored
+	}
+	stored.Applied, stored.Verified = u.Applied, u.verified
+	if stored.Refused == nil {
+		stored.Observed = u.Applied
+	}
+	return stored
+}
+
+// applyToState returns a state, which may be nil, with the cluster's revision.
+func (u *unstoredCommit) applyToState(stored *statefile.State) *statefile.State {
+	if u == nil || stored == nil {
+		return stored
+	}
+	state := *stored
+	state.Revision = u.apply(stored.Revision)
+	return &state
+}
+
+// details returns what status readers need to show the commit, or nil.
+func (u *unstoredCommit) details() *statefile.RevisionDetails {
+	if u == nil {
+		return nil
+	}
+	return &u.RevisionDetails
+}
+
+// skipRevisionWrite takes the new commit out of a plan that changes nothing else, and remembers it.
+func (w *worker) skipRevisionWrite(state *statefile.State, plan Plan) {
+	stored, next, now := state.Revision, plan.Next.Revision, w.agent.clock.Now()
+	since := now
+	if u := w.unstored; u != nil && u.Stored == stored.Applied {
+		since = u.since
+	}
+	if w.agent.single || next.Applied == stored.Applied || next.Refused != nil || now.Sub(since).Abs() >= maxUnstored || !w.filesUnchanged(state) {
+		return
+	}
+	r := &plan.Next.Revision
+	r.Applied, r.Observed, r.Verified = stored.Applied, stored.Observed, stored.Verified
+	if plan.Busy = false; !core.Idle(plan, state) {
+		plan.Next.Revision = next
+		return
+	}
+	w.unstored = &unstoredCommit{statefile.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, next.Verified, since}
+}
+
+// filesUnchanged reports whether the cluster's files are the same in the selected revision and in
+// the one that the state names.
+func (w *worker) filesUnchanged(state *statefile.State) bool {
+	commit := state.Revision.Applied
+	if commit == w.good.Revision.Commit {
+		return true
+	}
+	if w.storedFiles.commit != commit {
+		revision, err := w.agent.source.At(commit)
+		if err != nil {
+			return false
+		}
+		w.storedFiles = clusterFiles{commit, w.agent.history.Load(revision).Digest(w.name)}
+	}
+	return w.storedFiles.digest == w.good.Digest(w.name)
+}
+
+// clusterFiles identifies a cluster's files at a commit.
+type clusterFiles struct {
+	commit string
+	digest revisions.Digest
+}
+
+// storeUnstored writes the cluster's commit to the state. It is called when the agent stops.
+func (w *worker) storeUnstored() {
+	if w.unstored == nil || !w.owned {
+		return
+	}
+	if state, _ := w.state.Known(); state == nil || state.Revision.Applied != w.unstored.Stored {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), exitWriteTimeout)
+	defer cancel()
+	err := w.state.Swap(ctx, func(s *statefile.State) error {
+		s.Revision = w.unstored.apply(s.Revision)
+		return nil
+	})
+	if err != nil {
+		w.log.Warn("cannot store the applied commit; the next agent validates it again", "error", err)
+	}
+}

@@ -1,0 +1,40 @@
+package reconcile
+
+import (
+	"context"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/validate"
+)
+
+// Source is the watched branch. [*gitsource.Source] implements it.
+type Source interface {
+	Poll(ctx context.Context) (*gitsource.Revision, error)
+	Seen() (*gitsource.Revision, error)
+	LastGood() (*gitsource.Revision, error)
+	MarkGood(commit string) error
+	At(commit string) (*gitsource.Revision, error)
+	Object(commit string) ([]byte, error)
+	Since(ctx context.Context, from, to string) ([]*gitsource.Revision, error)
+	Descends(ctx context.Context, tip, ancestor string) (bool, error)
+	Approved(ctx context.Context, revision *gitsource.Revision, file string,
+		approved func(*gitsource.Revision) (bool, error)) (*gitsource.Revision, error)
+}
+
+// Validator validates the change between two fleets. [*validate.Engine] implements it.
+type Validator interface {
+	Check(old, proposed *schema.Fleet, opts ...validate.Option) []validate.Finding
+}
+
+// CommitSigners holds the keys that may sign the commits that the agent applies.
+type CommitSigners = revisions.CommitSigners
+
+// RunningVersions returns the versions that a cluster's nodes last reported.
+func RunningVersions(s *statefile.State) validate.Running { return revisions.RunningVersions(s) }
+
+// RemovalOutcomes returns, by digest, whether each removal in a state takes its machine out of the
+// cluster. The state may be nil.
+func RemovalOutcomes(s *statefile.State) map[string]bool { return revisions.RemovalOutcomes(s) }
