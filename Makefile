@@ -2,6 +2,10 @@
 export CGO_ENABLED := 0
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
+# From conda-forge, because building it takes minutes.
+GOLANGCI_LINT_VERSION := 2.12.2
+GOLANGCI_LINT ?= bin/.golangci-lint-$(GOLANGCI_LINT_VERSION)/bin/golangci-lint
 # What runs the tests; a binary of it does too (make test GOTESTSUM=gotestsum), where there is no network.
 GOTESTSUM := go run gotest.tools/gotestsum@v1.13.0
 # How long each fuzzer runs in `make fuzz`.
@@ -33,7 +37,7 @@ REPORT_HELM := command -v helm >/dev/null || echo "SKIPPED: the Helm chart tests
 REPORT_BROWSER := command -v chromium >/dev/null || command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null || \
   echo "SKIPPED: the browser tests of the web UI, because chromium is not installed"
 
-.PHONY: typecheck install dist push test-dist
+.PHONY: lint-new vulncheck typecheck install dist push test-dist
 .PHONY: build test test-unit test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
@@ -110,6 +114,15 @@ lint: ## formatting, vet, staticcheck
 	@test -z "$$(gofmt -l .)" || { echo "not formatted:"; gofmt -l .; exit 1; }
 	go vet ./...
 	go run $(STATICCHECK) ./...
+
+lint-new: $(filter bin/%,$(GOLANGCI_LINT)) ## golangci-lint on new code, installed with micromamba (or GOLANGCI_LINT=golangci-lint)
+	$(GOLANGCI_LINT) run ./...
+
+bin/.golangci-lint-%/bin/golangci-lint:
+	micromamba create -y -q -p $(CURDIR)/bin/.golangci-lint-$* -c conda-forge golangci-lint=$*
+
+vulncheck: ## known vulnerabilities that the command can reach; needs the network
+	go run $(GOVULNCHECK) ./cmd/ichor
 
 typecheck: ## the web UI's script against its JSDoc types, if tsc is installed or CI is set
 	if command -v tsc >/dev/null || [ -n "$$CI" ]; then tsc -p internal/ui; fi

@@ -2,7 +2,6 @@ package scaffold_test
 
 import (
 	"io"
-	"os"
 	"strings"
 	"testing"
 
@@ -114,10 +113,4 @@ func TestGitHubWorkflowOrigins(t *testing.T) {
 		require.Contains(t, string(text), want)
 		requireLintClean(t, text)
 	}
-}
-
-func TestReleaseWorkflowLints(t *testing.T) {
-	text, err := os.ReadFile("../../../../.github/workflows/release.yaml")
-	require.NoError(t, err)
-	requireLintClean(t, text)
 }

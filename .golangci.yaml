@@ -1,0 +1,16 @@
+# 'make lint' runs vet and staticcheck on everything. These linters check only new product code.
+version: "2"
+run:
+  tests: false
+linters:
+  default: none
+  enable: [bodyclose, durationcheck, errcheck, errorlint, ineffassign, misspell, nilerr, unconvert]
+  settings:
+    misspell:
+      mode: restricted
+  exclusions:
+    presets: [std-error-handling]
+issues:
+  new-from-rev: 5f54bbb
+  max-issues-per-linter: 0
+  max-same-issues: 0
