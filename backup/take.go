@@ -2,8 +2,6 @@ package backup
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +10,8 @@ import (
 	"time"
 
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/internal/partsums"
 )
 
 // Timeouts of what a control plane is asked.
@@ -45,10 +45,12 @@ type Taken struct {
 	SHA256     string
 
 	file *SpoolFile
+	// sums is a pointer so that Taken stays comparable.
+	sums *partsums.Sums
 }
 
 // Sealed returns a reader of the encrypted snapshot. It may be called repeatedly until Close.
-func (t *Taken) Sealed() *io.SectionReader { return io.NewSectionReader(t.file, 0, t.SealedSize) }
+func (t *Taken) Sealed() *io.SectionReader { return t.sums.Attach(t.file) }
 
 // Close discards the encrypted snapshot.
 func (t *Taken) Close() error { return t.file.Close() }
@@ -142,11 +144,10 @@ func takeFrom(ctx context.Context, node Node, spool *Spool, passphrase Passphras
 		return nil, caused(err)
 	}
 	defer func() { _ = stream.Close() }()
-	sealedSum := sha256.New()
-	besideSealed := beside(sealedSum)
+	hasher := partsums.NewHasher(partsums.PartSize)
+	besideSealed := beside(hasher)
 	defer besideSealed.wait()
-	out := &counter{w: io.MultiWriter(file, besideSealed)}
-	sealing, err := Seal(out, passphrase)
+	sealing, err := Seal(io.MultiWriter(file, besideSealed), passphrase)
 	if err != nil {
 		return nil, &spoolError{onDisk(err)}
 	}
@@ -171,7 +172,8 @@ func takeFrom(ctx context.Context, node Node, spool *Spool, passphrase Passphras
 		return nil, &spoolError{onDisk(err)}
 	}
 	besideSealed.wait()
-	taken.Size, taken.SealedSize, taken.SHA256 = whole.size, out.n, hex.EncodeToString(sealedSum.Sum(nil))
+	taken.sums = new(hasher.Finish())
+	taken.Size, taken.SealedSize, taken.SHA256 = whole.size, taken.sums.Size, taken.sums.SHA256
 	return taken, nil
 }
 
@@ -227,16 +229,5 @@ func (w *watchdog) Read(p []byte) (int, error) {
 	if n > 0 {
 		w.timer.Reset(idleTimeout)
 	}
-	return n, err
-}
-
-type counter struct {
-	w io.Writer
-	n int64
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.w.Write(p)
-	c.n += int64(n)
 	return n, err
 }

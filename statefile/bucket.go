@@ -1,28 +1,28 @@
 package statefile
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+
+	"ichor.maesh.dev/internal/partsums"
 )
 
 // Sizes and times of large objects.
 const (
-	// partSize is how much goes up in one request: an object up to this size in one PUT, a larger one in parts of it, of which S3
-	// takes 10,000.
-	partSize = 64 << 20
-	// partTimeout bounds one of these requests: about 75 KB/s must get through.
+	// partsAtOnce is how many parts of an object are sent concurrently.
+	partsAtOnce = 4
+	// partTimeout limits a request that has the link to itself: a part needs about 75 KB/s.
 	partTimeout = 15 * time.Minute
 	// uploadAttempts is how often each request is made while the store is only unavailable.
 	uploadAttempts = 4
@@ -47,7 +47,7 @@ func OpenBucket(ctx context.Context, config S3Config) (*Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Bucket{Store: store, s3: store.(*s3Store), part: partSize}, nil
+	return &Bucket{Store: store, s3: store.(*s3Store), part: partsums.PartSize}, nil
 }
 
 // ProbeConditions returns [ErrNoConditions] if the bucket ignores or rejects conditional writes,
@@ -120,23 +120,21 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 	if err := CheckKey(key); err != nil {
 		return Stat{}, err
 	}
-	sum := sha256.New()
-	if _, err := io.Copy(sum, io.NewSectionReader(content, 0, content.Size())); err != nil {
-		return Stat{}, fmt.Errorf("reading the data to upload: %w", err)
+	sums, err := partsums.Of(content, b.part)
+	if err != nil {
+		return Stat{}, err
 	}
-	digest := hex.EncodeToString(sum.Sum(nil))
-	all := map[string]string{digestMetadata: digest}
+	all := map[string]string{digestMetadata: sums.SHA256}
 	for name, value := range metadata {
 		all[name] = value
 	}
 	send := b.uploadParts
-	if content.Size() <= b.part {
+	if len(sums.Parts) == 1 {
 		send = b.uploadOne
 	}
 	// Check first, because the store may ignore the condition.
-	_, err := b.Stat(ctx, key)
-	if err != nil {
-		err = send(ctx, key, content, all)
+	if _, err = b.Stat(ctx, key); err != nil {
+		err = send(ctx, key, content, sums.Parts, all)
 	}
 	if err != nil && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
 		return Stat{}, err
@@ -147,7 +145,7 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 		return Stat{}, err
 	case statErr != nil:
 		return Stat{}, fmt.Errorf("the upload was acknowledged, but cannot be verified: %w", statErr)
-	case stat.Size != content.Size() || stat.Metadata[digestMetadata] != digest:
+	case stat.Size != content.Size() || stat.Metadata[digestMetadata] != sums.SHA256:
 		return Stat{}, fmt.Errorf("uploading %s: found a different object of %d bytes instead of the %d bytes that "+
 			"were sent: %w",
 			b.s3.name(key), stat.Size, content.Size(), ErrConflict)
@@ -156,24 +154,20 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 }
 
 // uploadOne sends the object in one conditional request. It may be sent again: it is the same object, and only where there is none.
-func (b *Bucket) uploadOne(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) error {
+func (b *Bucket) uploadOne(ctx context.Context, key string, content *io.SectionReader, sums []partsums.Part, metadata map[string]string) error {
 	opts := minio.PutObjectOptions{ContentType: "application/octet-stream", UserMetadata: metadata, DisableMultipart: true, DisableContentSha256: true}
-	sums, err := checksumsOf(io.NewSectionReader(content, 0, content.Size()))
-	if err != nil {
-		return err
-	}
 	return b.create(ctx, key, opts, func(ctx context.Context, opts minio.PutObjectOptions) error {
 		_, err := b.s3.core.PutObject(ctx, b.s3.bucket, b.s3.prefix+key, io.NewSectionReader(content, 0, content.Size()), content.Size(),
-			sums.md5, sums.sha256, opts)
+			sums[0].MD5, sums[0].SHA256, opts)
 		return err
 	})
 }
 
-// uploadParts sends the object in parts, each of them as often as it takes, and makes it appear with one conditional request.
-func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (err error) {
+// uploadParts sends the parts concurrently, then creates the object with one conditional request.
+func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.SectionReader, sums []partsums.Part, metadata map[string]string) (err error) {
 	name := b.s3.prefix + key
 	var id string
-	err = b.attempt(ctx, "uploading", key, func(ctx context.Context) error {
+	err = b.attempt(ctx, key, partTimeout, func(ctx context.Context) error {
 		var err error
 		id, err = b.s3.core.NewMultipartUpload(ctx, b.s3.bucket, name, minio.PutObjectOptions{ContentType: "application/octet-stream", UserMetadata: metadata})
 		return err
@@ -188,34 +182,28 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 			_ = b.s3.core.AbortMultipartUpload(ctx, b.s3.bucket, name, id)
 		}
 	}()
-	var parts []minio.CompletePart
-	partAt := func(offset int64) *io.SectionReader {
-		return io.NewSectionReader(content, offset, min(b.part, content.Size()-offset))
-	}
-	// The next part is hashed while one is sent, so that the connection does not sit idle.
-	nextSums := startChecksums(partAt(0))
-	defer func() { _, _ = nextSums() }() // Nothing may read content after the return.
-	for offset := int64(0); offset < content.Size(); offset += b.part {
-		part := partAt(offset)
-		sums, err := nextSums()
-		if err != nil {
-			return err
+	parts := make([]minio.CompletePart, len(sums))
+	// Concurrent parts share the link, so each gets more time.
+	atOnce := min(partsAtOnce, len(parts))
+	group, sending := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	for n, sum := range sums {
+		if sending.Err() != nil {
+			break
 		}
-		if next := offset + b.part; next < content.Size() {
-			nextSums = startChecksums(partAt(next))
-		}
-		number := len(parts) + 1
-		err = b.attempt(ctx, "uploading", key, func(ctx context.Context) error {
-			done, err := b.s3.core.PutObjectPart(ctx, b.s3.bucket, name, id, number, io.NewSectionReader(part, 0, part.Size()), part.Size(),
-				minio.PutObjectPartOptions{Md5Base64: sums.md5, Sha256Hex: sums.sha256})
-			if err == nil {
-				parts = append(parts, minio.CompletePart{PartNumber: number, ETag: done.ETag})
-			}
-			return err
+		offset := int64(n) * b.part
+		size := min(b.part, content.Size()-offset)
+		group.Go(func() error {
+			return b.attempt(sending, key, time.Duration(atOnce)*partTimeout, func(ctx context.Context) error {
+				done, err := b.s3.core.PutObjectPart(ctx, b.s3.bucket, name, id, n+1, io.NewSectionReader(content, offset, size), size,
+					minio.PutObjectPartOptions{Md5Base64: sum.MD5, Sha256Hex: sum.SHA256})
+				parts[n] = minio.CompletePart{PartNumber: n + 1, ETag: done.ETag}
+				return err
+			})
 		})
-		if err != nil {
-			return err
-		}
+	}
+	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
+		return err
 	}
 	return b.create(ctx, key, minio.PutObjectOptions{}, func(ctx context.Context, opts minio.PutObjectOptions) error {
 		_, err := b.s3.core.CompleteMultipartUpload(ctx, b.s3.bucket, name, id, parts, opts)
@@ -223,17 +211,10 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 	})
 }
 
-// startChecksums runs checksumsOf in the background, and returns a function that waits for it.
-func startChecksums(content io.Reader) func() (checksums, error) {
-	result := sync.OnceValues(func() (checksums, error) { return checksumsOf(content) })
-	go func() { _, _ = result() }()
-	return result
-}
-
 // create sends the request that makes an object appear, with If-None-Match unless the store rejects it.
 func (b *Bucket) create(ctx context.Context, key string, opts minio.PutObjectOptions, call func(context.Context, minio.PutObjectOptions) error) error {
 	send := func(opts minio.PutObjectOptions) error {
-		return b.attempt(ctx, "uploading", key, func(ctx context.Context) error { return call(ctx, opts) })
+		return b.attempt(ctx, key, partTimeout, func(ctx context.Context) error { return call(ctx, opts) })
 	}
 	ifAbsent := opts
 	ifAbsent.SetMatchETagExcept("*")
@@ -247,14 +228,14 @@ func (b *Bucket) create(ctx context.Context, key string, opts minio.PutObjectOpt
 }
 
 // attempt makes one request of an upload, again while the store is unavailable or gives no answer.
-func (b *Bucket) attempt(ctx context.Context, verb, key string, call func(context.Context) error) error {
+func (b *Bucket) attempt(ctx context.Context, key string, timeout time.Duration, call func(context.Context) error) error {
 	if _, err := b.s3.creds.get(ctx); err != nil {
-		return b.s3.wrap(verb, key, err)
+		return b.s3.wrap("uploading", key, err)
 	}
 	for attempt := 1; ; attempt++ {
 		var connected atomic.Bool
 		limited, cancel, late := oneCall(httptrace.WithClientTrace(ctx,
-			&httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}), partTimeout)
+			&httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}), timeout)
 		err := late(retryThrottled(limited, call))
 		cancel()
 		if err == nil {
@@ -263,7 +244,7 @@ func (b *Bucket) attempt(ctx context.Context, verb, key string, call func(contex
 		err = classifyWrite(err, connected.Load())
 		passing := errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnacknowledged)
 		if !passing || attempt == uploadAttempts || !wait(ctx, time.Duration(attempt)*readBackoff) {
-			return b.s3.wrap(verb, key, err)
+			return b.s3.wrap("uploading", key, err)
 		}
 	}
 }

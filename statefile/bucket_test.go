@@ -3,6 +3,7 @@ package statefile_test
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/partsums"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 )
@@ -194,4 +196,26 @@ func TestRemovingIsDoneOnceAndMoreOftenIsNoError(t *testing.T) {
 	require.NoError(t, bucket.Remove(t.Context(), "a"))
 	_, err = bucket.Stat(t.Context(), "a")
 	require.ErrorIs(t, err, statefile.ErrNotFound)
+}
+
+// Sums that were computed while the content was written reveal later damage, such as to the spool.
+func TestUpload_RejectsContentThatDiffersFromItsSums(t *testing.T) {
+	server := startS3(t)
+	box := startMiddlebox(t, server)
+	bucket := openBucket(t, server, through(box))
+	data := randomBytes(26 << 20)
+	sums, err := partsums.Of(section(data), 5<<20)
+	require.NoError(t, err)
+	data[22<<20]++
+	_, err = bucket.Upload(t.Context(), "a", sums.Attach(bytes.NewReader(data)), nil)
+	require.Error(t, err)
+	require.Equal(t, 1, box.count(http.MethodDelete), "the upload is aborted")
+	_, err = bucket.Stat(t.Context(), "a")
+	require.ErrorIs(t, err, statefile.ErrNotFound)
+
+	data[22<<20]--
+	stat, err := bucket.Upload(t.Context(), "a", sums.Attach(bytes.NewReader(data)), nil)
+	require.NoError(t, err)
+	require.Equal(t, fmt.Sprintf("%x", sha256.Sum256(data)), stat.Metadata["sha256"])
+	require.Equal(t, data, fetch(t, bucket, "a"))
 }

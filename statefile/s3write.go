@@ -3,18 +3,15 @@ package statefile
 import (
 	"bytes"
 	"context"
-	"crypto/md5"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptrace"
 	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
+
+	"ichor.maesh.dev/internal/partsums"
 )
 
 // The spellings of If-Match that a server has accepted. Some Ceph RGW releases need the bare one.
@@ -68,10 +65,7 @@ func (s *s3Store) Put(ctx context.Context, key string, data []byte, cond If) (st
 }
 
 func (s *s3Store) put(ctx context.Context, key string, data []byte, cond If, form int32) (etag string, err error) {
-	sums, err := checksumsOf(bytes.NewReader(data))
-	if err != nil {
-		return "", err
-	}
+	sums := partsums.OfBytes(data)
 	// The client would drop the condition from a multipart upload, and some servers store chunk
 	// signatures as content.
 	opts := minio.PutObjectOptions{ContentType: "application/json", DisableMultipart: true, DisableContentSha256: true}
@@ -85,20 +79,9 @@ func (s *s3Store) put(ctx context.Context, key string, data []byte, cond If, for
 		}
 	}
 	err = retryThrottled(ctx, func(ctx context.Context) error {
-		info, err := s.core.PutObject(ctx, s.bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)), sums.md5, sums.sha256, opts)
+		info, err := s.core.PutObject(ctx, s.bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)), sums.MD5, sums.SHA256, opts)
 		etag = info.ETag
 		return err
 	})
 	return etag, err
-}
-
-// checksums of a request body, encoded for its headers. Buckets with Object Lock require the MD5.
-type checksums struct{ md5, sha256 string }
-
-func checksumsOf(content io.Reader) (checksums, error) {
-	weak, strong := md5.New(), sha256.New()
-	if _, err := io.Copy(io.MultiWriter(weak, strong), content); err != nil {
-		return checksums{}, fmt.Errorf("reading the data to upload: %w", err)
-	}
-	return checksums{base64.StdEncoding.EncodeToString(weak.Sum(nil)), hex.EncodeToString(strong.Sum(nil))}, nil
 }
