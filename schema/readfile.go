@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+
+	"go.yaml.in/yaml/v4"
 )
 
 // maxReaders is how many files are read at once at most, and readAhead how many may wait until those before them were
@@ -164,8 +166,8 @@ func (r *fileReader) document(doc document, data []byte) documentRead {
 	}
 	r.budget.nextDocument()
 	object := newObject(read.id.kind)
-	d := &decoder{file: doc.at.File, layouts: r.layouts, budget: r.budget, base: doc.at, fields: map[string]Position{},
-		texts: map[string]Text{}, lines: doc.lines,
+	d := &decoder{file: doc.at.File, layouts: r.layouts, budget: r.budget, base: doc.at,
+		fields: make(map[string]Position, min(countFields(doc.root), maxExpectedFields)), texts: map[string]Text{}, lines: doc.lines,
 		root: reflect.TypeOf(object).Elem()}
 	if operation, ok := object.(*TalosOperation); ok {
 		operation.Raw = data
@@ -186,6 +188,21 @@ func (r *fileReader) document(doc document, data []byte) documentRead {
 	read.refs, read.problems, read.dropped, read.lost = d.refs, d.problems, d.dropped, d.lost
 	read.values = MaxValues - r.budget.document
 	return read
+}
+
+// maxExpectedFields limits what is allocated for a document before it is decoded.
+const maxExpectedFields = 128
+
+// countFields returns the number of values below a node, without following aliases.
+func countFields(n *yaml.Node) int {
+	count := len(n.Content)
+	if n.Kind == yaml.MappingNode {
+		count /= 2
+	}
+	for _, child := range n.Content {
+		count += countFields(child)
+	}
+	return count
 }
 
 // newObject makes an empty object of a kind.

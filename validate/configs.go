@@ -104,7 +104,10 @@ type renderTry struct {
 // errUnread marks the failure to read a file, which the rule file-exists reports.
 var errUnread = errors.New("unread")
 
-// renderAll checks the machines of one cluster after those of another, on all processors.
+// maxRenderBatch is the most machines that one processor takes at a time.
+const maxRenderBatch = 128
+
+// renderAll checks every machine, on all processors.
 func (c *configs) renderAll() {
 	byName := map[string]*clusterConfigs{}
 	for _, cluster := range c.fleet.Clusters {
@@ -120,27 +123,26 @@ func (c *configs) renderAll() {
 			cluster.left++
 		}
 	}
-	type task struct {
-		cluster *clusterConfigs
-		machine int
+	// Machines that are alike wait for one rendering, so processors should work on different clusters.
+	// A fleet with few machines gets smaller batches, in case each needs its own rendering.
+	size := min(max(len(c.fleet.Machines)/(4*runtime.GOMAXPROCS(0)), 1), maxRenderBatch)
+	type batch struct {
+		cluster  *clusterConfigs
+		machines []int
 	}
-	var group sync.WaitGroup
-	next := make(chan task)
-	for range runtime.GOMAXPROCS(0) {
-		group.Go(func() {
-			for t := range next {
-				c.tries[t.machine] = c.try(t.cluster, c.fleet.Machines[t.machine])
-				t.cluster.done()
-			}
-		})
-	}
+	var batches []batch
 	for _, cluster := range c.clusters {
-		for _, n := range of[cluster] {
-			next <- task{cluster, n}
+		for machines := range slices.Chunk(of[cluster], size) {
+			batches = append(batches, batch{cluster, machines})
 		}
 	}
-	close(next)
-	group.Wait()
+	onAllCores(len(batches), func(n int) {
+		b := batches[n]
+		for _, machine := range b.machines {
+			c.tries[machine] = c.try(b.cluster, c.fleet.Machines[machine])
+			b.cluster.done()
+		}
+	})
 }
 
 func (c *configs) try(cluster *clusterConfigs, machine *schema.TalosMachine) renderTry {

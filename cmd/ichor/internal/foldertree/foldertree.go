@@ -7,7 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
+	"syscall"
 )
 
 // keptFolders is how many folders are kept open at most: a walk is in a few at a time, one for each goroutine that reads.
@@ -45,9 +49,10 @@ func filesOf(root *os.Root) tree { return root.FS().(tree) }
 
 // Open implements fs.FS.
 func (t *Tree) Open(name string) (fs.File, error) {
-	if folder := path.Dir(name); folder != "." && fs.ValidPath(name) {
+	if folder := path.Dir(name); folder != "." && fs.ValidPath(name) && !strings.Contains(name, `\`) {
 		if in := t.folder(folder); in != nil {
-			if file, err := filesOf(in).Open(path.Base(name)); err == nil {
+			// Without O_NONBLOCK, os makes four more system calls to set and clear it.
+			if file, err := in.OpenFile(path.Base(name), os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil {
 				return file, nil
 			}
 			// A link may lead out of the folder and still not out of the tree, another goroutine may have closed the folder, or there
@@ -55,6 +60,26 @@ func (t *Tree) Open(name string) (fs.File, error) {
 		}
 	}
 	return t.tree.Open(name)
+}
+
+// ReadDir implements fs.ReadDirFS. A directory that was opened in a root stats every entry that it
+// lists, so ReadDir opens it by path, and checks that it is the one in the root.
+func (t *Tree) ReadDir(name string) ([]fs.DirEntry, error) {
+	inside, err := t.Stat(name)
+	if err != nil || !inside.IsDir() {
+		return t.tree.ReadDir(name)
+	}
+	dir, err := os.Open(filepath.Join(t.root.Name(), name))
+	if err != nil {
+		return t.tree.ReadDir(name)
+	}
+	defer func() { _ = dir.Close() }()
+	if opened, err := dir.Stat(); err != nil || !os.SameFile(inside, opened) {
+		return t.tree.ReadDir(name)
+	}
+	entries, err := dir.ReadDir(-1)
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries, err
 }
 
 // folder gives a folder that is kept open; nil when it can't be opened.

@@ -80,3 +80,21 @@ func TestALinkIsFollowedInsideOfTheTreeAndNotOutOfIt(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	require.Contains(t, err.Error(), "a/0/b/none", "an error names the whole path")
 }
+
+func TestReadDir_StaysInsideTheTree(t *testing.T) {
+	tree, dir := newTree(t)
+	if err := os.Symlink("..", filepath.Join(dir, "up")); err != nil {
+		t.Skip("this system makes no links: ", err)
+	}
+	for _, name := range []string{"up", "..", "top", "none"} {
+		_, err := tree.ReadDir(name)
+		require.Error(t, err, name)
+	}
+	// Another directory takes the path of the open tree.
+	require.NoError(t, os.Rename(dir, dir+".moved"))
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "a", "0", "other"), 0o700))
+	entries, err := tree.ReadDir("a/0")
+	require.NoError(t, err)
+	require.Len(t, entries, 1)
+	require.Equal(t, "b", entries[0].Name())
+}
