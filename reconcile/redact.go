@@ -30,12 +30,12 @@ func (r redactingStore) Swap(ctx context.Context, change func(*statefile.State) 
 	}, events...)
 }
 
-// redactMessages removes secrets from the fields that only people read and that can quote a node.
-// Fields that later decisions depend on, such as hostnames, stay unchanged.
+// redactMessages removes secrets from the state's free text. Identifiers that later decisions
+// compare, such as hostnames and volume IDs, stay unchanged; state_fields_test.go lists them.
 func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
-	redact := func(texts ...*string) {
-		for _, text := range texts {
-			*text = scrubber.String(*text)
+	redact := func(fields ...*string) {
+		for _, field := range fields {
+			*field = scrubber.String(*field)
 		}
 	}
 	redactDrain := func(e *statefile.Evacuation) {
@@ -43,12 +43,21 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 			redact(&e.Undrained, &e.Skipped)
 		}
 	}
-	redact(&s.Ready.Message)
+	redact(&s.Ready.Message, &s.Revision.Problem)
+	if r := s.Revision.Refused; r != nil {
+		r.Findings = slices.Clone(r.Findings) // Other workers may share the list.
+		for n := range r.Findings {
+			redact(&r.Findings[n])
+		}
+	}
 	for _, m := range s.Machines {
 		redact(&m.Ready.Message)
 		for n := range m.Conditions {
 			redact(&m.Conditions[n].Message)
 		}
+	}
+	if s.Intent != nil {
+		redact(&s.Intent.Message)
 	}
 	if s.Lock != nil {
 		redact(&s.Lock.Reason)
@@ -60,12 +69,15 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	if u := s.Upgrade; u != nil && u.Node != nil {
 		redact(&u.Node.Stopped)
 		redactDrain(u.Node.Evacuation)
-	} else if u != nil && u.Component != nil {
+	}
+	if u := s.Upgrade; u != nil && u.Component != nil {
 		redact(&u.Component.Stopped)
 	}
+	if s.Manifests != nil {
+		redact(&s.Manifests.Unsynced)
+	}
 	if s.Rotation != nil {
-		redact(&s.Rotation.OlderPods)
-		redact(&s.Rotation.Failure)
+		redact(&s.Rotation.OlderPods, &s.Rotation.Failure)
 	}
 	if s.Rollback != nil {
 		redact(&s.Rollback.Cause)
@@ -81,5 +93,20 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	for _, op := range s.Operations {
 		redact(&op.Message, &op.FailureReason, &op.Answer)
 		redactDrain(op.Evacuation)
+		if op.Shutdown != nil {
+			redact(&op.Shutdown.Note)
+		}
+	}
+	for _, b := range s.Backups {
+		redact(&b.Ready.Message, &b.LastError, &b.PruneProblem, &b.DrillProblem)
+		if b.Attempt != nil {
+			redact(&b.Attempt.Problem)
+		}
+		if b.Request != nil {
+			redact(&b.Request.Outcome)
+		}
+		if b.Drill != nil {
+			redact(&b.Drill.Problem)
+		}
 	}
 }

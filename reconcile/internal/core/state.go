@@ -2,6 +2,7 @@ package core
 
 import (
 	"errors"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -9,30 +10,25 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// CloneState copies a state deeply enough for a decision to change it.
+// CloneState returns a deep copy of a state. Only the audit head, which belongs to package
+// statefile, is shared.
 func CloneState(s *statefile.State) *statefile.State {
 	c := *s
-	c.Machines = make(map[string]*statefile.MachineState, len(s.Machines))
-	for name, m := range s.Machines {
-		copied := *m
-		copied.Conditions = slices.Clone(m.Conditions)
-		c.Machines[name] = &copied
+	c.Cluster.CAs, c.Authorities = maps.Clone(s.Cluster.CAs), maps.Clone(s.Authorities)
+	if c.Machines = cloneMap(s.Machines, cloneMachine); c.Machines == nil {
+		c.Machines = map[string]*statefile.MachineState{}
 	}
-	if s.Joins != nil {
-		c.Joins = make(map[string]*statefile.JoinState, len(s.Joins))
-		for key, j := range s.Joins {
-			copied := *j
-			c.Joins[key] = &copied
-		}
-	}
+	c.Joins = cloneMap(s.Joins, clonePointer)
+	c.Backups = cloneMap(s.Backups, cloneBackup)
 	c.Bootstrap = clonePointer(s.Bootstrap)
 	c.Manifests = clonePointer(s.Manifests)
 	c.LastRestore = clonePointer(s.LastRestore)
-	c.Intent = clonePointer(s.Intent)
+	if c.Intent = clonePointer(s.Intent); c.Intent != nil {
+		c.Intent.Facts = maps.Clone(s.Intent.Facts)
+	}
 	c.Lock = clonePointer(s.Lock)
 	c.Rollback = clonePointer(s.Rollback)
-	c.Rollout = clonePointer(s.Rollout)
-	if c.Rollout != nil {
+	if c.Rollout = clonePointer(s.Rollout); c.Rollout != nil {
 		c.Rollout.Evacuation = clonePointer(s.Rollout.Evacuation)
 	}
 	if c.Upgrade = clonePointer(s.Upgrade); c.Upgrade != nil {
@@ -47,8 +43,42 @@ func CloneState(s *statefile.State) *statefile.State {
 	c.Cordons = slices.Clone(s.Cordons)
 	c.GateWaits, c.Evictions = cloneGateWaits(s.GateWaits), slices.Clone(s.Evictions)
 	c.Operations = cloneOperations(s.Operations)
-	c.Revision.Refused = clonePointer(s.Revision.Refused)
+	c.Revision.NotYet = slices.Clone(s.Revision.NotYet)
+	if c.Revision.Refused = clonePointer(s.Revision.Refused); c.Revision.Refused != nil {
+		c.Revision.Refused.Findings = slices.Clone(s.Revision.Refused.Findings)
+	}
 	return &c
+}
+
+func cloneMachine(m *statefile.MachineState) *statefile.MachineState {
+	c := *m
+	c.Conditions, c.FailedVolumes, c.Deferred = slices.Clone(m.Conditions), slices.Clone(m.FailedVolumes), slices.Clone(m.Deferred)
+	c.Unhealthy, c.Upgrade, c.DefaultEntry = clonePointer(m.Unhealthy), clonePointer(m.Upgrade), clonePointer(m.DefaultEntry)
+	c.HeldImages = maps.Clone(m.HeldImages)
+	if c.Node = clonePointer(m.Node); c.Node != nil {
+		c.Node.Owned = slices.Clone(m.Node.Owned)
+	}
+	return &c
+}
+
+func cloneBackup(b *statefile.BackupState) *statefile.BackupState {
+	c := *b
+	c.Request, c.Snapshots = clonePointer(b.Request), slices.Clone(b.Snapshots)
+	if c.Attempt = clonePointer(b.Attempt); c.Attempt != nil {
+		c.Attempt.Snapshot = clonePointer(b.Attempt.Snapshot)
+	}
+	if c.Drill = clonePointer(b.Drill); c.Drill != nil {
+		c.Drill.Resources = maps.Clone(b.Drill.Resources)
+	}
+	return &c
+}
+
+func cloneMap[T any](m map[string]T, clone func(T) T) map[string]T {
+	c := maps.Clone(m)
+	for key, value := range m {
+		c[key] = clone(value)
+	}
+	return c
 }
 
 func clonePointer[T any](p *T) *T {

@@ -1,0 +1,174 @@
+package reconcile
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// unredacted lists, by type, the state's strings that redactMessages must leave alone: names, IDs,
+// digests, enumerations and signed data. None quotes a node or a server, and redacting one could
+// change a decision or break a printed command.
+var unredacted = map[string]string{
+	"AuditHead":        "Hash",
+	"Authority":        "SHA256",
+	"BackupAttempt":    "Destination Request Reason",
+	"BackupDrill":      "Snapshot",
+	"BackupRequest":    "Digest",
+	"BackupSnapshot":   "Name Drill",
+	"BackupState":      "Destination LastReason LastDuration Drilling",
+	"BootEntry":        "Version Schematic",
+	"BootstrapRecord":  "Machine UUID",
+	"CARotation":       "Authority From To Operation Phase Proved Machine Kubelet",
+	"ClusterIdentity":  "Name ID BundleFingerprint CAs",
+	"ClusterShutdown":  "Leader",
+	"ComponentUpgrade": "Machine Component From To SchedulerFrom SchedulerTo",
+	"Condition":        "Type Reason",
+	"DeferredChange":   "Field InEffect While",
+	"Evacuation":       "Node NodeUID Owner",
+	"GateStatus":       "Name",
+	"GateWait":         "Machine Owner",
+	"Intent":           "Nonce Action Machine UUID BootID Carrier Member Digest Operation Facts Outcome",
+	"JoinState":        "Machine Step BootID",
+	"LeftCordon":       "Machine",
+	"Lock":             "Holder",
+	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +
+		"TakenFrom PersistentDigest StagedDigest FailedVolumes PreviousAddress InstalledOn HeldImages",
+	"ManifestSync": "Acknowledged",
+	"NodeMetadata": "Owned",
+	"NodeUpgrade":  "Machine Image Version Schematic Pulled Operation Phase BootID DrainSettings Reason",
+	"OperationState": "Name Digest Kind Action Target Snapshot Source File Data Signature Signer Phase Step Refusal OnceNonce BootID " +
+		"Member Undo WayOut",
+	"OperationStep":   "Name",
+	"PendingEvent":    "Nonce",
+	"RefusedRevision": "Commit",
+	"ReplicaEviction": "Machine Namespace Node UID",
+	"RestoreRecord":   "Snapshot Target Backup Pinned",
+	"RevisionState":   "Observed Applied Verified NotYet",
+	"Rollback":        "Machine Digest To",
+	"RolloutState":    "Machine Digest Phase From Failing Passed DrainSettings BootID",
+	"ShutdownMachine": "Name BootID",
+	"SnapshotCAs":     "Talos Kubernetes",
+	"State":           "AgentOn Origin OperationsFrom",
+	"StoredSnapshot":  "Name SHA256 Member TalosVersion KubernetesVersion",
+	"Unhealthy":       "Instance",
+	"Upgrade":         "Stage Reason Snapshot",
+	"UpgradeRequest":  "From",
+	"Writer":          "ID",
+}
+
+const fieldSecret = "a-secret-in-every-string"
+
+// filledState returns a state in which every pointer is set, every slice and map has one element,
+// and every string is the secret.
+func filledState(t *testing.T) *statefile.State {
+	var fill func(reflect.Value)
+	fill = func(v reflect.Value) {
+		switch v.Kind() {
+		case reflect.String:
+			v.SetString(fieldSecret)
+		case reflect.Pointer:
+			v.Set(reflect.New(v.Type().Elem()))
+			fill(v.Elem())
+		case reflect.Slice:
+			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+			fill(v.Index(0))
+		case reflect.Map:
+			element := reflect.New(v.Type().Elem()).Elem()
+			fill(element)
+			v.Set(reflect.MakeMap(v.Type()))
+			v.SetMapIndex(reflect.Zero(v.Type().Key()), element)
+		case reflect.Struct:
+			for n := 0; n < v.NumField() && v.Type() != reflect.TypeFor[time.Time](); n++ {
+				fill(v.Field(n))
+			}
+		case reflect.Interface, reflect.Array, reflect.Func, reflect.Chan:
+			t.Fatalf("extend filledState and walkFields to %s", v.Type())
+		}
+	}
+	s := &statefile.State{}
+	fill(reflect.ValueOf(s).Elem())
+	return s
+}
+
+// walkFields visits every value below v, with the "Type.Field" that holds it.
+func walkFields(v reflect.Value, field string, visit func(field string, v reflect.Value)) {
+	visit(field, v)
+	switch v.Kind() {
+	case reflect.Pointer:
+		walkFields(v.Elem(), field, visit)
+	case reflect.Slice, reflect.Map:
+		for _, element := range v.Seq2() {
+			walkFields(element, field, visit)
+		}
+	case reflect.Struct:
+		for n := 0; n < v.NumField() && v.Type() != reflect.TypeFor[time.Time](); n++ {
+			walkFields(v.Field(n), v.Type().Name()+"."+v.Type().Field(n).Name, visit)
+		}
+	}
+}
+
+// sharedFields returns the pointers, slices and maps that two states have in common.
+func sharedFields(a, b *statefile.State) (fields []string) {
+	seen := map[uintptr]bool{}
+	for _, s := range []*statefile.State{a, b} {
+		walkFields(reflect.ValueOf(*s), "", func(field string, v reflect.Value) {
+			if k := v.Kind(); k != reflect.Pointer && k != reflect.Slice && k != reflect.Map {
+				return
+			}
+			if s == a {
+				seen[v.Pointer()] = true
+			} else if seen[v.Pointer()] {
+				fields = append(fields, field)
+			}
+		})
+	}
+	return fields
+}
+
+func TestCloneState_CopiesEveryField(t *testing.T) {
+	s := filledState(t)
+	clone := core.CloneState(s)
+	require.Equal(t, s, clone)
+	audit := []string{"AuditHead.Pending", "PendingEvent.Content"}
+	require.Equal(t, audit, sharedFields(s, clone), "copy the new field in core.CloneState")
+
+	clone.Operations[0].Shutdown.Machines = s.Operations[0].Shutdown.Machines
+	require.Contains(t, sharedFields(s, clone), "ClusterShutdown.Machines", "the test must notice a shallow copy")
+}
+
+// fieldsWithSecret returns the fields that contain the secret anywhere in the state.
+func fieldsWithSecret(s *statefile.State) []string {
+	fields := map[string]bool{}
+	walkFields(reflect.ValueOf(s), "", func(field string, v reflect.Value) {
+		if v.Kind() == reflect.String && strings.Contains(v.String(), fieldSecret) {
+			fields[field] = true
+		}
+	})
+	return slices.Collect(maps.Keys(fields))
+}
+
+func TestRedactMessages_ClassifiesEveryString(t *testing.T) {
+	var want []string
+	for typ, fields := range unredacted {
+		for field := range strings.FieldsSeq(fields) {
+			want = append(want, typ+"."+field)
+		}
+	}
+	s, scrubber := filledState(t), scrub.New()
+	scrubber.Add(fieldSecret)
+	redactMessages(s, scrubber)
+	require.ElementsMatch(t, want, fieldsWithSecret(s), "redact the new field in redactMessages, or list it in unredacted")
+
+	s.Cordons[0].Skipped = fieldSecret
+	require.Contains(t, fieldsWithSecret(s), "Evacuation.Skipped", "the test must notice a field that is missed in one place")
+}
