@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -81,6 +82,9 @@ func withOperation(op statefile.OperationState) func(*statefile.State) {
 	return func(s *statefile.State) {
 		op.AcceptedAt = time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 		s.Operations = append(s.Operations, &op)
+		if op.Phase == statefile.OperationRunning {
+			s.Lock = &statefile.Lock{Holder: core.OperationLock(op.Digest), Reason: op.Name}
+		}
 	}
 }
 
@@ -137,7 +141,7 @@ func plans() []planned {
 			with(withOperation(statefile.OperationState{Name: "20261129-reboot-cp-2", Phase: "Running", Step: "reboot"})),
 		planned{story: "a shutdown rests, and another operation waits for its turn", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.
 			with(withOperation(statefile.OperationState{Name: "20261129-shutdown-w-2", Phase: "ShutDown"})).
-			with(withOperation(statefile.OperationState{Name: "20261129-reboot-cp-2", Phase: "Pending"})),
+			with(withOperation(statefile.OperationState{Name: "20261129-reboot-cp-2", Kind: "node", Action: "reboot", Phase: "Pending"})),
 		planned{story: "the machine is being removed by a paused operation", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.
 			with(withOperation(at("Paused", 1))),
 		planned{story: "the machine was removed", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.

@@ -36,7 +36,7 @@ type drive struct {
 }
 
 func newDrive(m *scripted, count int) *drive {
-	return &drive{model: m, cluster: m.cluster(count), wanted: "config-1", state: &statefile.State{SchemaVersion: 1,
+	return &drive{model: m, cluster: m.cluster(count), wanted: "config-1", state: &statefile.State{SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod"},
 		Writer: statefile.Writer{ID: "agent-1", Epoch: 1, Since: m.now}}}
 }
 

@@ -23,7 +23,8 @@ func TestAnOperationThatWaitsWritesNothing(t *testing.T) {
 		"for one that is paused": {func(d *drive) {
 			d.operations.s.doOperation("file", []string{"first", "reboot", "w-2"}, map[string]string{"by": "alice"})
 			d.operations.s.forge("first", map[string]string{"phase": string(statefile.OperationPaused)})
-			d.state.Lock = nil
+			first := operationNamed(d.state, "first")
+			first.Kind, first.Action, d.state.Lock = "node", schema.ActionReboot, nil
 		}, "'ichor run-op cancel first"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -253,7 +253,7 @@ spec:
 `)}
 		}, nil, []string{"says no reason"}},
 		{"another operation is paused", node("reboot", "cp-1"), nil, &statefile.State{Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true}},
-			Operations: []*statefile.OperationState{{Name: "before", Phase: statefile.OperationPaused, FailureReason: "it did not come back"}}},
+			Operations: []*statefile.OperationState{{Name: "before", Kind: "node", Action: "reboot", Phase: statefile.OperationPaused, FailureReason: "it did not come back"}}},
 			[]string{"operation before is paused (it did not come back)"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -281,22 +281,7 @@ func TestShutdown_AgentKilled(t *testing.T) {
 					}
 					first := s.hosts[0].process
 					killAtEffect(first, n)
-					name := s.signClusterShutdown(s.cluster)
-					for op := s.awaitRest(name); op.Phase == statefile.OperationPaused; op = s.awaitRest(name) {
-						// Only a lost snapshot, or a call that was recorded and never sent, needs the operator.
-						require.Regexp(s.t, "is still running|the agent stopped before", op.FailureReason)
-						for _, m := range op.Shutdown.Machines {
-							if m.Sent {
-								s.locked(s.machine(m.Name).PowerOff)
-							}
-						}
-						s.control(s.cluster, op, true, "")
-						s.awaitOperation(fmt.Sprint("op-", s.operationsMade), statefile.OperationCompleted)
-					}
-					time.Sleep(time.Minute)
-					require.Empty(s.t, s.powered())
-					s.powerUpAll()
-					s.awaitOperation(name, statefile.OperationCompleted)
+					s.powerCycleCluster(s.signClusterShutdown(s.cluster))
 					s.awaitReady()
 					require.GreaterOrEqual(s.t, len(s.calls("shutdown")), controlPlanes)
 					first.mu.Lock()
@@ -307,6 +292,26 @@ func TestShutdown_AgentKilled(t *testing.T) {
 			})
 		}
 	}
+}
+
+// powerCycleCluster sees a shutdown through despite an agent crash, and powers the cluster on again.
+func (s *scenario) powerCycleCluster(name string) {
+	s.t.Helper()
+	for op := s.awaitRest(name); op.Phase == statefile.OperationPaused; op = s.awaitRest(name) {
+		// Only a lost snapshot, or a call that was recorded and never sent, needs the operator.
+		require.Regexp(s.t, "is still running|the agent stopped before", op.FailureReason)
+		for _, m := range op.Shutdown.Machines {
+			if m.Sent {
+				s.locked(s.machine(m.Name).PowerOff)
+			}
+		}
+		s.control(s.cluster, op, true, "")
+		s.awaitOperation(fmt.Sprint("op-", s.operationsMade), statefile.OperationCompleted)
+	}
+	time.Sleep(time.Minute)
+	require.Empty(s.t, s.powered())
+	s.powerUpAll()
+	s.awaitOperation(name, statefile.OperationCompleted)
 }
 
 // awaitRest waits until an operation is shut down or paused.

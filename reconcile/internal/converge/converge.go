@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -77,21 +78,19 @@ func NextAction(d *steps.Decision) {
 		var says map[string]core.Verdict
 		action, says = joins(d.In, d.Next, d.Etcd, d.Wanted, d.Eligible)
 		d.Report(says)
-		lockedOut := action != nil && d.Next.Lock != nil && d.Next.Lock.Holder != action.Lock
-		if lockedOut {
+		if activity.Check(d.Next, activity.Queues, activity.Join, nil).Why != "" {
 			action = nil
 		}
 	}
 	var upgrading upgrade.Result
-	rotating := d.Next.Rotation != nil
-	if action == nil && !rotating {
+	if action == nil && !activity.Held(d.Next, activity.Upgrade) {
 		upgrading = upgrade.Next(d)
 		if action = upgrading.Action; upgrading.None() {
 			upgrade.SnapshotForEtcdImage(d)
 			d.Manifests = upgrade.SyncManifests(d)
 		}
 	}
-	if l := d.Next.Lock; !rotating && (action == nil || d.Next.Rollout != nil) && (!upgrading.Active || l != nil && l.Holder == core.LockRollout) {
+	if l := d.Next.Lock; !activity.Held(d.Next, activity.Rollout) && (action == nil || d.Next.Rollout != nil) && (!upgrading.Active || l != nil && l.Holder == core.LockRollout) {
 		roll, says := rollout(d)
 		d.Report(says)
 		if action == nil {

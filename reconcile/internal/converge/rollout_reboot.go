@@ -15,7 +15,7 @@ const (
 	PhaseDrain    = "drain"
 	PhaseReboot   = "reboot"
 	phaseUncordon = "lift"
-	PhaseLater    = "reboot-later" // The drain failed and is retried after a delay.
+	PhaseLater    = core.PhaseLater // The drain failed and is retried after a delay.
 )
 
 // rebooting reports whether a rollout has reached the reboot of its machine.

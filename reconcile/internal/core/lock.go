@@ -14,6 +14,14 @@ const (
 	LockUpgrade   = "upgrade"
 )
 
+// The phases of a rollout that affect other work. Package converge describes all of them.
+const (
+	PhaseTry   = "try"
+	PhaseTried = "tried"
+	PhaseAgain = "again"
+	PhaseLater = "reboot-later"
+)
+
 // OwnLock reports whether the lock belongs to one of the agent's procedures.
 func OwnLock(l *statefile.Lock) bool {
 	return slices.Contains([]string{LockRollout, LockJoins, LockBootstrap, LockUpgrade}, l.Holder) || IsOperationLock(l)
@@ -24,4 +32,14 @@ func ReleaseLock(next *statefile.State, holder string) {
 	if next.Lock != nil && next.Lock.Holder == holder {
 		next.Lock = nil
 	}
+}
+
+// LockOwner returns the operation that holds the cluster lock, or nil.
+func LockOwner(s *statefile.State) *statefile.OperationState {
+	for _, op := range s.Operations {
+		if s.Lock != nil && !op.AcceptedAt.IsZero() && OperationLock(op.Digest) == s.Lock.Holder {
+			return op
+		}
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -113,7 +114,7 @@ func RecordOfFile(s *statefile.State, f Submitted) *statefile.OperationState {
 	return nil
 }
 
-// cloneOperations copies the records deeply enough for a decision to change them.
+// cloneOperations returns a deep copy of the records.
 func cloneOperations(list []*statefile.OperationState) []*statefile.OperationState {
 	if list == nil {
 		return nil
@@ -124,12 +125,7 @@ func cloneOperations(list []*statefile.OperationState) []*statefile.OperationSta
 		one.Evacuation = clonePointer(op.Evacuation)
 		one.Shutdown = cloneShutdown(op.Shutdown)
 		one.Steps = append([]statefile.OperationStep(nil), op.Steps...)
-		if op.Sent != nil {
-			one.Sent = make(map[string]int, len(op.Sent))
-			for call, times := range op.Sent {
-				one.Sent[call] = times
-			}
-		}
+		one.Sent = maps.Clone(op.Sent)
 		copied[n] = &one
 	}
 	return copied
@@ -170,4 +166,14 @@ func OperationOf(s *statefile.State, digest string) *statefile.OperationState {
 		return nil
 	}
 	return s.Operations[n]
+}
+
+// OperationArgs returns the arguments that identify an operation to run-op resume and cancel.
+func OperationArgs(cluster string, op *statefile.OperationState) string {
+	return fmt.Sprintf("%s --cluster %s --digest %s", op.Name, cluster, op.Digest)
+}
+
+// ResumeCommand returns the command that resumes a paused operation.
+func ResumeCommand(cluster string, op *statefile.OperationState) string {
+	return fmt.Sprintf("ichor run-op resume %s --pause %d", OperationArgs(cluster, op), op.Pause)
 }

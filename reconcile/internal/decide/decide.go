@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
@@ -48,27 +49,20 @@ func decide(d *steps.Decision) {
 	if !converge.SettleOrigin(d) {
 		return
 	}
-	if op := core.Restoring(d.Next); op != nil {
-		ops.RunRestore(d, op)
-		return
-	}
-	if op := core.ShuttingDown(d.Next); op != nil {
-		ops.RunClusterShutdown(d, op)
+	if op := activity.Exclusive(d.Next); op != nil {
+		ops.RunExclusive(d, op)
 		return
 	}
 	first := converge.EnrollMachines(d)
-	if r := d.Next.Rollout; r != nil && r.Stopped == "" && (r.Phase == converge.PhaseTry || r.Phase == converge.PhaseTried) {
-		first = nil // A tried config reverts unless it is confirmed soon.
-	}
 	act := ops.Run(d)
-	if d.Next.Rotation != nil {
+	if c := activity.Check(d.Next, activity.Holds, activity.FirstConfig, nil); c.Why != "" {
 		for _, held := range first {
-			d.Verdicts[held.Machine] = core.Verdictf("Waiting", "%s is configured after the CA rotation", held.Machine)
+			d.Verdicts[held.Machine] = core.Verdictf("Waiting", "%s is configured after %s", held.Machine, c.Activity)
 		}
 		first = nil
 	}
 	switch {
-	case len(first) > 0:
+	case len(first) > 0 && activity.Check(d.Next, activity.Queues, activity.FirstConfig, nil).Why == "":
 		d.Plan.Actions = first
 		d.Plan.Busy = true
 		return
@@ -89,7 +83,7 @@ func decide(d *steps.Decision) {
 // foreignLock blocks all actions while a manual restore or a newer version holds the cluster lock.
 func foreignLock(d *steps.Decision) bool {
 	l := d.Next.Lock
-	if l == nil || core.OwnLock(l) && (!core.IsOperationLock(l) || ops.LockOwner(d, l) != nil) {
+	if l == nil || core.OwnLock(l) && (!core.IsOperationLock(l) || core.LockOwner(d.Next) != nil) {
 		return false
 	}
 	d.Cluster = core.Verdictf("Locked", "the cluster lock is held by %s since %s (%s); no changes are made", l.Holder,

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -83,15 +84,11 @@ func (s Situation) checkRotatingMachines() string {
 }
 
 func (s Situation) checkIdle() string {
-	switch u, r := s.Next.Upgrade, s.Next.Rollout; {
-	case s.Next.Rotation != nil:
-		return ""
-	case len(s.Wanted) == 0 || s.Next.Bootstrap == nil || s.Next.Bootstrap.Done.IsZero():
+	if s.Next.Rotation == nil && (len(s.Wanted) == 0 || s.Next.Bootstrap == nil || s.Next.Bootstrap.Done.IsZero()) {
 		return "etcd is not bootstrapped yet"
-	case u != nil && (u.Reason != "" || u.Node != nil || u.Component != nil):
-		return "an upgrade is in progress; resume this operation once it has finished, or revert it"
-	case r != nil:
-		return fmt.Sprintf("a config change on %s has not finished; correct or revert the commit, then resume this operation", r.Machine)
+	}
+	if c := activity.Check(s.Next, activity.Stops, activity.Of(s.Spec.Kind, ""), s.Op); c.Why != "" {
+		return c.Why + ", then resume this operation"
 	}
 	return ""
 }

@@ -73,8 +73,6 @@ func (d *description) rotationBlockers(signed talos.Rotation) {
 		d.block("the machines already use the new CA; %s", finishHint(d.cluster))
 	case current != signed.From:
 		d.block("the machines use the %s CA %.12s, and the secrets bundle in Git has %.12s", signed.Authority.Title(), current, signed.From)
-	case d.state.Upgrade != nil && d.state.Upgrade.Reason != "":
-		d.block("an upgrade is in progress; wait until it has finished, or revert it")
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.state.Machines)) {
 		m := d.state.Machines[name]

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -99,7 +97,7 @@ func RotationVerdict(d *steps.Decision) core.Verdict {
 			why, _, _ = strings.Cut(why, safeToPause)
 		}
 		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and %s: %s; to continue, run '%s'",
-			ca, r.Phase, waiting, why, resumeCommand(d.In.Cluster, op))
+			ca, r.Phase, waiting, why, core.ResumeCommand(d.In.Cluster.Name(), op))
 	case op != nil:
 		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Message)
 	}
@@ -115,21 +113,14 @@ func RotationReminder(d *steps.Decision) string {
 	return fmt.Sprintf("the %s CA was rotated: %s", d.In.NextBundle.Rotation.Authority.Title(), finishHint(d.In.Cluster))
 }
 
-// heldByRotation returns why an operation that needs the cluster lock must wait for an unfinished
-// rotation, or "". Operations that can repair what stopped the rotation go ahead.
-func heldByRotation(s *statefile.State, spec schema.OperationSpec) string {
-	repairs := spec.Node != nil && slices.Contains([]string{schema.ActionReboot, schema.ActionRemove, schema.ActionRestartService}, spec.Node.Action)
-	if s.Rotation == nil || repairs || spec.EtcdRestore != nil || spec.CARotation != nil {
-		return ""
+// cancelRotation lets a rotation only go forward once a machine may use the new CA.
+func cancelRotation(s *statefile.State, op *statefile.OperationState) (effect, refusal string) {
+	switch r := s.Rotation; {
+	case r == nil || r.Operation != op.Digest || r.Phase == statefile.RotationDone:
+	case r.Phase != statefile.RotationAccept:
+		refusal = fmt.Sprintf("%s cannot be cancelled in phase %s, because machines already use the new CA; resume it instead", op.Name, r.Phase)
+	case op.Phase == statefile.OperationPaused:
+		effect = fmt.Sprintf("%s (%s) is cancelled, and a config rollout removes the new CA from the machines that accept it", op.Name, about(op))
 	}
-	return fmt.Sprintf("the rotation of the %s CA must finish first", bundles.RotationOf(s.Rotation).Authority.Title())
-}
-
-// cannotCancelRotation returns why an operation's rotation can only go forward, or "".
-func cannotCancelRotation(s *statefile.State, op *statefile.OperationState) string {
-	r := cmp.Or(s.Rotation, &statefile.CARotation{})
-	if r.Operation != op.Digest || r.Phase == statefile.RotationAccept || r.Phase == statefile.RotationDone {
-		return ""
-	}
-	return fmt.Sprintf("%s cannot be cancelled in phase %s, because machines already use the new CA; resume it instead", op.Name, r.Phase)
+	return effect, refusal
 }

@@ -74,8 +74,8 @@ func otherMachines(signed schema.ShutdownOperation, machines map[string]string) 
 	return fmt.Sprintf("the signed machines differ from the cluster's%s; cancel this operation and run 'ichor run-op shutdown' again with --state", detail)
 }
 
-// RunClusterShutdown advances a cluster shutdown. No other reconciliation runs meanwhile.
-func RunClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
+// runClusterShutdown advances a cluster shutdown. No other reconciliation runs meanwhile.
+func runClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
 	if act := Run(d); act != nil {
 		d.Plan.Actions, d.Plan.Busy = append([]core.Action{*act}, d.MoreActs...), true
 	}
@@ -88,13 +88,12 @@ func RunClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
 	d.Report(verdicts)
 }
 
-// shutdownFirst returns a message if op must wait for a cluster shutdown, which does not hold the
-// lock while it rests.
-func shutdownFirst(d *steps.Decision, op *statefile.OperationState) string {
-	if other := core.ShuttingDown(d.Next); other != nil && other != op {
-		return fmt.Sprintf("waiting for the cluster shutdown %s to complete or be cancelled", other.Name)
+// cancelClusterShutdown ends the wait for the machines.
+func cancelClusterShutdown(_ *statefile.State, op *statefile.OperationState) (effect, refusal string) {
+	if op.Phase == statefile.OperationShutDown {
+		effect = op.Name + " stops waiting for the machines to return; rollouts, backups and alerts resume"
 	}
-	return ""
+	return effect, ""
 }
 
 // shutdownStatus returns the verdicts of the cluster and of the machines that are down as planned.

@@ -66,6 +66,9 @@ func describeClusterShutdown(d *description) {
 	d.step("you power the machines on in any order; it completes when they are Ready and etcd is healthy")
 	d.warn("every pod stops, without a drain and regardless of PodDisruptionBudgets and health gates")
 	d.warn("Ichor cannot power machines on")
+	if d.state != nil && d.state.Rotation != nil {
+		d.warn("the CA rotation stays in phase %s; if the cluster returns unhealthy, cancel the shutdown so that the rotation can continue", d.state.Rotation.Phase)
+	}
 	if storage {
 		d.warn("first stop the workloads that use Longhorn or Ceph volumes; 'kubectl get volumeattachments' lists those in use")
 	}

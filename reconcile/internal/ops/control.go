@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -49,33 +50,31 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		}
 		return nil
 	}
-	return mayNotCancel(d.Next, op)
+	if _, why := cancellation(d.Next, op); why != "" {
+		return no(refusedIsRunning, "%s", why)
+	}
+	return nil
 }
 
-// mayNotCancel returns why an unfinished operation cannot be cancelled, or nil.
-func mayNotCancel(state *statefile.State, op *statefile.OperationState) *operation.Refusal {
-	no := func(format string, args ...any) *operation.Refusal {
-		return &operation.Refusal{Reason: refusedIsRunning, Message: fmt.Sprintf(format, args...)}
-	}
-	if op.Marked {
-		if why := mayNotTurn(op); why != "" {
-			return no("%s", why)
+// cancellation describes what cancelling an unfinished operation does, or why it is refused.
+func cancellation(state *statefile.State, op *statefile.OperationState) (effect, refusal string) {
+	if own := procedureOf(op).cancellable; own != nil {
+		if effect, refusal = own(state, op); effect != "" || refusal != "" {
+			return effect, refusal
 		}
-		return nil
 	}
-	if why := cannotCancelRotation(state, op); why != "" {
-		return no("%s", why)
+	switch {
+	case op.Phase == statefile.OperationPending:
+		return fmt.Sprintf("%s (%s) is cancelled before it starts", op.Name, about(op)), ""
+	case op.Phase == statefile.OperationPaused:
+		return fmt.Sprintf("%s (%s) is cancelled at %s; completed steps are not undone", op.Name, about(op), stepOf(op)), ""
+	case atGates(op):
+		return fmt.Sprintf("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op)), ""
+	case op.Phase == statefile.OperationShutDown:
+		return "", fmt.Sprintf("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	}
-	if atGates(op) || op.Phase == statefile.OperationShutDown && op.Shutdown != nil {
-		return nil
-	}
-	switch op.Phase {
-	case statefile.OperationPending, statefile.OperationPaused:
-		return nil
-	case statefile.OperationShutDown:
-		return no("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
-	}
-	return no("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
+	return "", fmt.Sprintf("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'",
+		op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
 }
 
 // Controls reports whether a pause and a cancel of the operation would be accepted now.
@@ -83,41 +82,21 @@ func Controls(state *statefile.State, op *statefile.OperationState) (pausable, c
 	if op.Phase.Over() || IsControl(schema.OperationKind(op.Kind)) {
 		return false, false
 	}
-	return mayNotPause(op) == nil, mayNotCancel(state, op) == nil
-}
-
-// mayNotTurn returns why a restore that has written its marker cannot be cancelled, or "".
-func mayNotTurn(op *statefile.OperationState) string {
-	switch {
-	case op.Cancelling && op.Phase == statefile.OperationPaused:
-		return fmt.Sprintf("%s paused while it was being cancelled; resume it to finish the cancellation", op.Name)
-	case op.Cancelling:
-		return op.Name + " is already being cancelled"
-	case op.Undo == "":
-		return fmt.Sprintf("%s cannot be cancelled now: the control planes are being wiped and etcd has not recovered yet; "+
-			"let it continue, or, if it is paused, resume it or run the recovery command in its status", op.Name)
-	}
-	return ""
+	_, refusal := cancellation(state, op)
+	return mayNotPause(op) == nil, refusal == ""
 }
 
 // controlWaits returns why a resume must wait for the cluster lock, or "".
 func controlWaits(d *steps.Decision, spec schema.OperationSpec) string {
-	if spec.Resume == nil {
+	op := namedOperation(d, spec)
+	if spec.Resume == nil || op == nil || !activity.Disruptive(op) {
 		return ""
 	}
-	if op := namedOperation(d, spec); op != nil && needsLock(d, op) {
-		if l := d.Next.Lock; l != nil && l.Holder == core.OperationLock(op.Digest) {
-			return "" // A restore with a marker keeps the lock while paused.
-		}
-		if why := shutdownFirst(d, op); why != "" {
-			return why
-		}
-		if why := lockTaken(d); why != "" {
-			d.In.QueueOperation(op.Name) // Otherwise a long rollout keeps the lock until the resume expires.
-			return why
-		}
+	why, queued := waitsFor(d.Next, op)
+	if queued {
+		d.In.QueueOperation(op.Name) // Otherwise a long rollout keeps the lock until the resume expires.
 	}
-	return ""
+	return why
 }
 
 // Control executes a pause, resume or cancel.
@@ -154,7 +133,7 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 		return
 	}
 	markAuthorized(d, other)
-	if needsLock(d, other) && !takeLock(d, other) {
+	if activity.Disruptive(other) && !takeLock(d, other) {
 		return
 	}
 	GoesOn(other, operationTime(d))

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -93,40 +94,42 @@ func (d *description) confirmed() {
 	}
 }
 
-// others reports conflicting operations. A shutdown whose machine is off does not conflict.
-// Snapshots are exempt as harmless, and adoptions because a paused operation may need one.
+// others reports the activities that do not admit the operation. It is not queued behind another
+// operation either, because that may change what this plan describes.
 func (d *description) others() {
-	if d.state == nil {
+	if d.state == nil || IsControl(d.spec.Kind) {
 		return
 	}
-	switch d.spec.Kind {
-	case schema.OperationPause, schema.OperationResume, schema.OperationCancel, schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
-		return
-	}
-	if why := heldByRotation(d.state, d.spec); why != "" {
-		d.block("%s", why)
+	work := activity.Work(KindName(d.spec))
+	for _, effect := range []activity.Effect{activity.Holds, activity.Stops, activity.Queues} {
+		switch c := activity.Check(d.state, effect, work, nil); {
+		case c.Why == "":
+			continue
+		case c.Operation != nil:
+			d.blockedBy(c.Operation)
+		case effect == activity.Queues:
+			d.warn("it is queued, %s", c.Why)
+		default:
+			d.block("%s", c.Why)
+		}
+		break
 	}
 	for _, other := range d.state.Operations {
-		if !blocksOthers(other) {
-			continue
-		}
-		switch other.Phase {
-		case statefile.OperationPaused:
-			d.block("operation %s is paused (%s); resume or cancel it first ('ichor run-op resume %[1]s', 'ichor run-op cancel %[1]s')",
-				other.Name, cmp.Or(other.FailureReason, "no reason given"))
-		case statefile.OperationRunning:
-			d.block("operation %s is running (%s); wait for it to finish", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
-		case statefile.OperationShutDown:
-			if other.Shutdown != nil {
-				d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)
-			}
-		case statefile.OperationPending:
+		if other.Phase == statefile.OperationPending && work.NeedsLock() && activity.Disruptive(other) {
 			d.warn("operation %s is queued and runs first", other.Name)
 		}
 	}
-	running := slices.ContainsFunc(d.state.Operations, func(o *statefile.OperationState) bool { return o.Phase == statefile.OperationRunning })
-	if lock := d.state.Lock; lock != nil && !running {
-		d.warn("it waits for the cluster lock, which is held by %s (%s)", lock.Holder, lock.Reason)
+}
+
+func (d *description) blockedBy(other *statefile.OperationState) {
+	switch other.Phase {
+	case statefile.OperationPaused:
+		d.block("operation %s is paused (%s); resume or cancel it first ('ichor run-op resume %[1]s', 'ichor run-op cancel %[1]s')",
+			other.Name, cmp.Or(other.FailureReason, "no reason given"))
+	case statefile.OperationShutDown:
+		d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)
+	default:
+		d.block("operation %s is running (%s); wait for it to finish", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
 	}
 }
 

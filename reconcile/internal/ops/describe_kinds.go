@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -79,6 +79,9 @@ func (d *description) resume(resume schema.ResumeOperation) {
 	default:
 		d.step("%s (%s) resumes at %s, after pause %d", op.Name, about(op), stepOf(op), op.Pause)
 		d.warn("reason for the pause: %s", cmp.Or(op.FailureReason, "no reason given"))
+		if why, _ := waitsFor(d.state, op); why != "" && activity.Disruptive(op) {
+			d.warn("it is queued, and does not resume yet: %s", why)
+		}
 	}
 }
 
@@ -87,43 +90,16 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	switch {
 	case d.state == nil:
 		d.step("%s is cancelled", cancel.Operation)
-		return
 	case op == nil || op.Name != cancel.Operation:
 		d.block("the state has no accepted operation %s with that digest; see 'ichor op list'", cancel.Operation)
-		return
 	case op.Phase.Over():
 		d.block("%s is already %s", op.Name, op.Phase)
-	case op.Marked:
-		d.turn(op)
-	case op.Phase == statefile.OperationShutDown && op.Shutdown != nil:
-		d.step("%s stops waiting for the machines to return; rollouts, backups and alerts resume", op.Name)
-	case cannotCancelRotation(d.state, op) != "":
-		d.block("%s", cannotCancelRotation(d.state, op))
-	case op.Phase == statefile.OperationShutDown:
-		d.block("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
-	case atGates(op):
-		d.step("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op))
-	case op.Phase == statefile.OperationRunning:
-		d.block("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'", op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
-	case op.Phase == statefile.OperationPending:
-		d.step("%s (%s) is cancelled before it starts", op.Name, about(op))
-	case d.state.Rotation != nil && d.state.Rotation.Operation == op.Digest && d.state.Rotation.Phase == statefile.RotationAccept:
-		d.step("%s (%s) is cancelled, and a config rollout removes the new CA from the machines that accept it", op.Name, about(op))
 	default:
-		d.step("%s (%s) is cancelled at %s; completed steps are not undone", op.Name, about(op), stepOf(op))
-	}
-}
-
-// turn describes cancelling a restore that has written its marker.
-func (d *description) turn(op *statefile.OperationState) {
-	why := mayNotTurn(op)
-	switch {
-	case why != "":
-		d.block("%s", why)
-	case op.Undo == string(recovery.UndoRejoin):
-		d.step("%s (%s) is rolled back: the control planes that left etcd rejoin it one at a time, and no data is lost", op.Name, about(op))
-	default:
-		d.step("%s (%s) is cancelled: the current etcd is kept, and the agent joins the remaining control planes as usual", op.Name, about(op))
+		if effect, refusal := cancellation(d.state, op); refusal != "" {
+			d.block("%s", refusal)
+		} else {
+			d.step("%s", effect)
+		}
 	}
 }
 

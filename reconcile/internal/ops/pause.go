@@ -1,11 +1,9 @@
 package ops
 
 import (
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -32,28 +30,4 @@ func sentCalls(op *statefile.OperationState) bool {
 		}
 	}
 	return false
-}
-
-// blocksOthers reports whether a running or paused operation holds up those that need the cluster
-// lock.
-func blocksOthers(op *statefile.OperationState) bool {
-	switch schema.OperationKind(op.Kind) {
-	case schema.OperationEtcdBackup, schema.OperationAdopt, schema.OperationAdoptCluster:
-		return false
-	case schema.OperationCARotation:
-		if op.Phase == statefile.OperationPaused {
-			return false // heldByRotation lets only repairs through.
-		}
-	}
-	// A failed upgrade has its own guards, and its remedy is another operation.
-	return !op.Unchanged && (op.Action != schema.ActionUpgrade || op.Phase != statefile.OperationPaused) && !atGates(op)
-}
-
-// operationArgs returns the arguments that identify an operation to run-op resume and cancel.
-func operationArgs(c core.Cluster, op *statefile.OperationState) string {
-	return fmt.Sprintf("%s --cluster %s --digest %s", op.Name, c.Name(), op.Digest)
-}
-
-func resumeCommand(c core.Cluster, op *statefile.OperationState) string {
-	return fmt.Sprintf("ichor run-op resume %s --pause %d", operationArgs(c, op), op.Pause)
 }

@@ -51,9 +51,14 @@ type Procedure struct {
 	late func(Situation) string
 	// describe writes the plan that is shown before signing.
 	describe func(*description)
-	// lock is set if the operation holds the cluster lock throughout.
+	// lock is set if the operation holds the cluster lock throughout. It comes from package activity.
 	lock bool
 	// pausable, if set, reports whether a signed pause may stop the operation now. The default is
 	// in pause_request.go.
 	pausable func(Situation) bool
+	// cancellable, if set, describes what a cancel does or why it is refused. If it returns neither,
+	// the default in control.go applies.
+	cancellable func(*statefile.State, *statefile.OperationState) (effect, refusal string)
+	// exclusive replaces the rest of the decision while the activity table admits nothing else.
+	exclusive func(*steps.Decision, *statefile.OperationState)
 }

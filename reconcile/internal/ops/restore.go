@@ -34,8 +34,8 @@ type way struct {
 	releases       restorecheck.Nodes
 }
 
-// RunRestore advances a restore. No other reconciliation runs meanwhile.
-func RunRestore(d *steps.Decision, op *statefile.OperationState) {
+// runRestore advances a restore. No other reconciliation runs meanwhile.
+func runRestore(d *steps.Decision, op *statefile.OperationState) {
 	Run(d)
 	if op.Phase == statefile.OperationPaused && op.Marked {
 		endIfFinishedByHand(d, op)
@@ -48,7 +48,7 @@ func RunRestore(d *steps.Decision, op *statefile.OperationState) {
 	d.Cluster = core.Verdictf("Restoring", "%s is restoring etcd (%s): %s; all other changes are suspended", op.Name, cmp.Or(op.Step, "starting"), op.Message)
 	if op.Phase == statefile.OperationPaused {
 		d.Cluster = core.Verdictf("OperationPaused", "restore %s is paused and holds the cluster lock: %s; resume it with '%s'", op.Name, op.FailureReason,
-			resumeCommand(d.In.Cluster, op))
+			core.ResumeCommand(d.In.Cluster.Name(), op))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -97,4 +98,22 @@ func endIfFinishedByHand(d *steps.Decision, op *statefile.OperationState) {
 		return
 	}
 	d.Plan.Restore = &core.RestoreOrder{Digest: op.Digest, Pause: op.Pause, Spec: *spec.EtcdRestore, Marked: true, Watch: true}
+}
+
+// cancelRestore applies once the marker is written.
+func cancelRestore(_ *statefile.State, op *statefile.OperationState) (effect, refusal string) {
+	switch {
+	case !op.Marked:
+		return "", ""
+	case op.Cancelling && op.Phase == statefile.OperationPaused:
+		return "", fmt.Sprintf("%s paused while it was being cancelled; resume it to finish the cancellation", op.Name)
+	case op.Cancelling:
+		return "", op.Name + " is already being cancelled"
+	case op.Undo == "":
+		return "", fmt.Sprintf("%s cannot be cancelled now: the control planes are being wiped and etcd has not recovered yet; "+
+			"let it continue, or, if it is paused, resume it or run the recovery command in its status", op.Name)
+	case op.Undo == string(recovery.UndoRejoin):
+		return fmt.Sprintf("%s (%s) is rolled back: the control planes that left etcd rejoin it one at a time, and no data is lost", op.Name, about(op)), ""
+	}
+	return fmt.Sprintf("%s (%s) is cancelled: the current etcd is kept, and the agent joins the remaining control planes as usual", op.Name, about(op)), ""
 }

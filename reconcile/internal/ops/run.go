@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -42,6 +42,9 @@ func Run(d *steps.Decision) *core.Action {
 	}
 	return d.OperationAct
 }
+
+// RunExclusive advances an operation during which no other reconciliation runs.
+func RunExclusive(d *steps.Decision, op *statefile.OperationState) { procedureOf(op).exclusive(d, op) }
 
 // completeLate ends a paused operation whose result has appeared meanwhile.
 func completeLate(d *steps.Decision, op *statefile.OperationState) {
@@ -128,73 +131,29 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	if why := targetPaused(d, spec); why != "" {
 		return why
 	}
-	if why := shutdownFirst(d, op); why != "" {
-		return why
-	}
-	if other := core.Restoring(d.Next); other != nil && other != op {
-		if other.Phase == statefile.OperationPaused {
-			return fmt.Sprintf("waiting for restore %s, which is paused; run '%s'", other.Name, resumeCommand(d.In.Cluster, other))
+	if why, queued := waitsFor(d.Next, op); why != "" {
+		if queued {
+			d.In.QueueOperation(op.Name)
 		}
-		return fmt.Sprintf("waiting for restore %s", other.Name)
+		return why
 	}
 	proc, _ := procedureFor(spec)
-	if !proc.lock {
-		_, wait := proc.check(newSituation(d, op, spec))
-		return wait
-	}
-	if why := heldByRotation(d.Next, spec); why != "" {
-		return why
-	}
-	for _, other := range d.Next.Operations {
-		if other.Phase == statefile.OperationPaused && blocksOthers(other) && needsLock(d, other) {
-			return fmt.Sprintf("waiting for %s, which is paused (%s); cancel it with 'ichor run-op cancel %s', or resume it with '%s'", other.Name,
-				other.FailureReason, operationArgs(d.In.Cluster, other), resumeCommand(d.In.Cluster, other))
-		}
-	}
-	if why := lockTaken(d); why != "" {
-		d.In.QueueOperation(op.Name)
-		return why
-	}
 	_, wait := proc.check(newSituation(d, op, spec))
 	return wait
 }
 
-// lockTaken describes who holds or is about to take the cluster lock, or returns "".
-func lockTaken(d *steps.Decision) string {
-	switch l, r := d.Next.Lock, d.Next.Rollout; {
-	case l != nil:
-		return fmt.Sprintf("waiting for the cluster lock, which is held by %s (%s)", lockHolder(d, l), l.Reason)
-	case r != nil && r.Stopped == "" && r.Phase != converge.PhaseAgain && r.Phase != converge.PhaseLater:
-		return fmt.Sprintf("waiting for the config change on %s to finish", r.Machine)
+// waitsFor describes the activity that an operation must wait for, or returns "". queued is set if
+// it only awaits its turn.
+func waitsFor(s *statefile.State, op *statefile.OperationState) (why string, queued bool) {
+	if core.LockOwner(s) == op { // A restore with a marker keeps the lock while paused.
+		return "", false
 	}
-	return ""
-}
-
-// lockHolder returns the display name of the lock's holder.
-func lockHolder(d *steps.Decision, l *statefile.Lock) string {
-	if op := LockOwner(d, l); op != nil {
-		return "operation " + op.Name
+	work := activity.Of(op.Kind, op.Action)
+	if why = activity.Check(s, activity.Holds, work, op).Why; why != "" {
+		return why, false
 	}
-	return l.Holder
-}
-
-// LockOwner returns the operation that holds the lock, or nil.
-func LockOwner(d *steps.Decision, l *statefile.Lock) *statefile.OperationState {
-	for _, op := range d.Next.Operations {
-		if !op.AcceptedAt.IsZero() && core.OperationLock(op.Digest) == l.Holder {
-			return op
-		}
-	}
-	return nil
-}
-
-func needsLock(d *steps.Decision, op *statefile.OperationState) bool {
-	spec, refusal := SpecOf(op)
-	if refusal != nil {
-		return false
-	}
-	proc, _ := procedureFor(spec)
-	return proc.lock
+	why = activity.Check(s, activity.Queues, work, op).Why
+	return why, why != ""
 }
 
 func newSituation(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) Situation {
@@ -323,7 +282,7 @@ func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
 	if l := d.Next.Lock; l != nil && l.Holder == holder {
 		return true
 	}
-	if why := cmp.Or(shutdownFirst(d, op), lockTaken(d)); why != "" {
+	if why, _ := waitsFor(d.Next, op); why != "" {
 		op.Message = why
 		return false
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -23,7 +24,13 @@ func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
 		key.action = spec.Node.Action
 	}
 	proc, known := procedures()[key]
+	proc.lock = known && activity.Of(key.kind, key.action).NeedsLock()
 	return proc, known
+}
+
+// procedureOf returns the procedure of a recorded operation, or the zero Procedure.
+func procedureOf(op *statefile.OperationState) Procedure {
+	return procedures()[operationKey{schema.OperationKind(op.Kind), op.Action}]
 }
 
 // procedures registers every operation. It is a function because describing a restore runs a
@@ -33,18 +40,18 @@ func procedures() map[operationKey]Procedure {
 	return map[operationKey]Procedure{
 		{kind: schema.OperationAdopt}:        {check: refuseAdopt, next: nextAdopt, describe: describeAdopt},
 		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster, describe: describeAdoptCluster},
-		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap, lock: true},
-		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, describe: describeRotation, lock: true, pausable: betweenMachines},
+		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap},
+		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, describe: describeRotation, pausable: betweenMachines, cancellable: cancelRotation},
 		{kind: schema.OperationEtcdBackup}:   {check: refuseBackup, next: nextBackup, describe: describeBackup},
-		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, describe: describeRestore, lock: true},
-		{kind: schema.OperationShutdown}:     {check: checkClusterShutdown, next: nextClusterShutdown, describe: describeClusterShutdown, lock: true, pausable: always},
-		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment), lock: true},
-		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit), lock: true},
-		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, late: lateReboot, describe: onNode(describeReboot), lock: true},
-		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove), lock: true},
-		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService), lock: true},
-		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, describe: onNode(describeUpgrade), lock: true, pausable: beforeInstall},
-		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown), lock: true},
+		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, describe: describeRestore, cancellable: cancelRestore, exclusive: runRestore},
+		{kind: schema.OperationShutdown}:     {check: checkClusterShutdown, next: nextClusterShutdown, describe: describeClusterShutdown, pausable: always, cancellable: cancelClusterShutdown, exclusive: runClusterShutdown},
+		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment)},
+		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit)},
+		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, late: lateReboot, describe: onNode(describeReboot)},
+		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove)},
+		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService)},
+		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, describe: onNode(describeUpgrade), pausable: beforeInstall},
+		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown)},
 	}
 }
 

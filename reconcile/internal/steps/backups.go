@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -42,7 +43,7 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 	case isPaused:
 		return keeper.Verdict{Reason: "Paused",
 			Message: "snapshots, drills and pruning are suspended while the cluster is paused: " + cmp.Or(why, "no reason given")}
-	case state.ShutdownStage() != "":
+	case activity.Held(state, activity.Backup):
 		return keeper.Verdict{Reason: "ShutDown", Message: "backups are suspended until the cluster is back from its shutdown"}
 	case elsewhere(state) != "":
 		return keeper.Verdict{Reason: "ManagedElsewhere",

@@ -1,0 +1,120 @@
+package soak
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+func TestRotation_PausedAdmitsShutdown(t *testing.T) {
+	for _, authority := range authorities {
+		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
+			t.Run(fmt.Sprint(authority, "/", phase), func(t *testing.T) {
+				play(t, 3, 2, func(s *scenario) {
+					name := s.signRotation(s.cluster, authority)
+					op := s.stopAt(name, phase, "w-2")
+					before := s.state().Rotation
+					shutdown := s.signClusterShutdown(s.cluster)
+					s.awaitOperation(shutdown, statefile.OperationShutDown)
+					require.Empty(s.t, s.powered())
+
+					// The lock is free while the cluster is off, but neither a new agent nor a resume takes it.
+					s.restartAgent()
+					s.control(s.cluster, op, true, "")
+					s.sleep(5 * time.Minute)
+					require.Contains(s.t, s.awaitOperation("op-3", statefile.OperationPending).Message, "cluster shutdown")
+					require.Nil(s.t, s.state().Lock)
+					require.Equal(s.t, before, s.state().Rotation)
+
+					s.powerUpAll()
+					s.awaitOperation(shutdown, statefile.OperationCompleted)
+					s.awaitRotated(name)
+					if authority == talos.AuthorityKubernetes {
+						s.requireOnlyNewCA()
+					}
+				}, withBackups)
+			})
+		}
+	}
+}
+
+func TestRotation_RunningPrecedesShutdown(t *testing.T) {
+	play(t, 1, 1, func(s *scenario) {
+		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.awaitTurn(statefile.RotationAccept, "cp-1")
+		shutdown := s.signClusterShutdown(s.cluster)
+		s.awaitOperation(shutdown, statefile.OperationPending)
+		s.awaitOperation(shutdown, statefile.OperationRunning)
+		require.Equal(s.t, statefile.OperationCompleted, s.state().Operations[0].Phase, name)
+	})
+}
+
+// A rotation cannot pause while the API servers switch, so a dead control plane leaves it running.
+func TestRotation_StalledAdmitsShutdown(t *testing.T) {
+	play(t, 3, 1, func(s *scenario) {
+		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.awaitTurn(statefile.RotationIssue, "cp-2")
+		s.locked(func() { m := s.machine("cp-3"); m.PowerOff(); m.TouchedAt = time.Now() })
+		s.awaitCluster("the rotation continues by itself")
+		shutdown := s.signClusterShutdown(s.cluster)
+		s.awaitOperation(shutdown, statefile.OperationShutDown)
+		require.Empty(s.t, s.powered())
+		s.sleep(30 * time.Minute) // Longer than any timeout of the rotation.
+		s.powerUpAll()
+		s.awaitOperation(shutdown, statefile.OperationCompleted)
+		s.awaitRotated(name)
+		s.requireOnlyNewCA()
+	})
+}
+
+func TestRotation_WithoutOperationAdmitsShutdown(t *testing.T) {
+	play(t, 3, 1, func(s *scenario) {
+		s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.awaitTurn(statefile.RotationIssue, "cp-2")
+		s.loseState()
+		s.awaitCluster("^RotationUnfinished")
+		shutdown := s.signClusterShutdown(s.cluster)
+		s.awaitOperation(shutdown, statefile.OperationShutDown)
+		s.powerUpAll()
+		s.awaitOperation(shutdown, statefile.OperationCompleted)
+		s.awaitCluster("^RotationUnfinished")
+		s.awaitRotated(s.signRotation(s.cluster, ""))
+		s.requireOnlyNewCA()
+	})
+}
+
+// The agent dies after each write and each call in turn, from the shutdown's start to its end.
+// Without ICHOR_CRASH_FULL, the points are sampled.
+func TestRotation_AgentKilledInShutdown(t *testing.T) {
+	stride := 5
+	if os.Getenv("ICHOR_CRASH_FULL") != "" {
+		stride = 1
+	} else if testing.Short() {
+		stride = 17
+	}
+	for _, authority := range authorities {
+		for n, killed := 1, true; killed; n += stride {
+			killed = false
+			t.Run(fmt.Sprintf("%s/%d", authority, n), func(t *testing.T) {
+				play(t, 1, 2, func(s *scenario) {
+					name := s.signRotation(s.cluster, authority)
+					op := s.stopAt(name, statefile.RotationIssue, "w-2")
+					first := s.hosts[0].process
+					killAtEffect(first, n)
+					s.powerCycleCluster(s.signClusterShutdown(s.cluster))
+					killed = first.isDead()
+					require.True(s.t, killed || n > 10, "the crash points were not reached")
+					s.sleep(5 * time.Minute)
+					s.control(s.cluster, op, true, "")
+					s.awaitRotated(name)
+				})
+			})
+		}
+	}
+}

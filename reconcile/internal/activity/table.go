@@ -1,0 +1,189 @@
+package activity
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Effect is what an activity does to work that it does not admit.
+type Effect int
+
+const (
+	// Holds keeps work waiting until the activity ends, which may need an operator.
+	Holds Effect = iota
+	// Queues keeps work waiting for its turn, usually at the cluster lock.
+	Queues
+	// Stops pauses an operation when its turn comes.
+	Stops
+)
+
+// Conflict is an activity that does not admit some work. The zero value means that there is none.
+type Conflict struct {
+	// Activity is its name, such as "the CA rotation", and Why the status of the work.
+	Activity, Why string
+	// Operation is the one that must end first, if any.
+	Operation *statefile.OperationState
+	// holder is the holder of the cluster lock, if that is the conflict.
+	holder Work
+}
+
+// row is an activity in one condition. find returns the zero Conflict unless the cluster is in it.
+type row struct {
+	activity string
+	find     func(*statefile.State) Conflict
+	admits   func(Work) bool
+	effect   Effect
+	// onlyPending exempts started operations, so that two paused ones cannot hold each other.
+	onlyPending bool
+}
+
+var (
+	caRotation  = Of(schema.OperationCARotation, "")
+	nodeUpgrade = Of(schema.OperationNode, schema.ActionUpgrade)
+	// duringRotation repairs what stopped a rotation, or continues it. None of it sends a config. A
+	// shutdown is safe in every phase, because the stored configs of any two machines trust each other.
+	duringRotation = []Work{Join, caRotation, Of(schema.OperationEtcdRestore, ""), Of(schema.OperationShutdown, ""),
+		Of(schema.OperationNode, schema.ActionReboot), Of(schema.OperationNode, schema.ActionRemove), Of(schema.OperationNode, schema.ActionRestartService)}
+)
+
+// table is searched in order. testdata/table.txt shows the result for every pair.
+var table = []row{
+	{activity: "the cluster shutdown", find: stoppingMachines, admits: func(Work) bool { return false }},
+	{activity: "the cluster shutdown", find: shuttingDown, admits: func(w Work) bool { return w == Backup }},
+	// A backup stops on its own while its destination has a restore marker.
+	{activity: "the restore", find: restoring, admits: func(w Work) bool { return w == Backup }},
+	{activity: "the CA rotation", find: rotating, admits: func(w Work) bool { return slices.Contains(duringRotation, w) || !w.NeedsLock() && w != FirstConfig }},
+	{activity: "the paused operation", find: pausedHalfway, admits: func(w Work) bool { return !w.signed() || !w.NeedsLock() }, onlyPending: true},
+
+	{activity: "the lock's holder", find: locked, admits: func(w Work) bool { return !w.NeedsLock() }, effect: Queues},
+	{activity: "the rollout", find: changingMachine, admits: func(w Work) bool { return !w.NeedsLock() || w == Join || w == Rollout }, effect: Queues},
+	// A tried config reverts unless it is confirmed soon.
+	{activity: "the rollout", find: tryingConfig, admits: func(w Work) bool { return w != FirstConfig }, effect: Queues},
+
+	{activity: "the upgrade", find: upgrading, admits: func(w Work) bool { return w != caRotation }, effect: Stops},
+	{activity: "the rollout", find: rolloutLeft, admits: func(w Work) bool { return w != caRotation }, effect: Stops},
+}
+
+// Check returns the first activity that has the effect on the work. self is the operation that
+// does the work, or nil. Nothing conflicts with itself.
+func Check(s *statefile.State, effect Effect, w Work, self *statefile.OperationState) Conflict {
+	for _, r := range table {
+		if r.effect != effect || r.admits(w) || r.onlyPending && self != nil && self.Phase != statefile.OperationPending {
+			continue
+		}
+		if c := r.find(s); c.Why != "" && (self == nil || c.Operation != self) && c.holder != w {
+			c.Activity = r.activity
+			return c
+		}
+	}
+	return Conflict{}
+}
+
+// Held reports whether an activity holds the agent's own work.
+func Held(s *statefile.State, w Work) bool { return Check(s, Holds, w, nil).Why != "" }
+
+// Exclusive returns the operation during which the agent changes nothing else, or nil.
+func Exclusive(s *statefile.State) *statefile.OperationState {
+	return Check(s, Holds, Join, nil).Operation
+}
+
+func conflict(op *statefile.OperationState, format string, args ...any) Conflict {
+	return Conflict{Why: fmt.Sprintf(format, args...), Operation: op}
+}
+
+// shuttingDown does not depend on the lock, which a shutdown releases while the cluster is off.
+func shuttingDown(s *statefile.State) Conflict {
+	if op := core.ShuttingDown(s); op != nil {
+		return conflict(op, "waiting for the cluster shutdown %s to complete or be cancelled", op.Name)
+	}
+	return Conflict{}
+}
+
+// stoppingMachines is a shutdown that has taken its snapshot and is not paused.
+func stoppingMachines(s *statefile.State) Conflict {
+	if s.ShutdownStage() == "" {
+		return Conflict{}
+	}
+	return shuttingDown(s)
+}
+
+func restoring(s *statefile.State) Conflict {
+	switch op := core.Restoring(s); {
+	case op == nil:
+		return Conflict{}
+	case op.Phase == statefile.OperationPaused:
+		return conflict(op, "waiting for restore %s, which is paused; run '%s'", op.Name, core.ResumeCommand(s.Cluster.Name, op))
+	default:
+		return conflict(op, "waiting for restore %s", op.Name)
+	}
+}
+
+// rotating is any unfinished rotation. While one advances it also has the lock, so what this row
+// admits starts only if the rotation is paused, stalled or has no operation.
+func rotating(s *statefile.State) Conflict {
+	if s.Rotation == nil {
+		return Conflict{}
+	}
+	return conflict(nil, "the rotation of the %s CA must finish first", bundles.RotationOf(s.Rotation).Authority.Title())
+}
+
+// pausedHalfway is an operation that paused after it changed a machine. A rotation has its own row.
+// A failed upgrade has its own guards, and its remedy is another operation.
+func pausedHalfway(s *statefile.State) Conflict {
+	for _, op := range s.Operations {
+		if w := Of(op.Kind, op.Action); op.Phase == statefile.OperationPaused && !op.Unchanged && Disruptive(op) && w != caRotation && w != nodeUpgrade {
+			return conflict(op, "waiting for %s, which is paused (%s); cancel it with 'ichor run-op cancel %s', or resume it with '%s'",
+				op.Name, op.FailureReason, core.OperationArgs(s.Cluster.Name, op), core.ResumeCommand(s.Cluster.Name, op))
+		}
+	}
+	return Conflict{}
+}
+
+func locked(s *statefile.State) Conflict {
+	if s.Lock == nil {
+		return Conflict{}
+	}
+	holder, op := s.Lock.Holder, core.LockOwner(s)
+	if op != nil {
+		holder = "operation " + op.Name
+	}
+	c := conflict(op, "waiting for the cluster lock, which is held by %s (%s)", holder, s.Lock.Reason)
+	c.holder = Work(s.Lock.Holder)
+	return c
+}
+
+func changingMachine(s *statefile.State) Conflict {
+	if r := s.Rollout; r != nil && r.Stopped == "" && r.Phase != core.PhaseAgain && r.Phase != core.PhaseLater {
+		return conflict(nil, "waiting for the config change on %s to finish", r.Machine)
+	}
+	return Conflict{}
+}
+
+func tryingConfig(s *statefile.State) Conflict {
+	if r := s.Rollout; r == nil || r.Phase != core.PhaseTry && r.Phase != core.PhaseTried {
+		return Conflict{}
+	}
+	return changingMachine(s)
+}
+
+// upgrading and rolloutLeft keep a rotation from starting, but not from being continued.
+func upgrading(s *statefile.State) Conflict {
+	if u := cmp.Or(s.Upgrade, &statefile.Upgrade{}); s.Rotation != nil || u.Reason == "" && u.Node == nil && u.Component == nil {
+		return Conflict{}
+	}
+	return conflict(nil, "an upgrade is in progress; wait until it has finished, or revert it")
+}
+
+// rolloutLeft is a change that will not have finished when an operation gets its turn.
+func rolloutLeft(s *statefile.State) Conflict {
+	if s.Rotation != nil || s.Rollout == nil || changingMachine(s).Why != "" && !core.IsOperationLock(s.Lock) {
+		return Conflict{}
+	}
+	return conflict(nil, "a config change on %s has not finished; correct or revert the commit", s.Rollout.Machine)
+}
