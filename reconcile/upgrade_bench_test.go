@@ -3,7 +3,9 @@ package reconcile
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,6 +33,7 @@ func BenchmarkUpgrade(b *testing.B) {
 	l.run(config, allReady)
 	patch := 10
 	for _, pull := range []time.Duration{time.Second, 2 * time.Minute} {
+		restarts := map[string]map[string]int{}
 		for _, who := range []string{"script", "ichor"} {
 			b.Run(fmt.Sprintf("%s, pull %s", who, pull), func(b *testing.B) {
 				for b.Loop() {
@@ -38,16 +41,45 @@ func BenchmarkUpgrade(b *testing.B) {
 					talosVersion, kubernetesVersion := fmt.Sprint("v1.13.", patch), fmt.Sprint("v1.36.", patch)
 					l.simulator.SetImage(":"+talosVersion, simworld.Image{PullTime: pull})
 					l.simulator.SetImage(":"+kubernetesVersion, simworld.Image{PullTime: time.Second})
+					began := time.Now()
 					if who == "ichor" {
 						l.run(config, l.bump(talosVersion, kubernetesVersion))
 					} else {
 						upgradeByScript(l, config.Timing.Quiet, talosVersion, kubernetesVersion)
 					}
 					l.requireVersions(talosVersion, kubernetesVersion)
+					restarts[who] = restartingCalls(b, l, began)
 				}
 			})
 		}
+		if len(restarts) == 2 {
+			require.Equal(b, restarts["ichor"], restarts["script"], "the script must make the agent's calls")
+		}
 	}
+}
+
+// restartingCalls counts the config changes and reboots since began, by machine. With -v, it also
+// prints the timeline of all calls that changed a machine.
+func restartingCalls(b *testing.B, l *lab, began time.Time) map[string]int {
+	counts := map[string]int{}
+	var timeline []string
+	for _, node := range l.farm {
+		for _, entry := range node.Journal() {
+			if !entry.Accepted || entry.Time.Before(began) {
+				continue
+			}
+			method := path.Base(entry.Method)
+			timeline = append(timeline, fmt.Sprintf("%6.1f s  %s %s", entry.Time.Sub(began).Seconds(), node.Name(), method))
+			if method == "ApplyConfiguration" || method == "Reboot" {
+				counts[node.Name()+" "+method]++
+			}
+		}
+	}
+	if testing.Verbose() {
+		slices.Sort(timeline)
+		b.Log("\n" + strings.Join(timeline, "\n"))
+	}
+	return counts
 }
 
 // upgradeScript makes the agent's calls and health waits in sequence. It keeps no state, and
@@ -71,11 +103,11 @@ func upgradeByScript(l *lab, quiet time.Duration, talosVersion, kubernetesVersio
 	for _, node := range l.farm {
 		s.upgradeTalos(node.Name(), schema.LegacyInstaller+":"+talosVersion)
 	}
-	for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy, talos.Kubelet} {
+	// A new scheduler image also restarts the API server, so both change together.
+	for _, step := range [][]talos.Component{{talos.APIServer, talos.Scheduler}, {talos.ControllerManager}, {talos.Proxy}, {talos.Kubelet}} {
 		for _, node := range l.farm {
-			if name := node.Name(); c == talos.Kubelet || l.targetOf(name).ControlPlane {
-				image := talos.WithRelease(talos.ImagesOf(s.observe(name).Active).Of(c), kubernetesVersion)
-				if s.setImage(name, c, image); c != talos.Proxy {
+			if name := node.Name(); step[0] == talos.Kubelet || l.targetOf(name).ControlPlane {
+				if s.setImages(name, kubernetesVersion, step...); step[0] != talos.Proxy {
 					s.awaitHealthy(name, "")
 				}
 			}
@@ -119,14 +151,19 @@ func (s upgradeScript) upgradeTalos(name, image string) {
 		_, err = s.api.Uncordon(ctx, node, "script")
 		require.NoError(s.t, err)
 	})
-	s.setImage(name, talos.Talos, image)
+	s.setImages(name, talos.ReleaseOf(image), talos.Talos)
 }
 
-func (s upgradeScript) setImage(name string, c talos.Component, image string) {
-	edited, err := talos.SetImage(s.observe(name).Active, c, image)
-	require.NoError(s.t, err)
+func (s upgradeScript) setImages(name, release string, components ...talos.Component) {
+	var text []byte
+	config := s.observe(name).Active
+	for _, c := range components {
+		edited, err := talos.SetImage(config, c, talos.WithRelease(talos.ImagesOf(config).Of(c), release))
+		require.NoError(s.t, err)
+		config, text = edited.Config, edited.Bytes
+	}
 	s.session(name, func(ctx context.Context, session *talos.Session) {
-		require.NoError(s.t, session.ApplyConfig(ctx, talos.ApplyRequest{Config: edited.Bytes, Mode: talos.ApplyNoReboot}))
+		require.NoError(s.t, session.ApplyConfig(ctx, talos.ApplyRequest{Config: text, Mode: talos.ApplyNoReboot}))
 	})
 }
 

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,14 +29,11 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// pace is how many times as fast the simulated machines live: as real ones, because what calls wait for has times of its own. round is what a
-// promotion round of Talos takes them.
+// pace keeps the machines at real speed, because the timeouts of etcd and gRPC do not scale.
 const pace = 1
 
-const round = 15 * time.Second / pace
-
-// turns is how often each restore is measured.
-const turns = 2
+// turns is how often each restore is measured. A join can miss one of Talos's 15-second promotion rounds by chance.
+const turns = 3
 
 // each is how long either restore may take on a very busy machine.
 const each = 20 * time.Minute
@@ -42,27 +41,30 @@ const each = 20 * time.Minute
 // restoreFarm is three simulated control planes with a real etcd each, and a snapshot of it.
 type restoreFarm struct {
 	*testing.B
+	name     string
 	farm     *talossim.Farm
 	bundle   *talos.Bundle
 	client   *talos.Client
 	snapshot string
+	// began is the start of the current restore.
+	began time.Time
 }
 
-func newRestoreFarm(b *testing.B) *restoreFarm {
+func newRestoreFarm(b *testing.B, name, first string) *restoreFarm {
 	b.Helper()
-	f := &restoreFarm{B: b}
+	f := &restoreFarm{B: b, name: name, began: time.Now()}
 	var err error
 	if f.bundle, err = talos.GenerateBundle("v1.13"); err != nil {
 		b.Fatal(err)
 	}
-	if f.farm, err = talossim.Start(b.Context(), talossim.Options{Dir: b.TempDir(), First: "127.0.100.1", ControlPlanes: 3, TimeScale: pace}); err != nil {
+	if f.farm, err = talossim.Start(b.Context(), talossim.Options{Dir: b.TempDir(), First: first, ControlPlanes: 3, TimeScale: pace}); err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = f.farm.Close() })
 	f.client = talos.NewClient(f.bundle, talos.ClientOptions{})
 	b.Cleanup(func() { _ = f.client.Close() })
 	cluster := &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}, Spec: schema.ClusterSpec{
-		Endpoint: "https://127.0.100.1:6443", TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2", Contract: "v1.13",
+		Endpoint: "https://" + first + ":6443", TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2", Contract: "v1.13",
 		ControlPlane: schema.ControlPlaneSpec{Count: 3}, Install: schema.InstallSpec{Disk: "/dev/sda"},
 	}}
 	for _, node := range f.farm.Nodes() {
@@ -139,6 +141,7 @@ func (f *restoreFarm) until(what string, condition func(ctx context.Context) err
 		err := condition(call)
 		stop()
 		if err == nil {
+			f.note(what)
 			return
 		}
 		select {
@@ -160,9 +163,27 @@ func (f *restoreFarm) calls() int {
 	return n
 }
 
-// byHand is Talos's own procedure as a script does it with the machinery's client: wipe all, wait, upload, recover, wait until all have joined.
-func (f *restoreFarm) byHand() {
+// restoreTimes are measured from the start of a restore.
+type restoreTimes struct {
+	// joined is when etcd listed three voters, and healthy when Talos also reported every member as healthy.
+	joined, healthy time.Duration
+}
+
+func (t restoreTimes) min(other restoreTimes) restoreTimes {
+	return restoreTimes{min(t.joined, other.joined), min(t.healthy, other.healthy)}
+}
+
+// note logs a line of the timeline, with -v.
+func (f *restoreFarm) note(line string) {
+	if testing.Verbose() {
+		f.Logf("%s: %5.1f s  %s", f.name, time.Since(f.began).Seconds(), line)
+	}
+}
+
+// byHand scripts Talos's documented procedure with its client: wipe all, wait, upload, recover and wait.
+func (f *restoreFarm) byHand() (took restoreTimes) {
 	f.Helper()
+	f.began = time.Now()
 	machines := map[string]*talosclient.Client{}
 	boots := map[string]string{}
 	for _, node := range f.farm.Nodes() {
@@ -210,11 +231,24 @@ func (f *restoreFarm) byHand() {
 		return target.Bootstrap(ctx, &machineapi.BootstrapRequest{RecoverEtcd: true})
 	})
 	f.until("all have joined", f.joined)
+	took.joined = time.Since(f.began)
+	for name, client := range machines {
+		f.until(name+" is healthy", func(ctx context.Context) error {
+			services, err := client.ServiceInfo(ctx, "etcd")
+			if err == nil && (len(services) != 1 || !services[0].Service.GetHealth().GetHealthy()) {
+				err = errors.New("its etcd is not healthy")
+			}
+			return err
+		})
+	}
+	took.healthy = time.Since(f.began)
+	return took
 }
 
-// byIchor is the same restore as Ichor drives it; it gives when all had joined.
-func (f *restoreFarm) byIchor() (joined time.Time) {
+// byIchor runs the same restore with Ichor. The script's own check tells when all have joined.
+func (f *restoreFarm) byIchor() (took restoreTimes) {
 	f.Helper()
+	f.began = time.Now()
 	ctx, cancel := context.WithTimeout(f.Context(), each)
 	defer cancel()
 	must := func(err error) {
@@ -247,61 +281,90 @@ func (f *restoreFarm) byIchor() (joined time.Time) {
 	}
 	api, err := reconcile.OpenKubernetes(time.Now)(f.bundle, servers)
 	must(err)
-	run := &recovery.Run{Nodes: recovery.TalosNodes(f.client), Marker: backup.NewMarker(store, sealer), Fence: recovery.NoFence{}, Kubernetes: api, Prepared: ready,
-		Count: recovery.CountIn(spool), Say: func(string) {}, Clock: clock.RealClock{}, Clocks: statefile.SystemClocks(), Timing: recovery.DefaultTiming().Scaled(pace), Scrubber: scrub.New()}
+	marker := watchedMarker{backup.NewMarker(store, sealer), func(phase recovery.Phase) {
+		if phase == recovery.PhaseReconciling && took.healthy == 0 {
+			took.healthy = time.Since(f.began)
+			cancel() // The script has no counterpart to the remaining steps.
+		}
+	}}
+	run := &recovery.Run{Nodes: recovery.TalosNodes(f.client), Marker: marker, Fence: recovery.NoFence{}, Kubernetes: api, Prepared: ready,
+		Count: recovery.CountIn(spool), Say: f.note, Clock: clock.RealClock{}, Clocks: statefile.SystemClocks(), Timing: recovery.DefaultTiming().Scaled(pace), Scrubber: scrub.New()}
 	_, err = run.Marker.Read(ctx)
 	must(err)
 	must(run.Begin(ctx, m))
-	look := time.NewTicker(run.Timing.Look)
-	defer look.Stop()
-	for said := ""; ; {
-		now, says, err := run.Advance(ctx)
-		must(err)
-		if joined.IsZero() && (now.Phase == recovery.PhaseReconciling || now.Phase == recovery.PhaseDone) {
-			joined = time.Now()
+	recoveries := len(f.farm.Node("cp-1").Accepted("Bootstrap"))
+	done := make(chan error, 1)
+	go func() {
+		_, err := run.Go(ctx)
+		done <- err
+	}()
+	f.until("all have joined", func(ctx context.Context) error {
+		if len(done) == 0 && len(f.farm.Node("cp-1").Accepted("Bootstrap")) == recoveries {
+			return errors.New("the recovery has not started")
 		}
-		if now.Phase == recovery.PhaseDone {
-			return joined
-		}
-		if waits := says == said; !waits { // something was done: it looks again at once
-			said = says
-			continue
-		}
-		<-look.C
+		return f.joined(ctx)
+	})
+	took.joined = time.Since(f.began)
+	if err := <-done; took.healthy == 0 {
+		f.Fatalf("the restore ended early: %v", err)
 	}
+	return took
 }
 
-// BenchmarkRestoreByHand restores the same machines from the same snapshot, in turns as a script does it and as Ichor does, and gives the fastest of
-// each. It fails when Ichor has made more calls until all have joined.
-func BenchmarkRestoreByHand(b *testing.B) {
-	f := newRestoreFarm(b)
-	hand, joined, whole := each, each, each
-	handCalls, ichorCalls := 0, 0
-	for range turns {
-		before, began := f.calls(), time.Now()
-		f.byHand()
-		hand, handCalls = min(hand, time.Since(began)), f.calls()-before
-		f.settle()
-		before, began = f.calls(), time.Now()
-		at := f.byIchor()
-		whole, joined, ichorCalls = min(whole, time.Since(began)), min(joined, at.Sub(began)), f.calls()-before
-		f.settle()
+// watchedMarker reports the phase of every marker that is written.
+type watchedMarker struct {
+	recovery.MarkerFile
+	written func(recovery.Phase)
+}
+
+func (w watchedMarker) Swap(ctx context.Context, content json.RawMessage) error {
+	marker, err := recovery.DecodeMarker(content)
+	if err != nil {
+		return err
 	}
-	report := func(name string, took time.Duration, calls int, more map[string]float64) {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() { // it was measured above, in turns
-				b.ReportMetric(float64(took.Nanoseconds()), "ns/op")
-			}
-			b.ReportMetric(float64(calls), "calls")
-			for unit, value := range more {
-				b.ReportMetric(value, unit)
+	defer w.written(marker.Phase)
+	return w.MarkerFile.Swap(ctx, content)
+}
+
+// BenchmarkRestoreByHand restores one cluster with a script and another with Ichor, and reports the fastest
+// run of each. They run at the same time, because both mostly wait. It fails if Ichor makes more calls.
+func BenchmarkRestoreByHand(b *testing.B) {
+	peers := []*struct {
+		name, address string
+		restore       func(*restoreFarm) restoreTimes
+		best          restoreTimes
+		calls         int
+	}{
+		{name: "by hand", address: "127.0.100.1", restore: (*restoreFarm).byHand},
+		{name: "ichor", address: "127.0.101.1", restore: (*restoreFarm).byIchor},
+	}
+	var group sync.WaitGroup
+	for _, peer := range peers {
+		group.Go(func() {
+			f := newRestoreFarm(b, peer.name, peer.address)
+			peer.best = restoreTimes{each, each}
+			for range turns {
+				f.settle()
+				before := f.calls()
+				peer.best = peer.best.min(peer.restore(f))
+				peer.calls = f.calls() - before
 			}
 		})
 	}
-	report("by hand", hand, handCalls, nil)
-	report("ichor", whole, ichorCalls, map[string]float64{"s-until-joined": joined.Seconds(), "rounds-behind": float64(joined-hand) / float64(round)})
-	if ichorCalls > handCalls {
-		b.Fatalf("Ichor made %d calls, and by hand it took %d", ichorCalls, handCalls)
+	if group.Wait(); b.Failed() {
+		return
+	}
+	for _, peer := range peers {
+		b.Run(peer.name, func(b *testing.B) {
+			for b.Loop() {
+			}
+			b.ReportMetric(float64(peer.best.joined), wall)
+			b.ReportMetric(peer.best.healthy.Seconds(), "s-until-healthy")
+			b.ReportMetric(float64(peer.calls), "calls")
+		})
+	}
+	if hand, ichor := peers[0].calls, peers[1].calls; ichor > hand {
+		b.Fatalf("Ichor made %d calls, and the script %d", ichor, hand)
 	}
 }
 

@@ -14,7 +14,7 @@ func TestWorkCountsAndWaitingDoesNot(t *testing.T) {
 	result := testing.Benchmark(func(b *testing.B) {
 		defer Of(b)()
 		for b.Loop() {
-			for began, spent := used(b), time.Duration(0); spent < 2*time.Millisecond; spent = used(b) - began {
+			for began, spent := Used(b), time.Duration(0); spent < 2*time.Millisecond; spent = Used(b) - began {
 			}
 		}
 	})

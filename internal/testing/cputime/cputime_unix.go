@@ -16,15 +16,16 @@ const Unit = "cpu-ms/op"
 // loop, and what it returns after that.
 func Of(b *testing.B) (report func()) {
 	b.Helper()
-	began := used(b)
+	began := Used(b)
 	return func() {
 		b.Helper()
-		b.ReportMetric(float64((used(b)-began).Microseconds())/1000/float64(b.N), Unit)
+		b.ReportMetric(float64((Used(b)-began).Microseconds())/1000/float64(b.N), Unit)
 	}
 }
 
 // used is the processor time of this process so far.
-func used(b *testing.B) time.Duration {
+// Used returns the CPU time of this process so far.
+func Used(b *testing.B) time.Duration {
 	b.Helper()
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
