@@ -10,6 +10,7 @@
 //	upgrade   Talos and Kubernetes upgrades
 //	converge  what the agent does on its own to match Git
 //	ops       signed operations, one file per kind
+//	events    what changed between two states, for the audit and the log
 //	status    the status that commands and the web API show
 //	decide    one decision from start to end
 //	gate      the checks, intent and delivery of a mutating call

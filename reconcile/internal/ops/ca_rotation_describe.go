@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/talos"
@@ -76,8 +77,7 @@ func (d *description) rotationBlockers(signed talos.Rotation) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.state.Machines)) {
 		m := d.state.Machines[name]
-		if slices.Contains([]string{"Unreachable", "WrongMachine", "Paused", "Adopting", "ManagedElsewhere", "ForeignConfig"}, m.Ready.Reason) ||
-			m.Ready.Reason == "Unmanaged" && m.Managed && !m.Removed {
+		if reason.Status.Of(m.Ready.Reason).Is(reason.BlocksRotation) || m.Ready.Reason == "Unmanaged" && m.Managed && !m.Removed {
 			d.block("every machine must take part, but %s", m.Ready.Message)
 		}
 	}
