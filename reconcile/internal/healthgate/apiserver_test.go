@@ -10,7 +10,7 @@ import (
 )
 
 func TestObserve_SelectsOnAPIServer(t *testing.T) {
-	client := harness.Standalone(t, "127.0.76.2")
+	client := harness.Standalone(t, "127.0.76.42")
 	for want, resource := range map[string]schema.GateResource{
 		"false for Namespace default$":       {APIVersion: "v1", Kind: "Namespace", Name: "default"},
 		"false for Namespace kube-system$":   {APIVersion: "v1", Kind: "Namespace", Selector: map[string]string{"kubernetes.io/metadata.name": "kube-system"}},
