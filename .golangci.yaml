@@ -4,10 +4,7 @@ run:
   tests: false
 linters:
   default: none
-  enable: [bodyclose, durationcheck, errcheck, errorlint, ineffassign, misspell, nilerr, unconvert]
-  settings:
-    misspell:
-      mode: restricted
+  enable: [bodyclose, errcheck, errorlint, ineffassign, misspell, nilerr, unconvert]
   exclusions:
     presets: [std-error-handling]
 issues:

@@ -42,7 +42,7 @@ func (s *Session) awaitInstaller(ctx context.Context, name, actor string) error 
 		}
 	}
 	// The status code of the stream must not pass for a refusal of the install.
-	return fmt.Errorf("the installer's result is unknown: %v", s.failed("following its events", err))
+	return fmt.Errorf("the installer's result is unknown: %v", s.failed("following its events", err)) //nolint:errorlint
 }
 
 // decodeEvent reports whether the payload has the type of into, and decodes it.
