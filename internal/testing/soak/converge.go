@@ -124,6 +124,9 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 		if op.Phase != statefile.OperationPaused || r.resumed[key] {
 			continue
 		}
+		if op.Kind == kindRotation && state.ShutdownStage() != "" {
+			continue // A resume could expire before the cluster is back.
+		}
 		r.resumed[key] = true
 		resume := op.Pause <= 1 && r.lot.IntN(2) == 0
 		if op.Kind == kindRestore {
