@@ -39,7 +39,10 @@ func TestRecordCommands(t *testing.T) {
 		t.Skip("runs once per release, with -record")
 	}
 	tree, dir := t.TempDir(), filepath.Join("testdata", *record)
-	require.NoError(t, os.CopyFS(tree, releaseFiles(t, *record)))
+	// os.CopyFS cannot read the symbolic links in a zip archive.
+	archive := filepath.Join(t.TempDir(), "release.tar")
+	run(t, root, "git", "archive", "--output", archive, *record)
+	run(t, tree, "tar", "-xf", archive)
 	text := describePrograms(t, buildPrograms(t, tree))
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "commands.txt"), []byte(text), 0o644))

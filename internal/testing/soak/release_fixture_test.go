@@ -1,11 +1,14 @@
 package soak
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"testing"
 	"testing/fstest"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -21,9 +24,10 @@ type releaseFixture struct {
 
 // checkpoint is what the agent would have left behind if it had been killed at one instant.
 type checkpoint struct {
+	// Name is "procedure/step". Operation is empty for an upgrade that a commit started.
 	Name, Operation string
 	At              time.Time
-	// Remaining lists the Talos calls that the release went on to make for the operation.
+	// Remaining lists the Talos calls that the release went on to make for the procedure.
 	Remaining []string
 
 	State, Backups []*statefile.Object
@@ -58,6 +62,18 @@ type savedMachine struct {
 	Pods                    int
 
 	Since, ServiceChanged, ServesUntil, KubeletStarted time.Time
+
+	// Fixtures before 5f54bbb lack these. Tried is a config in try mode.
+	Version, Image, Schematic string        `json:",omitempty"`
+	Off, PersistentShown      bool          `json:",omitempty"`
+	Tried                     []byte        `json:",omitempty"`
+	Install                   *savedInstall `json:",omitempty"`
+}
+
+// savedInstall is an install that a machine accepted in its current boot.
+type savedInstall struct {
+	Image string
+	At    time.Time
 }
 
 type savedEtcd struct {
@@ -93,20 +109,44 @@ func startFixtureRun(t *testing.T, r *run) (stop func()) {
 	}
 }
 
-// awaitCompleted waits until the operation has completed and the cluster is Ready.
-func awaitCompleted(t *testing.T, r *run, operation string) {
+// describeCall names a call and its machine, and the components whose image it changes.
+func describeCall(m *model.Machine, call taken) string {
+	text := call.Action + " " + m.Name
+	for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
+		if call.Config != nil && m.Active != nil && call.Config.Images.Of(c) != m.Active.Images.Of(c) {
+			text += " " + string(c)
+		}
+	}
+	return text
+}
+
+// awaitCompleted waits until the cluster is Ready and the operation, or else the upgrade, has
+// completed. If the cluster shuts down, it calls off and powers the machines on five minutes later.
+func awaitCompleted(t *testing.T, r *run, operation string, off func()) {
 	t.Helper()
+	c := r.w.clusters[0]
 	completed := func() bool {
-		if state := r.stateOf(r.w.clusters[0]); state != nil && state.Ready.Status {
-			for _, op := range state.Operations {
-				if op.Name == operation {
-					return op.Phase == statefile.OperationCompleted
-				}
+		state := r.stateOf(c)
+		if state != nil && state.ShutdownStage() == statefile.ShutdownOff && off != nil {
+			r.locked(off)
+			off = nil
+			time.Sleep(5 * time.Minute)
+			for _, m := range c.Machines {
+				r.locked(m.PowerOn)
 			}
 		}
-		return false
+		return state != nil && state.Ready.Status && !inProgress(state, operation)
 	}
-	if !r.until(time.Hour, completed) {
-		t.Fatalf("%s did not complete", operation)
+	if !r.until(2*time.Hour, completed) {
+		t.Fatalf("%s did not complete", cmp.Or(operation, "the upgrade"))
 	}
+}
+
+func inProgress(state *statefile.State, operation string) bool {
+	if operation == "" {
+		return state.Upgrade != nil
+	}
+	return !slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
+		return op.Name == operation && op.Phase == statefile.OperationCompleted
+	})
 }

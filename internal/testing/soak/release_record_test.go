@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"testing/fstest"
 	"testing/synctest"
@@ -40,7 +42,7 @@ func TestRecordReleaseFixture(t *testing.T) {
 	data, err := json.Marshal(f)
 	require.NoError(t, err)
 	// Checkpoints repeat each other at distances beyond gzip's window.
-	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression), zstd.WithWindowSize(32<<20))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(*recordFixture, encoder.EncodeAll(data, nil), 0o644))
 }
@@ -65,7 +67,7 @@ func (f *releaseFixture) useKeys(t *testing.T, keys *Keys, cluster *ClusterKeys)
 	require.NoError(t, err)
 }
 
-// record creates a cluster, reboots a control plane and restores a snapshot.
+// record creates a cluster and runs each long procedure on it.
 func (f *releaseFixture) record(t *testing.T, keys *Keys) {
 	r, c := newFixtureRun(t, keys, "released")
 	want := &wantedCluster{c: c, endpoint: "10.0.1.10", count: 3, reboots: "automatic", backups: true,
@@ -77,23 +79,31 @@ func (f *releaseFixture) record(t *testing.T, keys *Keys) {
 	r.fleet.clusters = []*wantedCluster{want}
 	r.push("create the cluster")
 
-	var kind, op string // The operation in progress.
+	var kind, op string                    // The procedure in progress.
+	installs := map[string]*savedInstall{} // by boot ID
 	save := func(step string) {
 		name := kind + "/" + step
-		if op != "" && !slices.ContainsFunc(f.Checkpoints, func(p *checkpoint) bool { return p.Name == name }) {
-			f.Checkpoints = append(f.Checkpoints, saveCheckpoint(t, r.w, name, op))
+		if kind != "" && !slices.ContainsFunc(f.Checkpoints, func(p *checkpoint) bool { return p.Name == name }) {
+			f.Checkpoints = append(f.Checkpoints, saveCheckpoint(t, r.w, name, op, installs))
 		}
 	}
 	// Save after the node has accepted a call and before the agent can record the outcome.
 	r.w.hand = func(ctx context.Context, s *session, call taken, send func(context.Context) error) error {
+		var text string
+		r.locked(func() { text = describeCall(s.Machine, call) })
 		err := send(ctx)
 		r.locked(func() {
 			for _, p := range f.Checkpoints {
-				if p.Operation == op {
-					p.Remaining = append(p.Remaining, call.Action+" "+s.Machine.Name)
+				if strings.HasPrefix(p.Name, kind+"/") {
+					p.Remaining = append(p.Remaining, text)
 				}
 			}
-			save("after-" + call.Action)
+			if call.Action == "install" {
+				installs[s.Machine.BootID()] = &savedInstall{call.Note, time.Now()}
+			}
+			if step := checkpointAfter(kind, text, r.w.stateOf(c.Name)); step != "" {
+				save(step)
+			}
 		})
 		return err
 	}
@@ -103,28 +113,87 @@ func (f *releaseFixture) record(t *testing.T, keys *Keys) {
 		return r.ready() && len(snapshots) > 0
 	}))
 
+	begin := func(procedure string, signed bool) {
+		r.locked(func() {
+			if kind, op = procedure, ""; signed {
+				op = fmt.Sprint("op-", r.operationsMade+1)
+			}
+		})
+	}
+	finish := func() {
+		time.Sleep(2 * time.Minute) // Until the agent has the commit.
+		awaitCompleted(t, r, op, func() { save("off") })
+	}
+	// cp-2 is a follower, so an upgrade starts with it.
 	m := c.Machine("cp-2")
-	r.locked(func() { kind, op, m.Node.Pods, m.Node.Held = "reboot", "op-1", 2, "disruption budget" })
-	r.push(r.sign(c, nodeBody(m, schema.ActionReboot, ""), false, time.Hour))
-	time.Sleep(time.Minute)
-	r.locked(func() {
-		require.True(t, m.Node.Unschedulable)
-		save("draining")
-		m.Node.Held = ""
-	})
-	awaitCompleted(t, r, op)
+	saveDraining := func() {
+		r.locked(func() { m.Node.Pods, m.Node.Held = 2, "disruption budget" })
+		require.True(t, r.until(time.Hour, func() (cordoned bool) {
+			r.locked(func() { cordoned = m.Node.Unschedulable })
+			return cordoned
+		}))
+		time.Sleep(time.Minute)
+		r.locked(func() { save("draining"); m.Node.Held = "" })
+	}
 
-	r.locked(func() { kind, op = "restore", "op-2" })
+	begin("reboot", true)
+	r.push(r.sign(c, nodeBody(m, schema.ActionReboot, ""), false, time.Hour))
+	saveDraining()
+	finish()
+
+	begin("talos-upgrade", false)
+	want.versions = versions{"v1.14.1", "v1.36.2"}
+	r.push("upgrade Talos")
+	saveDraining()
+	finish()
+
+	begin("kubernetes-upgrade", false)
+	want.versions.kubernetes = "v1.37.0"
+	r.push("upgrade Kubernetes")
+	finish()
+
+	begin("restore", true)
 	require.True(t, r.restore(want, 0, ""))
-	awaitCompleted(t, r, op)
+	finish()
+
+	for _, authority := range authorities {
+		begin(string(authority)+"-ca", true)
+		r.signRotation(want, authority)
+		finish()
+		r.finishRotation(want, r.stateOf(c))
+	}
+
+	begin("shutdown", true)
+	r.signClusterShutdown(want)
+	finish()
 	r.locked(func() { require.Empty(t, r.w.monitor.broken) })
 	for _, p := range f.Checkpoints {
 		t.Log(p.Name, p.Remaining)
 	}
 }
 
+// checkpointAfter names the checkpoint after a call, or returns "". Only the first of a name is kept.
+func checkpointAfter(procedure, call string, state *statefile.State) string {
+	words := strings.Fields(call)
+	switch action, machine := words[0], words[1]; {
+	case procedure == "talos-ca" && machine == "cp-2":
+		if phase := state.Rotation.Phase; (action == "config-confirm") == (phase == statefile.RotationIssue) {
+			return fmt.Sprintf("%s-after-%s", phase, action)
+		}
+	case procedure == "kubernetes-ca" && machine == "cp-2":
+		return fmt.Sprintf("%s-after-%s", state.Rotation.Phase, action)
+	case procedure == "kubernetes-upgrade" && len(words) > 2:
+		return "after-" + words[2]
+	case procedure == "shutdown":
+		return "after-" + state.Machines[machine].Role
+	case procedure == "reboot", procedure == "restore", procedure == "talos-upgrade":
+		return "after-" + action
+	}
+	return ""
+}
+
 // saveCheckpoint copies the world. The caller holds its lock.
-func saveCheckpoint(t *testing.T, w *World, name, op string) *checkpoint {
+func saveCheckpoint(t *testing.T, w *World, name, op string, installs map[string]*savedInstall) *checkpoint {
 	c := w.clusters[0]
 	p := &checkpoint{
 		Name: name, Operation: op, At: time.Now(), LastGood: w.hosts[0].good, NextMemberID: c.NextID,
@@ -147,7 +216,12 @@ func saveCheckpoint(t *testing.T, w *World, name, op string) *checkpoint {
 			Config: m.Persistent.Bytes, Upload: m.Upload, Etcd: slices.Index(c.Etcds, m.Etcd), Member: m.Member,
 			Service: m.Service, ServiceMessage: m.ServiceMessage, ServiceChanged: m.ServiceChanged,
 			ServesUntil: m.ServesUntil, KubeletStarted: m.KubeletStarted, Node: m.Node.Node, Pods: m.Node.Pods,
+			Version: m.Version, Image: m.Image, Schematic: m.Schematic, Off: !m.Powered, PersistentShown: m.PersistentShown,
+			Install: installs[m.BootID()],
 		})
+		if m.BeforeTry != nil {
+			p.Machines[len(p.Machines)-1].Tried = m.Active.Bytes
+		}
 	}
 	return p
 }

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -48,20 +49,14 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	audit := verifiedAudit(t, r.w, c)
 	snapshots := verifiedSnapshots(t, r, c)
 
-	want := p.Remaining
-	if p.Name == "restore/after-upload" {
-		// An upload with no recorded outcome may be incomplete, and repeating it is harmless.
-		marker := r.w.monitor.marker(c)
-		require.NotNil(t, marker, r.w.monitor.broken)
-		want = append(want, "upload "+marker.Target)
-	}
+	want := expectedCalls(t, r.w, p)
 	var calls []string
 	r.w.hand = func(ctx context.Context, s *session, call taken, send func(context.Context) error) error {
-		r.locked(func() { calls = append(calls, call.Action+" "+s.Machine.Name) })
+		r.locked(func() { calls = append(calls, describeCall(s.Machine, call)) })
 		return send(ctx)
 	}
 	defer startFixtureRun(t, r)()
-	awaitCompleted(t, r, p.Operation)
+	awaitCompleted(t, r, p.Operation, func() {})
 	time.Sleep(15 * time.Minute) // Long enough for a retry, an unwanted rollout and the next backup.
 
 	r.locked(func() {
@@ -71,6 +66,9 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 			require.Empty(t, m.NotReady(), m.Name)
 			require.False(t, m.Node.Unschedulable, "%s is still cordoned", m.Name)
 		}
+		if p.Name == "kubernetes-ca/issue-after-config-confirm" {
+			require.NotEmpty(t, c.PodsRestartedFor, "the system pods still trust only the old CA")
+		}
 		if marker := r.w.monitor.marker(c); marker != nil {
 			require.Equal(t, recovery.PhaseDone, marker.Phase)
 		}
@@ -79,10 +77,29 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	require.True(t, state.Ready.Status, state.Ready.Message)
 	require.Nil(t, state.Lock)
 	require.Nil(t, state.Intent)
+	require.Nil(t, state.Upgrade)
+	require.Nil(t, state.Rotation)
 	extended := verifiedAudit(t, r.w, c)
 	require.Greater(t, len(extended), len(audit))
 	require.Equal(t, audit, extended[:len(audit)])
 	require.Greater(t, verifiedSnapshots(t, r, c)[0].Name, snapshots[0].Name, "backups did not continue")
+}
+
+// expectedCalls returns the calls that the release had left, with the differences that are allowed.
+func expectedCalls(t *testing.T, w *World, p *checkpoint) []string {
+	want := slices.Clone(p.Remaining)
+	if p.Name == "restore/after-upload" {
+		// An upload with no recorded outcome may be incomplete, and repeating it is harmless.
+		marker := w.monitor.marker(w.clusters[0])
+		require.NotNil(t, marker, w.monitor.broken)
+		want = append(want, "upload "+marker.Target)
+	}
+	// The last API server of a minor upgrade takes its scheduler along. 5f54bbb made two calls.
+	if n := slices.Index(want, "config-confirm cp-3 kube-apiserver"); n >= 0 {
+		want[n] += " kube-scheduler"
+		want = slices.DeleteFunc(want, func(call string) bool { return call == "config-confirm cp-3 kube-scheduler" })
+	}
+	return want
 }
 
 func verifiedAudit(t *testing.T, w *World, c *cluster) []statefile.Event {
@@ -149,10 +166,7 @@ func (p *checkpoint) loadStorage(w *World) {
 func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 	state := w.stateOf(c.Name)
 	require.NotNil(t, state, w.monitor.broken)
-	n := slices.IndexFunc(state.Operations, func(op *statefile.OperationState) bool {
-		return op.Name == p.Operation && !op.Phase.Over()
-	})
-	require.NotEqual(t, -1, n, "%s is not in progress", p.Operation)
+	require.True(t, inProgress(state, p.Operation))
 	w.monitor.signed, w.monitor.restores = p.Signed, p.SnapshotKeys
 	if i := state.Intent; i != nil {
 		w.monitor.intents[i.Nonce] = &meant{Intent: *i, cluster: c.Name, accepted: 1}
@@ -179,9 +193,26 @@ func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 		if s.Etcd >= 0 {
 			m.Etcd, m.Member = c.Etcds[s.Etcd], s.Member
 		}
+		m.Version, m.Image, m.Schematic = cmp.Or(s.Version, m.Version), s.Image, s.Schematic
+		m.Powered, m.PersistentShown = !s.Off, s.PersistentShown
+		if s.Tried != nil {
+			tried, err := model.ParseConfig(s.Tried)
+			require.NoError(t, err)
+			m.ResumeTry(tried, p.At.Add(reconcile.DefaultTiming().TryTimeout))
+		}
+		if u := state.Upgrade; u != nil && u.Node != nil && u.Node.Machine == m.Name {
+			m.ResumePull(u.Node.Image)
+		}
+		if s.Install != nil {
+			m.ResumeInstall(s.Install.Image, s.Install.At)
+		}
 		m.StepAPIServer(s.Since)
-		if s.DownFor != "" {
+		if s.DownFor != "" && !s.Off {
 			m.GoDown(s.Stage, func() {
+				if s.DownFor == "shutdown" {
+					m.PowerOff()
+					return
+				}
 				if strings.HasPrefix(s.DownFor, "reset") {
 					m.WipeEtcd()
 				}
