@@ -11,35 +11,23 @@ import (
 // Kind is the part of the status that shows a reason. A name is unique within its kind.
 type Kind int
 
-// The kinds.
 const (
-	// Status is the Ready condition of a cluster or machine. Many reasons apply to both.
-	Status Kind = iota
-	// Condition is any other condition of a machine.
-	Condition
-	// Backup is the Ready condition of a backup.
-	Backup
-	// Refusal is why an operation was refused.
-	Refusal
+	Status    Kind = iota // the Ready condition of a cluster or machine
+	Condition             // any other condition of a machine
+	Backup                // the Ready condition of a backup
+	Refusal               // why an operation was refused
 )
 
-// Severity is how much attention a reason needs.
+// Severity is how much attention a reason needs, in increasing order.
 type Severity int
 
-// The severities, in increasing order.
 const (
-	// None is a healthy or inactive object.
-	None Severity = iota
-	// Progress is work that ends by itself.
-	Progress
-	// Notice is an expected or deliberate state.
-	Notice
-	// Warning means that something is held up, but nothing is broken.
-	Warning
-	// Fault means that something is broken.
-	Fault
-	// Critical is a fault that puts data at risk or stops changes.
-	Critical
+	None     Severity = iota // a healthy or inactive object
+	Progress                 // work that ends by itself
+	Notice                   // an expected or deliberate state
+	Warning                  // something is held up, but nothing is broken
+	Fault                    // something is broken
+	Critical                 // a fault that puts data at risk or stops changes
 )
 
 func (s Severity) String() string {
@@ -60,20 +48,13 @@ func (s Severity) Level() slog.Level {
 // Trait is a set of properties of a reason.
 type Trait uint8
 
-// The traits.
 const (
-	// NeedsOperator means that the reason normally lasts until a person acts.
-	NeedsOperator Trait = 1 << iota
-	// SlowPoll means that the agent polls the cluster at the idle rate although it is not Ready.
-	SlowPoll
-	// Inoperable means that node operations cannot run on the machine.
-	Inoperable
-	// BlocksRotation means that the machine cannot take part in a CA rotation.
-	BlocksRotation
-	// Approvable means that an approval clears the reason.
-	Approvable
-	// Adoptable means that an adopt operation clears the reason.
-	Adoptable
+	NeedsOperator  Trait = 1 << iota // the reason normally lasts until a person acts
+	SlowPoll                         // the agent polls the cluster at the idle rate although it is not Ready
+	Inoperable                       // node operations cannot run on the machine
+	BlocksRotation                   // the machine cannot take part in a CA rotation
+	Approvable                       // an approval clears the reason
+	Adoptable                        // an adopt operation clears the reason
 )
 
 // Info is a row of the table.
