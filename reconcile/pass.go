@@ -88,6 +88,10 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 	if err := w.store(ctx, state, plan); err != nil {
 		return w.agent.timing.Busy, err
 	}
+	if !idle && len(plan.Actions) == 0 {
+		// Start new waits now, not a polling interval later. One that precedes a call starts after it.
+		w.known.Update(plan.Next, w.agent.clocks.Now())
+	}
 	w.logChanges(plan)
 	if w.unstored != nil && w.unstored.Stored != plan.Next.Revision.Applied {
 		w.unstored = nil

@@ -51,7 +51,7 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 			continue
 		}
 		if core.Idempotent(action.Kind) {
-			return false, nil // pods need a moment to go: the next look comes when the pass is over
+			return w.pacer.skipPause(action, w.kube.drain), nil
 		}
 		acted = true
 		if core.StopsCluster(base, action.Kind, action.Operation) {

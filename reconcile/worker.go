@@ -111,7 +111,8 @@ type worker struct {
 	// stored is compared as of the last stored decision.
 	stored map[string]time.Time
 
-	jobs jobs
+	jobs  jobs
+	pacer pacer
 	// installing is set during an install, which delays the next observation.
 	installing atomic.Bool
 
