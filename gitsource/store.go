@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/go-git/go-billy/v5"
 	"github.com/go-git/go-billy/v5/osfs"
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/cache"
@@ -97,8 +98,18 @@ func (s *store) reopenLocked() {
 	if _, err := os.Stat(filepath.Join(s.folder, "objects", "pack")); err != nil {
 		return
 	}
-	s.storage = filesystem.NewStorageWithOptions(osfs.New(s.folder, osfs.WithBoundOS()), cache.NewObjectLRU(objectCache),
+	s.storage = filesystem.NewStorageWithOptions(packsOnly{osfs.New(s.folder, osfs.WithBoundOS())}, cache.NewObjectLRU(objectCache),
 		filesystem.Options{MaxOpenDescriptors: 64})
+}
+
+// packsOnly spares go-git the search for a loose object before each lookup. The clone has none.
+type packsOnly struct{ billy.Filesystem }
+
+func (p packsOnly) Open(name string) (billy.File, error) {
+	if loose, _ := filepath.Match(filepath.Join("objects", "??", "*"), name); loose {
+		return nil, os.ErrNotExist
+	}
+	return p.Filesystem.Open(name)
 }
 
 func (s *store) close() {
