@@ -39,6 +39,9 @@ func (s loadShape) name() string {
 // loadMinutes is how many minutes of the agents' own time are counted. What is done once an hour is counted apart.
 const loadMinutes = 2
 
+// loadCommits is how many commits are averaged.
+const loadCommits = 6
+
 // BenchmarkLoad puts agents over fleets of growing size, with their state in a real S3 server, and reports what the fleet costs: the time
 // is that of one pass over all clusters that finds nothing to do. Requests are counted over minutes in which nothing happens, by a
 // clock that the benchmark turns: passes, polls and renewals come as often as in an agent. Each shape wants a process of its own, for the
@@ -98,17 +101,18 @@ func benchLoad(b *testing.B, shape loadShape) {
 	f.mustBeReady(b)
 
 	// The first commit after a start also validates each unchanged cluster against itself, once.
-	for _, commit := range []struct{ name, reboots string }{{"first-commit", "manual"}, {"commit", "automatic"}} {
-		known = f.requests()
-		cluster := benchCluster("c-0", fleettest.ID(f.world.bundles["c-0"]), 3)
-		f.world.repository.Commit(gittest.Files{"clusters/c-0/cluster.yaml": cluster + "  rollout: {reboots: " + commit.reboots + "}\n"})
-		runtime.GC()
-		spent = measure(b, func() { f.catchUp(b, ctx) })
-		report(spent.wall.Seconds(), "s-"+commit.name)
-		report(spent.cpu.Seconds(), "cpu-s-"+commit.name)
-		report(float64(total(f.requests())-total(known)), "requests-"+commit.name)
-		report(float64(f.requests()["PutObject"]-known["PutObject"]), "writes-"+commit.name)
+	report(f.commit(b, ctx, 0).cpu.Seconds(), "cpu-s-first-commit")
+	// Commits and idle passes alternate, so that both pay their share of garbage collection.
+	var commits, idle time.Duration
+	known = f.requests()
+	for n := range loadCommits {
+		commits += f.commit(b, ctx, n+1).cpu
+		idle += measure(b, func() { f.passes(ctx) }).cpu
 	}
+	report(commits.Seconds()/loadCommits, "cpu-s-commit")
+	report(idle.Seconds()/loadCommits, "cpu-s-idle")
+	report(float64(total(f.requests())-total(known))/loadCommits, "requests-commit")
+	report(float64(f.requests()["PutObject"]-known["PutObject"])/loadCommits, "writes-commit")
 
 	var cpu time.Duration
 	for b.Loop() {
@@ -275,6 +279,13 @@ func (f *loadedFleet) minute(ctx context.Context) {
 		f.clock.Step(statefile.LeaseRenew)
 		f.renew(ctx)
 	}
+}
+
+// commit changes the rollout policy of one cluster, and measures how all agents catch up.
+func (f *loadedFleet) commit(b *testing.B, ctx context.Context, n int) spent {
+	cluster := benchCluster("c-0", fleettest.ID(f.world.bundles["c-0"]), 3)
+	f.world.repository.Commit(gittest.Files{"clusters/c-0/cluster.yaml": cluster + "  rollout: {reboots: " + []string{"manual", "automatic"}[n%2] + "}\n"})
+	return measure(b, func() { f.catchUp(b, ctx) })
 }
 
 // catchUp lets the agents see the newest commit, and every cluster arrive there.
