@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -33,6 +34,7 @@ type signedBranch struct {
 	source  *gitsource.Source
 	history *revisions.History
 	alice   *signer
+	mu      sync.Mutex
 	signers CommitSigners
 	unread  error
 	last    revisions.Selection // each walk goes on where the one before ended, as a worker's do
@@ -56,9 +58,17 @@ func (b *signedBranch) open(rewind bool) {
 	b.history = revisions.New(revisions.Config{Source: b.source, Validator: engine, AllowRewind: rewind, Signers: b.who})
 }
 
-func (b *signedBranch) who() (CommitSigners, error) { return b.signers, b.unread }
+func (b *signedBranch) who() (CommitSigners, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.signers, b.unread
+}
 
-func (b *signedBranch) allow(lines ...string) { b.signers.SSH = signersOf(b.t, lines...) }
+func (b *signedBranch) allow(lines ...string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.signers.SSH = signersOf(b.t, lines...)
+}
 
 // work makes a commit that isn't signed, on top of parents (the tip of main where none is given), and leaves main where it is.
 func (b *signedBranch) work(file string, parents ...string) string {

@@ -23,8 +23,9 @@ const (
 type unstoredCommit struct {
 	statefile.RevisionDetails
 	verified string
-	// since is when the state first fell behind.
-	since time.Time
+	// since is when the state first fell behind, and signers are those who were allowed then.
+	since   time.Time
+	signers CommitSigners
 }
 
 // apply returns the cluster's revision, given the stored one. The receiver may be nil.
@@ -60,12 +61,19 @@ func (u *unstoredCommit) details() *statefile.RevisionDetails {
 // skipRevisionWrite takes the new commit out of a plan that changes nothing else, and remembers it.
 func (w *worker) skipRevisionWrite(state *statefile.State, plan Plan) {
 	stored, next, now := state.Revision, plan.Next.Revision, w.agent.clock.Now()
-	since := now
-	if u := w.unstored; u != nil && u.Stored == stored.Applied {
-		since = u.since
-	}
-	if w.agent.single || next.Applied == stored.Applied || next.Refused != nil || now.Sub(since).Abs() >= maxUnstored || !w.filesUnchanged(state) {
+	if w.agent.single || next.Applied == stored.Applied || next.Refused != nil || !w.filesUnchanged(state) {
 		return
+	}
+	unstored := unstoredCommit{statefile.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, next.Verified, now, CommitSigners{}}
+	if load := w.agent.config.CommitSigners; load != nil {
+		unstored.signers, _ = load() // Unreadable signers count as changed.
+	}
+	if u := w.unstored; u != nil && u.Stored == stored.Applied {
+		// Once a key is removed, the next agent could not verify the commits that it signed.
+		if now.Sub(u.since).Abs() >= maxUnstored || u.signers != unstored.signers {
+			return
+		}
+		unstored.since = u.since
 	}
 	r := &plan.Next.Revision
 	r.Applied, r.Observed, r.Verified = stored.Applied, stored.Observed, stored.Verified
@@ -73,7 +81,7 @@ func (w *worker) skipRevisionWrite(state *statefile.State, plan Plan) {
 		plan.Next.Revision = next
 		return
 	}
-	w.unstored = &unstoredCommit{statefile.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, next.Verified, since}
+	w.unstored = &unstored
 }
 
 // filesUnchanged reports whether the cluster's files are the same in the selected revision and in

@@ -173,3 +173,22 @@ func TestAgent_TakesOverWhileBundleIsRefused(t *testing.T) {
 		require.Equal(f.t, refused, prod.State.Revision.Refused.Commit)
 	})
 }
+
+func TestCommit_IsStoredWhenSignersChange(t *testing.T) {
+	b := newSignedBench(t, "prod")
+	first := b.signed(b.commit())
+	b.start()
+	b.until("prod", applied(first))
+	b.write("README.md", "unrelated")
+	second := b.signed(b.commit())
+	b.until("prod", applied(second))
+	fleet := twoClusters{bench: b.bench}
+	fleet.requireStored("prod", first)
+
+	b.branch.allow()
+	b.until("prod", func(ClusterReport) bool {
+		stored, _ := fleet.stored("prod")
+		return stored == second
+	})
+	require.Nil(t, b.cluster("prod").State.Revision.Refused)
+}

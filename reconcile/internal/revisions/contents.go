@@ -31,8 +31,6 @@ type Digest [sha256.Size]byte
 type part struct {
 	fleet  schema.Fleet
 	digest Digest
-	// incomplete means that a referenced file is missing.
-	incomplete bool
 }
 
 // NewContents indexes a loaded revision.
@@ -69,15 +67,11 @@ func NewContents(revision *gitsource.Revision, fleet *schema.Fleet, problems []s
 // hash sets the digest of a part of a fleet.
 func (p *part) hash(cluster string, fleet *schema.Fleet) {
 	text := []byte(cluster)
-	add := func(file string) (exists bool) {
-		id := contentID(fleet.Tree, file)
-		text = append(append(append(append(text, 0), file...), 0), id...)
-		return id != ""
-	}
+	add := func(file string) { text = append(text, "\x00"+file+"\x00"+contentID(fleet.Tree, file)...) }
 	document := func(source *schema.Source) {
 		add(source.File)
 		for _, file := range fleet.References(source.File) {
-			p.incomplete = !add(file) || p.incomplete
+			add(file)
 		}
 	}
 	for _, o := range p.fleet.Clusters {

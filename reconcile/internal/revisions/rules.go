@@ -71,7 +71,7 @@ func (h *History) checkChanged(old, proposed *Contents) []validate.Finding {
 	h.mu.Lock()
 	h.reserve(len(check) + len(fresh))
 	for cluster := range check {
-		// Errors are evaluated again, because a rule that timed out may pass next time.
+		// Errors are not cached: a rule may have timed out, and a message may suggest another file.
 		if cacheable[cluster] && !slices.ContainsFunc(byCluster[cluster], isError) {
 			h.findings[cacheKey(cluster)] = byCluster[cluster]
 		}
@@ -91,16 +91,13 @@ var noBase = Digest{1}
 // files alone.
 func (h *History) independent(validator separator, sides ...*Contents) map[string]bool {
 	independent, holders := map[string]bool{}, map[uint64]string{}
-	sides = slices.DeleteFunc(sides, func(c *Contents) bool { return c == nil })
 	for _, side := range sides {
-		for cluster := range side.parts {
-			independent[cluster] = true
+		if side == nil {
+			continue
 		}
-	}
-	for _, side := range sides {
 		for cluster, p := range side.parts {
-			if p.incomplete { // The finding suggests a similar file.
-				independent[cluster] = false
+			if _, seen := independent[cluster]; !seen {
+				independent[cluster] = true
 			}
 			for _, key := range h.keysOf(validator, p) {
 				if other, held := holders[key]; !held {
