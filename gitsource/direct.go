@@ -150,6 +150,7 @@ func atOnce(err error) error {
 }
 
 func (d *direct) write(kind plumbing.ObjectType, data []byte) (plumbing.Hash, error) {
+	d.current.store.loose.Store(true)
 	hash, err := writeObject(d.current.store.storage, kind, data)
 	if err == nil {
 		d.made = append(d.made, hash)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-git/go-billy/v5"
@@ -62,6 +63,8 @@ type store struct {
 	folder string
 	// git replaces storage for a checkout that is read with the user's git.
 	git *catFile
+	// loose is set once this process has written an object. Fetches store only packs.
+	loose atomic.Bool
 
 	mu sync.Mutex
 	// storage is nil while there is no clone.
@@ -98,18 +101,21 @@ func (s *store) reopenLocked() {
 	if _, err := os.Stat(filepath.Join(s.folder, "objects", "pack")); err != nil {
 		return
 	}
-	s.storage = filesystem.NewStorageWithOptions(packsOnly{osfs.New(s.folder, osfs.WithBoundOS())}, cache.NewObjectLRU(objectCache),
+	s.storage = filesystem.NewStorageWithOptions(cloneFS{osfs.New(s.folder, osfs.WithBoundOS()), &s.loose}, cache.NewObjectLRU(objectCache),
 		filesystem.Options{MaxOpenDescriptors: 64})
 }
 
-// packsOnly spares go-git the search for a loose object before each lookup. The clone has none.
-type packsOnly struct{ billy.Filesystem }
+// cloneFS spares go-git the search for a loose object before each lookup, unless there are any.
+type cloneFS struct {
+	billy.Filesystem
+	loose *atomic.Bool
+}
 
-func (p packsOnly) Open(name string) (billy.File, error) {
-	if loose, _ := filepath.Match(filepath.Join("objects", "??", "*"), name); loose {
+func (c cloneFS) Open(name string) (billy.File, error) {
+	if object, _ := filepath.Match(filepath.Join("objects", "??", "*"), name); object && !c.loose.Load() {
 		return nil, os.ErrNotExist
 	}
-	return p.Filesystem.Open(name)
+	return c.Filesystem.Open(name)
 }
 
 func (s *store) close() {
