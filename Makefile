@@ -81,7 +81,7 @@ test: lint cross typecheck kube-servers ## lint, the unit tier and the integrati
 	@for program in sops talosctl promtool; do command -v $$program >/dev/null || echo "skipped the tests that need $$program, which is not installed"; done
 
 test-kube: kube-servers ## only the tests against Kubernetes's own servers
-	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/...
+	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
 
 WEED ?= weed
 

@@ -4,17 +4,18 @@
 // This package has the loop and its I/O. The rest is in internal packages, each of which imports
 // only those before it:
 //
-//	core      the input and result of a decision, and views of etcd and health
-//	activity  the table of what may run together
-//	steps     checks and sequences that rollouts and operations share
-//	upgrade   Talos and Kubernetes upgrades
-//	converge  what the agent does on its own to match Git
-//	ops       signed operations, one file per kind
-//	events    what changed between two states, for the audit and the log
-//	status    the status that commands and the web API show
-//	decide    one decision from start to end
-//	gate      the checks, intent and delivery of a mutating call
-//	forecast  repeated decisions on modelled machines, for plans
+//	core       the input and result of a decision, and views of etcd and health
+//	activity   the table of what may run together
+//	steps      checks and sequences that rollouts and operations share
+//	upgrade    Talos and Kubernetes upgrades
+//	converge   what the agent does on its own to match Git
+//	ops        signed operations, one file per kind
+//	events     what changed between two states, for the audit and the log
+//	status     the status that commands and the web API show
+//	decide     one decision from start to end
+//	gate       the checks, intent and delivery of a mutating call
+//	forecast   repeated decisions on modelled machines, for plans
+//	revisions  the commit that each cluster is on, and its validation
 //
 // Restores make their calls through package recovery.
 package reconcile
