@@ -41,12 +41,12 @@ func once(pkg string, benchmarks ...string) (jobs []job) {
 
 var rows = []row{
 	{title: "Idle pass over 1,000 clusters of 10 machines", jobs: once(reconcilePkg, oneAgent),
-		time: figure{oneAgent, cpu}, memory: "kept-MiB"},
+		time: figure{oneAgent, "cpu-s-idle"}, memory: "kept-MiB"},
 	{title: "Commit that changes one of 1,000 clusters", jobs: once(reconcilePkg, oneAgent),
-		time: figure{oneAgent, "cpu-s-commit"}, peer: figure{oneAgent, cpu}, peerTitle: "An idle pass", target: 1.5},
+		time: figure{oneAgent, "cpu-s-commit"}, peer: figure{oneAgent, "cpu-s-idle"}, peerTitle: "An idle pass", target: 1.5},
 	{title: "That commit on four shards together", jobs: once(reconcilePkg, oneAgent, fourAgents),
 		time: figure{fourAgents, "cpu-s-commit"}, memory: "kept-MiB",
-		peer: figure{oneAgent, cpu}, peerTitle: "An idle pass", target: 2},
+		peer: figure{oneAgent, "cpu-s-idle"}, peerTitle: "An idle pass", target: 2},
 	{title: "Plan for 1,000 machines", jobs: []job{{reconcilePkg, "^BenchmarkForecast$/^live_change_of_1000?_machines$", "5x"}},
 		time: figure{"Forecast/live_change_of_1000_machines", cpu},
 		peer: figure{"Forecast/live_change_of_100_machines", cpu}, peerTitle: "100 machines", target: 12},
