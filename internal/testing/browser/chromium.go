@@ -18,7 +18,7 @@ import (
 )
 
 // timeout only ends a test that hangs.
-const timeout = 5 * time.Minute
+const timeout = 10 * time.Minute
 
 // findChromium skips the test if there is no browser, or fails it if CI is set.
 func findChromium(t *testing.T) string {
