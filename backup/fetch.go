@@ -192,12 +192,8 @@ func VerifySealed(sealed io.Reader, passphrase Passphrase) (size, revision int64
 // Bad reports whether err means that a snapshot is invalid or belongs to another cluster. Other
 // errors leave its validity unknown.
 func Bad(err error) bool {
-	for _, kind := range []error{ErrTorn, ErrReplaced, ErrDamaged, ErrOtherBundle, ErrNoSnapshot, ErrHeavier, errNoRevision, errDiffers} {
-		if errors.Is(err, kind) {
-			return true
-		}
-	}
-	return false
+	kinds := []error{ErrTorn, ErrReplaced, ErrDamaged, ErrOtherBundle, ErrNoSnapshot, ErrHeavier, errNoRevision, errDiffers}
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
 
 // ErrOnlyPreRestore is returned when there is no default snapshot, but a pre-restore one could be

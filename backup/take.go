@@ -155,8 +155,7 @@ func takeFrom(ctx context.Context, node Node, spool *Spool, passphrase Passphras
 	besidePlain := beside(io.MultiWriter(whole, revisions))
 	defer besidePlain.wait()
 	if err := copyStream(besidePlain, sealing, &watchdog{reader: stream, timer: idle}, spool.room); err != nil {
-		var local *spoolError
-		if errors.As(err, &local) {
+		if _, ok := errors.AsType[*spoolError](err); ok {
 			return nil, err
 		}
 		return nil, caused(err)

@@ -2,6 +2,7 @@ package gitsource
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
@@ -64,8 +65,7 @@ func readCredential(what, file string) ([]byte, error) {
 			return data, nil
 		}
 	}
-	var pathError *fs.PathError
-	if errors.As(err, &pathError) {
+	if pathError, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathError.Err
 	}
 	return nil, fmt.Errorf("cannot read %s %s: %w; it is reloaded at the next poll", what, file, err)
@@ -99,9 +99,7 @@ func httpCredentials(c Config, l location) (credentials, error) {
 	case token != "" && c.Bearer:
 		out.http = &githttp.TokenAuth{Token: token}
 	case token != "":
-		if username == "" {
-			username = "x-access-token"
-		}
+		username = cmp.Or(username, "x-access-token")
 		out.http = &githttp.BasicAuth{Username: username, Password: token}
 	case username != "" || password != "":
 		out.http = &githttp.BasicAuth{Username: username, Password: password}

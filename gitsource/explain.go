@@ -1,6 +1,7 @@
 package gitsource
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -10,6 +11,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -68,13 +70,11 @@ func (p *poll) explain(ctx context.Context, err error) error {
 	if ctx.Err() != nil { // the caller's own doing
 		return fmt.Errorf("polling %s was interrupted: %w", p.source.location.shown, ctx.Err())
 	}
-	var rewound *RewoundError
-	if errors.As(err, &rewound) {
+	if rewound, ok := errors.AsType[*RewoundError](err); ok {
 		rewound.Branch = p.creds.scrub(rewound.Branch)
 		return rewound
 	}
-	var explained *Error
-	if errors.As(err, &explained) {
+	if explained, ok := errors.AsType[*Error](err); ok {
 		return explained
 	}
 	for _, explain := range []func(error) (Reason, string){
@@ -144,9 +144,7 @@ func (p *poll) noBranch(e *branchError) string {
 		names, more = names[:5], fmt.Sprintf(" and %d more", len(e.branches)-5)
 	}
 	has := p.creds.scrub(strings.Join(names, ", ")) + more
-	if has == "" {
-		has = "no branches"
-	}
+	has = cmp.Or(has, "no branches")
 	if e.branch == "" {
 		return fmt.Sprintf("%s has no default branch (it has %s); set --branch", shown, has)
 	}
@@ -177,8 +175,7 @@ func isFull(err error) bool {
 
 // explainCache says what is wrong with the cache folder.
 func explainCache(cache string, err error) error {
-	var explained *Error
-	if errors.As(err, &explained) {
+	if explained, ok := errors.AsType[*Error](err); ok {
 		return explained
 	}
 	message := fmt.Sprintf("cannot use the cache directory %s: %s; set --cache to a writable directory", cache, plainCause(err))
@@ -239,12 +236,8 @@ func (p *poll) explainRefused(err error) (Reason, string) {
 // isNotFound knows how servers say over ssh, and git on this machine, that a repository isn't there.
 func isNotFound(text string) bool {
 	text = strings.ToLower(text)
-	for _, part := range []string{"not appear to be a git repository", "not found", "does not exist", "no such repository", "could not be found", "access denied"} {
-		if strings.Contains(text, part) {
-			return true
-		}
-	}
-	return false
+	parts := []string{"not appear to be a git repository", "not found", "does not exist", "no such repository", "could not be found", "access denied"}
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }
 
 // explainTrust is about certificates and host keys.

@@ -135,8 +135,7 @@ func (h *history) changed(ctx context.Context, c *commit) ([]change, error) {
 	}
 	comparing := &comparison{ctx: ctx, history: h}
 	err = comparing.compare("", parent.tree, c.tree, 0)
-	var refused *refusedTreeError
-	if errors.As(err, &refused) {
+	if _, ok := errors.AsType[*refusedTreeError](err); ok {
 		err = errIncomparable
 	}
 	if err != nil {

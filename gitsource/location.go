@@ -1,6 +1,7 @@
 package gitsource
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/url"
@@ -88,9 +89,7 @@ func parseSSH(l location) (location, error) {
 	if l.endpoint.Password != "" {
 		return l, fmt.Errorf("an ssh URL cannot contain a password; pass a private key with --ssh-key")
 	}
-	if l.endpoint.User == "" {
-		l.endpoint.User = "git"
-	}
+	l.endpoint.User = cmp.Or(l.endpoint.User, "git")
 	if l.endpoint.Port == 22 {
 		l.endpoint.Port = 0
 	}
@@ -105,9 +104,7 @@ func parseSSH(l location) (location, error) {
 // hostPort gives host:port, with fallback where the URL names no port; a fallback of 0 leaves it away.
 func hostPort(endpoint *transport.Endpoint, fallback int) string {
 	port := endpoint.Port
-	if port == 0 {
-		port = fallback
-	}
+	port = cmp.Or(port, fallback)
 	if port == 0 {
 		return endpoint.Host
 	}

@@ -75,13 +75,11 @@ func (p *poll) run(parent context.Context) (*Revision, error) {
 		return nil, err
 	}
 	revision, err := p.accept(ctx, tip)
-	var rewound *RewoundError
-	if errors.As(err, &rewound) && !p.cloned {
+	if rewound, ok := errors.AsType[*RewoundError](err); ok && !p.cloned {
 		s.refused = *rewound
 		return nil, errors.Join(err, s.dropPacks(before))
 	}
-	var broken *brokenCacheError
-	if errors.As(err, &broken) && !p.cloned {
+	if _, ok := errors.AsType[*brokenCacheError](err); ok && !p.cloned {
 		if err := p.clone(ctx, tip); err != nil {
 			return nil, err
 		}

@@ -285,8 +285,8 @@ func decodeCommit(hash plumbing.Hash, data []byte) (c *commit, err error) {
 		tree:      decoded.TreeHash,
 		parents:   decoded.ParentHashes,
 		committed: writable(decoded.Committer.When),
-		author:    clip(printable.Text(strings.TrimSpace(decoded.Author.Name + " <" + decoded.Author.Email + ">"))),
-		subject:   clip(printable.Text(subject)),
+		author:    clipTo(printable.Text(strings.TrimSpace(decoded.Author.Name+" <"+decoded.Author.Email+">")), 200),
+		subject:   clipTo(printable.Text(subject), 200),
 	}, nil
 }
 
@@ -295,13 +295,6 @@ func decodeCommit(hash plumbing.Hash, data []byte) (c *commit, err error) {
 func writable(t time.Time) time.Time {
 	const last = 253402300799 // 9999-12-31T23:59:59Z
 	return time.Unix(min(max(t.Unix(), 0), last), 0).UTC()
-}
-
-func clip(text string) string {
-	if len(text) <= 200 {
-		return text
-	}
-	return strings.ToValidUTF8(text[:200], "") + "..."
 }
 
 // dir gives a decoded folder.

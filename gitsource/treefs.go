@@ -2,6 +2,7 @@ package gitsource
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -282,9 +283,7 @@ func (d *openDir) ReadDir(n int) ([]fs.DirEntry, error) {
 func checkFolders(tree fs.FS, paths []string) error {
 	for _, path := range paths {
 		clean := strings.Trim(path, "/")
-		if clean == "" {
-			clean = "."
-		}
+		clean = cmp.Or(clean, ".")
 		info, err := fs.Stat(tree, clean)
 		switch {
 		case err == nil && info.IsDir():

@@ -27,7 +27,7 @@ const PruneClientCAsCommand = "kubectl -n kube-system delete configmap " + authe
 // dropped is empty, any other CA causes one deletion. Repeating the call is safe.
 func (c *Client) PruneClientCAs(ctx context.Context, current, dropped string) error {
 	deleted := false
-	return failure("removing old CAs from the ConfigMap kube-system/"+authenticationConfigMap, poll(ctx, func() error {
+	return failure("removing old CAs from the ConfigMap kube-system/"+authenticationConfigMap, poll(ctx, 4*workloadPoll, func() error {
 		ctx, cancel := c.call(ctx)
 		defer cancel()
 		configMaps := c.api.CoreV1().ConfigMaps(metav1.NamespaceSystem)
@@ -63,8 +63,8 @@ func fingerprints(bundle string) (all []string) {
 }
 
 // poll calls try until it succeeds. If ctx ends first, it returns the last error that ctx did not cause.
-func poll(ctx context.Context, try func() error) (last error) {
-	for delay := workloadPoll; ; delay = min(2*delay, 4*workloadPoll) {
+func poll(ctx context.Context, maxDelay time.Duration, try func() error) (last error) {
+	for delay := workloadPoll; ; delay = min(2*delay, maxDelay) {
 		err := try()
 		if err == nil {
 			return nil

@@ -3,6 +3,8 @@ package kube
 import (
 	"fmt"
 	"strings"
+
+	"ichor.maesh.dev/internal/plural"
 )
 
 // Drain describes what remains after a call to [Client.Evict].
@@ -44,7 +46,7 @@ func (b Budget) String() string {
 		return fmt.Sprintf("PodDisruptionBudget %s/%s, whose status is out of date: %s", b.Namespace, b.Name, b.Problem)
 	}
 	return fmt.Sprintf("PodDisruptionBudget %s/%s (%s allowed, %d of %d pods healthy, %d required)",
-		b.Namespace, b.Name, counted(int(b.Allowed), "disruption"), b.Healthy, b.Expected, b.Wanted)
+		b.Namespace, b.Name, plural.Count(int(b.Allowed), "disruption"), b.Healthy, b.Expected, b.Wanted)
 }
 
 // Done reports whether the node is drained.
@@ -72,13 +74,13 @@ func (d Drain) Sentence() string {
 	}
 	switch {
 	case len(held) > 0 && len(going) > 0:
-		return some(held) + "; " + counted(len(going), "other pod") + " terminating"
+		return some(held) + "; " + plural.Count(len(going), "other pod") + " terminating"
 	case len(held) > 0:
 		return some(held)
 	case len(going) > 0:
-		return counted(len(going), "pod") + " terminating: " + strings.Join(firstOf(going), ", ")
+		return plural.Count(len(going), "pod") + " terminating: " + strings.Join(firstOf(going), ", ")
 	}
-	return counted(len(d.Volumes), "volume") + " still attached to the node: " + strings.Join(firstOf(d.Volumes), ", ")
+	return plural.Count(len(d.Volumes), "volume") + " still attached to the node: " + strings.Join(firstOf(d.Volumes), ", ")
 }
 
 // some joins sentences, the first few of them.
@@ -95,11 +97,4 @@ func firstOf(names []string) []string {
 		return names
 	}
 	return append(names[:maxNamed:maxNamed], fmt.Sprintf("and %d more", len(names)-maxNamed))
-}
-
-func counted(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

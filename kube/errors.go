@@ -41,11 +41,7 @@ const maxText = 400
 
 // clean makes a text from the cluster fit to be shown.
 func clean(text string) string {
-	text = printable.Text(text)
-	if runes := []rune(text); len(runes) > maxText {
-		return string(runes[:maxText]) + "…"
-	}
-	return text
+	return printable.Truncate(printable.Text(text), maxText)
 }
 
 // failure is an error of a call, in this package's words: doing is what was being done to what.
@@ -85,8 +81,7 @@ func mayPass(err error) bool {
 
 // uncertain says whether a write that ended with err may have been accepted all the same.
 func uncertain(err error) bool {
-	var known *unreachableError
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*unreachableError](err); ok {
 		return known.sent
 	}
 	return errors.Is(err, context.DeadlineExceeded) || mayPass(err) && !apierrors.IsTooManyRequests(err)

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // Identity describes a machine for [Match].
@@ -38,13 +40,13 @@ func Match(machines []Identity, nodes []Node) (of map[string]Node, strangers []N
 		return true
 	}
 	for _, m := range machines {
-		claims := having(nodes, func(n Node) bool { return m.SameUUID(n.SystemUUID) })
+		claims := xslices.Filter(nodes, func(n Node) bool { return m.SameUUID(n.SystemUUID) })
 		for _, n := range claims {
 			claimed[m.Name], claiming[n.Name] = true, true
 		}
 		its := claims
 		if len(claims) > 1 {
-			its = having(claims, m.isCalled)
+			its = xslices.Filter(claims, m.isCalled)
 		}
 		if !take(m.Name, its) && len(claims) > 1 {
 			doubts[m.Name] = fmt.Sprintf("%d Nodes report the UUID of %s (%s); delete those that do not belong to it", len(claims), m.Name, namesOf(claims))
@@ -54,13 +56,13 @@ func Match(machines []Identity, nodes []Node) (of map[string]Node, strangers []N
 		if claimed[m.Name] {
 			continue
 		}
-		called := having(nodes, func(n Node) bool { return !claiming[n.Name] && !taken[n.Name] && m.isCalled(n) })
-		if !take(m.Name, having(called, m.declares)) && len(called) > 0 {
+		called := xslices.Filter(nodes, func(n Node) bool { return !claiming[n.Name] && !taken[n.Name] && m.isCalled(n) })
+		if !take(m.Name, xslices.Filter(called, m.declares)) && len(called) > 0 {
 			doubts[m.Name] = fmt.Sprintf("Node %s matches the name of %s but not its UUID or address; if it is the "+
 				"right Node, set spec.hostname to that name or spec.endpoint to the Node's address", called[0].Name, m.Name)
 		}
 	}
-	return of, having(nodes, func(n Node) bool { return !taken[n.Name] }), doubts
+	return of, xslices.Filter(nodes, func(n Node) bool { return !taken[n.Name] }), doubts
 }
 
 func namesOf(nodes []Node) string {
@@ -69,15 +71,6 @@ func namesOf(nodes []Node) string {
 		names = append(names, n.Name)
 	}
 	return strings.Join(firstOf(names), ", ")
-}
-
-func having(nodes []Node, is func(Node) bool) (found []Node) {
-	for _, n := range nodes {
-		if is(n) {
-			found = append(found, n)
-		}
-	}
-	return found
 }
 
 func (m Identity) isCalled(n Node) bool {

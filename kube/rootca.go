@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -70,7 +69,7 @@ func (c *Client) restartWorkloads(ctx context.Context, api client.Client, worklo
 			return failure("restarting "+objectName(o), err)
 		}
 	}
-	return poll(ctx, func() (first error) {
+	return poll(ctx, 4*workloadPoll, func() (first error) {
 		for _, o := range workloads {
 			err := client.IgnoreNotFound(c.checkWorkload(ctx, api, o.DeepCopy()))
 			if err != nil && o.GetKind() == "DaemonSet" {
@@ -84,17 +83,13 @@ func (c *Client) restartWorkloads(ctx context.Context, api client.Client, worklo
 
 // DescribeOlderPods formats the result of [Client.RestartSystemPods].
 func DescribeOlderPods(older []string) string {
-	const most = 20
-	list := strings.Join(older[:min(len(older), most)], ", ")
-	if len(older) > most {
-		list += fmt.Sprintf(" and %d more", len(older)-most)
-	}
+	list := plural.List(older, 20)
 	return fmt.Sprintf("%s started with the old CA and must be restarted to call the Kubernetes API: %s", plural.Of(len(older), "pod", "pods"), list)
 }
 
 // awaitRootCA returns when the CA was published, by the API server's clock.
 func (c *Client) awaitRootCA(ctx context.Context, fingerprint string) (published time.Time, err error) {
-	err = poll(ctx, func() (err error) {
+	err = poll(ctx, 4*workloadPoll, func() (err error) {
 		published, err = c.rootCAPublished(ctx, fingerprint)
 		return err
 	})

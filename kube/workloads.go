@@ -19,20 +19,9 @@ func (c *Client) awaitWorkloads(ctx context.Context, api client.Client, objects 
 		if o.GroupVersionKind().Group != appsv1.GroupName {
 			continue
 		}
-		var last error
-		for delay := workloadPoll; ; delay = min(2*delay, 10*workloadPoll) {
-			err := c.checkWorkload(ctx, api, o.DeepCopy())
-			if err == nil {
-				break
-			}
-			if last == nil || ctx.Err() == nil {
-				last = err
-			}
-			select {
-			case <-ctx.Done():
-				return failure(objectName(o)+" has not rolled out", last)
-			case <-time.After(delay):
-			}
+		check := func() error { return c.checkWorkload(ctx, api, o.DeepCopy()) }
+		if err := poll(ctx, 10*workloadPoll, check); err != nil {
+			return failure(objectName(o)+" has not rolled out", err)
 		}
 	}
 	return nil

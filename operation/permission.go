@@ -2,6 +2,7 @@ package operation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,12 +72,7 @@ func (s *AllowedSigners) Verify(data, armoured []byte, now time.Time, namespaces
 }
 
 func oneOf(name string, names []string) bool {
-	for _, one := range names {
-		if one == name && name != "" {
-			return true
-		}
-	}
-	return false
+	return name != "" && slices.Contains(names, name)
 }
 
 func (s *AllowedSigners) isRevoked(signed *signature) *Refusal {

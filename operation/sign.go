@@ -54,8 +54,7 @@ func (s modernSigner) SignWithAlgorithm(random io.Reader, data []byte, algorithm
 // KeySigner parses a private key. It calls passphrase only if the key is encrypted.
 func KeySigner(key []byte, passphrase func() ([]byte, error)) (ssh.Signer, error) {
 	signer, err := ssh.ParsePrivateKey(key)
-	var locked *ssh.PassphraseMissingError
-	if errors.As(err, &locked) {
+	if _, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
 		if passphrase == nil {
 			return nil, errors.New("the key needs a passphrase; provide it, or sign with the SSH agent")
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/rsa"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hiddeco/sshsig"
@@ -169,12 +170,7 @@ func strongKey(what string, key ssh.PublicKey) *Refusal {
 }
 
 func isKeyType(name string) bool {
-	for _, known := range keyTypes() {
-		if name == known {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(keyTypes(), name)
 }
 
 // covers says whether the signature is of these bytes.

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -268,18 +269,18 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 	a.awaitLeases(ctx, ready)
 	a.passAll(ctx)
 	if left := a.quietLeft(); left > 0 {
-		a.waitFor(ctx, left)
+		_ = sleep.For(ctx, a.clock, left)
 		a.passAll(ctx)
 	}
 	for ends := a.clock.Now().Add(core.TryTimeout(a.timing, true) + a.timing.Observe); a.trying() && ctx.Err() == nil && a.clock.Now().Before(ends); {
-		a.waitFor(ctx, a.timing.Busy)
+		_ = sleep.For(ctx, a.clock, a.timing.Busy)
 		a.passAll(ctx)
 	}
 	for ends := a.clock.Now().Add(a.timing.MendCap); (a.operating() || a.upgrading() || a.holdingGate()) && ctx.Err() == nil && a.clock.Now().Before(ends); {
 		if a.upgrading() {
 			a.backupsOnce(ctx)
 		}
-		a.waitFor(ctx, a.timing.Busy)
+		_ = sleep.For(ctx, a.clock, a.timing.Busy)
 		a.passAll(ctx)
 	}
 	a.backupsOnce(ctx)
@@ -343,15 +344,6 @@ func (a *Agent) upgrading() bool {
 		}
 		return w.jobs.awaited || r.State.Lock != nil && core.OwnLock(r.State.Lock)
 	})
-}
-
-func (a *Agent) waitFor(ctx context.Context, d time.Duration) {
-	timer := a.clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C():
-	case <-ctx.Done():
-	}
 }
 
 // awaitLeases waits until each lease is held, or has been another's for longer than a whole life of it.
@@ -525,5 +517,3 @@ func (a *Agent) openState(name string, bundle *talos.Bundle) (StateStore, error)
 	}
 	return redactingStore{store, a.scrubber}, nil
 }
-
-func (a *Agent) openNodes(bundle *talos.Bundle) Nodes { return a.config.OpenNodes(bundle) }

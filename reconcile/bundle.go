@@ -128,7 +128,7 @@ func (w *worker) selectBundle(state *statefile.State) error {
 	if w.nodes != nil {
 		w.nodes.Close()
 	}
-	w.bundle, w.nodes, w.compare = bundle, w.agent.openNodes(bundle), nil
+	w.bundle, w.nodes, w.compare = bundle, w.agent.config.OpenNodes(bundle), nil
 	return nil
 }
 

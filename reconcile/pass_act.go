@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -164,12 +165,7 @@ func reached(desired Cluster, s *statefile.State, name string) (reachable, bool)
 func (w *worker) etcdNow(ctx context.Context, desired Cluster, in core.Input) core.EtcdView {
 	now := in
 	now.Seen = maps.Clone(in.Seen)
-	var targets []talos.Target
-	for _, target := range core.Targets(desired, in.State) {
-		if target.ControlPlane {
-			targets = append(targets, target)
-		}
-	}
+	targets := xslices.Filter(core.Targets(desired, in.State), func(target talos.Target) bool { return target.ControlPlane })
 	for name, o := range Observe(ctx, w.nodes, targets, w.agent.timing) {
 		now.Seen[name] = Seen{Observation: o, Config: in.Seen[name].Config}
 	}

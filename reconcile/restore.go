@@ -178,10 +178,10 @@ func restored(m *recovery.Marker) string {
 func survived(s *recovery.Survivors) string {
 	var lived []string
 	if n := len(s.Kubelets); n > 0 {
-		lived = append(lived, ops.Numbered(n, "kubelet"))
+		lived = append(lived, plural.Count(n, "kubelet"))
 	}
 	if n := len(s.Pods); n > 0 {
-		lived = append(lived, ops.Numbered(n, "network pod"))
+		lived = append(lived, plural.Count(n, "network pod"))
 	}
 	if len(lived) == 0 {
 		return "the Kubernetes API responds"

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -115,10 +116,10 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 	later := func(format string, args ...any) { p.Waits = append(p.Waits, fmt.Sprintf(format, args...)) }
 	switch {
 	case seen.Mode == talos.ModeUnknown:
-		later("%s is unreachable: %s", where, nameOr(seen.Problem, "no response"))
+		later("%s is unreachable: %s", where, cmp.Or(seen.Problem, "no response"))
 		return
 	case seen.UUID == "":
-		later("%s has not reported its UUID: %s", where, nameOr(seen.Problem, "it is booting"))
+		later("%s has not reported its UUID: %s", where, cmp.Or(seen.Problem, "it is booting"))
 		return
 	case m.UUID != "" && !strings.EqualFold(m.UUID, seen.UUID):
 		block("the machine at %s has UUID %s, but %s has %s; correct the address or the UUID", m.Endpoint, seen.UUID, m.Name, m.UUID)
@@ -139,11 +140,11 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 	case seen.Owner != "" && a.Mark != "" && seen.Owner != a.Mark:
 		block("%s is managed by an Ichor with a different state; specify that state with --state", where)
 	case seen.Stage != "booting" && seen.Stage != "running":
-		later("%s is %s", where, nameOr(seen.Stage, "in an unknown stage"))
+		later("%s is %s", where, cmp.Or(seen.Stage, "in an unknown stage"))
 	case seen.Etcd.Data == talos.No:
 		p.Lines = append(p.Lines, where+" is configured and has no etcd data")
 	case seen.Etcd.Data == talos.Unknown:
-		later("cannot tell whether %s has etcd data: %s", where, nameOr(seen.Problem, "it is booting"))
+		later("cannot tell whether %s has etcd data: %s", where, cmp.Or(seen.Problem, "it is booting"))
 	case slices.Contains(a.Wipe, m.Name):
 		p.Lines = append(p.Lines, where+" will be WIPED: its EPHEMERAL partition is erased, including etcd data and "+
 			"pods' local data")

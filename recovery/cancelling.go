@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -67,7 +68,7 @@ func (d *decision) cancelling() nextStep {
 	holder := d.Seen[d.m.Holder]
 	if holder.Mode != talos.ModeConfigured || holder.Etcd.Members == nil {
 		return wait("etcd on %s, which the others must rejoin, is not responding: %s", d.m.Holder,
-			nameOr(holder.Problem, nameOr(holder.Etcd.MembersProblem, "no response")))
+			cmp.Or(holder.Problem, holder.Etcd.MembersProblem, "no response"))
 	}
 	if holder.Etcd.MemberID == 0 { // by its member it is told who is in another etcd, and would be wiped
 		return wait("etcd on %s, which the others must rejoin, has not reported its member ID", d.m.Holder)

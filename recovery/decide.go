@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -340,7 +341,7 @@ func (d *decision) empty(name string) nextStep {
 		}
 		return d.reset(name, "old", fmt.Sprintf("wiping %s, which has data from the old etcd", name), maxResets)
 	}
-	return wait("cannot tell yet whether %s has etcd data: %s", name, nameOr(seen.Problem, "it is "+nameOr(seen.Stage, "booting")))
+	return wait("cannot tell yet whether %s has etcd data: %s", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 }
 
 // holds says what a machine that isn't empty holds.
@@ -368,10 +369,10 @@ func (d *decision) configured(name string) nextStep {
 		return d.configure(name)
 	case talos.ModeConfigured:
 	default:
-		return wait("%s is unreachable: %s", name, nameOr(seen.Problem, "no response"))
+		return wait("%s is unreachable: %s", name, cmp.Or(seen.Problem, "no response"))
 	}
 	if seen.Stage != "booting" && seen.Stage != "running" {
-		return wait("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))
+		return wait("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	}
 	return nextStep{}
 }
@@ -426,13 +427,6 @@ func (d *decision) reset(name, reason, why string, most int) nextStep {
 		return stop("%s was reset %d times but still has etcd data; check its console", name, last.Attempt)
 	}
 	return d.act(ActReset, name, facts, why)
-}
-
-func nameOr(text, other string) string {
-	if text == "" {
-		return other
-	}
-	return text
 }
 
 func hexID(id uint64) string { return strconv.FormatUint(id, 16) }

@@ -112,8 +112,7 @@ func (f *StateFence) Check(ctx context.Context) error { return f.Hold(ctx) }
 // which are obsolete. It records restored, which is nil if no restore finished.
 func (f *StateFence) Release(ctx context.Context, what string, restored *statefile.RestoreRecord) error {
 	if err := f.Hold(ctx); err != nil {
-		var fenced *FenceError
-		if errors.As(err, &fenced) {
+		if _, ok := errors.AsType[*FenceError](err); ok {
 			return nil // it is given back already
 		}
 		return err

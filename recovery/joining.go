@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -14,7 +15,7 @@ func (d *decision) joining() nextStep {
 	name := d.m.Target
 	etcd := d.Seen[name].Etcd
 	if d.Seen[name].Mode != talos.ModeConfigured || etcd.Members == nil {
-		return wait("the recovered etcd on %s is not responding: %s", name, nameOr(d.Seen[name].Problem, nameOr(etcd.MembersProblem, "no response")))
+		return wait("the recovered etcd on %s is not responding: %s", name, cmp.Or(d.Seen[name].Problem, etcd.MembersProblem, "no response"))
 	}
 	if !slices.ContainsFunc(etcd.Members, func(m talos.EtcdMember) bool { return hexID(m.ID) == d.m.Recovered.Member }) {
 		return stop("the recovered etcd is gone from %s: member %s is no longer listed", name, d.m.Recovered.Member)
@@ -78,9 +79,9 @@ func (d *decision) join(name, reference string, members []talos.EtcdMember) next
 		if etcd.Service == "Failed" || etcd.Service == "Finished" {
 			return d.reboot(name)
 		}
-		return wait("%s is joining etcd (%s: %s)", name, nameOr(etcd.Service, "no service yet"), etcd.ServiceMessage)
+		return wait("%s is joining etcd (%s: %s)", name, cmp.Or(etcd.Service, "no service yet"), etcd.ServiceMessage)
 	case talos.Unknown:
-		return wait("cannot tell yet whether %s has etcd data: %s", name, nameOr(d.Seen[name].Problem, "it is booting"))
+		return wait("cannot tell yet whether %s has etcd data: %s", name, cmp.Or(d.Seen[name].Problem, "it is booting"))
 	}
 	at := slices.IndexFunc(members, func(m talos.EtcdMember) bool { return m.ID == etcd.MemberID })
 	switch {
@@ -164,7 +165,7 @@ func (d *decision) unjam(on string, members []talos.EtcdMember) nextStep {
 		case tries >= maxRemovals:
 			return stop("member %s did not finish joining within %s, and %d attempts to remove it failed, which "+
 				"blocks other joins; check %s", id, grace, tries,
-				nameOr(d.machineOf(member), "its machine"))
+				cmp.Or(d.machineOf(member), "its machine"))
 		case tries > 0 && last < d.Timing.Again:
 			return wait("removing member %s, which did not finish joining within %s", id, grace)
 		}
@@ -173,7 +174,7 @@ func (d *decision) unjam(on string, members []talos.EtcdMember) nextStep {
 			what = "an unnamed member"
 		}
 		step := d.act(ActRemoveMember, on, map[string]string{factMember: id, factOf: d.machineOf(member)},
-			fmt.Sprintf("removing member %s of %s to unblock joins: it has been %s for %s", id, nameOr(d.machineOf(member), "an unknown machine"), what, grace))
+			fmt.Sprintf("removing member %s of %s to unblock joins: it has been %s for %s", id, cmp.Or(d.machineOf(member), "an unknown machine"), what, grace))
 		step.Action.Member, step.Action.Attempt = member.ID, tries+1
 		return step
 	}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ func (d *decision) leaving() nextStep {
 			return d.served(fmt.Sprintf("etcd on %s stopped responding after all other members left", d.m.Holder))
 		}
 		return wait("etcd on %s, which the others must leave, is not responding: %s", d.m.Holder,
-			nameOr(holder.Problem, nameOr(holder.Etcd.MembersProblem, "no response")))
+			cmp.Or(holder.Problem, holder.Etcd.MembersProblem, "no response"))
 	}
 	for _, m := range d.m.Machines {
 		if m.Name == d.m.Holder {
@@ -100,12 +101,12 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 	case seen.Etcd.Data == talos.No && !member:
 		return nextStep{}
 	case seen.Etcd.Data != talos.Yes:
-		return wait("%s is leaving etcd; cannot tell yet whether its data is deleted: %s", name, nameOr(seen.Problem, nameOr(seen.Etcd.ServiceMessage, "it is stopping")))
+		return wait("%s is leaving etcd; cannot tell yet whether its data is deleted: %s", name, cmp.Or(seen.Problem, seen.Etcd.ServiceMessage, "it is stopping"))
 	case last == nil:
 	case last.Outcome == statefile.OutcomeOK && d.since(last) < d.Timing.Again, d.since(last) < d.growing(last.Attempt), last.Outcome == "" && d.since(last) < d.Timing.Again:
-		return wait("%s was asked to leave etcd: %s", name, nameOr(last.Message, nameOr(seen.Etcd.ServiceMessage, "in progress")))
+		return wait("%s was asked to leave etcd: %s", name, cmp.Or(last.Message, seen.Etcd.ServiceMessage, "in progress"))
 	case last.Attempt >= maxLeaves && !d.died(last) && !d.earlier(last):
-		return stop("%s did not leave etcd after %d attempts: %s", name, last.Attempt, nameOr(last.Message, "no reason given"))
+		return stop("%s did not leave etcd after %d attempts: %s", name, last.Attempt, cmp.Or(last.Message, "no reason given"))
 	}
 	facts := map[string]string{"data": "present"}
 	if !slices.ContainsFunc(members, func(m talos.EtcdMember) bool {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -290,12 +291,7 @@ func (m *Marker) clone() *Marker {
 
 // machine gives a machine by name, or nil.
 func (m *Marker) machine(name string) *Machine {
-	for n := range m.Machines {
-		if m.Machines[n].Name == name {
-			return &m.Machines[n]
-		}
-	}
-	return nil
+	return xslices.Find(m.Machines, func(other Machine) bool { return other.Name == name })
 }
 
 // anyone gives a control plane or a worker by name, or nil.
@@ -303,12 +299,7 @@ func (m *Marker) anyone(name string) *Machine {
 	if found := m.machine(name); found != nil {
 		return found
 	}
-	for n := range m.Workers {
-		if m.Workers[n].Name == name {
-			return &m.Workers[n]
-		}
-	}
-	return nil
+	return xslices.Find(m.Workers, func(other Machine) bool { return other.Name == name })
 }
 
 // last gives the newest intent of an action on a machine, or nil.
@@ -348,12 +339,7 @@ func (m *Marker) begin(i Intent) {
 
 // find gives the intent with a nonce, or nil.
 func (m *Marker) find(nonce string) *Intent {
-	for n := range m.Intents {
-		if m.Intents[n].Nonce == nonce {
-			return &m.Intents[n]
-		}
-	}
-	return nil
+	return xslices.Find(m.Intents, func(i Intent) bool { return i.Nonce == nonce })
 }
 
 // Leave permanently excludes machines from the recovery. The target cannot be excluded once it may

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -155,7 +156,7 @@ func (d *decision) kubelet(s SurvivingKubelet) nextStep {
 	case m == nil: // it was taken out
 		return nextStep{}
 	case seen.Mode != talos.ModeConfigured || seen.BootID == "":
-		return wait("%s is unreachable, and its kubelet may need a restart: %s", name, nameOr(seen.Problem, "no response"))
+		return wait("%s is unreachable, and its kubelet may need a restart: %s", name, cmp.Or(seen.Problem, "no response"))
 	case seen.UUID != "" && !strings.EqualFold(seen.UUID, m.UUID):
 		return wait("skipping %s: the machine at %s has UUID %s, not %s", name, m.Endpoint, seen.UUID, m.UUID)
 	case s.BootID != "" && s.BootID != seen.BootID:
@@ -176,7 +177,7 @@ func (d *decision) kubelet(s SurvivingKubelet) nextStep {
 	node, has := d.Kubernetes.Nodes[name]
 	switch {
 	case service.Started.IsZero() || started(service) == last.Facts[factKubelet]:
-		return wait("waiting for the kubelet on %s to restart: it is %s (%s); if this persists, reboot %s", name, nameOr(service.State, "missing"), nameOr(last.Message, service.Message), name)
+		return wait("waiting for the kubelet on %s to restart: it is %s (%s); if this persists, reboot %s", name, cmp.Or(service.State, "missing"), cmp.Or(last.Message, service.Message), name)
 	case !has:
 		return wait("%s has no Node: its kubelet has restarted but not registered yet", name)
 	case !node.Heartbeat.After(service.Started):
@@ -239,13 +240,13 @@ func (d *decision) unready(m Machine) string {
 	case seen.Mode == talos.ModeMaintenance:
 		return ""
 	case seen.Mode != talos.ModeConfigured:
-		return fmt.Sprintf("%s is unreachable: %s", m.Name, nameOr(seen.Problem, "no response"))
+		return fmt.Sprintf("%s is unreachable: %s", m.Name, cmp.Or(seen.Problem, "no response"))
 	case !has:
 		return m.Name + " has no Node"
 	case node.BootID != "" && seen.BootID != "" && node.BootID != seen.BootID:
-		return fmt.Sprintf("%s has not registered its Node since it booted (its kubelet is %s)", m.Name, nameOr(service.State, "missing"))
+		return fmt.Sprintf("%s has not registered its Node since it booted (its kubelet is %s)", m.Name, cmp.Or(service.State, "missing"))
 	case node.Ready != kube.Yes:
-		return fmt.Sprintf("%s is not Ready: %s", m.Name, nameOr(node.ReadyReason, "no reason given"))
+		return fmt.Sprintf("%s is not Ready: %s", m.Name, cmp.Or(node.ReadyReason, "no reason given"))
 	case !service.Started.IsZero() && !node.Heartbeat.After(service.Started):
 		return m.Name + " has sent no heartbeat since its kubelet started"
 	}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,17 +45,17 @@ func (d *decision) recovering() nextStep {
 		if seen.Mode == talos.ModeMaintenance {
 			return d.configure(name)
 		}
-		return wait("%s is unreachable: %s", name, nameOr(seen.Problem, "no response"))
+		return wait("%s is unreachable: %s", name, cmp.Or(seen.Problem, "no response"))
 	}
 	switch {
 	case seen.Stage != "booting" && seen.Stage != "running":
-		return wait("%s is %s", name, nameOr(seen.Stage, "in an unknown stage"))
+		return wait("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	case begun != nil && seen.Etcd.Data == talos.Yes: // in this boot or, where it rebooted since, in the one before
 		return d.restored(begun)
 	case begun != nil && begun.BootID == seen.BootID && seen.Etcd.Data == talos.No:
 		return d.restoring(begun)
 	case begun != nil && (seen.Etcd.Data == talos.Unknown || seen.BootID == ""):
-		return wait("cannot tell yet whether %s has etcd data: %s", name, nameOr(seen.Problem, "it is booting"))
+		return wait("cannot tell yet whether %s has etcd data: %s", name, cmp.Or(seen.Problem, "it is booting"))
 	}
 	// Nothing is under way in this boot.
 	if step := d.all(d.empty); !step.none() {
@@ -72,12 +73,12 @@ func (d *decision) quiet() nextStep {
 	case !d.spared(name) || d.m.machine(name) == nil || seen.Etcd.Data == talos.No:
 		return nextStep{}
 	case seen.Mode != talos.ModeConfigured:
-		return wait("%s, which keeps the old etcd data until the end, is unreachable: %s", name, nameOr(seen.Problem, "no response"))
+		return wait("%s, which keeps the old etcd data until the end, is unreachable: %s", name, cmp.Or(seen.Problem, "no response"))
 	case seen.Etcd.Members != nil || seen.Etcd.ServiceHealthy == talos.Yes:
 		return wait("the old etcd on %s still responds; recovery waits until it stops", name)
 	case seen.Etcd.ServiceHealthy == talos.Unknown && !slices.Contains([]string{"Failed", "Finished"}, seen.Etcd.Service):
 		return wait("cannot tell whether the old etcd on %s still responds (%s); recovery waits until it stops", name,
-			nameOr(seen.Problem, "its service is "+nameOr(seen.Etcd.Service, "missing")))
+			cmp.Or(seen.Problem, "its service is "+cmp.Or(seen.Etcd.Service, "missing")))
 	}
 	return nextStep{}
 }
@@ -92,7 +93,7 @@ func (d *decision) send(after string) nextStep {
 	seen := d.Seen[name]
 	up, tried := d.m.last(ActUpload, name), d.m.last(ActRecover, name)
 	if tried != nil && tried.Attempt >= maxRecoveries && tried.Outcome != statefile.OutcomeRefused && !d.died(tried) && !d.earlier(tried) {
-		return stop("%s did not recover etcd after %d attempts%s", name, tried.Attempt, nameOr(after, "; check its console"))
+		return stop("%s did not recover etcd after %d attempts%s", name, tried.Attempt, cmp.Or(after, "; check its console"))
 	}
 	if tried != nil && tried.Outcome == statefile.OutcomeRefused && d.since(tried) < d.Timing.Retry {
 		return wait("%s cannot recover etcd yet: %s", name, tried.Message)
@@ -102,7 +103,7 @@ func (d *decision) send(after string) nextStep {
 		return d.act(ActRecover, name, facts, name+" has the snapshot and is recovering etcd from it")
 	}
 	if up != nil && up.Outcome != statefile.OutcomeOK && up.BootID == seen.BootID && d.since(up) < d.Timing.Retry {
-		return wait("cannot upload the snapshot to %s: %s", name, nameOr(up.Message, "the upload was interrupted"))
+		return wait("cannot upload the snapshot to %s: %s", name, cmp.Or(up.Message, "the upload was interrupted"))
 	}
 	return d.act(ActUpload, name, facts, "uploading the snapshot to "+name)
 }
@@ -135,7 +136,7 @@ func (d *decision) restoring(begun *Intent) nextStep {
 		}
 		return d.send("; its etcd service reports: " + etcd.ServiceMessage)
 	}
-	return wait("%s is recovering etcd: the service is %s (%s)", name, nameOr(etcd.Service, "not started yet"), etcd.ServiceMessage)
+	return wait("%s is recovering etcd: the service is %s (%s)", name, cmp.Or(etcd.Service, "not started yet"), etcd.ServiceMessage)
 }
 
 // restored is a target that holds data since its recovery was begun.
@@ -162,9 +163,9 @@ func (d *decision) restored(begun *Intent) nextStep {
 	case etcd.Service == "Failed":
 		return d.broken(etcd.ServiceMessage)
 	case d.Silent > d.Timing.Broken && (etcd.Stopped() || etcd.CrashLooping() || interrupted):
-		return d.broken(fmt.Sprintf("it has data but etcd is not responding: the service is %s (%s)", nameOr(etcd.Service, "missing"), etcd.ServiceMessage))
+		return d.broken(fmt.Sprintf("it has data but etcd is not responding: the service is %s (%s)", cmp.Or(etcd.Service, "missing"), etcd.ServiceMessage))
 	}
-	return wait("%s has recovered the data; waiting for etcd to respond (%s: %s)", name, nameOr(etcd.Service, "no service"), etcd.ServiceMessage)
+	return wait("%s has recovered the data; waiting for etcd to respond (%s: %s)", name, cmp.Or(etcd.Service, "no service"), etcd.ServiceMessage)
 }
 
 // broken wipes a target whose recovery came to nothing: what it holds is a part of the snapshot, and keeps every other try out.

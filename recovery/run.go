@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -211,7 +212,7 @@ func (r *Run) step(ctx context.Context) error {
 	if err != nil || !waits {
 		return err
 	}
-	return r.pause(ctx)
+	return sleep.For(ctx, r.Clock, r.Timing.Look)
 }
 
 // once is a step without the wait; waits says that there is one.
@@ -360,17 +361,6 @@ func (r *Run) progress(line string) {
 	if line != r.said {
 		r.said = line
 		r.Say(line)
-	}
-}
-
-func (r *Run) pause(ctx context.Context) error {
-	timer := r.Clock.NewTimer(r.Timing.Look)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C():
-		return nil
 	}
 }
 

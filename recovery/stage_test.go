@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -74,7 +75,7 @@ func (s *stage) marker() *Marker {
 	for _, list := range [][]Machine{m.Machines, m.Workers} {
 		slices.SortFunc(list, func(a, b Machine) int { return strings.Compare(a.Name, b.Name) })
 	}
-	m.Target, m.Holder, m.Own = nameOr(s.target, m.Machines[0].Name), s.holder, s.own
+	m.Target, m.Holder, m.Own = cmp.Or(s.target, m.Machines[0].Name), s.holder, s.own
 	return m
 }
 

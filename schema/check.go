@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/schematic"
 )
 
 // check looks at what no single field can say. A field that had a problem of its own is empty here, and is passed over.
@@ -85,7 +87,7 @@ func (d *decoder) checkCluster(spec ClusterSpec) {
 }
 
 func (d *decoder) checkInstaller(image string) {
-	if _, id := splitSchematic(image); id != "" && d.has("spec.install.schematic") {
+	if _, id := schematic.SplitImage(image); id != "" && d.has("spec.install.schematic") {
 		d.problem(d.at("spec.install.image"), "spec.install.image ends with a schematic ID, and spec.install.schematic is set; remove one of them")
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 )
 
@@ -181,10 +182,7 @@ func optionalUntilApproved(field string, spec reflect.Value) bool {
 
 // unknown refuses a field that isn't known, and gives the name of the one that was meant; empty when that isn't clear.
 func (d *decoder) unknown(e entry, at string, shape *layout) string {
-	where := at
-	if where == "" {
-		where = "the document"
-	}
+	where := orDocument(at)
 	name := shown(e.name)
 	if hint := didYouMean(e.name, shape.names); hint != "" {
 		d.problem(d.position(e.key), "%s has no field %s%s", where, name, hint)
@@ -194,7 +192,7 @@ func (d *decoder) unknown(e entry, at string, shape *layout) string {
 		d.problem(d.position(e.key), "%s has no field %s; it belongs in %s", where, name, parentPath(elsewhere))
 		return ""
 	}
-	d.problem(d.position(e.key), "%s has no field %s; its fields are %s", where, name, listed(shape.names, "and"))
+	d.problem(d.position(e.key), "%s has no field %s; its fields are %s", where, name, plural.Join(shape.names, "and"))
 	return ""
 }
 
@@ -390,11 +388,7 @@ func (d *decoder) text(n *yaml.Node, into reflect.Value, form *format, at string
 func shown(value string) string { return strconv.Quote(cut(value)) }
 
 func cut(value string) string {
-	value = printable.Text(value)
-	if runes := []rune(value); len(runes) > maxShown {
-		return string(runes[:maxShown]) + "…"
-	}
-	return value
+	return printable.Truncate(printable.Text(value), maxShown)
 }
 
 // target follows an alias.

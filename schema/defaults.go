@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"net"
@@ -41,18 +42,12 @@ func (c ClusterSpec) ControlPlanesSchedulable() bool {
 // ContractVersion returns the Talos version used for config generation: Contract or
 // [DefaultContract].
 func (c ClusterSpec) ContractVersion() string {
-	if c.Contract == "" {
-		return DefaultContract
-	}
-	return c.Contract
+	return cmp.Or(c.Contract, DefaultContract)
 }
 
 // RebootPolicy returns Reboots, or [RebootsAutomatic] if it is unset.
 func (r RolloutSpec) RebootPolicy() RebootPolicy {
-	if r.Reboots == "" {
-		return RebootsAutomatic
-	}
-	return r.Reboots
+	return cmp.Or(r.Reboots, RebootsAutomatic)
 }
 
 // Limit returns the drain timeout, or [DefaultDrainTimeout] if it is unset.
@@ -91,10 +86,7 @@ func splitEndpoint(endpoint string) (host, port string) {
 
 // Cron returns Schedule, or [DefaultBackupSchedule] if it is unset.
 func (b BackupSpec) Cron() string {
-	if b.Schedule == "" {
-		return DefaultBackupSchedule
-	}
-	return b.Schedule
+	return cmp.Or(b.Schedule, DefaultBackupSchedule)
 }
 
 // Kept returns the number of most recent, daily and weekly snapshots to keep.
@@ -111,18 +103,12 @@ func (b BackupSpec) Kept() (last, daily, weekly int) {
 
 // AddressingStyle returns the bucket addressing style: auto (the default), path or host.
 func (s S3Destination) AddressingStyle() string {
-	if s.Addressing == "" {
-		return "auto"
-	}
-	return s.Addressing
+	return cmp.Or(s.Addressing, "auto")
 }
 
 // ThenAction returns what a machine does after its removal: powerOff (the default) or reboot.
 func (n NodeOperation) ThenAction() string {
-	if n.Then == "" {
-		return "powerOff"
-	}
-	return n.Then
+	return cmp.Or(n.Then, "powerOff")
 }
 
 // BumpsRevision reports whether the snapshot's revision is raised before the upload. The default is
@@ -131,8 +117,5 @@ func (r RestoreOperation) BumpsRevision() bool { return r.RevisionBump == nil ||
 
 // SeverityOrError returns the rule's severity, which defaults to "error".
 func (r Rule) SeverityOrError() string {
-	if r.Severity == "" {
-		return "error"
-	}
-	return r.Severity
+	return cmp.Or(r.Severity, "error")
 }

@@ -122,10 +122,10 @@ func syntaxProblem(file string, data []byte, err error) *located {
 		return &located{at, "the file contains merge conflict markers; resolve the conflict"}
 	default:
 		if hint := slip(data, at, text); hint != "" {
-			return &located{at, "invalid YAML: " + cutTo(printable.Text(text), 300) + "; " + hint}
+			return &located{at, "invalid YAML: " + printable.Truncate(printable.Text(text), 300) + "; " + hint}
 		}
 	}
-	return &located{at, "invalid YAML: " + cutTo(printable.Text(text), 300)}
+	return &located{at, "invalid YAML: " + printable.Truncate(printable.Text(text), 300)}
 }
 
 // place returns the position and the message of a parser error.
@@ -147,13 +147,6 @@ func place(err error, data []byte) (Position, string) {
 		return at, text + ", " + around
 	}
 	return at, text
-}
-
-func cutTo(text string, most int) string {
-	if runes := []rune(text); len(runes) > most {
-		return string(runes[:most]) + "…"
-	}
-	return text
 }
 
 // identity is what a document says about itself, as far as it can be made out without reading it whole.

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -86,8 +87,5 @@ func (d *decoder) merge(own []entry, have map[string]*yaml.Node, merged *yaml.No
 }
 
 func orDocument(at string) string {
-	if at == "" {
-		return "the document"
-	}
-	return at
+	return cmp.Or(at, "the document")
 }

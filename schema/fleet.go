@@ -3,6 +3,8 @@ package schema
 import (
 	"io/fs"
 	"path"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // Fleet is the desired state in one revision of a repository: all objects under the roots, in file
@@ -60,13 +62,7 @@ func (f *Fleet) Cluster(name string) *TalosCluster {
 
 // MachinesOf returns a cluster's machines in file order.
 func (f *Fleet) MachinesOf(cluster string) []*TalosMachine {
-	var machines []*TalosMachine
-	for _, m := range f.Machines {
-		if m.Spec.ClusterRef.Name == cluster {
-			machines = append(machines, m)
-		}
-	}
-	return machines
+	return xslices.Filter(f.Machines, func(m *TalosMachine) bool { return m.Spec.ClusterRef.Name == cluster })
 }
 
 // ClusterFor returns the cluster that owns an object in file: clusterRef if that cluster exists, or

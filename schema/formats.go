@@ -3,6 +3,7 @@ package schema
 import (
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net/netip"
 	"net/url"
 	"path"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"ichor.maesh.dev/internal/plural"
 )
 
 // format is what a scalar field must look like. The field's "is" tag names it; decoding and the JSON Schema both read
@@ -77,12 +80,8 @@ var allFormats = sync.OnceValue(newFormats)
 
 func newFormats() map[string]*format {
 	formats := nameFormats()
-	for name, f := range placeFormats() {
-		formats[name] = f
-	}
-	for name, f := range choiceFormats() {
-		formats[name] = f
-	}
+	maps.Copy(formats, placeFormats())
+	maps.Copy(formats, choiceFormats())
 	for _, f := range formats {
 		if f.pattern != "" {
 			f.regexp = regexp.MustCompile(f.pattern)
@@ -176,15 +175,7 @@ func choiceFormats() map[string]*format {
 }
 
 // either joins values as "a, b or c".
-func either(values []string) string { return listed(values, "or") }
-
-func listed(values []string, word string) string {
-	if len(values) < 2 {
-		return strings.Join(values, "")
-	}
-	last := len(values) - 1
-	return strings.Join(values[:last], ", ") + " " + word + " " + values[last]
-}
+func either(values []string) string { return plural.Join(values, "or") }
 
 // ownUUID refuses the UUIDs that many boards share: another machine with the same one would pass for this one.
 func ownUUID(s string) error {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/plural"
 )
 
 // wanted says what a field that isn't there must be.
@@ -29,7 +31,7 @@ func (d *decoder) wanted(of reflect.Type, f field) string {
 	if len(needed) == 0 {
 		return ""
 	}
-	return "; indent its fields below it: " + listed(needed, "and")
+	return "; indent its fields below it: " + plural.Join(needed, "and")
 }
 
 // mayHoldPatches says whether patches may be named in a field, so that what they name is unknown when it can't be read.

@@ -3,7 +3,6 @@ package schema
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"sync"
 
 	"ichor.maesh.dev/internal/printable"
@@ -56,20 +55,12 @@ func (c ClusterSpec) Target(machine MachineSpec) InstallTarget {
 }
 
 func declaredInstaller(image string, ref *SchematicRef) (repository, id string) {
-	repository, id = splitSchematic(image)
+	repository, id = schematic.SplitImage(image)
 	if ref != nil {
 		// Without an ID the image must not exist. A default would drop the extensions.
 		id = cmp.Or(ref.ID, "unresolved-schematic")
 	}
 	return repository, id
-}
-
-// splitSchematic separates a trailing schematic ID from an image name.
-func splitSchematic(image string) (repository, id string) {
-	if schematic.IsID(path.Base(image)) {
-		return path.Dir(image), path.Base(image)
-	}
-	return image, ""
 }
 
 func hasLegacyInstaller(version string) bool {

@@ -188,8 +188,7 @@ func lstat(tree fs.FS, name string) (fs.FileInfo, error) {
 
 // plainPathError leaves the path out of an error: the caller names it, and a temporary folder's name helps nobody.
 func plainPathError(err error) error {
-	var pathError *fs.PathError
-	if errors.As(err, &pathError) {
+	if pathError, ok := errors.AsType[*fs.PathError](err); ok {
 		return pathError.Err
 	}
 	return err

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // maxPending bounds the events that wait in the state while their objects can't be written. One write may bring more, if none waits.
@@ -55,12 +57,7 @@ func hashOf(content []byte) string {
 
 // queue puts events at the end of the chain, inside the state that is about to be written.
 func (c *Cluster) queue(head *AuditHead, writer Writer, generation uint64, at time.Time, events []Event) error {
-	var pending []PendingEvent
-	for _, waiting := range head.Pending {
-		if sequenceOf(waiting.Content) > c.flushed {
-			pending = append(pending, waiting)
-		}
-	}
+	pending := xslices.Filter(head.Pending, func(waiting PendingEvent) bool { return sequenceOf(waiting.Content) > c.flushed })
 	if len(events) > 0 && len(pending) > 0 && len(pending)+len(events) > maxPending {
 		return fmt.Errorf("%d audit events of %s are pending because the audit log cannot be written (%s); audited "+
 			"actions are blocked until it can",

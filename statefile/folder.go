@@ -436,8 +436,7 @@ func plain(err error) error {
 	if errors.As(err, &pathErr) {
 		reason = pathErr.Err
 	}
-	var linkErr *os.LinkError
-	if errors.As(err, &linkErr) {
+	if linkErr, ok := errors.AsType[*os.LinkError](err); ok {
 		reason = linkErr.Err
 	}
 	switch {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/internal/sleep"
 )
 
 // Lease timing. A lease is held for LeaseTTL from the start of its last successful renewal.
@@ -324,12 +326,8 @@ func (l *Lease) Run(ctx context.Context, changed func(LeaseStatus)) error {
 			changed(after)
 		}
 		before = after
-		timer := l.opts.Clock.NewTimer(next)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if sleep.For(ctx, l.opts.Clock, next) != nil {
 			return nil
-		case <-timer.C():
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // ErrNoConditions means that the store ignores or rejects If-Match or If-None-Match, so two agents
@@ -65,12 +67,7 @@ func ProbeKey(ctx context.Context, store Store, key, what string) (*ProbeResult,
 			return p.result, fmt.Errorf("testing %s: %w", what, err)
 		}
 	}
-	var needed []string
-	for _, missing := range p.result.Missing {
-		if missing != "delete" {
-			needed = append(needed, missing)
-		}
-	}
+	needed := xslices.Filter(p.result.Missing, func(missing string) bool { return missing != "delete" })
 	if len(needed) > 0 {
 		return p.result, fmt.Errorf("%s denies permission to %s; grant these credentials read, write and list permissions: %w",
 			what, strings.Join(needed, " and to "), p.refusal)

@@ -17,6 +17,9 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/internal/sleep"
 )
 
 // Defaults of a bucket's store.
@@ -306,14 +309,7 @@ func checkPrefix(key string, prefix bool) error {
 }
 
 func wait(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
+	return sleep.For(ctx, clock.RealClock{}, d) == nil
 }
 
 // name is an object for people.

@@ -224,8 +224,7 @@ func hint(err error) error {
 		return fmt.Errorf("timed out: %w", context.DeadlineExceeded)
 	}
 	// What was asked for is said by who asked; the address stays in what lies below.
-	var request *url.Error
-	if errors.As(err, &request) {
+	if request, ok := errors.AsType[*url.Error](err); ok {
 		return request.Err
 	}
 	return err

@@ -1,6 +1,7 @@
 package statefile
 
 import (
+	"cmp"
 	"crypto/hkdf"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -27,10 +28,7 @@ type Sealer struct {
 // secret, or its aescbc secret if there is none, and the salt is the cluster ID. The strings are
 // used as they appear in the bundle, without decoding.
 func NewSealer(clusterID, secretboxSecret, aescbcSecret string) (*Sealer, error) {
-	secret := secretboxSecret
-	if secret == "" {
-		secret = aescbcSecret
-	}
+	secret := cmp.Or(secretboxSecret, aescbcSecret)
 	if clusterID == "" || secret == "" {
 		return nil, errors.New("cannot authenticate the state: the secrets bundle has no cluster ID or no encryption " +
 			"secret (secretbox or aescbc); import the running cluster's bundle with `ichor secrets import`")

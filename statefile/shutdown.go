@@ -1,6 +1,10 @@
 package statefile
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/internal/xslices"
+)
 
 // ClusterShutdown is the progress of a whole-cluster shutdown.
 type ClusterShutdown struct {
@@ -36,12 +40,7 @@ func (c *ClusterShutdown) Machine(name string) *ShutdownMachine {
 	if c == nil {
 		return nil
 	}
-	for n := range c.Machines {
-		if c.Machines[n].Name == name {
-			return &c.Machines[n]
-		}
-	}
-	return nil
+	return xslices.Find(c.Machines, func(m ShutdownMachine) bool { return m.Name == name })
 }
 
 // The stages of a cluster shutdown.

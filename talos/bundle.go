@@ -2,6 +2,7 @@ package talos
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -240,10 +241,7 @@ type SealingMaterial struct {
 
 // SealingMaterial returns the bundle's key derivation inputs.
 func (b *Bundle) SealingMaterial() SealingMaterial {
-	secret := b.secrets.Secrets.SecretboxEncryptionSecret
-	if secret == "" {
-		secret = b.secrets.Secrets.AESCBCEncryptionSecret
-	}
+	secret := cmp.Or(b.secrets.Secrets.SecretboxEncryptionSecret, b.secrets.Secrets.AESCBCEncryptionSecret)
 	return SealingMaterial{b.secrets.Cluster.ID, b.secrets.Cluster.Secret, secret}
 }
 

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"regexp"
 	"strings"
@@ -125,19 +124,11 @@ func documentsOf(provider config.Provider) ([]*yaml.Node, error) {
 	if err != nil {
 		return nil, errors.New("cannot encode the config")
 	}
-	var documents []*yaml.Node
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	for {
-		document := &yaml.Node{}
-		err := decoder.Decode(document)
-		if errors.Is(err, io.EOF) {
-			return documents, nil
-		}
-		if err != nil {
-			return nil, errors.New("cannot decode the encoded config")
-		}
-		documents = append(documents, document)
+	documents, err := yamlDocuments(text)
+	if err != nil {
+		return nil, errors.New("cannot decode the encoded config")
 	}
+	return documents, nil
 }
 
 // walk hides values of node in place. shadow is the same node as the machinery redacted it.

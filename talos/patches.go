@@ -2,6 +2,7 @@ package talos
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -36,9 +37,7 @@ func at(source schema.Source, field string, err error) error {
 func positionOf(source schema.Source, field string) schema.Position {
 	for field != "" {
 		if position, ok := source.Fields[field]; ok {
-			if position.File == "" {
-				position.File = source.File
-			}
+			position.File = cmp.Or(position.File, source.File)
 			return position
 		}
 		field = field[:max(0, strings.LastIndexAny(field, ".["))]
@@ -49,8 +48,7 @@ func positionOf(source schema.Source, field string) schema.Position {
 // failure gives every error of a rendering its machine, a position and a text without secrets.
 func (r *renderer) failure(err error) error {
 	failed := &RenderError{Position: r.machine.Source.Position, Message: err.Error(), Err: err}
-	var placed *RenderError
-	if errors.As(err, &placed) {
+	if placed, ok := errors.AsType[*RenderError](err); ok {
 		failed.Position, failed.Message = placed.Position, placed.Message
 	}
 	failed.Machine = r.machine.Metadata.Name

@@ -13,6 +13,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/plural"
 )
 
 // unknownKeys is how the loader begins its list of fields that a document has and Talos doesn't know.
@@ -128,18 +130,14 @@ func unknownProblem(patch *loadedPatch) (spot, string) {
 			continue
 		}
 		var names []string
-		for _, f := range found[:min(len(found), maxNamed)] {
+		for _, f := range found {
 			names = append(names, f.path+f.hint)
-		}
-		more := ""
-		if len(found) > maxNamed {
-			more = fmt.Sprintf(" and %d more", len(found)-maxNamed)
 		}
 		of := "the machine config"
 		if id := yamlID(root); id != "" {
 			of = id
 		}
-		return found[0].spot, fmt.Sprintf("unknown field %s%s in %s", strings.Join(names, ", "), more, of)
+		return found[0].spot, fmt.Sprintf("unknown field %s in %s", plural.List(names, maxNamed), of)
 	}
 	return patch.firstSpot(), "it has unknown fields"
 }

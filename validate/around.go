@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"path"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -66,12 +67,7 @@ func TrimAround(fleet *schema.Fleet, problems []schema.Problem, around []string)
 			trimmed.Broken = append(trimmed.Broken, b)
 		}
 	}
-	var left []schema.Problem
-	for _, p := range problems {
-		if trim.concerns(p.File, p.Kind, p.Cluster) {
-			left = append(left, p)
-		}
-	}
+	left := xslices.Filter(problems, func(p schema.Problem) bool { return trim.concerns(p.File, p.Kind, p.Cluster) })
 	return &trimmed, left
 }
 

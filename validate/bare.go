@@ -1,6 +1,7 @@
 package validate
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -49,9 +50,7 @@ func bareUUID(name string) string {
 func filled(given map[string]any, cluster string) map[string]any {
 	kind, _ := given["kind"].(string)
 	name := textIn(given, "metadata", "name")
-	if name == "" {
-		name = exampleName
-	}
+	name = cmp.Or(name, exampleName)
 	if named := textIn(given, "spec", "clusterRef", "name"); named != "" {
 		cluster = named
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -31,12 +32,9 @@ type TestResult struct {
 // RunTest runs a test's cases against the policy in f that the test references.
 func (e *Engine) RunTest(f *schema.Fleet, test *schema.PolicyTest) TestResult {
 	run := &testRun{engine: e, test: test, outcomes: map[*rule]*outcome{}}
-	var policies []*schema.Policy
-	for _, p := range f.Policies {
-		if p.Metadata.Name == test.Spec.PolicyRef.Name {
-			policies = append(policies, p)
-		}
-	}
+	policies := xslices.Filter(f.Policies, func(p *schema.Policy) bool {
+		return p.Metadata.Name == test.Spec.PolicyRef.Name
+	})
 	if len(policies) == 0 {
 		run.problem("spec.policyRef.name", "there is no Policy %s in or below the directory of this test; fix the "+
 			"name, or move the test next to the policy",

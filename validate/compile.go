@@ -14,6 +14,7 @@ import (
 	"github.com/google/cel-go/common/overloads"
 	"github.com/google/cel-go/common/types"
 
+	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
 )
 
@@ -233,9 +234,7 @@ func quotingHint(part, source string) string {
 	if part != partMessage || strings.ContainsAny(text, `'"+`) || text == "" {
 		return ""
 	}
-	if runes := []rune(text); len(runes) > longest {
-		text = string(runes[:longest]) + "…"
-	}
+	text = printable.Truncate(text, longest)
 	return fmt.Sprintf("; message is a CEL expression, so plain text needs inner quotes: message: \"'%s'\"", text)
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -306,10 +307,7 @@ func (g *findingGroups) findings() []Finding {
 // someOf names the first few and counts the rest.
 func someOf(names []string) string {
 	if len(names) > maxNamed {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
+		return plural.List(names, maxNamed)
 	}
-	if len(names) == 1 {
-		return names[0]
-	}
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+	return plural.Join(names, "and")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -76,8 +77,8 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	w.setRemovalOutcomes(o.removals)
 	policies, findings := e.policyRules(proposed)
 	asked := func(r *rule) bool { return !slices.Contains(o.skip, r.Name) && (old != nil || !r.needsBase) }
-	findings = append(findings, checkAll(w, kept(e.rules, asked))...)
-	for _, r := range kept(policies, asked) {
+	findings = append(findings, checkAll(w, xslices.Filter(e.rules, asked))...)
+	for _, r := range xslices.Filter(policies, asked) {
 		findings = append(findings, r.check(w)...)
 	}
 	if w.hasBase {
@@ -92,17 +93,6 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	}
 	Sort(findings)
 	return findings
-}
-
-// kept gives the rules that a test passes.
-func kept(rules []*rule, test func(*rule) bool) []*rule {
-	var passed []*rule
-	for _, r := range rules {
-		if test(r) {
-			passed = append(passed, r)
-		}
-	}
-	return passed
 }
 
 // RulesEvaluated counts the rules that Check evaluates on a fleet with or without a base.

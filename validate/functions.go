@@ -3,7 +3,6 @@ package validate
 import (
 	"fmt"
 	"reflect"
-	"strings"
 	"time"
 
 	"github.com/google/cel-go/cel"
@@ -12,6 +11,7 @@ import (
 	"github.com/google/cel-go/common/types/traits"
 	"github.com/robfig/cron/v3"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/schema"
 )
 
@@ -180,13 +180,10 @@ func (l *library) texts() []cel.EnvOption {
 
 // counted gives "no workers", "1 worker", "3 workers".
 func counted(n int, noun string) string {
-	switch n {
-	case 0:
+	if n == 0 {
 		return "no " + noun + "s"
-	case 1:
-		return "1 " + noun
 	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return plural.Count(n, noun)
 }
 
 // maxNames bounds how many names a message lists.
@@ -201,13 +198,10 @@ func nameAll(objects []*object) string {
 	if more := len(names) - maxNames; more > 1 {
 		names = append(names[:maxNames], fmt.Sprintf("%d more", more))
 	}
-	switch len(names) {
-	case 0:
+	if len(names) == 0 {
 		return "none"
-	case 1:
-		return names[0]
 	}
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+	return plural.Join(names, "and")
 }
 
 // cronFunctions declares schedules: five fields, in UTC.

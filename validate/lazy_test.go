@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -68,7 +69,7 @@ func TestFindingsKeepTheirOrderHoweverManyGoroutinesJudge(t *testing.T) {
 		before := runtime.GOMAXPROCS(cores)
 		defer runtime.GOMAXPROCS(before)
 		w := newWorld(engine.compiler.set, nil, fleet, nil)
-		return checkAll(w, kept(engine.rules, func(r *rule) bool { return !r.needsBase }))
+		return checkAll(w, xslices.Filter(engine.rules, func(r *rule) bool { return !r.needsBase }))
 	}
 	alone := check(1)
 	require.Greater(t, len(alone), 6*shareSize)

@@ -2,6 +2,7 @@ package validate
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -113,9 +114,7 @@ func (c *operationCheck) signature(op *schema.TalosOperation, override bool) {
 
 func (c *operationCheck) add(op *schema.TalosOperation, rule string, at schema.Position, refusal *operation.Refusal) {
 	cluster := c.proposed.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name)
-	if cluster == "" {
-		cluster = op.Spec.ClusterRef.Name
-	}
+	cluster = cmp.Or(cluster, op.Spec.ClusterRef.Name)
 	c.result.Findings = append(c.result.Findings, Finding{Rule: rule, Severity: Error, Position: at, Kind: schema.KindOperation,
 		Name: op.Metadata.Name, Cluster: cluster,
 		Message: fmt.Sprintf("%s would be refused (%s): %s", op.Metadata.Name, refusal.Reason, refusal.Message)})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
@@ -27,7 +28,7 @@ func (e *Engine) CheckRemovals(old, proposed *schema.Fleet, problems []schema.Pr
 	beyond := func(without []*schema.TalosOperation) []Finding {
 		w := newWorld(e.compiler.set, withoutOperations(old, without), withoutOperations(proposed, without), problems)
 		var found []Finding
-		for _, f := range checkAll(w, kept(e.rules, func(r *rule) bool { return r.Name == RuleApprovalCap })) {
+		for _, f := range checkAll(w, xslices.Filter(e.rules, func(r *rule) bool { return r.Name == RuleApprovalCap })) {
 			if at := (key{f.Cluster, f.Name}); !said[at] {
 				said[at] = true
 				found = append(found, f)

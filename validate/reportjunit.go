@@ -1,6 +1,7 @@
 package validate
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -51,15 +52,15 @@ func (r Report) WriteJUnit(w io.Writer) error {
 	suites := junitSuites{Name: name, Time: "0", Suites: []junitSuite{{Name: name, Time: "0", Tests: 1, Cases: []junitCase{{
 		Name: "the repository can be checked", Class: name, Time: "0",
 		SystemOut: fmt.Sprintf("files: %d, objects: %d, rules: %d, configs: %d, base: %s", r.Checked.Files, r.Checked.Objects,
-			r.Checked.Rules, r.Checked.Rendered, orNone(r.Checked.Base)),
+			r.Checked.Rules, r.Checked.Rendered, cmp.Or(r.Checked.Base, "none")),
 	}}}}}
 	for i, f := range r.Findings {
 		if i == 0 || f.File != r.Findings[i-1].File {
-			suites.Suites = append(suites.Suites, junitSuite{Name: orNone(printable.Text(f.File)), Time: "0"})
+			suites.Suites = append(suites.Suites, junitSuite{Name: cmp.Or(printable.Text(f.File), "none"), Time: "0"})
 		}
 		suite := &suites.Suites[len(suites.Suites)-1]
 		text, message := printable.Text(f.String()), printable.Text(f.Message)
-		one := junitCase{Name: junitName(f), Class: orNone(printable.Text(f.File)), Time: "0"}
+		one := junitCase{Name: junitName(f), Class: cmp.Or(printable.Text(f.File), "none"), Time: "0"}
 		if f.Severity == Error {
 			suite.Failures++
 			suites.Failures++
@@ -96,11 +97,4 @@ func junitName(f Finding) string {
 		}
 	}
 	return printable.Text(name)
-}
-
-func orNone(text string) string {
-	if text == "" {
-		return "none"
-	}
-	return text
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/cel-go/common/types/ref"
 	"github.com/google/cel-go/interpreter"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -75,12 +76,7 @@ func (w *world) objects(scope string, info scopeInfo) []*object {
 	case scope == scopeFile:
 		return w.references
 	case info.removed:
-		var gone []*object
-		for _, o := range w.old.objects[info.kind] {
-			if w.fleet.isGone(o) {
-				gone = append(gone, o)
-			}
-		}
+		gone := xslices.Filter(w.old.objects[info.kind], w.fleet.isGone)
 		return gone
 	}
 	return w.new.objects[info.kind]

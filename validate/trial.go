@@ -3,6 +3,7 @@ package validate
 import (
 	"fmt"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -20,12 +21,7 @@ func (e *Engine) introduced(w *world, rules []*rule, findings []Finding) []Findi
 	for _, f := range findings {
 		failed[f.Rule] = failed[f.Rule] || f.failed
 	}
-	var fresh []*rule
-	for _, r := range rules {
-		if !known[r.Rule] && !failed[r.Name] {
-			fresh = append(fresh, r)
-		}
-	}
+	fresh := xslices.Filter(rules, func(r *rule) bool { return !known[r.Rule] && !failed[r.Name] })
 	if len(fresh) == 0 {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package validate
 
 import (
+	"cmp"
 	"fmt"
 	"math/bits"
 	"reflect"
@@ -81,9 +82,7 @@ func boundedOverload(name string, b *functions.Overload) *functions.Overload {
 
 func tooMuch(name string) ref.Val {
 	shown := map[string]string{operators.Add: "+", operators.Equals: "==", operators.NotEquals: "!=", operators.In: "in"}[name]
-	if shown == "" {
-		shown = name
-	}
+	shown = cmp.Or(shown, name)
 	return types.NewErr("%s exceeds a size limit: %d characters and elements in total, %d characters per string, %d "+
 		"elements per list or %d steps per regular expression; use smaller values", shown, maxWork, maxText, maxList, maxRegexProgram)
 }

@@ -43,8 +43,7 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := h.verify(w, r, known); err != nil {
 		h.refused.Add(1)
 		code := http.StatusUnauthorized
-		var tooLarge *http.MaxBytesError
-		if errors.As(err, &tooLarge) {
+		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			code = http.StatusRequestEntityTooLarge
 		}
 		h.said.say(func(skipped int) { h.log.Warn("webhook rejected", "why", err, "more", skipped) })

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/internal/sleep"
 )
 
 const (
@@ -45,12 +47,8 @@ func (p *pacer) run(ctx context.Context) {
 		case <-p.asks:
 		}
 		p.do()
-		timer := p.clock.NewTimer(p.gap)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if sleep.For(ctx, p.clock, p.gap) != nil {
 			return
-		case <-timer.C():
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -157,10 +158,5 @@ func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus, n
 
 // find gives the cluster of a name, or nil.
 func find(status *reconcile.Status, name string) *reconcile.ClusterStatus {
-	for n := range status.Clusters {
-		if status.Clusters[n].Name == name {
-			return &status.Clusters[n]
-		}
-	}
-	return nil
+	return xslices.Find(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name })
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -178,12 +179,7 @@ func (s *stored) readOne(ctx context.Context, reader reconcile.StatusReader, nam
 
 // old are those of the clusters that are to be read, the oldest first. The lock is held.
 func (s *stored) old(names []string) []string {
-	var old []string
-	for _, name := range names {
-		if !s.fresh(s.known[name].read, storedAge) {
-			old = append(old, name)
-		}
-	}
+	old := xslices.Filter(names, func(name string) bool { return !s.fresh(s.known[name].read, storedAge) })
 	slices.SortStableFunc(old, func(a, b string) int { return s.known[a].read.Compare(s.known[b].read) })
 	return old
 }

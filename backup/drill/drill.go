@@ -48,8 +48,7 @@ func Run(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) 
 func start(ctx context.Context, todo order) (Counts, error) {
 	var counts Counts
 	err := childprocess.Run(ctx, work, todo, &counts)
-	var failed *childprocess.FailedError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*childprocess.FailedError](err); ok {
 		return Counts{}, &FailedError{failed.Problem}
 	}
 	return counts, err

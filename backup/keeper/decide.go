@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/backup"
@@ -170,10 +171,7 @@ func first(all []decision, also time.Time) decision {
 
 // drillable says whether there is a snapshot that can be drilled.
 func drillable(list []statefile.BackupSnapshot) bool {
-	for _, s := range list {
-		if !s.Missing && !s.Lost && !s.Deleting && !s.PreRestore {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(s statefile.BackupSnapshot) bool {
+		return !s.Missing && !s.Lost && !s.Deleting && !s.PreRestore
+	})
 }

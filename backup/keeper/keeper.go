@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -83,9 +84,7 @@ func New(options Options) *Keeper {
 	if options.Drill == nil {
 		options.Drill = drill.Run
 	}
-	if options.DrillLimit == 0 {
-		options.DrillLimit = drillLimit
-	}
+	options.DrillLimit = cmp.Or(options.DrillLimit, drillLimit)
 	return &Keeper{options: options, tenders: map[string]*tender{}}
 }
 

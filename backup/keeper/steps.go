@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -136,8 +137,7 @@ func (t *tender) finish(ctx context.Context) error {
 			return t.settle(ctx, a, stored)
 		}
 	}
-	var behind *backup.ClockBehindError
-	if errors.As(err, &behind) {
+	if _, ok := errors.AsType[*backup.ClockBehindError](err); ok {
 		return t.fail(ctx, t.verdict(ofStore(err)))
 	}
 	if ctx.Err() != nil {
@@ -231,8 +231,7 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, began time.Time
 	}
 	taken, err := backup.Take(ctx, want.Nodes, t.keeper.options.Spool, want.Owner.Passphrase, now)
 	if err != nil {
-		var member *backup.MemberError
-		if errors.As(err, &member) {
+		if _, ok := errors.AsType[*backup.MemberError](err); ok {
 			return t.failUnless(ctx, ofMember(err))
 		}
 		return t.failUnless(ctx, ofSpool(err))
@@ -284,12 +283,8 @@ func (t *tender) nameable(ctx context.Context, place *Place) (forward, error) {
 	if !errors.As(err, &behind) || behind.Name != behind.Newest {
 		return now, err
 	}
-	timer := t.clock().NewTimer(time.Second)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return now, ctx.Err()
-	case <-timer.C():
+	if err := sleep.For(ctx, t.clock(), time.Second); err != nil {
+		return now, err
 	}
 	now.latest = t.time()
 	return now, place.CheckName(ctx, backup.ObjectName(now.Now()))

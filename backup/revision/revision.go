@@ -65,8 +65,7 @@ func Rewrite(ctx context.Context, from, to string, target int64) (Contents, erro
 func run(ctx context.Context, todo order) (Contents, error) {
 	var contents Contents
 	err := childprocess.Run(ctx, work, todo, &contents)
-	var failed *childprocess.FailedError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*childprocess.FailedError](err); ok {
 		return Contents{}, &BadError{failed.Problem}
 	}
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
@@ -342,12 +343,8 @@ func (f *agentFlags) awaitStore(ctx context.Context, a *app, store statefile.Sto
 		if !said {
 			log.Error("waiting for the state backend; reconciliation has not started", "problem", err)
 		}
-		timer := a.clock.NewTimer(storeRetry)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if sleep.For(ctx, a.clock, storeRetry) != nil {
 			return nil
-		case <-timer.C():
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/statefile"
 )
@@ -139,7 +140,7 @@ func (a *app) printAudits(f *auditFlags, answer auditAnswer) error {
 		if len(one.Problems) > 0 {
 			verdict = "NOT intact"
 		}
-		fmt.Fprintf(a.out, "%s: %s, %s; authenticity %s\n", a.clean(one.Name), counted(one.Events, "event"), verdict, one.Seal)
+		fmt.Fprintf(a.out, "%s: %s, %s; authenticity %s\n", a.clean(one.Name), plural.Count(one.Events, "event"), verdict, one.Seal)
 		for _, problem := range one.Problems {
 			fmt.Fprintf(a.out, "  %s\n", a.clean(problem))
 		}

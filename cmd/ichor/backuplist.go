@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -175,7 +176,7 @@ func (a *app) printBackups(answer backupList) error {
 			size, revision = bytesize.Text(s.Size), fmt.Sprint(s.Revision)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, shortAge(time.Duration(s.AgeSeconds)*time.Second), size, revision,
-			dash(a.clean(s.TalosVersion)), dash(a.clean(s.KubernetesVersion)), drilledText(s.Drill), s.State+snapshotLabel(s.PreRestore, s.PreUpgrade))
+			cmp.Or(a.clean(s.TalosVersion), "-"), cmp.Or(a.clean(s.KubernetesVersion), "-"), drilledText(s.Drill), s.State+snapshotLabel(s.PreRestore, s.PreUpgrade))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -204,13 +205,6 @@ func drilledText(d *backup.DrillResult) string {
 		return "FAILED " + d.At.UTC().Format(time.DateOnly)
 	}
 	return d.At.UTC().Format(time.DateOnly)
-}
-
-func dash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
 }
 
 // shortAge is an age as kubectl shows it: its two largest units.

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/addresses"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -105,7 +106,7 @@ func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) 
 		return err
 	}
 	if len(found) == 0 {
-		return answerNo(fmt.Errorf("no machine in maintenance mode found at %s", addressCount(len(list))),
+		return answerNo(fmt.Errorf("no machine in maintenance mode found at %s", plural.Of(len(list), "address", "addresses")),
 			"boot the machines from a Talos image, check that port 50000 is reachable, or increase --timeout")
 	}
 	return nil
@@ -160,7 +161,7 @@ func (a *app) askAll(ctx context.Context, f *discoverFlags, list []addresses.Add
 
 // silentText says how many addresses of networks took no connection.
 func (f *discoverFlags) silentText(silent int, once bool) string {
-	text := fmt.Sprintf("%s did not respond within %s", addressCount(silent), f.timeout)
+	text := fmt.Sprintf("%s did not respond within %s", plural.Of(silent, "address", "addresses"), f.timeout)
 	if once {
 		return text + fmt.Sprintf("; skipped the retry, which would take %s; for slow hosts, increase --timeout and "+
 			"--parallel", f.duration(silent))
@@ -223,7 +224,7 @@ func (a *app) askEach(ctx context.Context, parallel int, list []addresses.Addres
 	close(done)
 	<-reported
 	if ctx.Err() != nil {
-		return cannot(fmt.Errorf("interrupted after probing %d of %s%s", asked.Load(), addressCount(len(due)), again), "")
+		return cannot(fmt.Errorf("interrupted after probing %d of %s%s", asked.Load(), plural.Of(len(due), "address", "addresses"), again), "")
 	}
 	return nil
 }
@@ -280,13 +281,6 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		}
 	}
 	return nil
-}
-
-func addressCount(n int) string {
-	if n == 1 {
-		return "1 address"
-	}
-	return fmt.Sprintf("%d addresses", n)
 }
 
 // notes tell what a person wants to know before giving the machine a name and a disk.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/internal/plural"
 )
 
 // environmentName gives the variable that is a flag's twin: --age-identity is ICHOR_AGE_IDENTITY.
@@ -52,7 +54,7 @@ func outputApart(cmd *cobra.Command, flag *pflag.Flag, value string) (bool, erro
 		return flag.Annotations[onlyWithNote] != nil && !given(onlyWithNote) || given(notWithNote), nil
 	}
 	if all := allForms(cmd.Root()); !slices.Contains(all, value) {
-		return false, usageError(fmt.Errorf("%s: unknown output format %s", environmentName(flag.Name), value), "use "+listed(all)+", or unset the variable")
+		return false, usageError(fmt.Errorf("%s: unknown output format %s", environmentName(flag.Name), value), "use "+plural.Join(all, "or")+", or unset the variable")
 	}
 	return true, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/importer/talhelper"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/talos"
 )
 
@@ -137,7 +138,7 @@ func (a *app) writeImport(ctx context.Context, f *initFlags, out string, fleet *
 	for _, note := range fleet.Notes {
 		fmt.Fprintf(a.err, "note: %s\n", a.clean(note))
 	}
-	fmt.Fprintf(a.out, "Imported %s (%d approved) into %s.\n", counted(fleet.Machines, "machine"), fleet.Approved, a.clean(place))
+	fmt.Fprintf(a.out, "Imported %s (%d approved) into %s.\n", plural.Count(fleet.Machines, "machine"), fleet.Approved, a.clean(place))
 	identity := a.clean(cmp.Or(keys.out, "FILE"))
 	if keys.out != "" {
 		fmt.Fprintf(a.err, "Back up %s and keep it out of Git: it decrypts the secrets.\n", identity)

@@ -24,8 +24,7 @@ func (e *unknownCommandError) Error() string {
 // mistyped says what is wrong with a command's arguments in the words of its usage line, and which command may have been meant.
 func mistyped(cmd *cobra.Command, given []string, err error) error {
 	hint := "see '" + cmd.CommandPath() + " --help'"
-	var unknown *unknownCommandError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*unknownCommandError](err); ok {
 		if meant := likelyMeant(unknown.holder, unknown.name); len(meant) > 0 {
 			hint = "did you mean '" + strings.Join(meant, "', or '") + "'? " + hint
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -183,7 +184,7 @@ func (a *app) opList(ctx context.Context, f *opListFlags) error {
 		case len(e.Steps) > 0:
 			since = e.Steps[len(e.Steps)-1].At
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.clean(e.Cluster), a.clean(e.Name), a.clean(kind), a.clean(e.Target), a.clean(phase), a.clean(dash(step)), a.clean(since))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.clean(e.Cluster), a.clean(e.Name), a.clean(kind), a.clean(e.Target), a.clean(phase), a.clean(cmp.Or(step, "-")), a.clean(since))
 	}
 	return table.Flush()
 }

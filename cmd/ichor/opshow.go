@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
@@ -88,12 +89,7 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 
 // find gives the operation of a name: the accepted one where several files bore it.
 func (l *opLook) find(a *app, f *opLookFlags, name string) (runop.Entry, error) {
-	var found []runop.Entry
-	for _, entry := range l.entries(a, f, true) {
-		if entry.Name == name {
-			found = append(found, entry)
-		}
-	}
+	found := xslices.Filter(l.entries(a, f, true), func(entry runop.Entry) bool { return entry.Name == name })
 	if accepted := slices.DeleteFunc(slices.Clone(found), func(e runop.Entry) bool { return !e.Seen || e.Phase == string(statefile.OperationRefused) }); len(accepted) > 0 {
 		found = accepted
 	}

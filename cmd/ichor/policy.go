@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -146,7 +147,7 @@ func (a *app) printPolicyReport(f *policyTestFlags, r *policyReport) error {
 	} else {
 		a.printCases(r)
 	}
-	fmt.Fprintf(a.err, "%s, %d failed; %s, %s\n", counted(len(r.Cases), "case"), failed, counted(errorCount, "error"), counted(warnings, "warning"))
+	fmt.Fprintf(a.err, "%s, %d failed; %s, %s\n", plural.Count(len(r.Cases), "case"), failed, plural.Count(errorCount, "error"), plural.Count(warnings, "warning"))
 	if failed > 0 || errorCount > 0 {
 		return errNo
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -27,9 +28,9 @@ func (a *app) printReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 		return err
 	}
 	errorCount, warnings := report.Count()
-	fmt.Fprintf(a.err, "%s, %s; checked %s, %s, %s (%s), %d of %d rules\n", counted(errorCount, "error"), counted(warnings, "warning"),
-		counted(report.Checked.Files, "file"), counted(report.Checked.Objects, "object"),
-		counted(report.Checked.Rendered, "config"), counted(report.Checked.Renderings, "rendering"), report.Checked.Rules, engine.RulesEvaluated(fleet, true))
+	fmt.Fprintf(a.err, "%s, %s; checked %s, %s, %s (%s), %d of %d rules\n", plural.Count(errorCount, "error"), plural.Count(warnings, "warning"),
+		plural.Count(report.Checked.Files, "file"), plural.Count(report.Checked.Objects, "object"),
+		plural.Count(report.Checked.Rendered, "config"), plural.Count(report.Checked.Renderings, "rendering"), report.Checked.Rules, engine.RulesEvaluated(fleet, true))
 	if f.noRender {
 		fmt.Fprintln(a.err, "configs were not rendered (--no-render), so patches that Talos would reject may go undetected")
 	}

@@ -85,7 +85,7 @@ func (r *recoveryReport) result(action disaster.Action, ended *recovery.Marker) 
 	}
 	if ended.Survivors != nil {
 		fmt.Fprintf(r.out, "The Kubernetes API is ready; restarted %s and %s\n",
-			counted(len(ended.Survivors.Kubelets), "kubelet"), counted(len(ended.Survivors.Pods), "network pod"))
+			plural.Count(len(ended.Survivors.Kubelets), "kubelet"), plural.Count(len(ended.Survivors.Pods), "network pod"))
 	}
 	for _, note := range ended.Notes {
 		fmt.Fprintf(r.out, "%s\n", r.clean(note))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,10 +83,7 @@ func (r *runOpRun) printNext() {
 	if r.f.follow.follow {
 		return
 	}
-	state := r.f.state.url
-	if state == "" {
-		state = "URL"
-	}
+	state := cmp.Or(r.f.state.url, "URL")
 	name := r.Draft.Operation.Metadata.Name
 	if resumed := r.Draft.Operation.Spec.Resume; resumed != nil {
 		name = resumed.Operation

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
@@ -195,7 +196,7 @@ func (a *app) saySealed(f *secretsFlags, answer secretsAnswer) error {
 	if f.output == "json" {
 		return json.NewEncoder(a.out).Encode(answer)
 	}
-	fmt.Fprintf(a.err, "Encrypted %s for %s\n", a.clean(answer.File), counted(answer.Recipients, "recipient"))
+	fmt.Fprintf(a.err, "Encrypted %s for %s\n", a.clean(answer.File), plural.Count(answer.Recipients, "recipient"))
 	if answer.ID != "" {
 		fmt.Fprintf(a.out, "spec.id: %s\n", answer.ID)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
 )
 
@@ -82,7 +83,7 @@ func (a *app) secretsRekey(ctx context.Context, f *rekeyFlags, path string) erro
 		return err
 	}
 	a.printRekey(r)
-	if err := a.agree(ctx, f.yes, fmt.Sprintf("Re-encrypt %s?", counted(len(r.Files), "file"))); err != nil {
+	if err := a.agree(ctx, f.yes, fmt.Sprintf("Re-encrypt %s?", plural.Count(len(r.Files), "file"))); err != nil {
 		return err
 	}
 	if err := r.Apply(ctx); err != nil {
@@ -95,7 +96,7 @@ func (a *app) secretsRekey(ctx context.Context, f *rekeyFlags, path string) erro
 func (a *app) printRekey(r *rekey.Plan) {
 	removed := false
 	for _, file := range r.Files {
-		fmt.Fprintf(a.err, "%s is encrypted for %s; %s lists %d\n", a.clean(file.Name), counted(file.RecipientsBefore, "recipient"), a.clean(file.RecipientsFile), len(file.Recipients))
+		fmt.Fprintf(a.err, "%s is encrypted for %s; %s lists %d\n", a.clean(file.Name), plural.Count(file.RecipientsBefore, "recipient"), a.clean(file.RecipientsFile), len(file.Recipients))
 		switch {
 		case file.HistoryProblem != "":
 			fmt.Fprintf(a.err, "  previous recipients unknown: %s\n", a.clean(file.HistoryProblem))
@@ -156,7 +157,7 @@ func (a *app) printRekeyed(f *rekeyFlags, r *rekey.Plan, inGit bool) error {
 		if !file.Verified {
 			checked = "not verified, because your identities cannot decrypt it"
 		}
-		fmt.Fprintf(a.out, "Encrypted %s for %s; %s\n", a.clean(file.Name), counted(len(file.Recipients), "recipient"), checked)
+		fmt.Fprintf(a.out, "Encrypted %s for %s; %s\n", a.clean(file.Name), plural.Count(len(file.Recipients), "recipient"), checked)
 	}
 	if f.output == "json" {
 		encoder := json.NewEncoder(a.out)

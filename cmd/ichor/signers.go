@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/signedcommit"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
@@ -129,9 +130,9 @@ func (a *app) checkOperations(engine *validate.Engine, f *signerFlags, old *sche
 	switch {
 	case signatures.Unchecked > 0:
 		fmt.Fprintf(a.err, "%s not verified; set --allowed-signers FILE to verify\n",
-			counted(signatures.Unchecked, "signature"))
+			plural.Count(signatures.Unchecked, "signature"))
 	case signers != nil:
-		fmt.Fprintf(a.err, "checked against %s: %s\n", a.clean(f.allowed), counted(signatures.Checked, "signature"))
+		fmt.Fprintf(a.err, "checked against %s: %s\n", a.clean(f.allowed), plural.Count(signatures.Checked, "signature"))
 	}
 	return append(signatures.Findings, engine.CheckRemovals(old, proposal.Fleet, proposal.Problems, signers != nil)...), nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/statefile"
 )
@@ -108,7 +109,7 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 // showOldState says on standard error what the state is that would be gone on from.
 func (a *app) showOldState(name string, state *statefile.State, generation uint64) {
 	fmt.Fprintf(a.err, "State of %s: generation %d, last written %s, revision %s applied, %s, audit event %d\n", a.clean(name), generation,
-		state.Latest.UTC().Format(time.RFC3339), shortCommit(state.Revision.Applied), counted(len(state.Machines), "machine"), state.Audit.Sequence)
+		state.Latest.UTC().Format(time.RFC3339), shortCommit(state.Revision.Applied), plural.Count(len(state.Machines), "machine"), state.Audit.Sequence)
 	if state.Intent != nil {
 		fmt.Fprintf(a.err, "  in progress: %s on %s since %s\n", a.clean(state.Intent.Action), a.clean(state.Intent.Machine), state.Intent.At.UTC().Format(time.RFC3339))
 	}

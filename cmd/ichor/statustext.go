@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/reconcile"
@@ -118,7 +120,7 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 			phase += " (" + op.FailureReason + ")"
 		}
 		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\n", a.clean(op.Name), a.clean(strings.TrimSpace(op.Kind+" "+op.Action)), a.clean(op.Target), a.clean(phase),
-			a.clean(dash(step)), a.clean(dash(op.StartedAt)))
+			a.clean(cmp.Or(step, "-")), a.clean(cmp.Or(op.StartedAt, "-")))
 	}
 	table.Flush()
 	for _, op := range shown {
@@ -130,10 +132,10 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 		}
 	}
 	if ended > mostOperations {
-		fmt.Fprintf(a.out, "  %s not shown; see 'ichor op list'\n", counted(ended-mostOperations, "more finished operation"))
+		fmt.Fprintf(a.out, "  %s not shown; see 'ichor op list'\n", plural.Count(ended-mostOperations, "more finished operation"))
 	}
 	if c.OperationsRefusedMore > 0 {
-		fmt.Fprintf(a.out, "  %s not shown; see the audit log\n", counted(c.OperationsRefusedMore, "older refused operation"))
+		fmt.Fprintf(a.out, "  %s not shown; see the audit log\n", plural.Count(c.OperationsRefusedMore, "older refused operation"))
 	}
 }
 
@@ -150,10 +152,7 @@ func (a *app) printBackupStatus(backups []reconcile.BackupStatus) {
 		if b.Drill != nil {
 			drilled = map[bool]string{true: "passed ", false: "failed "}[b.Drill.Passed] + b.Drill.At.UTC().Format(time.RFC3339)
 		}
-		success := b.LastSuccess
-		if success == "" {
-			success = "(none)"
-		}
+		success := cmp.Or(b.LastSuccess, "(none)")
 		fmt.Fprintf(table, "  %s\t%t\t%s\t%s\t%d\t%s\n", a.clean(b.Name), b.Ready, a.clean(b.Reason), a.clean(success), len(b.Snapshots), drilled)
 	}
 	table.Flush()
@@ -170,8 +169,5 @@ func shortCommit(commit string) string {
 	if len(commit) > 12 {
 		return commit[:12]
 	}
-	if commit == "" {
-		return "(none)"
-	}
-	return commit
+	return cmp.Or(commit, "(none)")
 }

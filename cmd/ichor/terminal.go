@@ -5,11 +5,11 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 )
 
@@ -47,7 +47,7 @@ const (
 
 // addOutput adds the flag -o. The first form is the one that is printed where none is asked for.
 func addOutput(flags *pflag.FlagSet, to *string, forms ...string) {
-	flags.StringVarP(to, "output", "o", forms[0], "output format: "+listed(forms))
+	flags.StringVarP(to, "output", "o", forms[0], "output format: "+plural.Join(forms, "or"))
 	flags.Lookup("output").Annotations = map[string][]string{formsNote: forms}
 }
 
@@ -62,19 +62,10 @@ func outputNotWith(flags *pflag.FlagSet, other string) {
 	flags.Lookup("output").Annotations[notWithNote] = []string{other}
 }
 
-// listed is "text", or "text or json", or "text, json or yaml".
-func listed(forms []string) string {
-	last := len(forms) - 1
-	if last == 0 {
-		return forms[0]
-	}
-	return strings.Join(forms[:last], ", ") + " or " + forms[last]
-}
-
 // checkOutput refuses a form of output that a command doesn't have.
 func checkOutput(output string, forms ...string) error {
 	if slices.Contains(forms, output) {
 		return nil
 	}
-	return usageError(fmt.Errorf("unknown output format %s", output), "use "+listed(forms))
+	return usageError(fmt.Errorf("unknown output format %s", output), "use "+plural.Join(forms, "or"))
 }

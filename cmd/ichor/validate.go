@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -136,10 +137,10 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change) (validate.Render
 	}
 	configs.Findings = append(configs.Findings, validate.CheckCredentials(fleet, identities)...)
 	if configs.Sealed > 0 {
-		fmt.Fprintf(a.err, "%s not rendered because of encrypted patches; set --age-identity FILE to decrypt them\n", counted(configs.Sealed, "config"))
+		fmt.Fprintf(a.err, "%s not rendered because of encrypted patches; set --age-identity FILE to decrypt them\n", plural.Count(configs.Sealed, "config"))
 	}
 	if made := len(fleet.Clusters) - len(configs.Opened); made > 0 && identities.Len() > 0 {
-		fmt.Fprintf(a.err, "%s rendered with placeholder secrets, because no identity decrypts the real ones\n", counted(made, "cluster"))
+		fmt.Fprintf(a.err, "%s rendered with placeholder secrets, because no identity decrypts the real ones\n", plural.Count(made, "cluster"))
 	}
 	return configs, nil
 }
@@ -173,12 +174,4 @@ func (a *app) judgeSecrets(c *change.Change, found validate.Secrets) ([]validate
 		kept = append(kept, finding)
 	}
 	return kept, nil
-}
-
-// counted gives "1 file", "2 files".
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

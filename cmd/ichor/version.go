@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"runtime"
@@ -29,9 +30,7 @@ func readVersion() versionInfo {
 	if !ok {
 		return info
 	}
-	if info.Version == "" {
-		info.Version = build.Main.Version
-	}
+	info.Version = cmp.Or(info.Version, build.Main.Version)
 	for _, setting := range build.Settings {
 		if setting.Key == "vcs.revision" {
 			info.Commit = setting.Value

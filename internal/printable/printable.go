@@ -19,6 +19,14 @@ func Text(s string) string { return clean(s, false) }
 // Lines is Text for text of several lines: line feeds and tabs stay. A carriage return before a line feed is dropped.
 func Lines(s string) string { return clean(s, true) }
 
+// Truncate cuts s after limit runes and marks the cut with an ellipsis.
+func Truncate(s string, limit int) string {
+	if runes := []rune(s); len(runes) > limit {
+		return string(runes[:limit]) + "…"
+	}
+	return s
+}
+
 func clean(s string, keepLines bool) string {
 	if isPlain(s) {
 		return s

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"regexp"
 	"strings"
 
@@ -51,6 +52,14 @@ type customization struct {
 
 // IsID reports whether text has the form of a schematic ID.
 func IsID(text string) bool { return len(text) == 64 && strings.Trim(text, "0123456789abcdef") == "" }
+
+// SplitImage separates a trailing schematic ID from an image name.
+func SplitImage(image string) (repository, id string) {
+	if IsID(path.Base(image)) {
+		return path.Dir(image), path.Base(image)
+	}
+	return image, ""
+}
 
 // ID returns the SHA-256 of the re-encoded schematic, so comments and layout do not affect it.
 func ID(data []byte) (string, error) {

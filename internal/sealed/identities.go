@@ -16,6 +16,8 @@ import (
 	"filippo.io/age/armor"
 	"filippo.io/age/plugin"
 	"golang.org/x/crypto/ssh"
+
+	"ichor.maesh.dev/internal/plural"
 )
 
 // Limits of what is read: no sealed file of a fleet repository comes near them.
@@ -165,17 +167,10 @@ func (i *Identities) Open(name string, data []byte) (plain []byte, wasSealed boo
 	}
 	plain, err = i.decrypt(data)
 	if err != nil {
-		return nil, true, fmt.Errorf("cannot decrypt %s with the %s given: %w", name, count(i.Len()), err)
+		return nil, true, fmt.Errorf("cannot decrypt %s with the %s given: %w", name, plural.Of(i.Len(), "identity", "identities"), err)
 	}
 	i.remember(plain)
 	return plain, true, nil
-}
-
-func count(identities int) string {
-	if identities == 1 {
-		return "1 identity"
-	}
-	return fmt.Sprintf("%d identities", identities)
 }
 
 func (i *Identities) decrypt(data []byte) ([]byte, error) {
@@ -188,8 +183,7 @@ func (i *Identities) decrypt(data []byte) ([]byte, error) {
 		if errors.Is(err, errLocked) {
 			return nil, err
 		}
-		var noMatch *age.NoIdentityMatchError
-		if errors.As(err, &noMatch) {
+		if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 			return nil, ErrOtherRecipients
 		}
 		return nil, errors.New("it is corrupt or not an age file")

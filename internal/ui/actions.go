@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
@@ -92,7 +93,9 @@ func awaitsApproval(m reconcile.MachineStatus) bool {
 	return m.Reason == "NotApproved" && !m.Managed || reason.Status.Of(m.Reason).Is(reason.Approvable)
 }
 
-func actionByID(id string) *action { return find(actions, func(a action) bool { return a.id == id }) }
+func actionByID(id string) *action {
+	return xslices.Find(actions, func(a action) bool { return a.id == id })
+}
 
 func (a *action) operationType() schema.OperationType { return a.kind.Type(a.id) }
 
@@ -141,9 +144,9 @@ func findSubject(c *reconcile.ClusterStatus, on schema.TargetType, query url.Val
 	s.cluster = c
 	switch name := query.Get("target"); on {
 	case schema.TargetMachine:
-		s.machine = find(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })
+		s.machine = xslices.Find(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })
 	case schema.TargetBackup:
-		s.backup = find(c.Backups, func(b reconcile.BackupStatus) bool { return b.Name == name })
+		s.backup = xslices.Find(c.Backups, func(b reconcile.BackupStatus) bool { return b.Name == name })
 	case schema.TargetOperation:
 		s.operation = findOperation(c, name, query.Get("digest"))
 	case schema.TargetCluster:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
@@ -146,7 +147,7 @@ func (v *dialogView) addSnapshots(c *reconcile.ClusterStatus, wanted string, now
 		func(s snapshotRow) bool { return !s.PreRestore },
 		func(snapshotRow) bool { return true },
 	} {
-		if s := find(v.Snapshots, suitable); s != nil {
+		if s := xslices.Find(v.Snapshots, suitable); s != nil {
 			v.Selected = s.Value()
 			break
 		}

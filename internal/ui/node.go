@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
@@ -26,7 +27,7 @@ type conditionRow struct {
 
 func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 	name := r.PathValue("machine")
-	m := find(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })
+	m := xslices.Find(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })
 	if m == nil {
 		p.notFound("Machine", name)
 		return

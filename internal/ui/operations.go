@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -174,7 +175,7 @@ func typeOf(op reconcile.OperationStatus) schema.OperationType {
 }
 
 func operationTitle(c *reconcile.ClusterStatus, op reconcile.OperationStatus) string {
-	a := find(actions, func(a action) bool {
+	a := xslices.Find(actions, func(a action) bool {
 		return op.Kind != "" && string(a.kind) == op.Kind && a.operationType().Action == op.Action
 	})
 	if a != nil {

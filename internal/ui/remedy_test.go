@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -13,7 +14,7 @@ func TestPages_ShowRemedy(t *testing.T) {
 	rolledBack := healthy("prod", 1)
 	rolledBack.Ready, rolledBack.Reason = false, "StateRolledBack"
 	rolledBack.Backups[0].Ready, rolledBack.Backups[0].Reason = false, "DestinationUnusable"
-	setStatus(find(rolledBack.Machines, func(m reconcile.MachineStatus) bool { return m.Name == "w-1" }), "NeedsApproval", "it was wiped")
+	setStatus(xslices.Find(rolledBack.Machines, func(m reconcile.MachineStatus) bool { return m.Name == "w-1" }), "NeedsApproval", "it was wiped")
 	blocked := upgrading("staging")
 	blocked.Reason = "DrainFailed"
 	f := newFixture(rolledBack, blocked, failing("edge"), healthy("fine", 1))

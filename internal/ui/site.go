@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -88,7 +89,7 @@ func (s *Site) inCluster(fill func(*page, *http.Request, *reconcile.ClusterStatu
 		name := r.PathValue("cluster")
 		data := s.Read(r.Context(), name)
 		p := s.newPage(r, data)
-		if c := find(data.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }); c != nil {
+		if c := xslices.Find(data.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }); c != nil {
 			p.enter(c)
 			fill(p, r, c)
 		} else {
@@ -96,12 +97,4 @@ func (s *Site) inCluster(fill func(*page, *http.Request, *reconcile.ClusterStatu
 		}
 		s.writePage(w, p)
 	}
-}
-
-// find returns a pointer to the first matching item, or nil.
-func find[T any](items []T, match func(T) bool) *T {
-	if n := slices.IndexFunc(items, match); n >= 0 {
-		return &items[n]
-	}
-	return nil
 }

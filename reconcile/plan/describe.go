@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
@@ -250,10 +251,7 @@ func (c *clusterPlan) reboots(end reconcile.Input) {
 				Message: c.etcdMeanwhile(end, step.Machine)})
 		}
 	}
-	policy := rollout.Reboots
-	if policy == "" {
-		policy = schema.RebootsAutomatic
-	}
+	policy := cmp.Or(rollout.Reboots, schema.RebootsAutomatic)
 	for _, m := range c.out.Machines {
 		if m.Reason != "RebootRequired" {
 			continue
@@ -343,9 +341,5 @@ func joined(separator string, parts ...string) string {
 
 // list names a few and counts the rest.
 func list(names []string) string {
-	const most = 8
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
+	return plural.List(names, 8)
 }

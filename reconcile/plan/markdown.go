@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 )
 
@@ -46,7 +47,7 @@ func (r *Report) WriteMarkdown(w io.Writer) error {
 	}
 	if m.cut > 0 {
 		m.text.WriteString(fmt.Sprintf("\n_%s omitted to fit the comment limit of %d characters; run `ichor plan` to see everything._\n",
-			counted(m.cut, "part was", "parts were"), mostMarkdown))
+			plural.Of(m.cut, "part was", "parts were"), mostMarkdown))
 	}
 	if _, err := io.WriteString(w, m.text.String()); err != nil {
 		return fmt.Errorf("write the plan: %w", err)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/validate"
 )
 
@@ -40,7 +41,7 @@ func (p *planner) conclude() {
 	}
 	r.Summary = total.sentence(documents)
 	if r.Refused {
-		r.Summary = fmt.Sprintf("the change is refused (%s); %s", counted(max(1, errorCount), "error"), r.Summary)
+		r.Summary = fmt.Sprintf("the change is refused (%s); %s", plural.Count(max(1, errorCount), "error"), r.Summary)
 	}
 }
 
@@ -77,21 +78,10 @@ func (c Counts) sentence(documents int) string {
 	add(c.Unmanaged, "is no longer managed", "are no longer managed")
 	add(c.Nothing, "is unchanged", "are unchanged")
 	if documents > 0 {
-		parts = append(parts, counted(documents, "backup or operation", "backups or operations")+" new or changed")
+		parts = append(parts, plural.Of(documents, "backup or operation", "backups or operations")+" new or changed")
 	}
 	if len(parts) == 0 {
 		return "nothing would change"
 	}
 	return strings.Join(parts, ", ")
-}
-
-// counted gives "1 error", "2 errors".
-func counted(n int, noun string, plural ...string) string {
-	switch {
-	case n == 1:
-		return "1 " + noun
-	case len(plural) > 0:
-		return fmt.Sprintf("%d %s", n, plural[0])
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

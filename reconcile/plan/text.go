@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 )
 
@@ -132,7 +133,7 @@ func (c *Cluster) lines() []string {
 		add("successful dry runs: %d", n)
 	}
 	if len(c.Etcd.Joins)+len(c.Etcd.Removed) > 0 || c.Etcd.Bootstrap != "" {
-		add("etcd will have %s: %s", counted(len(c.Etcd.Members), "member"), list(c.Etcd.Members))
+		add("etcd will have %s: %s", plural.Count(len(c.Etcd.Members), "member"), list(c.Etcd.Members))
 	}
 	for _, d := range c.Backups {
 		add("backup %s is %s: %s", d.Name, d.Change, d.Sentence)

@@ -1,11 +1,13 @@
 package runop
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
@@ -188,10 +190,7 @@ func machineNames(machines []*schema.TalosMachine) string {
 	if len(names) == 0 {
 		return "none"
 	}
-	if len(names) > most {
-		return strings.Join(names[:most], ", ") + fmt.Sprintf(" and %d more", len(names)-most)
-	}
-	return strings.Join(names, ", ")
+	return plural.List(names, most)
 }
 
 func findBackup(cluster reconcile.Cluster, name string) (*schema.TalosEtcdBackup, error) {
@@ -235,13 +234,9 @@ func (t *Target) complete(request *Request, state *statefile.State) (override bo
 				op.Name, digest, op.Digest)
 		}
 		digest, override = op.Digest, op.Override
-		if request.Pause == 0 {
-			request.Pause = op.Pause
-		}
+		request.Pause = cmp.Or(request.Pause, op.Pause)
 	}
-	if request.Digest == "" {
-		request.Digest = digest
-	}
+	request.Digest = cmp.Or(request.Digest, digest)
 	switch {
 	case request.Digest == "":
 		return false, usage("pass --state URL or --digest; 'ichor op list' shows the operations", "operation %s of %s is not in Git or in the state",

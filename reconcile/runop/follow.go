@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -108,12 +109,7 @@ func timeOf(text string, clk clock.PassiveClock) time.Time {
 
 // find gives the operation with a digest, or nil.
 func find(status *reconcile.ClusterStatus, digest string) *reconcile.OperationStatus {
-	for n := range status.Operations {
-		if status.Operations[n].Digest == digest {
-			return &status.Operations[n]
-		}
-	}
-	return nil
+	return xslices.Find(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest })
 }
 
 // unseen says why an operation may not be there yet.

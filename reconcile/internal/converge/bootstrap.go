@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -121,12 +120,7 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 
 // otherMembers describes a machine outside wanted that may be an etcd member, or returns "".
 func otherMembers(in *core.Input, next *statefile.State, wanted []string) string {
-	names := make([]string, 0, len(next.Machines))
-	for name := range next.Machines {
-		names = append(names, name)
-	}
-	sort.Strings(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
 		if m := next.Machines[name]; m.MemberID != "" && !m.Removed && !slices.Contains(wanted, name) {
 			return fmt.Sprintf("%s was last seen as an etcd member and is not a desired control plane", name)
 		}
@@ -193,10 +187,7 @@ func oldestApproved(in *core.Input, names []string) string {
 	sorted := slices.Clone(names)
 	at := func(name string) time.Time { return steps.ApprovedAt(in, in.Cluster.Machine(name)) }
 	slices.SortFunc(sorted, func(a, b string) int {
-		if c := at(a).Compare(at(b)); c != 0 {
-			return c
-		}
-		return strings.Compare(a, b)
+		return cmp.Or(at(a).Compare(at(b)), strings.Compare(a, b))
 	})
 	return sorted[0]
 }

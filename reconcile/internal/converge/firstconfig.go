@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -100,10 +101,5 @@ func Trusted(m *schema.TalosMachine, fingerprint string, networks []netip.Prefix
 	if err != nil {
 		return false
 	}
-	for _, network := range networks {
-		if network.Contains(address.Unmap()) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(address.Unmap()) })
 }

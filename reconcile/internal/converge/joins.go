@@ -3,6 +3,7 @@ package converge
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -274,16 +275,7 @@ func removal(in *core.Input, etcd core.EtcdView, mendable func(string) bool, nam
 
 // joinKeys returns the keys of s.Joins, oldest first.
 func joinKeys(s *statefile.State) []string {
-	keys := make([]string, 0, len(s.Joins))
-	for key := range s.Joins {
-		keys = append(keys, key)
-	}
-	sort.Slice(keys, func(i, j int) bool {
-		a, b := s.Joins[keys[i]].FirstSeen, s.Joins[keys[j]].FirstSeen
-		if !a.Equal(b) {
-			return a.Before(b)
-		}
-		return keys[i] < keys[j]
+	return slices.SortedFunc(maps.Keys(s.Joins), func(a, b string) int {
+		return cmp.Or(s.Joins[a].FirstSeen.Compare(s.Joins[b].FirstSeen), cmp.Compare(a, b))
 	})
-	return keys
 }

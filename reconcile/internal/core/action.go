@@ -2,7 +2,8 @@ package core
 
 import (
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/kube"
@@ -165,12 +166,7 @@ func (a Action) String() string {
 	if a.Attempt > 1 {
 		fmt.Fprintf(&b, " attempt %d", a.Attempt)
 	}
-	keys := make([]string, 0, len(a.Facts))
-	for k := range a.Facts {
-		keys = append(keys, k)
-	}
-	sort.Strings(keys)
-	for i, k := range keys {
+	for i, k := range slices.Sorted(maps.Keys(a.Facts)) {
 		if i == 0 {
 			b.WriteString(" where")
 		}

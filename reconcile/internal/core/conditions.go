@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -12,12 +13,7 @@ type Verdict struct{ Reason, Message string }
 func (v Verdict) None() bool { return v.Reason == "" }
 
 func FindCondition(m *statefile.MachineState, kind string) *statefile.Condition {
-	for i := range m.Conditions {
-		if m.Conditions[i].Type == kind {
-			return &m.Conditions[i]
-		}
-	}
-	return nil
+	return xslices.Find(m.Conditions, func(c statefile.Condition) bool { return c.Type == kind })
 }
 
 func SetCondition(m *statefile.MachineState, c statefile.Condition) {

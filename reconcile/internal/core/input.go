@@ -44,6 +44,9 @@ type Seen struct {
 	outside  outsideView
 }
 
+// Leads reports whether the machine says that it is the etcd leader.
+func (s Seen) Leads() bool { return s.Etcd.MemberID != 0 && s.Etcd.MemberID == s.Etcd.Leader }
+
 // ConfigView compares a machine's configs with the desired one. Digests are the hex SHA-256 of the
 // canonical form.
 type ConfigView struct {

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -116,10 +117,7 @@ func readySummary(d *steps.Decision, total int) string {
 	for _, m := range d.In.Cluster.Machines {
 		kinds = append(kinds, outstanding(d.Next.Machines[m.Metadata.Name])...)
 	}
-	machines := fmt.Sprintf("%d machines are", total)
-	if total == 1 {
-		machines = "1 machine is"
-	}
+	machines := plural.Of(total, "machine is", "machines are")
 	etcd := fmt.Sprintf("etcd is healthy with %d members", len(d.Etcd.Members))
 	if len(d.Etcd.Members) == 1 {
 		etcd = "etcd is healthy with 1 member"

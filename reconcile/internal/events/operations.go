@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -45,11 +46,8 @@ func operationEvents(prev, next *statefile.State) []Event {
 		}
 	}
 	if len(skipped) > 0 {
-		named := skipped[:min(len(skipped), maxNamed)]
-		message := fmt.Sprintf("skipped %s that existed when the state was created: %s", ops.Numbered(len(skipped), "operation"), strings.Join(named, ", "))
-		if len(named) < len(skipped) {
-			message += fmt.Sprintf(" and %d more", len(skipped)-len(named))
-		}
+		message := fmt.Sprintf("skipped %s that existed when the state was created: %s",
+			plural.Count(len(skipped), "operation"), plural.List(skipped, maxNamed))
 		events = append(events, audited(statefile.Event{Action: "OperationsSkipped", Message: message}))
 	}
 	if prev.RefusedMore == 0 && next.RefusedMore > 0 {

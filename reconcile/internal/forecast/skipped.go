@@ -1,6 +1,7 @@
 package forecast
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/ops"
@@ -24,9 +25,7 @@ func SkippedDocuments(fleet *schema.Fleet, backups bool) []validate.Finding {
 	var findings []validate.Finding
 	add := func(kind, name string, ref schema.ClusterRef, at schema.Position, what string) {
 		cluster := fleet.ClusterFor(at.File, ref.Name)
-		if cluster == "" {
-			cluster = ref.Name
-		}
+		cluster = cmp.Or(cluster, ref.Name)
 		findings = append(findings, validate.Finding{Rule: validate.RuleNotYet, Severity: validate.Error, Position: at,
 			Kind: kind, Name: name, Cluster: cluster,
 			Message: fmt.Sprintf("%s %s is ignored, because this version %s; remove it, or use a version that supports it", kind, name, what)})

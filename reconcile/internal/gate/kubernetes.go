@@ -33,8 +33,7 @@ func (d delivery) node() kube.Node { return kube.Node{Name: d.Action.Node, UID: 
 
 func sendCordon(ctx context.Context, d delivery) error {
 	err := d.gate.Kubernetes.Cordon(ctx, d.node(), d.Action.Owner)
-	var others *kube.CordonedError
-	if errors.As(err, &others) {
+	if _, ok := errors.AsType[*kube.CordonedError](err); ok {
 		return nil // Any cordon will do. The next observation shows its owner.
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
@@ -90,9 +91,6 @@ func failed(err error) Result {
 
 // summarize lists the first few items in sorted order, so that messages stay short and stable.
 func summarize(items []string) string {
-	const shown = 5
-	if slices.Sort(items); len(items) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
-	}
-	return strings.Join(items, ", ")
+	slices.Sort(items)
+	return plural.List(items, 5)
 }

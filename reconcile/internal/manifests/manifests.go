@@ -2,9 +2,9 @@
 package manifests
 
 import (
-	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -38,9 +38,5 @@ func Describe(report kube.ManifestReport) string {
 }
 
 func list(names []string) string {
-	const limit = 20
-	if len(names) > limit {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-	}
-	return strings.Join(names, ", ")
+	return plural.List(names, 20)
 }

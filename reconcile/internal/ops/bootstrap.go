@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 )
@@ -27,7 +28,7 @@ func refuseSignedBootstrap(s Situation) (refuse, wait string) {
 	case record != nil && record.Machine != name:
 		return fmt.Sprintf("a bootstrap of %s was started at %s, so no other machine can be bootstrapped", record.Machine, record.At.Format(time.RFC3339)), ""
 	case s.Etcd.Known:
-		return fmt.Sprintf("etcd is already running on %s with %s", s.Etcd.Source, Numbered(len(s.Etcd.Members), "member")), ""
+		return fmt.Sprintf("etcd is already running on %s with %s", s.Etcd.Source, plural.Count(len(s.Etcd.Members), "member")), ""
 	case !slices.Contains(s.Wanted, name):
 		return fmt.Sprintf("%s is not a desired control plane in Git", name), ""
 	}

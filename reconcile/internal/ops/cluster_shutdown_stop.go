@@ -105,7 +105,7 @@ func (c clusterShutdown) survey() bool {
 	}
 	for n := range c.Machines {
 		m := &c.Machines[n]
-		if seen, _ := c.In.Observed(m.Name); leads(seen) {
+		if seen, _ := c.In.Observed(m.Name); seen.Leads() {
 			c.Leader = m.Name
 		}
 		if first {

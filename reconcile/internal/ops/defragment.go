@@ -44,10 +44,6 @@ func (s Situation) member(ref schema.MachineRef, joined map[string]bool) (m *sch
 	return m, seen, "", ""
 }
 
-func leads(seen core.Seen) bool {
-	return seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader
-}
-
 // refuseDefragment requires all members, because the target is unresponsive while it defragments.
 // The leader of several members also requires allowLeader, because writes pause.
 func refuseDefragment(s Situation) (refuse, wait string) {
@@ -55,7 +51,7 @@ func refuseDefragment(s Situation) (refuse, wait string) {
 	switch {
 	case refuse != "" || wait != "":
 		return refuse, wait
-	case leads(seen) && len(s.Etcd.Members) > 1 && !s.Spec.Node.AllowLeader:
+	case seen.Leads() && len(s.Etcd.Members) > 1 && !s.Spec.Node.AllowLeader:
 		return fmt.Sprintf("%s is the etcd leader, so defragmenting it would pause writes; "+
 			"cancel this operation, then run etcd-forfeit-leadership on %s first, or sign it again with allowLeader: true",
 			m.Metadata.Name, m.Metadata.Name), ""
@@ -79,7 +75,7 @@ func nextDefragment(s Situation) move {
 	}
 	seen, _ := s.In.Observed(name)
 	return move{Step: stepDefragment, act: &core.Action{Kind: core.ActDefragment, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
-		Facts: map[string]string{"leads": core.YesNo(leads(seen))},
+		Facts: map[string]string{"leads": core.YesNo(seen.Leads())},
 		Why:   fmt.Sprintf("defragmenting etcd on %s for operation %s (database size %s, %s in use)", name, s.Op.Name, size(seen.Etcd.DBSize), size(seen.Etcd.DBSizeInUse))}}
 }
 

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
 	"ichor.maesh.dev/internal/stepname"
@@ -47,13 +46,6 @@ func (d *description) lastSeen(name string) string {
 		return ""
 	}
 	return d.state.Machines[name].Ready.Reason
-}
-
-func Numbered(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // operationNamed returns the operation that a pause, resume or cancel names, or nil.

@@ -23,7 +23,7 @@ func refuseForfeit(s Situation) (refuse, wait string) {
 		return refuse, wait
 	case len(s.Etcd.Members) < 2:
 		return fmt.Sprintf("%s is the only etcd member, so no other member can become the leader", m.Metadata.Name), ""
-	case !leads(seen):
+	case !seen.Leads():
 		return fmt.Sprintf("%s is not the etcd leader (current leader: %s); cancel this operation", m.Metadata.Name, cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], "none")), ""
 	}
 	return "", ""
@@ -35,7 +35,7 @@ func nextForfeit(s Situation) move {
 	switch {
 	case s.Op.FailureReason != "":
 		return s.failing(name)
-	case s.sent(core.ActForfeit) > 0 && ok && seen.Etcd.Leader != 0 && !leads(seen):
+	case s.sent(core.ActForfeit) > 0 && ok && seen.Etcd.Leader != 0 && !seen.Leads():
 		return move{Step: stepForfeit, Done: fmt.Sprintf("%s is now the etcd leader instead of %s", cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], core.HexID(seen.Etcd.Leader)), name)}
 	}
 	refuse, wait := refuseForfeit(s)
@@ -52,9 +52,9 @@ func resolveForfeit(s Situation, intent statefile.Intent) steps.Outcome {
 	seen, ok := s.In.Observed(name)
 	age := s.In.IntentAge(intent)
 	switch {
-	case ok && seen.Etcd.Leader != 0 && seen.Etcd.MemberID != 0 && !leads(seen):
+	case ok && seen.Etcd.Leader != 0 && seen.Etcd.MemberID != 0 && !seen.Leads():
 		return steps.Outcome{Result: steps.ResolveDone, Message: "another member is the leader"}
-	case ok && leads(seen) && age >= s.In.Timing.ServiceQuiet && intent.Outcome != "" || age >= s.In.Timing.Patience:
+	case ok && seen.Leads() && age >= s.In.Timing.ServiceQuiet && intent.Outcome != "" || age >= s.In.Timing.Patience:
 		e := steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still the leader"}
 		switch {
 		case !ok:

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -129,7 +130,7 @@ func (s Situation) awaitReplacement(name string, count int) string {
 	joining := slices.DeleteFunc(slices.Clone(s.Wanted), func(other string) bool { return s.Etcd.Joined[other] })
 	return fmt.Sprintf("waiting for the replacement (%s) to vote in etcd: without %s there would be %s, and count is %d; "+
 		"'ichor status' shows why it has not joined, and 'ichor run-op cancel %s' withdraws the removal",
-		strings.Join(joining, ", "), name, Numbered(healthy-1, "voting member"), count, core.OperationArgs(s.In.Cluster.Name(), s.Op))
+		strings.Join(joining, ", "), name, plural.Count(healthy-1, "voting member"), count, core.OperationArgs(s.In.Cluster.Name(), s.Op))
 }
 
 func removeGoneCommand(machine string) string {
@@ -535,15 +536,15 @@ func (d *description) removalQuorum(name string, gone bool) {
 		d.step("it waits until the replacement (%s) votes in etcd", strings.Join(joining, ", "))
 		left = count
 	} else if !gone && left >= count && d.state == nil {
-		d.step("it waits until etcd has %s besides %s", Numbered(count, "voting member"), name)
+		d.step("it waits until etcd has %s besides %s", plural.Count(count, "voting member"), name)
 	}
 	switch {
 	case left == 0:
 		d.block("%s is the last control plane; add another one first, or restore the cluster elsewhere", name)
 	case gone:
 		d.step("the other %s must be healthy and form a quorum of %d; only this action can start while a member is down",
-			Numbered(left, "member"), len(members)/2+1)
+			plural.Count(left, "member"), len(members)/2+1)
 	default:
-		d.step("all etcd members must be healthy; afterwards etcd has %s, and quorum is %d", Numbered(left, "member"), left/2+1)
+		d.step("all etcd members must be healthy; afterwards etcd has %s, and quorum is %d", plural.Count(left, "member"), left/2+1)
 	}
 }

@@ -235,7 +235,7 @@ func (s Situation) choose(w *way) {
 		if m.Name == w.Target || m.Name == w.own {
 			continue
 		}
-		if seen, _ := s.In.Observed(m.Name); w.Holder == "" || leads(seen) {
+		if seen, _ := s.In.Observed(m.Name); w.Holder == "" || seen.Leads() {
 			w.Holder = m.Name
 		}
 	}

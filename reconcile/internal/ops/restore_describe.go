@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
@@ -358,11 +359,7 @@ func (d *description) changedSince(say func(string, ...any)) {
 
 // someOf joins names, truncating a long list.
 func someOf(names []string) string {
-	const most = 20
-	if len(names) > most {
-		return strings.Join(names[:most], ", ") + fmt.Sprintf(" and %d more", len(names)-most)
-	}
-	return strings.Join(names, ", ")
+	return plural.List(names, 20)
 }
 
 func goOrGoes(names []string) string {
@@ -380,10 +377,7 @@ func isOrAreList(names []string) string {
 }
 
 func IsOrAre(n int, what string) string {
-	if n == 1 {
-		return Numbered(n, what) + " is"
-	}
-	return Numbered(n, what) + " are"
+	return plural.Of(n, what+" is", what+"s are")
 }
 
 // inDays formats a duration with at most two units.

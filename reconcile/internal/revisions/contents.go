@@ -3,10 +3,13 @@ package revisions
 import (
 	"crypto/sha256"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/filecache"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/forecast"
@@ -109,11 +112,7 @@ func (c *Contents) Cluster(name string) core.Cluster { return c.clusters[name] }
 
 // Names returns the names of the clusters.
 func (c *Contents) Names() []string {
-	names := make([]string, 0, len(c.clusters))
-	for name := range c.clusters {
-		names = append(names, name)
-	}
-	return names
+	return slices.Collect(maps.Keys(c.clusters))
 }
 
 // Digest returns the digest of a cluster's files. It is zero if c is nil or no document names the
@@ -140,18 +139,9 @@ func (c *Contents) only(clusters map[string]bool) *schema.Fleet {
 	}
 	return &schema.Fleet{
 		Tree:       c.Fleet.Tree,
-		Clusters:   filter(c.Fleet.Clusters, func(o *schema.TalosCluster) bool { return clusters[o.Metadata.Name] }),
-		Machines:   filter(c.Fleet.Machines, func(o *schema.TalosMachine) bool { return clusters[o.Spec.ClusterRef.Name] }),
-		Backups:    filter(c.Fleet.Backups, func(o *schema.TalosEtcdBackup) bool { return clusters[o.Spec.ClusterRef.Name] }),
-		Operations: filter(c.Fleet.Operations, func(o *schema.TalosOperation) bool { return clusters[o.Spec.ClusterRef.Name] }),
+		Clusters:   xslices.Filter(c.Fleet.Clusters, func(o *schema.TalosCluster) bool { return clusters[o.Metadata.Name] }),
+		Machines:   xslices.Filter(c.Fleet.Machines, func(o *schema.TalosMachine) bool { return clusters[o.Spec.ClusterRef.Name] }),
+		Backups:    xslices.Filter(c.Fleet.Backups, func(o *schema.TalosEtcdBackup) bool { return clusters[o.Spec.ClusterRef.Name] }),
+		Operations: xslices.Filter(c.Fleet.Operations, func(o *schema.TalosOperation) bool { return clusters[o.Spec.ClusterRef.Name] }),
 	}
-}
-
-func filter[T any](all []T, keep func(T) bool) (kept []T) {
-	for _, item := range all {
-		if keep(item) {
-			kept = append(kept, item)
-		}
-	}
-	return kept
 }

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -19,12 +20,7 @@ type MessageGroup struct {
 
 // String returns the group as one line.
 func (g MessageGroup) String() string {
-	const most = 10
-	names := strings.Join(g.Machines[:min(len(g.Machines), most)], ", ")
-	if len(g.Machines) > most {
-		names += fmt.Sprintf(" and %d more", len(g.Machines)-most)
-	}
-	return fmt.Sprintf("%s (%s): %s", g.Label, names, g.Message)
+	return fmt.Sprintf("%s (%s): %s", g.Label, plural.List(g.Machines, 10), g.Message)
 }
 
 // NotReadyGroups returns why machines are not Ready, except what the cluster's message already has.

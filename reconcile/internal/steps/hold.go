@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -65,10 +66,7 @@ func Hold(in *core.Input, etcd core.EtcdView) map[string]string {
 }
 
 func FileOr(c *schema.TalosCluster) string {
-	if c.Source.File == "" {
-		return "the TalosCluster"
-	}
-	return c.Source.File
+	return cmp.Or(c.Source.File, "the TalosCluster")
 }
 
 // isMember reports whether etcd lists a machine. Without a member list, it reports whether the

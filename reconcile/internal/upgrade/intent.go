@@ -101,7 +101,7 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 
 func resolveForfeit(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	switch seen, _ := d.In.Observed(intent.Machine); {
-	case seen.Etcd.Leader != 0 && !leads(seen):
+	case seen.Etcd.Leader != 0 && !seen.Leads():
 		return steps.Outcome{Result: steps.ResolveDone, Message: "another member leads"}
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "no other member leads; etcd elects one at the reboot"}

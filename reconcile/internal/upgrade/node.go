@@ -182,7 +182,7 @@ func (n node) install() Result {
 		return n.stopForRetry(core.Verdictf(reasonInstallFailed, "the install on %s did not start within %s; the agent's log has the cause", n.Machine, n.In.Timing.Return))
 	case !pulled.None():
 		return pulled
-	case leads(seen) && len(n.Etcd.Members) > 1 && !n.Forfeited:
+	case seen.Leads() && len(n.Etcd.Members) > 1 && !n.Forfeited:
 		forfeit := n.call(core.ActForfeit, "moving etcd leadership away from %s", n.Machine)
 		forfeit.Facts["leads"] = "yes"
 		return sending(forfeit)

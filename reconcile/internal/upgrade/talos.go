@@ -54,7 +54,7 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 	switch controlPlane, agent := core.IsControlPlane(m), m.Metadata.Name == d.Next.AgentOn; {
 	case controlPlane && agent:
 		return agentControlPlaneTurn
-	case leads(seen):
+	case seen.Leads():
 		return leaderTurn
 	case controlPlane:
 		return followerTurn
@@ -66,10 +66,6 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 		return agentWorkerTurn
 	}
 	return workerTurn
-}
-
-func leads(seen core.Seen) bool {
-	return seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader
 }
 
 // startTalos starts the upgrade of the first machine. An objection to any machine holds them all.

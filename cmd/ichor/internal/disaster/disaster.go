@@ -162,17 +162,6 @@ func (r *Recovery) kubernetes(machines []recovery.Machine) (recovery.Kubernetes,
 
 func (r *Recovery) progress(line string) { r.Progress(r.source.Scrubber.Text(line)) }
 
-func (r *Recovery) sleep(ctx context.Context, d time.Duration) error {
-	timer := r.Clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C():
-		return nil
-	}
-}
-
 // markerStore holds the marker: beside the snapshots, or in WorkDir for a file or a read-only bucket.
 type markerStore struct {
 	*backup.Marker

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/recovery"
 )
 
@@ -257,7 +258,7 @@ func (r *Recovery) assess(ctx context.Context, assessment recovery.Assessment) (
 			return plan, failure.Refuse(fmt.Errorf("timed out after %s; nothing was changed: %s", limit, said), "power on the unreachable machines, or "+
 				"skip them with --without NAME")
 		}
-		if err := r.sleep(ctx, r.Timing.Look); err != nil {
+		if err := sleep.For(ctx, r.Clock, r.Timing.Look); err != nil {
 			return plan, err
 		}
 	}

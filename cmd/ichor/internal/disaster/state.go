@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -28,8 +29,7 @@ func (r *Recovery) loadState(ctx context.Context) (*statefile.State, error) {
 }
 
 func (r *Recovery) stateError(err error) error {
-	var fenced *recovery.FenceError
-	if errors.As(err, &fenced) {
+	if _, ok := errors.AsType[*recovery.FenceError](err); ok {
 		return failure.Refuse(err, "")
 	}
 	return failure.New(fmt.Errorf("state of %s: %w", r.Name, err), "if it is lost or read-only, stop every agent "+
@@ -111,7 +111,7 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 		return nil, r.stateError(err)
 	}
 	if replaced != "" { // Its last call may still arrive.
-		if err := r.sleep(ctx, r.Timing.Settle); err != nil {
+		if err := sleep.For(ctx, r.Clock, r.Timing.Settle); err != nil {
 			return nil, err
 		}
 	}
@@ -125,7 +125,7 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 	if left := r.Timing.Standing - r.Clock.Since(intent.At); left > 0 {
 		left = min(left, r.Timing.Standing)
 		r.progress(fmt.Sprintf("an agent started %s on %s at %s; waiting up to %s for it to finish", intent.Action, intent.Machine, intent.At.Format(time.RFC3339), left.Round(time.Second)))
-		return fence, r.sleep(ctx, left)
+		return fence, sleep.For(ctx, r.Clock, left)
 	}
 	return fence, nil
 }

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config"
-
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/talos"
 )
@@ -21,7 +19,7 @@ func (s *Source) discover(ctx context.Context, nodes Observer, seed string, give
 	if err := incomplete(first); err != nil {
 		return fmt.Errorf("%s: %w", seed, err)
 	}
-	members, shared := membersOf(first), virtualIPs(first.Active)
+	members, shared := membersOf(first), talos.VirtualIPs(first.Active)
 	// Members come first, because a given address may be that of a load balancer.
 	var candidates [][]string
 	if !only {
@@ -83,22 +81,4 @@ func membersOf(o talos.Observation) []talos.DiscoveredMember {
 		members = append(members, member)
 	}
 	return members
-}
-
-// virtualIPs returns the addresses that move between control planes.
-func virtualIPs(provider config.Provider) (addresses []string) {
-	for _, vip := range provider.NetworkVirtualIPConfigs() {
-		addresses = append(addresses, vip.VIP().String())
-	}
-	for _, device := range provider.Machine().Network().Devices() {
-		if vip := device.VIPConfig(); vip != nil {
-			addresses = append(addresses, vip.IP())
-		}
-		for _, vlan := range device.Vlans() {
-			if vip := vlan.VIPConfig(); vip != nil {
-				addresses = append(addresses, vip.IP())
-			}
-		}
-	}
-	return addresses
 }

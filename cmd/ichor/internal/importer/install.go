@@ -3,7 +3,6 @@ package importer
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"reflect"
 	"regexp"
 	"strings"
@@ -20,14 +19,6 @@ func (m *machine) installer() (name, tag string) {
 	return strings.TrimRight(strings.TrimSuffix(talos.ImagesOf(m.Config).Installer, tag), ":@"), tag
 }
 
-// splitSchematic separates a trailing schematic ID from an image name.
-func splitSchematic(name string) (repository, id string) {
-	if schematic.IsID(path.Base(name)) {
-		return path.Dir(name), path.Base(name)
-	}
-	return name, ""
-}
-
 // correctInstaller makes the config name what is installed. `talosctl upgrade` does not update the
 // config, and a stale installer in Git would be a request to undo that upgrade.
 func (b *builder) correctInstaller(m *machine) error {
@@ -37,7 +28,7 @@ func (b *builder) correctInstaller(m *machine) error {
 		m.TalosVersion = cmp.Or(talos.ReleaseOf(old), m.TalosVersion)
 		return nil
 	}
-	repository, id := splitSchematic(name)
+	repository, id := schematic.SplitImage(name)
 	if name == "" || name == schema.LegacyInstaller {
 		repository, id = schema.FactoryInstaller, schema.EmptySchematic
 	}
@@ -87,13 +78,13 @@ func (b *builder) declareInstall() error {
 	shared.Disk = mostCommon(b.machines, b.disk)
 	image := mostCommon(b.machines, b.image)
 	for _, m := range b.machines {
-		if _, id := splitSchematic(b.image(m)); id == "" && b.image(m) != image {
+		if _, id := schematic.SplitImage(b.image(m)); id == "" && b.image(m) != image {
 			image = "" // A machine cannot opt out of the cluster's schematic.
 		}
 	}
 	written := map[string]string{}
 	declare := func(image, owner, dir string) (string, *schema.SchematicRef) {
-		repository, id := splitSchematic(image)
+		repository, id := schematic.SplitImage(image)
 		text := b.Schematics[id]
 		if image == schema.LegacyInstaller {
 			return "", nil

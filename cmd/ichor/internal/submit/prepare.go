@@ -173,8 +173,7 @@ func (p *preparer) warnf(format string, args ...any) {
 
 // requestError keeps the hint of an error from package runop.
 func requestError(err error) error {
-	var usage *runop.UsageError
-	if errors.As(err, &usage) {
+	if usage, ok := errors.AsType[*runop.UsageError](err); ok {
 		return failure.New(err, usage.Hint)
 	}
 	return failure.New(err, "")

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -125,12 +126,7 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 	if state == nil {
 		state = &statefile.State{}
 	}
-	var targets []talos.Target
-	for _, target := range reconcile.Targets(p.target.Cluster, state) {
-		if target.ControlPlane {
-			targets = append(targets, target)
-		}
-	}
+	targets := xslices.Filter(reconcile.Targets(p.target.Cluster, state), func(target talos.Target) bool { return target.ControlPlane })
 	observed := p.observeWithRetry(ctx, reconcile.TalosNodes(client), targets)
 	if rotation := bundle.Rotation(); p.state == nil && rotation != (talos.Rotation{}) {
 		// Git does not say which of its two bundles is in use.

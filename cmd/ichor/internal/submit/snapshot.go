@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -128,13 +129,7 @@ func (p *preparer) pickSnapshot(ctx context.Context, destination *backup.Opened,
 
 // restorable returns the indexed snapshots that exist, newest first.
 func restorable(contents backup.Contents) []backup.Snapshot {
-	var list []backup.Snapshot
-	for _, s := range contents.Snapshots {
-		if !s.Missing && !s.Deleting {
-			list = append(list, s)
-		}
-	}
-	return list
+	return xslices.Filter(contents.Snapshots, func(s backup.Snapshot) bool { return !s.Missing && !s.Deleting })
 }
 
 // useUnlisted selects a snapshot that is not in the index, and computes its digest if needed.

@@ -219,10 +219,7 @@ func (w *Workspace) readTip(ctx context.Context, o *WorkspaceOptions) (err error
 
 // readCheckout reads the remote-tracking branch, or failing that the local one.
 func (w *Workspace) readCheckout(o *WorkspaceOptions) error {
-	remote := o.Remote
-	if remote == "" {
-		remote = "origin"
-	}
+	remote := cmp.Or(o.Remote, "origin")
 	names := []string{remote + "/HEAD", "HEAD"}
 	if o.Watched != "" {
 		names = []string{remote + "/" + o.Watched, o.Watched, "HEAD"}

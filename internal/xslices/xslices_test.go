@@ -1,0 +1,22 @@
+package xslices
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func even(n int) bool { return n%2 == 0 }
+
+func TestFilter(t *testing.T) {
+	items := []int{1, 2, 3, 4}
+	require.Equal(t, []int{2, 4}, Filter(items, even))
+	require.Equal(t, []int{1, 2, 3, 4}, items)
+	require.Nil(t, Filter([]int{1}, even))
+}
+
+func TestFind(t *testing.T) {
+	items := []int{1, 2, 4}
+	require.Same(t, &items[1], Find(items, even))
+	require.Nil(t, Find([]int{1}, even))
+}
