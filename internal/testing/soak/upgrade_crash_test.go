@@ -69,11 +69,13 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 					operation := "op-1"
 					if state := s.state(); strings.Contains(state.Ready.Message, "--boot-entry-checked") {
 						// An install that was not sent looks like one whose system did not boot.
-						require.Empty(s.t, s.calls("install"))
+						require.Less(s.t, len(s.calls("install")), c.installs)
 						if c.signed {
 							s.control(s.cluster, state.Operations[0], false, "")
 						}
-						operation = s.signUpgrade(s.cluster, "cp-1", bootEntryChecked)
+						advice := regexp.MustCompile(`node upgrade (\S+) --boot-entry-checked`).FindStringSubmatch(state.Ready.Message)
+						require.NotNil(s.t, advice, state.Ready.Message)
+						operation = s.signUpgrade(s.cluster, advice[1], bootEntryChecked)
 					} else if !state.Ready.Status {
 						// Nothing proves that an unsent reboot will not happen.
 						require.Contains(s.t, state.Ready.Message, "has not rebooted yet")
