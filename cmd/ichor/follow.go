@@ -121,7 +121,7 @@ func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Lo
 			fmt.Fprintf(a.err, "  %s\n", a.clean(command))
 		}
 	case statefile.OperationRefused:
-		if way := wayOut(operation.Reason(op.FailureReason)); way != "" {
+		if way := refusalRemedy(operation.Reason(op.FailureReason)); way != "" {
 			fmt.Fprintf(a.err, "  → %s\n", way)
 		}
 	}

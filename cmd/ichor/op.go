@@ -89,8 +89,8 @@ func untilThen(d time.Duration) string {
 
 // refusedError is a refusal as an error with its way out.
 func refusedError(file string, refusal *operation.Refusal) error {
-	return answerNo(fmt.Errorf("%s would be refused (%s): %w", file, refusal.Reason, errors.New(refusal.Message)), wayOut(refusal.Reason))
+	return answerNo(fmt.Errorf("%s would be refused (%s): %w", file, refusal.Reason, errors.New(refusal.Message)), refusalRemedy(refusal.Reason))
 }
 
-// wayOut returns the remedy for a refusal, or "".
-func wayOut(refusal operation.Reason) string { return reason.Refusal.Of(string(refusal)).Remedy }
+// refusalRemedy returns the remedy for a refusal, or "".
+func refusalRemedy(refusal operation.Reason) string { return reason.Refusal.Of(string(refusal)).Remedy }

@@ -136,7 +136,7 @@ func (a *app) printOperation(d runop.Detail) {
 	if d.Seen {
 		line("status", runop.Sentence(d.OperationStatus))
 		if d.Phase == string(statefile.OperationRefused) {
-			line("fix", wayOut(operation.Reason(d.FailureReason)))
+			line("fix", refusalRemedy(operation.Reason(d.FailureReason)))
 		}
 	} else {
 		line("status", "no agent has seen it yet")

@@ -129,7 +129,7 @@ func judgeOperation(signers *operation.AllowedSigners, file string, data, armour
 	answer = opVerifyAnswer{File: file, At: now.UTC(), Digest: operation.Digest(data), Refusals: []opVerifyRefusal{}}
 	refuse := func(refusal *operation.Refusal) {
 		if refusal != nil {
-			answer.Refusals = append(answer.Refusals, opVerifyRefusal{refusal.Reason, refusal.Message, wayOut(refusal.Reason)})
+			answer.Refusals = append(answer.Refusals, opVerifyRefusal{refusal.Reason, refusal.Message, refusalRemedy(refusal.Reason)})
 		}
 	}
 	op, refusal := operation.Read(file, data)

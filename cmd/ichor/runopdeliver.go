@@ -22,7 +22,7 @@ func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSign
 		return submit.Signature{}, cannot(fmt.Errorf("interrupted; nothing was pushed: %w", stopped), "")
 	}
 	if refused, ok := errors.AsType[*submit.RefusedError](err); ok {
-		return submit.Signature{}, answerNo(err, wayOut(refused.Refusal.Reason))
+		return submit.Signature{}, answerNo(err, refusalRemedy(refused.Refusal.Reason))
 	}
 	switch {
 	case err != nil:
