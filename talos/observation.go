@@ -187,6 +187,8 @@ type Disk struct {
 	Rotational, CDROM                  bool
 	// Contents lists any partitions and file systems discovered on the disk.
 	Contents []string
+	// Layout is nil unless Target.Layouts is set and Talos has probed the disk.
+	Layout *Layout
 }
 
 // DiscoveredMember is a machine that cluster discovery knows.

@@ -23,7 +23,9 @@ func (l *look) maintenance(ctx context.Context) {
 	l.observation.Mode = ModeMaintenance
 	l.observation.Fingerprint = l.session.fingerprint
 	l.common(ctx)
-	l.read(ctx, "reading its disks", l.client.limits.read, l.session.readDisks)
+	if !l.target.Layouts {
+		l.read(ctx, "reading its disks", l.client.limits.read, l.session.readDisks)
+	}
 	l.read(ctx, "reading its boot image", l.client.limits.read, l.session.readBootImage)
 	l.wg.Wait()
 }
@@ -54,6 +56,9 @@ func (l *look) common(ctx context.Context) {
 	l.read(ctx, "reading its hostname", l.client.limits.read, l.session.readHostname)
 	l.read(ctx, "reading its addresses", l.client.limits.read, l.session.readAddresses)
 	l.read(ctx, "reading its type", l.client.limits.read, l.session.readType)
+	if l.target.Layouts {
+		l.read(ctx, "reading its disks", l.client.limits.read, l.session.readLayouts)
+	}
 }
 
 // admin reads what Talos shows to os:admin only, over a connection of its own.
@@ -301,23 +306,30 @@ func (s *Session) readNode(ctx context.Context) (func(*Observation), error) {
 
 // readDisks reads the disks, and what was discovered on each.
 func (s *Session) readDisks(ctx context.Context) (func(*Observation), error) {
+	disks, volumes, err := s.listDisks(ctx)
+	return s.observedDisks(disks, volumes, func(string) *Layout { return nil }), err
+}
+
+func (s *Session) listDisks(ctx context.Context) ([]*block.Disk, []*block.DiscoveredVolume, error) {
 	disks, err := list[*block.Disk](ctx, s.state, block.NamespaceName, block.DiskType)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	volumes, err := list[*block.DiscoveredVolume](ctx, s.state, block.NamespaceName, block.DiscoveredVolumeType)
-	if err != nil {
-		return nil, err
-	}
-	found := make([]Disk, 0, len(disks))
-	for _, disk := range disks {
-		found = append(found, s.disk(disk, volumes))
+	return disks, volumes, err
+}
+
+func (s *Session) observedDisks(disks []*block.Disk, volumes []*block.DiscoveredVolume, layout func(id string) *Layout) func(*Observation) {
+	found := make([]Disk, len(disks))
+	for n, disk := range disks {
+		found[n] = s.disk(disk, volumes)
+		found[n].Layout = layout(disk.Metadata().ID())
 	}
 	slices.SortFunc(found, func(a, b Disk) int { return strings.Compare(a.Path, b.Path) })
 	installed := slices.ContainsFunc(volumes, func(volume *block.DiscoveredVolume) bool {
 		return volume.TypedSpec().PartitionLabel == constants.MetaPartitionLabel
 	})
-	return func(o *Observation) { o.Disks, o.Preinstalled = found, factOf(installed, nil) }, nil
+	return func(o *Observation) { o.Disks, o.Preinstalled = found, factOf(installed, nil) }
 }
 
 func (s *Session) disk(disk *block.Disk, volumes []*block.DiscoveredVolume) Disk {

@@ -15,6 +15,8 @@ type Target struct {
 	// array so that targets stay comparable.
 	Fallbacks [3]string
 	UUID      string
+	// Layouts makes an observation include the disks with their layouts, in any mode.
+	Layouts bool
 }
 
 // Address returns host:port.

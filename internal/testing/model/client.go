@@ -119,6 +119,9 @@ func (c Client) Observe(ctx context.Context, target talos.Target) (o talos.Obser
 	if err != nil {
 		return talos.Observation{At: c.Cluster.now(), Problem: err.Error()}
 	}
+	if !target.Layouts {
+		return withoutLayouts(o)
+	}
 	return o
 }
 

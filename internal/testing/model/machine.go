@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 // The stages of a machine, as Talos names them. In StageAway it is off or between two boots.
@@ -98,6 +99,9 @@ type Machine struct {
 	DataUnreadable bool
 	// DataDiskDead fails the declared volumes.
 	DataDiskDead bool
+	// Leftovers are the partitions of an earlier installation on the system disk.
+	Leftovers []talos.BlockDevice
+	DataDisks []DataDisk
 	// Alarm is an etcd alarm raised by this member.
 	Alarm string
 	// ClockOffset shifts the kubelet's start time and heartbeats.

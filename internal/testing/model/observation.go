@@ -23,14 +23,11 @@ func (m *Machine) Observe() talos.Observation {
 		return talos.Observation{At: m.now(), Problem: "connection refused"}
 	}
 	o := talos.Observation{At: m.now(), UUID: m.UUID, Stage: m.Stage, Hostname: m.Hostname, Addresses: []string{m.IP},
-		TalosVersion: m.Version, Disks: []talos.Disk{{Path: "/dev/sda", Size: 100 << 30}}}
+		TalosVersion: m.Version, Disks: m.disks()}
 	if m.Stage == StageMaintenance {
 		o.Mode, o.Fingerprint, o.Ready = talos.ModeMaintenance, m.Fingerprint(), true
 		o.Preinstalled = fact(m.Preinstalled)
 		o.Installation = talos.Installation{Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot)}
-		if m.Preinstalled {
-			o.Disks[0].Contents = []string{"gpt", "partition EFI vfat", "partition META talosmeta"}
-		}
 		return o
 	}
 	if m.installing != nil {

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -207,6 +208,7 @@ func (o *Options) defaulted() ([]NodeSpec, error) {
 		}
 		next = next.Next()
 		specs[i].TalosVersion = cmp.Or(specs[i].TalosVersion, o.TalosVersion, before[specs[i].Name].TalosVersion, machined.Version)
+		specs[i].Used = specs[i].Used || before[specs[i].Name].Used || slices.Contains(o.Used, specs[i].Name)
 		if err := specs[i].fill(before[specs[i].Name]); err != nil {
 			return nil, err
 		}
@@ -242,6 +244,10 @@ func (s *NodeSpec) fill(before NodeSpec) error {
 	}
 	if len(s.Disks) == 0 {
 		s.Disks = []DiskSpec{{DevPath: "/dev/sda", Model: "SIMDISK", Serial: s.Name + "-0", Transport: "virtio"}}
+		if s.Used {
+			s.Disks = append(s.Disks, DiskSpec{DevPath: "/dev/sdb", Model: "SIMDISK", Serial: s.Name + "-1", Transport: "virtio",
+				Partitions: []PartitionSpec{{Label: "data", Filesystem: "ext4", Size: defaultDiskSize - 1<<20}}})
+		}
 	}
 	for i := range s.Disks {
 		if s.Disks[i].Size == 0 {

@@ -98,6 +98,11 @@ func newNode(f *Farm, spec NodeSpec) (*Node, error) {
 			return nil, fmt.Errorf("installing %s: %w", spec.Name, err)
 		}
 	}
+	if spec.Used && !store.EverInstalled() {
+		if err := errors.Join(store.Install(spec.Disks[0].DevPath), store.LeaveData()); err != nil {
+			return nil, fmt.Errorf("installing %s: %w", spec.Name, err)
+		}
+	}
 	journal, err := apid.OpenJournal(dir, spec.Name, f.opts.Clock)
 	if err != nil {
 		return nil, err

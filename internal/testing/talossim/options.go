@@ -38,6 +38,8 @@ type Options struct {
 	// Nodes are machines described one by one. They come after those of ControlPlanes and Workers; what is left empty in
 	// one is filled in.
 	Nodes []NodeSpec
+	// Used names the machines for which NodeSpec.Used is set.
+	Used []string
 	// TimeScale divides every one of Talos's times. Default 1.
 	TimeScale float64
 	// LooseMembership makes etcd add and remove members without its own checks (a voter connected for five seconds, enough
@@ -77,6 +79,9 @@ type NodeSpec struct {
 	// Installed is a machine whose disk already holds Talos (META present) at its first start: a config starts it without
 	// an installation.
 	Installed bool `json:"installed,omitempty"`
+	// Used is a machine from another cluster: its first disk holds Talos with an EPHEMERAL partition. By default, it
+	// also has a full second disk.
+	Used bool `json:"used,omitempty"`
 	// TalosVersion is that of the ISO or, with Installed, of the disk image.
 	TalosVersion string `json:"talosVersion,omitempty"`
 	// Schematic is the Image Factory schematic of the ISO or disk image.

@@ -63,12 +63,12 @@ func Summary(req any) map[string]any {
 	case *machine.MetaDeleteRequest:
 		return map[string]any{"key": r.Key}
 	case *storage.BlockDeviceWipeRequest:
-		devices := make([]string, len(r.Devices))
+		devices, skips := make([]string, len(r.Devices)), false
 		for i, d := range r.Devices {
-			devices[i] = d.Device
+			devices[i], skips = d.Device, skips || d.SkipVolumeCheck || d.SkipSecondaryCheck
 		}
 
-		return map[string]any{"devices": devices}
+		return map[string]any{"devices": devices, "skipsChecks": skips}
 	default:
 		return namedSummary(req)
 	}

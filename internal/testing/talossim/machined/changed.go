@@ -19,7 +19,7 @@ import (
 // configChanged makes everything follow a config that has become active.
 func (m *Machine) configChanged(old, now config.Provider) {
 	m.volumes.locate()
-	m.publishUserVolumes(old, now)
+	m.publishUserVolumes(now)
 	m.publishHostname()
 	m.publishMachineType()
 	if now.RawV1Alpha1() == nil {

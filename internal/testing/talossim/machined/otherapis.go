@@ -10,12 +10,8 @@ import (
 	storageapi "github.com/siderolabs/talos/pkg/machinery/api/storage"
 	timeapi "github.com/siderolabs/talos/pkg/machinery/api/time"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
-
-	"ichor.maesh.dev/internal/testing/talossim/apid"
 )
 
 type storageAPI struct {
@@ -35,35 +31,6 @@ func (s *storageAPI) Disks(context.Context, *emptypb.Empty) (*storageapi.DisksRe
 		}
 	}
 	return &storageapi.DisksResponse{Messages: []*storageapi.Disks{disks}}, nil
-}
-
-// BlockDeviceWipe refuses what is in use. The role table lets readers through for maintenance mode only.
-func (s *storageAPI) BlockDeviceWipe(ctx context.Context, in *storageapi.BlockDeviceWipeRequest) (*storageapi.BlockDeviceWipeResponse, error) {
-	if s.m.conf.configured() && !apid.IsAdmin(ctx) {
-		return nil, apid.NotAuthorized()
-	}
-	for _, d := range in.GetDevices() {
-		if _, ok := storageapi.BlockDeviceWipeDescriptor_Method_name[int32(d.GetMethod())]; !ok {
-			return nil, status.Errorf(codes.InvalidArgument, "unsupported wipe method %s", d.GetMethod())
-		}
-		disk, ok := s.m.disk("/dev/" + d.GetDevice())
-		switch {
-		case !ok:
-			return nil, status.Errorf(codes.NotFound, "blockdevice %q not found", d.GetDevice())
-		case disk.Readonly:
-			return nil, status.Errorf(codes.FailedPrecondition, "blockdevice %q is read-only", d.GetDevice())
-		case disk.DevPath == s.m.cfg.Store.systemDisk():
-			return nil, status.Errorf(codes.FailedPrecondition, "blockdevice %q is in use by disk %q", d.GetDevice(), path.Base(disk.DevPath))
-		}
-	}
-	if !s.m.cfg.Faults.dropped(ctx) {
-		for _, d := range in.GetDevices() {
-			if err := s.m.wipeDisk("/dev/" + d.GetDevice()); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return &storageapi.BlockDeviceWipeResponse{Messages: []*storageapi.BlockDeviceWipe{{}}}, nil
 }
 
 type timeAPI struct {

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 )
 
@@ -67,7 +66,7 @@ func (s *Store) Wipe(labels ...string) error {
 		for _, p := range systemPartitions() {
 			labels = append(labels, p.label)
 		}
-		if err := s.changeDisks(func(d *diskState) { d.Wiped, d.SystemDisk = append(d.Wiped, d.SystemDisk), "" }); err != nil {
+		if err := s.changeDisks(func(d *diskState) { d.erase(d.SystemDisk); d.SystemDisk = "" }); err != nil {
 			return err
 		}
 	}
@@ -89,7 +88,7 @@ func (s *Store) Install(disk string) error {
 	}
 	return s.changeDisks(func(d *diskState) {
 		d.SystemDisk, d.Ever = disk, true
-		d.Wiped = append(d.Wiped, disk) // the installer leaves nothing of what was there
+		d.erase(disk) // the installer leaves nothing of what was there
 	})
 }
 
@@ -100,6 +99,8 @@ type diskState struct {
 	Wiped      []string `json:"wiped,omitempty"`
 	Encrypted  []string `json:"encrypted,omitempty"`
 	Ever       bool     `json:"everInstalled,omitempty"`
+	// Tables holds the partition tables that have changed, by disk.
+	Tables map[string]table `json:"tables,omitempty"`
 }
 
 func (s *Store) disks() diskState {
@@ -116,13 +117,14 @@ func (s *Store) changeDisks(f func(*diskState)) error {
 	return s.writeJSON(filepath.Join(s.dir, diskFile), d)
 }
 
-// wipeDisk removes what someone else left on a disk.
-func (s *Store) wipeDisk(dev string) error {
-	return s.changeDisks(func(d *diskState) { d.Wiped = append(d.Wiped, dev) })
+// erase records that a disk has lost all that it held.
+func (d *diskState) erase(dev string) {
+	d.Wiped = append(d.Wiped, dev)
+	delete(d.Tables, dev)
 }
 
-// diskWiped says whether a disk has lost what it once held.
-func (s *Store) diskWiped(dev string) bool { return slices.Contains(s.disks().Wiped, dev) }
+// LeaveData gives an installed Talos the EPHEMERAL partition of an earlier cluster.
+func (s *Store) LeaveData() error { return s.provision(ephemeralLabel) }
 
 // EverInstalled says whether Talos was on the disk at any time.
 func (s *Store) EverInstalled() bool { return s.disks().Ever }

@@ -2,6 +2,7 @@ package machined
 
 import (
 	"cmp"
+	"regexp"
 
 	blockapi "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
@@ -14,74 +15,91 @@ import (
 // systemSpace is what Talos's own partitions take of the system disk.
 const systemSpace = 13 << 30
 
-// publishUserVolumes shows the user, raw, swap and existing volumes of a config. Each takes the
-// first matching disk with room (controllers/block/internal/volumes/locate.go). As in Talos, a
-// failed volume does not affect the machine's ready flag.
-func (m *Machine) publishUserVolumes(old, now config.Provider) {
-	wanted := m.userVolumes(now)
-	for id := range m.userVolumes(old) {
-		if wanted[id] == nil {
+var declaredVolume = regexp.MustCompile(`^[urse]-`)
+
+// publishUserVolumes shows the user, raw, swap and existing volumes of a config. As in Talos, a
+// failed volume does not affect the machine's ready flag, and a deleted one keeps its partition.
+func (m *Machine) publishUserVolumes(now config.Provider) {
+	if now == nil {
+		return
+	}
+	wanted := map[string]bool{}
+	publish := func(id string, spec block.VolumeStatusSpec) {
+		r := block.NewVolumeStatus(block.NamespaceName, id)
+		*r.TypedSpec(), wanted[id] = spec, true
+		m.put(r)
+	}
+	provision := func(id, format string, request configapi.VolumeProvisioningConfig) {
+		publish(id, m.provisionVolume(Partition{Label: id, Filesystem: format, Size: cmp.Or(request.MinSize().ValueOrZero(), 100<<20)}, request))
+	}
+	for _, v := range now.UserVolumeConfigs() {
+		provision(constants.UserVolumePrefix+v.Name(), "xfs", v.Provisioning())
+	}
+	for _, v := range now.RawVolumeConfigs() {
+		provision(constants.RawVolumePrefix+v.Name(), "", v.Provisioning())
+	}
+	for _, v := range now.SwapVolumeConfigs() {
+		provision(constants.SwapVolumePrefix+v.Name(), "swap", v.Provisioning())
+	}
+	for _, v := range now.ExistingVolumeConfigs() {
+		publish(constants.ExistingVolumePrefix+v.Name(), m.existingVolume(v))
+	}
+	all, _ := m.st.List(m.ctx, block.NewVolumeStatus(block.NamespaceName, "").Metadata()) // It fails only at the end of a boot.
+	for _, r := range all.Items {
+		if id := r.Metadata().ID(); declaredVolume.MatchString(id) && !wanted[id] {
 			m.drop(block.NewVolumeStatus(block.NamespaceName, id))
 		}
 	}
-	for _, status := range wanted {
-		m.put(status)
-	}
+	m.publishDiscovered()
 }
 
-func (m *Machine) userVolumes(p config.Provider) map[string]*block.VolumeStatus {
-	if p == nil {
-		return nil
+func readyOn(device blockDevice) block.VolumeStatusSpec {
+	status := block.VolumeStatusSpec{Phase: block.VolumePhaseReady, Location: partitionPath(device.disk.DevPath, device.Index), ParentLocation: device.disk.DevPath}
+	status.SetSize(device.Size)
+	return status
+}
+
+// provisionVolume finds a volume by its label, or else creates it on the first matching disk with
+// room (controllers/block/internal/volumes/locate.go).
+func (m *Machine) provisionVolume(p Partition, request configapi.VolumeProvisioningConfig) block.VolumeStatusSpec {
+	selector, onDisk := request.DiskSelector().Get()
+	if !onDisk {
+		return block.VolumeStatusSpec{Phase: block.VolumePhaseReady, Type: block.VolumeTypeDirectory}
 	}
-	statuses, used := map[string]*block.VolumeStatus{}, map[string]uint64{m.cfg.Store.systemDisk(): systemSpace}
-	add := func(id string, phase block.VolumePhase) *block.VolumeStatusSpec {
-		statuses[id] = block.NewVolumeStatus(block.NamespaceName, id)
-		statuses[id].TypedSpec().Phase = phase
-		return statuses[id].TypedSpec()
+	if !m.cfg.Store.Installed() {
+		return block.VolumeStatusSpec{Phase: block.VolumePhaseWaiting}
 	}
-	provision := func(id string, request configapi.VolumeProvisioningConfig) {
-		status := add(id, block.VolumePhaseReady)
-		selector, onDisk := request.DiskSelector().Get()
-		if !onDisk {
-			status.Type = block.VolumeTypeDirectory
-			return
+	if device, found := m.locateVolume(p.Label); found {
+		return readyOn(device)
+	}
+	failure := "no disks matched selector for volume"
+	for _, d := range m.cfg.Disks {
+		disk := &blockapi.DiskSpec{DevPath: d.DevPath, Model: d.Model, Serial: d.Serial, Transport: d.Transport, Size: d.Size}
+		matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": disk, "system_disk": d.DevPath == m.cfg.Store.systemDisk()})
+		if err != nil || !matches || d.Readonly {
+			continue
 		}
-		size, failure := cmp.Or(request.MinSize().ValueOrZero(), 100<<20), "no disks matched selector for volume"
-		for _, d := range m.cfg.Disks {
-			disk := &blockapi.DiskSpec{DevPath: d.DevPath, Model: d.Model, Serial: d.Serial, Transport: d.Transport, Size: d.Size}
-			matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": disk, "system_disk": d.DevPath == m.cfg.Store.systemDisk()})
-			if err != nil || !matches || d.Readonly {
-				continue
-			}
-			if failure = "no disks matched for volume: not enough space"; used[d.DevPath]+size <= d.Size {
-				used[d.DevPath] += size
-				status.ParentLocation = d.DevPath
-				status.SetSize(size)
-				return
-			}
+		if failure = "no disks matched for volume: not enough space"; p.Size > m.freeSpace(d) {
+			continue
 		}
-		status.Phase, status.PreFailPhase, status.ErrorMessage = block.VolumePhaseFailed, block.VolumePhaseWaiting, failure
+		device, err := m.addPartition(d, p)
+		if err == nil {
+			return readyOn(device)
+		}
+		failure = err.Error()
 	}
-	for _, v := range p.UserVolumeConfigs() {
-		provision(constants.UserVolumePrefix+v.Name(), v.Provisioning())
-	}
-	for _, v := range p.RawVolumeConfigs() {
-		provision(constants.RawVolumePrefix+v.Name(), v.Provisioning())
-	}
-	for _, v := range p.SwapVolumeConfigs() {
-		provision(constants.SwapVolumePrefix+v.Name(), v.Provisioning())
-	}
-	for _, v := range p.ExistingVolumeConfigs() {
-		status := add(constants.ExistingVolumePrefix+v.Name(), block.VolumePhaseMissing)
-		for _, d := range m.cfg.Disks {
-			for _, partition := range d.Partitions {
-				volume := &blockapi.DiscoveredVolumeSpec{Name: partition.Filesystem, PartitionLabel: partition.Label, Size: partition.Size}
-				facts := map[string]any{"volume": volume, "disk": &blockapi.DiskSpec{DevPath: d.DevPath, Model: d.Model, Serial: d.Serial}}
-				if matches, _ := v.VolumeDiscovery().VolumeSelector().EvalBool(celenv.VolumeLocator(), facts); matches { // an error is no match
-					status.Phase, status.ParentLocation = block.VolumePhaseReady, d.DevPath
-				}
+	return block.VolumeStatusSpec{Phase: block.VolumePhaseFailed, PreFailPhase: block.VolumePhaseWaiting, ErrorMessage: failure}
+}
+
+func (m *Machine) existingVolume(v configapi.ExistingVolumeConfig) block.VolumeStatusSpec {
+	for _, d := range m.cfg.Disks {
+		for _, p := range m.table(d).Entries {
+			volume := &blockapi.DiscoveredVolumeSpec{Name: p.Filesystem, PartitionLabel: p.Label, Size: p.Size}
+			facts := map[string]any{"volume": volume, "disk": &blockapi.DiskSpec{DevPath: d.DevPath, Model: d.Model, Serial: d.Serial}}
+			if matches, _ := v.VolumeDiscovery().VolumeSelector().EvalBool(celenv.VolumeLocator(), facts); matches { // an error is no match
+				return readyOn(blockDevice{d, p})
 			}
 		}
 	}
-	return statuses
+	return block.VolumeStatusSpec{Phase: block.VolumePhaseMissing}
 }

@@ -20,6 +20,8 @@ type volumes struct {
 
 	mu      sync.Mutex
 	mounted map[string]bool
+	// discovering keeps an older view of the disks from replacing a newer one.
+	discovering sync.Mutex
 }
 
 type systemPartition struct {
@@ -74,6 +76,8 @@ func (v *volumes) publish() {
 		switch {
 		case m.cfg.Container:
 			spec.Type, spec.Phase = block.VolumeTypeDirectory, block.VolumePhaseReady
+		case !m.conf.configured() && p.label != metaLabel && p.label != stateLabel:
+			// Without a config, Talos looks only for META and STATE.
 		case m.cfg.Store.Has(p.label):
 			spec.Phase, spec.Location, spec.ParentLocation = block.VolumePhaseLocated, partitionPath(disk, p.index), disk
 			spec.MountLocation, spec.PartitionIndex = spec.Location, p.index
@@ -93,7 +97,7 @@ func (v *volumes) publish() {
 		v.publishMount(p.label, p.target, spec, mounted[p.label])
 	}
 	v.publishDirectories(mounted[ephemeralLabel])
-	v.publishDiscovered(disk)
+	m.publishDiscovered()
 }
 
 func partitionPath(disk string, index int) string {
@@ -132,73 +136,6 @@ func (v *volumes) publishDirectories(mounted bool) {
 		}
 		v.m.put(r)
 	}
-}
-
-func (v *volumes) publishDiscovered(systemDisk string) {
-	m := v.m
-	for _, d := range m.cfg.Disks {
-		name := path.Base(d.DevPath)
-		whole := block.NewDiscoveredVolume(block.NamespaceName, name)
-		spec := whole.TypedSpec()
-		spec.Type, spec.DevPath, spec.DevicePath = "disk", d.DevPath, "/devices/virtual/block/"+name
-		spec.SetSize(d.Size)
-		own := d.DevPath == systemDisk
-		left := d.Partitions
-		if m.cfg.Store.diskWiped(d.DevPath) {
-			left = nil
-		}
-		if own || len(left) > 0 {
-			spec.Name = "gpt"
-		}
-		m.put(whole)
-		if own {
-			v.publishOwn(d)
-			continue
-		}
-		for i, p := range d.Partitions {
-			if len(left) > 0 {
-				v.putPartition(d, i+1, p)
-			} else {
-				m.drop(block.NewDiscoveredVolume(block.NamespaceName, path.Base(partitionPath(d.DevPath, i+1))))
-			}
-		}
-	}
-}
-
-// wipeDisk removes what someone else left on a disk.
-func (m *Machine) wipeDisk(dev string) error {
-	if err := m.cfg.Store.wipeDisk(dev); err != nil {
-		return err
-	}
-	m.volumes.publish()
-	return nil
-}
-
-// publishOwn shows Talos's own partitions: those that a wipe removed are gone from the table.
-func (v *volumes) publishOwn(d Disk) {
-	v.putPartition(d, 1, Partition{Label: "EFI", Filesystem: "vfat", Size: 2 << 30})
-	for _, p := range systemPartitions() {
-		if v.m.cfg.Store.Has(p.label) {
-			fs := "xfs"
-			if p.label == metaLabel {
-				fs = "talosmeta"
-			}
-			v.putPartition(d, p.index, Partition{Label: p.label, Filesystem: fs, Size: p.size})
-			continue
-		}
-		v.m.drop(block.NewDiscoveredVolume(block.NamespaceName, path.Base(partitionPath(d.DevPath, p.index))))
-	}
-}
-
-func (v *volumes) putPartition(d Disk, index int, p Partition) {
-	dev := partitionPath(d.DevPath, index)
-	r := block.NewDiscoveredVolume(block.NamespaceName, path.Base(dev))
-	spec := r.TypedSpec()
-	spec.Type, spec.DevPath, spec.DevicePath = "partition", dev, "/devices/virtual/block/"+path.Base(dev)
-	spec.Parent, spec.ParentDevPath = path.Base(d.DevPath), d.DevPath
-	spec.Name, spec.PartitionLabel, spec.PartitionIndex = p.Filesystem, p.Label, uint(index)
-	spec.SetSize(p.Size)
-	v.m.put(r)
 }
 
 func (v *volumes) mountState() {

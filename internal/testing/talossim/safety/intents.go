@@ -3,6 +3,7 @@ package safety
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/statefile"
@@ -17,6 +18,8 @@ type intent struct {
 	restores bool
 	// stopsCluster is set if the lock is a cluster shutdown's.
 	stopsCluster bool
+	// maintenance is set for a call to a machine in maintenance mode.
+	maintenance bool
 }
 
 func (i *intent) String() string {
@@ -31,13 +34,13 @@ func methods() map[string][]string {
 		"shutdown": {"Shutdown"}, "leave": {"EtcdLeaveCluster"}, "forfeit": {"EtcdForfeitLeadership"}, "forfeit-leadership": {"EtcdForfeitLeadership"},
 		"defragment": {"EtcdDefragment"}, "restart-service": {"ServiceRestart"}, "restart-kubelet": {"ServiceRestart"}, "upload": {"EtcdRecover"},
 		"recover": {"Bootstrap"}, "install": {"Install"}, "upgrade": {"Upgrade"}, "legacy-upgrade": {"Upgrade"}, "set-image": {"ApplyConfiguration"},
-		"try-cas": {"ApplyConfiguration"}, "set-cas": {"ApplyConfiguration"},
+		"try-cas": {"ApplyConfiguration"}, "set-cas": {"ApplyConfiguration"}, "wipe-disks": {"BlockDeviceWipe"},
 	}
 }
 
 // locked are the calls that need the cluster lock.
 func locked() []string {
-	return []string{"Bootstrap", "EtcdRemoveMemberByID", "EtcdLeaveCluster", "Reset", "Reboot", "Shutdown", "Install", "Upgrade"}
+	return []string{"Bootstrap", "EtcdRemoveMemberByID", "EtcdLeaveCluster", "Reset", "Reboot", "Shutdown", "Install", "Upgrade", "BlockDeviceWipe"}
 }
 
 // writers judges whether intents come from the cluster's writer: each takes over with the next epoch.
@@ -64,6 +67,7 @@ func intentsOf(events []statefile.Event) []*intent {
 			intents = append(intents, &intent{
 				nonce: e.Details["nonce"], action: e.Details["action"], carrier: e.Details["carrier"], boot: e.Details["boot"], lock: e.Details["lock"],
 				writer: e.Writer.ID, at: e.At, restores: kinds[e.Details["lock"]] == "etcd-restore", stopsCluster: kinds[e.Details["lock"]] == "shutdown",
+				maintenance: strings.Contains(e.Details["call"], " mode=maintenance"),
 			})
 		}
 	}
@@ -104,7 +108,7 @@ func explains(intents []*intent, c taken) *intent {
 		if i.used || i.carrier != c.machine || !slices.Contains(known[i.action], c.method) || i.at.After(c.Time) {
 			continue
 		}
-		if i.boot == c.BootID || i.action == "first-config" {
+		if i.boot == c.BootID || i.action == "first-config" || i.maintenance {
 			return i
 		}
 	}

@@ -60,6 +60,7 @@ func Check(h History) []string {
 	broken = append(broken, meant(calls, intents)...)
 	broken = append(broken, h.disruptions(calls)...)
 	broken = append(broken, resets(calls)...)
+	broken = append(broken, diskWipes(calls)...)
 	broken = append(broken, repeatedInstalls(calls)...)
 	broken = append(broken, kubeletsAhead(h.Starts)...)
 	return append(broken, recoveries(calls)...)

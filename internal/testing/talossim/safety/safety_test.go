@@ -129,6 +129,8 @@ func TestEveryBrokenPromiseIsTold(t *testing.T) {
 	}{
 		{"a second bootstrap on another machine", tell().done("bootstrap", "cp-1", "Bootstrap", "a").done("bootstrap", "cp-2", "Bootstrap", "b"), "a second bootstrap: Bootstrap on cp-2"},
 		{"a second bootstrap of the same machine", tell().done("bootstrap", "cp-1", "Bootstrap", "a").done("bootstrap", "cp-1", "Bootstrap", "b"), "a second bootstrap: Bootstrap on cp-1"},
+		{"two disk wipes for one operation", tell().done("wipe-disks", "w-1", "BlockDeviceWipe", "a").done("wipe-disks", "w-1", "BlockDeviceWipe", "a"), "a second disk wipe"},
+		{"a disk wipe without checks", tell().done("wipe-disks", "w-1", "BlockDeviceWipe", "a").asks("w-1", map[string]any{"skipsChecks": true}), "skips the checks"},
 		{"two calls for one intent", tell().done("reboot", "w-1", "Reboot", "a").takes("w-1", "Reboot", "a"), "no intent that is left explains it"},
 		{"no intent", tell().takes("cp-1", "Reset", "a"), "Reset on cp-1"},
 		{"an intent for another boot", tell().intent("reset-ephemeral", "cp-1", "a", "op-1").takes("cp-1", "Reset", "b"), "no intent that is left explains it"},
