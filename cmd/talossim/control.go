@@ -25,6 +25,7 @@ type switchboard interface {
 	// Do does an action to a machine; delay is that of "slow".
 	Do(ctx context.Context, machine, action string, delay time.Duration) error
 	SetImage(suffix string, image world.Image) error
+	WriteLog(machine, id, line string) error
 }
 
 // control serves a switchboard on the socket in dir until the context ends. Only this user may reach it.
@@ -67,6 +68,7 @@ func control(ctx context.Context, dir string, board switchboard) (stop func(), e
 	})
 
 	mux.HandleFunc("POST /images", serveImage(board))
+	mux.HandleFunc("POST /logs/{machine}/{id}", serveLog(board))
 
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 

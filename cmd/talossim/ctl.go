@@ -55,7 +55,7 @@ func newCtl() *cobra.Command {
 		cmd.AddCommand(sub)
 	}
 
-	cmd.AddCommand(newJournal(&dir), newEtcd(&dir), newImage(&dir))
+	cmd.AddCommand(newJournal(&dir), newEtcd(&dir), newImage(&dir), newLog(&dir))
 
 	return cmd
 }

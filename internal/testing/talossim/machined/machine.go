@@ -109,6 +109,7 @@ type Machine struct {
 
 	st       state.State
 	events   *eventLog
+	logs     logStore
 	lock     *sequenceLock
 	conf     *configs
 	services *services
@@ -177,6 +178,8 @@ func (m *Machine) Run(ctx context.Context) (Outcome, error) {
 		return Lost, err
 	}
 	m.st = st
+	m.logBoot()
+	m.publishLinks()
 	// A handler that is under way may still start something: it is waited for before the rest.
 	options := append(apid.ServerOptions(m.cfg.Journal, m.BootID), m.cfg.Faults.options(m)...)
 	m.server = grpc.NewServer(append(options, grpc.WaitForHandlers(true))...)

@@ -74,7 +74,6 @@ type service struct {
 	mu      sync.Mutex
 	state   string
 	events  []serviceEvent
-	log     []string
 	unknown bool
 	healthy bool
 	lastMsg string
@@ -91,7 +90,7 @@ func newService(m *Machine, def serviceDef) *service {
 // the service runs.
 func (s *service) update(state, format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
-	s.write(state + ": " + message)
+	s.logState(state, message)
 	s.mu.Lock()
 	s.state = state
 	s.events = append(s.events, serviceEvent{state, message, s.m.pace.Clock.Now()})
@@ -281,7 +280,7 @@ func (s *service) crashLoop(ctx context.Context, cause error) {
 		if s.m.pace.Sleep(ctx, phaseTime) != nil {
 			return
 		}
-		s.write("Error: " + cause.Error())
+		s.m.WriteLog(s.def.id, "Error: "+cause.Error())
 		s.update(stateWaiting, "Error running Containerd(%s), going to restart forever: task %[1]q failed: exit code 1", s.def.id)
 		s.setHealth(false, "service not running")
 		if s.m.pace.Sleep(ctx, restartInterval) != nil {
