@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -130,21 +129,12 @@ func readFile(ctx context.Context, client machineapi.MachineServiceClient, path 
 	if err != nil {
 		return "", err
 	}
-	var content strings.Builder
-	for {
-		part, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return content.String(), nil
-		}
-		if err != nil {
-			return "", err
-		}
-		if err := inMessage(part.GetMetadata()); err != nil {
-			return "", err
-		}
-		content.Write(part.GetBytes())
-		if content.Len() > limit {
-			return "", fmt.Errorf("%s is longer than %d bytes", path, limit)
-		}
+	content, err := io.ReadAll(&boundedStream{stream: stream, left: int64(limit)})
+	if errors.Is(err, ErrStreamLimit) {
+		err = fmt.Errorf("%s is longer than %d bytes", path, limit)
 	}
+	if err != nil {
+		return "", err
+	}
+	return string(content), nil
 }

@@ -3,6 +3,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,13 +55,19 @@ func FleetSealer(fleet *schema.Fleet, cluster *schema.TalosCluster, identityFile
 // RedactPatches adds the values in a cluster's encrypted patches to a scrubber, because machines
 // may quote them. Unreadable patches are skipped.
 func RedactPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) {
+	_ = RedactAllPatches(scrubber, fleet, cluster, identities)
+}
+
+// RedactAllPatches is like [RedactPatches], and reports the first patch that it cannot decrypt.
+func RedactAllPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (failed error) {
 	learn := func(from string, patches []schema.Patch) {
 		for _, patch := range patches {
 			if patch.File == "" {
 				continue
 			}
 			if name, data, err := fleet.ReadRef(from, schema.FileRef{File: patch.File}); err == nil {
-				_, _, _ = identities.Open(name, data)
+				_, _, err = identities.Open(name, data)
+				failed = cmp.Or(failed, err)
 			}
 		}
 	}
@@ -72,6 +79,7 @@ func RedactPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *schem
 		}
 	}
 	scrubber.Add(identities.Values()...)
+	return failed
 }
 
 // ReadS3Keys reads a credentials file, which may be encrypted.

@@ -10,9 +10,9 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Render returns the config that a fleet declares for a machine. cluster may be empty if only one
-// has a machine with that name.
-func Render(fleet *schema.Fleet, cluster, name string, identityFiles []string) (*talos.Rendered, error) {
+// FindMachine returns a machine of a fleet. cluster may be empty if only one has a machine with
+// that name.
+func FindMachine(fleet *schema.Fleet, cluster, name string) (*schema.TalosMachine, error) {
 	var machine *schema.TalosMachine
 	var clusters []string
 	for _, m := range fleet.Machines {
@@ -26,11 +26,20 @@ func Render(fleet *schema.Fleet, cluster, name string, identityFiles []string) (
 	case len(clusters) > 1:
 		return nil, failure.New(fmt.Errorf("%s is in several clusters: %s", name, strings.Join(clusters, ", ")), "choose one with --cluster")
 	}
+	return machine, nil
+}
+
+// Render returns the config that a fleet declares for the machine that [FindMachine] selects.
+func Render(fleet *schema.Fleet, cluster, name string, identityFiles []string) (*talos.Rendered, error) {
+	machine, err := FindMachine(fleet, cluster, name)
+	if err != nil {
+		return nil, err
+	}
 	identities, err := LoadIdentities(identityFiles)
 	if err != nil {
 		return nil, err
 	}
-	object := fleet.Cluster(clusters[0])
+	object := fleet.Cluster(machine.Spec.ClusterRef.Name)
 	bundle, err := reconcile.OpenBundle(fleet, object, identities)
 	if err != nil {
 		return nil, err
