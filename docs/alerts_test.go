@@ -50,6 +50,6 @@ func TestPrometheusReadsTheAlertRules(t *testing.T) {
 
 func TestAlertRules(t *testing.T) {
 	tier.Program(t, "promtool")
-	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml", "testdata/lifecycle-alerts.yaml").CombinedOutput()
+	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml", "testdata/lifecycle-alerts.yaml", "testdata/etcd-alerts.yaml").CombinedOutput()
 	require.NoError(t, err, string(out))
 }

@@ -127,6 +127,21 @@ groups:
     annotations:
       summary: "{{ $labels.cluster }} has not fully returned from its shutdown."
       description: Backups, rollouts and other alerts are still suspended. `ichor status` names the missing machine; `ichor run-op cancel` ends the wait.
+- name: ichor-etcd
+  rules:
+  - alert: IchorEtcdNearlyFull
+    expr: max by (cluster, machine) (ichor_etcd_db_size_bytes / ichor_etcd_db_quota_bytes) > 0.8
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: The etcd database on {{ $labels.machine }} of {{ $labels.cluster }} exceeds 80% of its quota.
+      description: At the quota, Kubernetes stops accepting writes. Defragment it or raise the quota; `ichor status` shows how much is in use.
+  - alert: IchorEtcdAlarm
+    expr: max by (cluster, alarm) (ichor_etcd_alarm) == 1
+    labels: {severity: critical}
+    annotations:
+      summary: etcd of {{ $labels.cluster }} has a {{ $labels.alarm }} alarm, so Kubernetes accepts no writes.
+      description: Run `ichor status`, which prints the next step.
 - name: ichor-backups
   rules:
   - alert: IchorBackupNotReady

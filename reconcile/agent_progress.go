@@ -33,6 +33,7 @@ func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
 // noteObserved records that the stored state reflects the observations in the input.
 func (w *worker) noteObserved(in *core.Input) {
 	details := status.DetailsOf(in)
+	w.sizes.Smooth(details.Etcd, in.Now)
 	details.Revision = w.unstored.details()
 	w.mu.Lock()
 	defer w.mu.Unlock()

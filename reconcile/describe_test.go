@@ -51,13 +51,23 @@ func plannedCluster(p planned) Cluster {
 
 func nodeSpec(action, machine string, change ...func(*schema.NodeOperation)) schema.OperationSpec {
 	node := &schema.NodeOperation{Action: action, MachineRef: schema.MachineRef{Name: machine, UUID: "uuid-" + machine}}
-	if action == schema.ActionRemove {
+	if action == schema.ActionRemove || action == schema.ActionEtcdRejoin {
 		node.Confirm = machine
 	}
 	for _, c := range change {
 		c(node)
 	}
 	return schema.OperationSpec{Kind: schema.OperationNode, Node: node}
+}
+
+// alarmed is a state of three members with an alarm, in which cp-2 has the conditions.
+func alarmed(reason string, conditions ...string) *statefile.State {
+	s := remembered("cp-1", "cp-2", "cp-3")
+	s.Ready = statefile.Condition{Reason: reason, Message: "the alarm and its remedy"}
+	for _, kind := range conditions {
+		s.Machines["cp-2"].Conditions = append(s.Machines["cp-2"].Conditions, statefile.Condition{Type: kind})
+	}
+	return s
 }
 
 // remembered is a state in which machines are managed, and control planes members.
@@ -156,6 +166,13 @@ func plans() []planned {
 		{story: "a member is defragmented even where it leads", controlPlanes: 3, spec: nodeSpec("etcd-defrag", "cp-1", func(n *schema.NodeOperation) { n.AllowLeader = true }),
 			state: remembered(three...)},
 		{story: "the only member is defragmented", controlPlanes: 1, spec: nodeSpec("etcd-defrag", "cp-1"), state: remembered("cp-1")},
+		{story: "alarms are disarmed", controlPlanes: 3, spec: nodeSpec("etcd-disarm", "cp-1"), state: remembered(three...)},
+		{story: "a member is still over its quota", controlPlanes: 3, spec: nodeSpec("etcd-disarm", "cp-1"), state: alarmed("EtcdNoSpace", "EtcdOverQuota")},
+		{story: "CORRUPT is not disarmed without the option", controlPlanes: 3, spec: nodeSpec("etcd-disarm", "cp-1"), state: alarmed("EtcdCorrupt")},
+		{story: "CORRUPT is disarmed with an override", controlPlanes: 3, state: alarmed("EtcdCorrupt"),
+			spec: nodeSpec("etcd-disarm", "cp-1", func(n *schema.NodeOperation) { n.AllowCorrupt = true })},
+		{story: "a member does not rejoin", controlPlanes: 3, spec: nodeSpec("etcd-rejoin", "cp-3"), state: remembered(three...)},
+		{story: "a corrupt member rejoins", controlPlanes: 3, spec: nodeSpec("etcd-rejoin", "cp-3"), state: alarmed("EtcdCorrupt")},
 		{story: "the leader hands over", controlPlanes: 3, spec: nodeSpec("etcd-forfeit-leadership", "cp-1"), state: remembered(three...)},
 		{story: "the only member can't hand over", controlPlanes: 1, spec: nodeSpec("etcd-forfeit-leadership", "cp-1"), state: remembered("cp-1")},
 		{story: "a worker is removed", controlPlanes: 3, workers: 2, spec: nodeSpec("remove", "w-1"), state: remembered(three...)},

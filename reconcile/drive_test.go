@@ -151,7 +151,7 @@ func (d *drive) operation(t testing.TB, name, action, machine string, options ma
 		data += fmt.Sprintf("    confirm: %s\n", confirm)
 		delete(options, "confirm")
 	}
-	for _, key := range []string{"service", "allowLeader", "confirm", "gone", "then"} {
+	for _, key := range []string{"service", "allowLeader", "allowCorrupt", "confirm", "gone", "then"} {
 		if value := options[key]; value != "" {
 			data += fmt.Sprintf("    %s: %s\n", key, value)
 		}

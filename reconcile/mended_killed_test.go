@@ -81,6 +81,10 @@ func everyMending() []unasked {
 			met: []string{"remove-member cp-1"}, calls: map[string]int{"remove-member cp-1": 1}},
 		{name: "join mending: an etcd that gave up joining", script: "machines 3 0\nrun\nmachine cp-3 data=lost service=Failed", ended: joinedAll,
 			met: []string{"reboot cp-3"}, calls: map[string]int{"reboot cp-3": 1}, once: []ActionKind{ActReboot}},
+		{name: "scheduled defragmentation", script: ledByFirst + "git defragment @daily minUnused=1MiB\npass\nwait 24h",
+			ended: func(w *world) bool { return w.state().Defragmentation.After.Day() == w.model.now.Day() },
+			met:   []string{"defragment cp-2", "defragment cp-3", "forfeit-leadership cp-1", "defragment cp-1"},
+			calls: map[string]int{"defragment cp-1": 1, "defragment cp-2": 1, "defragment cp-3": 1, "forfeit-leadership cp-1": 1}},
 	}
 }
 

@@ -93,8 +93,13 @@ func (w *world) sign(name, body string) {
 	text := operationText(name, schema.ClusterID(w.bundle.ClusterID()), w.model.now, 4*time.Hour, body)
 	read, refusal := operation.Read(name+".yaml", []byte(text))
 	require.Nil(w.t, refusal, "%s: %+v", text, refusal)
+	override := false
+	if controlled, _ := read.Spec.Controlled(); controlled != "" {
+		op := operationNamed(w.state(), controlled)
+		override = op != nil && op.Override
+	}
 	w.files = append(w.files, Submitted{Source: core.SourceGit, File: "operations/" + name + ".yaml", Data: []byte(text), Digest: operation.Digest([]byte(text)),
-		Kind: read.Spec.Kind, ExpiresAt: read.Spec.ExpiresAt, Signature: w.alice.sign(text, operation.Namespaces(read.Spec, false)[0])})
+		Kind: read.Spec.Kind, ExpiresAt: read.Spec.ExpiresAt, Signature: w.alice.sign(text, operation.Namespaces(read.Spec, override)[0])})
 }
 
 // mortal is one agent's process, which dies where its tap says so.

@@ -160,6 +160,8 @@ func plannedCalls(plan OperationPlan, target string) (calls []string) {
 		`Talos restarts .* on (\S+)`:              "restart-service",
 		`etcd on (\S+) is defragmented`:           "defragment",
 		`(\S+) forfeits leadership`:               "forfeit-leadership",
+		`alarms are disarmed through (\S+);`:      "disarm-alarms",
+		`EPHEMERAL on (\S+) is wiped once`:        "reset-ephemeral",
 		`the member is removed()`:                 "remove-member",
 		`wipes STATE and EPHEMERAL on (\S+)`:      "reset-machine",
 		`the Kubernetes Node of (\S+) is deleted`: "delete-node",

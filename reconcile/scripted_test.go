@@ -162,6 +162,8 @@ func (m *scripted) send(ctx context.Context, a Action) error {
 		return s.Defragment(ctx)
 	case ActForfeit:
 		return s.ForfeitLeadership(ctx)
+	case core.ActDisarm:
+		return s.DisarmAlarms(ctx)
 	case ActCordon:
 		return api.Cordon(ctx, node, a.Owner)
 	case ActUncordon:

@@ -34,6 +34,7 @@ var unredacted = map[string]string{
 	"ComponentUpgrade": "Machine Component From To SchedulerFrom SchedulerTo",
 	"Condition":        "Type Reason",
 	"DeferredChange":   "Field InEffect While",
+	"Defragmentation":  "Sent",
 	"Evacuation":       "Node NodeUID Owner",
 	"GateStatus":       "Name",
 	"GateWait":         "Machine Owner",

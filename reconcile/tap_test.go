@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -175,6 +176,14 @@ func (s tappedSession) Defragment(ctx context.Context) error {
 
 func (s tappedSession) ForfeitLeadership(ctx context.Context) error {
 	return s.tap.Around("ForfeitLeadership "+s.name, func() error { return s.Session.ForfeitLeadership(ctx) })
+}
+
+func (s tappedSession) AlarmList(ctx context.Context) ([]talos.EtcdAlarm, error) {
+	return s.Session.(gate.AlarmSession).AlarmList(ctx)
+}
+
+func (s tappedSession) DisarmAlarms(ctx context.Context) error {
+	return s.tap.Around("DisarmAlarms "+s.name, func() error { return s.Session.(gate.AlarmSession).DisarmAlarms(ctx) })
 }
 
 // tappedKubernetes is the Kubernetes API behind a tap.

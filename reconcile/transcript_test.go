@@ -239,7 +239,7 @@ func (s *story) machine(name string, options map[string]string) {
 			s.over(name, func(seen *Seen) { *seen = Seen{Observation: talos.Observation{Problem: "no route"}} })
 		case "drops": // it answers OK and does nothing
 			if node.ClearFaults(); value == "yes" {
-				for _, method := range []string{model.AnySequence, "ServiceRestart", "EtcdDefragment", "EtcdForfeitLeadership"} {
+				for _, method := range []string{model.AnySequence, "ServiceRestart", "EtcdDefragment", "EtcdForfeitLeadership", "EtcdAlarmDisarm"} {
 					node.Inject(model.Fault{Method: method, Kind: model.DropEffect})
 				}
 			}
@@ -257,7 +257,12 @@ func (s *story) machine(name string, options map[string]string) {
 				node.Etcd.Leader = 0
 			}
 		case "alarm":
-			node.Alarm = strings.TrimSuffix(value, "none")
+			node.Etcd.Raise(node.Member, value)
+		case "fill": // fill=2048/100: the size of every member's database, and the part in use, in MiB
+			size, inUse, _ := strings.Cut(value, "/")
+			node.Etcd.Fill(int64(number(s.t, size))<<20, int64(number(s.t, inUse))<<20)
+		case "member": // someone else removes it
+			node.Etcd.Remove(node.Member)
 		case "cordoned":
 			node.Node.Unschedulable, node.Node.CordonedBy = value != "no", strings.TrimSuffix(value, "yes")
 		case "service-of":
@@ -344,6 +349,10 @@ func (s *story) git(arguments []string, options map[string]string) {
 		d.cluster.Object.Spec.Rollout.Reboots = schema.RebootPolicy(arguments[1])
 		if schedule := options["schedule"]; schedule != "" {
 			d.cluster.Object.Spec.Rollout.Windows = []schema.Window{{Schedule: strings.ReplaceAll(schedule, "_", " "), Duration: schema.Duration(length(s.t, options["duration"]))}}
+		}
+	case "defragment": // git defragment 0_3_*_*_* [minUnused=1MiB], or git defragment off
+		if d.cluster.Object.Spec.Etcd = nil; arguments[1] != "off" {
+			d.cluster.Object.Spec.Etcd = &schema.EtcdSpec{Defragment: &schema.DefragmentSpec{Schedule: strings.ReplaceAll(arguments[1], "_", " "), MinUnused: options["minUnused"]}}
 		}
 	case "max-unavailable-workers":
 		d.cluster.Object.Spec.Rollout.MaxUnavailableWorkers = schema.IntOrPercent(arguments[1])
@@ -436,6 +445,13 @@ func (s *story) show(names []string) {
 	for _, name := range names {
 		if name == "cluster" {
 			fmt.Fprintf(&s.out, "cluster %s: %s\n", state.Ready.Reason, state.Ready.Message)
+			continue
+		}
+		if machine, is := strings.CutPrefix(name, "conditions/"); is {
+			fmt.Fprintf(&s.out, "%s has %d conditions\n", machine, len(state.Machines[machine].Conditions))
+			for _, c := range state.Machines[machine].Conditions {
+				fmt.Fprintf(&s.out, "  %s: %s\n", c.Type, c.Message)
+			}
 			continue
 		}
 		if op := operationNamed(state, name); op != nil {

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/events"
 	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -113,6 +114,7 @@ type worker struct {
 
 	jobs  jobs
 	pacer pacer
+	sizes status.Sizes
 	// installing is set during an install, which delays the next observation.
 	installing atomic.Bool
 

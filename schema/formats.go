@@ -119,6 +119,7 @@ func nameFormats() map[string]*format {
 		"objectName": {want: "the name of a Kubernetes object", pattern: `^[A-Za-z0-9][-A-Za-z0-9_.:]*$`, longest: 253},
 		"cephCheck":  {want: "a Ceph health check code, such as RECENT_CRASH", pattern: `^[A-Z][A-Z0-9_]{0,127}$`},
 		"expression": {want: "a CEL expression", pattern: `\S`, longest: 16384},
+		"size":       {want: `a size in KiB, MiB or GiB, such as "100MiB"`, pattern: `^(0|[1-9][0-9]{0,8})[KMG]iB$`},
 		"cron": {want: `five cron fields in UTC, such as "0 2 * * SAT", or a macro such as "@daily"`, longest: 256,
 			pattern: `^([^\s@=]+( +[^\s=]+){4}|@(hourly|daily|midnight|weekly|monthly|yearly|annually))$`, check: cronFires, normal: expandMacro},
 	}

@@ -83,6 +83,8 @@ const (
 	ActionRestartService = "restart-service"
 	ActionEtcdDefrag     = "etcd-defrag"
 	ActionEtcdForfeit    = "etcd-forfeit-leadership"
+	ActionEtcdDisarm     = "etcd-disarm"
+	ActionEtcdRejoin     = "etcd-rejoin"
 	ActionRemove         = "remove"
 	ActionUpgrade        = "upgrade"
 )
@@ -97,9 +99,11 @@ type NodeOperation struct {
 	Service string `json:"service,omitempty" is:"service"`
 	// AllowLeader permits etcd-defrag on the leader of a multi-member cluster.
 	AllowLeader bool `json:"allowLeader,omitempty"`
-	// SkipDrain leaves the pods on the machine, for reboot, shutdown and upgrade. PodDisruptionBudgets are not consulted.
+	// AllowCorrupt permits etcd-disarm to clear a CORRUPT alarm. It needs the override namespace.
+	AllowCorrupt bool `json:"allowCorrupt,omitempty"`
+	// SkipDrain leaves the pods on the machine, for reboot, shutdown, upgrade and etcd-rejoin. PodDisruptionBudgets are not consulted.
 	SkipDrain bool `json:"skipDrain,omitempty"`
-	// Confirm is the machine's name, for remove.
+	// Confirm is the machine's name, for remove and etcd-rejoin.
 	Confirm string `json:"confirm,omitempty" is:"label"`
 	// Gone states, for remove, that the machine is permanently off: only its etcd member and its Node are removed.
 	Gone bool `json:"gone,omitempty"`

@@ -49,6 +49,13 @@ func summarizeDefrag(s OperationSpec) string {
 	return "defragments the etcd database of " + s.subject() + ", unless it is the leader"
 }
 
+func summarizeDisarm(s OperationSpec) string {
+	if s.Node.AllowCorrupt {
+		return "disarms all etcd alarms, including CORRUPT, through " + s.subject()
+	}
+	return "disarms the NOSPACE alarm of etcd through " + s.subject()
+}
+
 func summarizeRemove(s OperationSpec) string {
 	switch {
 	case s.Node.Gone:

@@ -78,6 +78,20 @@ others the operation pauses with the error from Talos.`,
 	Short:   "Transfer etcd leadership to another control plane",
 	summary: summaryOf("transfers etcd leadership away from %s"),
 }, {
+	Kind: OperationNode, Action: ActionEtcdDisarm, Body: "node", Target: TargetMachine, ControlPlane: true,
+	Options: []OperationOption{{Field: "allowCorrupt", Override: true, Help: "also disarm a CORRUPT alarm (needs the override namespace)"}},
+	Short:   "Disarm the alarms of etcd, so that it accepts writes again",
+	Long: `Clears the alarms of all etcd members through one control plane. First defragment etcd or raise its
+quota, as 'ichor status' describes: the operation does not run while a member is over its quota.`,
+	summary: summarizeDisarm,
+}, {
+	Kind: OperationNode, Action: ActionEtcdRejoin, Body: "node", Target: TargetMachine, ControlPlane: true, Confirm: TargetMachine, Override: true,
+	Options: []OperationOption{optionSkipDrain, optionSkipGates},
+	Short:   "Wipe the old etcd data of a control plane, so that it joins again",
+	Long: `Repairs a control plane whose etcd member was removed, or is the only corrupt one. It drains the
+machine and wipes EPHEMERAL, including local volumes. You must type the machine's name.`,
+	summary: summaryOf("wipes EPHEMERAL on %s, so that it joins etcd as a new member"),
+}, {
 	Kind: OperationNode, Action: ActionRemove, Body: "node", Target: TargetMachine, Confirm: TargetMachine, Override: true,
 	Options: []OperationOption{
 		{Field: "gone", Help: "the machine is permanently off: remove only its etcd member and its Node"},

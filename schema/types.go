@@ -113,6 +113,8 @@ type ClusterSpec struct {
 	Patches PatchesSpec `json:"patches,omitempty"`
 	// Rollout controls how changes are rolled out to the machines.
 	Rollout RolloutSpec `json:"rollout,omitempty"`
+	// Etcd configures the upkeep of etcd.
+	Etcd *EtcdSpec `json:"etcd,omitempty"`
 }
 
 // ControlPlaneSpec sets the number of control planes and whether they run workloads.
@@ -222,6 +224,20 @@ type DrainSpec struct {
 	Timeout Duration `json:"timeout,omitempty"`
 	// Force also evicts pods that no controller would recreate.
 	Force bool `json:"force,omitempty"`
+}
+
+// EtcdSpec configures the upkeep of etcd.
+type EtcdSpec struct {
+	// Defragment schedules the defragmentation of the members. It is off by default.
+	Defragment *DefragmentSpec `json:"defragment,omitempty"`
+}
+
+// DefragmentSpec schedules the defragmentation of etcd.
+type DefragmentSpec struct {
+	// Schedule is a five-field cron expression in UTC.
+	Schedule string `json:"schedule" is:"cron"`
+	// MinUnused is the least unused space for which a member is defragmented, in KiB, MiB or GiB. Default 100MiB.
+	MinUnused string `json:"minUnused,omitempty" is:"size"`
 }
 
 // TalosMachine defines one machine. An unapproved machine is observed but never changed.

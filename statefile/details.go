@@ -24,6 +24,8 @@ type RevisionDetails struct {
 // EtcdSummary is etcd's membership as the agent last observed it.
 type EtcdSummary struct {
 	Members []EtcdMemberSummary `json:"members"`
+	// Alarms are the kinds of the active alarms: CORRUPT or NOSPACE.
+	Alarms []string `json:"alarms,omitempty"`
 }
 
 // EtcdMemberSummary is one member in an EtcdSummary.
@@ -34,6 +36,11 @@ type EtcdMemberSummary struct {
 	Leader  bool   `json:"leader"`
 	Learner bool   `json:"learner"`
 	Healthy bool   `json:"healthy"`
+	// DBSize is the size of the database file in bytes, DBSizeInUse the part that defragmentation
+	// does not free, and Quota the limit on DBSize. They are zero if unknown, and may be minutes old.
+	DBSize      int64 `json:"dbSize,omitempty"`
+	DBSizeInUse int64 `json:"dbSizeInUse,omitempty"`
+	Quota       int64 `json:"quota,omitempty"`
 }
 
 // BackupSettings are the settings of a TalosEtcdBackup, with defaults applied.

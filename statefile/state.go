@@ -71,6 +71,8 @@ type State struct {
 	Authorities Authorities `json:"authorities,omitempty"`
 	// Rotation is set while a CA is rotated.
 	Rotation *CARotation `json:"rotation,omitempty"`
+	// Defragmentation is set while Git has a schedule for it.
+	Defragmentation *Defragmentation `json:"defragmentation,omitempty"`
 }
 
 // Origin describes how a state was created.

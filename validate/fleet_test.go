@@ -112,6 +112,9 @@ func clusterOf(t *testing.T, name string, settings map[string]string) *schema.Ta
 	c.Spec.Rollout.Reboots = schema.RebootPolicy(take(settings, "reboots", ""))
 	open, err := time.ParseDuration(take(settings, "open", "1h"))
 	require.NoError(t, err)
+	if schedule := take(settings, "defragment", ""); schedule != "" {
+		c.Spec.Etcd = &schema.EtcdSpec{Defragment: &schema.DefragmentSpec{Schedule: schedule}}
+	}
 	if schedule := take(settings, "window", ""); schedule != "" {
 		c.Spec.Rollout.Windows = []schema.Window{{Schedule: strings.ReplaceAll(schedule, "_", " "), Duration: schema.Duration(open)}}
 	}

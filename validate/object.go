@@ -50,6 +50,7 @@ func fallbacks() map[string]any {
 		"LonghornSpec.evict":                schema.LonghornSpec{}.EvictPolicy(),
 		"RookCephSpec.namespace":            schema.RookCephSpec{}.NamespaceOrDefault(),
 		"DrainSpec.timeout":                 schema.DefaultDrainTimeout,
+		"DefragmentSpec.minUnused":          schema.DefaultMinUnused,
 		"BackupSpec.schedule":               schema.DefaultBackupSchedule,
 		"Retention.keepLast":                schema.DefaultKeepLast,
 		"S3Destination.addressing":          schema.S3Destination{}.AddressingStyle(),

@@ -592,6 +592,16 @@ spec:
         "%s has a window that never closes: it opens at \"%s\" and stays open for %s, until it opens again; shorten its duration, or set spec.rollout.reboots to automatic"
         .format([self.metadata.name, w.schedule, string(w.duration)]))
 
+  # The only etcd member serves no requests while it is defragmented.
+  - name: defragment-sole-member
+    scope: cluster
+    field: spec.etcd.defragment
+    severity: warning
+    expr: self.spec.controlPlane.count > 1 || !has(self.spec.etcd) || !has(self.spec.etcd.defragment)
+    message: >-
+      "%s has one control plane, so its Kubernetes API pauses during each scheduled defragmentation; schedule it for a quiet time, or add control planes"
+      .format([self.metadata.name])
+
   # Windows have no effect unless the reboot policy is window.
   - name: windows-unused
     scope: cluster
@@ -770,7 +780,7 @@ spec:
     field: spec
     when: >-
       !oldSelf.hasValue() && (self.spec.kind == 'bootstrap'
-      || self.spec.kind == 'node' && self.spec.node.action in ['etcd-defrag', 'etcd-forfeit-leadership'])
+      || self.spec.kind == 'node' && self.spec.node.action in ['etcd-defrag', 'etcd-forfeit-leadership', 'etcd-disarm', 'etcd-rejoin'])
     expr: fleet.targets(self).all(m, m.spec.role == 'controlplane')
     message: >-
       "%s cannot act on %s: it is a worker, and etcd runs only on control planes; choose a control plane"

@@ -39,6 +39,7 @@ type collector struct {
 	all       []*prometheus.Desc
 	rollout   rolloutMetrics
 	lifecycle lifecycleMetrics
+	etcd      etcdMetrics
 
 	build, ready                                                    *prometheus.Desc
 	gitReachable, gitPoll, gitPolls, gitFetches, gitClones          *prometheus.Desc
@@ -92,6 +93,7 @@ func newCollector(server *Server) *collector {
 	c.machineCondition = desc("machine_condition", "1 while a condition other than Ready applies to the machine; absent otherwise.", "cluster", "machine", "condition")
 	c.machineReconciled = desc("machine_last_reconciled_timestamp_seconds", "Time at which the machine was last compared with Git.", "cluster", "machine")
 	c.rollout = newRolloutMetrics(desc)
+	c.etcd = newEtcdMetrics(desc)
 	c.lifecycle = newLifecycleMetrics(desc)
 	return c
 }
@@ -159,6 +161,7 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 	c.operationsOf(out, r)
 	c.rollout.upgrade(out, r.Name, r.State)
 	c.rollout.gates(out, r.Name, r.State)
+	c.etcd.collect(out, r)
 	c.lifecycle.collect(out, r.Name, r.State)
 	for name, b := range r.State.Backups {
 		c.backup(out, b, r.Name, name)

@@ -60,12 +60,13 @@ func (a *app) restartServiceCommand() *cobra.Command {
 func (a *app) etcdCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "etcd",
-		Short:   "Defragment etcd, transfer leadership or take a snapshot",
+		Short:   "Defragment or repair etcd, transfer leadership or take a snapshot",
 		Example: "  ichor etcd defrag --node cp-2\n  ichor etcd backup now hourly --follow",
 	}
 	backups := &cobra.Command{Use: "backup", Short: "Take a snapshot; see 'ichor backup' for stored snapshots"}
 	backups.AddCommand(a.operationCommand("now", schema.OperationEtcdBackup.Type("")))
-	cmd.AddCommand(backups, a.memberCommand("defrag", schema.ActionEtcdDefrag), a.memberCommand("forfeit-leadership", schema.ActionEtcdForfeit))
+	cmd.AddCommand(backups, a.memberCommand("defrag", schema.ActionEtcdDefrag), a.memberCommand("forfeit-leadership", schema.ActionEtcdForfeit),
+		a.memberCommand("disarm", schema.ActionEtcdDisarm), a.memberCommand("rejoin", schema.ActionEtcdRejoin))
 	return cmd
 }
 

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/stepname"
@@ -59,8 +60,29 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	for _, m := range c.Machines {
 		said[m.Message] = !m.Ready && !strings.Contains(c.Message, m.Message)
 	}
+	a.printEtcdStatus(c.Etcd)
 	a.printOperationStatus(c, said)
 	a.printBackupStatus(c.Backups)
+}
+
+// printEtcdStatus prints a line for each member whose size is known.
+func (a *app) printEtcdStatus(etcd *statefile.EtcdSummary) {
+	if etcd == nil || !slices.ContainsFunc(etcd.Members, func(m statefile.EtcdMemberSummary) bool { return m.DBSize > 0 }) {
+		return
+	}
+	size := func(bytes int64) string {
+		if bytes == 0 {
+			return "-"
+		}
+		return bytesize.Text(bytes)
+	}
+	fmt.Fprintln(a.out)
+	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "  ETCD MEMBER\tLEADER\tSIZE\tIN USE\tQUOTA")
+	for _, m := range etcd.Members {
+		fmt.Fprintf(table, "  %s\t%t\t%s\t%s\t%s\n", a.clean(cmp.Or(m.Machine, m.ID)), m.Leader, size(m.DBSize), size(m.DBSizeInUse), size(m.Quota))
+	}
+	table.Flush()
 }
 
 func describeCAs(cas []reconcile.CAStatus) string {

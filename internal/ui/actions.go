@@ -48,6 +48,14 @@ var actions = []action{
 		applies: func(s subject) bool {
 			return operable(s) && leader(s.cluster) == s.machine.Name && len(s.cluster.Etcd.Members) > 1
 		}},
+	{id: schema.ActionEtcdDisarm, kind: schema.OperationNode, on: schema.TargetMachine, label: "Disarm etcd alarms", title: "Disarm etcd alarms through %s",
+		applies: func(s subject) bool {
+			return operable(s) && s.machine.EtcdMember != "" && s.cluster.Etcd != nil && len(s.cluster.Etcd.Alarms) > 0
+		}},
+	{id: schema.ActionEtcdRejoin, kind: schema.OperationNode, on: schema.TargetMachine, label: "Rejoin etcd", title: "Wipe %s and rejoin etcd", danger: true,
+		applies: func(s subject) bool {
+			return operable(s) && (s.machine.Reason == "MemberRemoved" || s.machine.Reason == "EtcdCorrupt")
+		}},
 	{id: schema.ActionShutdown, kind: schema.OperationNode, on: schema.TargetMachine, label: "Shut down", title: "Shut down %s",
 		help: "Drain the machine and power it off", danger: true, typeName: true, applies: operable},
 	{id: schema.ActionRemove, kind: schema.OperationNode, on: schema.TargetMachine, label: "Remove", title: "Remove %s", danger: true,

@@ -37,6 +37,7 @@ var optionTexts = map[string]option{
 	"skipDrain":        {Label: "Skip the drain", Help: "Pods stop with the machine, and PodDisruptionBudgets are ignored."},
 	"skipGates":        {Label: "Skip health gates", Help: "Storage checks are skipped too. Checks of etcd still apply."},
 	"allowLeader":      {Label: "Allow on the leader", Help: "Writes pause while the leader is defragmented."},
+	"allowCorrupt":     {Label: "Also disarm CORRUPT", Help: "Only after the corrupt member has been replaced."},
 	"allowDowngrade":   {Label: "Allow a downgrade", Help: "By at most one minor version."},
 	"bootEntryChecked": {Label: "The running system is the default boot entry", Help: "Needed after a failed boot. Otherwise the install overwrites the running system."},
 	"gone":             {Label: "The machine is permanently off", Help: "Remove only its etcd member and its Node."},

@@ -33,7 +33,7 @@ type Request struct {
 	// Options of kind node.
 	Service, Then             string
 	AllowLeader, Gone         bool
-	SkipDrain                 bool
+	SkipDrain, AllowCorrupt   bool
 	SkipGates, AllowDowngrade bool
 	BootEntryChecked          bool
 	// Image is the installer of an upgrade. It defaults to what Git declares.

@@ -25,6 +25,8 @@ type APIServer struct {
 	Running int
 	Started time.Time
 	Crashes bool
+	// blocked is set while a container that started under an etcd alarm cannot make its first writes.
+	blocked bool
 	image   string
 	// CAs are those that the container started with, the issuing one first.
 	CAs []string
@@ -47,12 +49,16 @@ func (m *Machine) StepAPIServer(now time.Time) {
 		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer)
 		a.image, a.CAs = m.Active.Images.APIServer, m.Active.kubernetesCAs
 		a.Crashes = a.Crashes || m.Cluster.imageFault(a.image) == ImageNeverReady
+		a.blocked = m.Cluster.ReadOnly()
+	}
+	if a.blocked && !m.Cluster.ReadOnly() {
+		a.blocked, a.Started = false, now
 	}
 	if now.Sub(a.refreshed) < statusRefresh {
 		return
 	}
 	a.refreshed, a.Status = now, talos.StaticPod{Started: a.Started, Ready: true, Image: a.image}
-	if restarts := int(now.Sub(a.Started) / statusRefresh); a.Crashes && restarts > 0 {
+	if restarts := int(now.Sub(a.Started) / statusRefresh); (a.Crashes || a.blocked) && restarts > 0 {
 		a.Status = talos.StaticPod{Started: a.Started, Waiting: "CrashLoopBackOff", Restarts: restarts}
 	}
 }
@@ -60,8 +66,8 @@ func (m *Machine) StepAPIServer(now time.Time) {
 // Serves reports whether the machine's API server passes /readyz.
 func (m *Machine) Serves() bool {
 	a, now := m.API, m.now()
-	stopped := a.Running == 0 || a.Crashes || a.Running != a.Revision && now.Sub(a.changed) >= podFetch
-	return m.Powered && m.Stage == StageRunning && !stopped && now.Sub(a.Started) >= podStartup && m.Etcd != nil && m.Etcd.QuorumFor(m)
+	stopped := a.Running == 0 || a.Crashes || a.blocked || a.Running != a.Revision && now.Sub(a.changed) >= podFetch
+	return m.Powered && m.Stage == StageRunning && !stopped && now.Sub(a.Started) >= podStartup && m.Etcd != nil && m.Etcd.Has(m.Member) && m.Etcd.QuorumFor(m)
 }
 
 func (m *Machine) observeAPIServer(o *talos.Observation) {

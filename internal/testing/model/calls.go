@@ -175,7 +175,7 @@ func (s *Session) Defragment(ctx context.Context) error {
 		if m.Etcd == nil || m.Service != "Running" {
 			return nil, ErrNoAnswer
 		}
-		return func() {}, nil
+		return func() { m.Etcd.defragment(m.Member) }, nil
 	})
 }
 

@@ -108,6 +108,9 @@ func (c *Cluster) Tick() {
 			e.raiseStorage(c)
 		}
 	}
+	for _, e := range c.Etcds {
+		e.checkQuota(c)
+	}
 	for _, m := range c.Machines {
 		m.stepBoot()
 		m.askTrustd()

@@ -19,6 +19,11 @@ type Etcd struct {
 	Revision int64
 	// Storage is the etcd release that the data needs, such as v3.6.
 	Storage string
+	// Alarms are active until they are disarmed.
+	Alarms []talos.EtcdAlarm
+	// inUse is the size of the live data, and sizes that of each member's file. Zero is the initial size.
+	inUse int64
+	sizes map[uint64]int64
 }
 
 // Held reports whether any machine holds data of e.

@@ -45,7 +45,7 @@ func (m *Machine) Register() *Node {
 
 // Heartbeats updates the Nodes of running kubelets and expires the others.
 func (c *Cluster) Heartbeats() {
-	if !c.Served() {
+	if !c.Served() || c.ReadOnly() {
 		return
 	}
 	if c.firstServed.IsZero() {
@@ -154,6 +154,9 @@ func (k Kubernetes) change(ctx context.Context, method, action string, node kube
 			call.Machine = k.Cluster.find(func(m *Machine) bool { return m.Node != nil && m.Node.UID == node.UID })
 			if call.Machine == nil {
 				return fmt.Errorf("%s %s: %w", action, node.Name, kube.ErrChanged)
+			}
+			if k.Cluster.ReadOnly() && method != "DeleteNode" { // A full etcd still deletes.
+				return errors.New("etcdserver: mvcc: database space exceeded")
 			}
 			if f := call.Machine.fault(method, Fail); f != nil {
 				return errors.New(f.Text)

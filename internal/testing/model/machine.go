@@ -102,8 +102,6 @@ type Machine struct {
 	// Leftovers are the partitions of an earlier installation on the system disk.
 	Leftovers []talos.BlockDevice
 	DataDisks []DataDisk
-	// Alarm is an etcd alarm raised by this member.
-	Alarm string
 	// ClockOffset shifts the kubelet's start time and heartbeats.
 	ClockOffset time.Duration
 	// Delays overrides the durations that [Machine.Delay] returns.

@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -121,13 +122,12 @@ func (m *Machine) observeEtcd() talos.EtcdObservation {
 	if !m.Etcd.QuorumFor(m) {
 		return e
 	}
-	e.ServiceHealthy, e.Leader, e.DBSize, e.DBSizeInUse = talos.Yes, m.Etcd.Leader, 64<<20, 16<<20
+	e.ServiceHealthy, e.Leader = talos.Yes, m.Etcd.Leader
+	e.DBSize, e.DBSizeInUse = m.DBSize()
 	e.Version, e.StorageVersion = m.EtcdVersion(), cmp.Or(m.Etcd.Storage, "v3.6")+".0"
 	e.Members, e.MembersProblem = slices.Clone(m.Etcd.Members), ""
-	for _, peer := range m.Cluster.Machines {
-		if peer.Alarm != "" && peer.Etcd == m.Etcd {
-			e.Errors, e.Alarms = []string{"alarm:" + peer.Alarm}, []talos.EtcdAlarm{{Member: peer.Member, Kind: peer.Alarm}}
-		}
+	for _, alarm := range m.Etcd.Alarms {
+		e.Errors, e.Alarms = append(e.Errors, fmt.Sprintf("memberID:%d alarm:%s", alarm.Member, alarm.Kind)), append(e.Alarms, alarm)
 	}
 	return e
 }

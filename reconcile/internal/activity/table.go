@@ -49,7 +49,8 @@ var (
 	// duringRotation repairs what stopped a rotation, or continues it. None of it sends a config. A
 	// shutdown is safe in every phase, because the stored configs of any two machines trust each other.
 	duringRotation = []Work{Join, caRotation, Of(schema.OperationEtcdRestore, ""), Of(schema.OperationShutdown, ""),
-		Of(schema.OperationNode, schema.ActionReboot), Of(schema.OperationNode, schema.ActionRemove), Of(schema.OperationNode, schema.ActionRestartService)}
+		Of(schema.OperationNode, schema.ActionReboot), Of(schema.OperationNode, schema.ActionRemove), Of(schema.OperationNode, schema.ActionRestartService),
+		Of(schema.OperationNode, schema.ActionEtcdDefrag), Of(schema.OperationNode, schema.ActionEtcdDisarm), Of(schema.OperationNode, schema.ActionEtcdRejoin)}
 )
 
 // table is searched in order. testdata/table.txt shows the result for every pair.

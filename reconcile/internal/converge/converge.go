@@ -78,6 +78,11 @@ func NextAction(d *steps.Decision) {
 		var says map[string]core.Verdict
 		action, says = joins(d.In, d.Next, d.Etcd, d.Wanted, d.Eligible)
 		d.Report(says)
+		for _, name := range d.Wanted {
+			if v := RemovedMember(d, name); !v.None() && d.Verdicts[name].None() {
+				d.Verdicts[name] = v
+			}
+		}
 		if activity.Check(d.Next, activity.Queues, activity.Join, nil).Why != "" {
 			action = nil
 		}

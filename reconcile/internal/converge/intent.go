@@ -68,6 +68,8 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 			s.Rollout = newRollout(s, a, PhaseConfirm, intent)
 		}
 		s.Rollout.Phase, s.Rollout.Since = PhaseConfirm, intent.At
+	case core.ActDefragment, core.ActForfeit:
+		recordDefragmentation(s, a)
 	case core.ActRemoveMember, core.ActReset, core.ActReboot:
 		if a.Kind == core.ActReboot && a.Lock == core.LockRollout {
 			s.Rollout.Phase, s.Rollout.Since, s.Rollout.BootID = PhaseReboot, intent.At, a.Boot

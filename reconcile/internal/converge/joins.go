@@ -154,15 +154,17 @@ func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 		}
 		says[join.Machine] = core.Verdictf("JoinStuck", "%s has the data of removed etcd member %s; wiping EPHEMERAL so that it can rejoin", join.Machine, key)
 		if first == nil && mendable(join.Machine) {
-			id, _ := core.MemberKey(key)
-			first = &core.Action{
-				Kind: core.ActReset, Machine: join.Machine, UUID: seen.UUID, Boot: seen.BootID, Member: id, Lock: core.LockJoins,
-				Facts: map[string]string{"data": "present"}, Attempt: join.Acts,
-				Why: fmt.Sprintf("%s still has the data of removed etcd member %s", join.Machine, key),
-			}
+			first = WipeAction(join.Machine, seen, fmt.Sprintf("%s still has the data of removed etcd member %s", join.Machine, key))
+			first.Member, _ = core.MemberKey(key)
+			first.Lock, first.Attempt = core.LockJoins, join.Acts
 		}
 	}
 	return first
+}
+
+// WipeAction returns the call that deletes the data of a former member, so that its machine joins again.
+func WipeAction(name string, seen core.Seen, why string) *core.Action {
+	return &core.Action{Kind: core.ActReset, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Facts: map[string]string{"data": "present"}, Why: why}
 }
 
 // repairStaleName removes a member that has an empty machine's address but another name. It is left

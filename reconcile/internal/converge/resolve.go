@@ -23,6 +23,8 @@ var OwnResolvers = map[core.ActionKind]func(*core.Input, *statefile.State, state
 	core.ActReset:        resolveRepair,
 	core.ActReboot:       resolveOwnReboot,
 
+	core.ActDefragment:     resolveDefragmentation,
+	core.ActForfeit:        resolveDefragmentation,
 	core.ActRestartService: steps.ResolveVIPMove,
 }
 

@@ -135,6 +135,10 @@ func rollout(d *steps.Decision) (*core.Action, map[string]core.Verdict) {
 			says[name] = UnsafeChange(name, seen)
 			continue
 		}
+		if state := states[name]; state != ConfigSame && state != configForeign && heldByAlarm(d, name) {
+			says[name] = waitsForAlarm(d, name)
+			continue
+		}
 		switch states[name] {
 		case configForeign:
 			says[name] = core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s); "+
@@ -143,7 +147,7 @@ func rollout(d *steps.Decision) (*core.Action, map[string]core.Verdict) {
 		case configStaged:
 			staged = append(staged, m)
 		case configChange, configUnstored:
-			if seen.Config.NeedsReboot && upgrade.PrecedesReboot(d, name) {
+			if seen.Config.NeedsReboot && !etcd.ReadOnly() && upgrade.PrecedesReboot(d, name) {
 				says[name] = core.Verdictf("ChangePending", "%s has a config change that needs a reboot; it is staged after its upgrade", name)
 				continue
 			}
@@ -151,6 +155,7 @@ func rollout(d *steps.Decision) (*core.Action, map[string]core.Verdict) {
 			changed = append(changed, m)
 		}
 	}
+	yieldToAlarm(d)
 	if r := next.Rollout; r != nil {
 		m := in.Cluster.Machine(r.Machine)
 		_, compared := states[r.Machine]

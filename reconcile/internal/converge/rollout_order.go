@@ -92,7 +92,7 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 	case next.Bootstrap.Done.IsZero():
 		return "etcd is being bootstrapped"
 	}
-	if ok, why := etcd.Healthy(wanted); !ok {
+	if ok, why := etcd.Intact(wanted); !ok {
 		return "control planes are changed only while etcd is healthy, but " + why + core.DeadMemberHint(in, etcd)
 	}
 	if seen.FoundAt != "" && etcd.Voters() == 2 {

@@ -43,6 +43,8 @@ const (
 	ActDefragment ActionKind = "defragment"
 	// ActForfeit makes the etcd leader transfer its leadership.
 	ActForfeit ActionKind = "forfeit-leadership"
+	// ActDisarm clears all alarms of etcd.
+	ActDisarm ActionKind = "disarm-alarms"
 	// ActDeleteNode deletes the Kubernetes Node of a machine that no longer runs.
 	ActDeleteNode ActionKind = "delete-node"
 	// ActCordon, ActEvict (one round of a drain) and ActUncordon go to the Kubernetes API, which
@@ -120,8 +122,8 @@ type Action struct {
 	Operation string
 
 	// Service is the service to restart, or identifies the one that a bootstrap replaces. Force makes
-	// a shutdown skip the drain, and an eviction include pods without a controller. PowerOff leaves
-	// the machine off after a reset.
+	// a shutdown skip the drain, an eviction include pods without a controller, and ActDisarm clear
+	// a CORRUPT alarm. PowerOff leaves the machine off after a reset.
 	Service         string
 	Force, PowerOff bool
 	// Node and NodeUID identify the Node of a Kubernetes call. Owner owns its cordon, and Drain

@@ -27,6 +27,11 @@ func SetCondition(m *statefile.MachineState, c statefile.Condition) {
 	m.Conditions = append(m.Conditions, c)
 }
 
+// RaiseCondition sets a condition that is true and is its own reason.
+func RaiseCondition(in *Input, m *statefile.MachineState, condition, message string) {
+	SetCondition(m, statefile.Condition{Type: condition, Status: true, Reason: condition, Message: message, Since: in.Timestamp()})
+}
+
 func DropCondition(m *statefile.MachineState, kind string) {
 	for i := range m.Conditions {
 		if m.Conditions[i].Type == kind {

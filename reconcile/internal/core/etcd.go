@@ -24,23 +24,29 @@ type EtcdView struct {
 	// Machine maps member IDs to machine names, where known. Member is the inverse.
 	Machine map[uint64]string
 	Member  map[string]talos.EtcdMember
-	// Joined holds the machines that are started, caught-up and healthy voters. Working also
-	// includes those whose only fault is a NOSPACE alarm, which defragmentation addresses.
-	Joined, Working map[string]bool
+	// Joined holds the machines that are started, caught-up and healthy voters. An alarm does not
+	// stop a member from voting, but one that a CORRUPT alarm names does not count.
+	Joined map[string]bool
+	// Alarms are the active alarms of the cluster.
+	Alarms []talos.EtcdAlarm
 	// Stopped are the machines that respond and show that their etcd is not running.
 	Stopped map[string]bool
 }
 
 // ViewEtcd combines the observations of all control planes.
 func ViewEtcd(in *Input) EtcdView {
-	v := EtcdView{Machine: map[uint64]string{}, Member: map[string]talos.EtcdMember{}, Joined: map[string]bool{},
-		Working: map[string]bool{}, Stopped: map[string]bool{}}
+	v := EtcdView{Machine: map[uint64]string{}, Member: map[string]talos.EtcdMember{}, Joined: map[string]bool{}, Stopped: map[string]bool{}}
 	names := ControlPlaneNames(in)
 	for _, name := range names {
 		seen, ok := in.Observed(name)
 		v.Stopped[name] = etcdStopped(seen)
 		if !ok || seen.Etcd.Members == nil {
 			continue
+		}
+		for _, alarm := range seen.Etcd.Alarms {
+			if !slices.Contains(v.Alarms, alarm) {
+				v.Alarms = append(v.Alarms, alarm)
+			}
 		}
 		switch {
 		case !v.Known:
@@ -64,8 +70,8 @@ func ViewEtcd(in *Input) EtcdView {
 		etcd := seen.Etcd
 		works := ok && etcd.MemberID == member.ID && !member.Learner && !etcd.Learner && member.Name != "" &&
 			etcd.ServiceHealthy == talos.Yes && etcd.RaftApplied+caughtUp >= etcd.RaftIndex
-		v.Joined[name] = works && len(etcd.Errors) == 0
-		v.Working[name] = works && onlyOutOfSpace(etcd)
+		// etcd lists each alarm among its errors.
+		v.Joined[name] = works && len(etcd.Errors) <= len(etcd.Alarms) && !v.blames(member.ID)
 	}
 	return v
 }
@@ -102,13 +108,25 @@ func (v EtcdView) Find(id uint64) (talos.EtcdMember, bool) {
 	return talos.EtcdMember{}, false
 }
 
-// Healthy reports whether the members are exactly wanted and all have joined, and if not, why.
+// Healthy reports whether etcd is intact and accepts writes, and if not, why.
 func (v EtcdView) Healthy(wanted []string) (bool, string) {
+	if ok, why := v.Intact(wanted); !ok || !v.ReadOnly() {
+		return ok, why
+	}
+	return false, v.DescribeAlarms()
+}
+
+// Intact reports whether the members are exactly wanted and all have joined, and if not, why. It
+// accepts a NOSPACE alarm, whose repair interrupts members. With a CORRUPT alarm, a member that
+// restarts may fail its check of the data and stay down.
+func (v EtcdView) Intact(wanted []string) (bool, string) {
 	switch {
 	case v.Split != "":
 		return false, v.Split
 	case !v.Known:
 		return false, "no control plane returned a member list within 10s"
+	case v.Corrupt():
+		return false, v.DescribeAlarms()
 	}
 	for _, m := range v.Members {
 		name, explained := v.Machine[m.ID]
@@ -148,9 +166,14 @@ func (v EtcdView) Quorum() (voters, healthy, need int) {
 	return voters, healthy, voters/2 + 1
 }
 
-// onlyOutOfSpace reports whether a member has no errors other than NOSPACE alarms.
-func onlyOutOfSpace(etcd talos.EtcdObservation) bool {
-	return len(etcd.Errors) <= len(etcd.Alarms) && !slices.ContainsFunc(etcd.Alarms, func(a talos.EtcdAlarm) bool { return a.Kind != "NOSPACE" })
+// Unavailable names a member that has not joined, other than that of the machine except, or returns "".
+func (v EtcdView) Unavailable(except string) string {
+	for _, m := range v.Members {
+		if name := v.Machine[m.ID]; name == "" || name != except && (!v.Joined[name] || v.Member[name].ID != m.ID) {
+			return cmp.Or(name, m.Name, HexID(m.ID))
+		}
+	}
+	return ""
 }
 
 func (v EtcdView) Voters() int {

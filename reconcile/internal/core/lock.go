@@ -12,6 +12,8 @@ const (
 	LockJoins     = "joins"
 	LockRollout   = "rollout"
 	LockUpgrade   = "upgrade"
+	// LockDefragment is held during each call of a scheduled defragmentation.
+	LockDefragment = "defragment"
 )
 
 // The phases of a rollout that affect other work. Package converge describes all of them.
@@ -24,7 +26,7 @@ const (
 
 // OwnLock reports whether the lock belongs to one of the agent's procedures.
 func OwnLock(l *statefile.Lock) bool {
-	return slices.Contains([]string{LockRollout, LockJoins, LockBootstrap, LockUpgrade}, l.Holder) || IsOperationLock(l)
+	return slices.Contains([]string{LockRollout, LockJoins, LockBootstrap, LockUpgrade, LockDefragment}, l.Holder) || IsOperationLock(l)
 }
 
 // ReleaseLock releases the cluster lock if holder has it.

@@ -148,6 +148,26 @@ func Removing(s *statefile.State, name string) *statefile.OperationState {
 	return nil
 }
 
+// Rejoining returns the unfinished operation that lets a machine rejoin etcd, or nil.
+func Rejoining(s *statefile.State, name string) *statefile.OperationState {
+	for _, op := range s.Operations {
+		if op.Target == name && op.Action == schema.ActionEtcdRejoin && !op.Phase.Over() {
+			return op
+		}
+	}
+	return nil
+}
+
+// RepairingEtcd returns a running operation that is the remedy of an etcd alarm, or nil.
+func RepairingEtcd(s *statefile.State) *statefile.OperationState {
+	for _, op := range s.Operations {
+		if op.Phase == statefile.OperationRunning && (op.Action == schema.ActionEtcdDefrag || op.Action == schema.ActionEtcdDisarm || op.Action == schema.ActionEtcdRejoin) {
+			return op
+		}
+	}
+	return nil
+}
+
 // Restoring returns the restore that is running, or paused after writing its marker, or nil.
 func Restoring(s *statefile.State) *statefile.OperationState {
 	for _, op := range s.Operations {

@@ -51,13 +51,14 @@ const longestLease = 120
 // SetOutside adds the Nodes and the declared volumes to the health of the observed machines.
 func (in *Input) SetOutside(o *Outside) {
 	in.outside = o
+	readOnly := o != nil && ViewEtcd(in).ReadOnly()
 	for name := range in.Seen {
 		seen, ok := in.Observed(name)
 		if !ok || seen.Mode != talos.ModeConfigured {
 			continue
 		}
 		if o != nil && seen.Active != nil && seen.Active.Machine() != nil && !seen.Active.K8sNodeConfig().SkipNodeRegistration() {
-			seen.addNode(o, name)
+			seen.addNode(o, name, readOnly)
 		}
 		seen.outside.problems = append(seen.outside.problems, volumeProblems(in, name, seen)...)
 		in.Seen[name] = seen
@@ -67,7 +68,11 @@ func (in *Input) SetOutside(o *Outside) {
 // Outside returns nil if the cluster was not observed from outside, as in a forecast.
 func (in *Input) Outside() *Outside { return in.outside }
 
-func (s *Seen) addNode(o *Outside, name string) {
+func (s *Seen) addNode(o *Outside, name string, readOnly bool) {
+	if readOnly {
+		s.outside.unread = "Kubernetes cannot update Nodes while etcd has an alarm"
+		return
+	}
 	node, found := o.Nodes.Nodes[name]
 	problem := ""
 	switch {
@@ -99,6 +104,9 @@ func Problems(seen Seen) health.Problems {
 		} else {
 			problems = append(problems, outside)
 		}
+	}
+	if len(seen.Etcd.Alarms) > 0 {
+		return withoutKubernetes(seen, problems)
 	}
 	return problems
 }

@@ -40,6 +40,9 @@ func CloneState(s *statefile.State) *statefile.State {
 	if c.Rotation = clonePointer(s.Rotation); c.Rotation != nil {
 		c.Rotation.Proved = slices.Clone(s.Rotation.Proved)
 	}
+	if c.Defragmentation = clonePointer(s.Defragmentation); c.Defragmentation != nil {
+		c.Defragmentation.Sent = slices.Clone(s.Defragmentation.Sent)
+	}
 	c.Cordons = slices.Clone(s.Cordons)
 	c.GateWaits, c.Evictions = cloneGateWaits(s.GateWaits), slices.Clone(s.Evictions)
 	c.Operations = cloneOperations(s.Operations)

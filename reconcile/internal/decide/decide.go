@@ -71,6 +71,9 @@ func decide(d *steps.Decision) {
 		d.Plan.Busy = true
 	}
 	converge.NextAction(d)
+	if d.Etcd.ReadOnly() {
+		return // Kubernetes would refuse the rest.
+	}
 	if len(d.Plan.Actions) == 0 {
 		converge.UncordonLeftovers(d)
 	}
@@ -78,6 +81,7 @@ func decide(d *steps.Decision) {
 		converge.UpdateNodes(d)
 	}
 	steps.SyncEvictions(d)
+	converge.Defragment(d)
 }
 
 // foreignLock blocks all actions while a manual restore or a newer version holds the cluster lock.
@@ -95,6 +99,7 @@ func foreignLock(d *steps.Decision) bool {
 // recordObservations stores the facts that later passes need if a machine is unreachable.
 func recordObservations(d *steps.Decision) {
 	d.Next.AgentOn = agentOn(d)
+	converge.TrackRemovedMembers(d)
 	for name, memory := range d.Next.Machines {
 		memory.FailedVolumes = core.ToleratedVolumes(d.In, name)
 		core.TrackHealth(d.In, name, memory)

@@ -65,6 +65,7 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.R
 			core.ReleaseLock(next, core.LockRollout)
 		}
 		core.ReleaseLock(next, core.LockJoins)
+		core.ReleaseLock(next, core.LockDefragment)
 		if result != steps.ResolveNoEffect || intent.Action != string(core.ActBootstrap) {
 			core.ReleaseLock(next, core.LockBootstrap)
 		}

@@ -57,7 +57,7 @@ func writeStatus(d *steps.Decision) {
 		u.Reason = d.Upgrade.Reason
 	}
 	d.Plan.Held = len(d.Held) > 0
-	setReady(d, &d.Next.Ready, false, clusterStatus(d, ready, total, notReady))
+	setReady(d, &d.Next.Ready, false, withAlarm(d, clusterStatus(d, ready, total, notReady), notReady))
 	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
 	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
 	if !d.Next.Ready.Status && !awaitsRemoval && !reason.Status.Of(d.Next.Ready.Reason).Is(reason.SlowPoll) {
@@ -162,6 +162,9 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	if core.IsControlPlane(m) && !bootstrapped {
 		return core.Verdictf("WaitingForBootstrap", "%s is configured and waiting for etcd to be bootstrapped", name)
+	}
+	if v := memberAlarm(d, name); !v.None() {
+		return v
 	}
 	if core.IsControlPlane(m) && d.Etcd.Known && !d.Etcd.Joined[name] {
 		return notJoined(d, name, seen)

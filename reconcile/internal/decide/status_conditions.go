@@ -33,7 +33,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 			core.DropCondition(memory, condition)
 			return
 		}
-		core.SetCondition(memory, statefile.Condition{Type: condition, Status: true, Reason: condition, Message: strings.Join(messages, "; "), Since: d.In.Timestamp()})
+		core.RaiseCondition(d.In, memory, condition, strings.Join(messages, "; "))
 	}
 	seen, _ := d.In.Observed(m.Metadata.Name)
 	if seen.Mode == talos.ModeMaintenance || memory.Removed {
@@ -73,6 +73,10 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
 	}
 	set(conditionReadyzUnreachable, blocked)
+	near, over := quotaConditions(seen)
+	set(conditionEtcdNearQuota, near)
+	set(core.ConditionEtcdOverQuota, over)
+	set(conditionKubeletCertificate, kubeletCertificateCondition(d.In, m.Metadata.Name, seen))
 	node, endpoint, volumes := outsideConditions(d, m, seen)
 	set(conditionNodeUnchecked, node)
 	set(conditionEndpointUnreachable, endpoint)

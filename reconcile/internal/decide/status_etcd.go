@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 )
@@ -36,6 +37,9 @@ func describeTransition(d *steps.Decision) string {
 
 // notJoined is the status of a control plane that is not a healthy etcd voter.
 func notJoined(d *steps.Decision, name string, seen core.Seen) core.Verdict {
+	if v := converge.RemovedMember(d, name); !v.None() {
+		return v
+	}
 	service := cmp.Or(seen.Etcd.Service, "not listed")
 	if !d.Etcd.IsVoter(name) {
 		return core.Verdictf("Joining", "%s has not joined etcd yet (its etcd service is %s)%s", name, service, core.DeadMemberHint(d.In, d.Etcd))

@@ -123,6 +123,10 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockRequired, Quorum: pausesMember, facts: []string{"leads"}, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.ForfeitLeadership(ctx) },
 	},
+	core.ActDisarm: {
+		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"alarms"}, timeout: callTimeout,
+		send: sendDisarm,
+	},
 	core.ActInstall: { // The member stops only at the reboot, but that must be possible.
 		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: core.InstallTimeout,
 		send: withUpgrader(sendInstall),

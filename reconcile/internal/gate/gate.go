@@ -208,6 +208,10 @@ func readFacts(ctx context.Context, s Session, a *Attempt) (err error) {
 				return err
 			}
 			a.Facts["started"] = core.StartedFact(services, a.Action.Service)
+		case "alarms":
+			if a.Facts["alarms"], err = readAlarms(ctx, s); err != nil {
+				return err
+			}
 		case "leads":
 			etcd, err := s.EtcdStatus(ctx)
 			if err != nil {

@@ -62,7 +62,7 @@ type Attempt struct {
 // values and the remedy.
 func Refuse(a Attempt) error {
 	for _, check := range []func(Attempt) string{
-		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseSecondInstall, refuseQuorum,
+		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseSecondInstall, refuseDisarm, refuseQuorum,
 	} {
 		if why := check(a); why != "" {
 			return fmt.Errorf("%s on %s is %w: %s", a.Action.Kind, a.Action.Machine, ErrRefused, why)
@@ -147,7 +147,7 @@ func neededFacts(a core.Action) []string {
 }
 
 // readableFacts are those that readFacts and ProbeNode can read.
-var readableFacts = []string{"mode", "data", "member", "active", "persistent", "started", "leads", "node"}
+var readableFacts = []string{"mode", "data", "member", "active", "persistent", "started", "leads", "alarms", "node"}
 
 // checkedFacts returns the facts that the gate reads again. The others are informational.
 func checkedFacts(a core.Action) []string {
@@ -234,6 +234,9 @@ func refuseQuorum(a Attempt) string {
 	case removesMember:
 		return core.QuorumWithoutMember(a.Etcd, a.Action.Member)
 	case erasesMember:
+		if a.Action.Operation != "" {
+			return refuseRejoin(a)
+		}
 		if a.Etcd.IsVoter(name) && a.Etcd.Voters() == 1 {
 			return fmt.Sprintf("%s is the only etcd member, so its data would be lost permanently; take a backup and restore it instead", name)
 		}
@@ -248,21 +251,17 @@ func refuseQuorum(a Attempt) string {
 	return ""
 }
 
-// refuseMissing requires all members to be healthy before a signed operation or a rollout reboot
-// acts on one. A member that is being removed is exempt.
+// refuseMissing requires all members to be healthy before a signed operation, a rollout reboot or a
+// scheduled defragmentation acts on one. A member that is being removed is exempt.
 func refuseMissing(a Attempt) string {
-	if a.Action.Operation == "" && a.Action.Lock != core.LockRollout && a.Action.Lock != core.LockUpgrade || !a.Etcd.Holds(a.Action.Machine) {
+	if a.Action.Operation == "" && !slices.Contains([]string{core.LockRollout, core.LockUpgrade, core.LockDefragment}, a.Action.Lock) || !a.Etcd.Holds(a.Action.Machine) {
 		return ""
-	}
-	joined := a.Etcd.Joined
-	if a.Action.Kind == core.ActDefragment {
-		joined = a.Etcd.Working
 	}
 	for _, m := range a.Etcd.Members {
 		if m.ID == a.Action.Member {
 			continue
 		}
-		if name := a.Etcd.Machine[m.ID]; name == "" || !joined[name] || a.Etcd.Member[name].ID != m.ID {
+		if name := a.Etcd.Machine[m.ID]; name == "" || !a.Etcd.Joined[name] || a.Etcd.Member[name].ID != m.ID {
 			return fmt.Sprintf("%s: %s is unavailable; wait for it, or repair it", core.CountMembers(a.Etcd), cmp.Or(name, m.Name, core.HexID(m.ID)))
 		}
 	}

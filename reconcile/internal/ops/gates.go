@@ -24,6 +24,8 @@ func (s Situation) gateRequest() steps.GateRequest {
 		r.Purpose = steps.ForShutdown
 	case schema.ActionRemove:
 		r.Purpose = steps.ForRemoval
+	case schema.ActionEtcdRejoin:
+		r.Purpose = steps.ForWipe
 	}
 	return r
 }
@@ -40,7 +42,7 @@ func (d *description) gates(name string) {
 		return
 	}
 	d.step("it waits for the health gates (%s), and pauses if one times out", names)
-	if healthgate.Evicts(spec, removal) {
+	if healthgate.Evicts(spec, removal || d.spec.Node.Action == schema.ActionEtcdRejoin) {
 		d.step("Longhorn moves its replicas off %s, within %s", name, core.FormatDuration(spec.Storage.Limit()))
 	}
 	if removal && spec.Storage != nil && spec.Storage.RookCeph != nil {

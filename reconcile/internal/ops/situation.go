@@ -92,11 +92,11 @@ func (s Situation) failing(machine string) move {
 	case !back.Done():
 		return move{Step: step, Pause: fmt.Sprintf("%s; it could not be uncordoned, so run 'kubectl uncordon %s'", s.Op.FailureReason, e.Node)}
 	}
-	for _, kind := range []core.ActionKind{core.ActRestartService, core.ActDefragment, core.ActForfeit, core.ActRemoveMember, core.ActDeleteNode} {
+	for _, kind := range []core.ActionKind{core.ActRestartService, core.ActDefragment, core.ActForfeit, core.ActDisarm, core.ActRemoveMember, core.ActDeleteNode} {
 		delete(s.Op.Sent, string(kind)) // A resume may repeat these calls.
 	}
 	s.Op.Answer = ""
-	if e != nil && s.sent(core.ActReboot)+s.sent(core.ActShutdown)+s.sent(core.ActResetMachine) == 0 {
+	if e != nil && s.sent(core.ActReboot)+s.sent(core.ActShutdown)+s.sent(core.ActReset)+s.sent(core.ActResetMachine) == 0 {
 		s.Op.Evacuation = nil // A resume starts a new drain.
 	}
 	return move{Step: step, Pause: s.Op.FailureReason}

@@ -80,11 +80,20 @@ func DetailsOf(in *core.Input) *statefile.Details {
 	leader := in.Seen[etcd.Source].Etcd.Leader
 	for _, m := range etcd.Members {
 		name := etcd.Machine[m.ID]
-		details.Etcd.Members = append(details.Etcd.Members, statefile.EtcdMemberSummary{
+		member := statefile.EtcdMemberSummary{
 			ID: core.HexID(m.ID), Machine: name, Leader: m.ID == leader, Learner: m.Learner,
 			Healthy: etcd.Joined[name] && etcd.Member[name].ID == m.ID,
-		})
+		}
+		if seen, _ := in.Observed(name); seen.Etcd.MemberID == m.ID && seen.Etcd.DBSize > 0 {
+			member.DBSize, member.DBSizeInUse, member.Quota = seen.Etcd.DBSize, seen.Etcd.DBSizeInUse, core.EtcdQuota(seen)
+		}
+		details.Etcd.Members = append(details.Etcd.Members, member)
 	}
+	for _, alarm := range etcd.Alarms {
+		details.Etcd.Alarms = append(details.Etcd.Alarms, alarm.Kind)
+	}
+	slices.Sort(details.Etcd.Alarms)
+	details.Etcd.Alarms = slices.Compact(details.Etcd.Alarms)
 	slices.SortStableFunc(details.Etcd.Members, func(a, b statefile.EtcdMemberSummary) int { return cmp.Compare(a.Machine, b.Machine) })
 	return details
 }

@@ -56,7 +56,7 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 			Message: "the control planes are in different etcd clusters; snapshots are suspended until you choose one, so that good snapshots are not pruned"}
 	case !attempted(state) && in.Timestamp().Sub(state.Bootstrap.Done) < FirstBackupPatience:
 		etcd := core.ViewEtcd(&in)
-		if ok, why := etcd.Healthy(WantedControlPlanes(&in, Hold(&in, etcd))); !ok {
+		if ok, why := etcd.Intact(WantedControlPlanes(&in, Hold(&in, etcd))); !ok {
 			return keeper.Verdict{Reason: "WaitingForEtcd",
 				Message: fmt.Sprintf("the first snapshot is taken once etcd is healthy, or at most %s after the bootstrap: %s", FirstBackupPatience, why)}
 		}

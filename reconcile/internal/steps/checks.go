@@ -150,7 +150,7 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
 	if why := core.QuorumWithout(d.Etcd, name); why != "" {
 		return why, ""
 	}
-	if ok, why := d.Etcd.Healthy(d.Wanted); !ok {
+	if ok, why := d.Etcd.Intact(d.Wanted); !ok {
 		return fmt.Sprintf("%s: %s; wait until etcd is healthy, or repair it", core.CountMembers(d.Etcd), why), ""
 	}
 	return "", core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)

@@ -24,8 +24,13 @@ type Progress struct {
 func (e Progress) Done() bool { return e == Progress{} }
 
 // Drain drains a machine that will come back, unless no other node can take its pods: evicting
-// them would only lengthen their outage. A drain that has started is finished.
+// them would only lengthen their outage. A drain that has started is finished. While etcd has an
+// alarm no drain can succeed, so a control plane goes down without one, except for an upgrade.
 func Drain(in *core.Input, machine, owner string, kept **statefile.Evacuation) Progress {
+	if m := in.Cluster.Machine(machine); m != nil && core.IsControlPlane(m) && owner != core.LockUpgrade && !drain.Over(*kept) && core.ViewEtcd(in).ReadOnly() {
+		*kept = cmp.Or(*kept, &statefile.Evacuation{Owner: owner, Since: in.Timestamp(), Lifted: true})
+		(*kept).Undrained = machine + " was not drained, because Kubernetes accepts no writes while etcd has an alarm"
+	}
 	if e := *kept; (e == nil || e.NodeUID == "") && in.Kubernetes != nil && !podsCanMove(in, machine) {
 		return SkipDrain(in, machine, owner, kept, "no other node could take its pods")
 	}

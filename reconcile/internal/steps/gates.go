@@ -22,6 +22,7 @@ const (
 	ForReboot Purpose = iota // Includes Talos upgrades. It may repair the machine.
 	ForShutdown
 	ForRemoval
+	ForWipe      // EPHEMERAL is wiped, and the machine comes back.
 	ForComponent // A Kubernetes component restarts, and the machine stays up.
 )
 
@@ -59,7 +60,7 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 		return Progress{Stuck: fmt.Sprintf("%s still has Ceph OSDs (%s); remove them with Rook, then resume this operation", machine, strings.Join(osds, ", "))}
 	}
 	var statuses []statefile.GateStatus
-	drains, evicts := r.Purpose != ForComponent && !repair, healthgate.Evicts(spec, r.Purpose == ForRemoval)
+	drains, evicts := r.Purpose != ForComponent && !repair, healthgate.Evicts(spec, r.Purpose == ForRemoval || r.Purpose == ForWipe)
 	for _, gate := range gates {
 		result := d.In.Gates.View.Results[gate.Name]
 		if gate.Name == healthgate.Longhorn && drains && !evicts && !r.SkipDrain && podsCanMove(d.In, machine) {

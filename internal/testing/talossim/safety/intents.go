@@ -32,7 +32,7 @@ func methods() map[string][]string {
 		"first-config": {"ApplyConfiguration"}, "config-try": {"ApplyConfiguration"}, "config-confirm": {"ApplyConfiguration"}, "config-stage": {"ApplyConfiguration"},
 		"bootstrap": {"Bootstrap"}, "remove-member": {"EtcdRemoveMemberByID"}, "reset-ephemeral": {"Reset"}, "reset": {"Reset"}, "reset-machine": {"Reset"}, "reboot": {"Reboot"},
 		"shutdown": {"Shutdown"}, "leave": {"EtcdLeaveCluster"}, "forfeit": {"EtcdForfeitLeadership"}, "forfeit-leadership": {"EtcdForfeitLeadership"},
-		"defragment": {"EtcdDefragment"}, "restart-service": {"ServiceRestart"}, "restart-kubelet": {"ServiceRestart"}, "upload": {"EtcdRecover"},
+		"defragment": {"EtcdDefragment"}, "disarm-alarms": {"EtcdAlarmDisarm"}, "restart-service": {"ServiceRestart"}, "restart-kubelet": {"ServiceRestart"}, "upload": {"EtcdRecover"},
 		"recover": {"Bootstrap"}, "install": {"Install"}, "upgrade": {"Upgrade"}, "legacy-upgrade": {"Upgrade"}, "set-image": {"ApplyConfiguration"},
 		"try-cas": {"ApplyConfiguration"}, "set-cas": {"ApplyConfiguration"}, "wipe-disks": {"BlockDeviceWipe"},
 	}

@@ -1,0 +1,107 @@
+package converge
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/talos"
+)
+
+// TrackRemovedMembers records that a machine's member was removed from an etcd that kept running.
+// That is the evidence that its data is not the only copy: if etcd was replaced instead, the machine
+// may hold all that is left of the old one. It must run before recorded member IDs are cleared.
+func TrackRemovedMembers(d *steps.Decision) {
+	if !d.Etcd.Known || d.Etcd.Split != "" {
+		return
+	}
+	for _, name := range core.ControlPlaneNames(d.In) {
+		memory := d.Next.Machines[name]
+		if memory == nil {
+			continue
+		}
+		id, recorded := core.MemberKey(d.In.Record(name).MemberID)
+		seen, _ := d.In.Observed(name)
+		switch {
+		case !recorded && core.FindCondition(memory, core.ConditionMemberRemoved) == nil:
+		case d.Etcd.Holds(name) || memory.Removed || seen.Etcd.Data == talos.No || seen.Mode == talos.ModeMaintenance || !sameEtcd(d):
+			core.DropCondition(memory, core.ConditionMemberRemoved)
+		case recorded && !d.Etcd.Has(id):
+			core.RaiseCondition(d.In, memory, core.ConditionMemberRemoved, fmt.Sprintf("its etcd member %s was removed", core.HexID(id)))
+		}
+	}
+}
+
+// sameEtcd reports whether a member that the state records is still listed. A bootstrap derives its
+// member ID from the address, so a new etcd can repeat that one; it counts only if its machine has
+// stayed healthy in one boot.
+func sameEtcd(d *steps.Decision) bool {
+	return slices.ContainsFunc(d.Etcd.Members, func(member talos.EtcdMember) bool {
+		name := d.Etcd.Machine[member.ID]
+		record := d.In.Record(name)
+		if record.MemberID != core.HexID(member.ID) {
+			return false
+		}
+		seen, _ := d.In.Observed(name)
+		derived, _ := talos.RestoredMemberID(member.PeerURLs)
+		return member.ID != derived || record.Unhealthy == nil && record.BootID == seen.BootID
+	})
+}
+
+// RefuseRejoin returns why the etcd data of a machine must not be wiped so that it joins again, or
+// "". A member is refused unless it is the only one that a CORRUPT alarm names.
+func RefuseRejoin(d *steps.Decision, name string) string {
+	seen, _ := d.In.Observed(name)
+	unknown, mayHold := d.Etcd.MayHold(name)
+	switch holds, corrupt := d.Etcd.Holds(name), d.Etcd.CorruptMachines(); {
+	case d.Etcd.Split != "":
+		return d.Etcd.Split + "; inspect both, and restore one from a backup"
+	case !d.Etcd.Known:
+		return fmt.Sprintf("no control plane returns a member list, so the data on %s may be the only copy; wait for etcd, or restore it", name)
+	case holds && !slices.Contains(corrupt, name):
+		return fmt.Sprintf("%s is an etcd member (%s), so its data is not wiped", name, core.HexID(d.Etcd.Member[name].ID))
+	case d.Etcd.AllCorrupt() || len(corrupt) > 1 || len(corrupt) == 1 && (!holds || d.Etcd.Voters() < 3):
+		return fmt.Sprintf("%s, so the data on %s may be needed; %s", d.Etcd.DescribeAlarms(), name, core.SeeStatus(d.In))
+	case !holds && mayHold:
+		return fmt.Sprintf("etcd has a member that matches no machine (%s) and may belong to %s; remove or repair it first", unknown, name)
+	case d.Etcd.Unavailable(name) != "":
+		return fmt.Sprintf("%s, and etcd accepts no new member until %s is healthy; repair it first", core.CountMembers(d.Etcd), d.Etcd.Unavailable(name))
+	case seen.Etcd.Data == talos.No:
+		return fmt.Sprintf("%s has no etcd data, so it joins by itself", name)
+	case seen.Etcd.Data != talos.Yes:
+		return fmt.Sprintf("cannot read whether %s has etcd data", name)
+	case !holds && core.FindCondition(d.Next.Machines[name], core.ConditionMemberRemoved) == nil:
+		return fmt.Sprintf("Ichor did not see %s leave the running etcd, so its data may be the only copy of another one; if you do not need it, "+
+			"run 'talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL'", name, core.Host(d.In.Endpoint(name)))
+	}
+	return ""
+}
+
+// RemovedMember returns the status of a control plane that has etcd data but no member, unless
+// Ichor is repairing it already.
+func RemovedMember(d *steps.Decision, name string) core.Verdict {
+	seen, _ := d.In.Observed(name)
+	if !d.Etcd.Known || d.Etcd.Split != "" || d.Etcd.Holds(name) || seen.Etcd.Data != talos.Yes || seen.Etcd.Members != nil {
+		return core.Verdict{}
+	}
+	for _, join := range d.Next.Joins {
+		if join.Machine == name && join.Step != "" {
+			return core.Verdict{}
+		}
+	}
+	message := fmt.Sprintf("%s is not an etcd member, and cannot join with the etcd data that it has", name)
+	if core.FindCondition(d.Next.Machines[name], core.ConditionMemberRemoved) != nil {
+		message = fmt.Sprintf("the etcd member of %s was removed, and it cannot join with its old data", name)
+	}
+	if voters, healthy, need := d.Etcd.Quorum(); healthy == need {
+		message += fmt.Sprintf("; etcd has %d of %d voters and needs %d, so one more failure loses quorum", healthy, voters, need)
+	}
+	remedy := RefuseRejoin(d, name)
+	if op := core.Rejoining(d.Next, name); op != nil {
+		remedy = fmt.Sprintf("operation %s is %s", op.Name, op.Phase)
+	} else if remedy == "" {
+		remedy = "to wipe its EPHEMERAL partition and let it join again, run " + core.EtcdCommand(d.In.Cluster.Name(), "rejoin", name)
+	}
+	return core.Verdict{Reason: "MemberRemoved", Message: message + "; " + remedy}
+}

@@ -1,0 +1,41 @@
+package converge
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+)
+
+// While etcd has an alarm, Kubernetes accepts no writes, so a change cannot be verified and a
+// machine cannot be drained. Only changes that may repair etcd roll out, and the others must not
+// stand in their way.
+
+// heldByAlarm reports whether a machine's change must wait until etcd accepts writes.
+func heldByAlarm(d *steps.Decision, name string) bool {
+	if b := d.Next.Rollback; !d.Etcd.ReadOnly() || b != nil && b.Machine == name {
+		return false
+	}
+	seen, _ := d.In.Observed(name)
+	return !core.ChangesEtcd(seen) && (!slices.Contains(d.Wanted, name) || d.Etcd.Joined[name])
+}
+
+func waitsForAlarm(d *steps.Decision, name string) core.Verdict {
+	return core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s, so only changes to cluster.etcd roll out", name, d.Etcd.DescribeAlarms())
+}
+
+// yieldToAlarm ends the rollout of a held change, which starts again after the alarm. A tried
+// config reverts by itself. A reboot is awaited, and a stop is kept unless it would hold the repair.
+func yieldToAlarm(d *steps.Decision) {
+	r := d.Next.Rollout
+	if r == nil || d.Next.Rollback != nil || !heldByAlarm(d, r.Machine) {
+		return
+	}
+	repairDue := slices.ContainsFunc(d.Wanted, func(name string) bool {
+		seen, _ := d.In.Observed(name)
+		return core.ChangesEtcd(seen)
+	})
+	if r.Stopped == "" && r.Phase != PhaseReboot || r.Stopped != "" && repairDue {
+		endRollout(d.Next)
+	}
+}

@@ -1,0 +1,180 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/talos"
+)
+
+// etcd's alarms. Either makes the whole cluster refuse writes, while its members still vote.
+const (
+	AlarmNoSpace = "NOSPACE"
+	AlarmCorrupt = "CORRUPT"
+)
+
+// Machine conditions that decisions and plans read.
+const (
+	// ConditionEtcdOverQuota marks a member that would raise NOSPACE again at once.
+	ConditionEtcdOverQuota = "EtcdOverQuota"
+	// ConditionMemberRemoved marks a machine whose member was removed from the etcd that still runs.
+	ConditionMemberRemoved = "EtcdMemberRemoved"
+	// ConditionDefragmentFailed marks the member at which a scheduled defragmentation stopped.
+	ConditionDefragmentFailed = "DefragmentFailed"
+)
+
+// The status of a cluster and its members during an alarm.
+const (
+	ReasonEtcdNoSpace = "EtcdNoSpace"
+	ReasonEtcdCorrupt = "EtcdCorrupt"
+)
+
+const defaultQuota = 2 << 30
+
+// AlarmKinds returns the sorted kinds of the alarms, such as "CORRUPT and NOSPACE", or "".
+func AlarmKinds(alarms []talos.EtcdAlarm) string {
+	var kinds []string
+	for _, alarm := range alarms {
+		kinds = append(kinds, alarm.Kind)
+	}
+	slices.Sort(kinds)
+	return strings.Join(slices.Compact(kinds), " and ")
+}
+
+// ReadOnly reports whether an alarm makes etcd, and therefore Kubernetes, refuse writes.
+func (v EtcdView) ReadOnly() bool { return len(v.Alarms) > 0 }
+
+// Corrupt reports whether an alarm other than NOSPACE is active.
+func (v EtcdView) Corrupt() bool { return v.ReadOnly() && AlarmKinds(v.Alarms) != AlarmNoSpace }
+
+// DescribeAlarms returns a message such as "etcd has a NOSPACE alarm".
+func (v EtcdView) DescribeAlarms() string { return "etcd has a " + AlarmKinds(v.Alarms) + " alarm" }
+
+// CorruptMachines returns the machines of the current members that a CORRUPT alarm names.
+func (v EtcdView) CorruptMachines() (names []string) {
+	for _, m := range v.Members {
+		if v.blames(m.ID) {
+			names = append(names, cmp.Or(v.Machine[m.ID], "member "+HexID(m.ID)))
+		}
+	}
+	return names
+}
+
+// AllCorrupt reports a CORRUPT alarm that names no member, because no majority agrees on the data.
+func (v EtcdView) AllCorrupt() bool { return v.blames(0) }
+
+func (v EtcdView) blames(id uint64) bool {
+	return slices.Contains(v.Alarms, talos.EtcdAlarm{Member: id, Kind: AlarmCorrupt})
+}
+
+// EtcdQuota returns the limit on a member's database file in bytes, or 0 if there is none. Talos
+// does not report it, so it comes from the config that the machine runs.
+func EtcdQuota(seen Seen) int64 {
+	if seen.Active == nil || seen.Active.Cluster() == nil {
+		return defaultQuota
+	}
+	var quota int64
+	for _, text := range seen.Active.Cluster().Etcd().ExtraArgs()["quota-backend-bytes"] {
+		quota, _ = strconv.ParseInt(text, 0, 64)
+	}
+	return max(0, cmp.Or(quota, defaultQuota))
+}
+
+// OverQuota reports whether a database of the given size leaves no room for writes. etcd refuses
+// the write that would reach the quota, so a full file is slightly smaller than that.
+func OverQuota(size, quota int64) bool {
+	const largestWrite = 2 << 20
+	return quota > 0 && size > quota-min(largestWrite, quota/10)
+}
+
+// OverQuotaMachines returns the members that are over their quota, with the leader last.
+func OverQuotaMachines(in *Input, v EtcdView) (names []string) {
+	var leader []string
+	for _, name := range ControlPlaneNames(in) {
+		switch seen, _ := in.Observed(name); {
+		case !v.Holds(name) || !OverQuota(seen.Etcd.DBSize, EtcdQuota(seen)):
+		case seen.Leads():
+			leader = append(leader, name)
+		default:
+			names = append(names, name)
+		}
+	}
+	return append(names, leader...)
+}
+
+// ChangesEtcd reports whether Git has other etcd settings than the machine runs with.
+func ChangesEtcd(seen Seen) bool {
+	return seen.Config.NeedsReboot && slices.Contains(strings.Split(seen.Config.Why, ", "), "cluster.etcd")
+}
+
+// EtcdCommand returns a quoted 'ichor etcd' command for a control plane.
+func EtcdCommand(cluster, verb, machine string, flags ...string) string {
+	return "'" + strings.Join(append([]string{"ichor etcd", verb, "--node", machine, "--cluster", cluster}, flags...), " ") + "'"
+}
+
+// SeeStatus replaces AlarmRemedy in messages that are kept after the remedy has changed.
+func SeeStatus(in *Input) string {
+	return "'ichor status " + in.Cluster.Name() + "' shows the next step"
+}
+
+// AlarmRemedy returns the next step against etcd's alarms. It prints a command only when the agent
+// would accept it, and no size that changes from pass to pass.
+func AlarmRemedy(in *Input, v EtcdView) string {
+	cluster, corrupt, over := in.Cluster.Name(), v.CorruptMachines(), OverQuotaMachines(in, v)
+	switch {
+	case len(corrupt) == 1 && !v.AllCorrupt() && v.Voters() >= 3 && in.Cluster.Machine(corrupt[0]) != nil:
+		if other := v.Unavailable(corrupt[0]); other != "" {
+			return fmt.Sprintf("the data of %s differs from the other members; repair %s first", corrupt[0], other)
+		}
+		return fmt.Sprintf("the data of %s differs from the other members; replace it with %s, then disarm the alarm", corrupt[0], EtcdCommand(cluster, "rejoin", corrupt[0]))
+	case len(corrupt) > 0 || v.AllCorrupt():
+		return "no majority of the members is known to have good data; restore a snapshot (docs/recovery.md)"
+	case len(over) > 0:
+		return quotaRemedy(in, v, over)
+	case v.Corrupt():
+		return "the corrupt member is gone, so run " + EtcdCommand(cluster, "disarm", v.Source, "--allow-corrupt")
+	}
+	return "every member is below its quota, so run " + EtcdCommand(cluster, "disarm", v.Source)
+}
+
+func quotaRemedy(in *Input, v EtcdView, over []string) string {
+	var quota, size int64
+	reclaimable, pending := true, true
+	for _, name := range over {
+		seen, _ := in.Observed(name)
+		quota, size = EtcdQuota(seen), max(size, seen.Etcd.DBSize)
+		reclaimable = reclaimable && seen.Etcd.DBSizeInUse <= quota/10*9
+		pending = pending && ChangesEtcd(seen)
+	}
+	fact := fmt.Sprintf("the database has reached its quota of %s on %s", bytesize.Text(quota), strings.Join(slices.Sorted(slices.Values(over)), ", "))
+	switch other := v.Unavailable(""); {
+	case other != "" && in.State.Rollout == nil && in.State.Lock == nil:
+		return fmt.Sprintf("%s; repair %s first, then defragment or %s", fact, other, RaiseQuota(max(quota, size)))
+	case pending || other != "":
+		return fact + "; once the members have restarted with a larger quota, disarm the alarm"
+	case reclaimable && !v.Corrupt():
+		return fmt.Sprintf("%s; defragment each, starting with %s, or %s; then disarm the alarm", fact, EtcdCommand(in.Cluster.Name(), "defrag", over[0]), RaiseQuota(max(quota, size)))
+	}
+	return fmt.Sprintf("%s, and defragmenting would free too little; %s; then disarm the alarm", fact, RaiseQuota(max(quota, size)))
+}
+
+// RaiseQuota describes the patch that about doubles a quota, to a whole number of GiB.
+func RaiseQuota(quota int64) string {
+	const gib = 1 << 30
+	return fmt.Sprintf(`raise the quota by setting cluster.etcd.extraArgs.quota-backend-bytes to "%d" in a patch under spec.patches.controlPlane`,
+		max(1, (2*quota+gib/2)/gib)*gib)
+}
+
+// withoutKubernetes drops the problems that a read-only etcd causes: Nodes are not updated, and the
+// control plane components may not start. The repair of etcd cannot wait for them.
+func withoutKubernetes(seen Seen, problems health.Problems) health.Problems {
+	return slices.DeleteFunc(problems, func(p health.Problem) bool {
+		return p.Component == health.Node || p.Component == "staticPods" || strings.HasPrefix(p.Component, "kube-") ||
+			slices.ContainsFunc(seen.StaticPods, func(pod talos.StaticPod) bool { return pod.Name == p.Component })
+	})
+}

@@ -1,0 +1,66 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+)
+
+const conditionEtcdNearQuota = "EtcdNearQuota"
+
+// alarmReason is the status of a cluster and its members while etcd has an alarm.
+func alarmReason(etcd core.EtcdView) string {
+	if etcd.Corrupt() {
+		return core.ReasonEtcdCorrupt
+	}
+	return core.ReasonEtcdNoSpace
+}
+
+// memberAlarm is the status of a member that is up while etcd has an alarm.
+func memberAlarm(d *steps.Decision, name string) core.Verdict {
+	switch {
+	case slices.Contains(d.Etcd.CorruptMachines(), name):
+		return core.Verdictf(core.ReasonEtcdCorrupt, "the etcd data of %s differs from the other members", name)
+	case d.Etcd.ReadOnly() && d.Etcd.Joined[name]:
+		return core.Verdict{Reason: alarmReason(d.Etcd), Message: fmt.Sprintf("%s votes, but %s", name, d.Etcd.DescribeAlarms())}
+	}
+	return core.Verdict{}
+}
+
+// withAlarm names etcd's alarm in the cluster's status, whatever else that reports. The alarm is
+// the reason unless something has stopped the whole decision.
+func withAlarm(d *steps.Decision, v core.Verdict, notReady []string) core.Verdict {
+	if !d.Etcd.ReadOnly() || d.Etcd.Split != "" {
+		return v
+	}
+	alarm := d.Etcd.DescribeAlarms() + " and refuses writes"
+	if !d.Cluster.None() {
+		return core.Verdict{Reason: v.Reason, Message: v.Message + "; " + alarm}
+	}
+	others := ""
+	if notReady = slices.DeleteFunc(notReady, func(m string) bool { return strings.HasSuffix(m, "("+alarmReason(d.Etcd)+")") }); len(notReady) > 0 {
+		others = "; also not Ready: " + strings.Join(notReady, ", ")
+	}
+	remedy := core.AlarmRemedy(d.In, d.Etcd)
+	if op := core.RepairingEtcd(d.Next); op != nil {
+		remedy = fmt.Sprintf("operation %s is %s", op.Name, op.Phase)
+	}
+	return core.Verdict{Reason: alarmReason(d.Etcd), Message: alarm + "; " + remedy + others + statusSuffix(d)}
+}
+
+// quotaConditions returns the messages of EtcdNearQuota and EtcdOverQuota. They omit the size,
+// because every change of a message is a write of the state.
+func quotaConditions(seen core.Seen) (near, over string) {
+	size, quota := seen.Etcd.DBSize, core.EtcdQuota(seen)
+	switch {
+	case core.OverQuota(size, quota):
+		over = "the etcd database has reached its quota of " + bytesize.Text(quota)
+	case quota > 0 && size > quota/10*8:
+		near = fmt.Sprintf("the etcd database exceeds 80%% of its quota of %s; defragment it (spec.etcd.defragment), or %s", bytesize.Text(quota), core.RaiseQuota(quota))
+	}
+	return near, over
+}

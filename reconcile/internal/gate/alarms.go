@@ -1,0 +1,59 @@
+package gate
+
+import (
+	"context"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/talos"
+)
+
+// AlarmSession is the optional part of a Session that reads and disarms etcd's alarms.
+type AlarmSession interface {
+	AlarmList(ctx context.Context) ([]talos.EtcdAlarm, error)
+	DisarmAlarms(ctx context.Context) error
+}
+
+var errNoAlarms = fmt.Errorf("this Talos client cannot read or disarm etcd's alarms: %w", talos.ErrNotSent)
+
+// readAlarms returns the kinds of the active alarms. Talos disarms all of them, so a CORRUPT alarm
+// that appears after the decision must stop the call.
+func readAlarms(ctx context.Context, s Session) (string, error) {
+	session, ok := s.(AlarmSession)
+	if !ok {
+		return "", errNoAlarms
+	}
+	alarms, err := session.AlarmList(ctx)
+	return core.AlarmKinds(alarms), err
+}
+
+func sendDisarm(ctx context.Context, d delivery) error {
+	session, ok := d.session.(AlarmSession)
+	if !ok {
+		return errNoAlarms
+	}
+	return session.DisarmAlarms(ctx)
+}
+
+// refuseDisarm requires the signer's consent to clear any alarm other than NOSPACE.
+func refuseDisarm(a Attempt) string {
+	switch alarms := a.Facts["alarms"]; {
+	case a.Action.Kind != core.ActDisarm:
+	case a.Action.Operation == "":
+		return "alarms are disarmed only by a signed operation"
+	case alarms != core.AlarmNoSpace && !a.Action.Force:
+		return fmt.Sprintf("etcd has a %s alarm, and the operation does not set allowCorrupt", alarms)
+	}
+	return ""
+}
+
+// refuseRejoin lets a signed operation wipe etcd data only if healthy members hold another copy.
+func refuseRejoin(a Attempt) string {
+	if member, may := a.Etcd.MayHold(a.Action.Machine); may {
+		return fmt.Sprintf("%s may still be an etcd member (%s), so its data is not wiped", a.Action.Machine, member)
+	}
+	if other := a.Etcd.Unavailable(""); other != "" {
+		return fmt.Sprintf("%s: %s is unavailable; wait for it, or repair it", core.CountMembers(a.Etcd), other)
+	}
+	return ""
+}

@@ -1,0 +1,108 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+const stepRejoin = "rejoin"
+
+func refuseRejoin(s Situation) (refuse, wait string) {
+	m, _, refuse := s.etcdTarget()
+	if refuse != "" {
+		return refuse, ""
+	}
+	return converge.RefuseRejoin(s.Decision, m.Metadata.Name), ""
+}
+
+// nextRejoin drains the machine, removes its member if that is corrupt, wipes EPHEMERAL once, and
+// waits for the new member. Talos joins by itself when it finds no data.
+func nextRejoin(s Situation) move {
+	name := s.Spec.Node.MachineRef.Name
+	switch {
+	case s.Op.FailureReason != "":
+		return s.failing(name)
+	case s.sent(core.ActReset) > 0:
+		return s.finishRejoin(name)
+	}
+	step := steps.Disrupt(s.Decision, s.disruption(refuseRejoin), steps.StageCheck)
+	s.report(name, "Operating", fmt.Sprintf("preparing %s to rejoin etcd (operation %s)", name, s.Op.Name))
+	if step.Stage != steps.StageCall {
+		return s.prepare(step)
+	}
+	seen, _ := s.In.Observed(name)
+	if member, listed := s.Etcd.Member[name]; listed {
+		leave, _ := s.leave(removed{name: name, controlPlane: true, listed: true, member: member, answers: true, seen: seen})
+		return leave
+	}
+	s.Op.BootID = seen.BootID
+	return move{Step: stepRejoin, act: converge.WipeAction(name, seen, fmt.Sprintf("wiping the old etcd data of %s for operation %s", name, s.Op.Name))}
+}
+
+func (s Situation) finishRejoin(name string) move {
+	step := steps.Disrupt(s.Decision, s.disruption(refuseRejoin), steps.StageReturn)
+	state := cmp.Or(step.Wait, "it is back")
+	s.report(name, "Operating", fmt.Sprintf("%s is rejoining etcd (operation %s): %s", name, s.Op.Name, state))
+	switch {
+	case step.Stage == steps.StageDone:
+		return move{Step: stepRejoin, Done: s.rejoined(name)}
+	case !step.NeedKubernetes && s.Since() >= s.In.Timing.Return:
+		return s.fail(name, fmt.Sprintf("%s has not rejoined etcd within %s: %s; it is not wiped again; %s completes once it has joined, or cancel it",
+			name, s.In.Timing.Return, state, s.Op.Name))
+	}
+	return move{Step: stepRejoin, act: step.Act, Wait: step.Wait}
+}
+
+// lateRejoin completes a paused operation once its machine has joined.
+func lateRejoin(s Situation) string {
+	if s.sent(core.ActReset) == 0 || steps.Disrupt(s.Decision, s.disruption(refuseRejoin), steps.StageReturn).Stage != steps.StageDone {
+		return ""
+	}
+	return s.rejoined(s.Spec.Node.MachineRef.Name)
+}
+
+func (s Situation) rejoined(name string) string {
+	return fmt.Sprintf("%s joined etcd as member %s; %s%s%s", name, core.HexID(s.Etcd.Member[name].ID), core.CountMembers(s.Etcd),
+		steps.DrainNote(s.Op.Evacuation), s.alarmNote())
+}
+
+// resolveRejoin uses the evidence of the automatic repair, and pauses where that would wait.
+func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
+	result, message := converge.OwnResolvers[core.ActReset](s.In, s.Next, intent, s.Etcd)
+	outcome := steps.Outcome{Result: result, Message: message}
+	if seen, _ := s.In.Observed(intent.Machine); result != steps.ResolveWait && result != steps.ResolveDone && seen.Etcd.Data != talos.No {
+		outcome.Failure = fmt.Sprintf("the wipe of %s is not confirmed: %s; this operation does not wipe it again; "+
+			"it completes if the machine joins, or cancel it and sign a new one", intent.Machine, message)
+	}
+	return outcome
+}
+
+func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
+	name := node.MachineRef.Name
+	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd or is its only corrupt member", name)
+	corrupt := d.state != nil && d.state.Ready.Reason == core.ReasonEtcdCorrupt
+	if corrupt || d.state != nil && d.state.Ready.Reason == core.ReasonEtcdNoSpace {
+		d.gates(name)
+		d.warn("%s is not drained, because Kubernetes accepts no writes; its pods stop regardless of PodDisruptionBudgets", name)
+	} else {
+		d.evacuates(name)
+	}
+	switch {
+	case d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].MemberID == "":
+	case corrupt:
+		d.step("the member is removed from etcd")
+		d.warn("%s will copy the data of the leader; take a snapshot first", name)
+	default:
+		d.block("%s is an etcd member (%s), so its data is not wiped", name, d.state.Machines[name].MemberID)
+	}
+	d.step("EPHEMERAL on %s is wiped once, and the machine reboots with its config", name)
+	d.step("it has 20 minutes to join etcd as a new member; Ichor then removes any cordon that it set")
+	d.warn("everything on EPHEMERAL of %s is lost: its etcd data, images, logs and local volumes under /var", name)
+}
