@@ -170,6 +170,7 @@ func (a *app) commands() []*cobra.Command {
 		a.secretsCommand(),
 		a.stateCommand(),
 		a.statusCommand(),
+		a.supportCommand(),
 		a.talosconfigCommand(),
 		a.uiCommand(),
 		a.validateCommand(),

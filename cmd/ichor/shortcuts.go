@@ -19,9 +19,9 @@ func (a *app) nodeAction(name, action string) *cobra.Command {
 func (a *app) nodeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "node",
-		Short:   "Reboot, shut down, upgrade, remove or reset a node",
-		Long:    "Each command shows a plan, asks for confirmation, and signs and pushes an operation for the agent.",
-		Example: "  ichor node reboot w-1 --follow\n  ichor node remove w-1 --dry-run",
+		Short:   "Inspect, reboot, shut down, upgrade, remove or reset a node",
+		Long:    "describe, logs and pcap only read from the machine. The other commands show a plan, ask for\nconfirmation, and sign and push an operation for the agent.",
+		Example: "  ichor node describe w-1\n  ichor node reboot w-1 --follow\n  ichor node remove w-1 --dry-run",
 	}
 	for _, action := range []string{schema.ActionReboot, schema.ActionShutdown, schema.ActionRemove, schema.ActionUpgrade} {
 		child := a.nodeAction(action, action)
@@ -29,6 +29,7 @@ func (a *app) nodeCommand() *cobra.Command {
 		cmd.AddCommand(child)
 	}
 	cmd.AddCommand(a.nodeResetCommand(), a.restartServiceCommand())
+	cmd.AddCommand(a.nodeLogsCommand(), a.nodeDescribeCommand(), a.nodePcapCommand())
 	return cmd
 }
 

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+)
+
+type supportFlags struct {
+	statusFlags
+	out                  string
+	recipients, machines []string
+	plain                bool
+	tail                 int
+}
+
+// The bounds of what a support bundle reads from the state.
+const (
+	supportEvents       = 1000
+	supportStateTimeout = time.Minute
+)
+
+func (a *app) supportCommand() *cobra.Command {
+	f := &supportFlags{}
+	cmd := &cobra.Command{
+		Use:   "support CLUSTER",
+		Short: "Collect logs, status and redacted configs into an archive",
+		Long: `Writes a ZIP archive with each machine's description, logs, status resources and redacted config.
+With --state, it adds the cluster's status and recent audit events. Whatever cannot be read is listed
+in errors.txt. It needs no agent or Kubernetes API.
+
+The cluster's secrets are hidden. The archive still has names and addresses, so it is encrypted with
+age, by default to the cluster's recipients.txt.`,
+		Example: "  ichor support prod\n  ichor support prod --machine cp-1 --plain --out ~/support.zip",
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.support(cmd.Context(), f, args[0]) },
+	}
+	f.state.add(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.StringVar(&f.out, "out", "", "file to create (default: CLUSTER-support-TIME.zip.age)")
+	flags.StringArrayVar(&f.recipients, "recipient", nil, "age or SSH public key to encrypt to, instead of the cluster's (may be repeated)")
+	flags.BoolVar(&f.plain, "plain", false, "do not encrypt the archive")
+	flags.StringSliceVar(&f.machines, "machine", nil, "include only this machine (may be repeated)")
+	flags.IntVar(&f.tail, "tail", 5000, "number of recent lines of each log, or -1 for all")
+	return cmd
+}
+
+func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
+	if f.plain && len(f.recipients) > 0 {
+		return usageError(errors.New("--plain cannot be used with --recipient"), "omit one of them")
+	}
+	if f.out == "" {
+		if f.out = name + "-support-" + a.clock.Now().UTC().Format("20060102-150405") + ".zip"; !f.plain {
+			f.out += ".age"
+		}
+	}
+	if err := cmp.Or(checkTail(f.tail), mustNotExist(f.out)); err != nil {
+		return err
+	}
+	fleet, _ := loadTree(f.fleet)
+	cluster, err := diagnose.Open(fleet, name, f.state.identities)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	machines, err := f.selectMachines(fleet, name)
+	if err != nil {
+		return err
+	}
+	recipients, err := f.encryptTo(cluster)
+	if err != nil {
+		return err
+	}
+	var reached int
+	var problems []string
+	err = saveEncrypted(f.out, recipients, func(w io.Writer) (err error) {
+		fmt.Fprintf(a.err, "Reading %s.\n", plural.Count(len(machines), "machine"))
+		bundle := cluster.NewSupport(w, a.clock.Now())
+		bundle.AddJSON("version.json", readVersion())
+		a.addStateToBundle(ctx, f, cluster, bundle, name)
+		reached = bundle.AddMachines(ctx, machines, f.tail)
+		problems, err = bundle.Close()
+		return cmp.Or(ctx.Err(), err)
+	})
+	if err != nil {
+		return cannot(fmt.Errorf("writing %s: %w", f.out, err), "")
+	}
+	a.reportBundle(f, problems, reached, len(machines))
+	return nil
+}
+
+func (a *app) reportBundle(f *supportFlags, problems []string, reached, machines int) {
+	const most = 10
+	for _, problem := range problems[:min(most, len(problems))] {
+		fmt.Fprintf(a.err, "warning: %s\n", problem)
+	}
+	if len(problems) > most {
+		fmt.Fprintf(a.err, "warning: errors.txt in the archive has %d more\n", len(problems)-most)
+	}
+	fmt.Fprintf(a.out, "Wrote %s; %d of %s responded.\n", a.clean(f.out), reached, plural.Count(machines, "machine"))
+	if !f.plain && len(f.recipients) == 0 {
+		fmt.Fprintf(a.out, "To open it, run: %s\n", a.clean("age -d -i "+quoted(f.state.identities[0])+" -o support.zip "+quoted(f.out)))
+	}
+}
+
+func (f *supportFlags) selectMachines(fleet *schema.Fleet, cluster string) (machines []*schema.TalosMachine, err error) {
+	if len(f.machines) == 0 {
+		return fleet.MachinesOf(cluster), nil
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(f.machines))) {
+		m, err := access.FindMachine(fleet, cluster, name)
+		if err != nil {
+			return nil, err
+		}
+		machines = append(machines, m)
+	}
+	return machines, nil
+}
+
+func (f *supportFlags) encryptTo(cluster *diagnose.Cluster) (recipients []sealed.Recipient, err error) {
+	switch {
+	case f.plain:
+	case len(f.recipients) > 0:
+		recipients, err = sealed.ParseRecipients("--recipient", []byte(strings.Join(f.recipients, "\n")))
+	default:
+		recipients, err = cluster.Recipients(os.DirFS(f.fleet))
+	}
+	if err != nil {
+		return nil, cannot(err, "set --recipient to a public key, or pass --plain")
+	}
+	return recipients, nil
+}
+
+// saveEncrypted creates a file, which is encrypted if there are recipients.
+func saveEncrypted(name string, recipients []sealed.Recipient, write func(io.Writer) error) error {
+	return wholefile.SaveStream(name, 0o600, false, func(w io.Writer) error {
+		if len(recipients) == 0 {
+			return write(w)
+		}
+		var to []age.Recipient
+		for _, r := range recipients {
+			to = append(to, r.Recipient)
+		}
+		encrypted, err := age.Encrypt(w, to...)
+		if err != nil {
+			return err
+		}
+		return errors.Join(write(encrypted), encrypted.Close())
+	})
+}
+
+// addStateToBundle is best effort: the state may be what is broken.
+func (a *app) addStateToBundle(ctx context.Context, f *supportFlags, cluster *diagnose.Cluster, bundle *diagnose.Support, name string) {
+	if f.state.url == "" {
+		bundle.Note("status.json and audit.json", errors.New("--state is not set"))
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, supportStateTimeout)
+	defer cancel()
+	store, err := f.state.open(ctx, cluster.Scrubber, false)
+	if bundle.Note("status.json and audit.json", err); err != nil {
+		return
+	}
+	defer store.Close()
+	status, err := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: a.clock.Now}.Read(ctx, []string{name})
+	if bundle.Note("status.json", err); err == nil {
+		bundle.AddJSON("status.json", status)
+	}
+	audit, err := (&auditFlags{statusFlags: f.statusFlags, events: true}).verify(ctx, store, name)
+	if bundle.Note("audit.json", err); err == nil {
+		audit.Log = audit.Log[max(0, len(audit.Log)-supportEvents):]
+		bundle.AddJSON("audit.json", audit)
+	}
+}
