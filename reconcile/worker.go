@@ -75,6 +75,8 @@ type worker struct {
 	logKeys map[string]string
 	// deferred are machines that could not be given their first config.
 	deferred map[string]deferral
+	// failures are those of the machines that are being changed.
+	failures map[string]knownFailure
 
 	// kube holds the cluster's Kubernetes client and the progress of the current drain.
 	kube struct {

@@ -24,7 +24,7 @@ func LogOf(o talos.Observation, p Problem) Log {
 		if !exited && (pod.Waiting != "" || pod.Started.IsZero()) {
 			return Log{Name: Kubelet} // It has not created the container.
 		}
-		return Log{Name: pod.Name, StaticPod: true, Exited: exited && pod.Current}
+		return Log{Name: pod.Name, StaticPod: true, Exited: exited && pod.Current && !pod.Outdated}
 	}
 	service, listed := talos.ServiceNamed(o.Services, p.Component)
 	switch {

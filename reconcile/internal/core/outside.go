@@ -36,6 +36,7 @@ type outsideView struct {
 	// renewed is at least the age of its lease, if leased is set.
 	leased  bool
 	renewed time.Duration
+	failure Failure
 }
 
 // The checks that a change must not break. The names are stored.
@@ -105,6 +106,7 @@ func Problems(seen Seen) health.Problems {
 			problems = append(problems, outside)
 		}
 	}
+	problems = seen.outside.failure.explain(problems)
 	if len(seen.Etcd.Alarms) > 0 {
 		return withoutKubernetes(seen, problems)
 	}

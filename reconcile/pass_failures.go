@@ -1,0 +1,127 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/exitcause"
+	"ichor.maesh.dev/talos"
+)
+
+const (
+	// failureLines are logged. More are searched for a cause, which usage text may follow.
+	failureLines, searchedLines = 20, 50
+	failureLineLength           = 1000
+	failureLogLimit             = 4 << 20
+	failureLogTimeout           = 5 * time.Second
+
+	componentFailed = "component failed"
+)
+
+// logReader is the optional part of [Nodes] that reads the end of a log.
+type logReader interface {
+	lastLines(ctx context.Context, target talos.Target, log health.Log, count int) ([]string, error)
+}
+
+// knownFailure is a failure whose log has been read.
+type knownFailure struct {
+	core.Failure
+	// instance is the boot and the config that it occurred with.
+	instance string
+	cause    string
+}
+
+// explainFailures reads the log of what fails on the machines that are being changed. It must
+// precede the decision: a rollback replaces a static pod, and the kubelet deletes its log.
+func (w *worker) explainFailures(ctx context.Context, in *core.Input) {
+	reader, ok := w.nodes.(logReader)
+	if !ok {
+		return
+	}
+	before := w.failures
+	w.failures = map[string]knownFailure{}
+	for _, name := range core.Changing(in) {
+		seen, _ := in.Observed(name)
+		known := before[name]
+		if seen.BootID != "" && seen.ActiveDigest != "" {
+			if instance := seen.BootID + seen.ActiveDigest; known.instance != instance {
+				known = knownFailure{instance: instance}
+			}
+			known = w.readFailure(ctx, reader, in, name, known)
+			in.SetFailure(name, known.Failure)
+		}
+		w.failures[name] = known
+	}
+}
+
+// readFailure logs the last lines of a machine's first failing component, unless it already has.
+// It reads the log again at each exit, because the first may have had another cause.
+func (w *worker) readFailure(ctx context.Context, reader logReader, in *core.Input, name string, known knownFailure) knownFailure {
+	seen, _ := in.Observed(name)
+	problems := core.Problems(seen)
+	m := in.Cluster.Machine(name)
+	if m == nil || len(problems) == 0 {
+		return known
+	}
+	problem := problems[0]
+	log, repeated := health.LogOf(seen.Observation, problem), problem.Key() == known.Problem
+	// A component that has not exited may only be slow, so it gets half of a try.
+	stuck := core.FailingFor(in, in.State, name, core.TryTimeout(in.Timing, core.IsControlPlane(m))/2)
+	if !log.Exited && (!stuck || repeated || known.cause != "") {
+		return known
+	}
+	ctx, cancel := context.WithTimeout(ctx, failureLogTimeout)
+	defer cancel()
+	lines, err := reader.lastLines(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, log, searchedLines)
+	if err != nil {
+		w.logOnce("failure log", name+known.instance+problem.Key(), func() {
+			w.log.Warn("cannot read the log of a failing component", "machine", name, "log", log.Name, "why", err)
+		})
+		return known
+	}
+	cause := ""
+	if log.Exited {
+		cause = exitcause.Of(lines)
+	}
+	if repeated && (cause == "" || cause == known.cause) {
+		return known
+	}
+	w.log.Warn(componentFailed, "machine", name, "problem", problem.Message, "log", log.Name, "cause", cmp.Or(cause, "not recognized"))
+	for _, line := range lines[max(0, len(lines)-failureLines):] {
+		w.log.Warn("component log", "machine", name, "log", log.Name, "line", printable.Truncate(line, failureLineLength))
+	}
+	known.Problem, known.cause = problem.Key(), cause
+	known.Detail = cmp.Or(cause, "search the agent's log for \""+componentFailed+"\" to see its last lines")
+	return known
+}
+
+func (n talosNodes) lastLines(ctx context.Context, target talos.Target, log health.Log, count int) (lines []string, err error) {
+	session, err := n.client.Dial(ctx, target, talos.RoleReader)
+	if err != nil {
+		return nil, err
+	}
+	defer session.Close()
+	request := talos.LogRequest{Service: log.Name, Tail: count, Limit: failureLogLimit}
+	if log.StaticPod {
+		containers, err := session.Containers(ctx)
+		if err != nil {
+			return nil, err
+		}
+		containers = talos.StaticPodContainers(containers, log.Name)
+		at := slices.IndexFunc(containers, func(c talos.Container) bool { return c.Exited == log.Exited })
+		if at < 0 {
+			return nil, errors.New("its container is gone")
+		}
+		request.Container = containers[at].ID
+	}
+	err = session.Log(ctx, request, func(line string) {
+		lines = append(lines[max(0, len(lines)+1-count):], line)
+	})
+	return lines, err
+}
