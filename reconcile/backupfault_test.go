@@ -49,7 +49,7 @@ func TestEveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			says    []string
 		}{
 			{"a stream that ends early and looks whole", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.EndEarly}), "Failed",
-				[]string{"member: ", "cp-1: the stream is truncated", "talosctl etcd status"}},
+				[]string{"member: ", "cp-1: the stream is truncated", "ichor node describe cp-"}},
 			{"a connection that is cut", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.CutBefore}), "Failed", []string{"member: ", "its stream was interrupted"}},
 			{"an etcd that says why not", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.Fail, Code: codes.Unavailable, Text: "etcdserver: no leader"}), "Failed",
 				[]string{"member: ", "no leader"}},

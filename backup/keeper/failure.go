@@ -21,9 +21,11 @@ func (p *problem) Error() string { return p.err.Error() }
 func (p *problem) Unwrap() error { return p.err }
 
 // ofMember, ofStore and ofSpool say which part failed, why, and what to do.
-func ofMember(err error) *problem {
-	return &problem{"Failed", fmt.Errorf("member: %w; check these control planes (talosctl etcd status); the backup "+
-		"will be retried", err)}
+func ofMember(err error, nodes []backup.Node) *problem {
+	if len(nodes) > 0 {
+		err = fmt.Errorf("%w; check the control planes, starting with 'ichor node describe %s'", err, nodes[0].Name())
+	}
+	return &problem{"Failed", fmt.Errorf("member: %w; the backup will be retried", err)}
 }
 
 func ofSpool(err error) *problem { return &problem{"Failed", err} }

@@ -222,7 +222,7 @@ func TestHealth_VolumeOfFirstConfigMustBecomeReady(t *testing.T) {
 		})
 		s.push("a worker")
 		s.await("its record", func(state *statefile.State) bool { return state.Machines["w-1"] != nil })
-		s.awaitStatus("w-1", `^NotReady: .*volume u-data is not ready .*get volumestatus u-data`)
+		s.awaitStatus("w-1", `^NotReady: .*volume u-data is not ready .*ichor node describe w-1`)
 		s.locked(func() { s.machine("w-1").DataDiskDead = false })
 		s.awaitReady()
 	}, asReference)

@@ -64,15 +64,15 @@ func resolveBootstrap(in *core.Input, next *statefile.State, intent statefile.In
 func BootstrapFailure(in *core.Input, intent statefile.Intent) string {
 	seen, _ := in.Observed(intent.Machine)
 	etcd, talosctl := seen.Etcd, "talosctl -n "+core.Host(in.Endpoint(intent.Machine))
-	age := in.IntentAge(intent)
+	age, logs := in.IntentAge(intent), core.LogsCommand(in, intent.Machine, "etcd")
 	switch {
 	case intent.Action != string(core.ActBootstrap) || age < in.Timing.BootstrapQuiet:
 	case etcd.Data == talos.Yes && (etcd.Stopped() || etcd.CrashLooping() || etcd.Service == "Running" && age >= in.Timing.Return):
-		return fmt.Sprintf("it has etcd data, but etcd does not respond, and its service is %s; see '%s logs etcd', and run '%[2]s reboot'; "+
+		return fmt.Sprintf("it has etcd data, but etcd does not respond, and its service is %s; see %s, and run '%s reboot'; "+
 			"if etcd still does not respond and the cluster was never used, erase the data with "+
-			"'%[2]s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL', after which Ichor bootstraps again", describeService(etcd), talosctl)
+			"'%[3]s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL', after which Ichor bootstraps again", describeService(etcd), logs, talosctl)
 	case etcd.Data == talos.No && etcd.CrashLooping():
-		return fmt.Sprintf("etcd exits at each start; see '%s logs etcd', and correct its settings in Git", talosctl)
+		return fmt.Sprintf("etcd exits at each start; see %s, and correct its settings in Git", logs)
 	}
 	return ""
 }

@@ -2,7 +2,6 @@ package core
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/health"
@@ -122,19 +121,16 @@ func OtherAPIServerDown(in *Input, s *statefile.State, controlPlanes []string, n
 // InspectHint names the command that shows why a machine is not healthy.
 func InspectHint(in *Input, name string) string {
 	seen, _ := in.Observed(name)
-	talosctl := "talosctl -n " + in.Cluster.Machine(name).Spec.Host()
-	command := talosctl + " dmesg"
 	if problems := Problems(seen); len(problems) > 0 {
-		switch first := problems[0]; {
-		case first.Component == health.Etcd || first.Component == health.Kubelet:
-			command = talosctl + " logs " + first.Component
-		case strings.HasPrefix(first.Component, volumePrefix):
-			command = talosctl + " get volumestatus " + strings.TrimPrefix(first.Component, volumePrefix) + " -o yaml"
-		case first.Revision != "":
-			command = talosctl + " containers -k"
-		case first.Component == health.Node:
-			command = "kubectl describe node " + in.Hostname(name)
+		// The kernel log is only a fallback, and a Node's conditions say more than its kubelet's log.
+		if log := health.LogOf(seen.Observation, problems[0]); log.Name != talos.KernelLog && problems[0].Component != health.Node {
+			return "if this persists, run " + LogsCommand(in, name, log.Name)
 		}
 	}
-	return fmt.Sprintf("if this persists, run '%s'", command)
+	return fmt.Sprintf("if this persists, run 'ichor node describe %s --cluster %s'", name, in.Cluster.Object.Metadata.Name)
+}
+
+// LogsCommand returns the quoted command that prints a machine's log.
+func LogsCommand(in *Input, name, log string) string {
+	return fmt.Sprintf("'ichor node logs %s %s --cluster %s'", name, log, in.Cluster.Object.Metadata.Name)
 }

@@ -27,7 +27,7 @@ func sendSyncManifests(ctx context.Context, d delivery) error {
 			return fmt.Errorf("%s has not rendered its manifests yet", target.Name)
 		}
 		if n > 0 && !reflect.DeepEqual(agreed.Selected, selected.Selected) {
-			return fmt.Errorf("%s and %s have different manifests; compare them with 'talosctl get manifests -o yaml'", d.Action.Reads[0].Name, target.Name)
+			return fmt.Errorf("%s and %s have different manifests; 'ichor plan --live' shows how their configs differ from Git", d.Action.Reads[0].Name, target.Name)
 		}
 		agreed = selected
 	}

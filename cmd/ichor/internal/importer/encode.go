@@ -33,7 +33,7 @@ func (b *builder) encode() (err error) {
 			return err
 		}
 		if m.UUID == "" {
-			text = append(text, "  # Add uuid before approving; 'talosctl get systeminformation' shows it.\n"...)
+			text = append(text, "  # Add uuid before approving; 'ichor node describe "+m.object.Metadata.Name+"' shows it.\n"...)
 		}
 		if !m.Running {
 			text = append(text, "  approved: false\n"...)
