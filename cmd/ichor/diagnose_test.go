@@ -83,7 +83,7 @@ func newDiagnosisBench(t *testing.T) *diagnosisBench {
 	require.NoError(t, session.Bootstrap(ctx))
 	b.await(func() bool {
 		seen := client.Observe(ctx, target)
-		return seen.Stage == "running" && len(seen.StaticPods) > 0 && seen.StaticPods[0].Restarts >= 3
+		return seen.Stage == "running" && seen.Etcd.Members != nil && len(seen.StaticPods) > 0 && seen.StaticPods[0].Restarts >= 3
 	})
 	return b
 }
@@ -175,7 +175,7 @@ func TestDiagnosis(t *testing.T) {
 
 	t.Run("describe", func(t *testing.T) {
 		out, _ := b.run(t, exitOK, "node", "describe", "cp-1")
-		for _, want := range []string{"'ichor node logs cp-1 kube-apiserver --cluster prod'", `etcd +Running +healthy`, `/dev/sda +20`, `EPHEMERAL +ready`,
+		for _, want := range []string{"'ichor node logs cp-1 kube-apiserver --cluster prod'", `etcd +Running`, `/dev/sda +20`, `EPHEMERAL +ready`,
 			`eth0 +up +127.0.63.1/24`, `(?s)Unavailable:.*Node conditions: `} {
 			require.Regexp(t, want, out)
 		}

@@ -142,7 +142,7 @@ func (a *api) Logs(in *machine.LogsRequest, srv grpc.ServerStreamingServer[commo
 	case a.m.legacyMaintenance():
 		return errNotInMaintenance
 	case in.GetNamespace() != constants.SystemContainerdNamespace && id != "kubelet":
-		if id, first, err = a.containerLog(srv.Context(), in); err != nil {
+		if id, first, err = a.m.containerLog(id); err != nil {
 			return err
 		}
 	case !slices.Contains(a.m.logs.registered(), id):
@@ -158,24 +158,27 @@ func (a *api) Logs(in *machine.LogsRequest, srv grpc.ServerStreamingServer[commo
 	})
 }
 
-// containerLog returns a container's name and its own output. The log of a replaced pod is gone.
-func (a *api) containerLog(ctx context.Context, in *machine.LogsRequest) (name string, lines []string, err error) {
-	reply, err := a.Containers(ctx, &machine.ContainersRequest{Namespace: in.GetNamespace(), Driver: in.GetDriver()})
-	if err != nil {
-		return "", nil, err
-	}
-	for _, c := range reply.GetMessages()[0].GetContainers() {
-		run := a.m.pods.pod(c.GetName())
-		if run == nil || c.GetId() != in.GetId() && c.GetPodId()+":"+c.GetName() != in.GetId() {
+// containerLog returns a container's name and its own output. The log of an exited container
+// outlasts its listing, so that a restart between two calls is harmless. That of a replaced pod is gone.
+func (m *Machine) containerLog(id string) (name string, lines []string, err error) {
+	for _, name := range staticPodNames() {
+		run := m.pods.pod(name)
+		rest, named := strings.CutPrefix(id, "kube-system/"+name+"-"+m.hostname()+":"+name)
+		restart, uid, _ := strings.Cut(strings.TrimPrefix(rest, ":"), "-")
+		if run == nil || !named || !strings.HasPrefix(run.uid, uid) {
 			continue
 		}
+		c := run.container(m.pace.Clock.Now())
+		if !c.created {
+			break
+		}
 		lines = []string{criRecord(run.admitted, "F", "Starting "+run.spec.image+"\n")}
-		if run.spec.crashes && c.GetStatus() == "CONTAINER_EXITED" {
+		if run.spec.crashes && (!c.running || restart != fmt.Sprint(c.restarts)) {
 			lines = append(lines, criRecord(run.admitted, "F", "Error: "+run.spec.cause+"\n"))
 		}
-		return c.GetName(), lines, nil
+		return name, lines, nil
 	}
-	return "", nil, fmt.Errorf("container %q not found", in.GetId())
+	return "", nil, fmt.Errorf("container %q not found", id)
 }
 
 func (a *api) LogsContainers(context.Context, *emptypb.Empty) (*machine.LogsContainersResponse, error) {
