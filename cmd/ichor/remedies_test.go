@@ -2,7 +2,12 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -53,4 +58,43 @@ func TestRemedies_NameRealCommands(t *testing.T) {
 	for _, wrong := range []string{"run 'ichor repair'", "run 'ichor node'", "run 'ichor node reboot'", "run 'ichor check --fix'", "start it with --fix"} {
 		require.Error(t, checkRemedy(wrong), wrong)
 	}
+}
+
+// textOf returns the text of a concatenation, with "1" for whatever is not a literal.
+func textOf(node ast.Node) string {
+	switch node := node.(type) {
+	case *ast.BinaryExpr:
+		return textOf(node.X) + textOf(node.Y)
+	case *ast.BasicLit:
+		text, _ := strconv.Unquote(node.Value)
+		return text
+	}
+	return "1"
+}
+
+func TestRemedies_InMessagesNameRealCommands(t *testing.T) {
+	verb, quoted := regexp.MustCompile(`%(\[\d+\])?[.\d]*[a-z]`), regexp.MustCompile(`'ichor [^']+'`)
+	files, err := filepath.Glob("../../reconcile/internal/*/*.go")
+	require.NoError(t, err)
+	commands := 0
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		require.NoError(t, err)
+		ast.Inspect(file, func(node ast.Node) bool {
+			if node == nil {
+				return false
+			}
+			for _, command := range quoted.FindAllString(reason.Complete(verb.ReplaceAllString(textOf(node), "1"), "prod", "w-1"), -1) {
+				commands++
+				if err := checkRemedy(command); err != nil || regexp.MustCompile(` [A-Z]{4,}`).MatchString(command) {
+					t.Errorf("%s: %s does not work as printed: %v", name, command, err)
+				}
+			}
+			return true
+		})
+	}
+	require.Greater(t, commands, 50)
 }

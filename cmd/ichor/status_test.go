@@ -37,7 +37,7 @@ func TestStatus_Text(t *testing.T) {
 	code, out, _ = b.run("status", "--state", "file://"+b.state, "--max-age", "3h")
 	require.Equal(t, exitOK, code, out)
 	require.Contains(t, out, "\n\n  MACHINE")
-	require.Contains(t, out, "\n  Waiting (w-1, w-10): w-1 goes first\n  UpgradePending (w-1, w-10): <machine> runs v1.13.5\n\n  BACKUP")
+	require.Contains(t, out, "\n  Waiting (w-1, w-10): w-1 goes first\n  UpgradePending (w-1, w-10): w-1 runs v1.13.5 (likewise for the others)\n\n  BACKUP")
 }
 
 func TestStateCredentials_AreReloaded(t *testing.T) {

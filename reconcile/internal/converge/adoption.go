@@ -87,7 +87,7 @@ func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
 	if first, uuid, aside := strings.Cut(name, steps.AsideMark); aside {
 		return core.Verdictf("Unmanaged", "machine %s, formerly named %s (%s), lost its name to another machine but was not removed from the cluster; "+
-			"to remove it, add its YAML back under a new name and run 'ichor run-op node remove', or remove it manually", uuid, first, memory.Address)
+			"to remove it, add its YAML back under a new name and sign its removal, or remove it manually", uuid, first, memory.Address)
 	}
 	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git but was not removed from the cluster; "+
 		"to remove it, run 'ichor run-op node remove %s', with --gone if it is permanently down", name, memory.Address, name)

@@ -14,8 +14,10 @@ type MessageGroup struct {
 	// Label is a reason or the type of a condition.
 	Label    string
 	Machines []string
-	// Message has "<machine>" in place of each machine's own name if there are several.
+	// Message is that of the first machine, with a note if the others' differ in their own names.
 	Message string
+	// shared is the message that the machines have in common.
+	shared string
 }
 
 // String returns the group as one line.
@@ -70,8 +72,12 @@ func (g *grouper) add(label, machine, message string) {
 	// The same text can name one of the machines, such as the one that the others wait for.
 	texts := []string{message, generic}
 	for _, text := range texts {
-		if n, found := g.index[[2]string{label, text}]; found && (len(g.groups[n].Machines) == 1 || g.groups[n].Message == text) {
-			g.groups[n].Machines, g.groups[n].Message = append(g.groups[n].Machines, machine), text
+		if n, found := g.index[[2]string{label, text}]; found && (len(g.groups[n].Machines) == 1 || g.groups[n].shared == text) {
+			group := &g.groups[n]
+			if len(group.Machines) == 1 && text != group.Message {
+				group.Message += " (likewise for the others)"
+			}
+			group.Machines, group.shared = append(group.Machines, machine), text
 			return
 		}
 	}
@@ -81,5 +87,5 @@ func (g *grouper) add(label, machine, message string) {
 	for _, text := range texts {
 		g.index[[2]string{label, text}] = len(g.groups)
 	}
-	g.groups = append(g.groups, MessageGroup{label, []string{machine}, message})
+	g.groups = append(g.groups, MessageGroup{Label: label, Machines: []string{machine}, Message: message})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -236,7 +237,24 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		}
 		return a.Name < b.Name
 	})
+	status.completeCommands()
 	return status
+}
+
+// completeCommands makes the commands in the messages work as printed.
+func (c *ClusterStatus) completeCommands() {
+	c.Message = reason.Complete(c.Message, c.Name, "")
+	for n := range c.Machines {
+		m := &c.Machines[n]
+		m.Message = reason.Complete(m.Message, c.Name, m.Name)
+		for k := range m.Conditions {
+			m.Conditions[k].Message = reason.Complete(m.Conditions[k].Message, c.Name, m.Name)
+		}
+	}
+	for n := range c.Operations {
+		op := &c.Operations[n]
+		op.Message, op.FailureReason = reason.Complete(op.Message, c.Name, ""), reason.Complete(op.FailureReason, c.Name, "")
+	}
 }
 
 func backupStatus(name string, b *statefile.BackupState) BackupStatus {
