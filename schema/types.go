@@ -224,6 +224,8 @@ type DrainSpec struct {
 	Timeout Duration `json:"timeout,omitempty"`
 	// Force also evicts pods that no controller would recreate.
 	Force bool `json:"force,omitempty"`
+	// SkipLoneWorker lets a worker reboot without a drain if no other machine in Git can take its pods. By default, it waits for a signed operation with skipDrain.
+	SkipLoneWorker bool `json:"skipLoneWorker,omitempty"`
 }
 
 // EtcdSpec configures the upkeep of etcd.

@@ -231,7 +231,7 @@ func judged(old, proposed plainFleet) []string {
 			case m.controlPlane && proposed.left(k.cluster, true) == 0:
 				say("last-control-plane")
 			}
-			if !m.controlPlane && !c.schedulable && proposed.left(k.cluster, false) == 0 {
+			if !m.controlPlane && !o.gone && !c.schedulable && proposed.left(k.cluster, false) == 0 {
 				say("last-worker")
 			}
 		}

@@ -88,12 +88,12 @@ spec:
       "%s cannot be deleted: %s would have no approved worker, and its control planes are unschedulable; approve another worker first, or set spec.controlPlane.schedulable: true in %s"
       .format([self.metadata.name, cluster.metadata.name, file(cluster)])
 
-  # This entry checks remove operations.
+  # This entry checks remove operations. A worker that is gone runs no workloads.
   - name: last-worker
     scope: operation
     field: spec.node.machineRef.name
     when: >-
-      self.spec.kind == 'node' && self.spec.node.action == 'remove' && !cluster.spec.controlPlane.schedulable
+      self.spec.kind == 'node' && self.spec.node.action == 'remove' && !self.spec.node.gone && !cluster.spec.controlPlane.schedulable
       && oldSelf.?spec != optional.of(self.spec)
       && staying(approved(oldMachines, 'worker'), oldOperations).exists(m, removing([self], m))
     expr: staying(approved(machines, 'worker'), operations).size() > 0
@@ -803,10 +803,10 @@ spec:
     field: spec.node.machineRef.name
     when: >-
       !oldSelf.hasValue() && self.spec.kind == 'node' && self.spec.node.action in ['reboot', 'shutdown'] && !self.spec.node.skipDrain
-      && !cluster.spec.controlPlane.schedulable && fleet.targets(self).exists(m, m.spec.role == 'worker' && m.spec.approved)
+      && !cluster.spec.rollout.drain.skipLoneWorker && !cluster.spec.controlPlane.schedulable && fleet.targets(self).exists(m, m.spec.role == 'worker' && m.spec.approved)
     expr: staying(approved(machines, 'worker'), operations).size() > 1
     message: >-
-      "%s cannot %s %s: %s has no other approved worker for its pods, and its control planes are unschedulable; approve another worker first, or set spec.controlPlane.schedulable: true in %s"
+      "%s cannot %s %s: %s has no other approved worker for its pods, and its control planes are unschedulable; sign it with --skip-drain, approve another worker first, or set spec.controlPlane.schedulable: true in %s"
       .format([self.metadata.name, self.spec.node.action == 'reboot' ? 'reboot' : 'shut down', self.spec.node.machineRef.name,
         cluster.metadata.name, file(cluster)])
 

@@ -45,13 +45,13 @@ func TestLastWorker(t *testing.T) {
 			`cluster prod schedulable=false
 			 remove prod/w-1`,
 			[]string{"last-worker prod/remove-w-1"}},
-		{"a worker that is gone for good is still the last one",
+		{"the last worker may be removed if it is gone",
 			`cluster prod schedulable=false
 			 machine prod/w-1 worker approved`,
 			`cluster prod schedulable=false
 			 machine prod/w-1 worker approved
 			 remove prod/w-1 gone`,
-			[]string{"last-worker prod/remove-w-1"}},
+			nil},
 		{"two that go together are both refused",
 			`cluster prod schedulable=false
 			 machine prod/w-1 worker approved

@@ -90,7 +90,7 @@ func NextAction(d *steps.Decision) {
 	var upgrading upgrade.Result
 	if action == nil && !activity.Held(d.Next, activity.Upgrade) {
 		upgrading = upgrade.Next(d)
-		if action = upgrading.Action; upgrading.None() {
+		if action = upgrading.Action; upgrading.None() || upgrading.Stalled {
 			upgrade.SnapshotForEtcdImage(d)
 			d.Manifests = upgrade.SyncManifests(d)
 		}

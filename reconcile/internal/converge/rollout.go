@@ -63,7 +63,8 @@ const (
 
 // CompareConfigs classifies a machine's configs. One that is both active and persistent is ordinary
 // drift, whoever applied it. A staged or tried config is foreign unless Ichor recognizes its
-// digest.
+// digest. Nothing is foreign while Ichor's own config is staged: the active one may be what an
+// expired try left behind, and the next boot replaces it.
 func CompareConfigs(s *statefile.State, name string, view core.ConfigView) configState {
 	memory := s.Machines[name]
 	ours := map[string]bool{view.Wanted: true, memory.ConfigDigest: true, memory.PersistentDigest: true}
@@ -79,7 +80,7 @@ func CompareConfigs(s *statefile.State, name string, view core.ConfigView) confi
 		}
 	}
 	switch {
-	case view.Active != stored && (!ours[view.Active] || !ours[stored]):
+	case view.Active != stored && stored != memory.StagedDigest && (!ours[view.Active] || !ours[stored]):
 		return configForeign
 	case view.Active == view.Wanted && view.Active == stored:
 		return ConfigSame
@@ -142,7 +143,7 @@ func rollout(d *steps.Decision) (*core.Action, map[string]core.Verdict) {
 		switch states[name] {
 		case configForeign:
 			says[name] = core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s); "+
-				"apply or revert it so that Ichor can continue",
+				"apply or revert it, or boot the stored config with 'ichor node reboot %[1]s' so that Ichor can replace it",
 				name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent))
 		case configStaged:
 			staged = append(staged, m)
@@ -253,6 +254,14 @@ func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 }
 
 const noResponse = "the Talos API did not respond"
+
+// Interrupt stops a rollout that waits for the machine. It continues if the machine recovers.
+func Interrupt(next *statefile.State, name, why string) {
+	if r := next.Rollout; r != nil && r.Machine == name && r.Stopped == "" {
+		r.Stopped = why + "; " + stoppedRemedy
+		core.ReleaseLock(next, core.LockRollout)
+	}
+}
 
 // stoppedRemedy is the advice for a rollout stopped at an unavailable machine.
 const stoppedRemedy = "the rollout is stopped until you repair the machine, correct the commit, or pause the machine"

@@ -264,7 +264,7 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, state configState, compared
 			name, f.In.Timing.Return, missing, stoppedRemedy), f.verdicts)
 		return nil, false
 	}
-	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: missing}
+	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: missing + steps.WaitNote(f.In, name, r.Since)}
 	return nil, false
 }
 

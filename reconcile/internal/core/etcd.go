@@ -31,6 +31,8 @@ type EtcdView struct {
 	Alarms []talos.EtcdAlarm
 	// Stopped are the machines that respond and show that their etcd is not running.
 	Stopped map[string]bool
+	// Lost is set if so many members report that they are down that the rest cannot be a quorum.
+	Lost bool
 }
 
 // ViewEtcd combines the observations of all control planes.
@@ -55,6 +57,7 @@ func ViewEtcd(in *Input) EtcdView {
 			v.note(name, seen.Etcd.Members)
 		}
 	}
+	v.Lost = !v.Known && quorumLost(in, names)
 	sort.Slice(v.Members, func(i, j int) bool { return v.Members[i].ID < v.Members[j].ID })
 	for _, member := range v.Members {
 		if name := machineOf(in, names, member); name != "" {

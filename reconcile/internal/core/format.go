@@ -52,4 +52,4 @@ func StartedFact(services []talos.Service, id string) string {
 	return fmt.Sprintf("%s %s", service.State, service.Started.UTC().Format(time.RFC3339Nano))
 }
 
-const FinishReplacement = "remove the old control plane with 'ichor run-op node remove NAME', or raise spec.controlPlane.count"
+const FinishReplacement = "sign the removal of the old control plane, or raise spec.controlPlane.count"

@@ -46,6 +46,7 @@ func decide(d *steps.Decision) {
 	if d.Next.Intent != nil && !settleIntent(d) {
 		return
 	}
+	yieldToRepair(d)
 	if !converge.SettleOrigin(d) {
 		return
 	}

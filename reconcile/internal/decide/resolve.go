@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
@@ -19,6 +20,15 @@ func settleIntent(d *steps.Decision) bool {
 	result, say := Resolve(d.In, d.Next, d.Etcd)
 	if result == steps.ResolveWait {
 		d.Plan.Busy = true
+		if repair := ops.PendingRepair(d); repair != nil && ops.EndsIntent(d, repair) {
+			// Like a call that timed out, it counts as sent.
+			d.Plan.Resolved = &core.ResolvedIntent{Intent: intent,
+				Outcome: fmt.Sprintf("%s on %s: the machine is unreachable, and operation %s ended the wait", intent.Action, intent.Machine, repair.Name)}
+			d.Next.Intent = nil
+			core.ReleaseLock(d.Next, core.LockJoins)
+			interrupt(d, repair)
+			return true
+		}
 		if upgrade.Owns(intent) && d.Next.Upgrade != nil {
 			upgrade.ReportIntent(d, intent)
 			return false
@@ -35,6 +45,23 @@ func settleIntent(d *steps.Decision) bool {
 	d.Plan.Resolved = &core.ResolvedIntent{Intent: intent, Outcome: say}
 	d.Plan.Busy = true
 	return true
+}
+
+// yieldToRepair ends the work that waits for a machine whose repair has been signed.
+func yieldToRepair(d *steps.Decision) {
+	if repair := ops.PendingRepair(d); repair != nil {
+		interrupt(d, repair)
+	}
+}
+
+func interrupt(d *steps.Decision, repair *statefile.OperationState) {
+	why := fmt.Sprintf("operation %s ended the wait for %s", repair.Name, repair.Target)
+	ops.Supersede(d, repair)
+	upgrade.Interrupt(d, repair.Target, why)
+	// A tried config reverts, and a rollback ends, sooner than a reboot would.
+	if _, responds := d.In.Observed(repair.Target); !responds || d.Next.Rollback == nil && activity.Check(d.Next, activity.Queues, activity.FirstConfig, nil).Why == "" {
+		converge.Interrupt(d.Next, repair.Target, why)
+	}
 }
 
 // Resolve determines the outcome of the pending intent and applies it to next. The message

@@ -37,6 +37,7 @@ func writeStatus(d *steps.Decision) {
 			v = converge.RollingBack(b, v)
 		}
 		memory := d.Next.Machines[name]
+		v.Message += repairHint(d, name, v.Reason)
 		setReady(d, &memory.Ready, v.Reason == "Ready", v)
 		if v.Reason == "NotApproved" || v.Reason == "Removed" {
 			continue
@@ -64,6 +65,24 @@ func writeStatus(d *steps.Decision) {
 		d.Plan.Busy = true
 	}
 	d.Plan.Next = d.Next
+}
+
+// repairHint returns a message suffix with the operation that may repair a broken machine.
+func repairHint(d *steps.Decision, name, reason string) string {
+	switch reason {
+	case "Unreachable":
+		if d.Next.Machines[name].Managed {
+			return "; " + core.RemoveGoneHint(name)
+		}
+	case "NotReady", "NodeNotReady", "EtcdUnhealthy":
+		if !core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) {
+			break
+		}
+		if refuse, wait := d.CheckSignedReboot(d.In.Cluster.Machine(name), false); refuse == "" && wait == "" {
+			return fmt.Sprintf("; to reboot it, run 'ichor node reboot %s'", name)
+		}
+	}
+	return ""
 }
 
 func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.Verdict {
@@ -100,7 +119,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 		return v
 	}
 	if list := ops.PausedOperations(d.Next); len(list) > 0 {
-		return core.Verdict{Reason: "OperationPaused", Message: strings.Join(list, "; ") + "; run 'ichor run-op resume NAME' or 'ichor run-op cancel NAME'"}
+		return core.Verdict{Reason: "OperationPaused", Message: strings.Join(list, "; ")}
 	}
 	if why := ops.ClockSkew(d); why != "" {
 		return core.Verdict{Reason: "ClockSkew", Message: why}

@@ -219,7 +219,7 @@ func refuseQuorum(a Attempt) string {
 		return "" // No quorum depends on it.
 	}
 	if !a.Etcd.Known {
-		if a.State.Bootstrap == nil {
+		if a.State.Bootstrap == nil || a.Etcd.Lost && repairs(a) {
 			return ""
 		}
 		return "cannot check etcd's quorum, because no control plane returns a member list; wait for etcd, or restore it"
@@ -251,9 +251,18 @@ func refuseQuorum(a Attempt) string {
 	return ""
 }
 
+// repairs reports whether an operation stops a machine that is failing already.
+func repairs(a Attempt) bool {
+	return a.Action.Operation != "" && CallSpecs[a.Action.Kind].Quorum == stopsMember && core.RecordedDown(a.State, a.Action.Machine)
+}
+
 // refuseMissing requires all members to be healthy before a signed operation, a rollout reboot or a
-// scheduled defragmentation acts on one. A member that is being removed is exempt.
+// scheduled defragmentation acts on one. A member that is being removed is exempt. Repairs, and the
+// removal of a member that is down, need only the quorum.
 func refuseMissing(a Attempt) string {
+	if repairs(a) || a.Action.Kind == core.ActRemoveMember && !a.Etcd.Joined[a.Action.Machine] {
+		return ""
+	}
 	if a.Action.Operation == "" && !slices.Contains([]string{core.LockRollout, core.LockUpgrade, core.LockDefragment}, a.Action.Lock) || !a.Etcd.Holds(a.Action.Machine) {
 		return ""
 	}

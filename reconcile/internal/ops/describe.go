@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -60,6 +61,9 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 	if d.state == nil {
 		d.warn("the state was not read, so running and paused operations are unknown")
 	}
+	for n, blocker := range d.plan.Blockers {
+		d.plan.Blockers[n] = reason.Complete(blocker, cluster.Name(), "")
+	}
 	return d.plan
 }
 
@@ -101,6 +105,9 @@ func (d *description) others() {
 		return
 	}
 	work := activity.Work(KindName(d.spec))
+	if d.supersedes() {
+		return
+	}
 	for _, effect := range []activity.Effect{activity.Holds, activity.Stops, activity.Queues} {
 		switch c := activity.Check(d.state, effect, work, nil); {
 		case c.Why == "":
@@ -192,7 +199,11 @@ func (d *description) evacuates(name string) {
 		d.step("%s is not drained, because no other machine in Git can take its pods", name)
 	default:
 		d.drains(name)
-		d.warn("the drain is skipped if no other node can take the pods by then")
+		if d.failing(name) {
+			d.warn("the drain is skipped if the kubelet on %s is not running or its Node is not Ready", name)
+		} else {
+			d.warn("the drain is skipped if no other node can take the pods by then")
+		}
 		return
 	}
 	d.warn("the pods on %s stop with it, regardless of PodDisruptionBudgets", name)
@@ -257,7 +268,8 @@ func (d *description) away(name, what, until string) {
 			name, len(members),
 			len(members)-1, len(members), quorum)
 	default:
-		d.warn("while %s is %s, etcd has %d of %d members, and quorum is %d", name, what, len(members)-1, len(members), quorum)
+		up := slices.DeleteFunc(slices.Clone(members), func(other string) bool { return other == name || d.unreachable(other) })
+		d.warn("while %s is %s, etcd has %d of %d members, and quorum is %d", name, what, len(up), len(members), quorum)
 	}
 	if count := d.cluster.Object.Spec.ControlPlane.Count; len(members) > count && len(members) > 1 {
 		d.warn("it waits until a control plane is removed, because etcd has %d members and count is %d", len(members), count)

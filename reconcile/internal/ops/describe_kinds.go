@@ -19,24 +19,7 @@ func onNode(describe func(*description, *schema.TalosMachine, schema.NodeOperati
 		m := d.target(node.MachineRef)
 		describe(d, m, node)
 		d.endpoint(node)
-		d.unwell(node, m != nil && core.IsControlPlane(m))
-	}
-}
-
-// unwell warns if the target, or another control plane that matters, was last seen not Ready. It
-// does not block, because the machine may recover before the operation starts.
-func (d *description) unwell(node schema.NodeOperation, controlPlane bool) {
-	name := node.MachineRef.Name
-	if why := d.lastSeen(name); why != "" && !node.Gone && node.Action != schema.ActionShutdown {
-		d.warn("%s was last reported as not Ready (%s); the operation pauses if it cannot run when it starts", name, why)
-	}
-	if !controlPlane || node.Action == schema.ActionRestartService {
-		return
-	}
-	for _, other := range d.controlPlanes() {
-		if why := d.lastSeen(other); why != "" && other != name {
-			d.warn("%s was last reported as not Ready (%s); the operation pauses if an etcd member is unavailable when it starts", other, why)
-		}
+		d.rehearse(m)
 	}
 }
 

@@ -21,12 +21,15 @@ func (s Situation) disruption(check func(Situation) (refuse, wait string)) steps
 		Machine: node.MachineRef.Name, Owner: cordonOwner(s.Op), Record: &s.Op.Evacuation, Boot: s.Op.BootID,
 		Check: func() (string, string) { return check(s) }, Drain: steps.Drain, Gates: s.gateRequest(),
 	}
-	switch {
+	switch m := s.In.Cluster.Machine(x.Machine); {
 	case node.SkipDrain:
 		x.Drain = steps.WithoutDrain("the operation sets skipDrain")
 	case node.Action == schema.ActionRemove:
 		// A PodDisruptionBudget may guard the last replica on the disk that is wiped.
 		x.Drain = steps.DrainNode
+	case m != nil && core.NeedsRepair(s.In, s.Next, x.Machine):
+		seen, _ := s.In.Observed(x.Machine)
+		x.Drain = steps.DrainIfPossible(m, seen)
 	}
 	return x
 }

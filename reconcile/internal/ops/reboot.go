@@ -10,13 +10,13 @@ import (
 
 const StepRebooted = "reboot"
 
-// refuseReboot requires a Ready machine that the cluster can do without.
+// refuseReboot requires a machine that the cluster can do without.
 func refuseReboot(s Situation) (refuse, wait string) {
 	m, refuse := s.target(s.Spec.Node.MachineRef)
 	if refuse != "" {
 		return refuse, ""
 	}
-	return s.CheckReboot(m, s.Spec.Node.SkipDrain)
+	return s.CheckSignedReboot(m, s.Spec.Node.SkipDrain)
 }
 
 // nextReboot drains the machine, reboots it once and waits for it.
@@ -47,10 +47,16 @@ func (s Situation) finishReboot(name string) move {
 	late := !step.NeedKubernetes && s.Since() >= s.In.Timing.Return
 	state := "it is back"
 	if step.Stage == steps.StageReturn {
-		if state = step.Wait; late {
+		seen, _ := s.In.Observed(name)
+		switch state = step.Wait; {
+		case late:
 			return s.fail(name, fmt.Sprintf("%s did not come back within %s of its reboot: %s; this operation does not reboot it again; "+
 				"check its console; %s completes once it is back, or cancel it", name, s.In.Timing.Return, state, s.Op.Name))
+		case seen.BootID != s.Op.BootID && core.NeedsRepair(s.In, s.Next, name) && seen.Config.Wanted != "" && seen.Config.Wanted != seen.Config.Active:
+			// The lock would keep out the config that may repair it.
+			return s.fail(name, fmt.Sprintf("%s; the config in Git is applied next, and %s completes once the machine is Ready", state, s.Op.Name))
 		}
+		state += steps.WaitNote(s.In, name, s.Op.StepSince)
 	}
 	s.report(name, "Rebooting", fmt.Sprintf("rebooting %s (operation %s): %s", name, s.Op.Name, state))
 	switch {
@@ -78,13 +84,18 @@ func (s Situation) rebooted(name string) string {
 
 func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
 	name, controlPlane := node.MachineRef.Name, m != nil && core.IsControlPlane(m)
+	switch {
+	case d.failing(name):
+		d.step("it starts when %s has failed for 2 minutes, or is Ready again", name)
+	case controlPlane:
+		d.step("it starts when %s is Ready and all etcd members are healthy", name)
+	case d.spec.Node.SkipDrain || !steps.PodsCanMoveAsDeclared(d.cluster, d.state, name):
+		d.step("it starts when %s is Ready", name)
+	default:
+		d.step("it starts when %s is Ready and another node can take its pods", name)
+	}
 	if controlPlane {
 		d.away(name, "down", "until it is back")
-		d.step("it starts when %s is Ready and all etcd members are healthy", name)
-	} else if d.spec.Node.SkipDrain {
-		d.step("it starts when %s is Ready", name)
-	} else {
-		d.step("it starts when %s is Ready and another node can take its pods", name)
 	}
 	d.evacuates(name)
 	d.step("%s is rebooted once", name)

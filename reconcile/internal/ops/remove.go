@@ -79,6 +79,9 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	if r.controlPlane {
 		return s.mayLoseControlPlane(r)
 	}
+	if node.Gone {
+		return "", "" // It runs no pods, even if it is the last worker.
+	}
 	return s.lastWorker(r.name), ""
 }
 
@@ -146,6 +149,10 @@ func beforeBootstrap(s *statefile.State) bool {
 
 // mayLoseMember returns why etcd cannot spare the machine's member, or "".
 func (s Situation) mayLoseMember(r removed) string {
+	// Removing a member that is down needs only the quorum, or two dead ones would block each other.
+	if r.listed && !s.Etcd.Joined[r.name] && (s.Spec.Node.Gone || core.NeedsRepair(s.In, s.Next, r.name)) {
+		return core.QuorumWithoutMember(s.Etcd, r.member.ID)
+	}
 	for _, member := range s.Etcd.Members {
 		on := s.Etcd.Machine[member.ID]
 		if !member.Learner && on != r.name && (on == "" || !s.Etcd.Joined[on]) {

@@ -75,13 +75,7 @@ func start(d *steps.Decision, op *statefile.OperationState) {
 		op.Message = why
 		return
 	}
-	spec, refusal := verify(d, op, operationTime(d))
-	if refusal == nil {
-		refusal = operation.CheckTimes(spec, op.Override, operationTime(d))
-	}
-	if refusal == nil {
-		refusal = CheckTarget(d, op, spec)
-	}
+	spec, refusal := verifyToStart(d, op)
 	if refusal == nil && IsControl(spec.Kind) {
 		refusal = checkControl(d, spec)
 	}
@@ -102,6 +96,18 @@ func start(d *steps.Decision, op *statefile.OperationState) {
 	markAuthorized(d, op)
 	begin(d, op)
 	advance(d, op)
+}
+
+// verifyToStart checks the signature, times and target of a pending operation.
+func verifyToStart(d *steps.Decision, op *statefile.OperationState) (schema.OperationSpec, *operation.Refusal) {
+	spec, refusal := verify(d, op, operationTime(d))
+	if refusal == nil {
+		refusal = operation.CheckTimes(spec, op.Override, operationTime(d))
+	}
+	if refusal == nil {
+		refusal = CheckTarget(d, op, spec)
+	}
+	return spec, refusal
 }
 
 // cannotVerify returns why signatures and times cannot be checked now, or "".
@@ -387,7 +393,7 @@ func PausedOperations(s *statefile.State) []string {
 	var list []string
 	for _, op := range s.Operations {
 		if op.Phase == statefile.OperationPaused {
-			list = append(list, fmt.Sprintf("operation %s is paused (%s)", op.Name, op.FailureReason))
+			list = append(list, fmt.Sprintf("operation %s is paused (%s); run 'ichor operation resume %[1]s' or 'ichor operation cancel %[1]s'", op.Name, op.FailureReason))
 		}
 	}
 	return list

@@ -25,6 +25,8 @@ func refuseShutdown(s Situation) (refuse, wait string) {
 	switch {
 	case refuse != "":
 		return refuse, ""
+	case core.IsControlPlane(m) && s.Etcd.Known && core.NeedsRepair(s.In, s.Next, name):
+		return s.CheckFailing(m)
 	case core.IsControlPlane(m):
 		return s.CheckControlPlane(name)
 	case seen.BootID == "":

@@ -92,6 +92,42 @@ func (d *Decision) CheckRepair(m *schema.TalosMachine) (refuse, wait string) {
 	return "", ""
 }
 
+// CheckFailing checks a signed reboot, shutdown or upgrade of a machine that needs repair. The
+// health of the cluster is no condition, because this machine may be the reason that it is
+// unhealthy. Only etcd's quorum and the last API server are protected.
+func (d *Decision) CheckFailing(m *schema.TalosMachine) (refuse, wait string) {
+	name := m.Metadata.Name
+	switch {
+	case !core.IsControlPlane(m) || d.Etcd.Stopped[name] || d.Etcd.Lost:
+		return "", ""
+	case !d.Etcd.Known || d.Etcd.Split != "":
+		return d.CheckControlPlane(name)
+	}
+	if why := core.QuorumWithout(d.Etcd, name); why != "" {
+		return why + "; repair the other members first", ""
+	}
+	return "", core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
+}
+
+// CheckSignedReboot is CheckReboot for an operation, which may also reboot a failing machine.
+func (d *Decision) CheckSignedReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
+	name := m.Metadata.Name
+	seen, refuse := d.CheckManaged(m)
+	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
+	switch {
+	case refuse == "" && seen.BootID != "" && d.repairedByReboot(name):
+		return d.CheckFailing(m)
+	case refuse != "" || seen.BootID == "" || core.RunsReady(seen) || !bootstrapped || seen.Stage != "running" && seen.Stage != "booting":
+		return d.CheckReboot(m, skipDrain)
+	case !core.NeedsRepair(d.In, d.Next, name):
+		return "", fmt.Sprintf("%s is not Ready and may still be starting; it is rebooted once it is Ready or has failed for %s",
+			name, core.FormatDuration(d.In.Timing.Patience))
+	case !core.IsControlPlane(m) && acceptsPods(d.In, name):
+		return d.CheckCapacity(name, schema.ActionReboot, skipDrain), ""
+	}
+	return d.CheckFailing(m)
+}
+
 // CheckReboot checks the guards shared by signed and rollout reboots.
 func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
 	name := m.Metadata.Name
@@ -145,7 +181,7 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
 	}
 	if count := d.In.Cluster.Object.Spec.ControlPlane.Count; len(d.Etcd.Members) > count {
 		return "", fmt.Sprintf("etcd has %d members and count is %d, so control planes cannot be interrupted; "+
-			"raise the count, or remove one with 'ichor run-op node remove MACHINE'", len(d.Etcd.Members), count)
+			"%s", len(d.Etcd.Members), count, core.FinishReplacement)
 	}
 	if why := core.QuorumWithout(d.Etcd, name); why != "" {
 		return why, ""
@@ -163,8 +199,14 @@ func (d *Decision) CheckCapacity(name, action string, skipDrain bool) string {
 	}) {
 		return ""
 	}
-	return fmt.Sprintf("no other Ready machine can take the pods of %s; start or uncordon another machine first; %s", name,
-		SkipDrainHint(action, name))
+	remedy := "start or uncordon another machine first"
+	if !PodsCanMoveAsDeclared(d.In.Cluster, d.Next, name) {
+		if d.In.Cluster.Object.Spec.Rollout.Drain.SkipLoneWorker {
+			return ""
+		}
+		remedy = "add a worker, or set spec.rollout.drain.skipLoneWorker"
+	}
+	return fmt.Sprintf("no other Ready machine can take the pods of %s; %s; %s", name, remedy, SkipDrainHint(action, name))
 }
 
 func SkipDrainHint(action, machine string) string {

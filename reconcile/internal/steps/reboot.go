@@ -3,6 +3,7 @@ package steps
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -88,7 +89,17 @@ func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 				"check its console; this operation completes once it is back, or cancel it and sign a new one",
 				intent.Machine, in.Timing.Return, DescribeBoot(in, intent), ResponseNote(intent))}
 	}
-	return Waiting(fmt.Sprintf("waiting for the reboot of %s, requested at %s: %s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent)))
+	return Waiting(fmt.Sprintf("waiting for the reboot of %s, requested at %s: %s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent)) +
+		WaitNote(in, intent.Machine, intent.At))
+}
+
+// WaitNote returns a message suffix for the wait for a machine's return, once it has been
+// unreachable for longer than most reboots take.
+func WaitNote(in *core.Input, name string, since time.Time) string {
+	if _, responds := in.Observed(name); responds || in.Now.Sub(since) < in.Timing.Patience {
+		return ""
+	}
+	return fmt.Sprintf("; the wait ends at %s; %s", since.Add(in.Timing.Return).Format("15:04:05Z"), core.RemoveGoneHint(name))
 }
 
 // DescribeBoot describes a machine that was asked to go down.

@@ -40,8 +40,10 @@ func TooManyWorkersDown(in *core.Input, next *statefile.State, name string, drai
 	if down < limit {
 		return ""
 	}
-	state, remedy := "not Ready", fmt.Sprintf("repair it, remove it with 'ichor run-op node remove %s'", first)
-	if seen, _ := in.Observed(first); core.RunsReady(seen) {
+	state, remedy := "not Ready", fmt.Sprintf("repair it, reboot it with 'ichor node reboot %s'", first)
+	if seen, responds := in.Observed(first); !responds {
+		state, remedy = "unreachable", "start it; "+core.RemoveGoneHint(first)
+	} else if core.RunsReady(seen) {
 		state, remedy = "cordoned", fmt.Sprintf("run 'kubectl uncordon %s'", in.Hostname(first))
 	}
 	return fmt.Sprintf("%s is %s (%d of %d workers unavailable, maxUnavailableWorkers is %d); %s, or raise spec.rollout.maxUnavailableWorkers",

@@ -55,12 +55,13 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) Result {
 		activity = fmt.Sprintf("reverting %s on %s to %s", c.Component, c.Machine, talos.ReleaseOf(c.To))
 	}
 	unset := slices.ContainsFunc(imageChanges(c), func(i imageChange) bool { return seen.Config.Images.Of(i.component) != i.to })
-	if d.Eligible(c.Machine) && unset && unsettled(c.Machine, seen) == "" && c.Failures < maxFailures {
+	late := d.In.Elapsed(core.UpgradeMoment(c.Machine), c.Since) >= d.In.Timing.ComeBack
+	if d.Eligible(c.Machine) && unset && unsettled(c.Machine, seen) == "" && (c.Failures < maxFailures || late) {
 		set := withConfig(action(d, core.ActSetImage, c.Machine, talos.Component(c.Component), c.To), seen)
 		set.Scheduler, set.Why = c.SchedulerTo, activity
 		return sending(set)
 	}
-	if c.Stopped == "" && d.In.Elapsed(core.UpgradeMoment(c.Machine), c.Since) >= d.In.Timing.ComeBack {
+	if c.Stopped == "" && late {
 		c.Stopped = fmt.Sprintf("%s did not finish within %s: %s; repair the machine, or revert the commit", activity, d.In.Timing.ComeBack, missing)
 	}
 	if c.Stopped != "" {

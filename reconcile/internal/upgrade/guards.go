@@ -27,8 +27,8 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 	case !talosrelease.AtLeast(from, talosrelease.Oldest) || !talosrelease.AtLeast(target.Version, talosrelease.Oldest):
 		return core.Verdictf("UpgradeRefused", "%s runs Talos %s, and Ichor changes only versions from %s on; use 'talosctl upgrade'", name, from, talosrelease.Oldest)
 	case distance > 1 || distance < -1:
-		return core.Verdictf("VersionGap", "%s runs Talos %s and Git declares %s; set talosVersion to a v1.%d release first",
-			name, from, target.Version, minor(from)+cmp.Compare(distance, 0))
+		return core.Verdictf("VersionGap", "%s runs Talos %s and Git declares %s; set %s to a v1.%d release first",
+			name, from, target.Version, versionField(d, m, from), minor(from)+cmp.Compare(distance, 0))
 	case kubernetes != "":
 		return core.Verdictf("VersionGap", "%s runs Kubernetes %s, which Talos %s does not support; first move to a Kubernetes version that both Talos versions support",
 			name, kubernetes, target.Version)
@@ -46,6 +46,17 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 		}
 	}
 	return core.Verdict{}
+}
+
+// versionField names the machine's own version if other machines run another minor version, which
+// a change to the cluster's would affect too.
+func versionField(d *steps.Decision, m *schema.TalosMachine, running string) string {
+	for _, memory := range d.Next.Machines {
+		if !memory.Removed && memory.TalosVersion != "" && minor(memory.TalosVersion) != minor(running) {
+			return "spec.talosVersion of TalosMachine " + m.Metadata.Name
+		}
+	}
+	return "talosVersion"
 }
 
 // etcdOf returns the etcd release that a control plane runs with a Talos version.

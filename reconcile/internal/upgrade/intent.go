@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -58,11 +59,14 @@ func Resolve(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 
 // ReportIntent keeps the upgrade's progress in the status while its intent is pending.
 func ReportIntent(d *steps.Decision, intent statefile.Intent) {
-	activity := "waiting for the " + intent.Action + " call to"
+	r := working("waiting for the %s call to %s", intent.Action, intent.Machine)
 	if n := NodeOf(d.Next); n != nil && n.Phase == phaseReboot {
-		activity = "rebooting"
+		r = working("rebooting %s", intent.Machine)
+		if note := steps.WaitNote(d.In, intent.Machine, intent.At); note != "" {
+			r.Message += ": it is unreachable" + note
+		}
 	}
-	Report(d, working("%s %s", activity, intent.Machine))
+	Report(d, r)
 }
 
 // resolveRefusal returns to the phase before a call that provably did not begin.
@@ -75,7 +79,7 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	if c := d.Next.Upgrade.Component; c != nil {
 		if refused {
 			if c.Failures++; c.Failures >= maxFailures {
-				c.Stopped = outcome.Failure + "; revert or correct the commit"
+				c.Since, c.Stopped = d.In.Timestamp(), outcome.Failure+"; revert or correct the commit"
 			}
 		}
 		return outcome
@@ -151,8 +155,8 @@ func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 }
 
 func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	component := talos.Talos
-	if c := d.Next.Upgrade.Component; c != nil {
+	component, c := talos.Talos, d.Next.Upgrade.Component
+	if c != nil {
 		component = talos.Component(c.Component)
 	}
 	switch seen, _ := d.In.Observed(intent.Machine); {
@@ -162,8 +166,17 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		if component != talos.Talos && component != talos.Proxy { // Neither restarts anything.
 			core.RestartQuietPeriod(d.In, intent.Machine, memory)
 		}
+		if c != nil && c.Failures > 0 {
+			c.Failures, c.Stopped, c.Since = 0, "", d.In.Timestamp()
+		}
 		return steps.Outcome{Result: steps.ResolveDone, Message: "its config has the image"}
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
+		if c != nil && intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
+			if c.Failures++; c.Failures >= maxFailures {
+				c.Since, c.Stopped = d.In.Timestamp(), fmt.Sprintf("%s did not accept the %s image in %d attempts (%s); Ichor retries every %s; repair the machine, or revert the commit",
+					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), core.FormatDuration(d.In.Timing.ComeBack))
+			}
+		}
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its config does not show the image"}
 	}
 	return steps.Waiting(fmt.Sprintf("setting the %s image on %s", component, intent.Machine))

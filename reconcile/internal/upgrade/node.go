@@ -271,7 +271,7 @@ func (n node) verify() Result {
 	case n.after(n.In.Timing.Return) && !step.NeedKubernetes:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console", n.Machine, n.In.Timing.Return, step.Wait))
 	}
-	return stepResult(steps.Step{Progress: steps.Progress{Wait: step.Wait}}, "waiting for "+n.Machine)
+	return stepResult(steps.Step{Progress: steps.Progress{Wait: step.Wait + steps.WaitNote(n.In, n.Machine, n.Since)}}, "waiting for "+n.Machine)
 }
 
 // finish uncordons the machine and updates install.image. If either takes too long, the removal of

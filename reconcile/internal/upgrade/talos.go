@@ -83,6 +83,9 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
 		return Result{}
 	}
 	m := queue[0]
+	if _, responds := d.In.Observed(m.Metadata.Name); !responds && !core.IsControlPlane(m) {
+		return waiting(fmt.Sprintf("%s is unreachable, and is upgraded when it returns; %s", m.Metadata.Name, core.RemoveGoneHint(m.Metadata.Name)))
+	}
 	installer, pulled := "", pullImages(d, pulls)
 	if u := d.Next.Upgrade; pulled.None() && len(pulls) > 0 && pulls[0].machine == m.Metadata.Name {
 		installer, pulled = pullForInstall(d, m, fmt.Sprint(u.Since.UnixMilli(), u.Done))
@@ -129,6 +132,8 @@ func checkMachine(d *steps.Decision, m *schema.TalosMachine, signed *schema.Node
 		return fmt.Sprintf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting")), ""
 	case unsettled(name, seen) != "":
 		return unsettled(name, seen), ""
+	case signed != nil && core.NeedsRepair(d.In, d.Next, name):
+		return d.CheckFailing(m)
 	case !core.RunsReady(seen) && signed != nil:
 		return d.CheckRepair(m)
 	case !core.RunsReady(seen):

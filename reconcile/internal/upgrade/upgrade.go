@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -26,6 +27,8 @@ type Result struct {
 	Active bool
 	// AtGates is set while it waits for the health gates.
 	AtGates bool
+	// Stalled is set if all that is left is workers that are down.
+	Stalled bool
 }
 
 // Failed reports whether the upgrade needs an operator's attention.
@@ -101,13 +104,23 @@ func start(d *steps.Decision) Result {
 		seen, _ := d.In.Observed(m.Metadata.Name)
 		return compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != ""
 	}
+	// A worker that is down follows when it recovers. The version skew is checked at every step.
+	stalled := !slices.ContainsFunc(machines, func(m *schema.TalosMachine) bool { return !workerDown(d, m.Metadata.Name) })
+	others := slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return workerDown(d, c.machine) })
 	switch {
+	case len(others) > 0 && stalled:
+		enterStage(u, stageKubernetes, len(changes))
+		return startKubernetes(d, others)
 	case len(changes) > 0 && (len(machines) == 0 || slices.ContainsFunc(machines, tooOld)):
 		enterStage(u, stageKubernetes, len(changes))
-		return startKubernetes(d, changes)
+		r := startKubernetes(d, changes)
+		r.Stalled = len(others) == 0 && stalled && !r.Active
+		return r
 	case len(machines) > 0:
 		enterStage(u, stageTalos, len(machines))
-		return startTalos(d, machines)
+		r := startTalos(d, machines)
+		r.Stalled = stalled && !r.Active
+		return r
 	}
 	// A paused machine keeps its request.
 	requested := func(m *schema.TalosMachine) bool { return d.Next.Machines[m.Metadata.Name].Upgrade != nil }
@@ -115,6 +128,33 @@ func start(d *steps.Decision) Result {
 		d.Next.Upgrade = nil
 	}
 	return Result{}
+}
+
+// workerDown reports whether a machine is a worker that is unreachable or needs repair.
+func workerDown(d *steps.Decision, name string) bool {
+	_, responds := d.In.Observed(name)
+	return !core.IsControlPlane(d.In.Cluster.Machine(name)) && (!responds || core.NeedsRepair(d.In, d.Next, name))
+}
+
+// Interrupt stops an upgrade that waits for the machine. It continues if the machine recovers.
+func Interrupt(d *steps.Decision, name, why string) {
+	u := d.Next.Upgrade
+	if u == nil || machineOf(u) != name {
+		return
+	}
+	_, responds := d.In.Observed(name)
+	switch n := (node{Decision: d, NodeUpgrade: u.Node}); {
+	case u.Node == nil:
+		u.Component.Stopped = cmp.Or(u.Component.Stopped, why+"; repair the machine, or revert the commit")
+	case n.Stopped != "":
+	case n.Phase == phaseDrain || n.Phase == phaseInstall:
+		n.end()
+	case n.Phase == phaseReboot || !responds: // Otherwise its installer may still be running.
+		n.stopForRetry(core.Verdict{Reason: "UpgradeStopped", Message: why})
+	default:
+		return
+	}
+	core.ReleaseLock(d.Next, core.LockUpgrade)
 }
 
 func enterStage(u *statefile.Upgrade, stage string, left int) {

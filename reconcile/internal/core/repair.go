@@ -1,0 +1,34 @@
+package core
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// quorumLost counts an unreachable member as working, because it may only be cut off from the agent.
+func quorumLost(in *Input, controlPlanes []string) bool {
+	members, working := 0, 0
+	for _, name := range controlPlanes {
+		if record := in.Record(name); record.MemberID == "" || record.Removed {
+			continue
+		}
+		members++
+		if seen, _ := in.Observed(name); seen.Etcd.ServiceHealthy != talos.No && !etcdStopped(seen) {
+			working++
+		}
+	}
+	return members > 0 && working <= members/2
+}
+
+// RecordedDown reports whether a machine was unreachable or failing when the state was written.
+func RecordedDown(s *statefile.State, name string) bool {
+	m := s.Machines[name]
+	return m != nil && m.Unhealthy != nil && m.Unhealthy.QuietSince.IsZero()
+}
+
+// RemoveGoneHint is the remedy for a machine that may never respond again.
+func RemoveGoneHint(name string) string {
+	return fmt.Sprintf("if it is permanently down, run 'ichor node remove %s --gone'", name)
+}

@@ -1,0 +1,118 @@
+package ops
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Work that waits for a broken machine holds the cluster lock, which the machine's repair needs.
+// A signed repair therefore ends that wait.
+
+var (
+	repairActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionRemove}
+	// supersededActions leave nothing half done that a repair does not take over.
+	supersededActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionShutdown, schema.ActionRestartService}
+)
+
+// PendingRepair returns an operation on a broken machine that could start but for other work, or nil.
+func PendingRepair(d *steps.Decision) *statefile.OperationState {
+	if d.In.Operations == nil {
+		return nil
+	}
+	for _, op := range d.Next.Operations {
+		if op.Phase != statefile.OperationPending || !slices.Contains(repairActions, op.Action) || !signedForFailure(d, op) {
+			continue
+		}
+		held := activity.Check(d.Next, activity.Holds, activity.Of(op.Kind, op.Action), op)
+		if held.Why != "" && !superseded(d.Next, held.Operation, op.Target, op.Override) {
+			continue
+		}
+		if why, _ := waitsFor(d.Next, op); why == "" && d.Next.Intent == nil || cannotVerify(d) != "" {
+			continue
+		}
+		spec, refusal := verifyToStart(d, op)
+		if refusal != nil || targetPaused(d, spec) != "" {
+			continue
+		}
+		if refuse, wait := procedureOf(op).check(newSituation(d, op, spec)); refuse == "" && wait == "" {
+			return op
+		}
+	}
+	return nil
+}
+
+// signedForFailure reports whether an operation's machine is broken. One that responds must have
+// failed before the operation arrived, so that a queued reboot cannot cut a slow boot short.
+func signedForFailure(d *steps.Decision, op *statefile.OperationState) bool {
+	if !core.RecordedDown(d.Next, op.Target) {
+		return false
+	}
+	_, responds := d.In.Observed(op.Target)
+	return !responds || core.NeedsRepair(d.In, d.Next, op.Target) && op.AcceptedAt.After(d.Next.Machines[op.Target].Unhealthy.Since)
+}
+
+// superseded reports whether a repair of the machine replaces an operation. That includes the
+// reboot of another machine that is back and still failing: it may need this machine to recover.
+func superseded(s *statefile.State, op *statefile.OperationState, machine string, override bool) bool {
+	if op == nil || op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationPaused ||
+		!slices.Contains(supersededActions, op.Action) || op.Override && !override {
+		return false
+	}
+	if op.Target == machine {
+		return true
+	}
+	rebooted := op.Action == schema.ActionReboot && op.Sent[string(core.ActReboot)] > 0
+	return rebooted && core.RecordedDown(s, op.Target) && s.Machines[op.Target].BootID != op.BootID
+}
+
+// Supersede cancels the operations that a repair replaces. The agent removes their cordons later.
+func Supersede(d *steps.Decision, repair *statefile.OperationState) {
+	for _, op := range d.Next.Operations {
+		if superseded(d.Next, op, repair.Target, repair.Override) && (op.Target == repair.Target || core.NeedsRepair(d.In, d.Next, op.Target)) {
+			finish(d, op, statefile.OperationCancelled, fmt.Sprintf("superseded by %s at %s; %s was not Ready", repair.Name, stepOf(op), op.Target))
+		}
+	}
+}
+
+// EndsIntent reports whether a repair ends the wait for the pending call. A machine that responds
+// may still be acting on the call, so only an unreachable one qualifies.
+func EndsIntent(d *steps.Decision, repair *statefile.OperationState) bool {
+	intent := *d.Next.Intent
+	if _, responds := d.In.Observed(intent.Machine); responds || intent.Machine != repair.Target || intent.Carrier != "" ||
+		intent.Action == string(core.ActBootstrap) || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet) {
+		return false
+	}
+	return intent.Operation == "" || superseded(d.Next, core.AcceptedOperation(d.Next, intent.Operation), repair.Target, repair.Override)
+}
+
+// supersedes adds a step and returns true if the described operation would end the work that holds it.
+func (d *description) supersedes() bool {
+	node := d.spec.Node
+	if node == nil || !slices.Contains(repairActions, node.Action) || !core.RecordedDown(d.state, node.MachineRef.Name) {
+		return false
+	}
+	name, work := node.MachineRef.Name, activity.Work(KindName(d.spec))
+	c := activity.Check(d.state, activity.Holds, work, nil)
+	if c.Why == "" {
+		c = activity.Check(d.state, activity.Queues, work, nil)
+	}
+	switch u, r := d.state.Upgrade, d.state.Rollout; {
+	case superseded(d.state, c.Operation, name, d.spec.NeedsOverride()):
+		d.step("operation %s, which waits for %s, is cancelled", c.Operation.Name, c.Operation.Target)
+	case c.Why == "" || c.Operation != nil || d.state.Rotation != nil:
+		return false
+	case u != nil && (u.Node != nil && u.Node.Machine == name || u.Component != nil && u.Component.Machine == name):
+		d.step("the upgrade stops waiting for %s", name)
+	case r != nil && r.Machine == name:
+		d.step("the rollout stops waiting for %s", name)
+	default:
+		return false
+	}
+	return true
+}
