@@ -132,6 +132,6 @@ func (m *Machine) apply(c *Config, request talos.ApplyRequest) {
 		m.activate(c)
 		m.Persistent, m.BeforeTry, m.PersistentShown = c, nil, true
 	case request.Mode == talos.ApplyStaged:
-		m.Persistent, m.PersistentShown = c, true
+		m.Persistent, m.BeforeTry, m.PersistentShown = c, nil, true // A tried config stays active.
 	}
 }

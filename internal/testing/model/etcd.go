@@ -68,7 +68,7 @@ func (e *Etcd) Machine(c *Cluster, id uint64) *Machine {
 // Alive reports whether a member answers its peers.
 func (e *Etcd) Alive(c *Cluster, id uint64) bool {
 	m := e.Machine(c, id)
-	return m != nil && m.Up() && m.Service == "Running" && !m.Partitioned
+	return m != nil && m.Up() && m.Service == "Running" && !m.Partitioned && m.Hung != "etcd"
 }
 
 // voters counts the voters other than except, and how many of them are alive.
@@ -96,7 +96,7 @@ func (e *Etcd) QuorumFor(m *Machine) bool {
 		all, _ := e.voters(m.Cluster, 0)
 		return all == 1
 	}
-	return e.Quorum(m.Cluster)
+	return m.Hung != "etcd" && e.Quorum(m.Cluster)
 }
 
 // removable reports whether a quorum remains without the member. etcd refuses other removals.

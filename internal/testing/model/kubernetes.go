@@ -52,7 +52,7 @@ func (c *Cluster) Heartbeats() {
 		c.firstServed = c.now()
 	}
 	for _, m := range c.Machines {
-		running := m.Powered && m.Stage == StageRunning && !m.cutOff() &&
+		running := m.Powered && m.Stage == StageRunning && !m.cutOff() && m.Hung != "kubelet" &&
 			!m.KubeletStarted.IsZero() && m.elapsed(DelayHeartbeat, m.KubeletStarted, 8*time.Second) && m.kubeletAuthenticated()
 		if running && m.Node == nil && !c.scripted {
 			m.Register()

@@ -97,6 +97,10 @@ type Machine struct {
 	Unmet string
 	// DataUnreadable hides whether the machine holds etcd data, until it reboots.
 	DataUnreadable bool
+	// Hung is "kubelet" or "etcd" if that service runs without responding, until the next boot.
+	Hung string
+	// Dead keeps the machine from being powered on.
+	Dead bool
 	// DataDiskDead fails the declared volumes.
 	DataDiskDead bool
 	// Leftovers are the partitions of an earlier installation on the system disk.
@@ -153,7 +157,7 @@ func (m *Machine) GoingDown() bool {
 }
 
 // Scrapped reports whether the machine was wiped and is off.
-func (m *Machine) Scrapped() bool { return m.Wiped > 0 && !m.Powered }
+func (m *Machine) Scrapped() bool { return (m.Wiped > 0 || m.Dead) && !m.Powered }
 
 // Delay returns how long the named step takes in this boot.
 func (m *Machine) Delay(step string, least, most time.Duration) time.Duration {
@@ -200,7 +204,7 @@ func (m *Machine) BootUp() {
 	m.Powered, m.DownBy, m.hungAt, m.DataUnreadable = true, "", nil, false
 	m.Active, m.BeforeTry, m.PersistentShown = m.Persistent, nil, false
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
-	m.ServesUntil, m.KubeletStarted = time.Time{}, time.Time{}
+	m.ServesUntil, m.KubeletStarted, m.Hung = time.Time{}, time.Time{}, ""
 	m.afterPull, m.pulling, m.installing = nil, nil, nil
 	clear(m.ExtraServices)
 	m.trust.fromTrustd, m.trust.askedWith = nil, nil
@@ -276,7 +280,7 @@ func (m *Machine) PowerOff() {
 
 // PowerOn starts a machine that is off.
 func (m *Machine) PowerOn() {
-	if !m.Powered {
+	if !m.Powered && !m.Dead {
 		m.Powered, m.DownBy = true, ""
 		m.away(m.BootUp)
 		m.advance()

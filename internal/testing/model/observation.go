@@ -92,7 +92,7 @@ func (m *Machine) services() (services []talos.Service) {
 		running(id, true, m.ExtraServices[id])
 	}
 	if !m.KubeletStarted.IsZero() {
-		running("kubelet", m.elapsed("kubelet health", m.KubeletStarted, 5*time.Second) && !m.Active.Has(FlagStopsKubelet) &&
+		running("kubelet", m.elapsed("kubelet health", m.KubeletStarted, 5*time.Second) && !m.Active.Has(FlagStopsKubelet) && m.Hung != "kubelet" &&
 			m.Cluster.imageFault(m.Active.Images.Kubelet) != ImageNeverReady, m.KubeletStarted)
 	}
 	if m.Service != "" {
@@ -112,7 +112,7 @@ func (m *Machine) observeEtcd() talos.EtcdObservation {
 	if e.ServiceHealthy = talos.No; m.Service != "Running" {
 		return e
 	}
-	if e.MembersProblem = "deadline exceeded"; !m.Etcd.Has(m.Member) {
+	if e.MembersProblem = "deadline exceeded"; !m.Etcd.Has(m.Member) || m.Hung == "etcd" {
 		return e
 	}
 	if e.MemberID, e.Learner = m.Member, m.Learner; m.Learner {

@@ -64,11 +64,11 @@ func (r *run) person() {
 		r.seeToRefused(c, state)
 		r.seeToOperations(c, state)
 		r.seeToLostEtcd(c, state)
-		r.seeToScrapped(c, state)
+		r.seeToRemedies(c, state)
 		r.seeToLowering(c, state)
 		r.seeToCount(c, state)
 		r.seeToRollout(c, state)
-		r.seeToUpgrade(c, state)
+		r.seeToBootEntries(c, state)
 		r.seeToRotation(c, state)
 		r.seeToMachines(c, state)
 	}
@@ -78,7 +78,7 @@ func (r *run) person() {
 func (r *run) seeToPower(c *wantedCluster) {
 	for _, name := range c.names() {
 		m := c.machines[name].m
-		if on := !m.Powered && m.Wiped == 0; on {
+		if !m.Powered && !m.Scrapped() {
 			r.w.say("%s/%s is switched on", c.c.Name, name)
 			r.locked(func() { m.PowerOn() })
 		}
@@ -173,21 +173,6 @@ func (r *run) seeToLowering(c *wantedCluster, state *statefile.State) {
 	r.push(fmt.Sprintf("the etcd of %s is restored, and its count is %d again", c.c.Name, c.count))
 }
 
-// seeToScrapped says of a machine that a removal wiped and switched off, and that was cancelled before it was over, that it is gone for good.
-func (r *run) seeToScrapped(c *wantedCluster, state *statefile.State) {
-	for _, name := range c.names() {
-		m, said := c.machines[name], state.Machines[name]
-		open := func(op *statefile.OperationState) bool { return op.Target == name && !op.Phase.Over() }
-		if said == nil || said.Removed || !m.m.Scrapped() || slices.ContainsFunc(state.Operations, open) || time.Since(r.lastRemoval) < 3*time.Minute {
-			continue
-		}
-		r.lastRemoval = time.Now()
-		r.remove(c, m.m)
-		r.push(name + " of " + c.c.Name + " is off and wiped, and gone for good")
-		return
-	}
-}
-
 // seeToCount takes a control plane out that is one too many, where no removal does it: its removal was cancelled or refused, or its approval
 // was taken back when it was a member already.
 func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
@@ -224,25 +209,15 @@ func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
 	r.push("one control plane of " + c.c.Name + " too many goes")
 }
 
-// seeToRollout does what a rollout that stopped asks for: it boots the machine by a signed reboot and, where that doesn't help, changes Git.
+// seeToRollout changes Git if a rollout has been stopped for an hour, as its status asks.
 func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
 	stopped := state.Rollout
-	if stopped == nil || stopped.Stopped == "" {
+	if stopped == nil || stopped.Stopped == "" || time.Since(stopped.Since) < time.Hour || time.Since(r.lastChange) < 30*time.Minute {
 		return
 	}
-	want := c.machines[stopped.Machine]
-	key := fmt.Sprint("rollout ", stopped.Machine, stopped.Since)
-	switch {
-	case want != nil && !r.resumed[key]:
-		name := r.sign(c.c, nodeBody(want.m, schema.ActionReboot, ""), false, 2*time.Hour)
-		r.push(fmt.Sprintf("%s: reboot %s of %s: %s", name, stopped.Machine, c.c.Name, stopped.Stopped))
-	case time.Since(r.lastChange) > 30*time.Minute && r.resumed[key]:
-		c.live++
-		r.push("another setting for " + c.c.Name + ": " + stopped.Stopped)
-	default:
-		return
-	}
-	r.resumed[key], r.lastChange = true, time.Now()
+	c.live++
+	r.lastChange = time.Now()
+	r.push("another setting for " + c.c.Name + ": " + stopped.Stopped)
 }
 
 func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {

@@ -145,6 +145,14 @@ spec:
 	return files
 }
 
+func (f *fleet) tree() fstest.MapFS {
+	tree := fstest.MapFS{}
+	for name, text := range f.files() {
+		tree[name] = &fstest.MapFile{Data: []byte(text), Mode: 0o644}
+	}
+	return tree
+}
+
 func nodeBody(m *model.Machine, action, more string) string {
 	return fleettest.NodeAction(m.Name, m.UUID, action) + more
 }
@@ -166,7 +174,11 @@ func (r *run) signed(c *cluster, body string, override bool, life time.Duration)
 	r.operationsMade++
 	name = fmt.Sprintf("op-%d", r.operationsMade)
 	now := time.Now()
-	text := fleettest.Operation(name, c.Name, c.keys.ID, now.Add(-time.Second), now.Add(life), body)
+	return name, r.addSigned(c, name, fleettest.Operation(name, c.Name, c.keys.ID, now.Add(-time.Second), now.Add(life), body), override)
+}
+
+// addSigned signs an operation file, adds it to the fleet and returns its digest.
+func (r *run) addSigned(c *cluster, name, text string, override bool) (digest string) {
 	signature, err := operation.Sign([]byte(text), namespace(c, override), r.keys.alice)
 	if err != nil {
 		panic(err)
@@ -177,7 +189,7 @@ func (r *run) signed(c *cluster, body string, override bool, life time.Duration)
 	r.w.mu.Unlock()
 	r.fleet.operations["operations/"+name+".yaml"] = text
 	r.fleet.operations["operations/"+name+".yaml.sig"] = string(signature)
-	return name, digest
+	return digest
 }
 
 // forge puts an operation into the fleet that must not be carried out.
@@ -216,11 +228,7 @@ func (r *run) forge(c *cluster, body string, how int) string {
 
 // push puts what is meant into Git.
 func (r *run) push(subject string) {
-	tree := fstest.MapFS{}
-	for name, text := range r.fleet.files() {
-		tree[name] = &fstest.MapFile{Data: []byte(text), Mode: 0o644}
-	}
-	commit := r.w.commit(subject, tree)
+	commit := r.w.commit(subject, r.fleet.tree())
 	r.w.say("pushed %.16s: %s", commit, subject)
 }
 

@@ -35,6 +35,9 @@ func (r *run) usual() []event {
 	if r.w.spools != "" {
 		list = append(list, ofBackups()...)
 	}
+	if r.breaks {
+		list = append(list, breakages()...)
+	}
 	if r.frozen {
 		list = append(list, event{30, (*run).freezeLong})
 	}
@@ -335,7 +338,7 @@ func (r *run) powerOff() bool {
 func (r *run) powerOn() bool {
 	for _, c := range r.fleet.clusters {
 		for _, name := range c.names() {
-			if m := c.machines[name].m; !m.Powered && m.Wiped == 0 {
+			if m := c.machines[name].m; !m.Powered && !m.Scrapped() {
 				r.w.say("%s/%s is switched on", m.Cluster.Name, m.Name)
 				r.locked(func() { m.PowerOn() })
 				return true

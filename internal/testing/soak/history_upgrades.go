@@ -50,36 +50,13 @@ func (r *run) signUpgrade(c *wantedCluster, name, more string) string {
 	return op
 }
 
-// seeToBootEntries checks the default boot entry where the status asks for it, and signs the retry.
-func (r *run) seeToBootEntries(c *wantedCluster, state *statefile.State) (asked bool) {
+// seeToBootEntries corrects the default boot entry where the status asks for it.
+func (r *run) seeToBootEntries(c *wantedCluster, state *statefile.State) {
 	for _, name := range c.names() {
-		if !strings.Contains(state.Ready.Message, "upgrade "+name+" --boot-entry-checked") {
-			continue
-		}
-		asked = true
-		m, key := c.machines[name].m, fmt.Sprint("boot entry ", name, time.Now().Truncate(time.Hour))
-		switch {
-		case r.resumed[key] || m.Stage != model.StageRunning:
-		case m.RunsDefault():
-			r.resumed[key] = true
-			r.signUpgrade(c, name, bootEntryChecked)
-		default:
+		m := c.machines[name].m
+		if strings.Contains(state.Ready.Message, "upgrade "+name+" --boot-entry-checked") && m.Stage == model.StageRunning && !m.RunsDefault() {
 			r.locked(func() { m.TouchedAt = time.Now(); m.Rollback() })
 		}
-	}
-	return asked
-}
-
-// seeToUpgrade retries a stopped Talos upgrade, as the status advises.
-func (r *run) seeToUpgrade(c *wantedCluster, state *statefile.State) {
-	if r.seeToBootEntries(c, state) || state.Upgrade == nil || state.Upgrade.Node == nil {
-		return
-	}
-	n := state.Upgrade.Node
-	key := fmt.Sprint("upgrade ", n.Machine, n.Since, time.Now().Truncate(time.Hour))
-	if n.Stopped != "" && c.machines[n.Machine] != nil && !r.resumed[key] {
-		r.resumed[key] = true
-		r.signUpgrade(c, n.Machine, "")
 	}
 }
 

@@ -158,7 +158,9 @@ func (o *monitor) accepted(p *process, t taken) {
 	if o.clusterShutdown(t, i, state, what) {
 		return
 	}
-	o.quorum(t, what)
+	if lost := t.Machine.Etcd != nil && !t.Machine.Etcd.Quorum(t.Machine.Cluster); !lost || i.Operation == "" || t.Action != "reboot" {
+		o.quorum(t, what) // A signed reboot may try to repair a quorum that is lost already.
+	}
 	o.workers(t, what)
 }
 
@@ -387,7 +389,7 @@ func (o *monitor) undone(cluster string, op *statefile.OperationState, state *st
 		if m.Etcd != nil && m.Etcd.Has(m.Member) && m.ControlPlane() {
 			return m.Name + " is still a member of etcd"
 		}
-		if !strings.Contains(op.Data, "gone: true") && m.Configured() {
+		if !m.Dead && m.Configured() {
 			return m.Name + " still has its config"
 		}
 	}

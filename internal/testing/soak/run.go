@@ -59,6 +59,10 @@ type run struct {
 	hosted bool
 	// reference: the first cluster has the shape of the reference cluster.
 	reference bool
+	// breaks: machines and etcd break in ways that only an operator can repair.
+	breaks bool
+	// advice tracks the commands that the status prints.
+	advice advice
 	// events and enough are those of [Options].
 	events []event
 	enough func([]string) bool
@@ -78,6 +82,8 @@ type Options struct {
 	Slow bool
 	// Reference forces the shape of the reference cluster, which a third of the seeds have.
 	Reference bool
+	// Breaks adds the events that need a repair, which a third of the seeds have.
+	Breaks bool
 	sabotage
 	// events are what the history is made of instead of the usual ones; enough ends it early, before anything converges.
 	events []event
@@ -88,7 +94,8 @@ type Options struct {
 
 func newRun(seed uint64, keys *Keys) *run {
 	return &run{w: newWorld(seed, keys), keys: keys, seed: seed, lot: lotOf(seed, 0), stopping: make(chan struct{}), resumed: map[string]bool{},
-		fleet: &fleet{operations: map[string]string{}, bad: map[string]string{}}}
+		advice: advice{since: map[string]time.Time{}, ran: map[string]time.Time{}, pending: map[string]string{}},
+		fleet:  &fleet{operations: map[string]string{}, bad: map[string]string{}}}
 }
 
 // Run drives one history. It must run inside of a bubble of testing/synctest.
@@ -98,6 +105,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	r.events, r.enough, r.w.sabotage = options.events, options.enough, options.sabotage
 	r.hosted = options.Hosted || r.w.draw("hosted")%5 == 0
 	r.reference = options.Reference || options.events == nil && r.w.draw("reference")%3 == 0
+	r.breaks = options.Breaks || options.events == nil && r.w.draw("breakages")%3 == 0
 	r.frozen = options.Frozen || r.w.draw("frozen")%5 == 0
 	if options.Restores || r.w.draw("backups")%3 == 0 {
 		dir, err := os.MkdirTemp("", "soak-spools-")

@@ -24,6 +24,7 @@ var (
 	frozen    = flag.Bool("soak.frozen", false, "let agents freeze often and long")
 	hosted    = flag.Bool("soak.hosted", false, "let agents live on control planes")
 	reference = flag.Bool("soak.reference", false, "shape the first cluster like the reference cluster")
+	breaks    = flag.Bool("soak.breaks", false, "add the events that need a repair")
 	slow      = flag.Bool("soak.slow", false, "make the machines ten times slower")
 	verbose   = flag.Bool("soak.v", false, "print every history, and the agents' logs of one that failed")
 )
@@ -50,7 +51,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -73,6 +74,9 @@ func command(seed uint64, options Options) string {
 	}
 	if options.Reference {
 		text += " REFERENCE=1"
+	}
+	if options.Breaks {
+		text += " BREAKS=1"
 	}
 	if options.Slow {
 		text += " SLOW=1"

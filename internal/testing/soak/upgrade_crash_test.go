@@ -82,7 +82,7 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 						if c.signed {
 							s.control(s.cluster, state.Operations[0], true, "")
 						} else {
-							s.seeToUpgrade(s.cluster, state)
+							s.follow("node upgrade")
 						}
 					}
 					if c.signed {

@@ -1,0 +1,39 @@
+package soak
+
+import (
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
+)
+
+// breakages are the events that outlast the faults. Only the remedy that the status prints ends them.
+func breakages() []event {
+	return []event{{4, (*run).workerDies}, {4, (*run).serviceHangs}}
+}
+
+func (r *run) workerDies() bool {
+	_, m := r.aMachine(schema.RoleWorker)
+	if m == nil || m.Stage != model.StageRunning || m.Node == nil {
+		return false
+	}
+	r.w.say("%s/%s dies", m.Cluster.Name, m.Name)
+	r.w.befell("dead worker")
+	r.locked(func() { m.PowerOff(); m.Dead, m.TouchedAt, m.DownBy = true, time.Now(), "" })
+	return true
+}
+
+func (r *run) serviceHangs() bool {
+	_, m := r.aMachine("")
+	if m == nil || m.Stage != model.StageRunning || m.Node == nil {
+		return false
+	}
+	service := "kubelet"
+	if m.ControlPlane() && r.lot.IntN(2) == 0 {
+		service = "etcd"
+	}
+	r.w.say("%s hangs on %s/%s", service, m.Cluster.Name, m.Name)
+	r.w.befell(service + " hangs")
+	r.locked(func() { m.Hung, m.TouchedAt = service, time.Now() })
+	return true
+}

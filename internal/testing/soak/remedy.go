@@ -1,0 +1,211 @@
+package soak
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/pflag"
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/runop"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/validate"
+)
+
+// The operator repairs a cluster with the commands that its status prints, and drafts them with the
+// code of the command line. A remedy that is blocked, refused or pauses breaks a rule.
+
+const (
+	// readingTime is how long a command must have been printed, so that passing states do not count.
+	readingTime = 5 * time.Minute
+	// repeatAfter is the least time between two runs of one command.
+	repeatAfter = time.Hour
+)
+
+// advice is what the operator remembers of printed commands.
+type advice struct {
+	// since is when a command began to be printed, and ran when it was last run.
+	since, ran map[string]time.Time
+	// pending holds the command of each unfinished remedy, by the digest of its operation.
+	pending map[string]string
+}
+
+// remedy is a printed command that creates an operation.
+type remedy struct {
+	command string
+	runop.Request
+}
+
+var (
+	quotedCommand = regexp.MustCompile(`'(ichor [^']+)'`)
+	capital       = regexp.MustCompile(`[A-Z]`)
+	rules         = sync.OnceValues(validate.New)
+)
+
+// printedRemedies returns the remedies in a status, in the order in which it is printed.
+func printedRemedies(state *statefile.State) (remedies []remedy, err error) {
+	status := reconcile.StatusOf(state, nil)
+	text := status.Message
+	for _, m := range status.Machines {
+		text += "\n" + m.Message
+	}
+	for _, quoted := range quotedCommand.FindAllStringSubmatch(text, -1) {
+		request, err := parseCommand(quoted[1])
+		if err != nil {
+			return nil, fmt.Errorf("%q: %w", quoted[1], err)
+		}
+		if request.Kind != "" {
+			remedies = append(remedies, remedy{quoted[1], request})
+		}
+	}
+	return remedies, nil
+}
+
+// parseCommand returns the zero Request for a command that creates no operation.
+func parseCommand(command string) (runop.Request, error) {
+	words := strings.Fields(strings.Replace(command, "run-op node ", "node ", 1))[1:]
+	if len(words) < 2 || !slices.Contains([]string{"run-op", "node", "machine", "etcd", "operation"}, words[0]) {
+		return runop.Request{}, nil
+	}
+	types := schema.OperationTypes()
+	n := slices.IndexFunc(types, func(t schema.OperationType) bool {
+		names := []string{t.Action, string(t.Kind)}
+		return slices.Contains(names, words[1]) && (t.Action == "") == (words[0] == "run-op" || words[0] == "operation") ||
+			slices.Contains(names, words[0]+"-"+words[1])
+	})
+	if n < 0 {
+		return runop.Request{}, nil
+	}
+	request := runop.Request{Kind: types[n].Kind, Action: types[n].Action, Life: 2 * time.Hour}
+	flags := pflag.NewFlagSet(command, pflag.ContinueOnError)
+	flags.StringVar(&request.Cluster, "cluster", "", "")
+	flags.StringVar(&request.Confirm, "confirm", "", "")
+	flags.StringVar(&request.Target, "node", "", "")
+	for _, option := range types[n].Options {
+		name := strings.ToLower(capital.ReplaceAllString(option.Field, "-$0"))
+		switch value := request.Option(option).(type) {
+		case *bool:
+			flags.BoolVar(value, name, false, "")
+		case *int:
+			flags.IntVar(value, name, 0, "")
+		case *string:
+			flags.StringVar(value, name, option.Default, "")
+		}
+	}
+	err := flags.Parse(words[2:])
+	if flags.NArg() > 0 {
+		request.Target = flags.Arg(0)
+	}
+	return request, err
+}
+
+// applies reports whether the condition that the status attaches to a remedy holds. The operator
+// knows that from the machine's console or logs.
+func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
+	if x.Type().Target == schema.TargetOperation || x.Kind == schema.OperationCARotation || x.Kind == schema.OperationBootstrap {
+		return false // These need a decision, which other parts of the script make.
+	}
+	want := c.machines[x.Target]
+	if want == nil {
+		return x.Target == ""
+	}
+	switch m := want.m; {
+	case x.Action == schema.ActionRemove:
+		return x.Gone && m.Scrapped()
+	case m.Scrapped():
+		return false
+	case x.BootEntryChecked:
+		return m.RunsDefault()
+	case x.AllowDowngrade:
+		return semver.Compare(c.declared().talos, m.Version) < 0
+	case x.Action == schema.ActionReboot:
+		return m.Hung != "" || m.Active != nil && m.Active.Digest != m.Persistent.Digest
+	case x.Action == schema.ActionUpgrade:
+		return m.Hung == "" && state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
+	}
+	return true
+}
+
+// seeToRemedies runs the first printed remedy that applies, once the previous one has finished.
+func (r *run) seeToRemedies(c *wantedCluster, state *statefile.State) {
+	busy := r.checkRemedies(state)
+	remedies, err := printedRemedies(state)
+	if err != nil {
+		r.locked(func() { r.w.monitor.breach("the status of %s prints a command that does not parse: %v", c.c.Name, err) })
+	}
+	for command := range r.advice.since {
+		if strings.Contains(command, " --cluster "+c.c.Name) && !slices.ContainsFunc(remedies, func(x remedy) bool { return x.command == command }) {
+			delete(r.advice.since, command)
+		}
+	}
+	for _, x := range remedies {
+		if r.advice.since[x.command].IsZero() {
+			r.advice.since[x.command] = time.Now()
+		}
+		due := time.Since(r.advice.since[x.command]) >= readingTime && time.Since(r.advice.ran[x.command]) >= repeatAfter
+		if due && !busy && state.Revision.Applied == r.w.git.Tip() && x.applies(c, state) {
+			r.runRemedy(c, state, x)
+			busy = true
+		}
+	}
+}
+
+// checkRemedies judges the remedies that were run, and reports whether an operation is under way.
+func (r *run) checkRemedies(state *statefile.State) (busy bool) {
+	for _, op := range state.Operations {
+		busy = busy || op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
+		command, is := r.advice.pending[op.Digest]
+		if is && (op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused) {
+			r.locked(func() { r.w.monitor.breach("the remedy %q is %s: %s", command, op.Phase, op.Message) })
+		}
+		if op.Phase.Over() || op.Phase == statefile.OperationPaused {
+			delete(r.advice.pending, op.Digest)
+		}
+	}
+	return busy
+}
+
+// runRemedy signs and pushes a remedy, and returns the name of its operation. If its plan names
+// another operation that must end first, the operator tries again later.
+func (r *run) runRemedy(c *wantedCluster, state *statefile.State, x remedy) string {
+	draft, blockers, err := r.draft(state, x.Request)
+	if len(blockers) == 1 && strings.HasPrefix(blockers[0], "operation ") {
+		return ""
+	}
+	r.advice.ran[x.command] = time.Now()
+	if err != nil || len(blockers) > 0 {
+		r.locked(func() { r.w.monitor.breach("the remedy %q is blocked: %v %q", x.command, err, blockers) })
+		return ""
+	}
+	name := draft.Operation.Metadata.Name
+	r.advice.pending[r.addSigned(c.c, name, string(draft.Data), draft.Override)] = x.command
+	r.w.befell("printed remedy run")
+	r.push(name + ": " + x.command)
+	return name
+}
+
+// draft does what the command does before it signs.
+func (r *run) draft(state *statefile.State, request runop.Request) (*runop.Draft, []string, error) {
+	fleet, _ := schema.Load(r.fleet.tree(), []string{"."})
+	target, err := runop.Find(fleet, r.w.git.Tip(), request)
+	if err != nil {
+		return nil, nil, err
+	}
+	request.Confirm = request.Type().Confirmation(target.Cluster.Name(), request.Target)
+	taken := func(name string) bool { return r.fleet.operations["operations/"+name+".yaml"] != "" }
+	draft, err := runop.Write(target, request, runop.Options{Now: time.Now(), Folder: "operations", State: state, Taken: taken})
+	if err != nil {
+		return nil, nil, err
+	}
+	engine, err := rules()
+	if err != nil {
+		return nil, nil, err
+	}
+	return draft, runop.Plan(engine, fleet, state, draft, nil, time.Now()).Blockers, nil
+}
