@@ -13,6 +13,7 @@ import (
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -26,7 +27,7 @@ func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.D
 	switch on, left := earlierTalos(disks); {
 	case left != "":
 		return on, fmt.Sprintf("%s has an earlier Talos installation, which would boot without being reinstalled and keep its %s partition, "+
-			"possibly with another cluster's etcd data, regardless of spec.install.wipe; wipe %s first", on, left, on)
+			"possibly with another cluster's etcd data, regardless of spec.install.wipe; erase that data with '%s'", on, left, reclaim.Command(m.Spec.ClusterRef.Name, m.Metadata.Name))
 	case on != "":
 		return on, "" // Talos skips the installation, so no disk is overwritten.
 	}
@@ -40,8 +41,8 @@ func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.D
 			return disk.Path, fmt.Sprintf("its install disk %s is read-only; choose another in spec.install", disk.Path)
 		}
 		if len(disk.Contents) > 0 && !wipe {
-			return disk.Path, fmt.Sprintf("its install disk %s contains %s; set spec.install.wipe: true to erase it, or choose another disk",
-				disk.Path, strings.Join(disk.Contents, ", "))
+			return disk.Path, fmt.Sprintf("its install disk %s contains %s; erase it with '%s', set spec.install.wipe: true, or choose another disk",
+				disk.Path, strings.Join(disk.Contents, ", "), reclaim.Command(m.Spec.ClusterRef.Name, m.Metadata.Name, disk.Path))
 		}
 	}
 	return found[0].Path, ""

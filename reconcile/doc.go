@@ -5,6 +5,7 @@
 // only those before it:
 //
 //	core       the input and result of a decision, and views of etcd and health
+//	reclaim    which disks and partitions a signed wipe covers
 //	activity   the table of what may run together
 //	steps      checks and sequences that rollouts and operations share
 //	upgrade    Talos and Kubernetes upgrades

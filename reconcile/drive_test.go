@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,6 +77,10 @@ func (d *drive) pass() (*Action, error) {
 		in.Kubernetes = d.model.lookAtKubernetes(&in)
 		plan = decide.Decide(in)
 	}
+	if plan.NeedGates {
+		in.Gates.View = d.model.observeOSDs()
+		plan = decide.Decide(in)
+	}
 	if plan.NeedBackups {
 		in.Backups = d.listing
 		plan = decide.Decide(in)
@@ -144,6 +149,8 @@ func (d *drive) operation(t testing.TB, name, action, machine string, options ma
 	case "adopt", "bootstrap":
 		kind = action
 		data = fmt.Sprintf("  kind: %s\n  %s:\n    machineRef:\n      name: %s\n      uuid: %s\n", kind, kind, machine, uuid)
+	case "reclaim":
+		data = d.reclaimBody(t, machine, strings.Fields(strings.ReplaceAll(options["disks"], ",", " "))...)
 	default:
 		data = nodeBody(machine, uuid, action)
 	}

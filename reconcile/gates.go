@@ -15,6 +15,9 @@ func (w *worker) observeGates(ctx context.Context, desired Cluster, next *statef
 	request.OSDs = slices.ContainsFunc(next.Operations, func(op *statefile.OperationState) bool {
 		return (op.Action == schema.ActionRemove || op.Kind == string(schema.OperationShutdown)) && !op.Phase.Over()
 	})
+	request.AllOSDs = slices.ContainsFunc(next.Operations, func(op *statefile.OperationState) bool {
+		return op.Action == schema.ActionReclaim && op.Phase == statefile.OperationRunning
+	})
 	for _, e := range next.Evictions {
 		request.LonghornNamespaces = append(request.LonghornNamespaces, e.Namespace)
 	}

@@ -143,6 +143,10 @@ func (m *mortal) once(ctx context.Context) error {
 		in.Kubernetes = m.lookAtKubernetes(ctx, in.Cluster, &in)
 		plan = decide.Decide(in)
 	}
+	if plan.NeedGates {
+		in.Gates.View = m.observeGates(ctx, in.Cluster, plan.Next)
+		plan = decide.Decide(in)
+	}
 	if plan.NeedBackups {
 		in.Backups = m.world.story.drive.listing
 		plan = decide.Decide(in)

@@ -162,6 +162,7 @@ func plannedCalls(plan OperationPlan, target string) (calls []string) {
 		`(\S+) forfeits leadership`:               "forfeit-leadership",
 		`alarms are disarmed through (\S+);`:      "disarm-alarms",
 		`EPHEMERAL on (\S+) is wiped once`:        "reset-ephemeral",
+		`Talos wipes the devices once()`:          "wipe-disks",
 		`the member is removed()`:                 "remove-member",
 		`wipes STATE and EPHEMERAL on (\S+)`:      "reset-machine",
 		`the Kubernetes Node of (\S+) is deleted`: "delete-node",

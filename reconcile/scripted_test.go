@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -152,6 +153,12 @@ func (m *scripted) send(ctx context.Context, a Action) error {
 		return s.Reset(ctx, talos.ResetRequest{Partitions: []string{"EPHEMERAL"}, Reboot: true})
 	case ActResetMachine:
 		return s.Reset(ctx, talos.ResetRequest{Partitions: []string{"STATE", "EPHEMERAL"}, Reboot: !a.PowerOff})
+	case core.ActWipeDisks:
+		devices, err := reclaim.Resolve(*a.Reclaim, m.nodes[a.Machine].Observe().Disks)
+		if err != nil {
+			return err
+		}
+		return s.WipeDevices(ctx, devices)
 	case ActReboot:
 		return s.Reboot(ctx, "")
 	case ActShutdown:

@@ -98,6 +98,8 @@ func (s *story) do(line string) {
 		s.drive.cluster.Object.Spec.ControlPlane.Count = number(s.t, arguments[0])
 	case "machine":
 		s.machine(arguments[0], options)
+	case "disks":
+		s.disks(arguments[0], options)
 	case "git":
 		s.git(arguments, options)
 	case "kubernetes": // kubernetes [problem] [pods=2]: every machine has a Node with pods

@@ -85,6 +85,9 @@ func (d *decoder) checkNode(node NodeOperation) {
 	if t.Confirm != "" && !d.has("spec.node.confirm") {
 		d.problem(d.at("spec.node.action"), "spec.node.confirm is missing; it must be the machine's name, because %s wipes it", node.Action)
 	}
+	if node.Action == ActionReclaim {
+		d.checkReclaim(node.Reclaim)
+	}
 	if node.Action == ActionRemove && node.Gone && d.has("spec.node.then") {
 		d.problem(d.at("spec.node.then"), "spec.node.then cannot be combined with spec.node.gone, which means that "+
 			"the machine is permanently off; remove one of them")

@@ -168,6 +168,7 @@ func choiceFormats() map[string]*format {
 		"operationKind": operations,
 		"nodeAction":    choice(nodeActions("")...),
 		"service":       choice("kubelet", "containerd", "cri"),
+		"reclaimMode":   choice(ReclaimMaintenance, ReclaimRemoved, ReclaimRunning),
 		"then":          choice("powerOff", "reboot"),
 		"accepted":      choice("accepted"),
 		"scope":         choice("cluster", "machine", "backup", "operation"),

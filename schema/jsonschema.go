@@ -21,6 +21,8 @@ var (
 	typesSource string
 	//go:embed operation.go
 	operationSource string
+	//go:embed operationreclaim.go
+	reclaimSource string
 	//go:embed policy.go
 	policySource string
 	//go:embed rollout.go
@@ -40,7 +42,7 @@ func JSONSchema(kind string) ([]byte, error) {
 	if !isKind(kind) {
 		return nil, fmt.Errorf("unknown kind %s%s", shown(kind), suggestedKind(kind))
 	}
-	described, err := descriptions(typesSource, operationSource, policySource, rolloutSource)
+	described, err := descriptions(typesSource, operationSource, reclaimSource, policySource, rolloutSource)
 	if err != nil {
 		return nil, err
 	}

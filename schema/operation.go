@@ -103,7 +103,7 @@ type NodeOperation struct {
 	AllowCorrupt bool `json:"allowCorrupt,omitempty"`
 	// SkipDrain leaves the pods on the machine, for reboot, shutdown, upgrade and etcd-rejoin. PodDisruptionBudgets are not consulted.
 	SkipDrain bool `json:"skipDrain,omitempty"`
-	// Confirm is the machine's name, for remove and etcd-rejoin.
+	// Confirm is the machine's name, for reclaim and remove and etcd-rejoin.
 	Confirm string `json:"confirm,omitempty" is:"label"`
 	// Gone states, for remove, that the machine is permanently off: only its etcd member and its Node are removed.
 	Gone bool `json:"gone,omitempty"`
@@ -117,6 +117,8 @@ type NodeOperation struct {
 	SkipGates bool `json:"skipGates,omitempty"`
 	// BootEntryChecked states, for upgrade, that the running system is the default boot entry. It does not apply after a resume.
 	BootEntryChecked bool `json:"bootEntryChecked,omitempty"`
+	// Reclaim pins the disks and the data to erase, for reclaim.
+	Reclaim *Reclaim `json:"reclaim,omitempty"`
 }
 
 // EtcdBackupOperation requests one snapshot now.

@@ -117,6 +117,16 @@ To remove a machine that is no longer in Git, pass --state or --uuid.`,
 'reboots: manual', to retry an upgrade that stopped, or to downgrade.`,
 	summary: summarizeUpgrade,
 }, {
+	Kind: OperationNode, Action: ActionReclaim, Body: "node", Target: TargetMachine, Confirm: TargetMachine, Override: true,
+	Short: "Wipe an old installation, a removed machine or unused data disks",
+	Long: `Reads the machine's disks, lists what would be erased, and pins it in the operation. You must type the
+machine's name. A disk that is in use is refused.
+
+  In maintenance mode    erases an earlier installation's data, and the disks named with --disk
+  Back after a removal   resets the machine into maintenance mode
+  Running                erases the data disks named with --disk`,
+	summary: summarizeReclaim,
+}, {
 	Kind: OperationEtcdBackup, Body: "etcdBackup", Target: TargetBackup,
 	Short: "Take one snapshot of etcd now",
 	Long: `Requests one snapshot with a signed operation. BACKUP names the TalosEtcdBackup, and is optional if
@@ -222,7 +232,8 @@ func (t OperationType) Confirmation(cluster, target string) string {
 
 // accepts reports whether the body may have an optional field.
 func (t OperationType) accepts(field string) bool {
-	return field == "confirm" && t.Confirm != "" || slices.ContainsFunc(t.Options, func(o OperationOption) bool { return o.Field == field })
+	return field == "confirm" && t.Confirm != "" || field == "reclaim" && t.Action == ActionReclaim ||
+		slices.ContainsFunc(t.Options, func(o OperationOption) bool { return o.Field == field })
 }
 
 func operationKinds() (kinds []string) {

@@ -744,11 +744,11 @@ spec:
       "%s is for cluster %s with the id %s, but the cluster's id is %s; see %s"
       .format([self.metadata.name, cluster.metadata.name, self.spec.clusterRef.id, cluster.spec.id, file(cluster)])
 
-  # An operation's machine must be approved, except for a removal.
+  # An operation's machine must be approved, except for a removal or a reclaim.
   - name: target-approved
     scope: operation
     field: spec
-    when: "!oldSelf.hasValue() && !(self.spec.kind == 'node' && self.spec.node.action == 'remove')"
+    when: "!oldSelf.hasValue() && !(self.spec.kind == 'node' && self.spec.node.action in ['remove', 'reclaim'])"
     expr: fleet.targets(self).all(m, m.spec.approved)
     message: >-
       "%s cannot act on %s: it is not approved; approve it first"

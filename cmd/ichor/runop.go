@@ -130,6 +130,8 @@ func (f *runOpFlags) addOptions(cmd *cobra.Command, t schema.OperationType) {
 	switch {
 	case t.Action == schema.ActionRemove:
 		flags.StringVar(&f.request.UUID, "uuid", "", "the machine's UUID, if it is no longer in Git")
+	case t.Action == schema.ActionReclaim:
+		flags.StringSliceVar(&f.request.Disks, "disk", nil, "disk to erase, such as /dev/sdb; may be repeated")
 	case t.Kind == schema.OperationEtcdRestore:
 		f.restore = &restoreOpFlags{}
 		f.restore.add(cmd)

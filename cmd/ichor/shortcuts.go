@@ -19,11 +19,12 @@ func (a *app) nodeAction(name, action string) *cobra.Command {
 func (a *app) nodeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "node",
+		Aliases: []string{"machine"},
 		Short:   "Inspect, reboot, shut down, upgrade, remove or reset a node",
 		Long:    "describe, logs and pcap only read from the machine. The other commands show a plan, ask for\nconfirmation, and sign and push an operation for the agent.",
 		Example: "  ichor node describe w-1\n  ichor node reboot w-1 --follow\n  ichor node remove w-1 --dry-run",
 	}
-	for _, action := range []string{schema.ActionReboot, schema.ActionShutdown, schema.ActionRemove, schema.ActionUpgrade} {
+	for _, action := range []string{schema.ActionReboot, schema.ActionShutdown, schema.ActionRemove, schema.ActionReclaim, schema.ActionUpgrade} {
 		child := a.nodeAction(action, action)
 		child.Use = action + " NODE"
 		cmd.AddCommand(child)

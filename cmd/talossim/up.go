@@ -69,6 +69,7 @@ DIR/nodes.json lists the machines, and DIR/NODE/journal.jsonl records every call
 	cmd.Flags().Float64Var(&options.TimeScale, "time-scale", 1, "speed-up factor for Talos's delays and timeouts")
 	cmd.Flags().StringVar(&platform, "platform", string(talossim.Metal), "metal or container")
 	cmd.Flags().StringVar(&options.TalosVersion, "talos-version", "", "Talos version that the machines boot before they are installed (default "+machined.Version+")")
+	cmd.Flags().StringSliceVar(&options.Used, "used", nil, "machines that start with an earlier Talos installation and a full second disk")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "log machine activity to stderr")
 	cmd.MarkFlagRequired("dir") //nolint:errcheck // the flag exists
 

@@ -50,7 +50,7 @@ var statuses = []Info{
 	{"NotTrusted", Fault, NeedsOperator | Approvable, "The fingerprint of the machine is missing or differs", "compare it with the console, then run 'ichor approve MACHINE --cluster CLUSTER --push'", ""},
 	{"NeedsApproval", Warning, NeedsOperator | Approvable, "The machine is back in maintenance mode, and its approval is used up", "check its console, then run 'ichor approve MACHINE --cluster CLUSTER --push'", "troubleshooting.md#the-first-install-fails"},
 	{"ControlPlaneOverCap", Warning, NeedsOperator, "More than count + 1 control planes are approved", "raise spec.controlPlane.count, or remove a control plane", ""},
-	{"DiskRefused", Fault, NeedsOperator, "The install disk is missing, read-only or not empty", "correct spec.install", "kinds/talosmachine.md#specinstall"},
+	{"DiskRefused", Fault, NeedsOperator, "The install disk is missing, read-only or not empty", "correct spec.install, or erase old data with 'ichor machine reclaim MACHINE --cluster CLUSTER'", "operations/reclaim.md"},
 	{"WrongVersion", Fault, NeedsOperator, "The machine booted a Talos version that cannot join", "boot it from the version in the message", "upgrades.md#machines-that-join-meanwhile"},
 	{"ConfigRefused", Fault, 0, "Talos refused the first config, which is retried", "correct the cause in the message", ""},
 	{"NotConfigured", Fault, 0, "The first config was not delivered, and is retried", "if this persists, fix the cause in the message", ""},
@@ -78,8 +78,8 @@ var statuses = []Info{
 	{"ManagedElsewhere", Fault, NeedsOperator | Inoperable | BlocksRotation | Adoptable, "Another Ichor instance manages the machine", "stop the other agent, then run 'ichor run-op adopt MACHINE --cluster CLUSTER'", "operations/adopt.md"},
 	{"Unmanaged", Warning, NeedsOperator | Inoperable, "The machine was deleted from Git but not removed; it is shown as NAME~UUID if its name was reused", "restore its YAML, or remove it as the message says", "operations/remove.md"},
 	{"Removing", Progress, Inoperable, "The machine is being removed", "", ""},
-	{"Removed", None, 0, "The machine was removed", "delete its YAML from Git", ""},
-	{"RemovedAndBack", Fault, NeedsOperator, "A removed machine runs again with its old config", "wipe it or power it off, then delete its YAML from Git", ""},
+	{"Removed", None, 0, "The machine was removed", "delete its YAML from Git once its disk is wiped or destroyed", "operations/remove.md"},
+	{"RemovedAndBack", Fault, NeedsOperator, "A removed machine runs again with its old config", "run 'ichor machine reclaim MACHINE --cluster CLUSTER', then delete its YAML from Git", "operations/reclaim.md"},
 
 	// Config changes.
 	{"RenderFailed", Critical, NeedsOperator, "A patch or setting is invalid, or cannot be decrypted", "correct it, and check with 'ichor plan --live'", ""},

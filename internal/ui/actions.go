@@ -62,6 +62,9 @@ var actions = []action{
 		applies: func(s subject) bool {
 			return (s.machine.Managed || s.machine.EtcdMember != "") && !s.machine.Removed && s.machine.Reason != "Removing"
 		}},
+	{id: schema.ActionReclaim, kind: schema.OperationNode, on: schema.TargetMachine, label: "Reclaim", title: "Reclaim %s", danger: true,
+		help:    "Erase the data of an earlier installation. The plan lists what is on each disk",
+		applies: func(s subject) bool { return s.machine.Reason == "DiskRefused" || s.machine.Reason == "RemovedAndBack" }},
 
 	{id: "etcd-backup", kind: schema.OperationEtcdBackup, on: schema.TargetBackup, label: "Back up now", title: "Back up etcd (%s)",
 		applies: func(s subject) bool { return !s.backup.Suspended }},

@@ -44,6 +44,18 @@ func encodeStruct(out *bytes.Buffer, indent string, v reflect.Value) {
 			for _, name := range slices.Sorted(maps.Keys(value)) {
 				fmt.Fprintf(out, "%s  %s: %s\n", indent, scalar(name), scalar(value[name]))
 			}
+		case []string:
+			out.WriteByte('\n')
+			for _, item := range value {
+				fmt.Fprintf(out, "%s- %s\n", indent, scalar(item))
+			}
+		case []schema.ReclaimDisk:
+			out.WriteByte('\n')
+			for _, disk := range value {
+				var item bytes.Buffer
+				encodeStruct(&item, indent+"  ", reflect.ValueOf(disk))
+				fmt.Fprintf(out, "%s- %s", indent, item.Bytes()[len(indent)+2:])
+			}
 		default:
 			out.WriteByte('\n')
 			encodeStruct(out, indent+"  ", field)

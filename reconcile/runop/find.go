@@ -38,6 +38,9 @@ type Request struct {
 	BootEntryChecked          bool
 	// Image is the installer of an upgrade. It defaults to what Git declares.
 	Image string
+	// Disks are the paths that a reclaim names. Reclaim is what it pins; see DraftReclaim.
+	Disks   []string
+	Reclaim *schema.Reclaim
 	// UUID identifies a machine that is no longer in Git.
 	UUID string
 	// Digest and Pause apply to resume and cancel. They default to the values in the state.

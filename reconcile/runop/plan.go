@@ -52,7 +52,7 @@ func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, 
 // beingRemoved names the removal in Git that takes the draft's machine away, where the state doesn't know of it yet.
 func beingRemoved(fleet *schema.Fleet, state *statefile.State, draft *Draft, now time.Time) string {
 	ref := draft.Operation.Spec.Machine()
-	if ref == nil {
+	if node := draft.Operation.Spec.Node; ref == nil || node != nil && node.Reclaim != nil && node.Reclaim.Mode != schema.ReclaimRunning {
 		return ""
 	}
 	for _, other := range fleet.Operations {

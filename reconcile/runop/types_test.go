@@ -21,6 +21,9 @@ func TestWrite_EveryTypeAndOption(t *testing.T) {
 			base.Confirm, base.Digest, base.Pause = typ.Confirmation("prod", base.Target), strings.Repeat("a", 64), 1
 			base.Authority, base.From, base.To = "talos", base.Digest, strings.Repeat("c", 64)
 			base.Restore.Snapshot = schema.SnapshotRef{Name: "etcd-20261129T100000Z.snapshot.age", SHA256: base.Digest}
+			if typ.Action == schema.ActionReclaim {
+				base.Reclaim = &schema.Reclaim{Mode: schema.ReclaimRemoved}
+			}
 			for _, option := range typ.Options {
 				if option.Default != "" {
 					*base.Option(option).(*string) = option.Default
@@ -45,7 +48,7 @@ func TestWrite_EveryTypeAndOption(t *testing.T) {
 				draft, err := write(fleet, changed)
 				require.NoError(t, err, option.Field)
 				require.NotEqual(t, plain.Operation.Spec.Summary(), draft.Operation.Spec.Summary(), "the signer must see %s", option.Field)
-				require.Equal(t, typ.Override || option.Field == "skipGates" || option.Field == "allowDowngrade", draft.Override, option.Field)
+				require.Equal(t, typ.Override || option.Field == "skipGates" || option.Field == "allowDowngrade" || option.Field == "allowCorrupt", draft.Override, option.Field)
 			}
 		})
 	}

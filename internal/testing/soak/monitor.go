@@ -103,7 +103,7 @@ func (w *World) cluster(name string) *cluster {
 
 // destructive are the actions that need the cluster lock and take something away.
 func destructive(action string) bool {
-	return slices.Contains([]string{"bootstrap", "remove-member", "reset-ephemeral", "reboot", "shutdown", "reset-machine", "install", "legacy-upgrade"}, action)
+	return slices.Contains([]string{"bootstrap", "remove-member", "reset-ephemeral", "reboot", "shutdown", "reset-machine", "wipe-disks", "install", "legacy-upgrade"}, action)
 }
 
 // accepted judges a call that a machine is about to accept.
@@ -181,7 +181,7 @@ func (o *monitor) explains(t taken, state *statefile.State) *meant {
 			carrier = i.Carrier
 		}
 		boot := t.Machine.BootID()
-		if t.Action == "first-config" {
+		if t.Machine.Stage == model.StageMaintenance {
 			boot = t.Machine.Fingerprint()
 		}
 		return carrier == t.Machine.Name && i.UUID == t.Machine.UUID && i.BootID == boot
@@ -206,6 +206,10 @@ func (o *monitor) once(t taken, i *meant, what string) {
 	switch t.Action {
 	case "bootstrap":
 		o.bootstrap(t, what)
+	case "wipe-disks":
+		if o.byOperation[i.Operation+" "+t.Action] != 1 {
+			o.breach("%s was accepted before for that operation, or has none", what)
+		}
 	case "reboot", "shutdown", "reset-ephemeral", "reset-machine":
 		// What another operation or another change asks for is another matter than what the first one asked for.
 		key := strings.Join([]string{t.Action, t.Machine.UUID, t.Machine.BootID(), i.Operation, i.Digest, i.Facts["image"]}, " ")
@@ -383,6 +387,13 @@ func (o *monitor) undone(cluster string, op *statefile.OperationState, state *st
 		}
 	case "etcd-forfeit-leadership":
 		if took("forfeit-leadership") == 0 {
+			return m.Name + " took no call for it"
+		}
+	case "reclaim":
+		if took("reset-machine") > 0 && m.Configured() {
+			return m.Name + " still has its config"
+		}
+		if took("wipe-disks")+took("reset-machine") == 0 && strings.Contains(op.Message, "is erased") {
 			return m.Name + " took no call for it"
 		}
 	case "remove":

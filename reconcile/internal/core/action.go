@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -37,6 +38,8 @@ const (
 	ActShutdown ActionKind = "shutdown"
 	// ActResetMachine wipes STATE and EPHEMERAL, leaving the machine unconfigured.
 	ActResetMachine ActionKind = "reset-machine"
+	// ActWipeDisks erases unused disks or partitions.
+	ActWipeDisks ActionKind = "wipe-disks"
 	// ActRestartService restarts one of Talos's own services.
 	ActRestartService ActionKind = "restart-service"
 	// ActDefragment rewrites the database of one etcd member.
@@ -131,6 +134,8 @@ type Action struct {
 	Node, NodeUID, Owner, Drain string
 	// Set and Remove are labels and taints, as in kube.Node.Metadata.
 	Set, Remove []string
+	// Reclaim pins what an ActWipeDisks erases.
+	Reclaim *schema.Reclaim
 	// Patch is the change of an ActPatchStorage.
 	Patch *kube.SpecPatch
 	// Component and Image are what an upgrade changes.

@@ -13,7 +13,7 @@ func Targets(c Cluster, s *statefile.State) []talos.Target {
 	var targets []talos.Target
 	for _, m := range c.Machines {
 		target := talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, ControlPlane: IsControlPlane(m),
-			UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}}
+			UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}, Layouts: Reclaiming(s, m.Metadata.Name)}
 		if record := s.Machines[target.Name]; record != nil && record.Managed && !record.Removed {
 			target.Fallbacks = [3]string{record.Address, record.PreviousAddress, m.Spec.MaintenanceEndpoint}
 		}

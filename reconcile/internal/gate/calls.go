@@ -54,6 +54,8 @@ type delivery struct {
 	spec    callSpec
 	gate    *Gate
 	session Session
+	// devices are those of an ActWipeDisks, as named on the session.
+	devices []talos.DeviceWipe
 }
 
 // noFacts declares that the machine's UUID and boot are all that a call depends on.
@@ -101,6 +103,10 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		// Talos stops at the first wipe that fails. With STATE last, maintenance mode proves both.
 		Partitions: []Wipe{{Label: "EPHEMERAL", Wipe: true}, {Label: "STATE", Wipe: true}},
 		send:       sendReset,
+	},
+	core.ActWipeDisks: { // etcd's data is on a volume, and Talos refuses to wipe those.
+		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"mode", "devices"}, timeout: wipeTimeout,
+		send: sendWipeDisks,
 	},
 	core.ActReboot: {
 		lock: lockRequired, Quorum: stopsMember, facts: noFacts, timeout: callTimeout,

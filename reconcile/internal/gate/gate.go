@@ -99,7 +99,7 @@ func (g *Gate) Do(ctx context.Context, c Call) error {
 		}
 		return fmt.Errorf("%w (%w)", err, ErrUntouched)
 	}
-	return g.send(ctx, delivery{Call: c, spec: spec, gate: g, session: session}, a)
+	return g.send(ctx, delivery{Call: c, spec: spec, gate: g, session: session, devices: a.devices}, a)
 }
 
 // send runs the intent protocol with the state as its journal.
@@ -149,7 +149,7 @@ func (g *Gate) probe(ctx context.Context, c Call) (Session, Attempt, error) {
 	}
 	var session Session
 	var err error
-	if c.Action.Kind == core.ActFirstConfig {
+	if c.Action.Facts["mode"] == string(talos.ModeMaintenance) {
 		session, err = g.Nodes.DialMaintenance(ctx, c.Target, c.Action.Boot)
 	} else {
 		session, err = g.Nodes.Dial(ctx, c.Target)
@@ -170,6 +170,11 @@ func readFacts(ctx context.Context, s Session, a *Attempt) (err error) {
 		return err
 	}
 	a.Facts = map[string]string{}
+	if a.Action.Kind == core.ActWipeDisks {
+		if err := resolveDevices(ctx, s, a); err != nil {
+			return err
+		}
+	}
 	if s.Maintenance() {
 		a.Boot, a.Facts["mode"] = s.Fingerprint(), "maintenance"
 		return nil

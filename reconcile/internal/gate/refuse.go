@@ -51,6 +51,8 @@ type Attempt struct {
 	// Mode is set for ApplyConfiguration, and Partitions for Reset.
 	Mode       talos.ApplyMode
 	Partitions []Wipe
+	// devices were resolved on the connection, for ActWipeDisks.
+	devices []talos.DeviceWipe
 	// routed is the metadata key, if any, that would proxy the call to other nodes.
 	routed      string
 	HasDeadline bool
@@ -147,7 +149,7 @@ func neededFacts(a core.Action) []string {
 }
 
 // readableFacts are those that readFacts and ProbeNode can read.
-var readableFacts = []string{"mode", "data", "member", "active", "persistent", "started", "leads", "alarms", "node"}
+var readableFacts = []string{"mode", "devices", "data", "member", "active", "persistent", "started", "leads", "alarms", "node"}
 
 // checkedFacts returns the facts that the gate reads again. The others are informational.
 func checkedFacts(a core.Action) []string {

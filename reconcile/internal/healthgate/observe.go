@@ -19,6 +19,8 @@ type Request struct {
 	Spec schema.RolloutSpec
 	// OSDs requests the placement of Ceph's OSDs, which only a removal or a cluster shutdown needs.
 	OSDs bool
+	// AllOSDs requests the OSDs of every namespace, even if Spec declares no Ceph.
+	AllOSDs bool
 	// LonghornNamespaces have evictions to undo. Spec may no longer name them.
 	LonghornNamespaces []string
 }
@@ -31,6 +33,8 @@ type View struct {
 	LonghornNodes map[string]LonghornNodes
 	// OSDs lists Ceph's OSDs by Node name or hostname label.
 	OSDs map[string][]string
+	// OSDProblem is why Request.AllOSDs could not be met, or "".
+	OSDProblem string
 
 	portableOSDs map[string]bool
 	// longhornData lists replicas and shards by node, and lastReplicas the volumes that block its drain.
@@ -63,6 +67,11 @@ func Observe(ctx context.Context, api API, r Request) *View {
 	}
 	if s := r.Spec.Storage; s != nil && s.RookCeph != nil {
 		o.Results[Ceph] = o.ceph(ctx, *s.RookCeph, r.OSDs)
+	}
+	if r.AllOSDs {
+		if err := o.readOSDs(ctx, ""); err != nil {
+			o.OSDProblem = err.Error()
+		}
 	}
 	for _, namespace := range r.LonghornNamespaces {
 		if o.LonghornNodes[namespace] == nil {

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -58,7 +59,7 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	case memory == nil:
 		return fmt.Sprintf("%s is not in Git or in the state", r.name), ""
 	case memory.Removed:
-		return fmt.Sprintf("%s was already removed; delete its YAML", r.name), ""
+		return fmt.Sprintf("%s was already removed; see 'ichor status'", r.name), ""
 	case node.Gone && s.In.Unidentified(r.name):
 		return fmt.Sprintf("a machine responds at the address of %s but cannot be identified (%s), so %s may still be running; check it, or power it off",
 			r.name,
@@ -464,11 +465,11 @@ func (s Situation) goodbye(r removed) string {
 		return fmt.Sprintf("removed %s: %s; the machine was declared gone and was not wiped", r.name, out)
 	case r.answers && r.seen.Mode == talos.ModeMaintenance && s.sent(core.ActResetMachine) == 0:
 		return fmt.Sprintf("removed %s: %s; it was already in maintenance mode and could not be wiped, so its disk may still hold etcd and pod data; "+
-			"delete its YAML", r.name, out)
+			"check with '%s', then delete its YAML", r.name, out, reclaim.Command(s.In.Cluster.Name(), r.name))
 	case r.answers && r.seen.Mode == talos.ModeMaintenance && r.controlPlane && etcdLeftOn(r.seen) != "":
 		return fmt.Sprintf("removed %s: STATE and EPHEMERAL are wiped, it is in maintenance mode, and %s; "+
-			"the ETCD partition on %s was not wiped and may still hold etcd data; wipe that disk before reusing the machine, and delete its YAML",
-			r.name, out, etcdLeftOn(r.seen))
+			"the ETCD partition on %s was not wiped and may still hold etcd data; run '%s', then delete its YAML",
+			r.name, out, etcdLeftOn(r.seen), reclaim.Command(s.In.Cluster.Name(), r.name))
 	case r.answers && r.seen.Mode == talos.ModeMaintenance:
 		return fmt.Sprintf("removed %s: it is wiped and in maintenance mode, and %s; delete its YAML", r.name, out)
 	}
@@ -498,7 +499,8 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 		d.removalQuorum(name, node.Gone)
 	}
 	if !node.Gone {
-		d.warn("everything on the system disk of %s is lost: its config, pods, images, local and hostPath volumes", name)
+		d.warn("STATE and EPHEMERAL on %s are lost: its config, pods, images, and local and hostPath data outside user volumes", name)
+		d.warn("user volume partitions and data disks are not wiped, and the next cluster that declares the same volume mounts it")
 		d.gates(name)
 		d.drains(name)
 	}
@@ -508,7 +510,7 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 	switch {
 	case node.Gone:
 		d.step("%s is not wiped, because it is declared gone", name)
-		d.warn("%s still holds this cluster's secrets and data; wipe it before you start or reuse it", name)
+		d.warn("%s still holds this cluster's secrets and data; if it runs again, wipe it with '%s'", name, reclaim.Command(d.cluster.Name(), name))
 	case node.Then == "reboot":
 		d.step("Talos wipes STATE and EPHEMERAL on %s and reboots it; this step ends when %s is in maintenance mode", name, name)
 	default:
@@ -521,7 +523,9 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 	if controlPlane && node.Gone {
 		d.warn("add a replacement after the removal: it cannot join while etcd lists a dead member")
 	}
-	if m != nil {
+	if m != nil && node.Gone {
+		d.warn("%s stays Removed; keep its YAML (%s) until its disk is wiped or destroyed, so that Ichor notices if it runs again", name, m.Source.File)
+	} else if m != nil {
 		d.warn("%s stays Removed and is not configured again until a commit deletes its YAML (%s); delete the file from Git", name, m.Source.File)
 	} else {
 		d.warn("%s is no longer in Git; its record is deleted from the state", name)

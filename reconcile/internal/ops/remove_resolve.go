@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -37,6 +38,8 @@ func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
 	switch {
 	case ok && seen.Mode == talos.ModeMaintenance:
 		return steps.Outcome{Result: steps.ResolveDone, Message: "it is wiped and in maintenance mode"}
+	case ok && seen.BootID != "" && seen.BootID != intent.BootID && s.Op.Action == schema.ActionReclaim:
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and is still configured"} // afterReclaimReset has the remedy.
 	case ok && seen.BootID != "" && seen.BootID != intent.BootID:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and is still configured", Failure: stillConfigured(name)}
 	case ok:

@@ -50,6 +50,7 @@ func procedures() map[operationKey]Procedure {
 		node(schema.ActionEtcdRejoin):        {check: refuseRejoin, next: nextRejoin, late: lateRejoin, describe: onNode(describeRejoin)},
 		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit)},
 		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, late: lateReboot, describe: onNode(describeReboot)},
+		node(schema.ActionReclaim):           {check: checkReclaim, next: nextReclaim, late: lateReclaim, describe: describeReclaim},
 		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove)},
 		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService)},
 		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, describe: onNode(describeUpgrade), pausable: beforeInstall},
@@ -61,6 +62,7 @@ func procedures() map[operationKey]Procedure {
 var SignedResolvers = map[core.ActionKind]func(Situation, statefile.Intent) steps.Outcome{
 	core.ActRemoveMember:   resolveLeave,
 	core.ActResetMachine:   resolveWipe,
+	core.ActWipeDisks:      resolveWipeDisks,
 	core.ActReboot:         func(s Situation, intent statefile.Intent) steps.Outcome { return steps.ResolveReboot(s.In, intent) },
 	core.ActShutdown:       resolveShutdown,
 	core.ActRestartService: resolveRestartService,

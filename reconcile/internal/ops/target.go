@@ -49,7 +49,7 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 			Message: fmt.Sprintf("machine %s is not in the applied revision (%.12s); create a new operation once it is", ref.Name, d.In.Cluster.Commit)}
 	case !strings.EqualFold(m.Spec.UUID, ref.UUID):
 		return differs(ref, m.Spec.UUID, "Git declares")
-	case removal:
+	case removal, spec.Node != nil && spec.Node.Reclaim != nil && spec.Node.Reclaim.Mode != schema.ReclaimRunning:
 		return nil
 	case !m.Spec.Approved:
 		return &operation.Refusal{Reason: refusedTargetNotApproved,

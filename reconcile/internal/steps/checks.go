@@ -21,12 +21,7 @@ func Marked(in *core.Input, memory *statefile.MachineState, owner string) bool {
 func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 	name := m.Metadata.Name
 	if d.Next.Machines[name].Removed {
-		if seen, ok := d.In.Observed(name); ok && seen.Mode == talos.ModeConfigured {
-			return core.Verdictf("RemovedAndBack", "%s was removed but is running again with its old config and keys; "+
-				"it is kept out of etcd, but its kubelet recreates its Node; "+
-				"wipe it (talosctl reset -n %s --graceful=false) or power it off, then delete its YAML from Git", name, m.Spec.Endpoint)
-		}
-		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git", name)
+		return d.removedVerdict(name)
 	}
 	if op := core.Removing(d.Next, name); op != nil {
 		return core.Verdictf("Removing", "%s is being removed (%s): %s", name, op.Name, op.Message)

@@ -21,6 +21,7 @@ const parallelNodes = 32
 func (c *checker) checkNodes(ctx context.Context, cluster string, bundle *talos.Bundle) {
 	machines := c.fleet.MachinesOf(cluster)
 	results := make([]Result, len(machines))
+	removed := c.removedMachines(ctx, cluster, bundle)
 	var group errgroup.Group
 	group.SetLimit(parallelNodes)
 	for n, m := range machines {
@@ -28,7 +29,11 @@ func (c *checker) checkNodes(ctx context.Context, cluster string, bundle *talos.
 			ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 			defer cancel()
 			seen := c.Observe(ctx, bundle, talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint})
-			results[n] = c.checkNode(m, seen, bundle != nil)
+			if removed[m.Metadata.Name] {
+				results[n] = checkRemovedNode(m, seen)
+			} else {
+				results[n] = c.checkNode(m, seen, bundle != nil)
+			}
 			return nil
 		})
 	}

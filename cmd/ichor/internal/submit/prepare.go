@@ -88,6 +88,9 @@ type preparer struct {
 	store   statefile.Store  // nil without a state backend
 	state   *statefile.State // nil if the cluster has no state
 
+	// disks is what the machine's disks add to the plan of a reclaim or a removal.
+	disks reconcile.OperationPlan
+
 	// For restores only.
 	known      *reconcile.RestoreKnown
 	passphrase backup.Passphrase
@@ -132,6 +135,14 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 			return nil, err
 		}
 	}
+	switch request.Action {
+	case schema.ActionReclaim:
+		if err := p.prepareReclaim(ctx); err != nil {
+			return nil, err
+		}
+	case schema.ActionRemove:
+		p.prepareRemoval()
+	}
 	taken, err := p.taken(ctx)
 	if err != nil {
 		return nil, err
@@ -154,6 +165,8 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 		return reconcile.OperationPlan{}, err
 	}
 	plan := runop.Plan(engine, p.Workspace.Fleet, p.state, draft, p.known, now)
+	plan.Lost = append(plan.Lost, p.disks.Lost...)
+	plan.Warnings, plan.Blockers = append(plan.Warnings, p.disks.Warnings...), append(plan.Blockers, p.disks.Blockers...)
 	if p.store != nil {
 		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, access.StoreHost(p.store))...)
 	}

@@ -1,0 +1,53 @@
+package preflight
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// removedMachines returns the machines that the state records as removed. If it cannot be read,
+// which the state and identity checks report, all machines are checked as members.
+func (c *checker) removedMachines(ctx context.Context, cluster string, bundle *talos.Bundle) map[string]bool {
+	if bundle == nil || c.stateLocation == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	sealer, err := access.Sealer(bundle)
+	if err != nil {
+		return nil
+	}
+	store, err := c.OpenState(ctx)
+	if err != nil {
+		return nil
+	}
+	defer store.Close()
+	handle, err := statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer})
+	if err != nil {
+		return nil
+	}
+	state, err := handle.Load(ctx)
+	if err != nil {
+		return nil
+	}
+	removed := map[string]bool{}
+	for name, record := range state.Machines {
+		removed[name] = record.Removed
+	}
+	return removed
+}
+
+// checkRemovedNode never fails, because the agent needs nothing from a removed machine.
+func checkRemovedNode(m *schema.TalosMachine, seen talos.Observation) Result {
+	name := m.Metadata.Name
+	if seen.Mode == talos.ModeConfigured && strings.EqualFold(seen.UUID, m.Spec.UUID) {
+		return warned(name+" was removed, but runs again with its old config", fmt.Sprintf("run 'ichor machine reclaim %s --cluster %s'", name, m.Spec.ClusterRef.Name))
+	}
+	return skipped(fmt.Sprintf("%s was removed; delete %s once its disk is wiped or destroyed", name, m.Source.File))
+}

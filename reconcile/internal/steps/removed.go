@@ -1,0 +1,21 @@
+package steps
+
+import (
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/reclaim"
+	"ichor.maesh.dev/talos"
+)
+
+// removedVerdict describes a removed machine that is still in Git. Ichor watches it only for as
+// long as that is so, which matters while its disk holds the cluster's keys.
+func (d *Decision) removedVerdict(name string) core.Verdict {
+	switch seen, _ := d.In.Observed(name); {
+	case seen.Mode == talos.ModeConfigured:
+		return core.Verdictf("RemovedAndBack", "%s was removed but is running again with its old config and keys; "+
+			"it is kept out of etcd, but its kubelet recreates its Node; wipe it with '%s', then delete its YAML from Git",
+			name, reclaim.Command(d.In.Cluster.Name(), name))
+	case seen.Mode == talos.ModeMaintenance || core.WasReset(d.Next, name):
+		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git", name)
+	}
+	return core.Verdictf("Removed", "%s was removed; keep its YAML until its disk is wiped or destroyed, so that Ichor notices if it runs again", name)
+}

@@ -1,0 +1,150 @@
+package reconcile
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/reclaim"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+const (
+	oldInstallation = threeMachines + "git add w-2 role=worker ip=10.0.0.60 at=2026-11-29T09:30:00Z\ngit machine w-2 approved=no\ndisks w-2 installation=old\npass"
+	removedAndBack  = threeMachines + "machine cp-3 power=off\ntick 2m\noperation gone remove cp-3 confirm=cp-3 gone=true\nrun\ndisks cp-3 back=yes\nrun"
+)
+
+// reclaimBody pins what the machine has now, as the command does.
+func (d *drive) reclaimBody(t testing.TB, machine string, paths ...string) string {
+	t.Helper()
+	node := d.model.nodes[machine]
+	seen := node.Observe()
+	r := schema.Reclaim{Mode: ops.ReclaimMode(seen.Mode, d.state.Machines[machine] != nil && d.state.Machines[machine].Removed), Fingerprint: seen.Fingerprint}
+	for _, disk := range seen.Disks {
+		if pin := reclaim.Pin(r.Mode, disk, slices.Contains(paths, disk.Path)); len(pin.Erase) > 0 {
+			r.Disks = append(r.Disks, pin)
+		}
+	}
+	pins, err := json.Marshal(r)
+	require.NoError(t, err)
+	return nodeBody(machine, node.UUID, "reclaim") + fmt.Sprintf("    confirm: %s\n    reclaim: %s\n", machine, pins)
+}
+
+// forgetOperations drops those of the world's script, which have no files.
+func forgetOperations(w *world) {
+	state := w.handle("nobody")
+	_, err := state.TakeOver(w.t.Context())
+	require.NoError(w.t, err)
+	require.NoError(w.t, state.Swap(w.t.Context(), func(s *statefile.State) error { s.Operations = nil; return nil }))
+}
+
+func reclaims(machine string, paths ...string) func(*world) string {
+	return func(w *world) string { return w.story.drive.reclaimBody(w.t, machine, paths...) }
+}
+
+// disks changes a machine's disks, or prints them if there are no options.
+func (s *story) disks(name string, options map[string]string) {
+	node := s.drive.model.nodes[name]
+	for _, key := range slices.Sorted(maps.Keys(options)) {
+		switch value := options[key]; key {
+		case "installation":
+			node.LeaveInstallation()
+		case "add": // The new disk comes first, so the others change their names.
+			node.DataDisks = append([]model.DataDisk{model.UsedDisk(value, value, "ext4")}, node.DataDisks...)
+		case "user": // of the first disk
+			node.DataDisks[0].Partitions[0].UsedBy = strings.TrimPrefix(strings.ReplaceAll(value, "_", " "), "none")
+		case "format":
+			node.DataDisks[0].Partitions[0].Format = value
+		case "osd":
+			s.drive.model.Storage.Objects = map[string]string{}
+			if value != "none" {
+				s.drive.model.Storage.Objects["Pod"] = fmt.Sprintf("{metadata: {labels: {ceph-osd-id: '%s'}}, spec: {nodeName: %s}}", value, name)
+			}
+		case "wiped": // by a call that took its time
+			node.DataDisks[0] = model.DataDisk{Serial: node.DataDisks[0].Serial}
+		case "drops":
+			node.Inject(model.Fault{Method: value, Kind: model.DropEffect, Times: 1})
+		case "back": // A removed machine starts, and its kubelet registers.
+			node.BootUp()
+			node.Register()
+		default:
+			s.t.Fatalf("unknown option %s", key)
+		}
+	}
+	if len(options) == 0 {
+		for _, disk := range node.Observe().Disks {
+			fmt.Fprintf(&s.out, "%s %s: %v\n", disk.Path, disk.Serial, disk.Contents)
+		}
+	}
+}
+
+func (m *scripted) observeOSDs() *healthgate.View {
+	return healthgate.Observe(context.Background(), model.Kubernetes{Client: m.client()}, healthgate.Request{AllOSDs: true})
+}
+
+func (s tappedSession) Disks(ctx context.Context) (disks []talos.Disk, err error) {
+	err = s.tap.Around("Disks "+s.name, func() error { disks, err = s.Session.(gate.DiskWiper).Disks(ctx); return err })
+	return disks, err
+}
+
+func (s tappedSession) WipeDevices(ctx context.Context, devices []talos.DeviceWipe) error {
+	return s.tap.Around("WipeDevices "+s.name, func() error { return s.Session.(gate.DiskWiper).WipeDevices(ctx, devices) })
+}
+
+func (k tappedKubernetes) Objects(ctx context.Context, q kube.Query) ([]unstructured.Unstructured, error) {
+	if err := k.tap.Err(); err != nil {
+		return nil, err
+	}
+	return k.inner.(healthgate.API).Objects(ctx, q)
+}
+
+func (k tappedKubernetes) PatchSpec(ctx context.Context, p kube.SpecPatch) error {
+	return k.tap.Around("PatchSpec "+p.Object.Name, func() error { return k.inner.(healthgate.API).PatchSpec(ctx, p) })
+}
+
+// The disks change after the decision, just before the gate reads them on its connection.
+func TestReclaim_GateResolvesDisksAgain(t *testing.T) {
+	t.Parallel()
+	m := newMortals(t)
+	for change, want := range map[string]statefile.OperationPhase{
+		"add=other": statefile.OperationCompleted, "user=volume_u-data": statefile.OperationPaused, "format=bluestore": statefile.OperationPaused,
+	} {
+		t.Run(change, func(t *testing.T) {
+			w := m.newWorld(t, threeMachines+"disks w-1 add=data")
+			w.sign("asked", reclaims("w-1", "/dev/sdb")(w))
+			changed := false
+			w.live(func(point string) bool {
+				if point == "before Disks w-1" && !changed {
+					changed = true
+					w.story.do("disks w-1 " + change)
+				}
+				return false
+			}, killed{}.settled(w))
+			require.True(t, changed)
+			require.Equal(t, want, operationNamed(w.state(), "asked").Phase)
+			disks := w.model.nodes["w-1"].DataDisks
+			require.NotEmpty(t, disks[0].Partitions, "/dev/sdb is no longer what was signed")
+			if calls := w.model.accepted[string(core.ActWipeDisks)+" w-1"]; want == statefile.OperationCompleted {
+				require.Equal(t, 1, calls)
+				require.Equal(t, model.DataDisk{Serial: "data"}, disks[1])
+			} else {
+				require.Zero(t, calls)
+			}
+		})
+	}
+}
