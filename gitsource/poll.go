@@ -190,6 +190,9 @@ func (p *poll) tip() (plumbing.Hash, error) {
 				p.branch = target
 			}
 		}
+		p.source.mu.Lock()
+		p.source.branch = p.branch
+		p.source.mu.Unlock()
 		if p.refs.Head != nil {
 			return *p.refs.Head, nil
 		}

@@ -1,6 +1,7 @@
 package gitsource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,14 @@ type Source struct {
 	record  record
 	current *Revision
 	stats   Stats
+	branch  string
+}
+
+// Branch returns the name of the watched branch, or "" before the server has named its default.
+func (s *Source) Branch() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.config.Branch, s.branch)
 }
 
 // Stats counts what a Source did since it was opened.

@@ -138,6 +138,9 @@ type Agent struct {
 	// aborted means that this pass was interrupted or could not start.
 	aborted atomic.Bool
 
+	// branch describes the newest revision and its ancestors.
+	branch atomic.Pointer[statefile.Branch]
+
 	mu         sync.Mutex
 	newest     *gitsource.Revision
 	gitProblem string

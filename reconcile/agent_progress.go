@@ -21,7 +21,7 @@ type progressLease interface {
 }
 
 func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
-	report := statefile.ShardProgress{Clusters: map[string]statefile.Progress{}, Once: a.single && !a.aborted.Load()}
+	report := statefile.ShardProgress{Clusters: map[string]statefile.Progress{}, Once: a.single && !a.aborted.Load(), Branch: a.branch.Load()}
 	for _, w := range a.current() {
 		if a.shard(w.name) == shard {
 			report.Clusters[w.name] = w.progress()
@@ -51,7 +51,7 @@ func (w *worker) progress() statefile.Progress {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.agent.single && w.failure == "" && (w.agent.clock.Since(w.observedAt) <= passOverdue || w.installing.Load()) {
-		return statefile.Progress{Current: true, Details: w.details}
+		return statefile.Progress{Current: true, Details: w.details, LastSuccess: w.lastSuccess}
 	}
-	return statefile.Progress{ObservedAt: w.observedAt.UTC(), Once: w.agent.single && !w.observedAt.IsZero(), Problem: w.failure, Details: w.details}
+	return statefile.Progress{ObservedAt: w.observedAt.UTC(), Once: w.agent.single && !w.observedAt.IsZero(), Problem: w.failure, Details: w.details, LastSuccess: w.lastSuccess}
 }

@@ -44,6 +44,7 @@ func (a *Agent) pollOnce(ctx context.Context) {
 			revision = nil
 		}
 	}
+	a.describeBranch(revision)
 	a.mu.Lock()
 	previous := a.newest
 	moved := revision != nil && (previous == nil || previous.Commit != revision.Commit)

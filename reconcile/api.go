@@ -70,6 +70,8 @@ type (
 	ClusterStatus       = status.ClusterStatus
 	CAStatus            = status.CAStatus
 	Freshness           = status.Freshness
+	Health              = status.Health
+	Sync                = status.Sync
 	IntentStatus        = status.IntentStatus
 	LeaseStatus         = status.LeaseStatus
 	MachineStatus       = status.MachineStatus

@@ -44,6 +44,8 @@ type ClusterReport struct {
 	// Compared is when this process last compared each machine with its desired state. It is shared
 	// and must not be modified.
 	Compared map[string]time.Time
+	// History is nil unless this process manages the cluster. It is shared and must not be modified.
+	History []statefile.HistoryEntry
 }
 
 // PassCount counts the reconcile passes of a cluster.
@@ -72,7 +74,7 @@ func (a *Agent) Report() Report {
 		cluster := w.report()
 		cluster.Lease = report.Leases[a.shard(cluster.Name)]
 		if lease, is := a.leaseOf(w.name).(progressLease); is {
-			cluster.Heartbeat = &statefile.Heartbeat{Progress: w.progress(), Lease: cluster.Lease, RenewedAt: lease.RenewedAt()}
+			cluster.Heartbeat = &statefile.Heartbeat{Progress: w.progress(), Lease: cluster.Lease, RenewedAt: lease.RenewedAt(), Branch: a.branch.Load()}
 		}
 		report.Clusters = append(report.Clusters, cluster)
 	}
@@ -84,7 +86,7 @@ func (c ClusterReport) Status(now time.Time) ClusterStatus {
 	result := status.StatusOf(c.State, &c.Lease)
 	if c.Heartbeat != nil {
 		result.Freshness = status.FreshnessOf(c.State, *c.Heartbeat, now)
-		status.AddDetails(&result, c.Heartbeat.Details)
+		status.AddHeartbeat(&result, *c.Heartbeat)
 	}
 	return result.Expire(0)
 }

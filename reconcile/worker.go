@@ -106,6 +106,8 @@ type worker struct {
 	// restoration is the restore that this process drives, if any.
 	restoration *restoration
 
+	history historyLog
+
 	passes PassCount
 	// observed means that the current pass has stored its observation.
 	observed bool
@@ -123,7 +125,8 @@ type worker struct {
 	mu   sync.Mutex
 	last ClusterReport
 	// details are published with the progress.
-	details *statefile.Details
+	details     *statefile.Details
+	lastSuccess *statefile.Commit
 	// observedAt is the time of the last stored observation, and failure why a later pass stored none.
 	observedAt time.Time
 	failure    string
@@ -196,6 +199,7 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 		w.passes.LastWhole = w.agent.clock.Now()
 	}
 	w.recordPass(err)
+	w.recordHistory(ctx)
 	if w.good != nil {
 		w.agent.reached(w.name, w.good.Revision.Commit)
 	}
@@ -205,6 +209,9 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 // recordPass updates the cluster's report after a pass.
 func (w *worker) recordPass(err error) {
 	report := ClusterReport{Name: w.name, Passes: w.passes, Compared: w.compared}
+	if w.owned {
+		report.History = w.history.entries
+	}
 	if w.state != nil {
 		state, _ := w.state.Known()
 		report.State = w.unstored.applyToState(state)

@@ -23,6 +23,8 @@ type Progress struct {
 	Problem string `json:"problem,omitempty"`
 	// Details are from the last successful pass, or nil.
 	Details *Details `json:"details,omitempty"`
+	// LastSuccess is the newest commit that the nodes have shown, or nil.
+	LastSuccess *Commit `json:"lastSuccess,omitempty"`
 }
 
 // ShardProgress is what an agent reports about the clusters of a shard.
@@ -30,6 +32,8 @@ type ShardProgress struct {
 	Clusters map[string]Progress
 	// Once means that the agent runs with --once and has not failed.
 	Once bool
+	// Branch is nil until the agent has a revision.
+	Branch *Branch
 }
 
 // progressRecord is the content of leases/<shard>.progress.json. It is a separate object because
@@ -39,6 +43,7 @@ type progressRecord struct {
 	// Token is that of the lease that the record belongs to.
 	Token    uint64              `json:"token"`
 	Clusters map[string]Progress `json:"clusters"`
+	Branch   *Branch             `json:"branch,omitempty"`
 }
 
 func progressKey(shard int) string { return fmt.Sprintf("%s/%d.progress.json", leasesFolder, shard) }
@@ -96,7 +101,8 @@ func (l *Lease) publish(ctx context.Context) error {
 		}
 		p.inherited = inheritProgress(record, p.previous)
 	}
-	data, err := json.Marshal(progressRecord{SchemaVersion, l.record.Token, mergeProgress(p.inherited, p.report())})
+	report := p.report()
+	data, err := json.Marshal(progressRecord{SchemaVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch})
 	if err != nil || bytes.Equal(data, p.written) {
 		return err
 	}
@@ -148,6 +154,8 @@ type Heartbeat struct {
 	RenewedAt time.Time
 	// Skew is how far the reader's clock is ahead of the holder's.
 	Skew time.Duration
+	// Branch is nil if the agent has not published it.
+	Branch *Branch
 }
 
 // ReadHeartbeat reads the heartbeat of a cluster of this shard. [ErrNotFound] means that no agent
@@ -166,7 +174,7 @@ type Heartbeats struct {
 // Of returns the heartbeat of a cluster.
 func (h Heartbeats) Of(cluster string) Heartbeat {
 	if h.progress != nil {
-		h.shared.Progress = h.progress.Clusters[cluster]
+		h.shared.Progress, h.shared.Branch = h.progress.Clusters[cluster], h.progress.Branch
 	}
 	return h.shared
 }

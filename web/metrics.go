@@ -38,6 +38,7 @@ type collector struct {
 	server    *Server
 	all       []*prometheus.Desc
 	rollout   rolloutMetrics
+	outcomes  outcomeMetrics
 	lifecycle lifecycleMetrics
 	etcd      etcdMetrics
 
@@ -93,6 +94,7 @@ func newCollector(server *Server) *collector {
 	c.machineCondition = desc("machine_condition", "1 while a condition other than Ready applies to the machine; absent otherwise.", "cluster", "machine", "condition")
 	c.machineReconciled = desc("machine_last_reconciled_timestamp_seconds", "Time at which the machine was last compared with Git.", "cluster", "machine")
 	c.rollout = newRolloutMetrics(desc)
+	c.outcomes = newOutcomeMetrics(desc)
 	c.etcd = newEtcdMetrics(desc)
 	c.lifecycle = newLifecycleMetrics(desc)
 	return c
@@ -144,8 +146,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 	stale := false
 	if r.State != nil {
-		freshness := r.Status(c.server.config.Clock.Now()).Freshness
-		stale = freshness != nil && freshness.Stale
+		status := r.Status(c.server.config.Clock.Now())
+		stale = status.Freshness != nil && status.Freshness.Stale
+		c.outcomes.collect(out, status)
 	}
 	out.truth(c.clusterReady, r.Ready.Status && !stale, r.Name)
 	c.attention(out, reason.Status.Of(r.Ready.Reason), r.Name, "cluster", r.Name)

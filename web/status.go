@@ -151,6 +151,7 @@ func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus, n
 	// That another agent works for the cluster is no fault of it: what that one wrote is the truth.
 	if c.Ready.Reason != "Standby" || stored == nil {
 		one.Ready, one.Reason, one.Message = false, c.Ready.Reason, c.Ready.Message
+		one.Assess()
 	}
 	one.Lease = reconcile.LeaseStatus{Holder: c.Lease.Holder, Token: c.Lease.Token}
 	return one

@@ -16,7 +16,7 @@ type helpGroup struct{ title, patterns string }
 var commandGroups = []helpGroup{
 	{"Setup Commands:", "init import discover approve check config agent"},
 	{"Repository Commands:", "validate plan render secrets policy schema schematic"},
-	{"Cluster Commands:", "status ui node etcd operation support kubeconfig talosconfig"},
+	{"Cluster Commands:", "status history ui node etcd operation support kubeconfig talosconfig"},
 	{"Backup Commands:", "backup restore"},
 	{"Advanced Commands:", "run-op op state audit"},
 }

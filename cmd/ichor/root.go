@@ -154,6 +154,7 @@ func (a *app) commands() []*cobra.Command {
 		a.configCommand(),
 		a.discoverCommand(),
 		a.etcdCommand(),
+		a.historyCommand(),
 		a.importCommand(),
 		a.initCommand(),
 		a.kubeconfigCommand(),

@@ -27,6 +27,9 @@ type statusFlags struct {
 	fleet  string
 	maxAge time.Duration
 	wait   time.Duration
+	commit string
+	// history also reads each cluster's history.
+	history bool
 }
 
 func (a *app) statusCommand() *cobra.Command {
@@ -38,8 +41,11 @@ func (a *app) statusCommand() *cobra.Command {
 integrity. Exits 1 unless all clusters are Ready.
 
 A status that no agent has confirmed for a minute is Unknown. The result of a completed 'ichor agent
---once' expires only if --max-age is set.`,
-		Example: "  ichor status --state s3://ichor/prod\n  ichor status --state s3://ichor/prod prod --follow",
+--once' expires only if --max-age is set.
+
+With --commit, it exits 0 only once the nodes show that commit, and 1 as soon as the commit fails. If
+a later commit supersedes it, the outcome of that one counts.`,
+		Example: "  ichor status --state s3://ichor/prod\n  ichor status --wait 30m --commit HEAD\n  ichor status --state s3://ichor/prod prod --follow",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkOutput(f.output, "table", "json", "yaml"); err != nil {
 				return err
@@ -50,7 +56,10 @@ A status that no agent has confirmed for a minute is Unknown. The result of a co
 			if f.wait < 0 || f.wait > 0 && f.follow {
 				return usageError(errors.New("--wait requires a positive duration and cannot be used with --follow"), "use --wait 15m")
 			}
-			if f.wait > 0 {
+			if f.commit != "" && f.follow {
+				return usageError(errors.New("--commit cannot be used with --follow"), "use --commit with --wait 15m")
+			}
+			if f.wait > 0 || f.commit != "" {
 				return a.waitForStatus(cmd.Context(), f, args)
 			}
 			if f.follow {
@@ -63,7 +72,8 @@ A status that no agent has confirmed for a minute is Unknown. The result of a co
 	flags := cmd.Flags()
 	addOutput(flags, &f.output, "table", "json", "yaml")
 	flags.BoolVarP(&f.follow, "follow", "f", false, "print the status again whenever it changes")
-	flags.DurationVar(&f.wait, "wait", 0, "wait up to this long for the clusters to be Ready and each backup to have a snapshot")
+	flags.DurationVar(&f.wait, "wait", 0, "wait up to this long for the clusters to be Ready at the branch's head, and each backup to have a snapshot")
+	flags.StringVar(&f.commit, "commit", "", "report the outcome of this commit: a revision of the checkout, such as HEAD, or a full hash")
 	flags.DurationVar(&f.maxAge, "max-age", 0, "report Unknown if the status is older than this (default 1m; no limit after 'agent --once')")
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	return cmd
@@ -143,7 +153,7 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 	if len(clusters) == 0 {
 		return nil, answerNo(errors.New("the state contains no cluster"), "start 'ichor agent' with this --state first")
 	}
-	status, err := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge}.Read(ctx, clusters)
+	status, err := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history}.Read(ctx, clusters)
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}

@@ -23,16 +23,13 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	if c.Freshness != nil {
 		fmt.Fprintf(a.out, "  %s\n", a.clean(describeAge(*c.Freshness)))
 	}
-	fmt.Fprintf(a.out, "  revision %s applied", shortCommit(c.Revision.Applied))
-	if c.Revision.Observed != c.Revision.Applied {
-		fmt.Fprintf(a.out, ", latest is %s", shortCommit(c.Revision.Observed))
-	}
-	fmt.Fprintf(a.out, "; state integrity %s\n", a.clean(c.Seal))
+	fmt.Fprintf(a.out, "  state integrity %s\n", a.clean(c.Seal))
+	a.printHealthAndSync(c)
 	if len(c.CAs) > 0 {
 		fmt.Fprintf(a.out, "  %s\n", a.clean(describeCAs(c.CAs)))
 	}
 	if r := c.Revision.Refused; r != nil {
-		fmt.Fprintf(a.out, "  commit %s was refused:\n", shortCommit(r.Commit))
+		fmt.Fprintf(a.out, "  commit %s was refused, so the cluster stays on %s:\n", shortCommit(r.Commit), shortCommit(c.Revision.Applied))
 		for _, finding := range r.Findings {
 			fmt.Fprintf(a.out, "    %s\n", a.clean(finding))
 		}
@@ -83,6 +80,33 @@ func (a *app) printEtcdStatus(etcd *statefile.EtcdSummary) {
 		fmt.Fprintf(table, "  %s\t%t\t%s\t%s\t%s\n", a.clean(cmp.Or(m.Machine, m.ID)), m.Leader, size(m.DBSize), size(m.DBSizeInUse), size(m.Quota))
 	}
 	table.Flush()
+}
+
+// printHealthAndSync omits the causes that the cluster's message or a later line has.
+func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
+	health := c.Health.Status
+	if c.Health.Message != c.Message {
+		health += ": " + c.Health.Message
+	}
+	fmt.Fprintf(a.out, "  health: %s\n", a.clean(health))
+	fmt.Fprintf(a.out, "  sync: %s for commit %s\n", a.clean(describeResult(c.Sync.CommitOutcome)), a.clean(describeCommit(c.Sync.Attempted)))
+	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
+		fmt.Fprintf(a.out, "  last successful commit: %s\n", a.clean(describeCommit(*last)))
+	}
+}
+
+func describeResult(o statefile.CommitOutcome) string {
+	if o.Reason == "" {
+		return string(o.Result)
+	}
+	return fmt.Sprintf("%s (%s)", o.Result, o.Reason)
+}
+
+func describeCommit(c statefile.Commit) string {
+	if c.Subject == "" {
+		return shortCommit(c.Hash)
+	}
+	return fmt.Sprintf("%s %q by %s", shortCommit(c.Hash), c.Subject, c.Author)
 }
 
 func describeCAs(cas []reconcile.CAStatus) string {

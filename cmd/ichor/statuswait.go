@@ -7,35 +7,40 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/cmd/ichor/internal/await"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
 
-// waitForStatus polls until nothing is pending or the time is up, and prints the last status.
+// waitForStatus polls until the goal is reached or has failed, or the time is up. It prints the last status.
 func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []string) error {
 	if _, err := statefile.ParseStoreURL(f.state.url); err != nil {
 		return a.showStatus(ctx, f, clusters) // Waiting cannot correct a flag.
 	}
+	goal, err := await.NewGoal(f.fleet, f.commit, len(clusters) == 0)
+	if err != nil {
+		return usageError(err, "run it in a checkout, set --fleet to one, or pass the commit's full hash")
+	}
+	f.history = f.commit != ""
 	ticker := a.clock.NewTicker(time.Second)
 	defer ticker.Stop()
 	start, last := a.clock.Now(), ""
 	for {
 		status, err := f.read(ctx, clusters, a.clock.Now)
-		var pending string
+		var verdict await.Verdict
 		if err != nil {
-			pending = "the agent: " + err.Error()
-		} else if pending = firstPending(status); pending == "" {
-			return a.printStatus(f.output, status)
+			verdict.Pending = "the agent: " + err.Error()
+		} else {
+			verdict = goal.Check(status)
 		}
-		if a.clock.Since(start) >= f.wait {
-			if err != nil {
-				return err
-			}
-			return cmp.Or(a.printStatus(f.output, status), answerNo(errors.New("timed out waiting for "+pending), "run 'ichor check' and read the agent's log"))
-		}
-		if pending != last {
-			last = pending
-			fmt.Fprintln(a.err, "Waiting for", a.clean(pending))
+		switch late := a.clock.Since(start) >= f.wait; {
+		case late && err != nil:
+			return err
+		case late || verdict.Failure != "" || verdict.Pending == "":
+			return a.endWait(f, status, verdict)
+		case verdict.Pending != last:
+			last = verdict.Pending
+			fmt.Fprintln(a.err, "Waiting for", a.clean(last))
 		}
 		select {
 		case <-ctx.Done():
@@ -45,17 +50,18 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 	}
 }
 
-// firstPending describes the first cluster that is not Ready or backup that has no snapshot.
-func firstPending(status *reconcile.Status) string {
-	for _, c := range status.Clusters {
-		if !c.Ready {
-			return fmt.Sprintf("cluster %s: %s", c.Name, c.Message)
-		}
-		for _, b := range c.Backups {
-			if len(b.Snapshots) == 0 && b.Reason != "Suspended" {
-				return fmt.Sprintf("backup %s: %s", b.Name, b.Message)
-			}
-		}
+func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Verdict) error {
+	for _, note := range verdict.Notes {
+		fmt.Fprintln(a.err, a.clean(note))
 	}
-	return ""
+	var result error
+	switch {
+	case verdict.Failure != "":
+		result = answerNo(errors.New(verdict.Failure), "")
+	case verdict.Pending != "" && f.wait == 0:
+		result = answerNo(errors.New("still waiting for "+verdict.Pending), "add --wait 30m")
+	case verdict.Pending != "":
+		result = answerNo(errors.New("timed out waiting for "+verdict.Pending), "run 'ichor check' and read the agent's log")
+	}
+	return cmp.Or(a.printStatus(f.output, status), result)
 }

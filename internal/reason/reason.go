@@ -46,7 +46,7 @@ func (s Severity) Level() slog.Level {
 }
 
 // Trait is a set of properties of a reason.
-type Trait uint8
+type Trait uint16
 
 const (
 	NeedsOperator  Trait = 1 << iota // the reason normally lasts until a person acts
@@ -55,6 +55,9 @@ const (
 	BlocksRotation                   // the machine cannot take part in a CA rotation
 	Approvable                       // an approval clears the reason
 	Adoptable                        // an adopt operation clears the reason
+	FailsCommit                      // the applied commit cannot take effect as it is
+	OutOfSync                        // the machine's config or Node differs from Git
+	Degrades                         // the cluster is not healthy, whatever its machines report
 )
 
 // Info is a row of the table.

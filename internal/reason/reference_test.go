@@ -67,7 +67,11 @@ func reference() string {
 			if row.Doc != "" {
 				remedy = strings.TrimSpace(fmt.Sprintf("%s [Details](%s)", remedy, row.Doc))
 			}
-			fmt.Fprintf(&page, "| %s |\n", strings.Join(append(cells, sentence(row.Meaning), remedy), " | "))
+			meaning := sentence(row.Meaning)
+			if row.Is(FailsCommit) {
+				meaning += " Fails the commit."
+			}
+			fmt.Fprintf(&page, "| %s |\n", strings.Join(append(cells, meaning, remedy), " | "))
 		}
 	}
 	return page.String()

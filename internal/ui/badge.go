@@ -55,6 +55,24 @@ func clusterBadge(c *reconcile.ClusterStatus) badge {
 	return b
 }
 
+func healthBadge(c *reconcile.ClusterStatus) badge {
+	tones := map[string]tone{"Healthy": toneOK, "Progressing": toneBusy, "Suspended": toneWarn, "Degraded": toneBad}
+	if t, known := tones[c.Health.Status]; known {
+		return badge{c.Health.Status, t}
+	}
+	return badge{"Unknown", toneWarn}
+}
+
+func syncBadge(c *reconcile.ClusterStatus) badge {
+	switch c.Sync.Result {
+	case statefile.ResultSuccess:
+		return badge{"Synced", toneOK}
+	case statefile.ResultFailure:
+		return badge{"Failed", toneBad}
+	}
+	return badge{"Pending", toneBusy}
+}
+
 // phaseBadge returns the badge of an operation.
 func phaseBadge(phase string) badge {
 	b := badge{cmp.Or(phase, "Unknown"), toneBad}

@@ -26,6 +26,9 @@ type clusterView struct {
 	Talos, Kubernetes         string
 	Revision                  reconcile.RevisionStatus
 	Findings, Ignored         excerpt
+	Health                    reconcile.Health
+	Sync                      reconcile.Sync
+	HealthBadge, SyncBadge    badge
 	// Held explains why approved control planes are not installed.
 	Held       excerpt
 	Conditions excerpt
@@ -81,6 +84,7 @@ type caRow struct {
 func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 	v := clusterView{
 		ID: c.ID, Message: c.Message, Seal: c.Seal, Holder: c.Lease.Holder, Revision: c.Revision,
+		Health: c.Health, Sync: c.Sync, HealthBadge: healthBadge(c), SyncBadge: syncBadge(c),
 		Ignored: excerptOf(c.Revision.NotYet, listLimit), Progress: progressOf(c), Count: countMachines(c),
 		Filter: filter{"Filter machines", r.URL.Query().Get("q")}, Etcd: newEtcdView(c), Lock: c.Lock, Waiting: c.Waiting,
 		Danger: offered(subject{cluster: c}, schema.TargetCluster), Remedy: remedy(reason.Status, c.Reason, c.Name, ""),

@@ -107,7 +107,7 @@ func machine(name string, n int) reconcile.MachineStatus {
 }
 
 func setStatus(m *reconcile.MachineStatus, reason, message string) {
-	m.Ready, m.Reason, m.Message = reason == "Ready", reason, message
+	m.Ready, m.Healthy, m.Reason, m.Message = reason == "Ready", reason == "Ready", reason, message
 	m.Conditions = []statefile.Condition{{Type: "Ready", Status: m.Ready, Reason: reason, Message: message, Since: noon.Add(-3 * time.Hour)}}
 }
 
@@ -160,6 +160,7 @@ func healthy(name string, workers int) reconcile.ClusterStatus {
 	}
 	b.Snapshots[2].Drill = "passed"
 	c.Backups = []reconcile.BackupStatus{b}
+	c.Assess()
 	return c
 }
 

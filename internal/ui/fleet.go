@@ -34,8 +34,9 @@ func (c *count) add(ready bool) {
 }
 
 type clusterRow struct {
-	Name, URL string
-	Status    badge
+	Health, Sync badge
+	Name, URL    string
+	Status       badge
 	// Message explains a status other than Ready.
 	Message string
 	// Flags are problems that the status does not reflect.
@@ -108,7 +109,7 @@ func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
 
 func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 	row := clusterRow{
-		Name: c.Name, URL: ClusterURL(c.Name), Status: clusterBadge(c), Machines: countMachines(c),
+		Name: c.Name, URL: ClusterURL(c.Name), Status: clusterBadge(c), Health: healthBadge(c), Sync: syncBadge(c), Machines: countMachines(c),
 		HasBackup: len(c.Backups) > 0, Heartbeat: heartbeat(c, now), Stale: c.Freshness != nil && c.Freshness.Stale,
 	}
 	row.Talos, row.Kubernetes = versions(c)

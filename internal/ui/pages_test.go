@@ -20,9 +20,9 @@ func TestPages_Content(t *testing.T) {
 	for url, wanted := range map[string][]string{
 		"/": {
 			"3 clusters need attention", "The status of 1 cluster is stale", "Commit refused", "Backup: StoreFailed", "Approval pending",
-			"prod Ready 5 / 5 v1.13.6 v1.36.2 20 min ago just now", "v1.13.6 – v1.13.7",
+			"prod Ready Healthy Synced 5 / 5 v1.13.6 v1.36.2 20 min ago just now", "v1.13.6 – v1.13.7",
 		},
-		"/clusters/prod":    {"cp-2 etcd leader Ready", "3 of 3 healthy, quorum 2", "cp-2 Leader Healthy", "Applied commit 7d1e5ca0c0ff", "Danger zone Restore from backup", "Talos: 2036-03-02"},
+		"/clusters/prod":    {"cp-2 etcd leader Ready", "3 of 3 healthy, quorum 2", "cp-2 Leader Healthy", "Health Healthy 5 of 5 machines are healthy Sync Synced Attempted commit 7d1e5ca0c0ff", "Danger zone Restore from backup", "Talos: 2036-03-02"},
 		"/clusters/keys":    {"Talos CA rotation phase issue on cp-2 1 of 4 machines"},
 		"/clusters/staging": {"Talos upgrade w-2 to v1.13.7 4 of 7 machines"},
 		"/clusters/lab":     {"This status is stale An agent last confirmed it 60 min ago : no agent is running", "The leader is not known"},

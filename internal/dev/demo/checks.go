@@ -178,17 +178,11 @@ func (d *demo) applied(ctx context.Context, subject, want string) error {
 	}
 	d.say("Pushed %.8s: %s", commit, subject)
 	began := time.Now()
-	err = waitFor(ctx, changeLimit, "the change on every machine", d.alive, func(ctx context.Context) error {
-		return d.allReady(ctx, commit)
-	})
-	if err != nil {
+	if err := d.awaitCommit(ctx); err != nil {
 		return err
 	}
-	err = waitFor(ctx, changeLimit, "the change in every node's running config", d.alive, func(ctx context.Context) error {
-		return d.everyNodeRuns(ctx, want)
-	})
-	if err != nil {
-		return err
+	if err := d.everyNodeRuns(ctx, want); err != nil {
+		return fmt.Errorf("the commit was reported as a success: %w", err)
 	}
 	d.say("Every node runs it %s after the push", time.Since(began).Round(100*time.Millisecond))
 	return nil

@@ -53,6 +53,10 @@ func (d *demo) stopBadChange(ctx context.Context) error {
 		return err
 	}
 	d.say("%s was rolled back and is ready again; the other two API servers stayed ready", failed[0])
+	if err := d.awaitCommit(ctx); err == nil || !strings.Contains(err.Error(), "RolloutStopped") {
+		return errors.Join(errors.New("the commit was not reported as failed"), err)
+	}
+	d.say("It exits 1: the commit has failed")
 
 	if _, err := output(ctx, d.path("fleet"), "git", "revert", "--no-commit", "HEAD"); err != nil {
 		return err

@@ -58,6 +58,14 @@ func (d *demo) status(ctx context.Context) (reconcile.ClusterStatus, error) {
 	return reconcile.ClusterStatus{}, errors.New("the state contains no cluster yet")
 }
 
+// awaitCommit waits for the outcome of the newest commit, as a pipeline would.
+func (d *demo) awaitCommit(ctx context.Context) error {
+	d.say("Running: ichor status --wait %s --commit HEAD", changeLimit)
+	args := []string{"status", "--wait", changeLimit.String(), "--commit", "HEAD", "--age-identity", d.path("age.key"), "--fleet", d.path("fleet")}
+	_, err := d.ichor(ctx, append(args, d.stateArguments()...)...)
+	return err
+}
+
 // head is the commit at the tip of the checkout.
 func (d *demo) head(ctx context.Context) (string, error) {
 	out, err := output(ctx, d.dir, "git", "-C", d.path("fleet"), "rev-parse", "HEAD")

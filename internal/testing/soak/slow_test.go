@@ -90,11 +90,11 @@ func TestBootstrap_WaitsForLiveCorrectionOfFailedPull(t *testing.T) {
 
 func TestResume_DoesNotWaitForWholeRollout(t *testing.T) {
 	play(t, 1, 3, func(s *scenario) {
-		s.locked(func() { s.machine("w-3").Unmet = "time: not synced" })
+		s.locked(func() { s.hosts[0].link(s.machine("w-3").IP).mode = "refused" })
 		op := s.sign(s.cluster.c, nodeBody(s.machine("w-3"), schema.ActionReboot, ""), false, 2*time.Hour)
 		s.push("a reboot")
 		s.awaitOperation(op, statefile.OperationPaused)
-		s.locked(func() { s.machine("w-3").Unmet = "" })
+		s.heal()
 		s.commit(fileWith("valid"))
 		s.await("the first reboot", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "reboot" })
 		s.control(s.cluster, s.state().Operations[0], true, "")

@@ -26,6 +26,7 @@ var (
 	reference = flag.Bool("soak.reference", false, "shape the first cluster like the reference cluster")
 	breaks    = flag.Bool("soak.breaks", false, "add the events that need a repair")
 	slow      = flag.Bool("soak.slow", false, "make the machines ten times slower")
+	minimize  = flag.Bool("soak.shrink", true, "search for the shortest history that fails in the same way")
 	verbose   = flag.Bool("soak.v", false, "print every history, and the agents' logs of one that failed")
 )
 
@@ -143,6 +144,9 @@ func TestRandomHistories(t *testing.T) {
 				fmt.Println(result.Logs)
 			}
 			t.Errorf("seed %d (%s):\nbroken: %q\nnot converged: %q\nreplay it with: %s", seed, result.Shape, result.Broken, result.Unsettled, command(seed, options))
+			if !*minimize {
+				continue
+			}
 			shortest, least := shrink(result, options, func(o Options) *Result { return history(t, seed, keys, o) })
 			fmt.Printf("%s\nthe shortest history that fails so has %d of the %d events:\nbroken: %q\nnot converged: %q\nreplay it with: %s\n", shortest.History,
 				shortest.Steps, result.Steps, shortest.Broken, shortest.Unsettled, command(seed, least))

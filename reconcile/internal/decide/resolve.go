@@ -37,6 +37,9 @@ func settleIntent(d *steps.Decision) bool {
 		if converge.BootstrapFailure(d.In, intent) != "" {
 			d.Cluster.Reason = "BootstrapFailed"
 		}
+		if r := d.Next.Rollout; r != nil && r.Machine == intent.Machine && r.Phase == converge.PhaseReboot && r.Stopped == "" && intent.Operation == "" {
+			d.Verdicts[intent.Machine] = core.Verdictf("RollingOut", "%s is rebooting for a config change", intent.Machine)
+		}
 		if op := core.OperationOf(d.Next, intent.Operation); op != nil {
 			d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Message)
 		}

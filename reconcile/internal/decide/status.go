@@ -108,6 +108,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 		return core.Verdict{Reason: "Transitioning", Message: transition + statusSuffix(d)}
 	case !d.Upgrade.None():
 		return core.Verdict{Reason: d.Upgrade.Reason, Message: d.Upgrade.Message + statusSuffix(d)}
+	case ready < total && rollingOut(d):
+		return core.Verdictf("MachinesNotReady", "a change is rolling out, and %d of %d machines have it; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case ready < total:
 		return core.Verdictf("MachinesNotReady", "%d of %d machines are Ready; not Ready: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case bootstrapped && !etcdOK:
@@ -128,6 +130,25 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 		return d.Manifests
 	}
 	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + caveats(d.Next.Machines) + statusSuffix(d)}
+}
+
+// rollingOut reports whether machines are not Ready only because a change has not reached them.
+func rollingOut(d *steps.Decision) (changing bool) {
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		switch d.Next.Machines[name].Ready.Reason {
+		case "Ready", "NotApproved", "Removed", "Stabilizing":
+		case "ChangePending", "RebootRequired", "NodeUpdatePending":
+			if changing = true; core.RecordedDown(d.Next, name) {
+				return false
+			}
+		case "RollingOut":
+			changing = true
+		default:
+			return false
+		}
+	}
+	return changing
 }
 
 // readySummary claims that the machines match Git only if every change is in effect.

@@ -79,11 +79,13 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 	for n := range c.Machines {
 		m := &c.Machines[n]
 		unknown(&m.Ready, &m.Reason, &m.Message)
+		m.Healthy = false
 		m.Conditions = append([]statefile.Condition{{Type: "Ready", Reason: m.Reason, Message: m.Message}}, m.otherConditions()...)
 	}
 	for n := range c.Backups {
 		b := &c.Backups[n]
 		unknown(&b.Ready, &b.Reason, &b.Message)
 	}
+	c.Assess()
 	return c
 }

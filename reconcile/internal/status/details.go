@@ -98,8 +98,14 @@ func DetailsOf(in *core.Input) *statefile.Details {
 	return details
 }
 
-// AddDetails adds published details, which may be nil, to a status that StatusOf returned.
-func AddDetails(c *ClusterStatus, details *statefile.Details) {
+// AddHeartbeat adds what an agent has published to a status that StatusOf returned.
+func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
+	addDetails(c, h.Details)
+	c.Branch, c.Sync.LastSuccessful = h.Branch, h.LastSuccess
+	c.Assess()
+}
+
+func addDetails(c *ClusterStatus, details *statefile.Details) {
 	if details == nil {
 		return
 	}

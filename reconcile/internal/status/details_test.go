@@ -28,7 +28,7 @@ func TestDetails(t *testing.T) {
 		}}
 	}
 	status := StatusOf(in.State, nil)
-	AddDetails(&status, DetailsOf(in))
+	AddHeartbeat(&status, statefile.Heartbeat{Progress: statefile.Progress{Details: DetailsOf(in)}})
 	require.Equal(t, []statefile.EtcdMemberSummary{
 		{ID: core.HexID(2), Machine: "cp-1", Healthy: true}, {ID: core.HexID(1), Machine: "cp-2", Healthy: true, Leader: true}, {ID: core.HexID(3), Machine: "cp-3"},
 	}, status.Etcd.Members)

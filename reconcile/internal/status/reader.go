@@ -21,6 +21,8 @@ type StatusReader struct {
 	MaxAge time.Duration
 	// Shards lets several calls of Read share their reads of each shard. It may be nil.
 	Shards *ShardCache
+	// History also reads ClusterStatus.History, at the cost of one request per cluster.
+	History bool
 }
 
 // Read reads the status of the named clusters.
@@ -59,7 +61,12 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 	heartbeat := r.Shards.heartbeat(ctx, r.Store, name, r.Now)
 	one := StatusOf(state, &heartbeat.Lease)
 	one.Seal, one.Freshness = seal, FreshnessOf(state, heartbeat, r.Now())
-	AddDetails(&one, heartbeat.Details)
+	if r.History {
+		if one.History, err = handle.LoadHistory(ctx); err != nil {
+			return ClusterStatus{}, err
+		}
+	}
+	AddHeartbeat(&one, heartbeat)
 	return one.Expire(r.MaxAge), nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -26,6 +27,14 @@ type ClusterStatus struct {
 	Ready   bool   `json:"ready"`
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
+	// Health and Sync separate what Ready combines.
+	Health Health `json:"health"`
+	Sync   Sync   `json:"sync"`
+	// History lists the commits that affected the cluster and its upgrades, oldest first. It is nil
+	// unless it was requested.
+	History []statefile.HistoryEntry `json:"history,omitempty"`
+	// Branch is nil unless an agent has published it.
+	Branch *statefile.Branch `json:"-"`
 	// Freshness is nil in the result of StatusOf, which has no clock.
 	Freshness *Freshness `json:"freshness,omitempty"`
 	// Seal is "checked", or why the state's integrity could not be checked.
@@ -104,6 +113,8 @@ type MachineStatus struct {
 	UUID              string                `json:"uuid,omitempty"`
 	Hostname          string                `json:"hostname,omitempty"`
 	KubernetesVersion string                `json:"kubernetesVersion,omitempty"`
+	// Healthy reports whether its components are ready, whether or not it matches Git.
+	Healthy bool `json:"healthy"`
 	// EtcdMember is the hex ID of the machine's etcd member, as last recorded.
 	EtcdMember string `json:"etcdMember,omitempty"`
 	// Managed is set once Ichor has configured or adopted the machine, and Removed by a removal.
@@ -211,7 +222,8 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		conditions := append([]statefile.Condition{m.Ready}, m.Conditions...)
 		status.Machines = append(status.Machines, MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: m.Ready.Status,
 			Reason: m.Ready.Reason, Message: m.Ready.Message, Conditions: conditions, TalosVersion: m.TalosVersion, BootID: m.BootID,
-			UUID: m.UUID, Hostname: m.Hostname, KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed})
+			UUID: m.UUID, Hostname: m.Hostname, KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed,
+			Healthy: m.Managed && !m.Removed && !core.RecordedDown(s, name) && !reason.Status.Of(m.Ready.Reason).Is(reason.Degrades)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Backups)) {
 		one := backupStatus(name, s.Backups[name])
@@ -238,6 +250,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		return a.Name < b.Name
 	})
 	status.completeCommands()
+	status.Assess()
 	return status
 }
 

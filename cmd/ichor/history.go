@@ -1,0 +1,109 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/reconcile"
+)
+
+// historyRow is one line of 'ichor history'.
+type historyRow struct {
+	Cluster string `json:"cluster"`
+	// Type is commit, upgrade or operation.
+	Type string `json:"type"`
+	// Name is a commit's hash or an operation's name, and Summary its subject, versions or action.
+	Name    string `json:"name"`
+	Summary string `json:"summary"`
+	Author  string `json:"author,omitempty"`
+	// Outcome is the result of a commit or upgrade, or the phase of an operation.
+	Outcome    string    `json:"outcome"`
+	Reason     string    `json:"reason,omitempty"`
+	Message    string    `json:"message,omitempty"`
+	StartedAt  time.Time `json:"startedAt"`
+	FinishedAt time.Time `json:"finishedAt,omitzero"`
+}
+
+func (a *app) historyCommand() *cobra.Command {
+	f, limit := &statusFlags{history: true}, 0
+	cmd := &cobra.Command{
+		Use:   "history --state URL [CLUSTER...]",
+		Short: "List commits, upgrades and operations with their outcomes",
+		Long: `Lists the commits that affected each cluster, its upgrades and its operations, newest first. The agent
+keeps the last 100 commits and upgrades of a cluster.`,
+		Example: "  ichor history --state s3://ichor/prod\n  ichor history prod -o json",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkOutput(f.output, "table", "json"); err != nil {
+				return err
+			}
+			status, err := f.read(cmd.Context(), args, a.clock.Now)
+			if err != nil {
+				return err
+			}
+			rows := historyRows(status)
+			if limit > 0 {
+				rows = rows[:min(len(rows), limit)]
+			}
+			if f.output == "json" {
+				return reconcile.WriteJSON(a.out, map[string][]historyRow{"history": rows})
+			}
+			return a.printHistory(rows)
+		},
+	}
+	f.state.add(cmd)
+	flags := cmd.Flags()
+	addOutput(flags, &f.output, "table", "json")
+	flags.IntVar(&limit, "limit", 30, "show at most this many entries; 0 shows all")
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	return cmd
+}
+
+func historyRows(status *reconcile.Status) []historyRow {
+	rows := []historyRow{}
+	parse := func(text string) time.Time { at, _ := time.Parse(time.RFC3339, text); return at }
+	for _, c := range status.Clusters {
+		for _, e := range c.History {
+			row := historyRow{c.Name, "commit", e.Hash, e.Subject, e.Author, string(e.Result), e.Reason, e.Message, e.StartedAt.Truncate(time.Second), e.FinishedAt.Truncate(time.Second)}
+			if e.Upgrade != "" {
+				row.Type, row.Summary = "upgrade", e.Upgrade
+			}
+			rows = append(rows, row)
+		}
+		for _, op := range c.Operations {
+			summary := strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " ")
+			rows = append(rows, historyRow{c.Name, "operation", op.Name, summary, op.Signer, op.Phase, "", op.Message, parse(cmp.Or(op.StartedAt, op.FirstSeen)), parse(op.FinishedAt)})
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b historyRow) int { return a.StartedAt.Compare(b.StartedAt) })
+	slices.Reverse(rows)
+	return rows
+}
+
+func (a *app) printHistory(rows []historyRow) error {
+	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "STARTED\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY")
+	for _, row := range rows {
+		name, outcome, duration := row.Name, row.Outcome, "-"
+		if row.Type != "operation" {
+			name = shortCommit(name)
+		}
+		if row.Reason != "" {
+			outcome += " (" + row.Reason + ")"
+		}
+		if !row.FinishedAt.IsZero() {
+			duration = row.FinishedAt.Sub(row.StartedAt).String()
+		}
+		cells := []string{row.StartedAt.UTC().Format(time.RFC3339), row.Cluster, row.Type, name, outcome, duration, cmp.Or(row.Author, "-"), row.Summary}
+		for n := range cells {
+			cells[n] = a.clean(cells[n])
+		}
+		fmt.Fprintln(table, strings.Join(cells, "\t"))
+	}
+	return table.Flush()
+}

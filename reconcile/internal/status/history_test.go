@@ -1,0 +1,24 @@
+package status
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+)
+
+func TestAdvanceHistory_IsBoundedAndKeepsTheAppliedCommit(t *testing.T) {
+	c := &ClusterStatus{Ready: true, Reason: "Ready", Revision: RevisionStatus{Applied: "good"}}
+	var history []statefile.HistoryEntry
+	for n := range 3 * maxHistory {
+		history = AdvanceHistory(history, c, Applied{Files: "1"}, time.Unix(int64(n), 0))
+		require.Equal(t, history, AdvanceHistory(history, c, Applied{Files: "1"}, time.Now()), "the same observation changes nothing")
+		c.Revision.Refused = &RefusedRevision{Commit: fmt.Sprint("bad-", n)}
+	}
+	require.Len(t, history, maxHistory)
+	require.Equal(t, "good", LastSuccess(history, statefile.Commit{}, "").Hash)
+	require.Equal(t, fmt.Sprint("bad-", 3*maxHistory-2), history[maxHistory-1].Hash)
+}

@@ -1,0 +1,41 @@
+package web
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// outcomeMetrics report health and sync separately.
+type outcomeMetrics struct {
+	health, sync, revision, machineHealthy *prometheus.Desc
+}
+
+func newOutcomeMetrics(desc func(name, help string, labels ...string) *prometheus.Desc) outcomeMetrics {
+	return outcomeMetrics{
+		health:         desc("cluster_health", "1 for the cluster's health: Healthy, Degraded, Progressing, Suspended or Unknown.", "cluster", "status"),
+		sync:           desc("cluster_sync", "1 for the outcome of the newest commit: pending, success or failure.", "cluster", "result"),
+		revision:       desc("cluster_revision_info", "The attempted and the last successful commit; always 1.", "cluster", "attempted", "successful"),
+		machineHealthy: desc("machine_healthy", "1 if the components of a managed machine are ready, whether or not it matches Git.", "cluster", "machine"),
+	}
+}
+
+func (m outcomeMetrics) collect(out output, c reconcile.ClusterStatus) {
+	for _, status := range []string{"Healthy", "Degraded", "Progressing", "Suspended", "Unknown"} {
+		out.truth(m.health, c.Health.Status == status, c.Name, status)
+	}
+	for _, result := range []statefile.Result{statefile.ResultPending, statefile.ResultSuccess, statefile.ResultFailure} {
+		out.truth(m.sync, c.Sync.Result == result, c.Name, string(result))
+	}
+	successful := ""
+	if last := c.Sync.LastSuccessful; last != nil {
+		successful = last.Hash
+	}
+	out.gauge(m.revision, 1, c.Name, c.Sync.Attempted.Hash, successful)
+	for _, machine := range c.Machines {
+		if machine.Managed && !machine.Removed {
+			out.truth(m.machineHealthy, machine.Healthy, c.Name, machine.Name)
+		}
+	}
+}
