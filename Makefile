@@ -84,6 +84,11 @@ test-kube: kube-servers ## only the tests against Kubernetes's own servers
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
 
 WEED ?= weed
+RENOVATE ?= renovate
+
+.PHONY: test-renovate
+test-renovate: ## the real Renovate on a generated fleet, offline (RENOVATE=/path/to/renovate)
+	ICHOR_RENOVATE=$(RENOVATE) go test -count=1 -ldflags=-w -v -run '^TestRenovate$$' ./cmd/ichor/internal/scaffold
 
 .PHONY: test-seaweedfs
 test-seaweedfs: ## the store suite against SeaweedFS, started on loopback (WEED=/path/to/weed)

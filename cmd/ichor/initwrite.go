@@ -81,6 +81,12 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 	if err != nil {
 		return nil, err
 	}
+	switch existing, tracks := scaffold.FindRenovate(os.DirFS(repositoryAround(dir))); {
+	case existing == "":
+		common = append(common, initFile{name: scaffold.AtRoot(filepath.ToSlash(fleet), "renovate.json"), data: scaffold.Renovate})
+	case !tracks:
+		fmt.Fprintf(a.err, "merge this into %s, so that Renovate upgrades the clusters:\n%s", existing, scaffold.Renovate)
+	}
 	for _, file := range common {
 		name := filepath.Join(dir, filepath.FromSlash(file.name))
 		if !filepath.IsLocal(file.name) {
@@ -100,8 +106,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 			return nil, err
 		default:
 			written = append(written, name)
-			workflow := file.name != "README.md" && file.name != ".gitattributes"
-			if workflow && f.ciOrigin == (scaffold.Origin{}) {
+			if file.workflow && f.ciOrigin == (scaffold.Origin{}) {
 				fmt.Fprintf(a.err, "%s needs the CI variable ICHOR_CI_IMAGE (NAME@sha256:DIGEST) or ICHOR_CI_SOURCE (URL#COMMIT)\n", file.name)
 			}
 		}
@@ -126,8 +131,9 @@ func checkFleet(dir string) error {
 }
 
 type initFile struct {
-	name string
-	data []byte
+	name     string
+	data     []byte
+	workflow bool
 }
 
 // commonFiles are those that a repository has once.
@@ -144,13 +150,13 @@ func commonFiles(f *initFlags, keys *initKeys, fleet string) ([]initFile, error)
 	if err != nil {
 		return nil, err
 	}
-	files := []initFile{{"README.md", readme}, {".gitattributes", []byte(scaffold.GitAttributes)}}
+	files := []initFile{{name: "README.md", data: readme}, {name: ".gitattributes", data: []byte(scaffold.GitAttributes)}}
 	for _, system := range systems {
 		workflow, err := system.Workflow(f.ciOrigin, fleet)
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, initFile{system.FileFrom(fleet), workflow})
+		files = append(files, initFile{name: system.FileFrom(fleet), data: workflow, workflow: true})
 	}
 	return files, nil
 }

@@ -94,6 +94,7 @@ func Build(ctx context.Context, source *Source, options Options) (*Fleet, error)
 	if err != nil {
 		return nil, errors.New(source.Secrets.Redact(err.Error()))
 	}
+	fleet.reportComments(source.comments)
 	for i, note := range fleet.Notes {
 		fleet.Notes[i] = source.Secrets.Redact(note)
 	}

@@ -31,6 +31,8 @@ type Source struct {
 	Unclassified bool
 	// Notes are what the user must know about the import.
 	Notes []string
+
+	comments []renovateComment
 }
 
 // Node is one machine of a Source.

@@ -79,11 +79,14 @@ func (c CI) File() string {
 }
 
 // FileFrom returns File relative to the fleet's directory.
-func (c CI) FileFrom(fleet string) string {
+func (c CI) FileFrom(fleet string) string { return AtRoot(fleet, c.File()) }
+
+// AtRoot returns the path from the fleet's directory to a file at the root of its repository.
+func AtRoot(fleet, name string) string {
 	if fleet == "." {
-		return c.File()
+		return name
 	}
-	return strings.Repeat("../", strings.Count(fleet, "/")+1) + c.File()
+	return strings.Repeat("../", strings.Count(fleet, "/")+1) + name
 }
 
 // Workflow returns the workflow that installs ichor from origin, and runs validate and plan.

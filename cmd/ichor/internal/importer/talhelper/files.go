@@ -61,6 +61,7 @@ func (r *reader) open(at, name string) file {
 		r.ok(name, err)
 	}
 	r.files[name] = f
+	r.source.TrackComments(name, f.text)
 	return f
 }
 
