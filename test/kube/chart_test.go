@@ -93,6 +93,15 @@ func TestChartInCluster(t *testing.T) {
 	}
 }
 
+func TestChartDashboard(t *testing.T) {
+	require.NotContains(t, helmtest.Render(t, "serviceMonitor.enabled=true"), "grafana_dashboard")
+	dashboard := helmtest.Objects[corev1.ConfigMap](t, helmtest.Render(t, "grafanaDashboard.enabled=true"), "ConfigMap")[0]
+	example, err := os.ReadFile("../../examples/grafana-dashboard.json")
+	require.NoError(t, err)
+	require.JSONEq(t, string(example), dashboard.Data["ichor.json"])
+	require.Equal(t, "1", dashboard.Labels["grafana_dashboard"])
+}
+
 func TestChartMonitoring(t *testing.T) {
 	m := helmtest.Render(t, "serviceMonitor.enabled=true,prometheusRule.enabled=true,prometheusRule.labels.release=prometheus")
 	monitor := helmtest.Objects[unstructured.Unstructured](t, m, "ServiceMonitor")[0]

@@ -67,6 +67,11 @@ prometheusRule:
   enabled: false
   labels: {}
 
+# A ConfigMap with the dashboard, labelled for Grafana's sidecar.
+grafanaDashboard:
+  enabled: false
+  labels: {grafana_dashboard: "1"}
+
 # The agent needs no RBAC permissions. Annotations are for cloud workload identity.
 serviceAccount:
   annotations: {}
