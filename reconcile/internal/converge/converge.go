@@ -78,11 +78,6 @@ func NextAction(d *steps.Decision) {
 		var says map[string]core.Verdict
 		action, says = joins(d.In, d.Next, d.Etcd, d.Wanted, d.Eligible)
 		d.Report(says)
-		for _, name := range d.Wanted {
-			if v := RemovedMember(d, name); !v.None() && d.Verdicts[name].None() {
-				d.Verdicts[name] = v
-			}
-		}
 		if activity.Check(d.Next, activity.Queues, activity.Join, nil).Why != "" {
 			action = nil
 		}
@@ -102,6 +97,7 @@ func NextAction(d *steps.Decision) {
 			action = roll
 		}
 	}
+	reportRemovedMembers(d)
 	if action != nil && (d.OperationAct != nil || core.IsOperationLock(d.Next.Lock)) {
 		action = nil
 	}

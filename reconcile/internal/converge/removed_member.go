@@ -105,3 +105,12 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	}
 	return core.Verdict{Reason: "MemberRemoved", Message: message + "; " + remedy}
 }
+
+// reportRemovedMembers replaces the status of work that waits for such a machine in vain.
+func reportRemovedMembers(d *steps.Decision) {
+	for _, name := range d.Wanted {
+		if v := RemovedMember(d, name); !v.None() && d.Eligible(name) && core.Rejoining(d.Next, name) == nil {
+			d.Verdicts[name] = v
+		}
+	}
+}

@@ -109,7 +109,7 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 		return nil, true
 	}
 	if r.Stopped != "" {
-		if act := f.disrupt(m, steps.StageUncordon, compared).Act; act != nil {
+		if act := f.disrupt(m, steps.StageUncordon, compared).Act; act != nil && !f.Etcd.ReadOnly() {
 			return act, false
 		}
 		f.verdicts[name] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}

@@ -87,6 +87,9 @@ func (s Situation) checkIdle() string {
 	if s.Next.Rotation == nil && (len(s.Wanted) == 0 || s.Next.Bootstrap == nil || s.Next.Bootstrap.Done.IsZero()) {
 		return "etcd is not bootstrapped yet"
 	}
+	if s.Next.Rotation == nil && s.Etcd.ReadOnly() { // A rotation would hold a larger quota.
+		return s.Etcd.DescribeAlarms() + "; " + core.SeeStatus(s.In) + "; then resume this operation"
+	}
 	if c := activity.Check(s.Next, activity.Stops, activity.Of(s.Spec.Kind, ""), s.Op); c.Why != "" {
 		return c.Why + ", then resume this operation"
 	}

@@ -195,6 +195,8 @@ func (d *description) evacuates(name string) {
 	switch {
 	case d.spec.Node.SkipDrain:
 		d.step("%s is not drained (skipDrain)", name)
+	case d.undrainedUnderAlarm(name):
+		d.step("%s is not drained, because Kubernetes accepts no writes while etcd has an alarm", name)
 	case !steps.PodsCanMoveAsDeclared(d.cluster, d.state, name):
 		d.step("%s is not drained, because no other machine in Git can take its pods", name)
 	default:

@@ -100,3 +100,10 @@ func describeDisarm(d *description, _ *schema.TalosMachine, node schema.NodeOper
 		}
 	}
 }
+
+// undrainedUnderAlarm predicts whether steps.Drain skips the machine because of an alarm.
+func (d *description) undrainedUnderAlarm(name string) bool {
+	m := d.cluster.Machine(name)
+	return d.state != nil && m != nil && core.IsControlPlane(m) && d.spec.Node.Action != schema.ActionUpgrade &&
+		(d.state.Ready.Reason == core.ReasonEtcdNoSpace || d.state.Ready.Reason == core.ReasonEtcdCorrupt)
+}

@@ -78,8 +78,12 @@ func lateReboot(s Situation) string {
 
 func (s Situation) rebooted(name string) string {
 	seen, _ := s.In.Observed(name)
-	said := fmt.Sprintf("%s rebooted (boot %s, previously %s) and is Ready", name, core.Short(seen.BootID), core.Short(s.Op.BootID))
-	return said + steps.DrainNote(s.Op.Evacuation)
+	state := "is Ready"
+	if s.Etcd.ReadOnly() {
+		state = "is running" // Kubernetes cannot confirm more.
+	}
+	said := fmt.Sprintf("%s rebooted (boot %s, previously %s) and %s", name, core.Short(seen.BootID), core.Short(s.Op.BootID), state)
+	return said + steps.DrainNote(s.Op.Evacuation) + s.alarmNote()
 }
 
 func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOperation) {

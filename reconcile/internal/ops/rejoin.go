@@ -87,16 +87,10 @@ func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
 func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
 	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd or is its only corrupt member", name)
-	corrupt := d.state != nil && d.state.Ready.Reason == core.ReasonEtcdCorrupt
-	if corrupt || d.state != nil && d.state.Ready.Reason == core.ReasonEtcdNoSpace {
-		d.gates(name)
-		d.warn("%s is not drained, because Kubernetes accepts no writes; its pods stop regardless of PodDisruptionBudgets", name)
-	} else {
-		d.evacuates(name)
-	}
+	d.evacuates(name)
 	switch {
 	case d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].MemberID == "":
-	case corrupt:
+	case d.state.Ready.Reason == core.ReasonEtcdCorrupt:
 		d.step("the member is removed from etcd")
 		d.warn("%s will copy the data of the leader; take a snapshot first", name)
 	default:

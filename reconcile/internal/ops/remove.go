@@ -80,6 +80,9 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	if r.controlPlane {
 		return s.mayLoseControlPlane(r)
 	}
+	if s.Etcd.ReadOnly() { // It would stall with the lock, which the repair of etcd needs.
+		return "", fmt.Sprintf("waiting until Kubernetes accepts writes: %s; %s", s.Etcd.DescribeAlarms(), core.SeeStatus(s.In))
+	}
 	if node.Gone {
 		return "", "" // It runs no pods, even if it is the last worker.
 	}
@@ -254,9 +257,10 @@ func checkRemoval(s Situation) (refuse, wait string) {
 	return refuse, wait
 }
 
-// Runs returns a refusal if Kubernetes suggests that a machine declared gone is still running.
+// Runs returns a refusal if Kubernetes suggests that a machine declared gone is still running. While
+// etcd has an alarm, a Node keeps its last status and proves nothing.
 func (s Situation) Runs(name string) string {
-	if node, known := core.NodeOf(s.In, name); s.In.Kubernetes.Problem == "" && known && node.Ready == kube.Yes {
+	if node, known := core.NodeOf(s.In, name); s.In.Kubernetes.Problem == "" && known && node.Ready == kube.Yes && !s.Etcd.ReadOnly() {
 		return fmt.Sprintf("%s still sends heartbeats to Kubernetes (its Node is Ready), so it cannot be removed as gone; "+
 			"power it off, or sign a removal without --gone", name)
 	}

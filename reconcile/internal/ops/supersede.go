@@ -15,7 +15,7 @@ import (
 // A signed repair therefore ends that wait.
 
 var (
-	repairActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionRemove}
+	repairActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionRemove, schema.ActionEtcdRejoin}
 	// supersededActions leave nothing half done that a repair does not take over.
 	supersededActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionShutdown, schema.ActionRestartService}
 )
