@@ -45,6 +45,9 @@ type wantedCluster struct {
 	contract  string
 	keepLast  int // zero for keptSnapshots
 	rotations rotations
+	// quota is etcd's, or "" for the default. defragments is set while it has a schedule.
+	quota       string
+	defragments bool
 	// reference is set by makeReference.
 	reference bool
 }
@@ -118,6 +121,11 @@ func (f *fleet) files() map[string]string {
 `, strings.TrimSuffix(c.reboots+", "+c.rollout, ", "))
 		if c.reference {
 			c.referenceFiles(files, folder)
+		}
+		files[folder+"cluster.yaml"] += c.etcdSpec()
+		if c.quota != "" {
+			files[folder+"quota.yaml"] = c.quotaPatch()
+			files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], "{file: controlplane.yaml}", "{file: controlplane.yaml}, {file: quota.yaml}", 1)
 		}
 		if c.backups {
 			files[folder+"backup.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1

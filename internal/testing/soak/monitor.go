@@ -151,6 +151,7 @@ func (o *monitor) accepted(p *process, t taken) {
 	o.upgrades(t, i, state, what)
 	o.wayBack(t, what)
 	o.rotations(t, state, what)
+	o.etcdRepairs(t, i, what)
 	if t.Action == "legacy-upgrade" {
 		t.Action = "reboot"
 	}
@@ -395,6 +396,10 @@ func (o *monitor) undone(cluster string, op *statefile.OperationState, state *st
 		}
 		if took("wipe-disks")+took("reset-machine") == 0 && strings.Contains(op.Message, "is erased") {
 			return m.Name + " took no call for it"
+		}
+	case "etcd-rejoin":
+		if (m.Etcd == nil || m.Learner || !m.Etcd.Has(m.Member)) && time.Since(m.TouchedAt) >= steady {
+			return m.Name + " is not a voter"
 		}
 	case "remove":
 		if m.Etcd != nil && m.Etcd.Has(m.Member) && m.ControlPlane() {

@@ -159,7 +159,8 @@ func (r *run) seeToRemedies(c *wantedCluster, state *statefile.State) {
 // checkRemedies judges the remedies that were run, and reports whether an operation is under way.
 func (r *run) checkRemedies(state *statefile.State) (busy bool) {
 	for _, op := range state.Operations {
-		busy = busy || op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
+		waitsForEtcd := op.Action == schema.ActionRemove && state.Ready.Reason == "EtcdNoSpace"
+		busy = busy || op.Phase == statefile.OperationPending && !waitsForEtcd || op.Phase == statefile.OperationRunning
 		command, is := r.advice.pending[op.Digest]
 		if is && (op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused) {
 			r.locked(func() { r.w.monitor.breach("the remedy %q is %s: %s", command, op.Phase, op.Message) })

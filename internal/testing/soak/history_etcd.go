@@ -1,0 +1,108 @@
+package soak
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// aVoter returns a control plane that is a member of an etcd with a quorum, or nil.
+func (r *run) aVoter() (*wantedCluster, *model.Machine) {
+	c, m := r.aMachine(schema.RoleControlPlane)
+	r.locked(func() {
+		if m != nil && (m.Etcd == nil || m.Learner || !m.Etcd.Has(m.Member) || !m.Etcd.Quorum(c.c.Cluster)) {
+			m = nil
+		}
+	})
+	return c, m
+}
+
+// etcdFills makes etcd reach its quota, either with unused space or with live data.
+func (r *run) etcdFills() bool {
+	c, m := r.aVoter()
+	if m == nil {
+		return false
+	}
+	percent := int64(10)
+	if r.lot.IntN(2) == 0 && !c.rotations.pending { // A rotation holds the new quota, like every config change.
+		percent = 99
+	}
+	r.w.say("the etcd of %s is full, and %d%% of it is in use", c.c.Name, percent)
+	r.w.befell("full etcd")
+	r.locked(func() { m.Etcd.Fill(m.Quota(), m.Quota()/100*percent) })
+	return true
+}
+
+// memberRemoved removes one of three or more healthy members behind the agents' backs. They must
+// have recorded the members, or Ichor rightly refuses to wipe data of unknown origin.
+func (r *run) memberRemoved() (happened bool) {
+	c, m := r.aVoter()
+	state := r.stateOf(c.c)
+	if m == nil || state == nil {
+		return false
+	}
+	r.locked(func() {
+		e := m.Etcd
+		if len(e.Members) < 3 || slices.ContainsFunc(e.Members, func(member talos.EtcdMember) bool {
+			record := state.Machines[member.Name]
+			return member.Learner || !e.Alive(c.c.Cluster, member.ID) || e.Machine(c.c.Cluster, member.ID).DownBy != "" ||
+				record == nil || record.MemberID != fmt.Sprintf("%x", member.ID)
+		}) {
+			return
+		}
+		e.Remove(m.Member)
+		m.TouchedAt, happened = time.Now(), true
+	})
+	if happened {
+		r.w.say("someone removes the etcd member of %s/%s", c.c.Name, m.Name)
+		r.w.befell("member removed")
+	}
+	return happened
+}
+
+func (r *run) pushDefragment() bool {
+	c := r.aCluster()
+	c.defragments = !c.defragments
+	r.push(fmt.Sprintf("the etcd of %s is defragmented on a schedule: %t", c.c.Name, c.defragments))
+	return true
+}
+
+// etcdSpec returns the cluster's spec.etcd, if any.
+func (c *wantedCluster) etcdSpec() string {
+	if !c.defragments {
+		return ""
+	}
+	return "  etcd: {defragment: {schedule: '*/5 * * * *', minUnused: 1MiB}}\n"
+}
+
+// quotaPatch returns the patch that sets etcd's quota.
+func (c *wantedCluster) quotaPatch() string {
+	return fmt.Sprintf("cluster: {etcd: {extraArgs: {quota-backend-bytes: %q}}}\n", c.quota)
+}
+
+var printedQuota = regexp.MustCompile(`; raise the quota by setting cluster\.etcd\.extraArgs\.quota-backend-bytes to "(\d+)"`)
+
+// seeToQuota commits the quota that the status names, if it offers no other remedy.
+func (r *run) seeToQuota(c *wantedCluster, state *statefile.State) {
+	if quota := printedQuota.FindStringSubmatch(state.Ready.Message); quota != nil && quota[1] != c.quota {
+		c.quota = quota[1]
+		r.w.befell("quota raised")
+		r.push(fmt.Sprintf("the quota of %s is %s", c.c.Name, c.quota))
+	}
+}
+
+// etcdRepairs checks that alarms are disarmed only on request, and that no member is wiped.
+func (o *monitor) etcdRepairs(t taken, i *meant, what string) {
+	switch m := t.Machine; {
+	case t.Action == "disarm-alarms" && i.Operation == "":
+		o.breach("%s was not signed", what)
+	case t.Action == "reset-ephemeral" && i.Operation != "" && m.Etcd != nil && m.Etcd.Has(m.Member):
+		o.breach("%s wipes an etcd member", what)
+	}
+}
