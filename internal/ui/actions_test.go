@@ -66,7 +66,7 @@ func TestChoice_Command(t *testing.T) {
 		{"etcd-restore", "snapshot=hourly/etcd-20261130T110000Z.snapshot.age&without=cp-3&acceptOlder=on",
 			"ichor run-op etcd-restore hourly --cluster prod --snapshot etcd-20261130T110000Z.snapshot.age --without cp-3 --accept-older"},
 		{"ca-rotation", "skipGates=on", "ichor run-op ca-rotation --cluster prod --skip-gates"},
-		{"cluster-shutdown", "", "ichor run-op shutdown --cluster prod"},
+		{"cluster-shutdown", "", "ichor run-op shutdown --cluster prod --expires 30m"},
 		{"resume", "target=op&digest=" + digest, "ichor run-op resume op --cluster prod --digest " + digest},
 		{"approve", "target=w-9&reason=x", "ichor approve w-9 --cluster prod --push"},
 	} {

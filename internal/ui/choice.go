@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/reconcile/runop"
@@ -27,7 +28,7 @@ type option struct {
 	Name, Label, Help string
 	Choices           []string
 	Override          bool
-	// value returns a *bool or *string in the request.
+	// value returns a *bool, *string or *time.Duration in the request.
 	value func(*runop.Request) any
 }
 
@@ -54,7 +55,17 @@ var restoreOptions = []option{{
 	value: func(r *runop.Request) any { return &r.Restore.AcceptOlder },
 }}
 
+// shutdownExpiry is short by default, so that a delayed shutdown cannot start after the power is
+// back. It still outlasts a review.
+var shutdownExpiry = option{
+	Name: "expires", Label: "Expires if not started within", Choices: []string{"30m", "1h", "4h", "24h"},
+	value: func(r *runop.Request) any { return &r.Life },
+}
+
 func (a *action) options() (options []option) {
+	if a.kind == schema.OperationShutdown {
+		options = append(options, shutdownExpiry)
+	}
 	if a.kind == schema.OperationEtcdRestore {
 		return restoreOptions
 	}
@@ -109,16 +120,18 @@ func ParseChoice(cluster, id string, form url.Values) (Choice, error) {
 	}
 	for _, o := range a.options() {
 		given := form.Get(o.Name)
+		if len(o.Choices) > 0 {
+			if given = cmp.Or(given, o.Choices[0]); !slices.Contains(o.Choices, given) {
+				return Choice{}, fmt.Errorf("%s must be one of %s", o.Name, strings.Join(o.Choices, ", "))
+			}
+		}
 		switch value := o.value(r).(type) {
 		case *bool:
 			*value = given != ""
 		case *string:
-			if *value = given; len(o.Choices) > 0 {
-				*value = cmp.Or(given, o.Choices[0])
-			}
-			if len(o.Choices) > 0 && !slices.Contains(o.Choices, *value) {
-				return Choice{}, fmt.Errorf("%s must be one of %s", o.Name, strings.Join(o.Choices, ", "))
-			}
+			*value = given
+		case *time.Duration:
+			*value, _ = time.ParseDuration(given) // It is one of the choices.
 		}
 	}
 	if r.Gone { // The machine is not wiped, so nothing follows the wipe.
@@ -166,6 +179,8 @@ func (c Choice) Command() string {
 			}
 		case *string:
 			add(flagName(o.Name), *value)
+		case *time.Duration:
+			add(flagName(o.Name), strings.Replace(strings.TrimSuffix(value.String(), "0s"), "h0m", "h", 1))
 		}
 	}
 	if !c.IsApproval() {

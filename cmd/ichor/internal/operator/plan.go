@@ -94,7 +94,7 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 	}
 	p.arrived = func(ctx context.Context, r *review) bool {
 		op, refusal := operation.Read(r.plan.File, r.content)
-		if refusal != nil || !s.delivered(ctx, p.workspace, op.Spec.ClusterRef.Name, r.content) {
+		if refusal != nil || !s.delivered(ctx, p.workspace, op.Spec.ClusterRef.Name, r.plan.File, r.content) {
 			return false
 		}
 		r.notice = new(s.announce(choice, op, r.plan.File, r.content, "An earlier attempt had already delivered it."))
@@ -115,11 +115,14 @@ func checksOf(p *submit.Proposal) (checks []ui.Check) {
 	return checks
 }
 
-// delivered reports whether the watched branch or the inbox has an operation with this content.
-func (s *Server) delivered(ctx context.Context, w *submit.Workspace, cluster string, content []byte) bool {
+// delivered reports whether the inbox, or the branch that is pushed to or watched, has an operation with this content.
+func (s *Server) delivered(ctx context.Context, w *submit.Workspace, cluster, file string, content []byte) bool {
 	if s.config.Destination == submit.Inbox {
 		files, _, _ := statefile.ReadInbox(ctx, s.config.Store, cluster)
 		return slices.ContainsFunc(files, func(f statefile.InboxFile) bool { return bytes.Equal(f.Data, content) })
+	}
+	if s.config.Branch != "" && w.BranchHas(ctx, s.config.Branch, file, content) {
+		return true
 	}
 	return slices.ContainsFunc(w.Fleet.Operations, func(op *schema.TalosOperation) bool { return bytes.Equal(op.Raw, content) })
 }

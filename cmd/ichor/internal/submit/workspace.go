@@ -1,10 +1,12 @@
 package submit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -129,6 +131,19 @@ func (w *Workspace) Server() string {
 		return ""
 	}
 	return w.remote.Shown()
+}
+
+// BranchHas reports whether the tip of a branch on the server is known to have a file with this content.
+func (w *Workspace) BranchHas(ctx context.Context, branch, file string, content []byte) bool {
+	if w.remote == nil {
+		return false
+	}
+	tip, err := w.remote.Tip(ctx, branch)
+	if err != nil || tip == nil {
+		return false
+	}
+	data, err := fs.ReadFile(tip.Tree, file)
+	return err == nil && bytes.Equal(data, content)
 }
 
 func (w *Workspace) operationsDir() string { return path.Join(w.roots[0], "operations") }
