@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
@@ -111,7 +113,8 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 	if c.Base != nil {
 		asked.BaseCommit = c.Base.Tip.Commit
 	}
-	if asked.Findings, err = judge(engine, c, identities, runningVersions(ctx, options, asked.Proposed)); err != nil {
+	asked.RefusedBase = c.RefusedBase(engine)
+	if asked.Findings, err = judgeAsAgent(engine, c, asked.RefusedBase, identities, runningVersions(ctx, options, asked.Proposed)); err != nil {
 		return cannot(err, "this is a bug in ichor; please report it")
 	}
 	report, err := plan.Of(ctx, asked, options)
@@ -140,6 +143,30 @@ func (f *planFlags) end(report *plan.Report) error {
 		return &exitError{code: exitChanges}
 	}
 	return nil
+}
+
+// judgeAsAgent validates each cluster with a refused base against the commit that it stays on.
+func judgeAsAgent(engine *validate.Engine, c *change.Change, refused map[string]plan.RefusedBase, identities *sealed.Identities,
+	options []validate.Option) ([]validate.Finding, error) {
+	findings, err := judge(engine, c, identities, options)
+	if err != nil {
+		return nil, err
+	}
+	for name, base := range refused {
+		if base.Applied == nil {
+			continue
+		}
+		earlier := *c
+		earlier.Old = base.Applied
+		own, err := judge(engine, &earlier, identities, options)
+		if err != nil {
+			return nil, err
+		}
+		ofCluster := func(f validate.Finding) bool { return f.Cluster == name }
+		findings = append(slices.DeleteFunc(findings, ofCluster), xslices.Filter(own, ofCluster)...)
+	}
+	validate.Sort(findings)
+	return findings, nil
 }
 
 // judge gives every finding about a change, as validate does.

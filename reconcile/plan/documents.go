@@ -86,7 +86,7 @@ func (c *clusterPlan) backup(change string, b *schema.TalosEtcdBackup) {
 	c.out.Backups = append(c.out.Backups, Document{b.Metadata.Name, change, c.clean(sentence)})
 }
 
-// operations lists those that the base, or without one the state, does not have.
+// operations lists those that neither the base nor the state has.
 func (c *clusterPlan) operations() {
 	var had []string
 	if c.change.Base != nil {
@@ -95,13 +95,22 @@ func (c *clusterPlan) operations() {
 				had = append(had, o.Metadata.Name)
 			}
 		}
-	} else if c.state != nil {
+	}
+	if c.state != nil {
 		for _, o := range c.state.Operations {
 			had = append(had, o.Name)
 		}
 	}
 	for _, o := range c.change.Proposed.Operations {
 		if o.Spec.ClusterRef.Name != c.name || slices.Contains(had, o.Metadata.Name) {
+			continue
+		}
+		// Without a base, every operation that was ever merged is still here.
+		if c.change.Base == nil && c.options.Look != nil && !c.options.Now.Before(o.Spec.ExpiresAt) {
+			continue
+		}
+		if c.change.Base == nil && c.stateUnknown {
+			c.note("new operations are shown only with --state or --base")
 			continue
 		}
 		namespace := operation.Namespaces(o.Spec, false)[0]

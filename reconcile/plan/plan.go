@@ -26,6 +26,16 @@ type Change struct {
 	BaseCommit string
 	Proposed   *schema.Fleet
 	Findings   []validate.Finding
+	// RefusedBase has the clusters, by name, for which the agent refuses Base.
+	RefusedBase map[string]RefusedBase
+}
+
+// RefusedBase describes a base that the agent does not apply to a cluster.
+type RefusedBase struct {
+	Why string
+	// Applied is the fleet that the cluster stays on, or nil if that is unknown.
+	Applied *schema.Fleet
+	Commit  string
 }
 
 // Options configures [Of].
@@ -112,6 +122,14 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	c := &clusterPlan{planner: p, name: name, out: Cluster{Name: name, Change: "same", Refused: []string{}, Steps: []Step{}, Machines: []Machine{},
 		Reboots: []Reboot{}, Backups: []Document{}, Operations: []Operation{}, Notes: []string{},
 		Etcd: Etcd{Joins: []string{}, Removed: []string{}, Members: []string{}}}}
+	if refused, is := p.change.RefusedBase[name]; is && refused.Applied == nil {
+		c.note("the base is invalid (%s), and the commit that the agent stays on was not found; use --live to see all that would change", refused.Why)
+	} else if is {
+		c.note("the base is invalid (%s), so this plan starts from commit %.12s, on which the agent stays", refused.Why, refused.Commit)
+		own := *p
+		own.change.Base, own.change.BaseCommit = refused.Applied, refused.Commit
+		p, c.planner = &own, &own
+	}
 	var before *schema.TalosCluster
 	if p.change.Base != nil {
 		before = p.change.Base.Cluster(name)
