@@ -82,7 +82,7 @@ func BootstrapObjection(in core.Input, state *statefile.State, signed bool) stri
 // CannotBootstrap describes the first guard that fails, or returns "".
 func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, says map[string]core.Verdict) string {
 	if len(wanted) == 0 {
-		return "no control plane is approved; set spec.approved: true on one TalosMachine of role controlplane"
+		return "no control plane is approved; " + steps.ApproveAllRemedy(in.Cluster.Name())
 	}
 	if next.Intent != nil {
 		return fmt.Sprintf("the result of %s on %s is not known yet", next.Intent.Action, next.Intent.Machine)

@@ -30,11 +30,11 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 	// Older approvals count as used too; otherwise a Git revert would renew one.
 	if memory.ConfigSentFor != "" && key <= memory.ConfigSentFor {
 		if memory.ConfigSentTo == seen.Fingerprint && memory.ConfigSentTo != "" {
-			return nil, core.Verdictf("Configuring", "%s received its config and has not left maintenance mode yet", name)
+			return nil, refusalOr(memory, memory.ConfigDigest, core.Verdictf("Configuring", "%s received its config and has not left maintenance mode yet", name))
 		}
 		return nil, core.Verdictf("NeedsApproval", "%s%s (%s) is in maintenance mode, but its approval of %s was already used to send a config; "+
-			"its address and UUID do not prove that it is the same machine, so check its console and renew spec.approvalDecision.at",
-			installNote(in, name, memory), name, m.Spec.Endpoint, memory.ConfigSentFor)
+			"its address and UUID do not prove that it is the same machine, so check its console and %s",
+			installNote(in, name, memory), name, m.Spec.Endpoint, memory.ConfigSentFor, steps.ReapproveRemedy(in.Cluster.Name(), name))
 	}
 	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != "" {
 		return nil, core.Verdict{Reason: "NotTrusted", Message: why}
@@ -59,7 +59,15 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 		Kind: core.ActFirstConfig, Machine: name, UUID: seen.UUID, Boot: seen.Fingerprint, Digest: seen.Config.Wanted, Approval: key,
 		Facts: map[string]string{"mode": "maintenance"}, Attempt: attempt,
 		Why: fmt.Sprintf("applying the first config to %s, which is in maintenance mode and approved (%s)", name, key),
-	}, core.Verdictf("Configuring", "applying the first config to %s", name)
+	}, refusalOr(memory, seen.Config.Wanted, core.Verdictf("Configuring", "applying the first config to %s", name))
+}
+
+// refusalOr returns the machine's last refusal of a config, if any, so that a retry does not hide it.
+func refusalOr(memory *statefile.MachineState, digest string, progress core.Verdict) core.Verdict {
+	if refused := core.FindCondition(memory, conditionRefused); refused != nil && memory.ConfigDigest == digest {
+		return core.Verdict{Reason: conditionRefused, Message: refused.Message}
+	}
+	return progress
 }
 
 // Untrusted returns why a machine in maintenance mode must not get a config where it responded, or "".
@@ -69,9 +77,9 @@ func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.
 		return ""
 	}
 	return fmt.Sprintf("%s has fingerprint %s, which is not its spec.fingerprint, and %s is not in a trusted network; "+
-		"copy the current fingerprint from its console (it changes at each boot, every 12 hours, and with the machine's addresses, "+
-		"hostname or time sync), or use --trust-maintenance-network",
-		m.Metadata.Name, seen.Fingerprint, found.Spec.Endpoint)
+		"check the current fingerprint on its console (it changes at each boot, every 12 hours, and with the machine's addresses, "+
+		"hostname or time sync) and run 'ichor approve %[1]s --cluster %[4]s --push', or use --trust-maintenance-network",
+		m.Metadata.Name, seen.Fingerprint, found.Spec.Endpoint, m.Spec.ClusterRef.Name)
 }
 
 // bootImageLoss returns what installing would take from a machine in maintenance mode.

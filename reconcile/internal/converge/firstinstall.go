@@ -21,7 +21,7 @@ func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict 
 	recordInstallFailure(d.In, memory, failure)
 	if failed := core.FindCondition(memory, conditionInstallFailed); failed != nil && seen.Unattended.Pending {
 		return core.Verdictf("InstallFailed", "%s is retrying its install (%s); to change its config, correct Git, power-cycle the machine, "+
-			"which returns it to maintenance mode, and renew spec.approvalDecision.at", name, failed.Message)
+			"which returns it to maintenance mode, and %s", name, failed.Message, steps.ReapproveRemedy(d.In.Cluster.Name(), name))
 	}
 	return core.Verdictf("Configuring", "%s is installing Talos", name)
 }

@@ -44,9 +44,11 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	switch a.Kind {
 	case core.ActFirstConfig:
 		m := s.Machines[a.Machine]
+		if m.ConfigDigest != a.Digest { // A refusal stays in the status while the same config is retried.
+			core.DropCondition(m, conditionRefused)
+		}
 		m.ConfigSentFor, m.ConfigSentTo, m.ConfigDigest, m.PersistentDigest = a.Approval, a.Boot, a.Digest, a.Digest
 		m.TalosVersion, m.DefaultEntry = "", nil // They describe the system that is replaced.
-		core.DropCondition(m, conditionRefused)
 		core.DropCondition(m, conditionInstallFailed)
 	case core.ActBootstrap:
 		intent.Facts = map[string]string{factEtcdService: a.Service}

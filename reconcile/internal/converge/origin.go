@@ -29,7 +29,7 @@ func decideOrigin(in *core.Input, wanted []string) originVerdict {
 		return originVerdict{origin: in.State.Origin}
 	}
 	if len(wanted) == 0 {
-		return originVerdict{why: "no control plane is approved; set spec.approved: true on one TalosMachine of role controlplane"}
+		return originVerdict{why: "no control plane is approved; " + steps.ApproveAllRemedy(in.Cluster.Name())}
 	}
 	var waiting []string
 	for _, name := range wanted {

@@ -36,8 +36,14 @@ func resolveOwnReboot(in *core.Input, next *statefile.State, intent statefile.In
 	return resolveRepair(in, next, intent, etcd)
 }
 
-func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (steps.Resolution, string) {
+func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (result steps.Resolution, why string) {
 	memory := next.Machines[intent.Machine]
+	defer func() {
+		// An earlier refusal ends once a retry may have been accepted.
+		if memory != nil && (result == steps.ResolveDone || result == steps.ResolveTimedOut) {
+			core.DropCondition(memory, conditionRefused)
+		}
+	}()
 	seen, ok := in.Observed(intent.Machine)
 	switch {
 	case memory == nil:
@@ -52,6 +58,7 @@ func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.
 	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(in, next, intent, in.Timing.WriterQuiet):
 		memory.ConfigSentFor, memory.ConfigSentTo = "", ""
 		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
+			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
 			core.SetCondition(memory, statefile.Condition{Type: conditionRefused, Status: true, Reason: conditionRefused, Since: in.Timestamp(),
 				Message: fmt.Sprintf("%s refused its config: %s; %s", intent.Machine, intent.Message, upgrade.FirstConfigRemedy(seen))})
 			return steps.ResolveNoEffect, "the machine refused it: " + intent.Message

@@ -95,7 +95,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	case !d.Cluster.None():
 		return d.Cluster
 	case total == 0:
-		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; set spec.approved: true on one TalosMachine of role controlplane"}
+		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; " + steps.ApproveAllRemedy(d.In.Cluster.Name())}
 	case d.Etcd.Split != "":
 		return core.Verdict{Reason: "EtcdSplit", Message: d.Etcd.Split + "; no changes are made; inspect both, and restore one from a backup"}
 	case d.Next.Rotation != nil:

@@ -53,7 +53,7 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 		return nil
 	case !m.Spec.Approved:
 		return &operation.Refusal{Reason: refusedTargetNotApproved,
-			Message: fmt.Sprintf("%s is not approved; set spec.approved: true, then create a new operation", ref.Name)}
+			Message: fmt.Sprintf("%s is not approved; %s; then create a new operation", ref.Name, steps.ApproveRemedy(m))}
 	case spec.Node != nil && op.Phase == statefile.OperationPending && (memory == nil || !memory.Managed):
 		return &operation.Refusal{Reason: RefusedTargetNotManaged,
 			Message: fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it, then create a new operation",

@@ -27,7 +27,7 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 		return core.Verdictf("Removing", "%s is being removed (%s): %s", name, op.Name, op.Message)
 	}
 	if !m.Spec.Approved {
-		return core.Verdictf("NotApproved", "%s is not approved, so it is only observed; set spec.approved: true", name)
+		return core.Verdictf("NotApproved", "%s is not approved, so it is only observed; %s", name, ApproveRemedy(m))
 	}
 	if reason, is := core.Paused(m.Metadata); is {
 		return core.Verdictf("Paused", "%s is paused: %s; no changes are made", name, cmp.Or(reason, "no reason given"))

@@ -256,7 +256,8 @@ func (n node) verify() Result {
 	booted := n.booted()
 	switch returned := step.Stage > steps.StageReturn; {
 	case seen.Mode == talos.ModeMaintenance:
-		return n.stop(core.Verdictf("NeedsApproval", "%s came back from its upgrade in maintenance mode; check its console and boot media, then renew spec.approvalDecision.at", n.Machine))
+		return n.stop(core.Verdictf("NeedsApproval", "%s came back from its upgrade in maintenance mode; check its console and boot media, then %s", n.Machine,
+			steps.ReapproveRemedy(n.In.Cluster.Name(), n.Machine)))
 	case returned && n.arrived():
 		return n.enter(phaseUncordon)
 	case n.rolledBack():
