@@ -2,24 +2,27 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
 // openCluster returns a cluster of a checkout and the bundle that issues a credential of an authority.
-func (a *app) openCluster(folder, name string, files []string, nextCA bool, authority talos.Authority) (*schema.Fleet, *schema.TalosCluster, *talos.Bundle, error) {
+func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []string, nextCA bool, authority talos.Authority) (*schema.Fleet, *schema.TalosCluster, *talos.Bundle, error) {
 	identities, err := sealed.LoadIdentities(files...)
 	if err != nil {
 		return nil, nil, nil, cannot(err, "")
@@ -44,10 +47,35 @@ func (a *app) openCluster(folder, name string, files []string, nextCA bool, auth
 		return nil, nil, nil, answerNo(cmp.Or(nextErr, fmt.Errorf("%s has no next %s CA", a.clean(name), authority.Title())), "omit --next-ca")
 	case nextCA:
 		bundle = bundle.At(talos.CAIssue)
-	case rotating:
-		fmt.Fprintf(a.err, "warning: this uses the current %s CA, which a rotation revokes; once it has, add --next-ca\n", authority.Title())
+	case rotating && !cmd.Flags().Changed("next-ca"):
+		bundle, err = a.bundleInUse(cmd.Context(), fleet.MachinesOf(name), bundle)
 	}
-	return fleet, cluster, bundle, nil
+	return fleet, cluster, bundle, err
+}
+
+// bundleInUse asks the control planes how far a rotation has come, which Git does not record.
+func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, declared *talos.Bundle) (*talos.Bundle, error) {
+	client := talos.NewClient(declared, talos.ClientOptions{Clock: a.clock})
+	defer func() { _ = client.Close() }()
+	var targets []talos.Target
+	for _, m := range machines {
+		if m.Spec.Role == schema.RoleControlPlane && m.Spec.Approved {
+			targets = append(targets, talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint})
+		}
+	}
+	rotation := declared.Rotation()
+	ca := rotation.Authority.Title()
+	stage, shown := bundles.ShownStage(rotation, reconcile.Observe(ctx, client, targets, reconcile.DefaultTiming()))
+	switch {
+	case !shown:
+		return nil, answerNo(fmt.Errorf("cannot tell which of the checkout's two %s CAs is in use, because no control plane reports it", ca),
+			"add --next-ca if the rotation has completed, or --next-ca=false if it has not started; 'ichor status' shows which")
+	case stage >= talos.CAIssue:
+		fmt.Fprintf(a.err, "Using the %s CA of the next secrets bundle, to which the control planes have switched\n", ca)
+	default:
+		fmt.Fprintf(a.err, "warning: this uses the current %s CA, and stops working when the rotation revokes it\n", ca)
+	}
+	return declared.At(stage), nil
 }
 
 // credential is a text that holds a key, and where it goes.

@@ -29,15 +29,15 @@ func (a *app) kubeconfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kubeconfig CLUSTER",
 		Short: "Create a short-lived kubeconfig",
-		Long: `Issues a client certificate from the cluster's Kubernetes CA, without contacting a node. The server
-is the cluster's spec.endpoint. Files are written with mode 0600.
+		Long: `Issues a client certificate from the cluster's Kubernetes CA. It contacts a node only during a
+rotation of that CA. The server is the cluster's spec.endpoint. Files are written with mode 0600.
 
 The default group, system:masters, bypasses RBAC. The certificate can be revoked only by rotating
 the CA.`,
 		Example: `  ichor kubeconfig prod --age-identity key.txt --user alice@example.com --out ~/prod.kubeconfig
   kubectl --kubeconfig ~/prod.kubeconfig get nodes`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return a.kubeconfig(f, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return a.kubeconfig(cmd, f, args[0]) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
@@ -45,19 +45,19 @@ the CA.`,
 	flags.StringVar(&f.user, "user", "", "Kubernetes user name, shown in audit logs (default: your login name)")
 	flags.StringSliceVar(&f.groups, "group", []string{talos.GroupMasters}, "Kubernetes group (may be repeated)")
 	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
-	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation")
+	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation (default: ask the control planes)")
 	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
 	return cmd
 }
 
-func (a *app) kubeconfig(f *kubeconfigFlags, name string) error {
+func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) error {
 	if err := a.keyNeedsFile(f.out, "kubeconfig"); err != nil {
 		return err
 	}
 	if f.user == "" {
 		f.user = whoIsHere()
 	}
-	_, cluster, bundle, err := a.openCluster(f.fleet, name, f.identities, f.nextCA, talos.AuthorityKubernetes)
+	_, cluster, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityKubernetes)
 	if err != nil {
 		return err
 	}

@@ -36,19 +36,19 @@ and admin (full access).`,
 		Example: `  ichor talosconfig prod --fleet . --age-identity key.txt --out ~/prod.talosconfig
   talosctl --talosconfig ~/prod.talosconfig get members`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return a.talosconfig(f, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return a.talosconfig(cmd, f, args[0]) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 	flags.StringVar(&f.role, "role", "reader", "reader, operator, etcd-backup or admin")
 	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
-	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation")
+	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation (default: ask the control planes)")
 	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
 	return cmd
 }
 
-func (a *app) talosconfig(f *talosconfigFlags, name string) error {
+func (a *app) talosconfig(cmd *cobra.Command, f *talosconfigFlags, name string) error {
 	if err := a.keyNeedsFile(f.out, "talosconfig"); err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (a *app) talosconfig(f *talosconfigFlags, name string) error {
 	if err != nil {
 		return usageError(err, "use reader, operator, etcd-backup or admin")
 	}
-	fleet, _, bundle, err := a.openCluster(f.fleet, name, f.identities, f.nextCA, talos.AuthorityTalos)
+	fleet, _, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityTalos)
 	if err != nil {
 		return err
 	}

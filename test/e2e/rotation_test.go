@@ -114,7 +114,7 @@ func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
 	require.Contains(t, got.out, "Completed: rotated the Talos CA on 2 machines")
 	// With TLS 1.3 a refused client may see a broken pipe before it reads the server's alert.
 	await(t, "the alert of each machine", func(context.Context) error {
-		for _, err := range r.talosctlWith() {
+		for _, err := range r.talosctlWith("--next-ca=false") {
 			require.Error(t, err, "the old CA is still accepted")
 			if !strings.Contains(err.Error(), "tls: unknown certificate authority") {
 				return err
@@ -123,6 +123,7 @@ func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
 		return nil
 	})
 	require.Equal(t, []error{nil, nil}, r.talosctlWith("--next-ca"))
+	require.Equal(t, []error{nil, nil}, r.talosctlWith(), "without a flag, the CA in use is chosen")
 	require.Contains(t, r.statusText().out, "ichor secrets rotate --finish --cluster prod")
 	// Without the state, a restore plan learns from the machines that the next bundle is in use.
 	planRestore := []string{"restore", "--live", "--dry-run", "--repo", r.checked, "--s3-credentials", r.path("s3.yaml"), "--local-data-loss", "accepted", "--snapshot"}

@@ -48,13 +48,9 @@ func (r *Recovery) selectCAs(ctx context.Context) error {
 func (r *Recovery) stageWithoutState(ctx context.Context, declared *talos.Bundle) (stage talos.CAStage, evidence string) {
 	client := talos.NewClient(declared, talos.ClientOptions{Clock: r.Clock, Scrubber: r.source.Scrubber})
 	defer client.Close()
-	var targets []talos.Target
-	for _, m := range slices.Concat(r.machines, r.workers) {
-		targets = append(targets, talos.Target{Name: m.Name, Endpoint: m.Endpoint})
-	}
 	rotation := declared.Rotation()
-	if stage, shown := bundles.ShownStage(rotation, reconcile.Observe(ctx, client, targets, reconcile.DefaultTiming())); shown {
-		return stage, "the machines that still run"
+	if stage, evidence := r.stageOfSurvivors(ctx, client, rotation); evidence != "" {
+		return stage, evidence
 	}
 	if len(r.marker.snapshots) == 0 {
 		return talos.CAOld, "spec.secrets; if the rotation had completed, run 'ichor secrets rotate --finish' first"
@@ -63,6 +59,25 @@ func (r *Recovery) stageWithoutState(ctx context.Context, declared *talos.Bundle
 		stage = talos.CADrop
 	}
 	return stage, "the newest snapshot"
+}
+
+// stageOfSurvivors asks workers only if no control plane shows a stage, because workers are less
+// trusted: one that claimed a later stage would make the control planes drop the CA in use.
+func (r *Recovery) stageOfSurvivors(ctx context.Context, nodes reconcile.Observer, rotation talos.Rotation) (stage talos.CAStage, evidence string) {
+	shownBy := func(machines []recovery.Machine) (talos.CAStage, bool) {
+		var targets []talos.Target
+		for _, m := range machines {
+			targets = append(targets, talos.Target{Name: m.Name, Endpoint: m.Endpoint})
+		}
+		return bundles.ShownStage(rotation, reconcile.Observe(ctx, nodes, targets, reconcile.DefaultTiming()))
+	}
+	if stage, shown := shownBy(slices.Concat(r.machines, r.others())); shown {
+		return stage, "the control planes that still run"
+	}
+	if stage, shown := shownBy(r.workers); shown {
+		return stage, "the machines that still run"
+	}
+	return talos.CAOld, ""
 }
 
 // dropEarlierCAs removes what a snapshot may have brought back of an earlier Kubernetes CA. A failure
