@@ -135,6 +135,7 @@ func TestAgent_ReportsForcePush(t *testing.T) {
 	state := b.until("prod", func(c ClusterReport) bool { return c.State.Revision.Problem != "" }).State
 	require.Equal(t, "RevisionRewound", state.Ready.Reason)
 	require.Equal(t, "f0rced", state.Revision.Refused.Commit)
+	require.NotEqual(t, "f0rced", state.Revision.Observed, "this tells plans that the agent has a revision to work from")
 	writes := b.store.writes()
 	b.morePasses("prod")
 	require.Equal(t, writes, b.store.writes())

@@ -33,7 +33,7 @@ func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.St
 		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(latest)}
 		selection, err := w.agent.history.Select(ctx, w.name, at, head, w.selection)
 		if errors.Is(err, revisions.ErrRewound) {
-			return w.refuseRevision(ctx, state, head, []string{forcePushed}, &problem{Reason: "RevisionRewound", Err: err})
+			return w.refuseRevision(ctx, state, head, []string{ForcePushed}, &problem{Reason: "RevisionRewound", Err: err})
 		}
 		if err != nil {
 			return &problem{Reason: "GitUnavailable", Err: err}
@@ -48,8 +48,8 @@ func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.St
 	return nil
 }
 
-// forcePushed is the finding about the tip of a rewritten branch.
-const forcePushed = "the branch was force-pushed"
+// ForcePushed is the finding in the state about the tip of a rewritten branch.
+const ForcePushed = "the branch was force-pushed"
 
 // refuseRevision records in the state that the cluster has no usable revision, and returns why.
 func (w *worker) refuseRevision(ctx context.Context, state *statefile.State, head *gitsource.Revision, findings []string, why *problem) error {
@@ -73,11 +73,11 @@ func (w *worker) reportForcePush(state, next *statefile.State) {
 	if rewound == nil {
 		return
 	}
-	next.Revision.Refused = &statefile.RefusedRevision{Commit: rewound.Tip, Findings: []string{forcePushed}}
+	next.Revision.Refused = &statefile.RefusedRevision{Commit: rewound.Tip, Findings: []string{ForcePushed}}
 	if next.Ready.Reason == "EtcdSplit" {
 		return // more urgent, and it suspends backups
 	}
-	next.Ready = w.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", forcePushed, next.Ready.Message))
+	next.Ready = w.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", ForcePushed, next.Ready.Message))
 }
 
 // notReady returns a Ready condition that is false, and keeps its time while the reason stays.

@@ -170,6 +170,9 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 	if p.store != nil {
 		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, access.StoreHost(p.store))...)
 	}
+	if why := ignoredDelivery(p.state, p.request.Destination); why != "" {
+		plan.Blockers = append(plan.Blockers, why)
+	}
 	for _, lines := range [][]string{plan.Steps, plan.Restores, plan.Lost, plan.Warnings, plan.Blockers} {
 		for n := range lines {
 			lines[n] = p.Scrubber.Text(lines[n])

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestRunOp_BlockedAfterForcePush(t *testing.T) {
+	b := newOpBench(t)
+	b.change(func(s *statefile.State) {
+		s.Revision = statefile.RevisionState{Observed: "0ld", Refused: &statefile.RefusedRevision{Commit: "f0rced", Findings: []string{reconcile.ForcePushed}}}
+	})
+	tip := b.server.Tip("main")
+	reboot := b.withState("run-op", "node", "reboot", "w-1", "--yes", "--key", b.key)
+	code, out, _ := b.run(reboot...)
+	require.Equal(t, exitNo, code)
+	require.Contains(t, out, "run this command with --via-state")
+	require.Equal(t, tip, b.server.Tip("main"))
+	code, _, errText := b.run(append(reboot, "--via-state")...)
+	require.Zero(t, code, errText)
+
+	// An agent that lost the applied revision reads no inbox either.
+	b.change(func(s *statefile.State) { s.Revision.Observed = "f0rced" })
+	code, out, _ = b.run(append(reboot, "--via-state")...)
+	require.Equal(t, exitNo, code)
+	require.Contains(t, out, "--allow-rewind")
+}
