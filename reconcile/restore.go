@@ -354,7 +354,9 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	if before != nil {
 		known.LastRestore, m.Driver.Epoch = max(known.LastRestore, before.Snapshot.Highest()), before.Driver.Epoch
 	}
-	ops.AvoidTarget(m, recovery.LastTarget(before, r.state.LastRestore), r.order.Releases)
+	if err := ops.SettleTarget(m, spec.Target, recovery.LastTarget(before, r.state.LastRestore), r.order.Releases); err != nil {
+		return err
+	}
 	if err := r.place.Pin(ctx, w.agent.backups.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
 		return err
 	}

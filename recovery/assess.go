@@ -30,6 +30,8 @@ type Assessment struct {
 	Mark string
 	// LastTarget is the machine on which the last restore recovered; empty when there was none.
 	LastTarget string
+	// Target is the machine that must recover. If it is empty, Assess chooses one.
+	Target string
 }
 
 // Plan describes what a recovery would do.
@@ -61,6 +63,9 @@ func Assess(a Assessment) Plan {
 			p.Target = p.Machines[n].Name
 		}
 	}
+	if why := p.useTarget(a); why != "" {
+		p.Blockers = append(p.Blockers, why)
+	}
 	if len(p.Machines) == 0 {
 		p.Blockers = append(p.Blockers, "there is no control plane to recover on")
 	}
@@ -77,6 +82,27 @@ func Assess(a Assessment) Plan {
 	slices.Sort(p.Warnings)
 	p.Lines = append(p.Lines, fmt.Sprintf("%s will recover etcd from the snapshot; the others will join one at a time", p.Target))
 	return p
+}
+
+// useTarget replaces the chosen target with the requested one, or returns why it cannot.
+func (p *Plan) useTarget(a Assessment) string {
+	var why string
+	switch _, known := p.Releases[a.Target]; {
+	case a.Target == "" || a.Target == p.Target:
+		return ""
+	case !known:
+		why = "it is not one of the control planes being recovered"
+	case len(p.Waits) > 0: // Not all versions are known yet.
+		return ""
+	case !p.Releases.CanRecover(a.Target):
+		why = "it has a newer etcd than the others, which could not join it"
+	case a.Target == a.LastTarget:
+		why = "it recovered the last restore and would admit that etcd's stale members"
+	default:
+		p.Target = a.Target
+		return ""
+	}
+	return fmt.Sprintf("%s cannot be the target, because %s; use --target %s", a.Target, why, p.Target)
 }
 
 // sameMachine says of the first two control planes that are one machine that they are; empty where none are. It would be told each thing twice,

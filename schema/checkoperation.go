@@ -99,6 +99,10 @@ func (d *decoder) checkRestore(restore RestoreOperation) {
 		d.problem(d.at("spec.etcdRestore.controlPlanes"), "spec.etcdRestore.controlPlanes is empty; list the control "+
 			"planes to restore, with their UUIDs")
 	}
+	if _, listed := restore.ControlPlanes[restore.Target]; restore.Target != "" && !listed {
+		d.problem(d.at("spec.etcdRestore.target"), "spec.etcdRestore.target is not listed in spec.etcdRestore.controlPlanes; "+
+			"name one of those, or omit it")
+	}
 	for _, name := range slices.Sorted(maps.Keys(restore.Without)) {
 		if restore.ControlPlanes[name] != "" {
 			at := join("spec.etcdRestore.without", name)

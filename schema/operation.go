@@ -153,6 +153,8 @@ type RestoreOperation struct {
 	AcceptUnlisted bool `json:"acceptUnlisted,omitempty"`
 	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool `json:"acceptOlder,omitempty"`
+	// Target names the control plane that recovers etcd. By default the agent chooses one.
+	Target string `json:"target,omitempty" is:"label"`
 }
 
 // SnapshotRef names a stored snapshot and the SHA-256 of its ciphertext.

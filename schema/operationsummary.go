@@ -109,6 +109,9 @@ func summarizeRestore(s OperationSpec) string {
 	if len(restore.Without) > 0 {
 		text += "; permanently off: " + machineLabels(restore.Without)
 	}
+	if restore.Target != "" {
+		text += "; etcd is recovered on " + restore.Target
+	}
 	if restore.LocalDataLoss != "" {
 		text += "; local volumes on the control planes may be erased"
 	}

@@ -45,6 +45,13 @@ func RunIfChild() {
 		}
 		return do(todo)
 	})
+	childprocess.RunIfChild(sampleWork, func(encoded []byte) (any, error) {
+		var todo order
+		if err := json.Unmarshal(encoded, &todo); err != nil {
+			return nil, fmt.Errorf("cannot parse the request: %w", err)
+		}
+		return sampleSecrets(todo.From)
+	})
 }
 
 func do(todo order) (Contents, error) {

@@ -5,13 +5,13 @@ import "github.com/spf13/cobra"
 func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Take, list, download, verify and test etcd snapshots",
+		Short: "Take, list, download, upload, verify and test etcd snapshots",
 		Long: `Except for 'now', these commands need only the bucket and the cluster's secrets bundle. They work
 without an agent, a cluster or a state.
 
 They find the bucket in a checkout (--fleet, --cluster, --backup) or in flags (--from, --bundle). If
 the backup has no credentials, they use the AWS_* variables.`,
 	}
-	cmd.AddCommand(a.backupListCommand(), a.backupNowCommand(), a.backupGetCommand(), a.backupVerifyCommand(), a.backupDrillCommand())
+	cmd.AddCommand(a.backupListCommand(), a.backupNowCommand(), a.backupGetCommand(), a.backupPutCommand(), a.backupVerifyCommand(), a.backupDrillCommand())
 	return cmd
 }

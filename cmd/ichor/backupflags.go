@@ -34,7 +34,7 @@ func (f *backupFlags) add(cmd *cobra.Command) {
 
 // addFile adds the flag for a snapshot that is on this machine.
 func (f *backupFlags) addFile(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.File, "file", "", "local snapshot file, instead of a bucket")
+	cmd.Flags().StringVar(&f.File, "file", "", "local snapshot file, instead of one in the bucket")
 }
 
 func (f *backupFlags) load(a *app, cmd *cobra.Command) (err error) {

@@ -34,13 +34,16 @@ func (a *app) restoreCommand() *cobra.Command {
 		Long: `Both modes show a plan and ask you to type the cluster's name.
 
 Use --live if the cluster or its agent is running. It signs and pushes an operation, like 'ichor
-run-op etcd-restore', and follows it to the end.
+run-op etcd-restore', and follows it to the end. With --file, it first uploads the file, like
+'ichor backup put'.
 
 Use --recover-cluster if etcd is lost. It needs the secrets bundle, a snapshot and the control
 planes, but no agent, Kubernetes API or state. A control plane with etcd data is refused unless
 --wipe names it. If interrupted, run the same command again to resume.`,
 		Example: `  ichor restore --live --cluster prod --state s3://ichor/prod --age-identity key.txt
   ichor restore --live --cluster prod --snapshot etcd-20261129T100000Z.snapshot.age --age-identity key.txt --dry-run
+  ichor restore --live --cluster prod --state s3://ichor/prod --age-identity key.txt \
+    --file etcd.snapshot --taken-at 2026-11-29T10:00:00Z --target cp-2
   ichor restore --recover-cluster --fleet . --cluster prod --age-identity key.txt --state s3://ichor/prod
   ichor restore --recover-cluster --bundle secrets.yaml --cluster prod --file etcd-20261129T100000Z.snapshot.age \
     --control-plane cp-1=10.0.0.11 --control-plane cp-2=10.0.0.12 --control-plane cp-3=10.0.0.13`,
@@ -67,7 +70,15 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 	flags.BoolVar(&f.recover, "recover-cluster", false, "recover a cluster whose etcd is lost")
 	flags.StringVar(&f.options.Snapshot, "snapshot", "latest", "name from 'ichor backup list', or latest, which skips pre-restore snapshots")
 	flags.StringArrayVar(&f.options.ControlPlanes, "control-plane", nil,
-		"control plane to use, as NAME or NAME=ADDRESS (may be repeated; default: all approved)")
+		"control plane to use, as NAME or NAME=ADDRESS (may be repeated; default: all approved; alias: --node-endpoint)")
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "node-endpoint" {
+			return "control-plane"
+		}
+		return pflag.NormalizedName(name)
+	})
+	flags.StringVar(&f.options.Target, "target", "", targetHelp)
+	flags.BoolVar(&f.options.CustomEncryption, "custom-encryption", false, customEncryptionHelp)
 	flags.StringArrayVar(&f.options.Without, "without", nil, "skip a control plane that is permanently off (may be repeated)")
 	flags.StringArrayVar(&f.options.Wipe, "wipe", nil, "allow erasing this control plane's etcd data and local pod data (may be repeated)")
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,

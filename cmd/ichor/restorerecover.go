@@ -78,7 +78,9 @@ func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 }
 
 // resumeCommand omits the flags that the marker records, and the confirmation.
-func resumeCommand(cmd *cobra.Command) string { return commandLine(cmd, "confirm", "wipe", "snapshot") }
+func resumeCommand(cmd *cobra.Command) string {
+	return commandLine(cmd, "confirm", "wipe", "snapshot", "target")
+}
 
 func (f *restoreFlags) defaultDirs() error {
 	if f.options.SpoolDir != "" && f.options.WorkDir != "" {

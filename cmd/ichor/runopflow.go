@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/operation"
@@ -24,6 +25,7 @@ type runOpRun struct {
 	scrubber  *scrub.Scrubber
 	workspace *submit.Workspace
 	store     statefile.Store // nil without --state
+	file      *snapshots.File // nil without --file
 }
 
 func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
@@ -36,6 +38,9 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	}
 	r := &runOpRun{app: a, f: f, scrubber: scrub.New()}
 	defer r.close()
+	if err := r.openFile(); err != nil {
+		return err
+	}
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
@@ -63,6 +68,9 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	if err != nil {
 		return err
 	}
+	if err := r.uploadFile(ctx); err != nil {
+		return err
+	}
 	if err := r.deliver(ctx, signature); err != nil {
 		return err
 	}
@@ -78,6 +86,9 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 }
 
 func (r *runOpRun) close() {
+	if r.file != nil {
+		r.file.Close()
+	}
 	if r.workspace != nil {
 		r.workspace.Close()
 	}

@@ -20,9 +20,13 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
+const targetHelp = "control plane that recovers etcd from the snapshot (default: chosen by Ichor)"
+
 // restoreOpFlags are the flags of an etcd-restore beside those of every run-op.
 type restoreOpFlags struct {
 	snapshot, digest, localDataLoss, keyFile, spool    string
+	target                                             string
+	file                                               snapshotFileFlags
 	without                                            []string
 	bump, acceptUnlisted, acceptOlder, noFetch, noLook bool
 	timeScale                                          float64
@@ -32,6 +36,9 @@ func (f *restoreOpFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.snapshot, "snapshot", "", "name from 'ichor backup list' (default: ask, or the newest that is not pre-restore)")
 	flags.StringVar(&f.digest, "sha256", "", "SHA-256 of the stored --snapshot, if you cannot read the bucket")
+	flags.StringVar(&f.file.path, "file", "", "local snapshot file to upload and restore")
+	f.file.add(flags)
+	flags.StringVar(&f.target, "target", "", targetHelp)
 	flags.StringArrayVar(&f.without, "without", nil, "skip a control plane that is permanently off (may be repeated)")
 	flags.StringVar(&f.localDataLoss, "local-data-loss", "", "set to accepted to allow erasing local pod data on control planes")
 	flags.BoolVar(&f.bump, "revision-bump", true, "raise the etcd revision so that running clients reload their data")
@@ -50,6 +57,10 @@ func (f *restoreOpFlags) check() error {
 	case f.localDataLoss != "" && f.localDataLoss != "accepted":
 		return usageError(fmt.Errorf("invalid --local-data-loss %q", f.localDataLoss), "use --local-data-loss accepted, or omit "+
 			"it to be prompted")
+	case f.file.path != "" && (f.snapshot != "" || f.digest != "" || f.noFetch):
+		return usageError(errors.New("--file cannot be combined with --snapshot, --sha256 or --no-fetch"), "omit them")
+	case f.file.path == "" && f.file.takenAt != "":
+		return usageError(errors.New("--taken-at requires --file"), "set --file FILE, or omit --taken-at")
 	case f.digest != "" && f.snapshot == "":
 		return usageError(errors.New("--sha256 requires --snapshot"), "set --snapshot NAME")
 	}
@@ -63,6 +74,7 @@ func (f *restoreOpFlags) request() runop.RestoreRequest {
 	return runop.RestoreRequest{
 		Snapshot: schema.SnapshotRef{Name: f.snapshot, SHA256: f.digest},
 		Without:  f.without, LocalDataLoss: f.localDataLoss, PlainRevision: !f.bump, AcceptUnlisted: f.acceptUnlisted, AcceptOlder: f.acceptOlder,
+		Target: f.target,
 	}
 }
 
@@ -70,7 +82,7 @@ func (r *runOpRun) restoreSources() submit.RestoreSources {
 	f := r.f.restore
 	sources := submit.RestoreSources{
 		CredentialsFile: f.keyFile, SpoolDir: f.spool, SkipFetch: f.noFetch, SkipObserve: f.noLook,
-		RecoverFlags: r.recoverFlags(), Progress: r.progress,
+		RecoverFlags: r.recoverFlags(), Progress: r.progress, File: r.file,
 	}
 	if cache, err := cacheFolder(""); f.spool == "" && err == nil {
 		sources.SpoolDir = filepath.Join(cache, "spool")
@@ -79,6 +91,33 @@ func (r *runOpRun) restoreSources() submit.RestoreSources {
 		sources.Choose = r.chooseSnapshot
 	}
 	return sources
+}
+
+// openFile validates --file, if it is set.
+func (r *runOpRun) openFile() (err error) {
+	f := r.f.restore
+	switch {
+	case f == nil || f.file.path == "":
+		return nil
+	case r.f.print:
+		return usageError(errors.New("--print cannot be combined with --file, because it uploads nothing"),
+			"upload the file with 'ichor backup put', then use --snapshot")
+	}
+	r.file, err = r.snapshotFile(f.file, f.spool)
+	return err
+}
+
+// uploadFile stores --file. It runs after signing, so that a refusal leaves the bucket unchanged.
+func (r *runOpRun) uploadFile(ctx context.Context) error {
+	if r.file == nil {
+		return nil
+	}
+	result, err := r.file.Upload(ctx)
+	if err != nil {
+		return cannot(r.scrubber.Error(fmt.Errorf("%w; the operation was not submitted", err)), "run the command again; --s3-credentials sets keys that can write")
+	}
+	fmt.Fprintln(r.out, r.clean(result))
+	return nil
 }
 
 // recoverFlags are those with which 'ichor restore --recover-cluster' reaches what this command reaches.

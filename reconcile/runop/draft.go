@@ -2,6 +2,7 @@ package runop
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"reflect"
 	"regexp"
@@ -165,7 +166,8 @@ func (t *Target) ref(request Request, state *statefile.State) (schema.MachineRef
 func (t *Target) restore(request Request, state *statefile.State) (*schema.RestoreOperation, error) {
 	asked := request.Restore
 	restore := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: t.Backup.Metadata.Name}, Snapshot: asked.Snapshot, Confirm: request.Confirm,
-		ControlPlanes: map[string]string{}, LocalDataLoss: asked.LocalDataLoss, AcceptUnlisted: asked.AcceptUnlisted, AcceptOlder: asked.AcceptOlder}
+		ControlPlanes: map[string]string{}, LocalDataLoss: asked.LocalDataLoss, AcceptUnlisted: asked.AcceptUnlisted, AcceptOlder: asked.AcceptOlder,
+		Target: asked.Target}
 	if asked.PlainRevision {
 		no := false
 		restore.RevisionBump = &no
@@ -196,6 +198,10 @@ func (t *Target) restore(request Request, state *statefile.State) (*schema.Resto
 	}
 	if len(restore.ControlPlanes) == 0 {
 		return nil, usage("to recover a lost cluster, run 'ichor restore --recover-cluster'", "no control plane of %s is left to restore on", t.Cluster.Name())
+	}
+	if _, restored := restore.ControlPlanes[asked.Target]; asked.Target != "" && !restored {
+		return nil, usage("use one of "+strings.Join(slices.Sorted(maps.Keys(restore.ControlPlanes)), ", "),
+			"--target %s is not a control plane that is being restored", printable.Text(asked.Target))
 	}
 	return restore, nil
 }

@@ -75,6 +75,8 @@ type RestoreRequest struct {
 	AcceptUnlisted bool
 	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool
+	// Target is the control plane that recovers etcd, or "" for any.
+	Target string
 }
 
 // Target holds the objects in a fleet to which a request refers.

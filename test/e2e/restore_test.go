@@ -91,6 +91,7 @@ const (
 	pageNamed
 	pageWithout
 	pageViaState
+	pageFile
 	pageShow
 	pageStatus
 	pageResume
@@ -124,6 +125,8 @@ func (r *restorable) typed(which int, operation string, more ...string) result {
 		switch word {
 		case "key.txt":
 			words[n] = r.path("age.key")
+		case "etcd.snapshot":
+			words[n] = r.path(word)
 		case "NAME":
 			words[n] = operation
 		case "etcd-20261129T100000Z.snapshot.age":
@@ -345,8 +348,11 @@ func (r *restorable) restoreWithOneCommand() {
 	got := <-done
 	require.Zero(r.t, got.code, "%s%s", got.out, got.err)
 	for _, want := range []string{"etcd is healthy with 3 members, so only one machine is wiped", "Data loss:", "If the operation is interrupted", "ichor restore --recover-cluster --cluster prod",
-		"Signed for ichor-override@prod by alice@example.com", "(leaving)", "(joining)", "Completed: restored etcd from " + r.newer.Name} {
+		"Signed for ichor-override@prod by alice@example.com", "Completed: restored etcd from " + r.newer.Name} {
 		assert.Contains(r.t, got.out, want)
+	}
+	for _, step := range []string{"leaving", "joining"} { // A step that ends between two polls is only named.
+		assert.Regexp(r.t, `\(`+step+`\)|step: `+step, got.out)
 	}
 	r.awaitState("the cluster Ready", ready)
 	name, _, _ := strings.Cut(got.out, " ")

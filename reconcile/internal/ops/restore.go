@@ -135,6 +135,14 @@ func (s Situation) restoresFrom(spec *schema.RestoreOperation) string {
 
 // Way assigns the control planes their roles, or returns why it cannot.
 func (s Situation) Way() (w way, why string) {
+	if w, why = s.defaultWay(); why == "" {
+		why = s.useSignedTarget(&w)
+	}
+	return w, why
+}
+
+// defaultWay ignores the signed target, whose refusal can depend on etcd's health.
+func (s Situation) defaultWay() (w way, why string) {
 	spec := s.Spec.EtcdRestore
 	if s.Etcd.Known && len(s.UnknownMembers) > 0 {
 		return w, fmt.Sprintf("etcd has members that match no desired control plane (%s) and would keep the old etcd running; remove them first",
@@ -197,7 +205,7 @@ func (s Situation) unsettled() string {
 	if why := s.leftBehind(); why != "" {
 		return why // A member list in the next pass may settle this.
 	}
-	if _, why := s.Way(); why != "" {
+	if _, why := s.defaultWay(); why != "" {
 		return "" // Refused regardless of etcd's health.
 	}
 	if healthy, why := s.Etcd.Healthy(s.Wanted); !healthy && len(s.Wanted) > 1 && len(spec.Without) == 0 {
@@ -231,6 +239,12 @@ func (s Situation) choose(w *way) {
 	if w.own != "" && w.releases.CanRecover(w.own) {
 		w.Target = w.own
 	}
+	s.chooseHolder(w)
+}
+
+// chooseHolder prefers etcd's leader, and never picks the target or the agent's machine.
+func (s Situation) chooseHolder(w *way) {
+	w.Holder = ""
 	for _, m := range w.Machines {
 		if m.Name == w.Target || m.Name == w.own {
 			continue

@@ -33,6 +33,8 @@ type RestoreKnown struct {
 	Unlisted string
 	Newer    int
 	Proved   *backup.Snapshot
+	// File is the local file that the snapshot is uploaded from, or "".
+	File string
 	// PreRestore names the newest snapshot if that is a pre-restore one and was not chosen.
 	PreRestore string
 	// Opened summarizes the snapshot's content; if nil, NotOpened explains why.
@@ -172,7 +174,10 @@ func (d *description) restores(restore schema.RestoreOperation) {
 	at, _ := backup.ParseName(restore.Snapshot.Name)
 	line := fmt.Sprintf("%s: taken %s, %s ago", restore.Snapshot.Name, at.Format(time.RFC3339), inDays(known.Now.Sub(at)))
 	s := known.Snapshot
-	if s == nil {
+	if s == nil && known.File != "" {
+		say("%s, according to --taken-at or the file's name", line)
+		d.warn("the snapshot is not added to the index, so retention never deletes it")
+	} else if s == nil {
 		say("%s", line)
 		d.warn("this snapshot is not authenticated by the index (%s); any node of the cluster can create one that decrypts, so verify where it came from",
 			known.Unlisted)
@@ -204,6 +209,10 @@ func (d *description) restores(restore schema.RestoreOperation) {
 	}
 	if known.Opened == nil {
 		say("its contents were not checked (%s)", cmp.Or(known.NotOpened, "it was not downloaded"))
+		return
+	}
+	if known.File != "" {
+		say("it is uploaded from %s after you confirm: %s", known.File, holds(*known.Opened))
 		return
 	}
 	say("it was downloaded and decrypted: %s", holds(*known.Opened))
@@ -239,7 +248,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 	case forecast == nil:
 		d.step("the old etcd data is removed: if etcd is healthy with two or more members, "+
 			"all but one leave it and the last is reset (EPHEMERAL is wiped); otherwise all control planes are reset (%s)", strings.Join(names, ", "))
-		d.step("the snapshot is restored on one control plane, %s, and verified", raised)
+		d.step("the snapshot is restored on %s, %s, and verified", cmp.Or(restore.Target, "one control plane"), raised)
 		d.step("the other control planes join one at a time; those that left etcd are rebooted first")
 		why := "the machines were not probed"
 		if d.known != nil && d.known.NotAsked != "" {

@@ -36,7 +36,9 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 		return forecast
 	}
 	chosen := &recovery.Marker{Machines: way.Machines, Target: way.Target, Holder: way.Holder, Own: way.own}
-	AvoidTarget(chosen, recovery.LastTarget(previous, in.State.LastRestore), way.releases)
+	if err := SettleTarget(chosen, spec.Target, recovery.LastTarget(previous, in.State.LastRestore), way.releases); err != nil && forecast.Refuse == "" {
+		forecast.Refuse = err.Error()
+	}
 	forecast.releases = way.releases
 	forecast.Target, forecast.Holder = chosen.Target, chosen.Holder
 	for _, m := range way.Machines {

@@ -32,6 +32,10 @@ type Options struct {
 	Snapshot string
 	// ControlPlanes has entries of the form NAME or NAME=ADDRESS. The default is all approved ones.
 	ControlPlanes []string
+	// Target is the control plane that recovers etcd, or "" for any.
+	Target string
+	// CustomEncryption skips the check that the bundle decrypts the Secrets in a file.
+	CustomEncryption bool
 	// Without are left out. Wipe may lose their etcd data.
 	Without, Wipe []string
 	// Trusted are the networks in which a first config needs no fingerprint.

@@ -95,6 +95,8 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 	case r.Snapshot != "latest" && r.Snapshot != found.Snapshot.Name:
 		return nil, failure.Refuse(fmt.Errorf("a recovery from %s is in progress", found.Snapshot.Name), "omit --snapshot to resume it, or add "+
 			"--start-over")
+	case r.Target != "" && (r.Target != found.Target || slices.Contains(r.Without, r.Target)):
+		return nil, failure.Refuse(fmt.Errorf("the recovery in progress has the target %s", found.Target), "omit --target to resume it, or add --start-over")
 	}
 	if !r.DryRun {
 		r.source.Noticef("Resuming the recovery of %s from %s, started at %s (%s)", r.Name, found.Snapshot.Name,
@@ -189,7 +191,7 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 	if shared := r.marker.shared; shared != nil && (last == nil || shared.Began.After(last.Began)) {
 		last = shared
 	}
-	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.Wipe, Mark: r.mark, LastTarget: recovery.LastTarget(last, state.LastRestore)}
+	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.Wipe, Mark: r.mark, Target: r.Target, LastTarget: recovery.LastTarget(last, state.LastRestore)}
 	plan, err := r.assess(ctx, assessment)
 	if err != nil {
 		return nil, err
@@ -211,6 +213,12 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 	})
 	if err != nil {
 		return nil, err
+	}
+	if !r.CustomEncryption {
+		if err := r.source.CheckFile(ctx, ready); err != nil {
+			_ = ready.Close()
+			return nil, err
+		}
 	}
 	if err := plan.Releases.Check(restorecheck.SnapshotOf(ready.Before, ready.Listed), r.AcceptOlder); err != nil {
 		_ = ready.Close()

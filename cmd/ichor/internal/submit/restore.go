@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
@@ -27,6 +28,8 @@ const observeTimeout = 20 * time.Second
 
 // RestoreSources configure how a restore is prepared. All fields are optional.
 type RestoreSources struct {
+	// File replaces the request's snapshot. The caller uploads it before [Submit], and closes it.
+	File *snapshots.File
 	// CredentialsFile holds S3 keys to use instead of the backup's own.
 	CredentialsFile string
 	// SpoolDir is a private directory for the snapshot. Without it, the snapshot is not inspected.
@@ -47,6 +50,9 @@ type RestoreSources struct {
 func (p *preparer) prepareRestore(ctx context.Context) error {
 	p.known = &reconcile.RestoreKnown{Now: p.request.At, RecoverFlags: p.Restore.RecoverFlags}
 	bundle, identities, err := p.openSecrets()
+	if err != nil && p.Restore.File != nil {
+		return failure.New(fmt.Errorf("cannot verify and encrypt the file without the cluster's secrets: %w", p.Scrubber.Error(err)), "set --age-identity FILE")
+	}
 	if err != nil && p.request.Restore.Snapshot.SHA256 == "" {
 		return failure.New(fmt.Errorf("cannot read the snapshots without the cluster's secrets: %w", p.Scrubber.Error(err)),
 			"set --age-identity FILE, or set --snapshot NAME and --sha256 HEX from 'ichor backup list -o json' on a "+

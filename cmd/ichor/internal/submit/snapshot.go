@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/xslices"
@@ -23,7 +24,11 @@ func (p *preparer) readSnapshot(ctx context.Context, bundle *talos.Bundle, ident
 	if err != nil {
 		return p.withoutBucket(err)
 	}
-	defer func() { _ = destination.Close() }()
+	if file := p.Restore.File; file == nil {
+		defer func() { _ = destination.Close() }()
+	} else if err := file.Prepare(ctx, destination, bundle, p.passphrase); err != nil {
+		return err
+	}
 	contents, err := destination.Look(ctx)
 	if err != nil {
 		return p.withoutBucket(err)
@@ -36,15 +41,31 @@ func (p *preparer) readSnapshot(ctx context.Context, bundle *talos.Bundle, ident
 			return p.withoutBucket(err)
 		}
 	}
+	if p.Restore.File != nil {
+		p.useFile(p.Restore.File)
+		return nil
+	}
 	if err := p.pickSnapshot(ctx, destination, contents); err != nil {
 		return err
 	}
 	return p.verifySnapshot(ctx, destination)
 }
 
+// useFile selects a local snapshot that has been verified.
+func (p *preparer) useFile(file *snapshots.File) {
+	p.request.Restore.Snapshot = schema.SnapshotRef{Name: file.Name, SHA256: file.SHA256}
+	p.request.Restore.AcceptUnlisted = file.Listed == nil
+	p.known.Snapshot, p.known.File = file.Listed, file.Path
+	p.known.Opened, p.known.StorageVersion, p.known.NotOpened = &file.Contents.Counts, file.Contents.StorageVersion, ""
+}
+
 // withoutBucket tolerates an unreadable bucket if the request includes the snapshot's digest.
 func (p *preparer) withoutBucket(err error) error {
 	err = p.Scrubber.Error(err)
+	if p.Restore.File != nil {
+		return failure.New(fmt.Errorf("cannot read the bucket, from which the agent would restore the file: %w", err),
+			"fix the error, or stop the agent and use 'ichor restore --recover-cluster' with the same --file")
+	}
 	if p.request.Restore.Snapshot.SHA256 == "" {
 		return failure.New(fmt.Errorf("cannot read the snapshots: %w", err), "fix the error, or set --snapshot NAME "+
 			"and --sha256 HEX from 'ichor backup list -o json' on a host with access")

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+)
+
+const customEncryptionHelp = "accept a file whose Secrets the bundle cannot decrypt, if a patch sets other encryption keys"
+
+// snapshotFileFlags describe a local snapshot that is to be uploaded.
+type snapshotFileFlags struct {
+	path, takenAt    string
+	customEncryption bool
+}
+
+func (f *snapshotFileFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.takenAt, "taken-at", "", "when the file was taken, such as 2026-11-29T10:00:00Z (default: from a name that Ichor gave it)")
+	flags.BoolVar(&f.customEncryption, "custom-encryption", false, customEncryptionHelp)
+}
+
+// snapshotFile validates the flags. The time is not guessed, because the check for CA rotations relies on it.
+func (a *app) snapshotFile(f snapshotFileFlags, spool string) (*snapshots.File, error) {
+	const hint = "set --taken-at to a time such as 2026-11-29T10:00:00Z"
+	at, named := backup.ParseName(strings.TrimSuffix(filepath.Base(f.path), ".age") + ".age")
+	if f.takenAt != "" {
+		var err error
+		if at, err = time.Parse(time.RFC3339, f.takenAt); err != nil {
+			return nil, usageError(fmt.Errorf("invalid --taken-at %q", f.takenAt), hint)
+		}
+	} else if !named {
+		return nil, usageError(fmt.Errorf("cannot tell when %s was taken", f.path), hint)
+	}
+	if now := a.clock.Now(); at.After(now) {
+		return nil, usageError(fmt.Errorf("%s is in the future; it is now %s", at.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339)),
+			"correct --taken-at, including its time zone")
+	}
+	if spool == "" {
+		cache, err := cacheFolder("")
+		if err != nil {
+			return nil, cannot(errors.New("cannot find a cache directory"), "set --spool DIR")
+		}
+		spool = filepath.Join(cache, "spool")
+	}
+	return &snapshots.File{Path: f.path, TakenAt: at, SpoolDir: spool, CustomEncryption: f.customEncryption,
+		Notice: func(line string) { fmt.Fprintln(a.err, a.clean(line)) }}, nil
+}
+
+func (a *app) backupPutCommand() *cobra.Command {
+	f := &backupFlags{}
+	var local snapshotFileFlags
+	var spool, output string
+	cmd := &cobra.Command{
+		Use:   "put FILE",
+		Short: "Verify, encrypt and upload a snapshot file",
+		Long: `Uploads a file from 'talosctl etcd snapshot' or 'ichor backup get'. It never replaces a snapshot.
+The upload is not added to the index, so it is restored only by name and retention never deletes it.
+
+Exits 1, and uploads nothing, if the file is damaged or from another cluster.`,
+		Example: "  ichor backup put etcd.snapshot --cluster prod --age-identity key.txt --taken-at 2026-11-29T10:00:00Z",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkOutput(output, "text", "json"); err != nil {
+				return err
+			}
+			local.path = args[0]
+			file, err := a.snapshotFile(local, spool)
+			if err != nil {
+				return err
+			}
+			defer file.Close()
+			if err := f.load(a, cmd); err != nil {
+				return err
+			}
+			return f.source.Scrub(a.putBackup(cmd, f.source, file, output))
+		},
+	}
+	f.add(cmd)
+	local.add(cmd.Flags())
+	cmd.Flags().StringVar(&spool, "spool", "", "private directory with space for three times the snapshot (default: in the cache directory)")
+	addOutput(cmd.Flags(), &output, "text", "json")
+	return cmd
+}
+
+func (a *app) putBackup(cmd *cobra.Command, source *snapshots.Source, file *snapshots.File, output string) error {
+	destination, err := source.Destination(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if err := file.Prepare(cmd.Context(), destination, source.Bundle, source.Owner.Passphrase); err != nil {
+		return err
+	}
+	result, err := file.Upload(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if output == "json" {
+		return json.NewEncoder(a.out).Encode(backupAnswer{Name: file.Name, Size: file.Contents.Size, SealedSize: file.EncryptedSize, SHA256: file.SHA256,
+			Revision: file.Contents.Revision, Listed: file.Listed != nil, File: file.Path})
+	}
+	fmt.Fprintln(a.out, a.clean(result))
+	fmt.Fprintf(a.out, "It has %d keys at revision %d; the SHA-256 of the stored object is %s\n", file.Contents.Keys, file.Contents.Revision, file.SHA256)
+	if file.Listed == nil {
+		fmt.Fprintf(a.out, "To restore it, pass --snapshot %s --accept-unlisted to 'ichor restore --live'\n", file.Name)
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/base64"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/nacl/secretbox"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+func encryptionKey(t *testing.T, bundle *talos.Bundle) []byte {
+	key, err := base64.StdEncoding.DecodeString(bundle.SealingMaterial().EncryptionSecret)
+	require.NoError(t, err)
+	return key
+}
+
+// snapshotWithSecret returns a snapshot with one Secret, encrypted as the API server does.
+func snapshotWithSecret(provider string, key []byte) []byte {
+	plain := []byte("k8s\x00a Secret....")
+	var data []byte
+	if provider == "secretbox" {
+		nonce := [24]byte{':', 2, 3}
+		data = secretbox.Seal(nonce[:], plain, &nonce, (*[32]byte)(key))
+	} else {
+		block, _ := aes.NewCipher(key)
+		data = slices.Concat(bytes.Repeat([]byte{7}, 16), plain, bytes.Repeat([]byte{16}, 16))
+		cipher.NewCBCEncrypter(block, data[:16]).CryptBlocks(data[16:], data[16:])
+	}
+	return model.NewSnapshot(map[string]string{"/registry/secrets/kube-system/token": "k8s:enc:" + provider + ":v1:key2:" + string(data)}, 700)
+}
+
+func TestBackupPut(t *testing.T) {
+	server := startServer(t, s3gateway.Options{})
+	s := newSite(t, server, "prod").fill(statefile.S3Config{})
+	bundle, err := talos.LoadBundle(s.bundle)
+	require.NoError(t, err)
+	own, foreign := snapshotWithSecret("secretbox", encryptionKey(t, bundle)), snapshotWithSecret("secretbox", make([]byte, 32))
+	const name = "etcd-20261128T090000Z.snapshot.age"
+	put := func(data []byte, more ...string) []string {
+		return append([]string{"put", s.write("etcd.snapshot", string(data)), "--spool", t.TempDir(), "--taken-at", "2026-11-28T10:00:00+01:00"}, more...)
+	}
+	succeeds := func(args ...string) (stdout, stderr string) {
+		t.Helper()
+		code, stdout, stderr := s.run(args...)
+		require.Zero(t, code, stderr)
+		return stdout, stderr
+	}
+
+	flipped := slices.Clone(own)
+	flipped[len(own)/2] ^= 1
+	var otherPassphrase bytes.Buffer
+	passphrase, err := backup.NewPassphrase("another id", "another secret")
+	require.NoError(t, err)
+	encrypting, err := backup.Seal(&otherPassphrase, passphrase)
+	require.NoError(t, err)
+	require.NoError(t, encrypting.Close())
+	before, err := os.ReadDir(s.objects)
+	require.NoError(t, err)
+	s.refused(exitNo, "no checksum trailer", put(own[:len(own)-32])...)
+	s.refused(exitNo, "trailer does not match", put(flipped)...)
+	s.refused(exitNo, "nothing was uploaded", put(nil)...)
+	s.refused(exitNo, "is from another cluster", put(foreign)...)
+	s.refused(exitNo, backup.ErrOtherBundle.Error(), put(otherPassphrase.Bytes())...)
+	s.refused(exitNo, "already has a different snapshot named "+s.older, put(own, "--taken-at", "2026-11-29T10:00:00Z")...)
+	s.refused(exitCannot, "in the future", put(own, "--taken-at", "2026-11-29T12:00:01Z")...)
+	s.refused(exitCannot, "cannot tell when", put(own, "--taken-at", "")...)
+	after, err := os.ReadDir(s.objects)
+	require.NoError(t, err)
+	require.Len(t, after, len(before), "a refused file is not uploaded")
+
+	var first, second backupAnswer
+	stdout, stderr := succeeds(put(own, "-o", "json")...)
+	require.Empty(t, stderr)
+	require.NoError(t, json.Unmarshal([]byte(stdout), &first))
+	stdout, _ = succeeds(put(own, "-o", "json")...)
+	require.NoError(t, json.Unmarshal([]byte(stdout), &second))
+	require.Equal(t, first, second, "a repeated upload keeps the object")
+	stdout, _ = succeeds("verify", name)
+	require.Contains(t, stdout, "revision 700, SHA-256 of the stored object "+first.SHA256)
+	stdout, _ = succeeds("list")
+	require.Regexp(t, name+`.*unlisted`, stdout)
+
+	stdout, _ = succeeds(put(foreign, "--taken-at", "2026-11-27T10:00:00Z", "--custom-encryption")...)
+	require.Contains(t, stdout, "retention never deletes it")
+	_, stderr = succeeds(put(model.NewSnapshot(map[string]string{"/registry/a": "b"}, 5), "--taken-at", "2026-11-26T10:00:00Z")...)
+	require.Contains(t, stderr, "cannot verify that")
+
+	// A copy of a lost snapshot matches its index entry again.
+	saved := filepath.Join(s.dir, s.newer)
+	require.NoError(t, os.Rename(filepath.Join(s.objects, s.newer), saved))
+	succeeds("put", saved, "--spool", t.TempDir())
+	stdout, _ = succeeds("verify")
+	require.Regexp(t, s.newer+".*matches the index", stdout)
+}
+
+func TestBundle_DecryptsAESCBCSecret(t *testing.T) {
+	text, err := ownBundle()
+	require.NoError(t, err)
+	text = bytes.Replace(text, []byte("secretboxencryptionsecret"), []byte("aescbcencryptionsecret"), 1)
+	s := newSite(t, startServer(t, s3gateway.Options{}), "prod")
+	s.write("bundle.yaml", string(text))
+	bundle, err := talos.LoadBundle(text)
+	require.NoError(t, err)
+	put := func(key []byte) []string {
+		return []string{"put", s.write("etcd-20261128T090000Z.snapshot", string(snapshotWithSecret("aescbc", key))), "--spool", t.TempDir()}
+	}
+	s.refused(exitNo, "is from another cluster", put(make([]byte, 32))...)
+	code, _, stderr := s.run(put(encryptionKey(t, bundle))...)
+	require.Zero(t, code, stderr)
+	require.Empty(t, stderr)
+}
+
+func TestRecoverCluster_FileAndTarget(t *testing.T) {
+	b := newRestoreBench(t, "127.0.89.211", 3)
+	b.bucket(time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC), 5)
+	b.backup()
+	file := filepath.Join(b.dir, "etcd.snapshot")
+	run := func(key []byte, more ...string) (int, string) {
+		require.NoError(t, os.WriteFile(file, snapshotWithSecret("secretbox", key), 0o600))
+		code, out, said := b.runUntil(nil, slices.Concat(b.typed(pageCommands(t)[1]), []string{"--work", filepath.Join(b.dir, "work"), "--file", file}, more)...)
+		return code, out + said
+	}
+	code, said := run(make([]byte, 32))
+	require.Equal(t, exitNo, code, said)
+	require.Contains(t, said, "is from another cluster")
+	require.Zero(t, b.accepted("cp-1", "ApplyConfiguration"))
+
+	key := encryptionKey(t, b.bundle)
+	code, said = run(key, "--dry-run", "--target", "cp-2")
+	require.Zero(t, code, said)
+	require.Contains(t, said, "cp-2 will recover etcd")
+	code, said = run(key, "--dry-run", "--target", "cp-2", "--node-endpoint", "cp-1=127.0.89.211", "--node-endpoint", "cp-3")
+	require.Equal(t, exitNo, code, said)
+	require.Contains(t, said, "cp-2 cannot be the target, because it is not one of the control planes being recovered")
+}
