@@ -133,7 +133,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 		report := l.run(l.config("agent-1"), func(r Report) bool {
 			return strings.Contains(strings.Join(r.Problems(), "\n"), "ichor run-op bootstrap") && says(map[string]string{"cp-1": "NeedsApproval"})(r)
 		})
-		require.Contains(t, strings.Join(report.Problems(), "\n"), "run 'ichor run-op bootstrap' if there is nothing to restore")
+		require.Contains(t, strings.Join(report.Problems(), "\n"), "run 'ichor run-op bootstrap cp-1' if there is nothing to restore")
 		require.Contains(t, saysOf(report, "cp-1").Message, "renew spec.approvalDecision.at")
 		require.Empty(t, l.accepted("ApplyConfiguration"))
 

@@ -14,9 +14,14 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// LostStateRemedy is the advice given when Ichor must not bootstrap.
-const LostStateRemedy = "restore a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md), " +
-	"or run 'ichor run-op bootstrap' if there is nothing to restore"
+// LostStateRemedy is the advice given when Ichor must not bootstrap. Any of the control planes will do.
+func LostStateRemedy(controlPlanes ...string) string {
+	remedy := "restore a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md)"
+	if len(controlPlanes) > 0 {
+		remedy += fmt.Sprintf(", or run 'ichor run-op bootstrap %s' if there is nothing to restore", controlPlanes[0])
+	}
+	return remedy
+}
 
 // bootstrap plans the cluster's only Bootstrap call, on the earliest approved control plane. Every
 // guard must hold in this pass's observations; anything unknown blocks it.
@@ -27,7 +32,7 @@ func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible 
 	}
 	if next.Origin != statefile.OriginNew {
 		return nil, core.Verdict{Reason: "NotBootstrapped",
-			Message: "no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically; " + LostStateRemedy}, false
+			Message: "no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically; " + LostStateRemedy(wanted...)}, false
 	}
 	if why := CannotBootstrap(in, next, wanted, says); why != "" {
 		return nil, core.Verdict{Reason: "WaitingForBootstrap", Message: why}, false
@@ -37,7 +42,7 @@ func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible 
 	case need:
 		return nil, core.Verdict{Reason: "WaitingForBootstrap", Message: "the backup destinations have not been listed yet"}, true
 	case past:
-		return nil, core.Verdict{Reason: "BootstrapRefused", Message: why + "; " + LostStateRemedy}, false
+		return nil, core.Verdict{Reason: "BootstrapRefused", Message: why + "; " + LostStateRemedy(wanted...)}, false
 	case why != "":
 		return nil, core.Verdict{Reason: "BootstrapRefused", Message: why}, false
 	}

@@ -189,7 +189,7 @@ func refuseBootstrap(a Attempt) string {
 	case a.Action.Facts["data"] != "absent":
 		return "the machine had etcd data, or may have had some, when the call was planned"
 	case a.State.Origin != statefile.OriginNew && a.Action.Operation == "": // A signed operation overrides this.
-		return "the cluster may have run before this state was created; " + converge.LostStateRemedy
+		return "the cluster may have run before this state was created; " + converge.LostStateRemedy(a.Action.Machine)
 	case record != nil && !record.Done.IsZero():
 		return fmt.Sprintf("the cluster was already bootstrapped on %s at %s; a second bootstrap would create a second cluster", record.Machine,
 			record.Done.Format(time.RFC3339))
