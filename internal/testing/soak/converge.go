@@ -210,15 +210,25 @@ func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
 	r.push("one control plane of " + c.c.Name + " too many goes")
 }
 
-// seeToRollout changes Git if a rollout has been stopped for an hour, as its status asks.
+// seeToRollout does what a rollout that stopped asks for: it boots the machine by a signed reboot and, where that doesn't help, changes Git.
 func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
 	stopped := state.Rollout
-	if stopped == nil || stopped.Stopped == "" || time.Since(stopped.Since) < time.Hour || time.Since(r.lastChange) < 30*time.Minute {
+	if stopped == nil || stopped.Stopped == "" {
 		return
 	}
-	c.live++
-	r.lastChange = time.Now()
-	r.push("another setting for " + c.c.Name + ": " + stopped.Stopped)
+	want := c.machines[stopped.Machine]
+	key := fmt.Sprint("rollout ", stopped.Machine, stopped.Since)
+	switch {
+	case want != nil && !r.resumed[key]:
+		name := r.sign(c.c, nodeBody(want.m, schema.ActionReboot, ""), false, 2*time.Hour)
+		r.push(fmt.Sprintf("%s: reboot %s of %s: %s", name, stopped.Machine, c.c.Name, stopped.Stopped))
+	case time.Since(r.lastChange) > 30*time.Minute && r.resumed[key]:
+		c.live++
+		r.push("another setting for " + c.c.Name + ": " + stopped.Stopped)
+	default:
+		return
+	}
+	r.resumed[key], r.lastChange = true, time.Now()
 }
 
 func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
