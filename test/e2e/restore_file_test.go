@@ -35,6 +35,7 @@ func (r *restorable) restoreFromFile() {
 
 	got = restore("prod")
 	require.Zero(r.t, got.code, "%s%s", got.out, got.err)
+	require.NotContains(r.t, got.err, "cannot verify", "the bundle decrypts the bootstrap token")
 	require.Contains(r.t, got.out, "Completed: restored etcd from "+name)
 	require.Equal(r.t, target, r.awaitState("the cluster Ready", ready).LastRestore.Target)
 	require.NotEmpty(r.t, r.farm.Node(target).Accepted("EtcdRecover"))

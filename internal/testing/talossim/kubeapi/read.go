@@ -22,7 +22,11 @@ type list struct {
 // decode reads an object as etcd has it.
 func (r *resource) decode(kv *mvccpb.KeyValue) (object, error) {
 	o := r.empty()
-	if err := json.Unmarshal(kv.Value, o); err != nil {
+	data, err := r.decrypt(kv.Value)
+	if err == nil {
+		err = json.Unmarshal(data, o)
+	}
+	if err != nil {
 		return nil, apierrors.NewInternalError(fmt.Errorf("decoding %s: %w", kv.Key, err))
 	}
 	r.mark(o, kv.ModRevision)

@@ -35,6 +35,8 @@ type resource struct {
 	status bool
 	// blind says that an update without a resource version is taken.
 	blind bool
+	// encryptionKey is set for Secrets.
+	encryptionKey *[32]byte
 	// fields are what a field selector may name beside metadata.
 	fields func(object) fields.Set
 }
@@ -42,7 +44,7 @@ type resource struct {
 const registry = "/registry/"
 
 // resources are all the kinds that the API serves.
-func resources() []*resource {
+func resources(secretsKey *[32]byte) []*resource {
 	return []*resource{
 		{
 			version: "v1", kind: "Node", plural: "nodes", short: []string{"no"}, prefix: registry + "minions/", status: true, blind: true,
@@ -86,7 +88,7 @@ func resources() []*resource {
 			empty: func() object { return &corev1.ConfigMap{} },
 		},
 		{
-			version: "v1", kind: "Secret", plural: "secrets", namespaced: true, prefix: registry + "secrets/", blind: true,
+			version: "v1", kind: "Secret", plural: "secrets", namespaced: true, prefix: registry + "secrets/", blind: true, encryptionKey: secretsKey,
 			empty: func() object { return &corev1.Secret{} },
 		},
 		{

@@ -33,6 +33,8 @@ type Config struct {
 	RootCA, AcceptedCAs []byte
 	// Etcd is a client of the control plane's own member. The server closes it.
 	Etcd *clientv3.Client
+	// SecretsKey, if set, encrypts Secrets in etcd with secretbox.
+	SecretsKey *[32]byte
 	// Version is Kubernetes', as in v1.36.2.
 	Version string
 	Clock   clock.WithTicker
@@ -65,7 +67,7 @@ func Start(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("opening the port of the Kubernetes API: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background()) // ended by Close
-	s := &Server{cfg: cfg, store: store{cfg.Etcd}, resources: resources(), codecs: codecs, cancel: cancel}
+	s := &Server{cfg: cfg, store: store{cfg.Etcd}, resources: resources(cfg.SecretsKey), codecs: codecs, cancel: cancel}
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: 30 * time.Second,

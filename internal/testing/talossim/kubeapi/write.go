@@ -99,7 +99,7 @@ func (s *Server) put(ctx context.Context, res *resource, o object, was int64, dr
 		return nil, err
 	}
 	if !dry {
-		revision, ok, err := s.store.swap(ctx, res.key(o.GetNamespace(), o.GetName()), was, data)
+		revision, ok, err := s.store.swap(ctx, res.key(o.GetNamespace(), o.GetName()), was, res.encrypt(data))
 		if err != nil {
 			return nil, err
 		}

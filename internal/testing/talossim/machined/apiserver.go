@@ -6,10 +6,13 @@ import (
 	"crypto/subtle"
 	"crypto/tls"
 	stdx509 "crypto/x509"
+	"encoding/base64"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +44,7 @@ func (m *Machine) startAPIServer(p config.Provider, version string) (*kubeapi.Se
 	}
 	server, err := kubeapi.Start(kubeapi.Config{
 		Address: m.cfg.Address, Link: m.cfg.World.Network.Link(m.cfg.Address).Wrap,
-		Certificate: cert, ClientCAs: pool(kubernetesCAs(p)), Etcd: etcd,
+		Certificate: cert, ClientCAs: pool(kubernetesCAs(p)), Etcd: etcd, SecretsKey: secretboxKey(p),
 		Version: version, AcceptedCAs: kubernetesCAs(p), RootCA: p.K8sAPIServerCAConfig().IssuingCA().Crt,
 		Clock: m.pace.Clock, RequestTimeout: max(m.pace.Of(apiRequestTimeout), workFloor),
 		MonitorPeriod: max(m.pace.Of(nodeMonitorPeriod), monitorFloor), NodeGrace: max(m.pace.Of(nodeGrace), graceFloor),
@@ -51,6 +54,26 @@ func (m *Machine) startAPIServer(p config.Provider, version string) (*kubeapi.Se
 		return nil, errors.Join(err, etcd.Close())
 	}
 	return server, nil
+}
+
+var secretboxInDocument = regexp.MustCompile(`"secretbox":\{"keys":\[\{"name":"[^"]*","secret":"([^"]+)"`)
+
+// secretboxKey returns the config's key for Secrets, or nil if it uses another provider.
+func secretboxKey(p config.Provider) *[32]byte {
+	var text string
+	if raw := p.RawV1Alpha1(); raw != nil && raw.ClusterConfig != nil {
+		text = raw.ClusterConfig.ClusterSecretboxEncryptionSecret //nolint:staticcheck // Configs before Talos 1.14 have it here.
+	}
+	if document := p.K8sEtcdEncryptionConfig(); document != nil {
+		encoded, _ := json.Marshal(document.EtcdEncryptionConfig())
+		if found := secretboxInDocument.FindSubmatch(encoded); found != nil {
+			text = string(found[1])
+		}
+	}
+	if key, err := base64.StdEncoding.DecodeString(text); err == nil && len(key) == 32 {
+		return (*[32]byte)(key)
+	}
+	return nil
 }
 
 // kubernetesCAs are those that the config has callers of the API accepted by: the issuing one and the further accepted ones.
