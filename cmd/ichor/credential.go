@@ -48,13 +48,13 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 	case nextCA:
 		bundle = bundle.At(talos.CAIssue)
 	case rotating && !cmd.Flags().Changed("next-ca"):
-		bundle, err = a.bundleInUse(cmd.Context(), fleet.MachinesOf(name), bundle)
+		bundle = a.bundleInUse(cmd.Context(), fleet.MachinesOf(name), bundle)
 	}
-	return fleet, cluster, bundle, err
+	return fleet, cluster, bundle, nil
 }
 
 // bundleInUse asks the control planes how far a rotation has come, which Git does not record.
-func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, declared *talos.Bundle) (*talos.Bundle, error) {
+func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, declared *talos.Bundle) *talos.Bundle {
 	client := talos.NewClient(declared, talos.ClientOptions{Clock: a.clock})
 	defer func() { _ = client.Close() }()
 	var targets []talos.Target
@@ -68,14 +68,14 @@ func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, 
 	stage, shown := bundles.ShownStage(rotation, reconcile.Observe(ctx, client, targets, reconcile.DefaultTiming()))
 	switch {
 	case !shown:
-		return nil, answerNo(fmt.Errorf("cannot tell which of the checkout's two %s CAs is in use, because no control plane reports it", ca),
-			"add --next-ca if the rotation has completed, or --next-ca=false if it has not started; 'ichor status' shows which")
+		fmt.Fprintf(a.err, "warning: no control plane reports which %s CA is in use, so this uses the current one; if the rotation has completed, add --next-ca\n", ca)
+		return declared
 	case stage >= talos.CAIssue:
 		fmt.Fprintf(a.err, "Using the %s CA of the next secrets bundle, to which the control planes have switched\n", ca)
 	default:
 		fmt.Fprintf(a.err, "warning: this uses the current %s CA, and stops working when the rotation revokes it\n", ca)
 	}
-	return declared.At(stage), nil
+	return declared.At(stage)
 }
 
 // credential is a text that holds a key, and where it goes.

@@ -127,7 +127,11 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 		return err
 	}
 	r.nodes = talos.WithFallbacks(r.nodes, r.fallbacks())
-	r.config = r.firstConfigs(reconcile.NewComparer(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark))
+	comparer := reconcile.NewComparer(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark)
+	r.config = r.firstConfigs(comparer)
+	for _, m := range r.declared {
+		r.CustomEncryption = r.CustomEncryption || patchesEncryption(comparer, m, r.source.Bundle)
+	}
 	access.RedactPatches(r.source.Scrubber, r.source.Fleet, cluster, r.source.Identities)
 	return nil
 }

@@ -1,6 +1,7 @@
 package disaster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -124,6 +125,19 @@ func (r *Recovery) fallbacks() (targets []talos.Target) {
 		targets = append(targets, talos.Target{Name: name, UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}})
 	}
 	return targets
+}
+
+// patchesEncryption reports whether a control plane may encrypt Secrets with keys outside the bundle.
+func patchesEncryption(comparer *reconcile.Comparer, m *schema.TalosMachine, bundle *talos.Bundle) bool {
+	if m.Spec.Role != schema.RoleControlPlane {
+		return false
+	}
+	rendered, err := comparer.Render(m, nil, true)
+	if err != nil || bytes.Contains(rendered.Bytes, []byte("encryption-provider-config")) {
+		return true
+	}
+	used, err := talos.ImportBundle(rendered.Bytes)
+	return err != nil || !slices.Equal(used.Scalars(), bundle.Scalars())
 }
 
 // firstConfigs renders first configs under the agent's rules for trust and install disks.

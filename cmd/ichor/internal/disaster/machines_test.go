@@ -47,3 +47,18 @@ func TestFirstConfig_DHCPAddressAndBootImage(t *testing.T) {
 	m.UUID = "the next holder of the lease"
 	require.Equal(t, talos.ModeUnknown, observe().Mode)
 }
+
+func TestPatchesEncryption(t *testing.T) {
+	bundle := fleettest.Bundle()
+	for patch, want := range map[string]bool{
+		"{machine: {sysctls: {vm.swappiness: '1'}}}":                                   false,
+		"{cluster: {apiServer: {extraArgs: {encryption-provider-config: /kms.yaml}}}}": true,
+		"{cluster: {secretboxEncryptionSecret: " + strings.Repeat("A", 43) + "=}}":     true,
+	} {
+		fleet, problems := schema.Decode("fleet.yaml", []byte(fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.1", 1)+
+			"  patches: {controlPlane: [{inline: "+patch+"}]}\n---\n"+
+			fleettest.Machine("prod", "cp-1", "10.0.0.1", "4c4c4544-0039-3510-8052-b4c04f4e3732", fleettest.Approved(0))))
+		require.Empty(t, problems)
+		require.Equal(t, want, patchesEncryption(reconcile.NewComparer(fleet, fleet.Clusters[0], bundle, nil, "mark"), fleet.Machines[0], bundle), patch)
+	}
+}
