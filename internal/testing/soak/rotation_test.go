@@ -201,10 +201,10 @@ func TestRotation_PausedHoldsChangesAndAllowsRepairs(t *testing.T) {
 		s.want(s.cluster, "w-3", schema.RoleWorker, true)
 		s.commit("machine: {sysctls: {vm.swappiness: \"10\"}}")
 		s.awaitStatus("w-3", "Waiting: w-3 is configured after the CA rotation")
-		defrag := s.sign(s.cluster.c, nodeBody(s.machine("cp-2"), schema.ActionEtcdDefrag, "    allowLeader: true\n"), false, 6*time.Hour)
+		forfeit := s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), schema.ActionEtcdForfeit, ""), false, 6*time.Hour)
 		s.control(s.cluster, op, false, "")
 		require.Contains(s.t, s.awaitOperation("op-3", statefile.OperationRefused).Message, "cannot be cancelled in phase issue")
-		require.Contains(s.t, s.awaitOperation(defrag, statefile.OperationPending).Message, "must finish first")
+		require.Contains(s.t, s.awaitOperation(forfeit, statefile.OperationPending).Message, "must finish first")
 
 		removal := s.sign(s.cluster.c, nodeBody(s.machine("w-2"), schema.ActionRemove, "    confirm: w-2\n    gone: true\n"), true, time.Hour)
 		s.locked(func() { s.machine("w-2").Persistent = nil })
@@ -214,7 +214,7 @@ func TestRotation_PausedHoldsChangesAndAllowsRepairs(t *testing.T) {
 
 		s.control(s.cluster, op, true, "")
 		s.awaitRotated(name)
-		s.awaitOperation(defrag, statefile.OperationCompleted)
+		s.awaitOperation(forfeit, statefile.OperationCompleted)
 		require.Equal(s.t, []string{"cp-1", "cp-2", "cp-3", "w-1", "w-3"}, s.having("vm.swappiness"))
 	})
 }
