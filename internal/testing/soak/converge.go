@@ -166,7 +166,7 @@ func (r *run) seeToLowering(c *wantedCluster, state *statefile.State) {
 		return
 	}
 	whole := false
-	r.locked(func() { whole = len(c.unsettledEtcd()) == 0 })
+	r.locked(func() { whole = len(c.unsettledEtcd()) == 0 && !c.c.ReadOnly() })
 	if !whole {
 		return
 	}

@@ -95,6 +95,23 @@ func TestEtcdFaults_PrintedRemediesWork(t *testing.T) {
 	})
 }
 
+func TestFullEtcd_DoesNotWaitForFrozenNode(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.locked(func() { s.machine("w-1").Node.NotReady = "KubeletNotReady: runtime is down" })
+		s.awaitStatus("w-1", "NotReady")
+		s.fill(10)
+		name := s.sign(s.cluster.c, nodeBody(s.machine("w-1"), schema.ActionReboot, "    skipDrain: true\n"), false, time.Hour)
+		s.push("a reboot")
+		s.await("the reboot", func(state *statefile.State) bool {
+			return len(state.Operations) == 1 && state.Operations[0].Phase == statefile.OperationCompleted
+		})
+		state := s.state()
+		require.Contains(t, state.Operations[0].Message, "and is running", name)
+		require.False(t, state.Machines["w-1"].Ready.Status)
+	})
+}
+
 func TestEtcdSizes_DoNotWriteState(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {

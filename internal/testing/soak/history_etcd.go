@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
@@ -89,7 +90,12 @@ func (c *wantedCluster) quotaPatch() string {
 var printedQuota = regexp.MustCompile(`; raise the quota by setting cluster\.etcd\.extraArgs\.quota-backend-bytes to "(\d+)"`)
 
 // seeToQuota commits the quota that the status names, if it offers no other remedy.
+// Two members cannot reboot for it, so a third that is held gets the higher count that it asks for.
 func (r *run) seeToQuota(c *wantedCluster, state *statefile.State) {
+	if state.Ready.Reason == "EtcdNoSpace" && c.count == 1 && strings.Contains(state.Ready.Message, "(ControlPlaneOverCap)") {
+		c.lower, c.count = c.count, 3
+		r.push("the count of " + c.c.Name + " is 3 until its etcd is repaired")
+	}
 	if quota := printedQuota.FindStringSubmatch(state.Ready.Message); quota != nil && quota[1] != c.quota {
 		c.quota = quota[1]
 		r.w.befell("quota raised")

@@ -98,7 +98,8 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 	if seen.FoundAt != "" && etcd.Voters() == 2 {
 		return "changing its address could cost a two-member etcd its quorum; add a third control plane first"
 	}
-	if count := in.Cluster.Object.Spec.ControlPlane.Count; len(etcd.Members) > count && !core.NeedsRepair(in, next, name) {
+	// During an alarm, the removal of a surplus member waits for this change.
+	if count := in.Cluster.Object.Spec.ControlPlane.Count; len(etcd.Members) > count && !etcd.ReadOnly() && !core.NeedsRepair(in, next, name) {
 		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(etcd.Members), count, core.FinishReplacement)
 	}
 	return core.OtherAPIServerDown(in, next, wanted, name)

@@ -170,6 +170,11 @@ func RaiseQuota(quota int64) string {
 		max(1, (2*quota+gib/2)/gib)*gib)
 }
 
+// ExplainsFailure reports whether a machine fails only in ways that last as long as etcd's alarm.
+func (v EtcdView) ExplainsFailure(seen Seen) bool {
+	return v.ReadOnly() && !RunsReady(seen) && len(withoutKubernetes(seen, Problems(seen))) == 0
+}
+
 // withoutKubernetes drops the problems that a read-only etcd causes: Nodes are not updated, and the
 // control plane components may not start. The repair of etcd cannot wait for them.
 func withoutKubernetes(seen Seen, problems health.Problems) health.Problems {

@@ -145,6 +145,9 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 	if d.state != nil {
 		memory := d.state.Machines[ref.Name]
 		removing := slices.ContainsFunc(d.state.Operations, func(o *statefile.OperationState) bool {
+			if o.Phase == statefile.OperationPending && d.spec.Type().ControlPlane {
+				return false // It may be waiting for this repair of etcd.
+			}
 			return o.Action == schema.ActionRemove && o.Target == ref.Name && !o.Phase.Over() && !o.Unchanged
 		})
 		switch {

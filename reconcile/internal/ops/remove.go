@@ -77,11 +77,12 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && !steps.Marked(s.In, memory, r.seen.Config.Owner):
 		return fmt.Sprintf("%s is managed by another Ichor instance", r.name), ""
 	}
+	// It would stall with the lock, which the repair of etcd needs. A dead member may be in the way of that.
+	if s.Etcd.ReadOnly() && (!r.controlPlane || !node.Gone) && !s.Op.Left {
+		return "", fmt.Sprintf("waiting until Kubernetes accepts writes: %s; %s", s.Etcd.DescribeAlarms(), core.SeeStatus(s.In))
+	}
 	if r.controlPlane {
 		return s.mayLoseControlPlane(r)
-	}
-	if s.Etcd.ReadOnly() { // It would stall with the lock, which the repair of etcd needs.
-		return "", fmt.Sprintf("waiting until Kubernetes accepts writes: %s; %s", s.Etcd.DescribeAlarms(), core.SeeStatus(s.In))
 	}
 	if node.Gone {
 		return "", "" // It runs no pods, even if it is the last worker.

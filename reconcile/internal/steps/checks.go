@@ -174,7 +174,7 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
 	if d.Next.Bootstrap == nil || d.Next.Bootstrap.Done.IsZero() {
 		return "control planes cannot be interrupted before etcd is bootstrapped", ""
 	}
-	if count := d.In.Cluster.Object.Spec.ControlPlane.Count; len(d.Etcd.Members) > count {
+	if count := d.In.Cluster.Object.Spec.ControlPlane.Count; len(d.Etcd.Members) > count && !d.Etcd.ReadOnly() {
 		return "", fmt.Sprintf("etcd has %d members and count is %d, so control planes cannot be interrupted; "+
 			"%s", len(d.Etcd.Members), count, core.FinishReplacement)
 	}

@@ -43,7 +43,7 @@ func awaitMachine(d *Decision, name, left string) string {
 	case seen.BootID == left:
 		return fmt.Sprintf("%s has not rebooted yet (boot %s)", name, core.Short(left))
 	}
-	if why := core.Unhealthy(d.In, d.Next, name); why != "" {
+	if why := core.Unhealthy(d.In, d.Next, name); why != "" && !d.Etcd.ExplainsFailure(seen) {
 		return fmt.Sprintf("%s has booted: %s", name, why)
 	}
 	m := d.In.Cluster.Machine(name)
