@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -129,7 +130,10 @@ func code(text string) string {
 	return fence + text + fence
 }
 
-// escape makes a text mean nothing to Markdown and HTML, and name nobody.
+// implicitMarkup matches what forges turn into a link, an emoji or a milestone without any markup.
+var implicitMarkup = regexp.MustCompile(`(?i)://|www\.|\bGH-\d|\B:[\w+\\-]+:|%["\w]`)
+
+// escape returns text that has no effect as Markdown or HTML, and mentions nobody.
 func escape(text string) string {
 	var b strings.Builder
 	for _, r := range strings.ReplaceAll(text, "\n", " ") {
@@ -143,14 +147,21 @@ func escape(text string) string {
 		case r == '@' || r == '#':
 			b.WriteRune(r)
 			b.WriteString("<!-- -->")
-		case strings.ContainsRune("\\`*_{}[]|~!", r):
+		case strings.ContainsRune("\\`*_{}[]|~!$", r):
 			b.WriteByte('\\')
 			b.WriteRune(r)
 		default:
 			b.WriteRune(r)
 		}
 	}
-	return b.String()
+	text = strings.TrimLeft(b.String(), " ")
+	for implicitMarkup.MatchString(text) { // Matches may overlap.
+		text = implicitMarkup.ReplaceAllStringFunc(text, func(match string) string { return match[:1] + "<!-- -->" + match[1:] })
+	}
+	if strings.IndexAny(text, "/+-") == 0 { // A list, or a GitLab quick action such as /merge.
+		text = `\` + text
+	}
+	return text
 }
 
 func html(text string) string {

@@ -397,6 +397,17 @@ func TestMarkdownIsNotEscapedFrom(t *testing.T) {
 	require.Contains(t, shown, "<summary>config of &lt;b&gt;`w` (prod)</summary>")
 }
 
+func TestMarkdown_EscapesImplicitMarkup(t *testing.T) {
+	for input, want := range map[string]string{
+		" /merge":                       `\/merge`,
+		"https://x.example %www.x.test": "https:<!-- -->//x.example %<!-- -->w<!-- -->ww.x.test",
+		"GH-1 :white_check_mark: $x$":   `G<!-- -->H-1 :<!-- -->white\_check\_mark: \$x\$`,
+		"10.0.0.1:6443 at 10:30:00, 5%": "10.0.0.1:6443 at 10:30:00, 5%",
+	} {
+		require.Contains(t, text(t, (&plan.Report{Summary: input}).WriteMarkdown), "\n\n"+want+"\n")
+	}
+}
+
 func TestTheJSONFormHasEveryKey(t *testing.T) {
 	r := newRepository(t)
 	var report map[string]any
