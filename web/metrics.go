@@ -44,7 +44,7 @@ type collector struct {
 
 	build, ready                                                    *prometheus.Desc
 	gitReachable, gitPoll, gitPolls, gitFetches, gitClones          *prometheus.Desc
-	lease, hooks, s3Requests                                        *prometheus.Desc
+	lease, hooks, s3Requests, deliveries                            *prometheus.Desc
 	clusterReady, clusterWorked, refused, lastPass, passes          *prometheus.Desc
 	pending, locked, needsOperator                                  *prometheus.Desc
 	operations, operationsRefusedMore, operationStarted             *prometheus.Desc
@@ -69,6 +69,7 @@ func newCollector(server *Server) *collector {
 	c.gitClones = desc("git_clones_total", "Clones of the repository.")
 	c.lease = desc("lease_held", "1 if this agent holds the shard's lease.", "shard")
 	c.hooks = desc("hook_requests_total", "Git webhook requests, by result.", "result")
+	c.deliveries = desc("deliveries_total", "Commit statuses and notifications that were delivered or dropped, and failed attempts.", "target", "result")
 	c.s3Requests = desc("s3_requests_total", "S3 requests, by bucket purpose and S3 operation.", "bucket", "operation")
 	c.clusterReady = desc("cluster_ready", "1 if the cluster is Ready. Only the agent that manages the cluster reports it.", "cluster")
 	c.clusterWorked = desc("cluster_pass_whole", "1 if the last reconciliation of the cluster completed.", "cluster")
@@ -107,6 +108,17 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
+func (c *collector) collectDeliveries(out output) {
+	if c.server.config.Deliveries == nil {
+		return
+	}
+	for _, d := range c.server.config.Deliveries() {
+		out.counter(c.deliveries, float64(d.Delivered), d.Target, "delivered")
+		out.counter(c.deliveries, float64(d.Failed), d.Target, "failed")
+		out.counter(c.deliveries, float64(d.Dropped), d.Target, "dropped")
+	}
+}
+
 // Collect is for prometheus.Collector.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	out := output{ch}
@@ -117,6 +129,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	for _, count := range c.server.config.Requests.Counts() {
 		out.counter(c.s3Requests, float64(count.Sent), count.Bucket, count.Operation)
 	}
+	c.collectDeliveries(out)
 	ready := true
 	for _, check := range c.server.checks(report) {
 		ready = ready && check.problem == ""

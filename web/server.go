@@ -57,6 +57,15 @@ type Config struct {
 	Scrubber *scrub.Scrubber
 	// Requests, if set, provides the S3 request counts.
 	Requests *statefile.Requests
+	// Deliveries, if set, provides the counts of commit statuses and notifications.
+	Deliveries func() []Deliveries
+}
+
+// Deliveries counts what an agent has sent to one kind of target.
+type Deliveries struct {
+	Target string
+	// Failed counts attempts, and Dropped the deliveries that were abandoned.
+	Delivered, Failed, Dropped uint64
 }
 
 // Agent is the agent whose status is served. [*reconcile.Agent] implements it.

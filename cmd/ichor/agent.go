@@ -54,6 +54,7 @@ type agentFlags struct {
 	existing []string
 	node     string
 	web      webFlags
+	report   reportFlags
 	// served are the shards whose leases this agent may take; empty means all.
 	served []int
 }
@@ -81,6 +82,7 @@ repository or state is unavailable.`,
 	f.addGit(cmd)
 	f.web.add(cmd)
 	flags := cmd.Flags()
+	f.report.add(flags)
 	flags.BoolVar(&f.once, "once", false, "reconcile every cluster once and exit")
 	flags.IntVar(&f.shards, "shards", 1, "number of shards; must be the same for all agents of a state")
 	flags.IntSliceVar(&f.served, "shard", nil, "serve only this shard, counted from 0 (may be repeated; default: all)")
@@ -125,6 +127,10 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	if f.git.Cache, err = cacheFolder(f.git.Cache); err != nil {
 		return err
 	}
+	reporter, err := f.newReporter(a.clock, log, scrubber)
+	if err != nil {
+		return err
+	}
 	requests := &statefile.Requests{}
 	f.state.requests, f.web.config.Requests = requests, requests
 	store, err := f.state.open(ctx, scrubber, true)
@@ -160,6 +166,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	}
 	config.Source, config.TrustedNetworks = source, networks
 	agent := reconcile.New(config)
+	defer f.startReporter(ctx, reporter, agent.Report)()
 	if f.once {
 		return a.agentOnce(ctx, agent)
 	}

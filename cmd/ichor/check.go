@@ -28,12 +28,13 @@ import (
 
 // checkedFlags matches the flags that check shares with the agent.
 var checkedFlags = regexp.MustCompile(`^(repo|branch|path|git-(.*-file|bearer|username|ca)|ssh-.*|known-hosts|state.*|age-identity|` +
-	`.*-signers|single-agent|backup-destination|trust-maintenance-network)$`)
+	`.*-signers|single-agent|backup-destination|trust-maintenance-network|forge.*|notify-url-file)$`)
 
 type checkFlags struct {
 	agent                       agentFlags
 	fleet, cluster, key, output string
 	timeout                     time.Duration
+	notifyTest                  bool
 }
 
 func (a *app) checkCommand() *cobra.Command {
@@ -59,6 +60,7 @@ It writes a probe object to each bucket and does not change any machine. Exits 1
 	flags.StringVar(&f.cluster, "cluster", "", "check this cluster only")
 	flags.StringVar(&f.key, "key", "", "SSH key that you sign with (default: your default SSH key)")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "time limit for each check")
+	flags.BoolVar(&f.notifyTest, "notify-test", false, "send a test message to each URL of --notify-url-file")
 	addOutput(flags, &f.output, "text", "json")
 	return cmd
 }
@@ -94,7 +96,7 @@ func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
 		return source.Poll(ctx)
 	}
 	var results []preflight.Result
-	preflight.Run(ctx, env, func(r preflight.Result) {
+	emit := func(r preflight.Result) {
 		results = append(results, r)
 		if r.Fix != "" {
 			r.Message += " → " + r.Fix
@@ -102,7 +104,9 @@ func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
 		if f.output == "text" && ctx.Err() == nil {
 			fmt.Fprintf(a.out, "%-4s  %-8s  %s\n", strings.ToUpper(string(r.Status)), r.Check, a.clean(r.Message))
 		}
-	})
+	}
+	preflight.Run(ctx, env, emit)
+	f.checkReporting(ctx, env.Scrubber, emit)
 	if err = ctx.Err(); err == nil && f.output == "json" {
 		err = json.NewEncoder(a.out).Encode(results)
 	}

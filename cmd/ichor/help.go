@@ -29,6 +29,7 @@ var flagGroups = []helpGroup{
 	{"Git Credential Flags:", "git-* ssh-* known-hosts"},
 	{"State Flags:", "state state-*"},
 	{"Web Flags:", "listen listen-* token-file tls-* client-ca host hook-secret-file"},
+	{"Reporting Flags:", "comment pull-request forge forge-* notify-*"},
 	{"Logging Flags:", "log-*"},
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -33,6 +34,7 @@ type planFlags struct {
 	live     bool
 	detailed bool
 	trusted  []string
+	comment  commentFlags
 }
 
 func (a *app) planCommand() *cobra.Command {
@@ -46,13 +48,16 @@ secrets redacted, reboots and their order, etcd joins and rule violations. Nothi
 With --live, it starts from the running machines and asks them for a dry run; this needs
 --age-identity. Add --state to include the agent's state.
 
+With --comment, it also keeps the plan in one comment on the pull request. In a CI job, it reads
+the token from GITHUB_TOKEN, GITLAB_TOKEN or GITEA_TOKEN.
+
 Exits 1 if the change is refused, and 2 if planning fails.`,
 		Example: `  ichor plan --base origin/main
-  ichor plan --base origin/main -o markdown > comment.md
+  ichor plan --base origin/main -o markdown --comment
   ichor plan --live --age-identity key.txt --state s3://ichor/prod`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !f.live {
+			if !f.live && !f.comment.enabled {
 				a.onlyReads()
 			}
 			path := "."
@@ -64,6 +69,7 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 	}
 	f.state.add(cmd)
 	flags := cmd.Flags()
+	f.comment.add(flags)
 	flags.StringVar(&f.base, "base", "", "branch, tag or commit to compare with")
 	addOutput(flags, &f.output, "text", "markdown", "json")
 	flags.BoolVar(&f.live, "live", false, "compare with the running machines")
@@ -84,6 +90,10 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 		return usageError(errors.New("--state requires --live"), "add --live")
 	}
 	scrubber := scrub.New()
+	comment, err := a.commenter(&f.comment, path, scrubber)
+	if err != nil {
+		return err
+	}
 	identities, err := f.state.load()
 	if err != nil {
 		return cannot(err, "")
@@ -131,7 +141,7 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 	if c.Base != nil {
 		a.printBase(c.Base)
 	}
-	return f.end(report)
+	return cmp.Or(comment(ctx, report), f.end(report))
 }
 
 // end is how the command ends after it has printed its plan.

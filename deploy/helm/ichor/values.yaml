@@ -12,6 +12,8 @@ flags:
   repo: ""
   state: ""
   log-format: json
+  # Commit statuses: github, gitlab, gitea or forgejo. It needs forge-token-file below.
+  # forge: github
 
 # An existing Secret, mounted as files. The agent rereads changed keys without a restart.
 secret:
@@ -21,6 +23,9 @@ secret:
     age-identity: age.key
     # Protects the status page and metrics. To go without, set null here and flags.listen-public.
     token-file: web-token
+    # See docs/notifications.md.
+    # forge-token-file: forge-token
+    # notify-url-file: notify-urls
 
 env: []
 envFrom: []

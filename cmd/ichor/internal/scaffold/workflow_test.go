@@ -41,10 +41,11 @@ func TestTheGitHubWorkflowIsOneThatGitHubTakes(t *testing.T) {
 	}
 }
 
-func TestTheGitHubWorkflowRunsForForksAndMayOnlyRead(t *testing.T) {
+func TestGitHubWorkflow_RunsForForksAndCannotPush(t *testing.T) {
 	parsed, failures := actionlint.Parse(workflow(t, scaffold.GitHub))
 	require.Empty(t, failures)
-	require.Len(t, parsed.Permissions.Scopes, 1)
+	require.Len(t, parsed.Permissions.Scopes, 2)
+	require.Equal(t, "write", parsed.Permissions.Scopes["pull-requests"].Value.Value)
 	require.Equal(t, "read", parsed.Permissions.Scopes["contents"].Value.Value)
 	for _, event := range parsed.On {
 		require.NotEqual(t, "pull_request_target", event.EventName(), "it would run what a fork wrote, with the rights of this repository")

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/cmd/ichor/internal/forge"
+	"ichor.maesh.dev/cmd/ichor/internal/notify"
+	"ichor.maesh.dev/cmd/ichor/internal/reporter"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile"
+)
+
+const (
+	maxTokenFile = 1 << 16
+	notifyHint   = "write one URL per line, as in docs/notifications.md"
+)
+
+// forgeFlags locate the repository on a forge.
+type forgeFlags struct {
+	config    forge.Config
+	tokenFile string
+}
+
+func (f *forgeFlags) add(flags *pflag.FlagSet, purpose string) {
+	flags.StringVar(&f.config.Kind, "forge", "", purpose+": github, gitlab, gitea or forgejo")
+	flags.StringVar(&f.config.URL, "forge-url", "", "URL of the forge (default: from the repository's URL)")
+	flags.StringVar(&f.config.Repo, "forge-repo", "", "OWNER/NAME on the forge (default: from the repository's URL)")
+	flags.StringVar(&f.tokenFile, "forge-token-file", "", "file with the token for the forge's API")
+}
+
+func (f *forgeFlags) readToken(scrubber *scrub.Scrubber) (string, error) {
+	text, err := readAtMost(f.tokenFile, maxTokenFile)
+	if err != nil {
+		return "", fmt.Errorf("--forge-token-file: %w", err)
+	}
+	words := strings.Fields(string(text))
+	if scrubber.Add(words...); len(words) != 1 {
+		return "", fmt.Errorf("--forge-token-file: %s must contain one token and nothing else", f.tokenFile)
+	}
+	return words[0], nil
+}
+
+// reportFlags say where an agent reports outcomes.
+type reportFlags struct {
+	forge        forgeFlags
+	urlFile      string
+	problemsOnly bool
+}
+
+func (f *reportFlags) add(flags *pflag.FlagSet) {
+	f.forge.add(flags, "set commit statuses on this forge")
+	flags.StringVar(&f.urlFile, "notify-url-file", "", "file with the URLs to notify, one per line")
+	flags.BoolVar(&f.problemsOnly, "notify-problems-only", false, "do not notify of commits that succeed")
+}
+
+// openForge returns nil if no forge is configured.
+func (f *agentFlags) openForge(scrubber *scrub.Scrubber) (*forge.Client, error) {
+	flags := &f.report.forge
+	if *flags == (forgeFlags{}) {
+		return nil, nil
+	}
+	if flags.config.Kind == "" || flags.tokenFile == "" {
+		return nil, usageError(errors.New("commit statuses need --forge and --forge-token-file"), "set both, or no --forge flag")
+	}
+	token := func() (string, error) { return flags.readToken(scrubber) }
+	if _, err := token(); err != nil {
+		return nil, cannot(err, "")
+	}
+	config := flags.config
+	config.Remote, config.CAFile = f.git.URL, f.git.CAFile
+	client, err := forge.New(config, token, scrubber)
+	if err != nil {
+		return nil, cannot(err, "")
+	}
+	return client, nil
+}
+
+func (f *reportFlags) readReceivers(scrubber *scrub.Scrubber) ([]*notify.Receiver, error) {
+	if strings.Contains(f.urlFile, "://") {
+		return nil, usageError(errors.New("--notify-url-file takes a file, not a URL"), "write the URL to a file, because it is a secret")
+	}
+	text, err := readAtMost(f.urlFile, maxTokenFile)
+	if err != nil {
+		return nil, cannot(fmt.Errorf("--notify-url-file: %w", err), notifyHint)
+	}
+	receivers, err := notify.Parse(string(text), scrubber)
+	if err != nil {
+		return nil, cannot(fmt.Errorf("--notify-url-file %s: %w", f.urlFile, err), notifyHint)
+	}
+	return receivers, nil
+}
+
+// newReporter returns nil if neither a forge nor receivers are configured.
+func (f *agentFlags) newReporter(clock clock.Clock, log *slog.Logger, scrubber *scrub.Scrubber) (*reporter.Reporter, error) {
+	config := reporter.Config{ProblemsOnly: f.report.problemsOnly, Clock: clock, Log: log, Scrubber: scrubber}
+	client, err := f.openForge(scrubber)
+	if err != nil || client == nil && f.report.urlFile == "" {
+		return nil, err
+	}
+	if client != nil {
+		config.Forge = client
+	}
+	if f.report.urlFile != "" {
+		read := func() ([]*notify.Receiver, error) { return f.report.readReceivers(scrubber) }
+		if _, err := read(); err != nil {
+			return nil, err
+		}
+		config.Receivers = (&fileLoader[[]*notify.Receiver]{what: "--notify-url-file", files: []string{f.report.urlFile}, read: read}).load
+	}
+	r := reporter.New(config)
+	f.web.config.Deliveries = r.Deliveries
+	return r, nil
+}
+
+// startReporter returns a function that sends what is left and stops.
+func (f *agentFlags) startReporter(ctx context.Context, r *reporter.Reporter, report func() reconcile.Report) func() {
+	if r == nil {
+		return func() {}
+	}
+	timeout := 5 * time.Second
+	if f.once {
+		timeout = time.Minute // No later poll repairs what is dropped.
+	}
+	stop := r.Start(ctx, report)
+	return func() { stop(timeout) }
+}

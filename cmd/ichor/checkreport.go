@@ -1,0 +1,53 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"ichor.maesh.dev/cmd/ichor/internal/notify"
+	"ichor.maesh.dev/cmd/ichor/internal/preflight"
+	"ichor.maesh.dev/internal/scrub"
+)
+
+// checkReporting checks the forge and the receivers, if they are configured.
+func (f *checkFlags) checkReporting(ctx context.Context, scrubber *scrub.Scrubber, emit func(preflight.Result)) {
+	report := func(check, success string, err error) {
+		result := preflight.Result{Check: check, Status: preflight.OK, Message: success}
+		if err != nil {
+			result.Status, result.Message, result.Fix = preflight.Fail, scrubber.Text(err.Error()), asExit(err).hint
+		}
+		emit(result)
+	}
+	limited := func(call func(context.Context) error) error {
+		ctx, cancel := context.WithTimeout(ctx, f.timeout)
+		defer cancel()
+		return call(ctx)
+	}
+	if client, err := f.agent.openForge(scrubber); err != nil {
+		report("forge", "", err)
+	} else if client != nil {
+		report("forge", "the token can read the repository; writing a status was not tested", limited(client.Check))
+	}
+	if f.agent.report.urlFile == "" {
+		if f.notifyTest {
+			report("notify", "", cannot(errors.New("no receiver is configured"), "set --notify-url-file"))
+		}
+		return
+	}
+	receivers, err := f.agent.report.readReceivers(scrubber)
+	if err != nil {
+		report("notify", "", err)
+	}
+	test := notify.Message{Title: "Ichor test message", Lines: []string{"Sent by 'ichor check --notify-test'. Notifications reach this receiver."}}
+	for _, r := range receivers {
+		if !f.notifyTest {
+			report("notify", r.Name+": the URL is valid; --notify-test sends a message", nil)
+			continue
+		}
+		err := limited(func(ctx context.Context) error { return r.Send(ctx, test) })
+		if err != nil {
+			err = cannot(errors.New(r.Name+": "+err.Error()), "check the receiver and its URL")
+		}
+		report("notify", r.Name+": sent a test message", err)
+	}
+}

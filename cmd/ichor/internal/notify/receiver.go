@@ -1,0 +1,160 @@
+// Package notify sends plain text to the services that Shoutrrr supports. A receiver's URL is a
+// secret, so no error of this package contains text from Shoutrrr or from the receiver.
+package notify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/nicholas-fedor/shoutrrr/pkg/router"
+	"github.com/nicholas-fedor/shoutrrr/pkg/types"
+
+	"ichor.maesh.dev/internal/scrub"
+)
+
+const (
+	maxReceivers = 16
+	// maxOpenCalls bounds the calls that a hung receiver holds: Shoutrrr cannot cancel one.
+	maxOpenCalls = 8
+)
+
+// titled are the services that show a title. The others get it as the first line.
+var titled = []string{"ntfy", "smtp", "slack", "discord", "teams", "gotify", "pushover"}
+
+// Receiver is one URL. Only one goroutine may use it at a time.
+type Receiver struct {
+	// Name identifies the receiver in logs, such as "ntfy (line 2)".
+	Name string
+
+	url, service string
+	open         atomic.Int32
+	// waiting is the text of the call that last timed out, and result receives its outcome.
+	waiting string
+	result  chan error
+}
+
+// Parse reads one URL per line, and registers them with the scrubber. It skips blank lines and
+// comments, and contacts nothing.
+func Parse(text string, scrubber *scrub.Scrubber) ([]*Receiver, error) {
+	var receivers []*Receiver
+	for n, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		scrubber.Add(line)
+		r, err := newReceiver(line, scrubber)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", n+1, err)
+		}
+		r.Name = fmt.Sprintf("%s (line %d)", r.service, n+1)
+		receivers = append(receivers, r)
+	}
+	if len(receivers) == 0 || len(receivers) > maxReceivers {
+		return nil, fmt.Errorf("it has %d URLs, and must have 1 to %d", len(receivers), maxReceivers)
+	}
+	return receivers, nil
+}
+
+func newReceiver(line string, scrubber *scrub.Scrubber) (*Receiver, error) {
+	parsed, err := url.Parse(line)
+	if err != nil {
+		return nil, errors.New("not a URL; percent-encode special characters")
+	}
+	password, _ := parsed.User.Password()
+	scrubber.Add(password)
+	r := &Receiver{url: line}
+	r.service, _, _ = strings.Cut(parsed.Scheme, "+")
+	_, unknown := new(router.ServiceRouter).NewService(r.service)
+	switch {
+	case r.service == "http" || r.service == "https":
+		return nil, fmt.Errorf("for a webhook, write generic+%s://", r.service)
+	case unknown != nil || r.service == "logger":
+		return nil, errors.New("unknown service; use a scheme such as slack, discord, ntfy, teams, smtp or generic+https")
+	case r.service == "matrix": // It logs in when it is initialized.
+	case r.use(func(types.Service) error { return nil }) != nil:
+		return nil, fmt.Errorf("not a valid %s URL", r.service)
+	}
+	return r, nil
+}
+
+// use calls f with a new instance of the service, because instances keep a message's parameters.
+func (r *Receiver) use(f func(types.Service) error) (err error) {
+	defer func() {
+		if recover() != nil {
+			err = errors.New("panic")
+		}
+	}()
+	service, err := new(router.ServiceRouter).Locate(r.url)
+	if err != nil {
+		return err
+	}
+	return f(service)
+}
+
+// Send delivers a message. If ctx ends first, the call continues, and sending the same message
+// again waits for it, so that a slow receiver gets no duplicate.
+func (r *Receiver) Send(ctx context.Context, m Message) error {
+	title, body := m.Render()
+	if text := title + "\n" + body; r.waiting != text {
+		if r.open.Load() >= maxOpenCalls {
+			return errors.New("the receiver has not answered earlier messages")
+		}
+		params := types.Params{types.TitleKey: title}
+		if !slices.Contains(titled, r.service) {
+			params, body = types.Params{}, text
+		}
+		result := make(chan error, 1)
+		r.waiting, r.result = text, result
+		r.open.Add(1)
+		go func() {
+			defer r.open.Add(-1)
+			result <- r.use(func(s types.Service) error { return s.Send(body, &params) })
+		}()
+	}
+	select {
+	case err := <-r.result:
+		r.waiting = ""
+		return classify(err)
+	case <-ctx.Done():
+		return errors.New("the receiver did not answer in time")
+	}
+}
+
+// causes maps phrases in Shoutrrr's errors, many of which wrap nothing, to safe messages.
+var causes = [][2]string{
+	{"connection refused", "the receiver refused the connection"},
+	{"no such host", "the receiver's host name does not resolve"},
+	{"dial tcp", "cannot connect to the receiver"},
+	{"x509:", "the receiver's certificate is not trusted"},
+	{"HTTP response to HTTPS client", "the receiver does not use TLS"},
+	{"Client.Timeout", "the receiver did not answer in time"},
+	{"error authenticating", "the receiver refused the credentials"},
+}
+
+// httpStatus matches "429 Too Many Requests", "HTTP 429" and ntfy's "(42901)".
+var httpStatus = regexp.MustCompile(`(?: ([45]\d\d) [A-Z]|HTTP ([45]\d\d)\b|\(([45]\d\d)\d\d\))`)
+
+// classify replaces an error with one of a fixed set.
+func classify(err error) error {
+	if err == nil {
+		return nil
+	}
+	for _, cause := range causes {
+		if strings.Contains(err.Error(), cause[0]) {
+			return errors.New(cause[1])
+		}
+	}
+	if m := httpStatus.FindStringSubmatch(err.Error()); m != nil {
+		code, _ := strconv.Atoi(m[1] + m[2] + m[3])
+		return fmt.Errorf("the receiver answered %d %s", code, http.StatusText(code))
+	}
+	return errors.New("the receiver did not accept the message")
+}

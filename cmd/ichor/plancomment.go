@@ -1,0 +1,103 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/cmd/ichor/internal/forge"
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/reconcile/plan"
+)
+
+// commentFlags say where plan posts its comment.
+type commentFlags struct {
+	enabled     bool
+	pullRequest int
+	forge       forgeFlags
+}
+
+func (f *commentFlags) add(flags *pflag.FlagSet) {
+	flags.BoolVar(&f.enabled, "comment", false, "keep the plan in one comment on the pull request")
+	flags.IntVar(&f.pullRequest, "pull-request", 0, "number of the pull request (default: that of the CI job)")
+	f.forge.add(flags, "forge to comment on, if it is not that of the CI job")
+}
+
+// commenter returns a function that posts a plan as the flags and the CI job specify.
+func (a *app) commenter(f *commentFlags, path string, scrubber *scrub.Scrubber) (func(context.Context, *plan.Report) error, error) {
+	skip := func(why string) (func(context.Context, *plan.Report) error, error) {
+		return func(context.Context, *plan.Report) error {
+			fmt.Fprintln(a.err, "warning: the plan was not posted: "+why)
+			return nil
+		}, nil
+	}
+	if !f.enabled {
+		return func(context.Context, *plan.Report) error { return nil }, nil
+	}
+	job := forge.DetectJob(a.getenv)
+	config, number := f.locate(job, path), cmp.Or(f.pullRequest, job.PullRequest)
+	switch {
+	case config.Kind == "" || number < 0 || number == 0 && job.Kind == "":
+		return nil, usageError(errors.New("--comment cannot tell the pull request"), "outside a CI job, set --forge and --pull-request")
+	case number == 0:
+		return skip("this job does not run for a pull request")
+	}
+	var token string
+	client, err := forge.New(config, func() (string, error) { return token, nil }, scrubber)
+	if err != nil {
+		return nil, cannot(err, "")
+	}
+	token = strings.TrimSpace(a.getenv(client.TokenVariable()))
+	if f.forge.tokenFile != "" {
+		if token, err = f.forge.readToken(scrubber); err != nil {
+			return nil, cannot(err, "")
+		}
+	}
+	switch scrubber.Add(token); {
+	case token == "" && job.Kind != "": // The jobs of forks get no secrets.
+		return skip(client.TokenVariable() + " is not set")
+	case token == "":
+		return nil, usageError(errors.New("--comment needs a token"), "set --forge-token-file or "+client.TokenVariable())
+	}
+	return func(ctx context.Context, report *plan.Report) error { return a.postPlan(ctx, client, number, report) }, nil
+}
+
+// locate prefers the flags, then the CI job, then the checkout's remote.
+func (f *commentFlags) locate(job forge.Job, path string) forge.Config {
+	config := f.forge.config
+	if config.Kind == "" || config.Kind == job.Kind {
+		config = forge.Config{Kind: job.Kind, URL: cmp.Or(config.URL, job.URL), Repo: cmp.Or(config.Repo, job.Repo)}
+	}
+	if checkout, err := gitsource.OpenCheckout(path); err == nil {
+		config.Remote, _ = checkout.RemoteURL("") // Without one, the forge package asks for the flags.
+	}
+	return config
+}
+
+func (a *app) postPlan(ctx context.Context, client *forge.Client, number int, report *plan.Report) error {
+	var body strings.Builder
+	if err := report.WriteMarkdown(&body); err != nil {
+		return cannot(err, "")
+	}
+	for attempt := 1; ; attempt++ {
+		done, err := client.Comment(ctx, number, plan.Marker, body.String())
+		wait, again := forge.Retry(err)
+		switch {
+		case err == nil:
+			fmt.Fprintf(a.err, "comment on pull request %d: %s\n", number, done)
+			return nil
+		case forge.Forbidden(err): // The token of a fork's job is read-only.
+			fmt.Fprintln(a.err, "warning: the plan was not posted: "+a.clean(err.Error()))
+			return nil
+		case !again || attempt == 3 || wait > time.Minute || sleep.For(ctx, a.clock, max(wait, time.Duration(attempt)*time.Second)) != nil:
+			return cannot(fmt.Errorf("cannot comment on pull request %d: %w", number, err), "")
+		}
+	}
+}
