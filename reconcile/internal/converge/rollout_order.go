@@ -93,7 +93,7 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 		return "etcd is being bootstrapped"
 	}
 	if ok, why := etcd.Intact(wanted); !ok {
-		return "control planes are changed only while etcd is healthy, but " + why + core.DeadMemberHint(in, etcd)
+		return "control planes are changed only while etcd is healthy, but " + why + core.DeadMemberHint(in, etcd) + surplusHint(in, etcd, wanted)
 	}
 	if seen.FoundAt != "" && etcd.Voters() == 2 {
 		return "changing its address could cost a two-member etcd its quorum; add a third control plane first"
@@ -103,4 +103,15 @@ func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wante
 		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(etcd.Members), count, core.FinishReplacement)
 	}
 	return core.OtherAPIServerDown(in, next, wanted, name)
+}
+
+// surplusHint returns the remedy for a member that is not desired while etcd refuses the writes
+// that its removal needs.
+func surplusHint(in *core.Input, etcd core.EtcdView, wanted []string) string {
+	for _, name := range core.ControlPlaneNames(in) {
+		if etcd.ReadOnly() && etcd.Holds(name) && !slices.Contains(wanted, name) {
+			return fmt.Sprintf("; approve %s until etcd is repaired, and raise spec.controlPlane.count if that is necessary", name)
+		}
+	}
+	return ""
 }

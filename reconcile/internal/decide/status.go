@@ -37,7 +37,7 @@ func writeStatus(d *steps.Decision) {
 			v = converge.RollingBack(b, v)
 		}
 		memory := d.Next.Machines[name]
-		v.Message += repairHint(d, name, v.Reason)
+		v.Message += repairHint(d, m, v)
 		setReady(d, &memory.Ready, v.Reason == "Ready", v)
 		if v.Reason == "NotApproved" || v.Reason == "Removed" {
 			continue
@@ -67,18 +67,24 @@ func writeStatus(d *steps.Decision) {
 	d.Plan.Next = d.Next
 }
 
+// hidesFailure are the reasons that a broken machine can keep until someone repairs it.
+var hidesFailure = []string{"Unreachable", "NotReady", "NodeNotReady", "EtcdUnhealthy", "ChangePending", "RebootRequired", "RolloutStopped", "UpgradeStopped"}
+
 // repairHint returns a message suffix with the operation that may repair a broken machine.
-func repairHint(d *steps.Decision, name, reason string) string {
-	switch reason {
-	case "Unreachable":
-		if d.Next.Machines[name].Managed {
+func repairHint(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) string {
+	name := m.Metadata.Name
+	if !slices.Contains(hidesFailure, v.Reason) || !d.Next.Machines[name].Managed {
+		return ""
+	}
+	seen, looked := d.In.Seen[name]
+	switch {
+	case looked && seen.Mode == talos.ModeUnknown:
+		// A worker's removal would wait until etcd accepts writes.
+		if !strings.Contains(v.Message, "remove "+name+" --gone") && (core.IsControlPlane(m) || !d.Etcd.ReadOnly()) {
 			return "; " + core.RemoveGoneHint(name)
 		}
-	case "NotReady", "NodeNotReady", "EtcdUnhealthy":
-		if !core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) {
-			break
-		}
-		if refuse, wait := d.CheckSignedReboot(d.In.Cluster.Machine(name), false); refuse == "" && wait == "" {
+	case core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && !d.Etcd.ExplainsFailure(seen) && !strings.Contains(v.Message, "reboot "+name):
+		if refuse, wait := d.CheckSignedReboot(m, false); refuse == "" && wait == "" {
 			return fmt.Sprintf("; to reboot it, run 'ichor node reboot %s'", name)
 		}
 	}

@@ -145,10 +145,15 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 	if d.state != nil {
 		memory := d.state.Machines[ref.Name]
 		removing := slices.ContainsFunc(d.state.Operations, func(o *statefile.OperationState) bool {
-			if o.Phase == statefile.OperationPending && d.spec.Type().ControlPlane {
-				return false // It may be waiting for this repair of etcd.
+			if o.Phase == statefile.OperationPending && (d.spec.Type().ControlPlane || d.failing(ref.Name) && d.spec.Type().Action == schema.ActionReboot) {
+				return false // It may be waiting for this repair.
 			}
-			return o.Action == schema.ActionRemove && o.Target == ref.Name && !o.Phase.Over() && !o.Unchanged
+			if o.Action != schema.ActionRemove || o.Target != ref.Name || o.Phase.Over() || o.Unchanged {
+				return false
+			}
+			// A removal that needs the machine does not stand in the way of one that declares it gone.
+			other, refusal := SpecOf(o)
+			return refusal != nil || other.Node.Gone || d.spec.Node == nil || !d.spec.Node.Gone || o.Phase == statefile.OperationRunning
 		})
 		switch {
 		case memory != nil && memory.Removed:

@@ -30,7 +30,7 @@ func PendingRepair(d *steps.Decision) *statefile.OperationState {
 			continue
 		}
 		held := activity.Check(d.Next, activity.Holds, activity.Of(op.Kind, op.Action), op)
-		if held.Why != "" && !superseded(d.Next, held.Operation, op.Target, op.Override) {
+		if held.Why != "" && !superseded(d.Next, held.Operation, op) {
 			continue
 		}
 		if why, _ := waitsFor(d.Next, op); why == "" && d.Next.Intent == nil || cannotVerify(d) != "" {
@@ -57,14 +57,17 @@ func signedForFailure(d *steps.Decision, op *statefile.OperationState) bool {
 	return !responds || core.NeedsRepair(d.In, d.Next, op.Target) && op.AcceptedAt.After(d.Next.Machines[op.Target].Unhealthy.Since)
 }
 
-// superseded reports whether a repair of the machine replaces an operation. That includes the
-// reboot of another machine that is back and still failing: it may need this machine to recover.
-func superseded(s *statefile.State, op *statefile.OperationState, machine string, override bool) bool {
-	if op == nil || op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationPaused ||
-		!slices.Contains(supersededActions, op.Action) || op.Override && !override {
+// superseded reports whether a repair replaces an operation. That includes the reboot of another
+// machine that is back and still failing: it may need this machine to recover.
+func superseded(s *statefile.State, op, repair *statefile.OperationState) bool {
+	switch {
+	case op == nil || op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationPaused || op.Override && !repair.Override:
 		return false
-	}
-	if op.Target == machine {
+	case op.Action == schema.ActionRemove: // Its machine may have died before it was wiped.
+		return repair.Action == schema.ActionRemove && op.Target == repair.Target && op.Phase == statefile.OperationPaused
+	case !slices.Contains(supersededActions, op.Action):
+		return false
+	case op.Target == repair.Target:
 		return true
 	}
 	rebooted := op.Action == schema.ActionReboot && op.Sent[string(core.ActReboot)] > 0
@@ -74,7 +77,7 @@ func superseded(s *statefile.State, op *statefile.OperationState, machine string
 // Supersede cancels the operations that a repair replaces. The agent removes their cordons later.
 func Supersede(d *steps.Decision, repair *statefile.OperationState) {
 	for _, op := range d.Next.Operations {
-		if superseded(d.Next, op, repair.Target, repair.Override) && (op.Target == repair.Target || core.NeedsRepair(d.In, d.Next, op.Target)) {
+		if superseded(d.Next, op, repair) && (op.Target == repair.Target || core.NeedsRepair(d.In, d.Next, op.Target)) {
 			finish(d, op, statefile.OperationCancelled, fmt.Sprintf("superseded by %s at %s; %s was not Ready", repair.Name, stepOf(op), op.Target))
 		}
 	}
@@ -88,7 +91,7 @@ func EndsIntent(d *steps.Decision, repair *statefile.OperationState) bool {
 		intent.Action == string(core.ActBootstrap) || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet) {
 		return false
 	}
-	return intent.Operation == "" || superseded(d.Next, core.AcceptedOperation(d.Next, intent.Operation), repair.Target, repair.Override)
+	return intent.Operation == "" || superseded(d.Next, core.AcceptedOperation(d.Next, intent.Operation), repair)
 }
 
 // supersedes adds a step and returns true if the described operation would end the work that holds it.
@@ -103,7 +106,7 @@ func (d *description) supersedes() bool {
 		c = activity.Check(d.state, activity.Queues, work, nil)
 	}
 	switch u, r := d.state.Upgrade, d.state.Rollout; {
-	case superseded(d.state, c.Operation, name, d.spec.NeedsOverride()):
+	case superseded(d.state, c.Operation, &statefile.OperationState{Action: node.Action, Target: name, Override: d.spec.NeedsOverride()}):
 		d.step("operation %s, which waits for %s, is cancelled", c.Operation.Name, c.Operation.Target)
 	case c.Why == "" || c.Operation != nil || d.state.Rotation != nil:
 		return false
