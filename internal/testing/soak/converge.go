@@ -128,6 +128,9 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 		if op.Kind == kindRotation && state.ShutdownStage() != "" {
 			continue // A resume could expire before the cluster is back.
 		}
+		if op.Kind == kindRotation && awaitsRemedy(c, state) {
+			continue // Its message asks for the repair first.
+		}
 		r.resumed[key] = true
 		resume := op.Pause <= 1 && r.lot.IntN(2) == 0
 		if op.Kind == kindRestore {

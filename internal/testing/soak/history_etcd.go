@@ -1,7 +1,9 @@
 package soak
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -95,6 +97,17 @@ func (r *run) seeToQuota(c *wantedCluster, state *statefile.State) {
 	if state.Ready.Reason == "EtcdNoSpace" && c.count == 1 && strings.Contains(state.Ready.Message, "(ControlPlaneOverCap)") {
 		c.lower, c.count = c.count, 3
 		r.push("the count of " + c.c.Name + " is 3 until its etcd is repaired")
+	}
+	for _, name := range c.names() {
+		asks := func(m *statefile.MachineState) bool {
+			return strings.Contains(m.Ready.Message, "approve "+name+" until etcd is repaired")
+		}
+		if m := c.machines[name]; !m.approved && slices.ContainsFunc(slices.Collect(maps.Values(state.Machines)), asks) {
+			if m.approved, m.at = true, time.Now(); len(c.approved(schema.RoleControlPlane)) > c.count+1 {
+				c.lower, c.count = cmp.Or(c.lower, c.count), c.count+2
+			}
+			r.push(name + " of " + c.c.Name + " is approved until its etcd is repaired")
+		}
 	}
 	if quota := printedQuota.FindStringSubmatch(state.Ready.Message); quota != nil && quota[1] != c.quota {
 		c.quota = quota[1]

@@ -123,7 +123,8 @@ func (h *host) leaving(now time.Time) string {
 	case !h.hosted || h.process == nil || h.process.isDead():
 		return ""
 	case m == nil:
-		if h.w.clusters[0].Served() && now.Sub(h.since) > movesIn && h.process.started.Before(now.Add(-movesIn)) {
+		hung := slices.ContainsFunc(h.w.clusters[0].Machines, func(m *model.Machine) bool { return m.Hung == "kubelet" })
+		if h.w.clusters[0].Served() && !hung && now.Sub(h.since) > movesIn && h.process.started.Before(now.Add(-movesIn)) {
 			return "as it moves into the cluster"
 		}
 	case m.Boot != h.boot || !m.Powered || m.Stage == model.StageAway:

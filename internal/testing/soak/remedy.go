@@ -120,6 +120,8 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return x.Gone && m.Scrapped()
 	case m.Scrapped():
 		return false
+	case x.Kind == schema.OperationAdopt: // A paused operation keeps the message of its pause.
+		return !state.Machines[x.Target].Managed
 	case x.BootEntryChecked:
 		return m.RunsDefault()
 	case x.AllowDowngrade:
@@ -130,6 +132,12 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return m.Hung == "" && state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
 	}
 	return true
+}
+
+// awaitsRemedy reports whether the status prints a remedy that applies.
+func awaitsRemedy(c *wantedCluster, state *statefile.State) bool {
+	remedies, _ := printedRemedies(state)
+	return slices.ContainsFunc(remedies, func(x remedy) bool { return x.applies(c, state) })
 }
 
 // seeToRemedies runs the first printed remedy that applies, once the previous one has finished.

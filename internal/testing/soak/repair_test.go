@@ -148,6 +148,20 @@ func TestRepair_RemovesLastWorkerIfDead(t *testing.T) {
 	}, unschedulableControlPlanes)
 }
 
+func TestRepair_GoneReplacesPausedRemoval(t *testing.T) {
+	play(t, 1, 2, func(s *scenario) {
+		s.locked(func() {
+			s.machine("w-1").Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect, Times: 2})
+		})
+		first := s.typed("ichor node remove w-1")
+		s.awaitOperation(first, statefile.OperationPaused)
+		s.die("w-1")
+		s.sleep(3 * time.Minute)
+		s.promptly(s.typed("ichor node remove w-1 --gone"))
+		s.awaitOperation(first, statefile.OperationCancelled)
+	})
+}
+
 // waitsForDeadMachine start work that reboots cp-2, by name.
 var waitsForDeadMachine = map[string]func(*scenario){
 	"upgrade":   func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
