@@ -306,3 +306,29 @@ func TestRollout_OwnStagedConfigIsNeverForeign(t *testing.T) {
 		s.awaitReady()
 	}, manualReboots)
 }
+
+func TestRemove_SendsNoConfigToARemovedMachine(t *testing.T) {
+	play(t, 1, 1, func(s *scenario) {
+		s.want(s.cluster, "w-2", schema.RoleWorker, false)
+		s.locked(func() { s.hosts[0].link(s.machine("w-2").IP).mode = "refused" })
+		s.cluster.machines["w-2"].approved = true
+		s.push("w-2")
+		removal := s.sign(s.cluster.c, nodeBody(s.machine("w-2"), schema.ActionRemove, "    confirm: w-2\n"), true, time.Hour)
+		s.push("its removal")
+		s.heal()
+		s.awaitOperation(removal, statefile.OperationCompleted)
+		s.sleep(10 * time.Minute)
+		require.False(s.t, s.machine("w-2").Configured())
+	})
+}
+
+func TestAgent_EmptyCacheAndUndecodableCluster(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		s.fleet.bad["clusters/prod/cluster.yaml"] = "kind: ["
+		s.hosts[0].process.kill("and loses its cache")
+		s.locked(func() { s.hosts[0].good = "" })
+		s.push("a broken cluster")
+		require.True(s.t, s.until(time.Hour, func() bool { return s.state().Revision.Refused != nil }))
+		require.Equal(s.t, s.hosts[0].process.id, s.state().Writer.ID)
+	})
+}

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -56,6 +57,8 @@ func decide(d *steps.Decision) {
 	}
 	first := converge.EnrollMachines(d)
 	act := ops.Run(d)
+	// A removal of a machine in maintenance mode completes without a call.
+	first = slices.DeleteFunc(first, func(a core.Action) bool { return !d.Excluded(d.In.Cluster.Machine(a.Machine)).None() })
 	if c := activity.Check(d.Next, activity.Holds, activity.FirstConfig, nil); c.Why != "" {
 		for _, held := range first {
 			d.Verdicts[held.Machine] = core.Verdictf("Waiting", "%s is configured after %s", held.Machine, c.Activity)

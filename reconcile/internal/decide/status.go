@@ -73,7 +73,7 @@ var hidesFailure = []string{"Unreachable", "NotReady", "NodeNotReady", "EtcdUnhe
 // repairHint returns a message suffix with the operation that may repair a broken machine.
 func repairHint(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) string {
 	name := m.Metadata.Name
-	if !slices.Contains(hidesFailure, v.Reason) || !d.Next.Machines[name].Managed {
+	if memory := d.Next.Machines[name]; !slices.Contains(hidesFailure, v.Reason) || !memory.Managed && memory.ConfigSentTo == "" {
 		return ""
 	}
 	seen, looked := d.In.Seen[name]

@@ -69,6 +69,8 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	case !node.Gone && !r.answers:
 		return fmt.Sprintf("%s is unreachable and cannot be wiped; start it, or, if it is permanently down, run %s", r.name,
 			removeGoneCommand(r.name)), ""
+	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
+		return "", fmt.Sprintf("waiting for %s to finish its install, so that it can be wiped", r.name)
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.BootID == "":
 		return fmt.Sprintf("cannot read the boot ID of %s: %s", r.name, cmp.Or(r.seen.Problem, "no reason given")), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.Config.Active == "" && r.seen.Active == nil:
