@@ -112,6 +112,14 @@ func (a *Agent) discoverClusters(revision *gitsource.Revision) {
 	}
 	if last, err := a.source.LastGood(); err == nil {
 		names = append(names, a.history.Load(last).Names()...)
+	} else if trusted != nil && len(a.history.Load(trusted).Problems) > 0 {
+		// The cache is empty, and a TalosCluster that does not decode has no name.
+		whole := func(r *gitsource.Revision) bool {
+			return a.history.Unsigned(r, a.clock.Now()) == "" && len(a.history.Load(r).Problems) == 0
+		}
+		if earlier, err := a.history.Find(trusted, whole); err == nil {
+			names = append(names, a.history.Load(earlier).Names()...)
+		}
 	}
 	a.mu.Lock()
 	logged := why == a.untrusted
