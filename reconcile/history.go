@@ -104,7 +104,7 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	var applied status.Applied
 	if w.observed {
 		spec := w.good.Cluster(w.name).Object.Spec
-		applied = status.Applied{Files: fmt.Sprintf("%.8x", w.good.Digest(w.name)), Versions: fmt.Sprintf("Talos %s, Kubernetes %s", spec.TalosVersion, spec.KubernetesVersion)}
+		applied = status.Applied{Files: fmt.Sprintf("%.8x", w.good.Declared(w.name)), Versions: fmt.Sprintf("Talos %s, Kubernetes %s", spec.TalosVersion, spec.KubernetesVersion)}
 	}
 	entries := status.AdvanceHistory(w.history.entries, &c, applied, core.Stamp(w.agent.clock.Now()))
 	if !slices.Equal(entries, w.history.entries) {

@@ -77,7 +77,8 @@ func historyRows(status *reconcile.Status) []historyRow {
 		}
 		for _, op := range c.Operations {
 			summary := strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " ")
-			rows = append(rows, historyRow{c.Name, "operation", op.Name, summary, op.Signer, op.Phase, "", op.Message, parse(cmp.Or(op.StartedAt, op.FirstSeen)), parse(op.FinishedAt)})
+			signer, _, _ := strings.Cut(op.Signer, " (")
+			rows = append(rows, historyRow{c.Name, "operation", op.Name, summary, signer, op.Phase, "", op.Message, parse(cmp.Or(op.StartedAt, op.FirstSeen)), parse(op.FinishedAt)})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b historyRow) int { return a.StartedAt.Compare(b.StartedAt) })

@@ -106,7 +106,7 @@ func describeCommit(c statefile.Commit) string {
 	if c.Subject == "" {
 		return shortCommit(c.Hash)
 	}
-	return fmt.Sprintf("%s %q by %s", shortCommit(c.Hash), c.Subject, c.Author)
+	return fmt.Sprintf(`%s "%s" by %s`, shortCommit(c.Hash), c.Subject, c.Author)
 }
 
 func describeCAs(cas []reconcile.CAStatus) string {

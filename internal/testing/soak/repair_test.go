@@ -179,6 +179,7 @@ func TestRepair_RemovalEndsWait(t *testing.T) {
 				s.awaitCluster(`unreachable; the wait ends at \d\d:\d\d:\d\dZ`)
 				s.promptly(s.follow("remove cp-2 --gone"))
 				require.Equal(s.t, []string{"cp-2"}, s.calls("reboot"))
+				require.NotContains(s.t, s.results(), "failure")
 			})
 		})
 	}

@@ -560,7 +560,7 @@ func (d *description) removalQuorum(name string, gone bool) {
 	case left == 0:
 		d.block("%s is the last control plane; add another one first, or restore the cluster elsewhere", name)
 	case gone:
-		d.step("the other %s must be healthy and form a quorum of %d; only this action can start while a member is down",
+		d.step("etcd must have its quorum of %[2]d among the other %[1]s",
 			plural.Count(left, "member"), len(members)/2+1)
 	default:
 		d.step("all etcd members must be healthy; afterwards etcd has %s, and quorum is %d", plural.Count(left, "member"), left/2+1)

@@ -34,6 +34,8 @@ type Digest [sha256.Size]byte
 type part struct {
 	fleet  schema.Fleet
 	digest Digest
+	// declared leaves out the operations.
+	declared Digest
 }
 
 // NewContents indexes a loaded revision.
@@ -87,6 +89,7 @@ func (p *part) hash(cluster string, fleet *schema.Fleet) {
 	for _, o := range p.fleet.Backups {
 		document(&o.Source)
 	}
+	p.declared = sha256.Sum256(text)
 	for _, o := range p.fleet.Operations {
 		document(&o.Source)
 		add(o.Source.File + operation.SignatureSuffix)
@@ -123,6 +126,9 @@ func (c *Contents) Digest(cluster string) Digest {
 	}
 	return c.parts[cluster].digest
 }
+
+// Declared is Digest without the operations of a cluster that exists.
+func (c *Contents) Declared(cluster string) Digest { return c.parts[cluster].declared }
 
 // fleet returns the whole fleet, or nil if c is nil.
 func (c *Contents) fleet() *schema.Fleet {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -119,7 +118,7 @@ func (h *recorder) followUpgrade(c *ClusterStatus, versions string) {
 			h.add(statefile.HistoryEntry{Commit: c.Commit(c.Revision.Applied), Upgrade: versions})
 			h.followUpgrade(c, versions)
 		}
-	case reason.Status.Of(u.Reason).Is(reason.FailsCommit):
+	case c.fails(u.Reason):
 		h.settle(e, outcome(statefile.ResultFailure, u.Reason, c.Message))
 	}
 }

@@ -89,12 +89,12 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	if c.Reason == "NoCluster" {
 		return outcome(statefile.ResultSuccess, c.Reason, c.Message)
 	}
-	if reason.Status.Of(c.Reason).Is(reason.FailsCommit) {
+	if c.fails(c.Reason) {
 		return outcome(statefile.ResultFailure, c.Reason, c.Message)
 	}
 	var waiting statefile.CommitOutcome
 	for _, m := range c.Machines {
-		if reason.Status.Of(m.Reason).Is(reason.FailsCommit) {
+		if c.fails(m.Reason) {
 			return outcome(statefile.ResultFailure, m.Reason, m.Message)
 		}
 		for _, condition := range m.otherConditions() {
@@ -111,6 +111,15 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 		return outcome(statefile.ResultPending, c.Reason, c.Message)
 	}
 	return cmp.Or(waiting, outcome(statefile.ResultPending, "Upgrading", "an upgrade has not finished"))
+}
+
+// fails reports whether a reason fails the applied commit. A signed repair stops the work that waits
+// for its machine, so there is no verdict while an operation on that machine runs.
+func (c *ClusterStatus) fails(why string) bool {
+	return reason.Status.Of(why).Is(reason.FailsCommit) && !slices.ContainsFunc(c.Operations, func(op OperationStatus) bool {
+		return op.Phase == string(statefile.OperationRunning) && op.Action != "" &&
+			(c.Rollout != nil && c.Rollout.Machine == op.Target || c.Upgrade != nil && c.Upgrade.Machine == op.Target)
+	})
 }
 
 func (m MachineStatus) outOfSync() bool { return reason.Status.Of(m.Reason).Is(reason.OutOfSync) }

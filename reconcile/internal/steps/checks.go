@@ -179,6 +179,9 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
 			"%s", len(d.Etcd.Members), count, core.FinishReplacement)
 	}
 	if why := core.QuorumWithout(d.Etcd, name); why != "" {
+		if d.Etcd.Voters() == 2 {
+			why += "; add a third control plane"
+		}
 		return why, ""
 	}
 	if ok, why := d.Etcd.Intact(d.Wanted); !ok {
