@@ -190,7 +190,7 @@ var unsafeInName = regexp.MustCompile(`[^\w-]+`)
 func (s *Support) addLogs(ctx context.Context, dir string, n *Node, tail int) {
 	services, err := n.session.ServiceLogs(ctx)
 	if n.notInMaintenance(err) {
-		s.Note(dir, errors.New("Talos serves logs in maintenance mode only from v1.13 on")) //nolint:staticcheck // a name
+		s.Note(dir, errors.New("in maintenance mode, Talos serves logs only from v1.13 on"))
 		return
 	}
 	s.Note(dir, err)
