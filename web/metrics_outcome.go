@@ -3,6 +3,7 @@ package web
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -22,7 +23,7 @@ func newOutcomeMetrics(desc func(name, help string, labels ...string) *prometheu
 }
 
 func (m outcomeMetrics) collect(out output, c reconcile.ClusterStatus) {
-	for _, status := range []string{"Healthy", "Degraded", "Progressing", "Suspended", "Unknown"} {
+	for _, status := range []string{reason.HealthHealthy, reason.HealthDegraded, reason.HealthProgressing, reason.HealthSuspended, reason.HealthUnknown} {
 		out.truth(m.health, c.Health.Status == status, c.Name, status)
 	}
 	for _, result := range []statefile.Result{statefile.ResultPending, statefile.ResultSuccess, statefile.ResultFailure} {

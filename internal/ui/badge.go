@@ -56,7 +56,7 @@ func clusterBadge(c *reconcile.ClusterStatus) badge {
 }
 
 func healthBadge(c *reconcile.ClusterStatus) badge {
-	tones := map[string]tone{"Healthy": toneOK, "Progressing": toneBusy, "Suspended": toneWarn, "Degraded": toneBad}
+	tones := map[string]tone{reason.HealthHealthy: toneOK, reason.HealthProgressing: toneBusy, reason.HealthSuspended: toneWarn, reason.HealthDegraded: toneBad}
 	if t, known := tones[c.Health.Status]; known {
 		return badge{c.Health.Status, t}
 	}

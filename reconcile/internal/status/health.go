@@ -16,14 +16,6 @@ type Health struct {
 	Message string `json:"message"`
 }
 
-// The values of Health.Status.
-const (
-	Healthy     = "Healthy"
-	Degraded    = "Degraded"
-	Progressing = "Progressing"
-	Suspended   = "Suspended"
-)
-
 // member reports whether the cluster is meant to have the machine.
 func (m MachineStatus) member() bool {
 	return !m.Removed && m.Reason != "NotApproved" && m.Reason != "Unmanaged" && m.Reason != "ControlPlaneOverCap"
@@ -38,13 +30,13 @@ func (m MachineStatus) downAsPlanned() bool {
 func (c *ClusterStatus) health() Health {
 	switch {
 	case c.stale() || c.Reason == "NoCluster" || c.Reason == "":
-		return Health{reasonUnknown, "no agent observes the cluster"}
+		return Health{reason.HealthUnknown, "no agent observes the cluster"}
 	case reason.Status.Of(c.Reason).Is(reason.Degrades):
-		return Health{Degraded, c.Message}
+		return Health{reason.HealthDegraded, c.Message}
 	case c.Reason == "ShutDown" || c.Reason == "ShuttingDown":
-		return Health{Suspended, c.Message}
+		return Health{reason.HealthSuspended, c.Message}
 	case c.Reason == "Restoring" || !slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.EtcdMember != "" }):
-		return Health{Progressing, c.Message}
+		return Health{reason.HealthProgressing, c.Message}
 	}
 	healthy, total := 0, 0
 	var broken, planned []string
@@ -65,11 +57,11 @@ func (c *ClusterStatus) health() Health {
 	count := fmt.Sprintf("%d of %d machines are healthy", healthy, total)
 	switch {
 	case len(broken) > 0:
-		return Health{Degraded, count + "; not healthy: " + plural.List(broken, 10)}
+		return Health{reason.HealthDegraded, count + "; not healthy: " + plural.List(broken, 10)}
 	case len(planned) > 0:
-		return Health{Healthy, count + "; being changed: " + plural.List(planned, 10)}
+		return Health{reason.HealthHealthy, count + "; being changed: " + plural.List(planned, 10)}
 	}
-	return Health{Healthy, count}
+	return Health{reason.HealthHealthy, count}
 }
 
 func (c *ClusterStatus) stale() bool { return c.Freshness != nil && c.Freshness.Stale }

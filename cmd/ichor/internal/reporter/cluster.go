@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/notify"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -78,7 +79,7 @@ func (c *cluster) refresh(report reconcile.ClusterReport, now time.Time) bool {
 		return true
 	}
 	status := report.Status(now)
-	if status.Health.Status == "Unsucceeded" {
+	if status.Health.Status == reason.HealthUnknown {
 		return false
 	}
 	findings := statusFindings(status, report.State)

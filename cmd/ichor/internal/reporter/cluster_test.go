@@ -228,3 +228,13 @@ func TestAgent_OneIncidentForTheFleet(t *testing.T) {
 	}
 	require.Equal(t, []string{"Ichor cannot reconcile a, b (StateUnavailable)", "Resolved: Ichor cannot reconcile a, b (StateUnavailable)"}, titles)
 }
+
+func TestIncident_UnknownHealthIsNoRecovery(t *testing.T) {
+	s := newScenario(t)
+	s.status("EtcdUnhealthy", "EtcdUnhealthy")
+	s.expect(time.Hour, "prod is Degraded")
+	s.status("NoCluster", "EtcdUnhealthy")
+	s.expect(time.Hour)
+	s.status("Ready", "Ready")
+	s.expect(time.Hour, "Resolved: prod is Healthy")
+}

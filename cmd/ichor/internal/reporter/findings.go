@@ -106,9 +106,9 @@ func healthFinding(c reconcile.ClusterStatus, changed time.Time) finding {
 	f := finding{key: healthKey, symptom: true, at: changed}
 	f.message = notify.Message{Title: fmt.Sprintf("%s is %s", c.Name, c.Health.Status), Lines: []string{"Health: " + c.Health.Message}}
 	switch c.Health.Status {
-	case "Degraded":
+	case reason.HealthDegraded:
 		f.state, f.message.Lines = present, append(f.message.Lines, "Details: run 'ichor status "+c.Name+"'")
-	case "Progressing":
+	case reason.HealthProgressing:
 		f.state = undecided
 	}
 	for _, m := range c.Machines {
@@ -123,7 +123,7 @@ func healthFinding(c reconcile.ClusterStatus, changed time.Time) finding {
 // health gate that has timed out.
 func stuckFinding(c reconcile.ClusterStatus, changed time.Time) finding {
 	f := finding{key: "stuck", symptom: true, message: notify.Message{Title: c.Name + " needs no attention"}}
-	if c.Health.Status == "Degraded" {
+	if c.Health.Status == reason.HealthDegraded {
 		f.state = undecided
 		return f
 	}
@@ -133,7 +133,7 @@ func stuckFinding(c reconcile.ClusterStatus, changed time.Time) finding {
 		}
 	}
 	for _, m := range c.Machines {
-		if c.Health.Status != "Suspended" && (m.Healthy || !m.Managed || c.Health.Status == "Progressing") {
+		if c.Health.Status != reason.HealthSuspended && (m.Healthy || !m.Managed || c.Health.Status == reason.HealthProgressing) {
 			check(m.Reason, m.Message, m.Name, m.Conditions[0].Since)
 		}
 	}
