@@ -24,7 +24,7 @@ func driftOf(c *model.Config) *model.Config {
 // putRight takes out of a machine's config what keeps everybody from reaching it, as somebody does who is let in by another way; false where
 // that isn't the matter, or where a try ends by itself.
 func putRight(m *model.Machine, now time.Time) bool {
-	if !m.LockedOut() || m.BeforeTry != nil || m.Stage != model.StageRunning {
+	if !m.LockedOut() || m.BeforeTry != nil || !m.Up() {
 		return false
 	}
 	lines := slices.DeleteFunc(bytes.SplitAfter(m.Active.Bytes, []byte("\n")), func(line []byte) bool { return bytes.Contains(line, []byte(model.SettingLocksOut+":")) })
