@@ -14,7 +14,7 @@ import (
 // rehearse runs the agent's own checks on what it last observed, and blocks the plan if they
 // refuse. While other work is in progress it only warns, because that work changes the facts.
 func (d *description) rehearse(m *schema.TalosMachine) {
-	if m == nil || !m.Spec.Approved || len(d.plan.Blockers) > 0 || d.state == nil || d.state.Bootstrap == nil || d.state.Bootstrap.Done.IsZero() {
+	if m == nil || !m.Spec.Approved || len(d.plan.Blockers) > 0 || d.state == nil {
 		return
 	}
 	name := m.Metadata.Name
@@ -23,6 +23,9 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 	} else if d.failing(name) {
 		// The state does not record which components fail, and the checks of a repair depend on that.
 		d.warn("%s is not Ready (%s); the operation pauses if it would cost etcd its quorum", name, memory.Ready.Reason)
+		return
+	}
+	if d.state.Bootstrap == nil || d.state.Bootstrap.Done.IsZero() {
 		return
 	}
 	refuse, wait := checkRecorded(Situation{Decision: steps.NewDecision(d.recordedInput()), Op: &statefile.OperationState{}, Spec: d.spec})
@@ -74,7 +77,7 @@ func (d *description) unreachable(name string) bool {
 
 // failing reports whether a machine responded and was not ready when the agent last observed it.
 func (d *description) failing(name string) bool {
-	return d.state != nil && core.RecordedDown(d.state, name) && !d.unreachable(name)
+	return d.lastSeen(name) == "NotReady" || d.state != nil && core.RecordedDown(d.state, name) && !d.unreachable(name)
 }
 
 // recordedInput rebuilds observations from the state. What the state does not record is assumed to
