@@ -170,7 +170,9 @@ func (r *run) checkRemedies(state *statefile.State) (busy bool) {
 		waitsForEtcd := op.Action == schema.ActionRemove && state.Ready.Reason == "EtcdNoSpace"
 		busy = busy || op.Phase == statefile.OperationPending && !waitsForEtcd || op.Phase == statefile.OperationRunning
 		command, is := r.advice.pending[op.Digest]
-		if is && (op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused) {
+		// Slow machines exceed every timeout. Such a pause ends by itself when the machine is back.
+		late := r.w.slowdown > 1 && strings.Contains(op.Message, op.Name+" completes once")
+		if is && (op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused && !late) {
 			r.locked(func() { r.w.monitor.breach("the remedy %q is %s: %s", command, op.Phase, op.Message) })
 		}
 		if op.Phase.Over() || op.Phase == statefile.OperationPaused {
