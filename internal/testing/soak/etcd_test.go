@@ -137,3 +137,21 @@ func TestDefragment_RunsOnSchedule(t *testing.T) {
 		s.await("the end of the schedule", func(state *statefile.State) bool { return state.Defragmentation == nil })
 	})
 }
+
+func TestFullEtcd_TwoMembersGetAThird(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.cluster.count = 1
+		s.remove(s.cluster, s.machine("cp-3"))
+		s.push("the first of two removals")
+		s.await("the removal", func(state *statefile.State) bool { return state.Machines["cp-3"].Removed && state.Lock == nil })
+		s.fill(99)
+		s.seeToQuota(s.cluster, s.state())
+		s.await("the remedy", func(state *statefile.State) bool {
+			return strings.Contains(state.Ready.Message, "approve a third control plane")
+		})
+		require.Empty(t, s.calls("reboot"))
+		require.Empty(t, s.converge(patience))
+		require.Len(t, s.calls("disarm-alarms"), 1)
+	})
+}

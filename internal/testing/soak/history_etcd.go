@@ -99,15 +99,18 @@ func (r *run) seeToQuota(c *wantedCluster, state *statefile.State) {
 		r.push("the count of " + c.c.Name + " is 3 until its etcd is repaired")
 	}
 	for _, name := range c.names() {
-		asks := func(m *statefile.MachineState) bool {
-			return strings.Contains(m.Ready.Message, "approve "+name+" until etcd is repaired")
-		}
-		if m := c.machines[name]; !m.approved && slices.ContainsFunc(slices.Collect(maps.Values(state.Machines)), asks) {
+		advice := "approve " + name + " until etcd is repaired"
+		asks := func(m *statefile.MachineState) bool { return strings.Contains(m.Ready.Message, advice) }
+		asked := strings.Contains(state.Ready.Message, advice) || slices.ContainsFunc(slices.Collect(maps.Values(state.Machines)), asks)
+		if m := c.machines[name]; !m.approved && asked {
 			if m.approved, m.at = true, time.Now(); len(c.approved(schema.RoleControlPlane)) > c.count+1 {
 				c.lower, c.count = cmp.Or(c.lower, c.count), c.count+2
 			}
 			r.push(name + " of " + c.c.Name + " is approved until its etcd is repaired")
 		}
+	}
+	if strings.Contains(state.Ready.Message, "approve a third control plane") {
+		r.approveThird(c)
 	}
 	if quota := printedQuota.FindStringSubmatch(state.Ready.Message); quota != nil && quota[1] != c.quota {
 		c.quota = quota[1]
@@ -124,4 +127,17 @@ func (o *monitor) etcdRepairs(t taken, i *meant, what string) {
 	case t.Action == "reset-ephemeral" && i.Operation != "" && m.Etcd != nil && m.Etcd.Has(m.Member):
 		o.breach("%s wipes an etcd member", what)
 	}
+}
+
+// approveThird adds a new control plane to an etcd of two members.
+func (r *run) approveThird(c *wantedCluster) {
+	const name = "cp-9"
+	if c.machines[name] != nil {
+		return
+	}
+	r.locked(func() { r.want(c, name, schema.RoleControlPlane, true) })
+	if c.machines[name].at = time.Now(); c.count == 1 {
+		c.lower, c.count = 1, 3
+	}
+	r.push(name + " of " + c.c.Name + " is approved as its third control plane")
 }

@@ -152,9 +152,17 @@ func quotaRemedy(in *Input, v EtcdView, over []string) string {
 		pending = pending && ChangesEtcd(seen)
 	}
 	fact := fmt.Sprintf("the database has reached its quota of %s on %s", bytesize.Text(quota), strings.Join(slices.Sorted(slices.Values(over)), ", "))
+	for _, name := range over {
+		if m := in.Cluster.Machine(name); m != nil && !m.Spec.Approved {
+			return fmt.Sprintf("%s; Ichor changes only approved machines, so approve %s until etcd is repaired (set spec.approved: true in %s)", fact, name, m.Source.File)
+		}
+	}
 	switch other := v.Unavailable(""); {
 	case other != "" && in.State.Rollout == nil && in.State.Lock == nil:
 		return fmt.Sprintf("%s; repair %s first, then defragment or %s", fact, other, RaiseQuota(max(quota, size)))
+	case pending && other == "" && v.Voters() == 2:
+		return fact + "; neither of two members can restart with the larger quota without losing quorum, " +
+			"so approve a third control plane, and raise spec.controlPlane.count if it is 1"
 	case pending || other != "":
 		return fact + "; once the members have restarted with a larger quota, disarm the alarm"
 	case reclaimable && !v.Corrupt():

@@ -1,0 +1,26 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestQuotaRemedy_UnapprovedMember(t *testing.T) {
+	m := &schema.TalosMachine{}
+	m.Metadata.Name, m.Source.File = "cp-4", "cp-4.yaml"
+	in := &Input{Cluster: Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{m}}, State: &statefile.State{}}
+	remedy := func() string { return quotaRemedy(in, EtcdView{}, []string{"cp-4"}) }
+
+	require.Contains(t, remedy(), "approve cp-4 until etcd is repaired (set spec.approved: true in cp-4.yaml)")
+	require.NotContains(t, remedy(), "ichor etcd defrag")
+
+	m.Spec.Approved = true
+	require.Contains(t, remedy(), "ichor etcd defrag --node cp-4")
+
+	in.Cluster.Machines = nil // A member may be known only from the state.
+	require.NotContains(t, remedy(), "approve")
+}
