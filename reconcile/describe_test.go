@@ -139,6 +139,8 @@ func plans() []planned {
 			with(func(s *statefile.State) { s.Machines["cp-1"].Ready.Reason = "ManagedElsewhere" }),
 		{story: "the only control plane is rebooted", controlPlanes: 1, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1")},
 		{story: "one of two members is rebooted while the cluster grows to three", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")},
+		planned{story: "the failing one of two members is rebooted", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")}.
+			with(func(s *statefile.State) { s.Machines["cp-1"].Ready = statefile.Condition{Reason: "NotReady"} }),
 		{story: "a control plane is rebooted while a fourth one replaces another", controlPlanes: 4, count: 3, spec: nodeSpec("reboot", "cp-1"),
 			state: remembered("cp-1", "cp-2", "cp-3", "cp-4")},
 		{story: "pods without a controller may go", controlPlanes: 1, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered("cp-1", "w-1"),

@@ -273,6 +273,8 @@ func (d *description) away(name, what, until string) {
 	switch {
 	case len(members) == 1:
 		d.warn("%s is the only control plane: the Kubernetes API of %s is unavailable %s; pods on other nodes keep running", name, d.cluster.Name(), until)
+	case len(members)-1 < quorum && d.failing(name): // Its member may be why there is no quorum.
+		d.warn("%s is one of %d control planes, so the operation pauses unless its etcd member is already down", name, len(members))
 	case len(members)-1 < quorum:
 		d.block("%s is one of %d control planes: without it etcd would have %d of %d members, and quorum is %d; add a third control plane first",
 			name, len(members),
