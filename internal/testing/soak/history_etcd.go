@@ -94,9 +94,10 @@ var printedQuota = regexp.MustCompile(`; raise the quota by setting cluster\.etc
 // seeToQuota commits the quota that the status names, if it offers no other remedy.
 // Two members cannot reboot for it, so a third that is held gets the higher count that it asks for.
 func (r *run) seeToQuota(c *wantedCluster, state *statefile.State) {
-	if state.Ready.Reason == "EtcdNoSpace" && c.count == 1 && strings.Contains(state.Ready.Message, "(ControlPlaneOverCap)") {
-		c.lower, c.count = c.count, 3
-		r.push("the count of " + c.c.Name + " is 3 until its etcd is repaired")
+	overCap := len(c.approved(schema.RoleControlPlane)) > c.count+1
+	if state.Ready.Reason == "EtcdNoSpace" && overCap && strings.Contains(state.Ready.Message, "(ControlPlaneOverCap)") {
+		c.lower, c.count = cmp.Or(c.lower, c.count), c.count+2
+		r.push(fmt.Sprintf("the count of %s is %d until its etcd is repaired", c.c.Name, c.count))
 	}
 	for _, name := range c.names() {
 		advice := "approve " + name + " until etcd is repaired"

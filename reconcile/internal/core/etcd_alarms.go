@@ -156,6 +156,9 @@ func quotaRemedy(in *Input, v EtcdView, over []string) string {
 		if m := in.Cluster.Machine(name); m != nil && !m.Spec.Approved {
 			return fmt.Sprintf("%s; Ichor changes only approved machines, so approve %s until etcd is repaired (set spec.approved: true in %s)", fact, name, m.Source.File)
 		}
+		if in.Record(name).Ready.Reason == "ControlPlaneOverCap" {
+			return fmt.Sprintf("%s; %s is held, so raise spec.controlPlane.count until etcd is repaired", fact, name)
+		}
 	}
 	switch other := v.Unavailable(""); {
 	case other != "" && in.State.Rollout == nil && in.State.Lock == nil:

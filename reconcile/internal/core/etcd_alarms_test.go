@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-func TestQuotaRemedy_UnapprovedMember(t *testing.T) {
+func TestQuotaRemedy_MemberThatIchorMayNotChange(t *testing.T) {
 	m := &schema.TalosMachine{}
 	m.Metadata.Name, m.Source.File = "cp-4", "cp-4.yaml"
 	in := &Input{Cluster: Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{m}}, State: &statefile.State{}}
@@ -21,6 +21,10 @@ func TestQuotaRemedy_UnapprovedMember(t *testing.T) {
 	m.Spec.Approved = true
 	require.Contains(t, remedy(), "ichor etcd defrag --node cp-4")
 
+	in.State.Machines = map[string]*statefile.MachineState{"cp-4": {Ready: statefile.Condition{Reason: "ControlPlaneOverCap"}}}
+	require.Contains(t, remedy(), "cp-4 is held, so raise spec.controlPlane.count")
+
+	in.State.Machines["cp-4"].Ready.Reason = ""
 	in.Cluster.Machines = nil // A member may be known only from the state.
 	require.NotContains(t, remedy(), "approve")
 }
