@@ -121,8 +121,9 @@ func (r *run) seeToRefused(c *wantedCluster, state *statefile.State) {
 
 func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 	for _, op := range state.Operations {
+		// A resume or cancel expires if no agent runs, so the operator signs another after two hours.
 		key := fmt.Sprint(op.Digest, op.Pause)
-		if op.Phase != statefile.OperationPaused || r.resumed[key] {
+		if op.Phase != statefile.OperationPaused || time.Since(r.advice.ran[key]) < 2*time.Hour {
 			continue
 		}
 		if op.Kind == kindRotation && state.ShutdownStage() != "" {
@@ -131,7 +132,7 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 		if op.Kind == kindRotation && awaitsRemedy(c, state) {
 			continue // Its message asks for the repair first.
 		}
-		r.resumed[key] = true
+		r.advice.ran[key] = time.Now()
 		resume := op.Pause <= 1 && r.lot.IntN(2) == 0
 		if op.Kind == kindRestore {
 			resume = op.Pause <= 3 && (op.Marked || r.takeIn(c, op))

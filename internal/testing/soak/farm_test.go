@@ -50,7 +50,8 @@ func TestRandomHistoriesOfSimulatedMachines(t *testing.T) {
 
 func farmHistory(t *testing.T, seed uint64, keys *Keys) {
 	r := &farmRun{run: &run{w: newWorld(seed, keys), keys: keys, seed: seed, lot: rand.New(rand.NewPCG(seed, 0xfa43)), stopping: make(chan struct{}),
-		resumed: map[string]bool{}, fleet: &fleet{operations: map[string]string{}, bad: map[string]string{}}}}
+		resumed: map[string]bool{}, advice: advice{ran: map[string]time.Time{}},
+		fleet: &fleet{operations: map[string]string{}, bad: map[string]string{}}}}
 	r.w.began, r.w.grid, r.w.adapt = time.Now(), time.Second, r.adapt
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

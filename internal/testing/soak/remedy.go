@@ -30,7 +30,7 @@ const (
 
 // advice is what the operator remembers of printed commands.
 type advice struct {
-	// since is when a command began to be printed, and ran when it was last run.
+	// since is when a command began to be printed, and ran when it was last run or a pause was answered.
 	since, ran map[string]time.Time
 	// pending holds the command of each unfinished remedy, by the digest of its operation.
 	pending map[string]string
