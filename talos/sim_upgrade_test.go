@@ -60,9 +60,17 @@ func (r *rig) pull(n *talossim.Node, version string) string {
 
 func (r *rig) install(n *talossim.Node, version string) talos.InstallResult {
 	r.t.Helper()
+	before := len(n.Accepted("Upgrade"))
 	result, err := r.session(n).Install(r.soon(), r.pull(n, version))
 	require.NoError(r.t, err)
+	r.awaitInstalls(n, before+1)
 	return result
+}
+
+// awaitInstalls waits for the journal, which gets a call only after its last message was sent.
+func (r *rig) awaitInstalls(n *talossim.Node, count int) {
+	r.t.Helper()
+	require.Eventually(r.t, func() bool { return len(n.Accepted("Upgrade")) == count }, 10*time.Second, 5*time.Millisecond)
 }
 
 func (r *rig) reboot(n *talossim.Node) (oldBoot string) {
@@ -195,7 +203,7 @@ func TestInstall_OutlivesItsStream(t *testing.T) {
 		return err == nil && !running
 	})
 	require.Equal(t, "v1.13.7", r.readyAfter(n, r.reboot(n)).TalosVersion)
-	require.Len(t, n.Accepted("Upgrade"), 1)
+	r.awaitInstalls(n, 1)
 }
 
 func TestUpgrade_KubernetesComponents(t *testing.T) {
