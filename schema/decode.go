@@ -204,6 +204,8 @@ func (d *decoder) refer(into reflect.Value, at string) {
 		name = v.File
 	case *SchematicRef:
 		name, patch = v.File, true // like a patch, it is a YAML file without a kind
+	case *ManifestRef:
+		name, patch = v.File, true
 	case *Patch:
 		name, patch = v.File, true
 	}

@@ -45,6 +45,9 @@ func (c ClusterSpec) ContractVersion() string {
 	return cmp.Or(c.Contract, DefaultContract)
 }
 
+// DisablesKubeProxy reports whether kubeProxy is false. It does not consider patches.
+func (n NetworkSpec) DisablesKubeProxy() bool { return n.KubeProxy != nil && !*n.KubeProxy }
+
 // RebootPolicy returns Reboots, or [RebootsAutomatic] if it is unset.
 func (r RolloutSpec) RebootPolicy() RebootPolicy {
 	return cmp.Or(r.Reboots, RebootsAutomatic)

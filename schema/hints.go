@@ -37,7 +37,8 @@ func (d *decoder) wanted(of reflect.Type, f field) string {
 // mayHoldPatches says whether patches may be named in a field, so that what they name is unknown when it can't be read.
 func mayHoldPatches(t reflect.Type) bool {
 	switch t {
-	case reflect.TypeFor[Patch](), reflect.TypeFor[[]Patch](), reflect.TypeFor[PatchesSpec]():
+	case reflect.TypeFor[Patch](), reflect.TypeFor[[]Patch](), reflect.TypeFor[PatchesSpec](),
+		reflect.TypeFor[ManifestRef](), reflect.TypeFor[[]ManifestRef]():
 		return true
 	}
 	return false

@@ -111,6 +111,8 @@ type ClusterSpec struct {
 	Network NetworkSpec `json:"network,omitempty"`
 	// Patches are Talos config patches for all machines and for each role.
 	Patches PatchesSpec `json:"patches,omitempty"`
+	// InitialManifests are files of Kubernetes objects that are created once, after Ichor has bootstrapped the cluster.
+	InitialManifests []ManifestRef `json:"initialManifests,omitempty"`
 	// Rollout controls how changes are rolled out to the machines.
 	Rollout RolloutSpec `json:"rollout,omitempty"`
 	// Etcd configures the upkeep of etcd.
@@ -159,6 +161,14 @@ type NetworkSpec struct {
 	DNSDomain string `json:"dnsDomain,omitempty" is:"dnsName"`
 	// CNI is flannel (Talos's default) or none.
 	CNI string `json:"cni,omitempty" is:"cni"`
+	// KubeProxy is false to run without kube-proxy, which requires cni: none. Default true.
+	KubeProxy *bool `json:"kubeProxy,omitempty"`
+}
+
+// ManifestRef references a YAML file of Kubernetes objects.
+type ManifestRef struct {
+	// File is the path, relative to this file. A file with Secrets must be encrypted with age.
+	File string `json:"file" is:"path"`
 }
 
 // Patch is a Talos strategic-merge patch: a file of one or several documents, or one inline document.

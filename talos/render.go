@@ -13,9 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
-	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
@@ -177,6 +175,9 @@ func (r *renderer) settle() (*Rendered, error) {
 	if err := r.checkOwned(base, patched); err != nil {
 		return nil, err
 	}
+	if err := r.checkKubeProxy(patched); err != nil {
+		return nil, err
+	}
 	var pending []string
 	desired := enabledImages(patched)
 	installer := installerOf(desired.Installer, r.target())
@@ -258,7 +259,7 @@ func (r *renderer) generate() (config.Provider, error) {
 	case "", "flannel", "none":
 	default:
 		return nil, at(r.cluster.Source, "spec.network.cni", fmt.Errorf("unknown cni %q; use flannel, or use none "+
-			"and add another CNI's manifests in a patch", spec.Network.CNI))
+			"and list another CNI's manifests in spec.initialManifests", spec.Network.CNI))
 	}
 	input, err := generate.NewInput(r.cluster.Metadata.Name, spec.Endpoint, strings.TrimPrefix(spec.KubernetesVersion, "v"), options...)
 	if err != nil {
@@ -281,12 +282,7 @@ func (r *renderer) generate() (config.Provider, error) {
 // declare puts what the TalosMachine says into the generated config.
 func (r *renderer) declare(generated config.Provider) (config.Provider, error) {
 	declared, err := edit(generated, func(d *draft) error {
-		if r.cluster.Spec.Network.CNI == "none" {
-			d.remove(k8sconfig.KubeFlannelCNIConfig)
-			if legacy := d.main().ClusterConfig.ClusterNetwork; legacy != nil {
-				legacy.CNI = &v1alpha1.CNIConfig{CNIName: "none"}
-			}
-		}
+		r.declareNetwork(d)
 		return errors.Join(r.declareInstall(d), r.declareNode(d))
 	})
 	if err != nil {

@@ -38,6 +38,7 @@ func fallbacks() map[string]any {
 		"ClusterSpec.contract":              schema.DefaultContract,
 		"NetworkSpec.podSubnets":            []string{constants.DefaultIPv4PodCIDR},
 		"NetworkSpec.serviceSubnets":        []string{constants.DefaultIPv4ServiceCIDR},
+		"NetworkSpec.kubeProxy":             true,
 		"NetworkSpec.dnsDomain":             constants.DefaultDNSDomain,
 		"RolloutSpec.reboots":               string(schema.RolloutSpec{}.RebootPolicy()),
 		"RolloutSpec.maxUnavailableWorkers": "1",

@@ -50,6 +50,9 @@ func findReferences(set *typeSet, f *schema.Fleet) []*object {
 		patches(schema.KindCluster, k, &c.Source, "spec.patches.all", c.Spec.Patches.All)
 		patches(schema.KindCluster, k, &c.Source, "spec.patches.controlPlane", c.Spec.Patches.ControlPlane)
 		patches(schema.KindCluster, k, &c.Source, "spec.patches.worker", c.Spec.Patches.Worker)
+		for i, manifest := range c.Spec.InitialManifests {
+			add(schema.KindCluster, k, &c.Source, fmt.Sprintf("spec.initialManifests[%d].file", i), manifest.File)
+		}
 	}
 	for _, m := range f.Machines {
 		patches(schema.KindMachine, key{m.Spec.ClusterRef.Name, m.Metadata.Name}, &m.Source, "spec.patches", m.Spec.Patches)
