@@ -22,6 +22,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/yamllimit"
 )
 
 // maxBundle bounds the text of a secrets bundle; a real one has some 20 KiB.
@@ -43,11 +45,15 @@ func (b *Bundle) GoString() string { return "(secrets bundle)" }
 
 // LoadBundle parses a secrets bundle. Errors name the field but never quote its value.
 func LoadBundle(data []byte) (*Bundle, error) {
-	if documents, _ := yamlDocuments(data); hasSOPSMetadata(documents) {
+	documents, err := yamlDocuments(data)
+	if hasSOPSMetadata(documents) {
 		return nil, errSOPSBundle
 	}
 	if len(data) > maxBundle {
 		return nil, fmt.Errorf("the secrets bundle is larger than %d bytes", maxBundle)
+	}
+	if exceeded, ok := errors.AsType[*yamllimit.Error](err); ok {
+		return nil, fmt.Errorf("the secrets bundle: %w", exceeded)
 	}
 	loaded := &secrets.Bundle{}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"path"
 	"regexp"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/yamllimit"
 	"ichor.maesh.dev/schema"
 )
 
@@ -71,10 +71,16 @@ type loadedPatch struct {
 // patches loads the patches of the machine.
 func (r *renderer) patches() ([]*loadedPatch, error) {
 	var all []*loadedPatch
+	var total yamllimit.Usage // A list can name one file many times.
 	for _, ref := range r.patchRefs() {
 		loaded, err := r.loadOnce(ref.source, ref.field, ref.Patch)
 		if err != nil {
 			return nil, err
+		}
+		for _, document := range loaded.nodes {
+			if exceeded, ok := errors.AsType[*yamllimit.Error](total.Add(document)); ok {
+				return nil, at(ref.source, ref.field, fmt.Errorf("with the machine's earlier patches, %s", exceeded.Message))
+			}
 		}
 		all = append(all, loaded)
 	}
@@ -173,6 +179,9 @@ func parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 	}
 	var err error
 	if patch.nodes, err = yamlDocuments(patch.text); err != nil {
+		if exceeded, ok := errors.AsType[*yamllimit.Error](err); ok {
+			return nil, patch.problem(spot{exceeded.Line, exceeded.Column}, errors.New(exceeded.Message))
+		}
 		said := fmt.Errorf("the patch is not valid YAML: %s", yamlErrorText(err))
 		// The parser reports an unexpected end on the line after the last.
 		last := bytes.Count(bytes.TrimRight(patch.text, "\n"), []byte("\n")) + 1
@@ -192,22 +201,8 @@ func parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 	return patch, nil
 }
 
-// yamlDocuments parses a text.
-func yamlDocuments(text []byte) ([]*yaml.Node, error) {
-	var documents []*yaml.Node
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	for {
-		document := &yaml.Node{}
-		err := decoder.Decode(document)
-		if errors.Is(err, io.EOF) {
-			return documents, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		documents = append(documents, document)
-	}
-}
+// yamlDocuments parses a text within the limits of package yamllimit.
+func yamlDocuments(text []byte) ([]*yaml.Node, error) { return yamllimit.Parse(text) }
 
 func content(document *yaml.Node) *yaml.Node {
 	if document.Kind != yaml.DocumentNode || len(document.Content) == 0 {

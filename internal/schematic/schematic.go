@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/yamllimit"
 )
 
 // MaxSize is the size limit of a schematic file in bytes.
@@ -76,6 +78,9 @@ var goType = regexp.MustCompile(` (in type|into) (\[\])?(struct|schematic\.)[^\n
 func normalize(data []byte) ([]byte, error) {
 	if len(data) > MaxSize {
 		return nil, fmt.Errorf("it is larger than %d bytes", MaxSize)
+	}
+	if err := yamllimit.Check(data); err != nil {
+		return nil, err
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	decoder.KnownFields(true)

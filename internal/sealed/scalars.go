@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/yamllimit"
 )
 
 // structural are keys whose values say what a text is and are no secret. Hiding them in every log would hide the versions and
@@ -17,6 +19,9 @@ var structural = []string{"apiVersion", "kind", "op"}
 // Scalars gives the values in a YAML or JSON text: every scalar that is not a mapping's key or the value of a structural one,
 // as written, and the text as a whole when it is no YAML. Sorted, nothing twice, blank ones left out.
 func Scalars(data []byte) []string {
+	if yamllimit.Check(data) != nil {
+		return []string{strings.TrimSpace(string(data))} // Nothing reads the values of such a text.
+	}
 	var values []string
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	for {
