@@ -151,7 +151,7 @@ func (s *Server) Start() {
 			s.t.Fatal(err)
 		}
 	}
-	listener, err := net.Listen("tcp", s.port.Address)
+	listener, err := keptport.Listen(s.port.Address)
 	if err != nil {
 		s.t.Fatalf("the Git server can't listen: %v", err)
 	}

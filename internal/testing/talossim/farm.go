@@ -21,6 +21,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/talossim/kubeapi"
 	"ichor.maesh.dev/internal/testing/talossim/machined"
@@ -71,7 +72,7 @@ func Start(ctx context.Context, opts Options) (*Farm, error) {
 		return nil, err
 	}
 	if !opts.ForeignKubernetes {
-		if err := portsFree(ctx, specs); err != nil {
+		if err := portsFree(specs); err != nil {
 			return nil, err
 		}
 	}
@@ -95,10 +96,10 @@ func Start(ctx context.Context, opts Options) (*Farm, error) {
 
 // portsFree says why a machine could not serve the Kubernetes API. Port 6443 is the one of a farm's that a host may well have in use: a
 // Kubernetes of its own listens there, often on every address.
-func portsFree(ctx context.Context, specs []NodeSpec) error {
+func portsFree(specs []NodeSpec) error {
 	for _, s := range specs {
 		address := net.JoinHostPort(s.Address, strconv.Itoa(kubeapi.Port))
-		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
+		l, err := keptport.Listen(address)
 		if err == nil {
 			_ = l.Close() // it was only tried
 		}

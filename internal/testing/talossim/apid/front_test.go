@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"io"
 	"net"
+	"os/exec"
+	"sync"
 	"testing"
 	"time"
 
@@ -386,4 +388,26 @@ func TestAMissingMachineServiceIsUnavailable(t *testing.T) {
 	_, err := n.dial(t, a, a.client(t, role.Admin)).Version(within(t, soon))
 	require.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
 	require.ErrorContains(t, n.front.Start(t.Context()), "already listens")
+}
+
+// A child process holds copies of its parent's sockets between fork and exec, so a closed port can stay in use for a moment.
+func TestPowerEventsWhileOtherTestsStartProcesses(t *testing.T) {
+	n := startNode(t, newAuthority(t), "127.0.30.241", "cp-1", nodeOptions{})
+	ctx, stop := context.WithCancel(t.Context())
+
+	var spawner sync.WaitGroup
+
+	defer spawner.Wait()
+	defer stop()
+
+	spawner.Go(func() {
+		for ctx.Err() == nil {
+			_ = exec.CommandContext(ctx, "true").Run() // only the fork matters
+		}
+	})
+
+	for range 300 {
+		require.NoError(t, n.front.Vanish())
+		require.NoError(t, n.front.Start(t.Context()))
+	}
 }

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/internal/testing/keptport"
 )
 
 // gracefulStop is how long Talos's apid lets calls finish when its listener restarts (internal/app/apid/service.go).
@@ -85,7 +87,7 @@ func New(cfg Config) *Server {
 
 // Start listens and serves in the mode that the provider says now. It fails when the front already listens or the address
 // is taken.
-func (s *Server) Start(ctx context.Context) error {
+func (s *Server) Start(context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -95,7 +97,7 @@ func (s *Server) Start(ctx context.Context) error {
 
 	s.dropDarkLocked()
 
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.cfg.Address)
+	listener, err := keptport.Listen(s.cfg.Address)
 	if err != nil {
 		return fmt.Errorf("listening on %s: %w", s.cfg.Address, err)
 	}
@@ -217,7 +219,7 @@ func (s *Server) Vanish() error {
 		return nil
 	}
 
-	hole, err := net.Listen("tcp", s.cfg.Address)
+	hole, err := keptport.Listen(s.cfg.Address)
 	if err != nil {
 		return fmt.Errorf("holding %s while the machine is off: %w", s.cfg.Address, err)
 	}

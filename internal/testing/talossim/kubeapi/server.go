@@ -16,6 +16,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/internal/testing/keptport"
 )
 
 // Port is that of a control plane's API server.
@@ -62,7 +64,7 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("making the scheme of the Kubernetes API: %w", err)
 	}
-	listener, err := net.Listen("tcp", net.JoinHostPort(cfg.Address.String(), strconv.Itoa(Port)))
+	listener, err := keptport.Listen(net.JoinHostPort(cfg.Address.String(), strconv.Itoa(Port)))
 	if err != nil {
 		return nil, fmt.Errorf("opening the port of the Kubernetes API: %w", err)
 	}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"ichor.maesh.dev/internal/testing/keptport"
 )
 
 // Relay passes the connections that come to an address on to a server, over cables that may break.
@@ -21,7 +23,7 @@ type Relay struct {
 // OpenRelay listens on an address until the relay is closed. Each connection gets the cables in turn, and goes to the first of the servers
 // that takes it.
 func OpenRelay(address string, servers []string, cables ...func(net.Conn) net.Conn) (*Relay, error) {
-	listener, err := net.Listen("tcp", address)
+	listener, err := keptport.Listen(address)
 	if err != nil {
 		return nil, fmt.Errorf("listening on %s: %w", address, err)
 	}
