@@ -11,9 +11,9 @@ import (
 	"github.com/google/cel-go/common/ast"
 	"github.com/google/cel-go/common/functions"
 	"github.com/google/cel-go/common/operators"
-	"github.com/google/cel-go/common/overloads"
 	"github.com/google/cel-go/common/types"
 
+	"ichor.maesh.dev/internal/celbound"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
 )
@@ -89,17 +89,17 @@ func (c *compiler) program(r *rule, part, source string, want *types.Type) (*pro
 	if issues.Err() != nil {
 		return nil, c.faults(r, part, source, nil, issues)
 	}
-	if nesting(parsed.NativeRep().Expr()) > maxNesting {
-		return nil, wrong(0, "%s nests more than %d macros (all, exists, map, filter, cel.bind, ...); reduce the nesting", part, maxNesting)
+	if celbound.Nesting(parsed.NativeRep().Expr()) > celbound.MaxNesting {
+		return nil, wrong(0, "%s nests more than %d macros (all, exists, map, filter, cel.bind, ...); reduce the nesting", part, celbound.MaxNesting)
 	}
 	checked, issues := env.Check(parsed)
 	if issues.Err() != nil {
 		return nil, c.faults(r, part, source, parsed, issues)
 	}
-	if id, large := largeRegex(checked); large {
+	if id, large := celbound.LargeRegex(checked); large {
 		location := checked.NativeRep().SourceInfo().GetStartLocation(id)
 		return nil, wrong(offsetOf(source, location.Line(), location.Column()), "%s has a regular expression of more "+
-			"than %d steps; simplify it", part, maxRegexProgram)
+			"than %d steps; simplify it", part, celbound.MaxRegexProgram)
 	}
 	// The fields of a gate's object have no types until it is evaluated.
 	if got := checked.OutputType(); !got.IsExactType(want) && (r.Scope != scopeGate || got.Kind() != types.DynKind) {
@@ -110,11 +110,7 @@ func (c *compiler) program(r *rule, part, source string, want *types.Type) (*pro
 	} else if estimate.Min > c.costLimit {
 		return nil, wrong(0, "%s costs at least %d steps, and the limit is %d; simplify it", part, estimate.Min, c.costLimit)
 	}
-	// Function() would refuse a second implementation of what is declared already; bounding one is a second implementation.
-	//lint:ignore SA1019 there is no other way to put one in the place of another
-	bound := cel.Functions(c.bounded...)
-	options := []cel.ProgramOption{cel.EvalOptions(cel.OptOptimize), cel.InterruptCheckFrequency(interruptEvery), bound,
-		cel.CustomDecoratorV2(boundEquality)}
+	options := append(celbound.ProgramOptions(c.bounded), cel.InterruptCheckFrequency(interruptEvery))
 	// Counting steps takes longer than the steps themselves. The cost of a built-in rule counts
 	// toward no budget, so it is needed only to stop a loop.
 	if !r.builtIn || loops(checked) {
@@ -130,63 +126,8 @@ func (c *compiler) program(r *rule, part, source string, want *types.Type) (*pro
 // loops reports whether an expression has a macro, or calls the one function of ours that takes
 // quadratic time.
 func loops(checked *cel.Ast) bool {
-	return nesting(checked.NativeRep().Expr()) > 0 ||
+	return celbound.Nesting(checked.NativeRep().Expr()) > 0 ||
 		len(ast.MatchDescendants(ast.NavigateAST(checked.NativeRep()), ast.FunctionMatcher("overlapping"))) > 0
-}
-
-// maxNesting bounds how deep macros nest. Each may double a type, and the type check looks at all of it.
-const maxNesting = 12
-
-// nesting gives how deep macros nest in an expression.
-func nesting(e ast.Expr) int {
-	deepest := 0
-	below := func(children ...ast.Expr) {
-		for _, child := range children {
-			deepest = max(deepest, nesting(child))
-		}
-	}
-	switch e.Kind() {
-	case ast.CallKind:
-		below(e.AsCall().Args()...)
-		if e.AsCall().IsMemberFunction() {
-			below(e.AsCall().Target())
-		}
-	case ast.ComprehensionKind:
-		c := e.AsComprehension()
-		below(c.IterRange(), c.AccuInit(), c.LoopCondition(), c.LoopStep(), c.Result())
-		deepest++
-	case ast.ListKind:
-		below(e.AsList().Elements()...)
-	case ast.MapKind:
-		for _, entry := range e.AsMap().Entries() {
-			below(entry.AsMapEntry().Key(), entry.AsMapEntry().Value())
-		}
-	case ast.SelectKind:
-		below(e.AsSelect().Operand())
-	case ast.StructKind:
-		for _, field := range e.AsStruct().Fields() {
-			below(field.AsStructField().Value())
-		}
-	}
-	return deepest
-}
-
-// largeRegex finds a regular expression that is written out and too large.
-func largeRegex(checked *cel.Ast) (id int64, found bool) {
-	ast.PostOrderVisit(checked.NativeRep().Expr(), ast.NewExprVisitor(func(e ast.Expr) {
-		if e.Kind() != ast.CallKind || e.AsCall().FunctionName() != overloads.Matches || len(e.AsCall().Args()) == 0 {
-			return
-		}
-		args := e.AsCall().Args()
-		last := args[len(args)-1]
-		if last.Kind() != ast.LiteralKind {
-			return
-		}
-		if text, ok := last.AsLiteral().(types.String); ok && regexSteps(string(text)) > maxRegexProgram {
-			id, found = last.ID(), true
-		}
-	}))
-	return id, found
 }
 
 // notice remembers what a rule speaks of.
@@ -392,7 +333,7 @@ func newCompiler() (*compiler, error) {
 	if err != nil {
 		return nil, err
 	}
-	heavy, err := bounded(envs[scopeCluster])
+	heavy, err := celbound.Overloads(envs[scopeCluster])
 	if err != nil {
 		return nil, err
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common/types"
-	"github.com/google/cel-go/ext"
 
+	"ichor.maesh.dev/internal/celbound"
 	"ichor.maesh.dev/schema"
 )
 
@@ -47,16 +47,7 @@ func scopes() map[string]scopeInfo {
 }
 
 // languageOptions are the CEL features that rules and health gates share.
-func languageOptions() []cel.EnvOption {
-	return []cel.EnvOption{
-		cel.OptionalTypes(),
-		cel.DefaultUTCTimeZone(true),
-		cel.ExtendedValidations(),
-		cel.ASTValidators(cel.ValidateComprehensionNestingLimit(5)),
-		cel.EagerlyValidateDeclarations(true),
-		ext.Strings(), ext.Lists(), ext.Sets(), ext.Bindings(), ext.Math(), ext.TwoVarComprehensions(), ext.Network(),
-	}
-}
+func languageOptions() []cel.EnvOption { return append(celbound.Language(), cel.ExtendedValidations()) }
 
 // newEnvs gives the CEL environment of each scope.
 func newEnvs(set *typeSet) (map[string]*cel.Env, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common/types"
 
+	"ichor.maesh.dev/internal/celbound"
 	"ichor.maesh.dev/schema"
 )
 
@@ -27,7 +28,7 @@ var gateCompiler = sync.OnceValues(func() (*compiler, error) {
 	if err != nil {
 		return nil, err
 	}
-	overloads, err := bounded(env)
+	overloads, err := celbound.Overloads(env)
 	return &compiler{set: &typeSet{}, envs: map[string]*cel.Env{scopeGate: env}, bounded: overloads, costLimit: gateCostLimit}, err
 })
 

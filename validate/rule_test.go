@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/celbound"
 	"ichor.maesh.dev/schema"
 )
 
@@ -91,7 +92,7 @@ func TestARuleThatRunsAwayIsAFinding(t *testing.T) {
 
 // doubling gives an expression that doubles a text n times and more.
 func doubling(n int) string {
-	return chained(max(1, min(n/4, maxNesting)), "self.metadata.name", strings.Repeat("@ + ", 15)+"@", "@.size() > 0")
+	return chained(max(1, min(n/4, celbound.MaxNesting)), "self.metadata.name", strings.Repeat("@ + ", 15)+"@", "@.size() > 0")
 }
 
 func TestARuleIsStoppedByTimeToo(t *testing.T) {
