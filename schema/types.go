@@ -109,6 +109,8 @@ type ClusterSpec struct {
 	Install InstallSpec `json:"install,omitempty"`
 	// Network configures the pod and service networks.
 	Network NetworkSpec `json:"network,omitempty"`
+	// Values are read by the expressions of patches. They are not secret.
+	Values map[string]any `json:"values,omitempty"`
 	// Patches are Talos config patches for all machines and for each role.
 	Patches PatchesSpec `json:"patches,omitempty"`
 	// InitialManifests are files of Kubernetes objects that are created once, after Ichor has bootstrapped the cluster.
@@ -177,6 +179,10 @@ type Patch struct {
 	File string `json:"file,omitempty" is:"path"`
 	// Inline is the patch itself.
 	Inline map[string]any `json:"inline,omitempty"`
+	// When is a CEL expression. The patch applies only to the machines for which it is true.
+	When string `json:"when,omitempty" is:"expression"`
+	// Expand replaces each ${{ expression }} in the patch with its result.
+	Expand bool `json:"expand,omitempty"`
 }
 
 // PatchesSpec lists patches; they are applied in the order all, role, machine.
@@ -292,6 +298,8 @@ type MachineSpec struct {
 	Labels map[string]string `json:"labels,omitempty" keys:"labelKey" is:"labelValue"`
 	// Taints are set on the Kubernetes node, each as key=value:Effect.
 	Taints []string `json:"taints,omitempty" is:"taint"`
+	// Values are read by the expressions of patches. A key replaces the same key of the cluster.
+	Values map[string]any `json:"values,omitempty"`
 	// Patches are applied after those of the cluster and the role.
 	Patches []Patch `json:"patches,omitempty"`
 }

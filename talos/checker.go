@@ -23,7 +23,7 @@ const (
 )
 
 // Checker verifies that configs can be rendered for a cluster's machines. It renders once per group
-// of machines with the same role and patches, and checks the address, hostname, install disk,
+// of machines with the same role and expanded patches, and checks the address, hostname, install disk,
 // labels and taints per machine. If either check fails, it renders the machine's own config, so the
 // result always matches [Render]. It is safe for concurrent use.
 type Checker struct {
@@ -73,7 +73,8 @@ func (c *Checker) Check(machine *schema.TalosMachine) error {
 func (c *Checker) Inspect(machine *schema.TalosMachine) (Inspection, error) {
 	alike := likenessOf(machine)
 	alike.Installer = c.cluster.Spec.Target(machine.Spec).Image
-	common := c.rendering(c.common, alike.key(machine), standInFor(machine))
+	alike.Expansion = c.expansionKey(machine)
+	common := c.rendering(c.common, alike.key(machine), standInFor(machine), machine)
 	if common.err == nil {
 		hostname := common.hostname
 		if hostname == standInHostname {
@@ -84,7 +85,7 @@ func (c *Checker) Inspect(machine *schema.TalosMachine) (Inspection, error) {
 		}
 	}
 	alike.Own = ownOf(machine)
-	own := c.rendering(c.own, alike.key(machine), machine)
+	own := c.rendering(c.own, alike.key(machine), machine, machine)
 	err := own.err
 	if err == nil {
 		err = hostnameProblem(machine, own.hostname)
@@ -93,7 +94,7 @@ func (c *Checker) Inspect(machine *schema.TalosMachine) (Inspection, error) {
 }
 
 // rendering renders a machine's config unless that was done for a machine like it.
-func (c *Checker) rendering(known map[string]*checked, key string, machine *schema.TalosMachine) *checked {
+func (c *Checker) rendering(known map[string]*checked, key string, machine, standsFor *schema.TalosMachine) *checked {
 	c.mu.Lock()
 	found := known[key]
 	if found == nil {
@@ -102,7 +103,7 @@ func (c *Checker) rendering(known map[string]*checked, key string, machine *sche
 	}
 	c.mu.Unlock()
 	found.once.Do(func() {
-		r := &renderer{cluster: c.cluster, machine: found.machine, bundle: c.bundle, options: c.options, shared: c}
+		r := &renderer{cluster: c.cluster, machine: found.machine, bundle: c.bundle, options: c.options, shared: c, standsFor: standsFor}
 		rendered, err := r.guarded(func() (*Rendered, error) {
 			rendered, err := r.settle()
 			if err == nil {
@@ -186,6 +187,7 @@ type likeness struct {
 	Selector  map[string]any
 	Wipe      bool
 	Installer string
+	Expansion []byte
 	Own       *ownValues
 }
 

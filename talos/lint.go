@@ -36,6 +36,7 @@ const maxLint = 20
 func (c *Checker) Lint(machine *schema.TalosMachine) Lint {
 	r := &renderer{cluster: c.cluster, machine: machine, bundle: c.bundle, options: c.options, shared: c}
 	all := Lint{Retyped: retyped(machine.Source, "spec.install.diskSelector", func([]string) bool { return true })}
+	all.Retyped = slices.Concat(all.Retyped, retypedValues(c.cluster.Source), retypedValues(machine.Source))
 	type key struct {
 		at             schema.Position
 		field, version string
@@ -46,8 +47,13 @@ func (c *Checker) Lint(machine *schema.TalosMachine) Lint {
 		if ref.File != "" {
 			k = key{field: path.Join(path.Dir(ref.source.File), ref.File), version: version}
 		}
+		if applies, _ := r.applies(ref); !applies { // Rendering reports the error.
+			continue
+		}
 		known, ok := c.linted.Load(k)
-		if !ok {
+		if ref.Expand {
+			known = r.lint(ref) // The result depends on the machine.
+		} else if !ok {
 			known = r.lint(ref)
 			c.linted.Store(k, known)
 		}
@@ -59,7 +65,7 @@ func (c *Checker) Lint(machine *schema.TalosMachine) Lint {
 }
 
 func (r *renderer) lint(ref patchRef) (found Lint) {
-	patch, err := r.loadOnce(ref.source, ref.field, ref.Patch)
+	patch, err := r.resolve(ref)
 	if err != nil {
 		return found // Rendering reports it.
 	}
@@ -148,6 +154,8 @@ func templateProblem(kind string, keys []string, value *yaml.Node, encrypted boo
 	switch {
 	case match == "":
 		return ""
+	case strings.Contains(text+field, "${{"):
+		return "the patch contains an expression that is not evaluated; add expand: true where the patch is listed"
 	case encrypted:
 		return "the patch contains a variable" + advice
 	}

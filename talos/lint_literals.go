@@ -3,6 +3,7 @@ package talos
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/printable"
@@ -19,6 +20,15 @@ func retyped(source schema.Source, field string, isString func(keys []string) bo
 		}
 	}
 	return found
+}
+
+// retypedValues reports the literals in spec.values, any of which may become a string. A number
+// with a base prefix is meant as a number.
+func retypedValues(source schema.Source) []*RenderError {
+	source.Literals = slices.DeleteFunc(slices.Clone(source.Literals), func(l schema.Literal) bool {
+		return strings.HasPrefix(l.Written, "0o") || strings.HasPrefix(l.Written, "0x") || strings.EqualFold(l.Written, l.Read)
+	})
+	return retyped(source, "spec.values", func([]string) bool { return true })
 }
 
 // isStringField reports whether the keys lead to a string in a document type, which may be nil.

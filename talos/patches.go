@@ -18,6 +18,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/yamllimit"
 	"ichor.maesh.dev/schema"
 )
@@ -66,16 +67,25 @@ type loadedPatch struct {
 	text   []byte
 	sealed bool
 	nodes  []*yaml.Node
+	// expanded means that the lines of text differ from the positions in nodes, which are the file's.
+	expanded bool
 }
 
 // patches loads the patches of the machine.
 func (r *renderer) patches() ([]*loadedPatch, error) {
 	var all []*loadedPatch
+	var closed error
 	var total yamllimit.Usage // A list can name one file many times.
 	for _, ref := range r.patchRefs() {
-		loaded, err := r.loadOnce(ref.source, ref.field, ref.Patch)
-		if err != nil {
+		loaded, err := r.resolve(ref)
+		// A check without the identity must still find the mistakes in later patches.
+		if errors.Is(err, sealed.ErrNoIdentity) || errors.Is(err, sealed.ErrOtherRecipients) {
+			closed = cmp.Or(closed, err)
+		} else if err != nil {
 			return nil, err
+		}
+		if loaded == nil {
+			continue
 		}
 		for _, document := range loaded.nodes {
 			if exceeded, ok := errors.AsType[*yamllimit.Error](total.Add(document)); ok {
@@ -84,7 +94,7 @@ func (r *renderer) patches() ([]*loadedPatch, error) {
 		}
 		all = append(all, loaded)
 	}
-	return all, nil
+	return all, closed
 }
 
 // patchRef is a patch and the field that declares it.

@@ -184,6 +184,9 @@ func (p *loadedPatch) fieldSpot(field string) spot {
 
 // spotOfLine gives the place of the first thing in a line.
 func (p *loadedPatch) spotOfLine(line int) spot {
+	if p.expanded {
+		return p.spotOfExpandedLine(line)
+	}
 	for _, document := range p.nodes {
 		root := content(document)
 		if steps, ok := pathTo(root, spot{line: line}, 0); ok {

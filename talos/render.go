@@ -134,6 +134,8 @@ type renderer struct {
 	applied []*loadedPatch
 	// shared keeps the cluster's patches for several renderings; nil for one alone.
 	shared *Checker
+	// standsFor is the machine that expressions see, if machine is a stand-in.
+	standsFor *schema.TalosMachine
 }
 
 func (r *renderer) render() (*Rendered, error) {

@@ -56,9 +56,11 @@ func specsDigest(fleet *schema.Fleet) string {
 	}
 	for _, c := range fleet.Clusters {
 		add(c.Spec)
+		add(c.Metadata.Labels)
 	}
 	for _, m := range fleet.Machines {
 		add(m.Spec)
+		add([]any{m.Metadata.Name, m.Metadata.Labels}) // Patches can read them.
 		if c := fleet.Cluster(m.Spec.ClusterRef.Name); c != nil {
 			fmt.Fprint(sum, c.Spec.Target(m.Spec).Schematic)
 		}

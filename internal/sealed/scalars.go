@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -41,6 +42,11 @@ func Scalars(data []byte) []string {
 	return slices.DeleteFunc(values, func(value string) bool { return strings.TrimSpace(value) == "" })
 }
 
+var expression = regexp.MustCompile(`(?s)\$\{\{.*?\}\}`)
+
+// maxParts is one more than the expressions that a patch may have.
+const maxParts = 1001
+
 // maxDepth bounds the walk; no config is as deep.
 const maxDepth = 200
 
@@ -50,7 +56,8 @@ func collect(node *yaml.Node, values []string, depth int) []string {
 	}
 	switch node.Kind {
 	case yaml.ScalarNode:
-		return append(values, node.Value)
+		// An expanded patch keeps only the text around its expressions.
+		return append(append(values, node.Value), expression.Split(node.Value, maxParts)...)
 	case yaml.MappingNode:
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			if node.Content[n+1].Kind == yaml.ScalarNode && slices.Contains(structural, node.Content[n].Value) {

@@ -33,6 +33,29 @@ func BenchmarkValidateCommand(b *testing.B) {
 	})
 }
 
+const benchLink = `apiVersion: v1alpha1
+kind: LinkConfig
+name: ${{ values.link }}
+addresses:
+- address: ${{ machine.host }}/8
+`
+
+// BenchmarkValidateValues validates one cluster in which every machine has its own expanded patch.
+func BenchmarkValidateValues(b *testing.B) {
+	bin, fleets := b.TempDir(), map[string]string{}
+	succeed(b, "GOBIN="+bin, "go", "install", "-ldflags=-s", "ichor.maesh.dev/cmd/ichor")
+	for _, machines := range []int{1_000, 10_000} {
+		fleet := b.TempDir()
+		writeFleetOf(b, fleet, 1, machines, strings.Replace(benchCluster, "all.yaml}", "all.yaml, expand: true}", 1),
+			benchMachine+"  values: {link: link%[2]d}\n", benchLink)
+		succeed(b, "", "git", "init", "-q", fleet)
+		fleets[fmt.Sprint(machines, "_machines")] = fleet
+	}
+	alternate(b, []string{"1000_machines", "10000_machines"}, func(name string) *exec.Cmd {
+		return exec.Command(filepath.Join(bin, "ichor"), "validate", fleets[name])
+	})
+}
+
 func succeed(b *testing.B, environment string, name string, arguments ...string) {
 	b.Helper()
 	command := exec.Command(name, arguments...)
@@ -90,6 +113,10 @@ spec:
 
 // writeFleet writes each cluster and machine to a file of its own.
 func writeFleet(b *testing.B, folder string, clusters, machines int) {
+	writeFleetOf(b, folder, clusters, machines, benchCluster, benchMachine, "machine: {}\n")
+}
+
+func writeFleetOf(b *testing.B, folder string, clusters, machines int, clusterText, machineText, patch string) {
 	write := func(name, text string) {
 		name = filepath.Join(folder, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600)); err != nil {
@@ -100,15 +127,15 @@ func writeFleet(b *testing.B, folder string, clusters, machines int) {
 		cluster, machine := n/machines, n%machines
 		here := fmt.Sprintf("clusters/cluster-%d/", cluster)
 		if machine == 0 {
-			write(here+"cluster.yaml", fmt.Sprintf(benchCluster, cluster))
+			write(here+"cluster.yaml", fmt.Sprintf(clusterText, cluster))
 			write(here+"secrets.age", "")
-			write(here+"patches/all.yaml", "machine: {}\n")
+			write(here+"patches/all.yaml", patch)
 		}
 		role := "worker"
 		if machine < 3 {
 			role = "controlplane"
 		}
 		write(fmt.Sprintf("%smachines/m-%d.yaml", here, machine),
-			fmt.Sprintf(benchMachine, cluster, machine, role, n>>16&255, n>>8&255, n&255, n+1))
+			fmt.Sprintf(machineText, cluster, machine, role, n>>16&255, n>>8&255, n&255, n+1))
 	}
 }
