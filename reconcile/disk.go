@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
 	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/placement"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -84,7 +84,7 @@ func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, st
 			}
 			continue
 		}
-		matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": diskSpec(disk), "system_disk": false})
+		matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": placement.DiskSpec(disk), "system_disk": false})
 		if err != nil {
 			return nil, fmt.Sprintf("cannot evaluate its install.diskSelector for %s: %v", disk.Path, err)
 		}
@@ -111,11 +111,4 @@ func diskChoice(wanted config.Provider) (path string, selector *cel.Expression, 
 	}
 	selector, err = wanted.Machine().Install().DiskMatchExpression()
 	return wanted.Machine().Install().Disk(), selector, err
-}
-
-func diskSpec(d talos.Disk) *blockpb.DiskSpec {
-	return &blockpb.DiskSpec{
-		DevPath: d.Path, Size: d.Size, Model: d.Model, Serial: d.Serial, Modalias: d.Modalias, Wwid: d.WWID, BusPath: d.BusPath,
-		Transport: d.Transport, Rotational: d.Rotational, Readonly: d.ReadOnly, Cdrom: d.CDROM, Uuid: d.UUID, Symlinks: d.Symlinks,
-	}
 }

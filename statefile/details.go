@@ -12,6 +12,21 @@ type Details struct {
 	NextCA string `json:"nextCA,omitempty"`
 	// Revision is set while the cluster is on a newer commit than its state names.
 	Revision *RevisionDetails `json:"revision,omitempty"`
+	// Volumes holds the declared volumes of each machine that responded, by machine.
+	Volumes map[string][]VolumeSummary `json:"volumes,omitempty"`
+}
+
+// VolumeSummary is a user, raw, swap, existing or external volume, as Talos reports it.
+type VolumeSummary struct {
+	// ID is Talos's, such as u-data.
+	ID    string `json:"id"`
+	Ready bool   `json:"ready"`
+	// Phase is empty if Talos has no status for the volume. Message is why it failed.
+	Phase   string `json:"phase,omitempty"`
+	Message string `json:"message,omitempty"`
+	// Disk and Size, in bytes, are empty until the volume is located, and for a directory.
+	Disk string `json:"disk,omitempty"`
+	Size int64  `json:"size,omitempty"`
 }
 
 // RevisionDetails names the commit of a cluster whose files are unchanged since the stored commit.

@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -16,6 +17,9 @@ type Volume struct {
 	Ready bool
 	// Phase and Message are empty if Talos has no status for the volume.
 	Phase, Message string
+	// Disk and Size are empty until Talos has located the volume, and for a directory.
+	Disk string
+	Size uint64
 }
 
 // DeclaredVolumes returns the volumes of a config, none of them ready.
@@ -53,6 +57,7 @@ func (l *look) volumes(ctx context.Context) {
 			}
 			if status != nil {
 				v.Ready, v.Phase, v.Message = status.Phase == block.VolumePhaseReady, status.Phase.String(), sane(l.session.scrubber, status.ErrorMessage)
+				v.Disk, v.Size = l.session.fact(cmp.Or(status.ParentLocation, status.Location)), status.Size
 			}
 		}
 		return func(o *Observation) { o.Volumes = volumes }, nil

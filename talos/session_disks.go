@@ -22,6 +22,8 @@ type BlockDevice struct {
 	Label, Format string
 	// UUID is that of a partition's table entry, or of a disk's table or file system.
 	UUID string
+	// FormatLabel and FormatUUID are those of the file system, if any.
+	FormatLabel, FormatUUID string
 	// UsedBy names a volume or a device that is built on this one, or is "".
 	UsedBy string
 }
@@ -109,7 +111,7 @@ func (s *Session) layout(id string, discovered []*block.DiscoveredVolume, users 
 	for _, volume := range discovered {
 		name, spec := volume.Metadata().ID(), volume.TypedSpec()
 		device := BlockDevice{Name: s.fact(name), Size: spec.Size, Label: s.fact(spec.PartitionLabel), Format: s.fact(spec.Name),
-			UUID: s.fact(cmp.Or(spec.PartitionUUID, spec.UUID)), UsedBy: users[name]}
+			UUID: s.fact(cmp.Or(spec.PartitionUUID, spec.UUID)), FormatLabel: s.fact(spec.Label), FormatUUID: s.fact(spec.UUID), UsedBy: users[name]}
 		if name == id {
 			layout.Whole = device
 		} else if spec.Parent == id {

@@ -57,6 +57,7 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	for _, m := range c.Machines {
 		said[m.Message] = !m.Ready && !strings.Contains(c.Message, m.Message)
 	}
+	a.printVolumeStatus(c.Machines)
 	a.printEtcdStatus(c.Etcd)
 	a.printOperationStatus(c, said)
 	a.printBackupStatus(c.Backups)

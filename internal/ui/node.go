@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 type nodeView struct {
@@ -15,6 +16,7 @@ type nodeView struct {
 	Machine    reconcile.MachineStatus
 	Remedy     string
 	Conditions []conditionRow
+	Volumes    []volumeRow
 	Actions    []actionLink
 	Operations []operationRow
 }
@@ -23,6 +25,21 @@ type conditionRow struct {
 	Type, Message, Remedy string
 	Status                badge
 	Since                 instant
+}
+
+type volumeRow struct {
+	statefile.VolumeSummary
+	Status badge
+}
+
+func newVolumeRow(v statefile.VolumeSummary) volumeRow {
+	switch {
+	case v.Ready:
+		return volumeRow{v, badge{"Ready", toneOK}}
+	case v.Phase == "failed" || v.Phase == "missing":
+		return volumeRow{v, badge{"Not ready", toneBad}}
+	}
+	return volumeRow{v, badge{"Waiting", toneBusy}}
 }
 
 func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
@@ -45,6 +62,9 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 			continue
 		}
 		v.Conditions = append(v.Conditions, row)
+	}
+	for _, volume := range m.Volumes {
+		v.Volumes = append(v.Volumes, newVolumeRow(volume))
 	}
 	v.Operations = recent(c, slices.DeleteFunc(slices.Clone(c.Operations), func(op reconcile.OperationStatus) bool {
 		return op.Target != name || typeOf(op).Target != schema.TargetMachine

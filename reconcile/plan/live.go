@@ -28,7 +28,11 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 		in.State = &statefile.State{SchemaVersion: statefile.SchemaVersion, Writer: statefile.Writer{ID: "plan", Epoch: 1, Since: in.Now}}
 	}
 	c.nodes = look.Nodes(bundle)
-	seen := reconcile.Observe(ctx, c.nodes, reconcile.Targets(in.Cluster, in.State), in.Timing)
+	targets := reconcile.Targets(in.Cluster, in.State)
+	for n := range targets {
+		targets[n].Layouts = true // For the placement of volumes.
+	}
+	seen := reconcile.Observe(ctx, c.nodes, targets, in.Timing)
 	if err := ctx.Err(); err != nil {
 		c.nodes.Close()
 		return nil, err
@@ -95,6 +99,7 @@ func (c *clusterPlan) dryRuns(ctx context.Context, in reconcile.Input) error {
 			continue
 		}
 		m.Live = &Live{Mode: cmp.Or(string(s.Mode), "unreachable"), Stage: s.Stage, Ready: s.Ready, TalosVersion: c.clean(s.TalosVersion), Problem: c.clean(s.Problem)}
+		m.Live.Volumes = c.volumes(in, m.Name)
 		if m.Outcome != OutcomeLive && m.Outcome != OutcomeReboot && m.Diff == "" {
 			m.Live.DryRun = "not-sent"
 			continue

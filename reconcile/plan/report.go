@@ -104,6 +104,8 @@ type Live struct {
 	// DryRun is ok, refused, unknown or not-sent. DryRunMessage explains any value but ok.
 	DryRun        string `json:"dryRun"`
 	DryRunMessage string `json:"dryRunMessage"`
+	// Volumes are the declared volumes that need a disk.
+	Volumes []Volume `json:"volumes,omitempty"`
 }
 
 // Step is one call of the agent, or what a machine does by itself.

@@ -129,6 +129,7 @@ func (c *Cluster) lines() []string {
 			add("%s is %s: %s", m.Name, cmp.Or(l.Stage, l.Mode), joined("; ", l.Problem, dryRunText(l)))
 		}
 	}
+	lines = append(lines, c.volumeLines()...)
 	if n := c.dryRuns(); n > 0 {
 		add("successful dry runs: %d", n)
 	}

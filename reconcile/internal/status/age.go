@@ -79,7 +79,7 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 	for n := range c.Machines {
 		m := &c.Machines[n]
 		unknown(&m.Ready, &m.Reason, &m.Message)
-		m.Healthy = false
+		m.Healthy, m.Volumes = false, nil
 		m.Conditions = append([]statefile.Condition{{Type: "Ready", Reason: m.Reason, Message: m.Message}}, m.otherConditions()...)
 	}
 	for n := range c.Backups {

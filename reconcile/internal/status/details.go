@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -60,7 +61,7 @@ type BackupRequestStatus struct {
 
 // DetailsOf returns what an agent publishes about a cluster in addition to its state.
 func DetailsOf(in *core.Input) *statefile.Details {
-	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}}
+	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}, Volumes: volumesOf(in)}
 	for _, b := range in.Cluster.Backups {
 		settings := statefile.BackupSettings{Schedule: b.Spec.Cron(), Suspended: b.Spec.Suspend}
 		settings.Retention.KeepLast, settings.Retention.KeepDaily, settings.Retention.KeepWeekly = b.Spec.Kept()
@@ -98,6 +99,22 @@ func DetailsOf(in *core.Input) *statefile.Details {
 	return details
 }
 
+func volumesOf(in *core.Input) map[string][]statefile.VolumeSummary {
+	var volumes map[string][]statefile.VolumeSummary
+	for name := range in.Seen {
+		seen, _ := in.Observed(name)
+		for _, v := range seen.Volumes {
+			if volumes == nil {
+				volumes = map[string][]statefile.VolumeSummary{}
+			}
+			volumes[name] = append(volumes[name], statefile.VolumeSummary{
+				ID: v.ID, Ready: v.Ready, Phase: v.Phase, Message: printable.Truncate(v.Message, 300), Disk: v.Disk, Size: int64(v.Size),
+			})
+		}
+	}
+	return volumes
+}
+
 // AddHeartbeat adds what an agent has published to a status that StatusOf returned.
 func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	addDetails(c, h.Details)
@@ -112,6 +129,9 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 	c.Etcd, c.NextCA = details.Etcd, details.NextCA
 	if r := details.Revision; r != nil && r.Stored == c.Revision.Applied && c.Revision.Refused == nil {
 		c.Revision.Applied, c.Revision.Observed = r.Applied, r.Applied
+	}
+	for n := range c.Machines {
+		c.Machines[n].Volumes = details.Volumes[c.Machines[n].Name]
 	}
 	for n := range c.Backups {
 		b := &c.Backups[n]

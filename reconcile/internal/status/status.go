@@ -120,6 +120,8 @@ type MachineStatus struct {
 	// Managed is set once Ichor has configured or adopted the machine, and Removed by a removal.
 	Managed bool `json:"managed"`
 	Removed bool `json:"removed,omitempty"`
+	// Volumes are those that the machine's config declares. It is nil unless a running agent has read them.
+	Volumes []statefile.VolumeSummary `json:"volumes,omitempty"`
 }
 
 // BackupStatus is a TalosEtcdBackup in a ClusterStatus.

@@ -66,7 +66,7 @@ func CheckJoin(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 	case booted == "" || target == "" || minor(booted) == minor(target):
 	case TooOldForConfig(seen):
 		return wrong("and its config has documents that need %s", seen.Config.NeedsTalos)
-	case seen.Preinstalled != talos.Yes: // The declared installer runs.
+	case seen.Preinstalled != talos.Yes && unsupportedKubernetes(booted, seen.Config.Targets) == "": // The declared installer runs.
 	case minor(booted) > minor(target) && minor(booted) > minor(d.In.Cluster.Object.Spec.Target(m.Spec).Version):
 		return wrong("which is newer than Git declares")
 	case minor(booted) < minor(target)-1:

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+
+	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// printVolumeStatus prints the declared volumes. Machines on which one looks the same share a line.
+func (a *app) printVolumeStatus(machines []reconcile.MachineStatus) {
+	var volumes []statefile.VolumeSummary
+	on := map[statefile.VolumeSummary][]string{}
+	for _, m := range machines {
+		for _, v := range m.Volumes {
+			v.Message = "" // The machine's condition has it.
+			if on[v] == nil {
+				volumes = append(volumes, v)
+			}
+			on[v] = append(on[v], m.Name)
+		}
+	}
+	if len(volumes) == 0 {
+		return
+	}
+	slices.SortStableFunc(volumes, func(a, b statefile.VolumeSummary) int { return cmp.Compare(a.ID, b.ID) })
+	fmt.Fprintln(a.out)
+	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "  VOLUME\tPHASE\tDISK\tSIZE\tMACHINES")
+	for _, v := range volumes {
+		size := "-"
+		if v.Size > 0 {
+			size = bytesize.Text(v.Size)
+		}
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\n", a.clean(v.ID), a.clean(cmp.Or(v.Phase, "unknown")), a.clean(cmp.Or(v.Disk, "-")), size, a.clean(plural.List(on[v], 5)))
+	}
+	table.Flush()
+}
