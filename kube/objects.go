@@ -66,6 +66,8 @@ func (c *Client) PatchSpec(ctx context.Context, p SpecPatch) error {
 	return failure(doing, c.api.CoreV1().RESTClient().Patch(types.MergePatchType).AbsPath(collection).Name(p.Object.Name).Body(body).Do(ctx).Error())
 }
 
+var errNotNamespaced = errors.New("the kind is not namespaced; remove the namespace")
+
 // collection discovers the path of a kind. It is not cached, because definitions come and go.
 func (c *Client) collection(ctx context.Context, q Query) (string, error) {
 	root := "/apis/" + q.APIVersion
@@ -84,7 +86,7 @@ func (c *Client) collection(ctx context.Context, q Query) (string, error) {
 		case q.Namespace == "":
 			return path.Join(root, r.Name), nil
 		case !r.Namespaced:
-			return "", errors.New("the kind is not namespaced; remove the namespace")
+			return "", errNotNamespaced
 		default:
 			return path.Join(root, "namespaces", q.Namespace, r.Name), nil
 		}

@@ -78,8 +78,8 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 	defer j.mu.Unlock()
 	j.awaited = false
 	for key, one := range j.byKey {
-		// A sync must not continue into a pause or a restore, or apply outdated manifests.
-		if key.kind == core.ActSyncManifests && !slices.ContainsFunc(plan.Jobs, func(a Action) bool { return jobKeyOf(a) == key }) {
+		// These must not continue into a pause or a restore, or apply outdated manifests.
+		if (key.kind == core.ActSyncManifests || key.kind == core.ActCreateManifests) && !slices.ContainsFunc(plan.Jobs, func(a Action) bool { return jobKeyOf(a) == key }) {
 			if delete(j.byKey, key); one.cancel != nil {
 				one.cancel()
 			}
@@ -87,9 +87,12 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 	}
 	for _, action := range plan.Jobs {
 		one := cmp.Or(j.byKey[jobKeyOf(action)], &job{})
-		failed := one.result.Failure != ""
+		failed, pause := one.result.Failure != "", 12*w.agent.timing.Retry
+		if one.result.Output == core.JobWaiting {
+			pause = w.agent.timing.Retry
+		}
 		j.awaited = j.awaited || !failed
-		if one.cancel != nil || one.result.Done || failed && w.agent.clocks.Now().Passed(one.ended) < 12*w.agent.timing.Retry {
+		if one.cancel != nil || one.result.Done || failed && w.agent.clocks.Now().Passed(one.ended) < pause {
 			continue
 		}
 		call, err := w.call(in.Cluster, action, in, plan.Next)

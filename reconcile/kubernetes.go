@@ -72,5 +72,11 @@ func (w *worker) readNodes(ctx context.Context, api Kubernetes, in *core.Input) 
 		return view
 	}
 	core.MatchNodes(view, in, nodes)
+	if s := in.State; s.KubeProxy != nil || s.Intent != nil && s.Intent.Action == string(core.ActDeleteKubeProxy) {
+		view.KubeProxy = &core.KubeProxyView{}
+		if view.KubeProxy.KubeProxy, err = gate.ReadKubeProxy(ctx, api); err != nil {
+			view.KubeProxy.Problem = w.agent.scrubber.Text(err.Error())
+		}
+	}
 	return view
 }

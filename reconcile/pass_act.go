@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/initialmanifest"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/converge"
@@ -110,6 +111,9 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 	switch {
 	case action.Kind == ActBootstrap:
 		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "")
+	case action.Kind == core.ActCreateManifests:
+		c.Manifests = initialmanifest.Load(w.good.Fleet, desired.Object, w.compare.identities)
+		w.agent.hideOpened(w.compare.identities)
 	case action.Kind == core.ActSetImage:
 		// Editing the active config keeps other changes from skipping try mode.
 		edited, err := talos.SetImage(in.Seen[action.Machine].Active, action.Component, action.Image)

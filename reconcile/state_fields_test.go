@@ -38,6 +38,8 @@ var unredacted = map[string]string{
 	"Evacuation":       "Node NodeUID Owner",
 	"GateStatus":       "Name",
 	"GateWait":         "Machine Owner",
+	"InitialManifests": "Commit",
+	"KubeProxyRemoval": "UID",
 	"Intent":           "Nonce Action Machine UUID BootID Carrier Member Digest Operation Facts Outcome",
 	"JoinState":        "Machine Step BootID",
 	"LeftCordon":       "Machine",

@@ -252,7 +252,8 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	}
 	v.NeedsReboot, v.Why = len(change.Reboot) > 0, strings.Join(change.Reboot, ", ")
 	v.Deferred = strings.Join(slices.DeleteFunc(change.Deferred, func(field string) bool {
-		return field == effect.InstallImage && wanted.Installer.SameSchematic(o.Installation) == talos.Yes
+		return field == effect.InstallImage && wanted.Installer.SameSchematic(o.Installation) == talos.Yes ||
+			field == effect.Proxy && c.cluster.Spec.Network.DisablesKubeProxy()
 	}), " ")
 	v.Synced = strings.Join(slices.DeleteFunc(strings.Fields(v.Deferred), func(field string) bool {
 		return !effect.Synced(c.cluster.Spec.Rollout.ManifestPolicy(), wanted.Config, field)

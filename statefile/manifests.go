@@ -16,3 +16,17 @@ type ManifestSync struct {
 
 // Pending reports whether a sync is due. m may be nil.
 func (m *ManifestSync) Pending() bool { return m != nil && !m.Requested.IsZero() }
+
+// InitialManifests records that the objects of spec.initialManifests are still to be created.
+type InitialManifests struct {
+	// Commit is the revision whose objects are being created, and Since when the first attempt began.
+	Commit string    `json:"commit,omitempty"`
+	Since  time.Time `json:"since,omitzero"`
+}
+
+// KubeProxyRemoval records that kube-proxy is to be removed from a running cluster.
+type KubeProxyRemoval struct {
+	// UID is that of the only DaemonSet that may be deleted. It is written with the first intent.
+	UID      string `json:"uid,omitempty"`
+	Attempts int    `json:"attempts,omitempty"`
+}

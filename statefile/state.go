@@ -67,6 +67,10 @@ type State struct {
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// Manifests is set while a sync is due, or has left objects alone.
 	Manifests *ManifestSync `json:"manifests,omitempty"`
+	// InitialManifests is set from just before the bootstrap until the objects exist.
+	InitialManifests *InitialManifests `json:"initialManifests,omitempty"`
+	// KubeProxy is set while kube-proxy is being removed.
+	KubeProxy *KubeProxyRemoval `json:"kubeProxy,omitempty"`
 	// Authorities lets commands show and check the CAs without the secrets bundle.
 	Authorities Authorities `json:"authorities,omitempty"`
 	// Rotation is set while a CA is rotated.

@@ -68,6 +68,8 @@ var rulesInWords = []struct{ name, text string }{
 		"--age-identity.\n"},
 	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n# This " +
 		"is not a CEL rule: it compiles spec.rollout.gates.\n"},
+	{ruleInitialManifests, "# Each file in spec.initialManifests holds Kubernetes objects, none twice, and no Secret in plaintext.\n" +
+		"# This is not a CEL rule: it reads the files, and decrypts them with --age-identity.\n"},
 	{RuleBothSides, "# The branch and its base must not make conflicting changes to the same object.\n# This is not " +
 		"a CEL rule: it is checked when the change is merged onto the base.\n"},
 }

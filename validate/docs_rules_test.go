@@ -85,7 +85,7 @@ func sections(t *testing.T) map[string]string {
 
 // withoutCEL are the rules that are not written in CEL.
 func withoutCEL() []string {
-	return []string{RuleSchema, RuleBothSides, RuleConfig, RuleSecret, ruleCredentials, RuleOperationTimes, RuleSignature, RuleGate}
+	return []string{RuleSchema, RuleBothSides, RuleConfig, RuleSecret, ruleCredentials, RuleOperationTimes, RuleSignature, RuleGate, ruleInitialManifests}
 }
 
 func TestEachRuleHasItsSection(t *testing.T) {

@@ -91,6 +91,9 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	if !slices.Contains(o.skip, RuleGate) {
 		findings = append(findings, checkGates(proposed)...)
 	}
+	if !slices.Contains(o.skip, ruleInitialManifests) {
+		findings = append(findings, checkManifests(proposed, nil)...)
+	}
 	Sort(findings)
 	return findings
 }

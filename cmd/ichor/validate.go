@@ -136,6 +136,7 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change) (validate.Render
 		return configs, cannot(err, "this is a bug in ichor; please report it")
 	}
 	configs.Findings = append(configs.Findings, validate.CheckCredentials(fleet, identities)...)
+	configs.Findings = append(configs.Findings, validate.CheckEncryptedManifests(fleet, identities)...)
 	if configs.Sealed > 0 {
 		fmt.Fprintf(a.err, "%s not rendered because of encrypted patches; set --age-identity FILE to decrypt them\n", plural.Count(configs.Sealed, "config"))
 	}

@@ -95,6 +95,11 @@ var statuses = []Info{
 
 	// Upgrades.
 	{"Upgrading", Progress, 0, "Talos or Kubernetes is being upgraded", "", "upgrades.md"},
+	{"ApplyingInitialManifests", Progress, 0, "The objects of the initial manifests are being created", "", "manifests.md"},
+	{"InitialManifestFailed", Fault, NeedsOperator | FailsCommit | SlowPoll, "An object of the initial manifests cannot be created, which is retried", "correct the file that the message names", "manifests.md#when-an-object-fails"},
+	{"KubeProxyNeeded", Warning, NeedsOperator | OutOfSync | SlowPoll, "Git disables kube-proxy, but Cilium does not replace it on every Node", "follow the message, or remove spec.network.kubeProxy", "kube-proxy.md"},
+	{"RemovingKubeProxy", Progress, OutOfSync, "kube-proxy is being removed", "", "kube-proxy.md"},
+	{"KubeProxyNotRemoved", Fault, NeedsOperator | FailsCommit | SlowPoll, "The kube-proxy DaemonSet remains after its deletion", "delete it with kubectl", "kube-proxy.md"},
 	{"SyncingManifests", Progress, 0, "The bootstrap manifests are being synced", "", "upgrades.md#bootstrap-manifests"},
 	{"ManifestSyncFailed", Fault, FailsCommit, "The bootstrap manifests cannot be synced, which is retried", "correct or revert the manifest", "upgrades.md#when-an-upgrade-stops"},
 	{"ImagePullFailed", Fault, FailsCommit, "An image cannot be pulled", "correct the version or the registry", "upgrades.md#when-an-upgrade-stops"},
@@ -126,6 +131,7 @@ var conditions = []Info{
 	{"UnsyncedObjects", Notice, NeedsOperator, "The last manifest sync found leftover or missing objects, or skipped those of another tool", "review the objects in the message", "upgrades.md#bootstrap-manifests"},
 	{"BootEntryUnknown", Warning, NeedsOperator, "The machine returned to its previous system, so the other one may be the default", "check the default boot entry", "upgrades.md#after-a-failed-boot"},
 	{"NotInEffect", Notice, 0, "Talos accepted a change that it does not act on", "apply it as the message says", "rollouts.md#when-a-change-takes-effect"},
+	{"KubeProxyRules", Notice, 0, "The packet rules of the removed kube-proxy remain", "wait for the next reboot, or run 'ichor node reboot MACHINE --cluster CLUSTER'", "kube-proxy.md"},
 	{"StaleNode", Notice, NeedsOperator, "The Node of an earlier hostname still exists", "delete the Node once no volume needs it", "machines.md#changing-a-hostname"},
 	{"ReadyzUnreachable", Notice, 0, "The agent cannot check the API server", "allow the agent through the firewall", "rollouts.md#what-the-agent-cannot-reach"},
 	{"NodeUnchecked", Notice, 0, "The agent cannot check the Node in Kubernetes", "allow the agent to reach the Kubernetes API", "rollouts.md#what-the-agent-cannot-reach"},

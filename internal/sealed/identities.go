@@ -162,15 +162,23 @@ func (i *Identities) Open(name string, data []byte) (plain []byte, wasSealed boo
 	if !IsSealed(data) {
 		return data, false, nil
 	}
+	if plain, err = i.Decrypt(name, data); err == nil {
+		i.Remember(plain)
+	}
+	return plain, true, err
+}
+
+// Decrypt is Open for encrypted data of which only a part is secret. The caller must pass that part
+// to Remember.
+func (i *Identities) Decrypt(name string, data []byte) ([]byte, error) {
 	if i.Len() == 0 {
-		return nil, true, fmt.Errorf("cannot decrypt %s: %w", name, ErrNoIdentity)
+		return nil, fmt.Errorf("cannot decrypt %s: %w", name, ErrNoIdentity)
 	}
-	plain, err = i.decrypt(data)
+	plain, err := i.decrypt(data)
 	if err != nil {
-		return nil, true, fmt.Errorf("cannot decrypt %s with the %s given: %w", name, plural.Of(i.Len(), "identity", "identities"), err)
+		return nil, fmt.Errorf("cannot decrypt %s with the %s given: %w", name, plural.Of(i.Len(), "identity", "identities"), err)
 	}
-	i.remember(plain)
-	return plain, true, nil
+	return plain, nil
 }
 
 func (i *Identities) decrypt(data []byte) ([]byte, error) {
@@ -198,7 +206,8 @@ func (i *Identities) decrypt(data []byte) ([]byte, error) {
 	return plain, nil
 }
 
-func (i *Identities) remember(plain []byte) {
+// Remember adds the values of a YAML or JSON text to Values.
+func (i *Identities) Remember(plain []byte) {
 	found := Scalars(plain)
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -226,6 +226,10 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 		sentence = fmt.Sprintf("etcd is bootstrapped on %s: %s", s.Machine, c.clean(s.Action.Why))
 	case reconcile.ActReset:
 		sentence = fmt.Sprintf("%s wipes EPHEMERAL and reboots: %s", s.Machine, c.clean(s.Action.Why))
+	case core.ActCreateManifests:
+		sentence = c.initialManifestsSentence()
+	case core.ActDeleteKubeProxy:
+		step.Machine, sentence = "", "the kube-proxy DaemonSet is deleted; its packet rules remain on each machine until the next reboot"
 	case reconcile.ActCordon:
 		sentence = fmt.Sprintf("%s is cordoned", s.Machine)
 	case reconcile.ActEvict:

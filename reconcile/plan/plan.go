@@ -233,6 +233,8 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	c.options.Scrubber.Add(c.options.Identities.Values()...)
 	c.describe(in, forecast, started)
 	c.manifestSync(ctx, in, forecast)
+	c.noteInitialManifests(forecast)
+	c.noteKubeProxy(ctx)
 	if err := c.gates(ctx); err != nil {
 		return err
 	}

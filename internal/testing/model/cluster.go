@@ -40,6 +40,7 @@ type Cluster struct {
 	// Deleted are objects that Talos has in its inventory, and therefore does not create again.
 	Deleted    map[string]bool
 	DaemonSets DaemonSets
+	Addons     Addons
 	// PodsRestartedFor lists the Kubernetes CAs that the system pods were restarted for.
 	PodsRestartedFor []string
 	// RolloutStuck names a system workload that cannot restart. ApproverDown stops the approval of

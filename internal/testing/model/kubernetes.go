@@ -79,7 +79,7 @@ func (m *Machine) heartbeat() {
 		n.Heartbeat = now
 	}
 	n.Ready, n.ReadyReason = kube.Yes, n.NotReady
-	if c := m.Cluster; c.InstallCNIAfter > 0 && c.now().Sub(c.firstServed) < c.InstallCNIAfter {
+	if c := m.Cluster; c.Addons.lacksCNI() || c.InstallCNIAfter > 0 && c.now().Sub(c.firstServed) < c.InstallCNIAfter {
 		n.ReadyReason = "KubeletNotReady: cni plugin not initialized"
 	}
 	if image := m.Active.Images.Kubelet; !strings.HasSuffix(image, n.KubeletVersion) && image != "" {

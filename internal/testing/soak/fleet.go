@@ -31,8 +31,8 @@ type wantedCluster struct {
 	// lower is the count that it is to have again, which was raised for a restore; 0: it wasn't.
 	lower   int
 	reboots string
-	// rollout holds further fields of spec.rollout.
-	rollout string
+	// rollout holds further fields of spec.rollout, and spec further lines of spec.
+	rollout, spec string
 	// live and reboot are the values of a setting that takes effect live and of one that needs a boot; 0: it isn't there. spoiled is a setting
 	// that machines refuse, or that locks the agents out.
 	live, reboot int
@@ -122,7 +122,7 @@ func (f *fleet) files() map[string]string {
 		if c.reference {
 			c.referenceFiles(files, folder)
 		}
-		files[folder+"cluster.yaml"] += c.etcdSpec()
+		files[folder+"cluster.yaml"] += c.etcdSpec() + c.spec
 		if c.quota != "" {
 			files[folder+"quota.yaml"] = c.quotaPatch()
 			files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], "{file: controlplane.yaml}", "{file: controlplane.yaml}, {file: quota.yaml}", 1)

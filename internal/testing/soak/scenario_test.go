@@ -26,6 +26,8 @@ type scenario struct {
 	cluster *wantedCluster
 	// fewestServing is the lowest number of ready API servers since the cluster came up.
 	fewestServing int
+	// unready starts the script before the cluster is Ready.
+	unready bool
 }
 
 // play brings a cluster up and runs the script on it. setup runs before the first commit.
@@ -61,7 +63,9 @@ func play(t *testing.T, controlPlanes, workers int, script func(*scenario), setu
 				t.Log(r.w.history(), "\n", r.hosts[0].process.log)
 			}
 		}()
-		s.awaitReady()
+		if !s.unready {
+			s.awaitReady()
+		}
 		s.fewestServing = controlPlanes
 		script(s)
 		r.locked(func() { require.Empty(t, r.w.monitor.broken) })

@@ -70,6 +70,8 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 			s.Rollout = newRollout(s, a, PhaseConfirm, intent)
 		}
 		s.Rollout.Phase, s.Rollout.Since = PhaseConfirm, intent.At
+	case core.ActDeleteKubeProxy:
+		s.KubeProxy = &statefile.KubeProxyRemoval{UID: a.Facts[core.FactDaemonSet], Attempts: a.Attempt}
 	case core.ActDefragment, core.ActForfeit:
 		recordDefragmentation(s, a)
 	case core.ActRemoveMember, core.ActReset, core.ActReboot:

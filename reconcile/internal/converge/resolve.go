@@ -26,6 +26,8 @@ var OwnResolvers = map[core.ActionKind]func(*core.Input, *statefile.State, state
 	core.ActDefragment:     resolveDefragmentation,
 	core.ActForfeit:        resolveDefragmentation,
 	core.ActRestartService: steps.ResolveVIPMove,
+
+	core.ActDeleteKubeProxy: resolveKubeProxy,
 }
 
 // resolveOwnReboot tells a rolling reboot from one that repairs a join.

@@ -148,6 +148,10 @@ func rollout(d *steps.Decision) (*core.Action, map[string]core.Verdict) {
 		case configStaged:
 			staged = append(staged, m)
 		case configChange, configUnstored:
+			if v := heldForKubeProxy(d, name); !v.None() && states[name] == configChange {
+				says[name] = v
+				continue
+			}
 			if seen.Config.NeedsReboot && !etcd.ReadOnly() && upgrade.PrecedesReboot(d, name) {
 				says[name] = core.Verdictf("ChangePending", "%s has a config change that needs a reboot; it is staged after its upgrade", name)
 				continue

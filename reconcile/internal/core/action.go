@@ -76,6 +76,10 @@ const (
 	ActCheckKubernetes ActionKind = "check-kubernetes"
 	// ActSyncManifests is a job that applies the bootstrap manifests.
 	ActSyncManifests ActionKind = "sync-manifests"
+	// ActCreateManifests is a job that creates the missing objects of the initial manifests.
+	ActCreateManifests ActionKind = "create-manifests"
+	// ActDeleteKubeProxy deletes the kube-proxy DaemonSet whose UID is in FactDaemonSet.
+	ActDeleteKubeProxy ActionKind = "delete-kube-proxy"
 	// ActTryCAs changes the CAs in the active config until Talos reverts it. ActSetCAs also stores them.
 	ActTryCAs ActionKind = "try-cas"
 	ActSetCAs ActionKind = "set-cas"
@@ -87,10 +91,13 @@ const (
 	ActPruneClientCAs ActionKind = "prune-client-cas"
 )
 
+// FactDaemonSet is the fact that holds the UID of a DaemonSet.
+const FactDaemonSet = "daemonset"
+
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
 	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller ||
-		k == ActRefreshImage || k == ActAwaitFirstInstall ||
+		k == ActRefreshImage || k == ActAwaitFirstInstall || k == ActCreateManifests ||
 		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods || k == ActPruneClientCAs
 }
 

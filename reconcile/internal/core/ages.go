@@ -44,6 +44,9 @@ func (in *Input) Elapsed(what string, at time.Time) time.Duration {
 	return age.passed
 }
 
+// InitialManifestsMoment names the first attempt to create the initial manifests of a commit.
+const InitialManifestsMoment = "initial manifests"
+
 // The names of moments.
 func JoinMoment(key string) string                     { return "join " + key }
 func RepairMoment(join *statefile.JoinState) string    { return "mending " + join.Machine }
@@ -86,6 +89,9 @@ func moments(s *statefile.State) map[timeMark]bool {
 		if op.Evacuation != nil {
 			add(DrainMoment(op.Target, op.Evacuation), op.Evacuation.Since)
 		}
+	}
+	if m := s.InitialManifests; m != nil {
+		add(InitialManifestsMoment, m.Since)
 	}
 	if s.Intent != nil {
 		add(CallMoment(*s.Intent), s.Intent.At)

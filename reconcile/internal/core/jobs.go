@@ -12,6 +12,9 @@ type JobResult struct {
 	Output string
 }
 
+// JobWaiting is the Output of a failed job whose cause is expected to go away soon.
+const JobWaiting = "waiting"
+
 // SetJobResults provides the results that Job returns.
 func (in *Input) SetJobResults(result func(Action) JobResult) { in.jobResult = result }
 

@@ -64,6 +64,15 @@ type KubernetesView struct {
 	// Drain is this process's last eviction result, or nil. DrainOf is its DrainKey.
 	Drain   *kube.Drain
 	DrainOf string
+	// KubeProxy is read only during its removal.
+	KubeProxy *KubeProxyView
+}
+
+// KubeProxyView is one observation of kube-proxy and its replacement.
+type KubeProxyView struct {
+	kube.KubeProxy
+	// Problem is why they could not be read, or "".
+	Problem string
 }
 
 // NodeOf returns a machine's last observed Node.

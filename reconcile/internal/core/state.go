@@ -22,6 +22,7 @@ func CloneState(s *statefile.State) *statefile.State {
 	c.Backups = cloneMap(s.Backups, cloneBackup)
 	c.Bootstrap = clonePointer(s.Bootstrap)
 	c.Manifests = clonePointer(s.Manifests)
+	c.InitialManifests, c.KubeProxy = clonePointer(s.InitialManifests), clonePointer(s.KubeProxy)
 	c.LastRestore = clonePointer(s.LastRestore)
 	if c.Intent = clonePointer(s.Intent); c.Intent != nil {
 		c.Intent.Facts = maps.Clone(s.Intent.Facts)

@@ -19,6 +19,7 @@ import (
 func Decide(in core.Input) core.Plan {
 	d := steps.NewDecision(&in)
 	decide(d)
+	converge.ExpectInitialManifests(d)
 	steps.EndGateWaits(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
@@ -29,6 +30,7 @@ func Decide(in core.Input) core.Plan {
 // decide fills in the plan. A step that blocks records why, and the later steps are skipped.
 func decide(d *steps.Decision) {
 	upgrade.TrackRequests(d)
+	converge.TrackKubeProxy(d)
 	recordObservations(d)
 	converge.FollowRollback(d)
 	converge.AdoptEtcd(d.In, d.Next, d.Etcd)
@@ -55,6 +57,7 @@ func decide(d *steps.Decision) {
 		ops.RunExclusive(d, op)
 		return
 	}
+	d.InitialManifests = converge.CreateInitialManifests(d)
 	first := converge.EnrollMachines(d)
 	act := ops.Run(d)
 	// A removal of a machine in maintenance mode completes without a call.
@@ -84,6 +87,7 @@ func decide(d *steps.Decision) {
 	if len(d.Plan.Actions) == 0 {
 		converge.UpdateNodes(d)
 	}
+	d.KubeProxy = converge.RemoveKubeProxy(d)
 	steps.SyncEvictions(d)
 	converge.Defragment(d)
 }

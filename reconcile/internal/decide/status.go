@@ -108,12 +108,18 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 		return ops.RotationVerdict(d)
 	case !gates.None():
 		return gates
+	case d.InitialManifests.Reason == "InitialManifestFailed":
+		return d.InitialManifests
 	case transition != "" && ready < total:
 		return core.Verdictf("Transitioning", "%s; not Ready: %s%s", transition, strings.Join(notReady, ", "), statusSuffix(d))
 	case transition != "":
 		return core.Verdict{Reason: "Transitioning", Message: transition + statusSuffix(d)}
 	case !d.Upgrade.None():
 		return core.Verdict{Reason: d.Upgrade.Reason, Message: d.Upgrade.Message + statusSuffix(d)}
+	case !d.InitialManifests.None():
+		return d.InitialManifests
+	case d.KubeProxy.Reason == "KubeProxyNeeded":
+		return d.KubeProxy
 	case ready < total && rollingOut(d):
 		return core.Verdictf("MachinesNotReady", "a change is rolling out, and %d of %d machines have it; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case ready < total:
@@ -132,8 +138,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	if why := ops.ClockSkew(d); why != "" {
 		return core.Verdict{Reason: "ClockSkew", Message: why}
 	}
-	if !d.Manifests.None() {
-		return d.Manifests
+	if v := cmp.Or(d.KubeProxy, d.Manifests); !v.None() {
+		return v
 	}
 	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + caveats(d.Next.Machines) + statusSuffix(d)}
 }

@@ -63,7 +63,7 @@ var fields = []field{
 	// Synced reports which of these changes Ichor applies itself.
 	{name: "cluster.inlineManifests", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: inlineManifests},
 	{name: "cluster.extraManifests", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: extraManifests},
-	{name: "cluster.proxy", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: proxy},
+	{name: Proxy, when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: proxy},
 	{name: "cluster.coreDNS", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: coreDNS},
 	{name: "cluster.network.cni", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: cni},
 }

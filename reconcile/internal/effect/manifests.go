@@ -12,6 +12,9 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
+// Proxy is the field of kube-proxy's settings.
+const Proxy = "cluster.proxy"
+
 // IsManifest reports whether a field defines bootstrap manifests.
 func IsManifest(name string) bool { return fieldNamed(name).remedy == bySync }
 

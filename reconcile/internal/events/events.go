@@ -48,6 +48,9 @@ func Between(prev, next *statefile.State, resolved *core.ResolvedIntent) []Event
 		events = append(events, audited(statefile.Event{Action: "EtcdAdopted", Machine: next.Bootstrap.Machine,
 			Message: "found an existing etcd; the cluster will not be bootstrapped"}))
 	}
+	if prev.InitialManifests != nil && next.InitialManifests == nil {
+		events = append(events, audited(statefile.Event{Action: "InitialManifestsEnded", Message: "no more objects of the initial manifests will be created"}))
+	}
 	events = appendStatus(events, ClusterChanged, "", prev.Ready, next.Ready)
 	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
 		var from statefile.Condition

@@ -84,6 +84,9 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 	f := &forecaster{in: in, world: newClusterModel(&in)}
 	f.in.SetJobResults(func(job core.Action) core.JobResult {
 		f.result.SyncsManifests = f.result.SyncsManifests || job.Kind == core.ActSyncManifests
+		if job.Kind == core.ActCreateManifests && !slices.ContainsFunc(f.result.Steps, func(s Step) bool { return s.Action != nil && s.Action.Kind == job.Kind }) {
+			f.result.Steps = append(f.result.Steps, Step{Action: &job})
+		}
 		return core.JobResult{Done: true}
 	})
 	// Each machine needs several passes. The constant covers joins, repairs and work in progress.

@@ -31,6 +31,8 @@ type clusterModel struct {
 	etcds []string
 	// metadata are the labels and taints that Ichor has set on each Node.
 	metadata map[string][]string
+	// kubeProxy is assumed to exist and to be replaced.
+	kubeProxy core.KubeProxyView
 }
 
 // cordonOfOthers is the owner of cordons that are not recorded in the state.
@@ -45,6 +47,10 @@ func newClusterModel(in *core.Input) *clusterModel {
 		if s.Unschedulable == talos.Yes {
 			w.cordons[name] = cordonOfOthers
 		}
+	}
+	w.kubeProxy.UID = "forecast"
+	if removal := in.State.KubeProxy; removal != nil && removal.UID != "" {
+		w.kubeProxy.UID = "" // The deletion was sent.
 	}
 	w.metadata = map[string][]string{}
 	for name, memory := range in.State.Machines {
@@ -83,7 +89,7 @@ func (w *clusterModel) observe() map[string]core.Seen { return maps.Clone(w.seen
 
 // kubernetes returns a view in which every configured machine has a Node and no drain is blocked.
 func (w *clusterModel) kubernetes() *core.KubernetesView {
-	view := &core.KubernetesView{Nodes: map[string]kube.Node{}, Drain: &kube.Drain{}, DrainOf: w.drained}
+	view := &core.KubernetesView{Nodes: map[string]kube.Node{}, Drain: &kube.Drain{}, DrainOf: w.drained, KubeProxy: new(w.kubeProxy)}
 	for name, s := range w.seen {
 		if s.Mode != talos.ModeConfigured {
 			continue
@@ -112,6 +118,9 @@ func (w *clusterModel) apply(a core.Action) {
 		return
 	case core.ActUpdateNode:
 		w.metadata[a.Machine] = a.Set
+		return
+	case core.ActDeleteKubeProxy:
+		w.kubeProxy.UID = ""
 		return
 	case core.ActEvict:
 		w.drained = a.Drain

@@ -169,6 +169,14 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
 		send: sendSyncManifests,
 	},
+	core.ActCreateManifests: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		send: sendCreateManifests,
+	},
+	core.ActDeleteKubeProxy: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: []string{core.FactDaemonSet}, timeout: callTimeout,
+		send: sendDeleteKubeProxy,
+	},
 	core.ActTryCAs: {
 		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
 		Mode: talos.ApplyTry, send: sendConfig,

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/initialmanifest"
 	"ichor.maesh.dev/internal/intent"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/kube"
@@ -62,6 +63,8 @@ type Call struct {
 	Worker bool
 	// Base is the state that the decision used. The call fails if the state has changed.
 	Base *statefile.State
+	// Manifests are the objects of an ActCreateManifests.
+	Manifests initialmanifest.Set
 	// Output receives a job's result.
 	Output *string
 }
@@ -144,8 +147,11 @@ func (g *Gate) probe(ctx context.Context, c Call) (Session, Attempt, error) {
 		Worker: c.Worker, Mode: CallSpecs[c.Action.Kind].Mode, Partitions: CallSpecs[c.Action.Kind].Partitions, routed: talos.Routed(ctx),
 	}
 	_, a.HasDeadline = ctx.Deadline()
-	if c.Action.Kind == core.ActDeleteNode {
+	switch c.Action.Kind {
+	case core.ActDeleteNode:
 		return ProbeNode(g, ctx, c, a)
+	case core.ActDeleteKubeProxy:
+		return g.probeKubeProxy(ctx, c, a)
 	}
 	var session Session
 	var err error

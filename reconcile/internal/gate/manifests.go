@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/manifests"
@@ -36,6 +37,9 @@ func sendSyncManifests(ctx context.Context, d delivery) error {
 	}
 	agreed.CheckOnly = d.Action.Facts["checkOnly"] != ""
 	report, err := api.SyncManifests(ctx, agreed)
+	if d.Cluster.Spec.Network.DisablesKubeProxy() {
+		report.Leftovers = slices.DeleteFunc(report.Leftovers, manifests.KeptForKubeProxy)
+	}
 	*d.Output = d.gate.Scrubber.Text(manifests.Describe(report))
 	return err
 }

@@ -148,8 +148,8 @@ func neededFacts(a core.Action) []string {
 	return CallSpecs[a.Kind].facts
 }
 
-// readableFacts are those that readFacts and ProbeNode can read.
-var readableFacts = []string{"mode", "devices", "data", "member", "active", "persistent", "started", "leads", "alarms", "node"}
+// readableFacts are those that readFacts and the probes of Kubernetes can read.
+var readableFacts = []string{"mode", "devices", "data", "member", "active", "persistent", "started", "leads", "alarms", "node", core.FactDaemonSet}
 
 // checkedFacts returns the facts that the gate reads again. The others are informational.
 func checkedFacts(a core.Action) []string {

@@ -22,6 +22,13 @@ func Select(all []talos.Manifest, policy string) (m kube.Manifests) {
 	return m
 }
 
+// KeptForKubeProxy reports whether a leftover is one of kube-proxy's objects that run nothing. They
+// stay after its removal.
+func KeptForKubeProxy(leftover string) bool {
+	name := leftover[strings.LastIndex(leftover, "/")+1:]
+	return strings.HasPrefix(name, "kube-proxy") && !strings.Contains(leftover, "DaemonSet")
+}
+
 // Describe lists the objects that a sync leaves alone, or returns "".
 func Describe(report kube.ManifestReport) string {
 	var parts []string

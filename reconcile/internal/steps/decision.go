@@ -33,6 +33,8 @@ type Decision struct {
 	Plan           core.Plan
 	// Manifests reports a manifest sync that is not done.
 	Manifests core.Verdict
+	// InitialManifests and KubeProxy report a creation and a removal that are not done.
+	InitialManifests, KubeProxy core.Verdict
 	// OperationAct is an operation's next call. Verifications counts the files verified.
 	OperationAct  *core.Action
 	Verifications int

@@ -35,6 +35,9 @@ func SyncManifests(d *steps.Decision) core.Verdict {
 	if checkOnly && !slices.ContainsFunc(d.Wanted, func(name string) bool { return renderedChanged(d, name, userManifests) }) {
 		return core.Verdict{}
 	}
+	if d.Next.KubeProxy != nil {
+		return core.Verdict{} // The sync would report the DaemonSet as a leftover.
+	}
 	if len(d.Wanted) == 0 || mixedVersions(d) || d.Next.Upgrade != nil && d.Next.Revision.Refused != nil {
 		return core.Verdict{}
 	}

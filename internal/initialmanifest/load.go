@@ -1,0 +1,129 @@
+package initialmanifest
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/schema"
+)
+
+// Set is the content of a cluster's initial manifests.
+type Set struct {
+	// Objects are in the order of creation: Namespaces and CustomResourceDefinitions, then the rest
+	// as listed.
+	Objects  []Object
+	Problems []*Problem
+	// Unread has an error for each file that cannot be read, and Closed for each that cannot be decrypted.
+	Unread, Closed []error
+}
+
+// Err returns the first reason why the objects must not be created, or nil.
+func (s Set) Err() error {
+	switch {
+	case len(s.Unread) > 0:
+		return s.Unread[0]
+	case len(s.Closed) > 0:
+		return s.Closed[0]
+	case len(s.Problems) > 0:
+		return s.Problems[0]
+	}
+	return nil
+}
+
+// Load reads and checks a cluster's initial manifests. identities may be nil.
+func Load(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (s Set) {
+	for _, ref := range cluster.Spec.InitialManifests {
+		name, data, err := fleet.ReadRef(cluster.Source.File, schema.FileRef(ref))
+		if err != nil {
+			s.Unread = append(s.Unread, err)
+			continue
+		}
+		s.add(name, data, identities)
+	}
+	s.Problems = append(s.Problems, Duplicates(s.Objects)...)
+	slices.SortStableFunc(s.Objects, func(a, b Object) int { return cmp.Compare(a.rank(), b.rank()) })
+	return s
+}
+
+func (s *Set) add(name string, data []byte, identities *sealed.Identities) {
+	encrypted := sealed.IsSealed(data)
+	if encrypted {
+		var err error
+		if data, err = identities.Decrypt(name, data); err != nil {
+			s.Closed = append(s.Closed, err)
+			return
+		}
+	}
+	objects, err := Parse(name, data)
+	if problem, ok := errors.AsType[*Problem](err); ok {
+		s.Problems = append(s.Problems, problem)
+	} else if len(objects) == 0 {
+		s.Problems = append(s.Problems, &Problem{schema.Position{File: name},
+			"the file has no Kubernetes objects; generate it with 'ichor manifests add', or remove it from spec.initialManifests"})
+	}
+	for _, o := range objects {
+		if o.Encrypted = encrypted; encrypted {
+			o.rememberSecrets(identities)
+		} else if o.IsSecret() && o.hasData() {
+			s.Problems = append(s.Problems, &Problem{o.At, fmt.Sprintf("%s is in plaintext: pass the file to 'ichor manifests add', "+
+				"which encrypts its Secrets; if it was pushed, treat them as leaked and replace them", o)})
+		}
+		s.Objects = append(s.Objects, o)
+	}
+}
+
+// hasData is false for a Secret that a controller fills in, such as a service account's token.
+func (o Object) hasData() bool {
+	return slices.ContainsFunc([]any{o.Object["data"], o.Object["stringData"]}, func(value any) bool {
+		entries, isMap := value.(map[string]any)
+		return len(entries) > 0 || !isMap && value != nil
+	})
+}
+
+// rememberSecrets leaves out the metadata. Otherwise every log would hide words like kube-system.
+func (o Object) rememberSecrets(identities *sealed.Identities) {
+	content := maps.Clone(o.Object)
+	delete(content, "metadata")
+	delete(content, "type")
+	var decoded []string
+	data, _ := content["data"].(map[string]any)
+	for _, value := range data {
+		text, _ := value.(string)
+		if plain, err := base64.StdEncoding.DecodeString(text); err == nil {
+			decoded = append(decoded, string(plain))
+		}
+	}
+	if text, err := json.Marshal([]any{content, decoded}); err == nil {
+		identities.Remember(text)
+	}
+}
+
+func (o Object) rank() int {
+	if kind := o.GetKind(); kind == "Namespace" || kind == "CustomResourceDefinition" {
+		return 0
+	}
+	return 1
+}
+
+// Duplicates reports each object that is declared again. Only the first would be created.
+func Duplicates(objects []Object) (problems []*Problem) {
+	first := map[[4]string]schema.Position{}
+	for _, o := range objects {
+		key := [4]string{o.GroupVersionKind().Group, o.GetKind(), o.DefaultedNamespace(), o.GetName()}
+		if o.rank() == 0 {
+			key[2] = ""
+		}
+		if at, twice := first[key]; twice {
+			problems = append(problems, &Problem{o.At, fmt.Sprintf("%s is also declared at %s; remove one of them", o, Where(at))})
+		} else {
+			first[key] = o.At
+		}
+	}
+	return problems
+}

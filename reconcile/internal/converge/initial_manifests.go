@@ -1,0 +1,49 @@
+package converge
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// ExpectInitialManifests records that the objects are due if the plan bootstraps etcd. The record
+// is stored before the bootstrap's intent, and nothing else creates it.
+func ExpectInitialManifests(d *steps.Decision) {
+	bootstraps := slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return a.Kind == core.ActBootstrap })
+	if bootstraps && len(d.In.Cluster.Object.Spec.InitialManifests) > 0 {
+		d.Next.InitialManifests = &statefile.InitialManifests{}
+	}
+}
+
+// CreateInitialManifests advances the creation. It holds up nothing, and does not wait for Ready
+// Nodes, which need the CNI among the objects.
+func CreateInitialManifests(d *steps.Decision) core.Verdict {
+	record, bootstrap, cluster := d.Next.InitialManifests, d.Next.Bootstrap, d.In.Cluster
+	switch outside := d.In.Outside(); {
+	case record == nil, bootstrap == nil:
+		return core.Verdict{}
+	case bootstrap.Adopted, d.Next.LastRestore != nil, len(cluster.Object.Spec.InitialManifests) == 0:
+		d.Next.InitialManifests = nil
+		return core.Verdict{}
+	case bootstrap.Done.IsZero():
+		return core.Verdict{}
+	case outside != nil && outside.Nodes.Problem != "":
+		return core.Verdictf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", outside.Nodes.Problem)
+	}
+	if record.Commit != cluster.Commit || record.Since.IsZero() {
+		record.Commit, record.Since = cluster.Commit, d.In.Timestamp()
+	}
+	result := d.In.Job(core.Action{Kind: core.ActCreateManifests, Digest: cluster.Commit})
+	switch {
+	case result.Done:
+		d.Next.InitialManifests = nil
+		return core.Verdict{}
+	case result.Failure == "":
+		return core.Verdictf("ApplyingInitialManifests", "creating the objects of the initial manifests")
+	case result.Output == core.JobWaiting && d.In.Elapsed(core.InitialManifestsMoment, record.Since) < d.In.Timing.ComeBack:
+		return core.Verdictf("ApplyingInitialManifests", "waiting to create %s", result.Failure)
+	}
+	return core.Verdictf("InitialManifestFailed", "%s; Ichor retries with the newest commit, so correct the file or remove it from spec.initialManifests", result.Failure)
+}

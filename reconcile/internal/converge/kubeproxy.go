@@ -1,0 +1,169 @@
+package converge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Talos never deletes kube-proxy, and before 1.13 any control plane that enables it creates it
+// again. So all control planes get the config first, and then Ichor deletes the DaemonSet.
+
+// conditionKubeProxyRules marks a machine that has not rebooted since kube-proxy was deleted.
+const conditionKubeProxyRules = "KubeProxyRules"
+
+// mostKubeProxyDeletions bounds the calls for one DaemonSet. Each names its UID, so only one can
+// have an effect.
+const mostKubeProxyDeletions = 3
+
+// TrackKubeProxy starts a removal when Git disables a kube-proxy that a control plane enables, and
+// ends it if Git enables it again. It must run before the boot IDs are recorded.
+func TrackKubeProxy(d *steps.Decision) {
+	disabled := d.In.Cluster.Object.Spec.Network.DisablesKubeProxy()
+	if !disabled {
+		d.Next.KubeProxy = nil
+	} else if d.Next.KubeProxy == nil && anyEnablesKubeProxy(d.In) {
+		d.Next.KubeProxy = &statefile.KubeProxyRemoval{}
+	}
+	for name, memory := range d.Next.Machines {
+		if core.FindCondition(memory, conditionKubeProxyRules) == nil {
+			continue
+		}
+		if seen, _ := d.In.Observed(name); !disabled || seen.BootID != "" && seen.BootID != memory.BootID {
+			core.DropCondition(memory, conditionKubeProxyRules)
+		}
+	}
+}
+
+// enablesKubeProxy reports whether a control plane does so now, or will after a reboot. The config
+// in Git is known to disable it.
+func enablesKubeProxy(in *core.Input, name string) bool {
+	seen, _ := in.Observed(name)
+	c := seen.Config
+	return c.Active != c.Wanted && seen.Active != nil && talos.KubeProxyEnabled(seen.Active) ||
+		c.Persistent != "" && c.Persistent != c.Wanted && seen.Persistent != nil && talos.KubeProxyEnabled(seen.Persistent)
+}
+
+func anyEnablesKubeProxy(in *core.Input) bool {
+	return slices.ContainsFunc(core.ControlPlaneNames(in), func(name string) bool {
+		return in.Record(name).Managed && !in.Record(name).Removed && enablesKubeProxy(in, name)
+	})
+}
+
+// observedKubeProxy returns the DaemonSet's state, or why it is not known.
+func observedKubeProxy(in *core.Input) (proxy kube.KubeProxy, unknown string) {
+	in.RequestKubernetes()
+	switch view := in.Kubernetes; {
+	case view != nil && view.Problem != "":
+		return proxy, view.Problem
+	case view == nil || view.KubeProxy == nil:
+		return proxy, "it has not been checked yet"
+	default:
+		return view.KubeProxy.KubeProxy, view.KubeProxy.Problem
+	}
+}
+
+// kubeProxyNeeded returns a verdict unless kube-proxy is known to be replaced or absent.
+func kubeProxyNeeded(in *core.Input) core.Verdict {
+	switch proxy, unknown := observedKubeProxy(in); {
+	case unknown != "":
+		return core.Verdictf("RemovingKubeProxy", "waiting to learn whether kube-proxy is still needed: %s", unknown)
+	case proxy.Needed != "":
+		return core.Verdictf("KubeProxyNeeded", "kube-proxy is still needed: %s; to keep it, remove spec.network.kubeProxy", proxy.Needed)
+	}
+	return core.Verdict{}
+}
+
+// heldForKubeProxy returns why a control plane must not get the config that disables kube-proxy. The
+// config alone stops nothing, so it is not withheld from a machine that it may repair.
+func heldForKubeProxy(d *steps.Decision, name string) core.Verdict {
+	if d.Next.KubeProxy == nil || d.Next.Bootstrap == nil || d.Next.Rollback != nil || !core.IsControlPlane(d.In.Cluster.Machine(name)) ||
+		!enablesKubeProxy(d.In, name) || core.NeedsRepair(d.In, d.Next, name) {
+		return core.Verdict{}
+	}
+	return kubeProxyNeeded(d.In)
+}
+
+// RemoveKubeProxy advances a removal, and plans the deletion if the plan has no other action.
+func RemoveKubeProxy(d *steps.Decision) core.Verdict {
+	removal := d.Next.KubeProxy
+	if removal == nil || d.Next.Bootstrap == nil || len(d.Wanted) == 0 {
+		return core.Verdict{}
+	}
+	if v := kubeProxyNeeded(d.In); !v.None() {
+		return v
+	}
+	if why := kubeProxyWait(d); why != "" {
+		return core.Verdictf("RemovingKubeProxy", "waiting to delete the kube-proxy DaemonSet: %s", why)
+	}
+	switch proxy, _ := observedKubeProxy(d.In); {
+	case proxy.UID == "":
+		endKubeProxyRemoval(d)
+		return core.Verdict{}
+	case removal.UID != "" && removal.UID != proxy.UID:
+		return core.Verdictf("KubeProxyNotRemoved", "the kube-proxy DaemonSet was created again, and Ichor deletes it only once; %s", deleteKubeProxyByHand)
+	case removal.Attempts >= mostKubeProxyDeletions:
+		return core.Verdictf("KubeProxyNotRemoved", "the kube-proxy DaemonSet remains after %d attempts to delete it; %s", removal.Attempts, deleteKubeProxyByHand)
+	default:
+		seen, _ := d.In.Observed(d.Wanted[0])
+		d.Plan.Busy, d.Plan.Actions = true, []core.Action{{
+			Kind: core.ActDeleteKubeProxy, Machine: d.Wanted[0], UUID: seen.UUID, Boot: seen.BootID, Attempt: removal.Attempts + 1,
+			Facts: map[string]string{core.FactDaemonSet: proxy.UID},
+			Why:   "Cilium replaces kube-proxy on every Node, and no control plane enables it",
+		}}
+		return core.Verdictf("RemovingKubeProxy", "deleting the kube-proxy DaemonSet")
+	}
+}
+
+const deleteKubeProxyByHand = "run 'kubectl -n kube-system delete daemonset kube-proxy'"
+
+// kubeProxyWait returns why the DaemonSet must not be deleted yet, or "".
+func kubeProxyWait(d *steps.Decision) string {
+	for _, name := range d.Wanted {
+		if seen, _ := d.In.Observed(name); seen.Config.Active == "" || seen.BootID == "" {
+			return "cannot read the config of " + name
+		} else if enablesKubeProxy(d.In, name) {
+			return "the config of " + name + " still enables it"
+		}
+	}
+	switch s := d.Next; {
+	case anyEnablesKubeProxy(d.In):
+		return "a control plane that is being replaced still enables it"
+	case s.Rollout != nil || s.Rollback != nil:
+		return "a config change is rolling out"
+	case s.Revision.Problem != "":
+		return "Git cannot be read, so a revert would go unnoticed"
+	case s.Lock != nil || len(d.Plan.Actions) > 0 || d.In.QueuedOperation() != "" || activity.Held(s, activity.Rollout):
+		return "other work goes first"
+	}
+	return ""
+}
+
+func endKubeProxyRemoval(d *steps.Decision) {
+	deleted := d.Next.KubeProxy.UID != ""
+	d.Next.KubeProxy, d.Plan.Busy = nil, true
+	for _, memory := range d.Next.Machines {
+		if deleted && memory.Managed && !memory.Removed {
+			core.RaiseCondition(d.In, memory, conditionKubeProxyRules, "kube-proxy was removed, and its packet rules remain until the next reboot")
+		}
+	}
+}
+
+// resolveKubeProxy waits until the DaemonSet is gone, or the call can no longer arrive.
+func resolveKubeProxy(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (steps.Resolution, string) {
+	proxy, unknown := observedKubeProxy(in)
+	switch {
+	case unknown == "" && proxy.UID != intent.Facts[core.FactDaemonSet]:
+		return steps.ResolveDone, "the kube-proxy DaemonSet is deleted"
+	case in.Kubernetes == nil || !steps.Elapsed(in, next, intent, in.Timing.WriterQuiet+in.Timing.Call):
+		return steps.ResolveWait, "waiting for the kube-proxy DaemonSet to be deleted"
+	}
+	return steps.ResolveTimedOut, fmt.Sprintf("the kube-proxy DaemonSet may still exist: %s", cmp.Or(unknown, intent.Message, "no response"))
+}

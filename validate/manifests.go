@@ -1,0 +1,45 @@
+package validate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/initialmanifest"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/schema"
+)
+
+const ruleInitialManifests = "initial-manifests"
+
+// checkManifests checks the initial manifests that are in plaintext, or that the identities decrypt.
+func checkManifests(fleet *schema.Fleet, identities *sealed.Identities) (findings []Finding) {
+	for _, c := range fleet.Clusters {
+		report := func(at schema.Position, message string) {
+			findings = append(findings, Finding{Rule: ruleInitialManifests, Severity: Error, Position: at,
+				Kind: schema.KindCluster, Name: c.Metadata.Name, Cluster: c.Metadata.Name, Message: message})
+		}
+		set := initialmanifest.Load(fleet, c, identities)
+		for _, problem := range set.Problems {
+			report(problem.At, problem.Message)
+		}
+		for _, err := range set.Closed {
+			if !errors.Is(err, sealed.ErrNoIdentity) && !errors.Is(err, sealed.ErrOtherRecipients) {
+				report(c.Source.At("spec.initialManifests"), fmt.Sprintf("%s; write it again with 'ichor manifests add'", err))
+			}
+		}
+	}
+	return findings
+}
+
+// CheckEncryptedManifests reports the mistakes in initial manifests that [Engine.Check] cannot
+// find, because it decrypts nothing.
+func CheckEncryptedManifests(fleet *schema.Fleet, identities *sealed.Identities) []Finding {
+	if identities.Len() == 0 {
+		return nil
+	}
+	known := checkManifests(fleet, nil)
+	return slices.DeleteFunc(checkManifests(fleet, identities), func(f Finding) bool {
+		return slices.ContainsFunc(known, func(k Finding) bool { return k.Position == f.Position && k.Cluster == f.Cluster })
+	})
+}
