@@ -71,13 +71,13 @@ decrypted with your sops program. The nodes are asked for their UUIDs and runnin
 	flags := cmd.Flags()
 	flags.StringSliceVar(&options.EnvFiles, "env-file", nil, "file with variables (default: talenv[.sops].yaml beside TALCONFIG)")
 	flags.StringVar(&options.SecretFile, "secret-file", "", "secrets bundle (default: talsecret[.sops].yaml beside TALCONFIG)")
-	flags.StringSliceVar(&options.Public, "public", nil, "variable whose value may be written in plain text (may be repeated)")
+	flags.StringSliceVar(&options.Public, "public", nil, "variable, or file that Git ignores or filters, whose values may be written in plain text (may be repeated)")
 	flags.BoolVar(&offline, "offline", false, "do not contact the nodes; machines are written unapproved, without UUIDs")
 	flags.BoolVar(&options.NewSecrets, "new-secrets", false, "generate a secrets bundle for a trial (implies --offline)")
 	cmd.MarkFlagsMutuallyExclusive("new-secrets", "secret-file")
 	return a.importFrom(cmd, func(ctx context.Context, args []string) (*importer.Source, error) {
-		options.File, options.Decrypt = args[0], talhelper.SOPS(ctx)
-		source, err := talhelper.Read(options)
+		options.File, options.Decrypt, options.Private = args[0], talhelper.SOPS(ctx), importer.GitPrivate(ctx)
+		source, err := talhelper.Read(ctx, options)
 		if err != nil || offline || options.NewSecrets {
 			return source, err
 		}

@@ -30,6 +30,20 @@ type Change struct {
 	Value  *yaml.Node
 }
 
+// At returns a change without a value for a field, written as by [Change.Field].
+func At(field string) Change {
+	path := strings.FieldsFunc(field, func(r rune) bool { return r == '.' })
+	if len(path) > 0 && path[0] != strings.ToLower(path[0]) {
+		return Change{Document: Document{APIVersion: "v1alpha1", Kind: path[0]}, Path: path[1:]}
+	}
+	return Change{Path: path}
+}
+
+// Below returns a change without a value for a field within that of c.
+func (c Change) Below(keys ...string) Change {
+	return Change{Document: c.Document, Path: slices.Concat(c.Path, keys)}
+}
+
 // Field returns the kind and path, such as "machine.time" or "KubeletConfig.image".
 func (c Change) Field() string {
 	return strings.Trim(c.Document.Kind+"."+strings.Join(c.Path, "."), ".")

@@ -148,10 +148,14 @@ func (b *builder) compare(m *machine) error {
 		return err
 	}
 	m.redacted = configdiff.Diff(m.target, redacted)
-	for _, c := range configdiff.Diff(base, m.target) {
+	for _, c := range withDiskSelector(configdiff.Diff(base, m.target), m.target) {
 		m.changes = append(m.changes, change{c, c.Key(), b.isSecret(m, c)})
 		if c.Value != nil && strings.HasSuffix(c.Field(), ".image") {
-			b.Notef("a patch sets %s, so it does not follow the versions in cluster.yaml", c.Field())
+			how := "a patch sets %s"
+			if slices.ContainsFunc(m.Secret, c.Overlaps) {
+				how = "%s comes from a secret and an encrypted patch sets it"
+			}
+			b.Notef(how+", so it does not follow the versions in cluster.yaml", c.Field())
 		}
 	}
 	bindOrdered(m.changes)

@@ -25,7 +25,7 @@ func (b *builder) declare(options Options) error {
 		b.machines = append(b.machines, m)
 		b.roles[m.role()]++
 		if b.Secrets.In(m.Endpoint + " " + m.TalosVersion + " " + kubernetesVersion(m)) {
-			return fmt.Errorf("%s: the node's address or version contains a secret variable, but must be stored in plain text; allow that with --public VARIABLE", m.Origin)
+			return fmt.Errorf("%s: the node's address or version contains a secret, but a fleet stores both in plain text; write them in a plain file", m.Origin)
 		}
 		b.takeRestricted(m)
 		err := b.correctInstaller(m)
@@ -44,7 +44,10 @@ func (b *builder) declare(options Options) error {
 	b.declareNetwork(b.machines[first])
 	for _, m := range b.machines {
 		short, _, _ := strings.Cut(m.Hostname, ".")
-		name := unique(cmp.Or(label(b.public(m, short)), string(m.role())), func(name string) bool { return names[name] })
+		if b.Secrets.In(m.Hostname) || m.secretAt(hostnameFields...) {
+			short = ""
+		}
+		name := unique(cmp.Or(label(short), string(m.role())), func(name string) bool { return names[name] })
 		names[name] = true
 		b.declareMachine(m, name, options.Now)
 	}
@@ -57,14 +60,14 @@ func kubernetesVersion(m *machine) string {
 
 // declareCluster takes the cluster's settings from the control plane m.
 func (b *builder) declareCluster(m *machine, name string) {
-	name = cmp.Or(name, label(b.public(m, m.target.Text("cluster.clusterName", "KubeClusterConfig.clusterName"))))
+	name = cmp.Or(name, label(b.public(m, "cluster.clusterName", "KubeClusterConfig.clusterName")))
 	if name == "" {
 		name = "imported"
 		b.Notef("the cluster's name is secret or empty, so Ichor calls it %q; choose another name with --cluster", name)
 	}
 	spec := schema.ClusterSpec{
 		ID:                schema.ClusterID(b.Bundle.ClusterID()),
-		Endpoint:          b.public(m, m.target.Text("cluster.controlPlane.endpoint", "KubeClusterConfig.endpoint")),
+		Endpoint:          b.public(m, "cluster.controlPlane.endpoint", "KubeClusterConfig.endpoint"),
 		TalosVersion:      mostCommon(b.machines, func(m *machine) string { return m.TalosVersion }),
 		KubernetesVersion: mostCommon(b.machines, kubernetesVersion),
 		Contract:          b.Contract,
@@ -72,7 +75,7 @@ func (b *builder) declareCluster(m *machine, name string) {
 	}
 	if spec.Endpoint == "" {
 		spec.Endpoint = "https://" + net.JoinHostPort(m.host(), "6443")
-		b.Notef("the Kubernetes endpoint is secret: an encrypted patch sets it, and spec.endpoint names one control plane; --public VARIABLE avoids that")
+		b.Notef("the Kubernetes endpoint is secret: an encrypted patch sets it, and spec.endpoint names one control plane")
 	}
 	if m.target.Text("cluster.aescbcEncryptionSecret") != "" {
 		spec.Contract = "v1.2" // The last that generates this key, which a patch may not set.
@@ -105,7 +108,7 @@ func (b *builder) declareCluster(m *machine, name string) {
 
 func (b *builder) declareNetwork(m *machine) {
 	setting := func(name string) []string {
-		values := b.publicList(m, m.target.Find("cluster.network."+name, "KubeNetworkConfig."+name))
+		values := b.publicList(m, "cluster.network."+name, "KubeNetworkConfig."+name)
 		for _, value := range values {
 			if prefix, err := netip.ParsePrefix(value); err == nil && prefix != prefix.Masked() {
 				return nil // Talos accepts host bits, but the schema does not.
@@ -114,8 +117,11 @@ func (b *builder) declareNetwork(m *machine) {
 		return values
 	}
 	network := &b.cluster.Spec.Network
-	network.PodSubnets, network.ServiceSubnets = setting("podSubnets"), setting("serviceSubnets")
-	if domain := setting("dnsDomain"); len(domain) == 1 && domain[0] != "cluster.local" {
+	// One list alone could overlap with the default of the other.
+	if pods, services := setting("podSubnets"), setting("serviceSubnets"); pods != nil && services != nil {
+		network.PodSubnets, network.ServiceSubnets = pods, services
+	}
+	if domain := setting("dnsDomain"); len(domain) == 1 && domain[0] != "cluster.local" && dnsName.MatchString(domain[0]) {
 		network.DNSDomain = domain[0]
 	}
 	if m.target.Text("cluster.network.cni.name") == "none" || m.target.Find("KubeNetworkConfig") != nil && m.target.Find("KubeFlannelCNIConfig") == nil {
@@ -133,7 +139,9 @@ func (b *builder) declareMachine(m *machine, name string, now time.Time) {
 	if semver.Compare(b.cluster.Spec.Contract, "v1.12") < 0 {
 		hostname = "machine.network.hostname"
 	}
-	spec.Hostname = b.public(m, m.target.Text(hostname))
+	if hostname = b.public(m, hostname); dnsName.MatchString(hostname) {
+		spec.Hostname = hostname
+	}
 	if m.TalosVersion != b.cluster.Spec.TalosVersion {
 		spec.TalosVersion = m.TalosVersion
 	}
@@ -142,6 +150,11 @@ func (b *builder) declareMachine(m *machine, name string, now time.Time) {
 	}
 	m.object = schema.TalosMachine{APIVersion: schema.APIVersion, Kind: schema.KindMachine, Metadata: schema.ObjectMeta{Name: name}, Spec: spec}
 }
+
+var hostnameFields = []string{"HostnameConfig.hostname", "machine.network.hostname"}
+
+// dnsName matches the names that the schema accepts. Talos accepts more, and those stay in a patch.
+var dnsName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$`)
 
 var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
 

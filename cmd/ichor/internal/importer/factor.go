@@ -163,11 +163,12 @@ func (b *builder) reference(scope Scope, m *machine, file string) {
 	*list = append(*list, schema.Patch{File: file})
 }
 
-// bindOrdered keeps the documents of an ordered kind in one file, so that their order survives.
+// bindOrdered keeps the documents of an ordered kind in one file, so that their order survives. It
+// does the same for the changes of the install document; see withDiskSelector.
 func bindOrdered(changes []change) {
 	original := slices.Clone(changes)
 	for i, c := range original {
-		for j := 0; c.Document.Ordered() && j < len(original); j++ {
+		for j := 0; (c.Document.Ordered() || c.Document.Kind == installKind) && j < len(original); j++ {
 			if other := original[j]; other.Document.Kind == c.Document.Kind {
 				changes[i].key += other.key
 				changes[i].secret = changes[i].secret || other.secret

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
+	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
@@ -25,8 +27,15 @@ func (b *builder) correctInstaller(m *machine) error {
 	name, tag := m.installer()
 	old := talos.ImagesOf(m.Config).Installer
 	if !m.Running {
-		m.TalosVersion = cmp.Or(talos.ReleaseOf(old), m.TalosVersion)
-		return nil
+		if tagged := talos.ReleaseOf(old); tagged != "" && tagged != m.TalosVersion && (m.TalosVersion == "" || !m.secretAt(installerFields...)) {
+			if m.TalosVersion != "" {
+				b.Notef("the files specify Talos %s but the installer is tagged %s; the fleet declares %[2]s, so check which version the nodes run", m.TalosVersion, tagged)
+			}
+			m.TalosVersion = tagged
+		}
+		if name != "" {
+			return nil
+		}
 	}
 	repository, id := schematic.SplitImage(name)
 	if name == "" || name == schema.LegacyInstaller {
@@ -38,6 +47,9 @@ func (b *builder) correctInstaller(m *machine) error {
 	}
 	unpublished := name == schema.LegacyInstaller && talosrelease.AtLeast(m.TalosVersion, "v1.14")
 	switch version, _, _ := strings.Cut(tag, "@"); {
+	case !m.Running:
+		name = repository + "/" + installed
+		b.Notef("%s: the config has no installer; the fleet declares %s, which 'ichor run-op adopt-cluster' accepts", m.Origin, name)
 	case id != "" && installed != id, name == "", unpublished:
 		name = repository + "/" + installed
 		b.Notef("%s: the config's installer is not what the node runs; the fleet declares %s, which 'ichor run-op adopt-cluster' accepts", m.Origin, name)
@@ -54,19 +66,37 @@ func (b *builder) correctInstaller(m *machine) error {
 	return nil
 }
 
+const installKind, diskSelectorField = "UnattendedInstallConfig", "UnattendedInstallConfig.provisioning.diskSelector.match"
+
+// withDiskSelector repeats the disk selector if its document changes, because a patch of that
+// document resets it.
+func withDiskSelector(changes []configdiff.Change, target configdiff.Tree) []configdiff.Change {
+	selector := configdiff.At(diskSelectorField)
+	selector.Value = target.Find(diskSelectorField)
+	if selector.Value == nil || slices.ContainsFunc(changes, selector.Overlaps) || !slices.ContainsFunc(changes, configdiff.At(installKind).Overlaps) {
+		return changes
+	}
+	return append(changes, selector)
+}
+
 var diskByPath = regexp.MustCompile(`^disk\.dev_path == "([^"]+)"$`)
 
 func (b *builder) disk(m *machine) string {
-	disk := b.public(m, m.target.Text("machine.install.disk", "UnattendedInstallConfig.provisioning.diskSelector.match"))
+	disk := b.public(m, "machine.install.disk", diskSelectorField)
 	if disk = diskByPath.ReplaceAllString(disk, "$1"); strings.HasPrefix(disk, "/dev/") {
 		return disk
 	}
 	return ""
 }
 
+var installerFields = []string{"machine.install.image", "UnattendedInstallConfig.installer.image"}
+
+// stockInstaller matches the names that Talos and its Image Factory define, which contain no secret.
+var stockInstaller = regexp.MustCompile(`^(ghcr\.io/siderolabs/installer|factory\.talos\.dev/([a-z-]+-)?installer(-secureboot)?/[0-9a-f]{64})$`)
+
 func (b *builder) image(m *machine) string {
 	name, tag := m.installer()
-	if b.public(m, name+":"+tag) == "" {
+	if m.secretAt(installerFields...) || !stockInstaller.MatchString(name) && b.Secrets.In(name+":"+tag) {
 		return ""
 	}
 	return name
@@ -110,7 +140,7 @@ func (b *builder) declareInstall() error {
 		if b.image(m) != image {
 			own.Image, own.Schematic = declare(b.image(m), m.object.Metadata.Name, "../")
 		}
-		if selector := m.target.Find("machine.install.diskSelector"); b.disk(m) == "" && b.publicList(m, selector) != nil {
+		if selector := m.target.Find("machine.install.diskSelector"); b.disk(m) == "" && b.publicList(m, "machine.install.diskSelector") != nil {
 			if err := selector.Decode(&own.DiskSelector); err != nil {
 				return err
 			}

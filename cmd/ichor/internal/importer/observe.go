@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/talos"
 )
@@ -44,6 +46,9 @@ func (s *Source) identify(node *Node, o talos.Observation) error {
 	if o.Active.Machine().Type().IsControlPlane() != node.Config.Machine().Type().IsControlPlane() {
 		return fmt.Errorf("the node at %s is not a %s", node.Endpoint, node.role())
 	}
+	if active, err := node.tree(o.Active); err == nil && hasOtherEncryptionKey(active) {
+		return errors.New("the node encrypts Secrets under another key name than key2, so the fleet's configs could not decrypt them")
+	}
 	s.record(node, o)
 	node.Hostname = cmp.Or(node.Hostname, o.Hostname)
 	declared, running := talos.ImagesOf(node.Config), talos.ImagesOf(o.Active)
@@ -64,6 +69,12 @@ func (s *Source) identify(node *Node, o talos.Observation) error {
 		s.Notef("%s: the running config of %s differs in %s; review 'ichor plan --live', or use 'ichor import cluster'", node.Origin, node.Hostname, fields)
 	}
 	return err
+}
+
+// hasOtherEncryptionKey detects custom keys, and the name key1 that pre-releases of Talos 1.14 generate.
+func hasOtherEncryptionKey(tree configdiff.Tree) bool {
+	keys := configdiff.Change{Value: tree.Find("KubeEtcdEncryptionConfig")}.Scalars()
+	return keys != nil && !slices.Contains(keys, "key2")
 }
 
 // record stores what a configured node reported.

@@ -7,6 +7,7 @@ import (
 
 	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 
+	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/internal/noderestriction"
 	"ichor.maesh.dev/schema"
 )
@@ -25,16 +26,20 @@ func (b *builder) takeRestricted(m *machine) {
 			labels, taints = node.LabelsConfig, node.TaintsConfig
 		}
 	}
-	public := func(key, value string) bool { return b.public(m, key) == key && b.public(m, value) == value }
+	public := func(key, value string, fields ...string) bool {
+		return !b.Secrets.In(key+" "+value) && !slices.ContainsFunc(fields, func(field string) bool {
+			return slices.ContainsFunc(m.Secret, configdiff.At(field).Below(key).Overlaps)
+		})
+	}
 	m.labels = map[string]string{}
 	for key, value := range labels {
-		if !noderestriction.AllowsLabel(key) && public(key, value) {
+		if !noderestriction.AllowsLabel(key) && public(key, value, "machine.nodeLabels", "KubeNodeConfig.labels") {
 			m.labels[key] = value
 			delete(labels, key)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(taints)) {
-		if value := taints[key]; public(key, value) {
+		if value := taints[key]; public(key, value, "machine.nodeTaints", "KubeNodeConfig.taints") {
 			if !strings.Contains(value, ":") {
 				value = ":" + value
 			}

@@ -1,12 +1,9 @@
 package importer
 
 import (
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
-
-	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/internal/cleartext"
@@ -15,57 +12,69 @@ import (
 // shortSecret is the length below which a value also occurs by chance.
 const shortSecret = 4
 
-// Secrets is a set of secret values. The zero value is empty.
+// Secrets is a set of secret values. The zero value is empty. Case is ignored, because Talos
+// normalizes addresses. A short value matches only as a whole word, so that "1" does not make every
+// address a secret.
 type Secrets struct {
-	patterns map[string]*regexp.Regexp
+	// values are true if every text that contains them must be encrypted.
+	values map[string]bool
 }
 
-// Add adds values. Case is ignored, because Talos normalizes addresses. A short value matches only
-// as a whole word, so that "1" does not make every address a secret.
-func (s *Secrets) Add(values ...string) {
-	if s.patterns == nil {
-		s.patterns = map[string]*regexp.Regexp{}
+// Add adds values that are secret wherever they occur.
+func (s *Secrets) Add(values ...string) { s.add(values, true) }
+
+// Hide adds values that are only kept out of messages. It is for a reader that knows which fields
+// they went to, and lists those in [Node.Secret].
+func (s *Secrets) Hide(values ...string) { s.add(values, false) }
+
+func (s *Secrets) add(values []string, everywhere bool) {
+	if s.values == nil {
+		s.values = map[string]bool{}
 	}
 	for _, value := range values {
-		value = strings.ToLower(strings.TrimSpace(value))
-		if value == "" || s.patterns[value] != nil {
-			continue
+		if value = strings.ToLower(strings.TrimSpace(value)); value != "" {
+			s.values[value] = s.values[value] || everywhere
 		}
-		pattern := quote(value)
-		if len(value) < shortSecret {
-			pattern = `(^|[^\w.])` + pattern + `($|[^\w.])`
-		}
-		s.patterns[value] = regexp.MustCompile("(?i)" + pattern)
 	}
 }
 
-// AddWords adds the words of a text that contain a secret, which Add would miss if it is short.
-func (s *Secrets) AddWords(text, secret string) {
+// HideWords hides the words of a text that contain a secret, which Hide would miss if it is short.
+func (s *Secrets) HideWords(text, secret string) {
 	if len(secret) < shortSecret {
-		s.Add(regexp.MustCompile(`[\w.]*`+quote(secret)+`[\w.]*`).FindAllString(text, -1)...)
+		s.Hide(regexp.MustCompile(`[\w.]*`+quote(secret)+`[\w.]*`).FindAllString(text, -1)...)
 	}
 }
 
 func quote(text string) string { return regexp.QuoteMeta(strings.ToValidUTF8(text, "\uFFFD")) }
 
-// In reports whether a text contains a secret.
-func (s *Secrets) In(text string) bool {
+func pattern(value string) *regexp.Regexp {
+	if len(value) < shortSecret {
+		return regexp.MustCompile(`(?i)(^|[^\w.])` + quote(value) + `($|[^\w.])`)
+	}
+	return regexp.MustCompile("(?i)" + quote(value))
+}
+
+// find returns the values that a text contains.
+func (s *Secrets) find(text string, hidden bool) (found []string) {
 	text = strings.ToLower(text)
-	for value, pattern := range s.patterns {
-		if strings.Contains(text, value) && pattern.MatchString(text) {
-			return true
+	for value, everywhere := range s.values {
+		if (hidden || everywhere) && strings.Contains(text, value) && (len(value) >= shortSecret || pattern(value).MatchString(text)) {
+			found = append(found, value)
 		}
 	}
-	return false
+	return found
 }
+
+// In reports whether a text contains a value that is secret wherever it occurs.
+func (s *Secrets) In(text string) bool { return s.find(text, false) != nil }
+
+// Mentioned reports whether a text contains any of the values.
+func (s *Secrets) Mentioned(text string) bool { return s.find(text, true) != nil }
 
 // Redact hides the secrets in a message, longest first because one may contain another.
 func (s *Secrets) Redact(text string) string {
-	if !s.In(text) {
-		return text
-	}
-	for _, value := range slices.SortedFunc(maps.Keys(s.patterns), func(a, b string) int { return len(b) - len(a) }) {
-		text = s.patterns[value].ReplaceAllString(text, "${1}(hidden)${2}")
+	for _, value := range slices.SortedFunc(slices.Values(s.find(text, true)), func(a, b string) int { return len(b) - len(a) }) {
+		text = pattern(value).ReplaceAllString(text, "${1}(hidden)${2}")
 	}
 	return text
 }
@@ -94,19 +103,25 @@ func (b *builder) isSecret(m *machine, c configdiff.Change) bool {
 
 func looksSecret(text []byte) bool { return credential.Match(text) || len(cleartext.Search(text)) > 0 }
 
-// public returns a value of a machine's config, or "" if it is secret and must stay in a patch.
-func (b *builder) public(m *machine, value string) string {
-	if b.Secrets.In(value) || slices.ContainsFunc(m.Secret, func(c configdiff.Change) bool { return slices.Contains(c.Scalars(), value) }) {
-		return ""
-	}
-	return value
+// secretAt reports whether any of the fields, or a part of one, came from a secret.
+func (m *machine) secretAt(fields ...string) bool {
+	return slices.ContainsFunc(fields, func(field string) bool { return slices.ContainsFunc(m.Secret, configdiff.At(field).Overlaps) })
 }
 
-// publicList is public for the scalars within a node. It returns all of them or none.
-func (b *builder) publicList(m *machine, node *yaml.Node) []string {
-	values := configdiff.Change{Value: node}.Scalars()
-	if slices.ContainsFunc(values, func(value string) bool { return b.public(m, value) != value }) {
+// publicList returns the scalars within the first of the fields that exists, or nil if any is
+// secret and must stay in a patch.
+func (b *builder) publicList(m *machine, fields ...string) []string {
+	values := configdiff.Change{Value: m.target.Find(fields...)}.Scalars()
+	if m.secretAt(fields...) || slices.ContainsFunc(values, b.Secrets.In) {
 		return nil
 	}
 	return values
+}
+
+// public is publicList for a scalar. It returns "" for a secret.
+func (b *builder) public(m *machine, fields ...string) string {
+	if b.publicList(m, fields...) == nil {
+		return ""
+	}
+	return m.target.Text(fields...)
 }

@@ -25,7 +25,7 @@ type Source struct {
 	Nodes    []*Node
 	// Schematics holds the known schematic files by ID.
 	Schematics map[string][]byte
-	// Secrets are values that must not be written in plain text.
+	// Secrets are values that must not be printed or written in plain text.
 	Secrets Secrets
 	// Unclassified is set if the source does not tell which of its values are secret.
 	Unclassified bool
@@ -45,7 +45,7 @@ type Node struct {
 	// Running is set if the node was observed as a member of the cluster.
 	Running      bool
 	Installation talos.Installation
-	// Secret lists the changes that encrypted patches made.
+	// Secret lists the fields of Config whose values came from a secret.
 	Secret []configdiff.Change
 	// Files are the patch files that contributed to Config. Nodes share the pointers.
 	Files []*PatchFile

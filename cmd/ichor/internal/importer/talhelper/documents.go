@@ -19,9 +19,29 @@ import (
 type object = map[string]any
 
 // objectOf decodes a field through a Talos type, which checks and normalizes it.
-func objectOf[T any](r *reader, f field) (o object) {
-	r.ok(f.at(), yaml.Unmarshal(r.marshal(f.at(), new(decode[T](r, f))), &o))
-	return o
+func objectOf[T any](r *reader, f field) object {
+	return convert[object](r, f.at(), new(decode[T](r, f)))
+}
+
+// convert changes the type of a value through YAML.
+func convert[T any](r *reader, at string, value any) (converted T) {
+	if yaml.Unmarshal(r.marshal(at, value), &converted) != nil {
+		r.failf(at, "cannot convert the config; use 'ichor import cluster'") // The cause may quote a secret.
+	}
+	return converted
+}
+
+// takePath removes and returns the value at a path of keys. The empty path clears the object.
+func takePath(o object, path []string) any {
+	if len(path) == 0 {
+		clear(o)
+		return nil
+	}
+	if len(path) == 1 {
+		return takeAs[any](o, path[0])
+	}
+	inner, _ := o[path[0]].(object)
+	return takePath(inner, path[1:])
 }
 
 func takeAs[T any](o object, key string) T {
@@ -51,12 +71,13 @@ func (r *reader) unused(f field, o object) {
 	}
 }
 
-// emit merges a document into the node's config.
-func (n *node) emit(at, kind string, parts ...object) {
-	document := object{}
+// emit merges a document that was made from a field into the node's config.
+func (n *node) emit(f field, kind string, parts ...object) {
+	at, document := f.at(), object{}
 	for _, part := range parts {
 		maps.Copy(document, part)
 	}
+	n.recordEmitted(f, kind, document)
 	document["apiVersion"], document["kind"] = "v1alpha1", kind
 	text := n.marshal(at, document)
 	if patched, err := configdiff.Apply(n.Config, text); err != nil {
@@ -70,7 +91,7 @@ func (n *node) emit(at, kind string, parts ...object) {
 func (n *node) documents() {
 	if f := n.get("ingressFirewall"); !f.empty() {
 		firewall := n.section(f, "defaultAction rules")
-		n.emit(f.at(), "NetworkDefaultActionConfig", object{"ingress": cmp.Or(decode[string](n.reader, firewall["defaultAction"]), "accept")})
+		n.emit(cmp.Or(firewall["defaultAction"], f), "NetworkDefaultActionConfig", object{"ingress": cmp.Or(decode[string](n.reader, firewall["defaultAction"]), "accept")})
 		emitEach[network.RuleConfigV1Alpha1](n, firewall["rules"], "NetworkRuleConfig", "name portSelector ingress")
 	}
 	emitEach[extensions.ServiceConfigV1Alpha1](n, n.get("extensionServices"), "ExtensionServiceConfig", "name configFiles environment")
@@ -81,7 +102,7 @@ func (n *node) documents() {
 func emitEach[T any](n *node, list field, kind, keys string) {
 	for _, f := range n.list(list) {
 		o := objectOf[T](n.reader, f)
-		n.emit(f.at(), kind, take(o, keys))
+		n.emit(f, kind, take(o, keys))
 		n.unused(f, o)
 	}
 }

@@ -146,7 +146,7 @@ func (r *reader) marshal(at string, value any) []byte {
 
 // cause describes an error in a text, unless it could quote part of a secret.
 func (r *reader) cause(f file, err error) string {
-	if f.secret || r.source.Secrets.In(string(f.text)) {
+	if f.secret || r.source.Secrets.Mentioned(string(f.text)) {
 		return "details are hidden because it contains secrets"
 	}
 	return lineNumber.ReplaceAllString(err.Error(), "")

@@ -10,9 +10,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
+	"ichor.maesh.dev/internal/yamllimit"
 )
 
 // file is a decrypted input.
@@ -22,6 +26,8 @@ type file struct {
 	offset int
 	text   []byte
 	secret bool
+	// variables is set for a talenv file.
+	variables bool
 }
 
 func (f file) at(line int) string { return fmt.Sprintf("%s:%d", f.name, f.offset+line) }
@@ -59,10 +65,39 @@ func (r *reader) open(at, name string) file {
 	if r.ok(at, err) && f.secret {
 		f.text, err = r.Decrypt(name)
 		r.ok(name, err)
+	} else if r.err == nil {
+		f.secret = r.private(f)
 	}
 	r.files[name] = f
 	r.source.TrackComments(name, f.text)
 	return f
+}
+
+// locked matches a file that git-crypt or strongbox has not decrypted.
+var locked = regexp.MustCompile(`^(\x00GITCRYPT|# STRONGBOX ENCRYPTED RESOURCE|-----BEGIN AGE ENCRYPTED FILE)`)
+
+// private reports whether the user keeps the content of a plain file out of Git.
+func (r *reader) private(f file) bool {
+	if r.Private == nil || slices.ContainsFunc(r.Public, func(name string) bool { return sameFile(name, f.name) }) {
+		return false
+	}
+	reason, err := r.Private(f.name)
+	switch {
+	case !r.ok(f.name, err) || reason == "":
+		return false
+	case locked.Match(f.text):
+		r.failf(f.name, "the file is still encrypted; unlock the repository first")
+	case f.name == r.File:
+		r.failf(f.name, "%s, but a fleet stores its names, addresses and versions in plain text; allow that with --public %s", reason, f.name)
+	}
+	r.source.Notef("%s: %s, so its values are written only to encrypted files", f.name, reason)
+	return true
+}
+
+func sameFile(a, b string) bool {
+	a, _ = filepath.Abs(a)
+	b, _ = filepath.Abs(b)
+	return a == b
 }
 
 // resolve returns the path of a reference such as "@./patch.yaml".
@@ -84,21 +119,38 @@ func (r *reader) defaultFiles(base string) (names []string) {
 	return names
 }
 
-// parse returns the root of each YAML document.
-func (r *reader) parse(f file) (roots []*yaml.Node) {
-	decoder := yaml.NewDecoder(bytes.NewReader(f.text))
-	for {
+// documents returns the root of each YAML document of a text that is within the limits.
+func documents(text []byte) (roots []*yaml.Node, err error) {
+	if err := yamllimit.Check(text); err != nil {
+		return nil, err
+	}
+	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var document yaml.Node
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-			return roots
+			return roots, nil
 		} else if err != nil {
-			line := 1
-			_, _ = fmt.Sscanf(err.Error(), "yaml: line %d", &line)
-			r.failf(f.at(line), "invalid YAML: %s", r.cause(f, err))
-			return nil
+			return nil, err
 		}
 		roots = append(roots, document.Content...)
 	}
+}
+
+// parse is documents for a file, and records its error.
+func (r *reader) parse(f file) []*yaml.Node {
+	if r.err != nil {
+		return nil
+	}
+	roots, err := documents(f.text)
+	if r.within(f, err) && err != nil {
+		line := 1
+		_, _ = fmt.Sscanf(err.Error(), "yaml: line %d", &line)
+		r.failf(f.at(line), "invalid YAML: %s", r.cause(f, err))
+	}
+	// The parsers of the two YAML versions may disagree, so the nodes are checked too.
+	if !r.count(new(yamllimit.Usage), f, roots...) {
+		return nil
+	}
+	return roots
 }
 
 // encode uses talhelper's YAML version and indent, because the text of included files ends up in configs.
@@ -115,17 +167,24 @@ func (r *reader) encode(at string, roots ...*yaml.Node) []byte {
 	return out.Bytes()
 }
 
-// include returns a text, or the content of the file that it names with "@".
-func (r *reader) include(at, text string, verbatim bool) string {
+// include returns a text, or the content of the file that it names with "@". It marks target, the
+// field that receives the text, if the file has secrets.
+func (n *node) include(entry field, target, text string, verbatim bool) string {
 	if !strings.HasPrefix(text, "@") {
 		return text
 	}
-	f := r.open(at, r.resolve(text))
+	f := n.open(entry.at(), n.resolve(text))
 	if !verbatim {
-		f.text = r.encode(at, r.expand(f, r.parse(f))...)
+		roots := n.expand(f, n.parse(f))
+		f.text = n.encode(entry.at(), roots...)
+		n.mark(configdiff.At(target), &yaml.Node{Kind: yaml.SequenceNode, Content: roots})
 	}
 	if f.secret {
-		r.source.Secrets.Add(string(f.text))
+		n.hide(string(f.text))
+		n.Secret = append(n.Secret, configdiff.At(target))
+	}
+	if !n.count(&n.usage, file{name: entry.file}, &yaml.Node{Value: string(f.text), Line: entry.node.Line}) {
+		return ""
 	}
 	return string(f.text)
 }

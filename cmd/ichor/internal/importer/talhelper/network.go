@@ -34,14 +34,14 @@ func (n *node) network() {
 		return
 	}
 	if settings.NetworkHostname != "" {
-		n.emit(n.at, "HostnameConfig", object{"auto": "off", "hostname": n.Hostname})
+		n.emit(n.own["hostname"], "HostnameConfig", object{"auto": "off", "hostname": n.Hostname})
 	}
 	var servers []object
 	for _, address := range settings.NameServers {
 		servers = append(servers, object{"address": address})
 	}
 	if disable := settings.NetworkDisableSearchDomain != nil; disable || servers != nil {
-		n.emit(n.get("nameservers").at(), "ResolverConfig", object{"nameservers": servers, "searchDomains": object{"disableDefault": disable}})
+		n.emit(n.get("nameservers"), "ResolverConfig", object{"nameservers": servers, "searchDomains": object{"disableDefault": disable}})
 	}
 	names := map[string]bool{}
 	for _, device := range settings.NetworkInterfaces {
@@ -73,7 +73,7 @@ type link struct {
 }
 
 func (l link) emit(kind string, parts ...object) {
-	l.node.emit(l.field.at(), kind, append([]object{{"name": l.name}}, parts...)...)
+	l.node.emit(l.field, kind, append([]object{{"name": l.name}}, parts...)...)
 }
 
 func (l link) freeName(taken map[string]bool) string {

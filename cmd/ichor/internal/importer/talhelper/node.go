@@ -10,17 +10,16 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
-	"github.com/siderolabs/talos/pkg/machinery/config/generate"
-	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 	yamlv3 "go.yaml.in/yaml/v3"
-	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/yamllimit"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 // node evaluates one entry of nodes.
@@ -31,6 +30,11 @@ type node struct {
 	own, role    section
 	controlPlane bool
 	contract     *config.VersionContract
+	// usage and copies count the node's patches and included files.
+	usage  yamllimit.Usage
+	copies int
+	// emitted holds the documents that were made from fields with secrets.
+	emitted map[*yamlv3.Node][]emitted
 }
 
 // get returns a field of the node, which replaces that of its role.
@@ -49,49 +53,15 @@ func (n *node) inherited(key, override string) []field {
 	return n.list(n.role[key])
 }
 
-// input returns the generator for the cluster-wide settings.
-func (r *reader) input() *generate.Input {
-	if r.err != nil {
-		return nil
-	}
-	bundle := &secrets.Bundle{Clock: secrets.NewClock()}
-	text, err := r.source.Bundle.Marshal()
-	r.ok(r.File, cmp.Or(err, yaml.Unmarshal(text, bundle)))
-	contract, err := config.ParseContractFromVersion(r.source.Contract)
-	if !r.ok(r.File, err) {
-		return nil
-	}
-	version := strings.TrimPrefix(decode[string](r, r.top["kubernetesVersion"]), "v")
-	if version == "" {
-		r.failf(r.File+":1", "kubernetesVersion is required")
-	}
-	input, err := generate.NewInput(decode[string](r, r.top["clusterName"]), decode[string](r, r.top["endpoint"]), version,
-		generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract),
-		generate.WithDNSDomain(cmp.Or(decode[string](r, r.top["domain"]), constants.DefaultDNSDomain)),
-		generate.WithAllowSchedulingOnControlPlanes(decode[bool](r, r.top["allowSchedulingOnMasters"]) || decode[bool](r, r.top["allowSchedulingOnControlPlanes"])))
-	if !r.ok(r.top["endpoint"].at(), err) {
-		return nil
-	}
-	networks := func(key, fallback string) []string {
-		if list := decode[[]string](r, r.top[key]); len(list) > 0 {
-			return list
-		}
-		return []string{fallback}
-	}
-	input.PodNet, input.ServiceNet = networks("clusterPodNets", "10.244.0.0/16"), networks("clusterSvcNets", "10.96.0.0/12")
-	input.AdditionalMachineCertSANs = slices.Clip(decode[[]string](r, r.top["additionalMachineCertSans"]))
-	input.AdditionalSubjectAltNames = decode[[]string](r, r.top["additionalApiServerCertSans"])
-	return input
-}
-
 // add generates the config and adds a node to the source for each address.
-func (n *node) add(input *generate.Input) {
+func (n *node) add(g *generator) {
 	defer func() {
 		if recover() != nil { // The machinery dereferences null list entries.
 			n.failf(n.at, "cannot generate the node's config; look for null and empty entries")
 		}
 	}()
-	n.Origin, n.TalosVersion, n.contract = n.at, n.version, input.Options.VersionContract
+	n.Origin, n.TalosVersion, n.contract = n.at, n.version, g.contract
+	n.emitted = map[*yamlv3.Node][]emitted{}
 	if n.Hostname = decode[string](n.reader, n.own["hostname"]); n.Hostname == "" {
 		n.failf(n.at, "hostname is required")
 	}
@@ -100,25 +70,40 @@ func (n *node) add(input *generate.Input) {
 		kind = machine.TypeControlPlane
 	}
 	var err error
-	if n.Config, err = input.Config(kind); !n.ok(n.top["endpoint"].at(), err) {
+	if n.Config, err = g.config(g.settings, kind); !n.ok(n.top["endpoint"].at(), err) {
 		return
 	}
+	n.Secret = slices.Clone(g.secret[kind])
+	n.markFields()
 	main := n.Config.RawV1Alpha1()
 	if n.controlPlane {
-		main.ClusterConfig.ClusterAESCBCEncryptionSecret = input.Options.SecretsBundle.Secrets.AESCBCEncryptionSecret
+		main.ClusterConfig.ClusterAESCBCEncryptionSecret = g.bundle.Secrets.AESCBCEncryptionSecret
 	}
 	n.install(main.MachineConfig.MachineInstall)
 	n.machine(main.MachineConfig)
 	n.cluster(main.ClusterConfig)
 	n.network()
 	n.documents()
+	n.markEmitted()
 	n.patches()
+	if n.contract.MultidocKubernetesConfigSupported() && n.err == nil {
+		n.split()
+	}
 	text, err := n.Config.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err == nil {
 		n.Config, err = configloader.NewFromBytes(text)
 	}
 	if err != nil || n.Config.RawV1Alpha1() == nil || n.Config.RawV1Alpha1().MachineConfig == nil {
 		n.failf(n.at, "the patches do not produce a valid machine config")
+		return
+	}
+	if tagged := talos.ReleaseOf(talos.ImagesOf(n.Config).Of(talos.Kubelet)); tagged != "" && tagged != "v"+g.settings.kubernetes {
+		n.source.Notef("the files specify Kubernetes v%s but a patch sets the kubelet to %s; the fleet declares the version of most kubelets", g.settings.kubernetes, tagged)
+	}
+	if address := n.own["ipAddress"]; address.empty() {
+		n.requirePlain(n.own["hostname"])
+	} else {
+		n.requirePlain(address)
 	}
 	addresses := strings.Split(cmp.Or(decode[string](n.reader, n.own["ipAddress"]), n.Hostname), ",")
 	if len(addresses) > 1 && !decode[bool](n.reader, n.own["ignoreHostname"]) {
@@ -128,6 +113,26 @@ func (n *node) add(input *generate.Input) {
 	for _, address := range addresses {
 		n.Endpoint = strings.TrimSpace(address)
 		n.source.Nodes = append(n.source.Nodes, new(n.Node))
+	}
+}
+
+// markFields marks the fields of the v1alpha1 document that are copied from secret settings.
+func (n *node) markFields() {
+	for target, key := range map[string]string{
+		"disks": "machineDisks", "nodeTaints": "nodeTaints", "nodeLabels": "nodeLabels", "nodeAnnotations": "nodeAnnotations",
+		"kernel": "kernelModules", "files": "machineFiles",
+	} {
+		n.mark(configdiff.At("machine."+target), n.get(key).node)
+	}
+	n.markIf("machine.certSANs", append(n.inherited("certSANs", "overrideMachineCertSANs"), n.own["certSANs"])...)
+	n.markIf("machine.install.disk", n.own["installDisk"])
+	n.markIf("machine.install.diskSelector", n.own["installDiskSelector"])
+	n.markIf("machine.network.hostname", n.own["hostname"])
+	n.markIf("cluster.inlineManifests", n.top["inlineManifests"])
+	n.mark(configdiff.At("cluster.network.cni"), n.top["cniConfig"].node)
+	if !n.contract.MultidocNetworkConfigSupported() {
+		n.markIf("machine.network.nameservers", n.get("nameservers"))
+		n.markIf("machine.network.interfaces", n.get("networkInterfaces"))
 	}
 }
 
@@ -145,8 +150,13 @@ func (n *node) install(install *v1alpha1.InstallConfig) {
 		if id, err = schematic.ID(text); err != nil {
 			r.failf(f.at(), "invalid schematic: %s", r.cause(file{text: text}, err))
 		}
-		r.source.Schematics[id] = text
+		if r.isSecret(f) {
+			r.source.Notef("%s: the schematic contains a secret, so the fleet has only its ID", f.at())
+		} else {
+			r.source.Schematics[id] = text
+		}
 		if !decode[bool](r, spec["useUKI"]) && !n.contract.GrubUseUKICmdlineDefault() {
+			n.markIf("machine.install.extraKernelArgs", f)
 			customization, _ := content["customization"].(object)
 			for _, argument := range takeAs[[]any](customization, "extraKernelArgs") {
 				install.InstallExtraKernelArgs = append(install.InstallExtraKernelArgs, fmt.Sprint(argument))
@@ -155,6 +165,7 @@ func (n *node) install(install *v1alpha1.InstallConfig) {
 	}
 	if name := decode[string](r, n.get("talosImageURL")); name != "" {
 		install.InstallImage = name + ":" + r.version
+		n.markIf("machine.install.image", n.get("talosImageURL"))
 		if f := n.get("schematic"); !f.empty() && !strings.HasSuffix(name, id) {
 			r.source.Notef("%s: talosImageURL overrides this schematic", f.at())
 		}
@@ -168,9 +179,13 @@ func (n *node) install(install *v1alpha1.InstallConfig) {
 		name += "-secureboot"
 	}
 	install.InstallImage = fmt.Sprintf("%s/%s/%s:%s", registry, name, id, r.version)
+	n.markIf("machine.install.image", factory["registryURL"], factory["installerURLTmpl"], spec["mode"])
 	if f := factory["installerURLTmpl"]; !f.empty() {
 		data := object{"RegistryURL": registry, "Mode": mode, "Secureboot": secure, "ID": id, "Version": r.version}
-		install.InstallImage = string(r.execute(f.inline(decode[string](r, f)), data, data).text)
+		result := r.execute(f.inline(decode[string](r, f)), data, data)
+		if install.InstallImage = string(result.text); result.secret {
+			n.Secret = append(n.Secret, configdiff.At("machine.install.image"))
+		}
 	}
 }
 
@@ -189,18 +204,18 @@ func (n *node) machine(m *v1alpha1.MachineConfig) {
 			File     v1alpha1.MachineFile `yaml:",inline"`
 			Verbatim bool                 `yaml:"skipEnvsubst"`
 		}](r, f)
-		entry.File.FileContent = r.include(f.at(), entry.File.FileContent, entry.Verbatim)
+		entry.File.FileContent = n.include(f, "machine.files", entry.File.FileContent, entry.Verbatim)
 		m.MachineFiles = append(m.MachineFiles, &entry.File)
 	}
 	if !n.contract.MultidocNetworkConfigSupported() {
 		m.MachineNetwork = n.legacyNetwork()
 	}
-	n.metadata(n.get("nodeLabels"), &m.MachineNodeLabels)
-	n.metadata(n.get("nodeAnnotations"), &m.MachineNodeAnnotations)
+	n.metadata(n.get("nodeLabels"), "machine.nodeLabels", &m.MachineNodeLabels)
+	n.metadata(n.get("nodeAnnotations"), "machine.nodeAnnotations", &m.MachineNodeAnnotations)
 }
 
 // metadata replaces labels or annotations, including those that Talos generates.
-func (n *node) metadata(f field, entries *map[string]string) {
+func (n *node) metadata(f field, target string, entries *map[string]string) {
 	if f.empty() {
 		return
 	}
@@ -208,18 +223,24 @@ func (n *node) metadata(f field, entries *map[string]string) {
 	for _, key := range slices.Sorted(maps.Keys(*entries)) {
 		result := n.template(f.find(key).inline((*entries)[key]), n.Config)
 		if (*entries)[key] = string(result.text); result.secret {
-			n.source.Secrets.Add(string(result.text))
+			n.hide(string(result.text))
+			n.Secret = append(n.Secret, configdiff.At(target).Below(key))
 		}
+		n.count(&n.usage, file{name: f.file}, &yamlv3.Node{Value: (*entries)[key], Line: f.node.Line})
 	}
 }
 
 func (n *node) cluster(c *v1alpha1.ClusterConfig) {
-	c.ClusterNetwork.CNI = decode[*v1alpha1.CNIConfig](n.reader, n.top["cniConfig"])
+	if cni := decode[*v1alpha1.CNIConfig](n.reader, n.top["cniConfig"]); c.ClusterNetwork != nil {
+		c.ClusterNetwork.CNI = cni
+	} else {
+		defer n.splitCNI(n.top["cniConfig"], cni) // It can replace the config that c belongs to.
+	}
 	for _, f := range n.list(n.top["inlineManifests"]) {
 		entry := n.section(f, "name contents skipEnvsubst")
 		c.ClusterInlineManifests = append(c.ClusterInlineManifests, v1alpha1.ClusterInlineManifest{
 			InlineManifestName:     decode[string](n.reader, entry["name"]),
-			InlineManifestContents: n.include(f.at(), decode[string](n.reader, entry["contents"]), decode[bool](n.reader, entry["skipEnvsubst"])),
+			InlineManifestContents: n.include(f, "cluster.inlineManifests", decode[string](n.reader, entry["contents"]), decode[bool](n.reader, entry["skipEnvsubst"])),
 		})
 	}
 }

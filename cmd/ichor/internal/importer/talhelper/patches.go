@@ -2,17 +2,11 @@ package talhelper
 
 import (
 	"bytes"
-	"errors"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
-	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v3"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
@@ -44,15 +38,21 @@ func (n *node) patchAll(entries []field, scope importer.Scope, data config.Provi
 			original := n.open(f.at(), n.resolve(text))
 			patch := n.template(original, data)
 			n.apply(patch, n.expand(patch, n.parse(patch)))
-			n.offer(original, scope)
+			n.offer(f, original, scope)
 		case text != "" && !strings.ContainsAny(text, " \n[{"):
 			// Talos reads a bare path itself, without templates or variables.
 			patch := n.open(f.at(), n.resolve(text))
 			n.apply(patch, n.parse(patch))
-			n.offer(patch, scope)
+			n.offer(f, patch, scope)
 		default:
-			patch := n.template(f.inline(text), data)
-			n.apply(patch, n.parse(patch))
+			patch, secret := f.inline(text), n.taintOf(f.node)
+			patch.secret = secret != nil && strings.Contains(text, "{{")
+			patch = n.template(patch, data)
+			roots := n.parse(patch)
+			if secret != nil && !patch.secret {
+				n.taintDocuments(roots, *secret)
+			}
+			n.apply(patch, roots)
 		}
 	}
 }
@@ -67,16 +67,16 @@ func (f field) inline(text string) file {
 }
 
 func (n *node) template(f file, data config.Provider) file {
-	if !bytes.Contains(f.text, []byte("{{")) {
+	if n.err != nil || !bytes.Contains(f.text, []byte("{{")) {
 		return f
 	}
 	n.source.Notef("%s: the template is replaced by its current result", f.at(1))
-	return n.execute(f, data.RawV1Alpha1(), data.RedactSecrets("redacted").RawV1Alpha1())
+	return n.execute(f, data.RawV1Alpha1(), n.withoutSecrets(data))
 }
 
 // offer lets the importer keep a patch file as it is written.
-func (n *node) offer(f file, scope importer.Scope) {
-	if f.secret {
+func (n *node) offer(entry field, f file, scope importer.Scope) {
+	if f.secret || n.isSecret(entry) {
 		return
 	}
 	key := string(scope) + f.name
@@ -89,6 +89,9 @@ func (n *node) offer(f file, scope importer.Scope) {
 
 // apply applies the documents of a patch one by one, so that an error has a line.
 func (n *node) apply(f file, roots []*yaml.Node) {
+	if !n.count(&n.usage, f, roots...) {
+		return
+	}
 	before := n.Config
 	for _, root := range roots {
 		var value any
@@ -98,6 +101,11 @@ func (n *node) apply(f file, roots []*yaml.Node) {
 		apply := configdiff.Apply
 		if root.Kind == yaml.SequenceNode {
 			apply = applyJSON
+			if operations := n.operations(f, root); n.err == nil {
+				n.markOperations(operations)
+			} else {
+				return
+			}
 		}
 		f.text = n.encode(f.at(root.Line), root)
 		patched, err := apply(n.Config, f.text)
@@ -105,7 +113,9 @@ func (n *node) apply(f file, roots []*yaml.Node) {
 			n.failf(f.at(root.Line), "cannot apply the patch to %s: %s", n.Hostname, n.cause(f, err))
 			return
 		}
-		n.Config = patched
+		if n.Config = patched; root.Kind != yaml.SequenceNode {
+			n.markPatch(root)
+		}
 		for _, document := range patched.Documents() {
 			// talhelper drops an empty list, which newer Talos versions distinguish from none.
 			if resolver, ok := document.(*network.ResolverConfigV1Alpha1); ok {
@@ -121,23 +131,4 @@ func (n *node) apply(f file, roots []*yaml.Node) {
 		n.ok(f.name, err)
 		n.Secret = append(n.Secret, changes...)
 	}
-}
-
-// applyJSON applies an RFC 6902 patch to the v1alpha1 document.
-func applyJSON(provider config.Provider, text []byte) (config.Provider, error) {
-	patch, err := configpatcher.LoadPatch(text)
-	if err != nil {
-		return nil, err
-	}
-	output, err := configpatcher.Apply(configpatcher.WithConfig(container.NewV1Alpha1(provider.RawV1Alpha1())), []configpatcher.Patch{patch})
-	if err != nil {
-		return nil, err
-	}
-	patched, err := output.Config()
-	if err != nil {
-		// The cause may quote any part of the config.
-		return nil, errors.New("the result has an unknown field or a value of the wrong type")
-	}
-	others := slices.DeleteFunc(slices.Clone(provider.Documents()), func(d coreconfig.Document) bool { return d.Kind() == v1alpha1.Version })
-	return container.New(append(patched.Documents(), others...)...)
 }

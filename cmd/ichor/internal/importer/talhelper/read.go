@@ -3,6 +3,7 @@ package talhelper
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -14,7 +15,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// defaultTalosVersion is what talhelper assumes, and has the newest contract that it supports.
+// defaultTalosVersion is what talhelper assumes.
 const defaultTalosVersion = "v1.13.9"
 
 // Options locate talhelper's inputs.
@@ -25,13 +26,16 @@ type Options struct {
 	SecretFile string
 	// NewSecrets generates a bundle instead of reading one.
 	NewSecrets bool
-	// Public names the variables that are not secret, wherever they come from.
+	// Public names the variables that are not secret, wherever they come from, and the files that
+	// are not secret although they are private.
 	Public []string
 
 	Getenv   func(name string) string
 	ReadFile func(name string) ([]byte, error)
 	// Decrypt returns the plain text of a SOPS file.
 	Decrypt func(name string) ([]byte, error)
+	// Private returns why a plain file is secret, or "". It may be nil.
+	Private func(name string) (reason string, err error)
 }
 
 // reader records its first error, so that its callers need not check every field.
@@ -44,17 +48,30 @@ type reader struct {
 	kept      map[string]*importer.PatchFile
 	top       section
 	version   string
+
+	taints []taint
+	// hidden holds the names of the secret variables in use, and distinctive the long secrets.
+	hidden, distinctive map[string]bool
+	// unencryptable are the secret variables in addresses and versions.
+	unencryptable      []string
+	firstUnencryptable field
 }
 
 // Read evaluates a talconfig. It contacts neither nodes nor an Image Factory.
-func Read(options Options) (*importer.Source, error) {
+func Read(ctx context.Context, options Options) (*importer.Source, error) {
 	r := &reader{
 		Options: options, source: &importer.Source{Schematics: map[string][]byte{}},
 		variables: map[string]variable{}, files: map[string]file{}, kept: map[string]*importer.PatchFile{},
+		hidden: map[string]bool{}, distinctive: map[string]bool{},
 	}
-	if r.read(); r.err != nil {
+	if r.read(ctx); r.err != nil {
 		return nil, errors.New(r.source.Secrets.Redact(r.err.Error()))
 	}
+	if f := r.firstUnencryptable; r.unencryptable != nil {
+		return nil, fmt.Errorf("%s: %s comes from a secret variable, but a fleet stores addresses and versions in plain text; allow that with %s",
+			f.at(), f.name, publicFlags(r.unencryptable))
+	}
+	r.addDistinctive()
 	return r.source, nil
 }
 
@@ -72,7 +89,7 @@ func (r *reader) ok(at string, err error) bool {
 	return r.err == nil
 }
 
-func (r *reader) read() {
+func (r *reader) read(ctx context.Context) {
 	r.readVariables()
 	talconfig := r.open("talconfig", r.File)
 	if talconfig.secret {
@@ -93,14 +110,16 @@ func (r *reader) read() {
 	}
 	r.readVersion()
 	r.readBundle()
-	input := r.input()
+	r.requirePlain(r.top["talosVersion"])
+	r.requirePlain(r.top["kubernetesVersion"])
+	generator := r.generator()
 	roles := map[bool]section{true: r.section(r.top["controlPlane"], roleKeys), false: r.section(r.top["worker"], roleKeys)}
 	for _, entry := range r.list(r.top["nodes"]) {
 		n := &node{reader: r, at: entry.at(), own: r.section(entry, nodeKeys)}
 		n.controlPlane = decode[bool](r, n.own["controlPlane"])
 		n.role = roles[n.controlPlane]
-		if r.err == nil {
-			n.add(input)
+		if r.ok(r.File, ctx.Err()) {
+			n.add(generator)
 		}
 	}
 }
@@ -115,9 +134,12 @@ func (r *reader) readVersion() {
 		r.failf(version.at(), "talosVersion must be a version such as %s", defaultTalosVersion)
 	}
 	r.source.Contract = semver.MajorMinor(r.version)
-	if newest := semver.MajorMinor(defaultTalosVersion); semver.Compare(r.source.Contract, newest) > 0 {
-		r.source.Contract = newest
-		r.source.Notef("%s: the configs use the format of Talos %s and may differ from talhelper's; prefer 'ichor import cluster'", version.at(), newest)
+	if semver.Compare(r.source.Contract, splitContract) > 0 {
+		r.source.Contract = splitContract // Validation refuses the version.
+	}
+	if r.source.Contract == splitContract {
+		r.source.Notef("%s: talhelper generates a pre-release format of Talos %s, and the fleet uses the released one, so machines need "+
+			"'ichor run-op adopt-cluster'; do not adopt a node whose KubeEtcdEncryptionConfig names its key key1", version.at(), splitContract)
 	}
 }
 

@@ -34,7 +34,7 @@ nodes:
     installDisk: /dev/sda
 `
 
-// inMemory serves files. Those named *.sops.* appear encrypted.
+// inMemory serves files. Those named *.sops.* appear encrypted, and those in private/ ignored.
 func inMemory(t testing.TB, files map[string]string) Options {
 	bundle, err := fleettest.Bundle().Marshal()
 	require.NoError(t, err)
@@ -43,6 +43,12 @@ func inMemory(t testing.TB, files map[string]string) Options {
 		File:    "talconfig.yaml",
 		Getenv:  func(name string) string { return files["$"+name] },
 		Decrypt: func(name string) ([]byte, error) { return []byte(files[name]), nil },
+		Private: func(name string) (string, error) {
+			if strings.HasPrefix(name, "private/") {
+				return "Git ignores the file", nil
+			}
+			return "", nil
+		},
 		ReadFile: func(name string) ([]byte, error) {
 			text, ok := files[name]
 			if !ok {
@@ -58,7 +64,7 @@ func inMemory(t testing.TB, files map[string]string) Options {
 
 // run imports, and returns everything that is readable without a key and what is encrypted.
 func run(t *testing.T, options Options) (plain, encrypted string, err error) {
-	source, err := Read(options)
+	source, err := Read(t.Context(), options)
 	if err != nil {
 		return "", "", err
 	}
@@ -148,13 +154,28 @@ func TestImport_EncryptsSecrets(t *testing.T) {
 }
 
 func TestImport_SecretAddress(t *testing.T) {
-	options := withSecrets(t, strings.Replace(minimal, "10.0.0.11", "${IP}", 1))
+	options := withSecrets(t, strings.Replace(minimal, "10.0.0.11", "${IP}", 1)+"  - {hostname: '${S}', installDisk: /dev/sda}")
 	_, _, err := run(t, options)
-	require.ErrorContains(t, err, "--public")
-	options.Public = []string{"IP"}
+	require.Regexp(t, "^talconfig.yaml:7: ipAddress .* --public IP,S$", err.Error())
+	options.Public = []string{"IP", "S"}
 	plain, _, err := run(t, options)
 	require.NoError(t, err)
 	require.Contains(t, plain, "endpoint: 10.0.0.77")
+}
+
+func TestImport_ExistingValues(t *testing.T) {
+	for talconfig, want := range map[string]string{
+		strings.Replace(minimal, ": cp", ": Pear", 1):                           "(?s)machines/pear.yaml.*patches/machines/pear.yaml.*hostname: Pear",
+		strings.Replace(minimal, "cp\n    ipAddress: 10.0.0.11", "Pear.Lan", 1): "(?s)machines/pear.yaml.*hostname: Pear.Lan",
+		minimal + "domain: Lab.Local":                                           "(?s)patches/.*dnsDomain: Lab.Local",
+		minimal + "patches: ['machine: {install: {image: a.org/b:v1.13.1}}']":   "specify Talos v1.13.6 but the installer is tagged v1.13.1",
+		minimal + "patches: ['machine: {kubelet: {image: a.org/b:v1.35.1}}']":   "specify Kubernetes v1.36.2 but a patch sets the kubelet to v1.35.1",
+		minimal + "patches: ['machine: {install: {image: {$$patch: delete}}}']": "the config has no installer",
+	} {
+		plain, _, err := run(t, withSecrets(t, talconfig))
+		require.NoError(t, err, talconfig)
+		require.Regexp(t, want, plain)
+	}
 }
 
 var mistakes = map[string]string{
@@ -189,7 +210,7 @@ func FuzzRead(f *testing.F) {
 		f.Add(minimal + text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		source, err := Read(withSecrets(t, text))
+		source, err := Read(t.Context(), withSecrets(t, text))
 		if err == nil {
 			require.NotEmpty(t, source.Nodes)
 		} else if !strings.Contains(text, "canary") {

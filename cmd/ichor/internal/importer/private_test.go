@@ -1,0 +1,40 @@
+package importer
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestGitPrivate(t *testing.T) {
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		".gitignore": "*.env\n", ".gitattributes": "crypt filter=git-crypt\nbox filter=strongbox\nlarge filter=lfs\n",
+		"-ignored.env": "", "tracked.env": "", "crypt": "", "box": "", "large": "", "plain": "",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	require.NoError(t, os.Symlink("crypt", filepath.Join(dir, "link")))
+	private := GitPrivate(t.Context())
+	reason, err := private(filepath.Join(dir, "crypt"))
+	require.NoError(t, err)
+	require.Empty(t, reason, "outside a repository")
+
+	require.NoError(t, exec.CommandContext(t.Context(), "git", "-C", dir, "init").Run())
+	require.NoError(t, exec.CommandContext(t.Context(), "git", "-C", dir, "add", "--force", "tracked.env").Run())
+	for name, want := range map[string]string{
+		"-ignored.env": "ignores", "crypt": "git-crypt", "link": "git-crypt", "box": "strongbox", "tracked.env": "^$", "large": "^$", "plain": "^$",
+	} {
+		reason, err := private(filepath.Join(dir, name))
+		require.NoError(t, err)
+		require.Regexp(t, want, reason, name)
+	}
+
+	t.Setenv("PATH", "")
+	_, err = private(filepath.Join(dir, "plain"))
+	require.ErrorContains(t, err, "cannot ask Git")
+}

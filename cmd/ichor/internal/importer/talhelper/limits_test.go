@@ -1,0 +1,77 @@
+package talhelper
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func numbered(count int, format string) string {
+	var text strings.Builder
+	for n := range count {
+		fmt.Fprintf(&text, format, n, n+1)
+	}
+	return text.String()
+}
+
+func TestRead_Limits(t *testing.T) {
+	const uses = minimal + "patches: ['@patch.yaml']\n"
+	aliases := "x0: &a0 [a,a,a,a,a,a,a,a,a]\n" + numbered(9, "x%[2]d: &a%[2]d ["+strings.Repeat("*a%[1]d,", 9)+"]\n")
+	large := strings.Repeat("y", 200_000)
+	for name, c := range map[string]struct{ talconfig, patch, talenv, want string }{
+		"aliases":            {talconfig: uses, patch: aliases, want: "patch.yaml:6: aliases expand"},
+		"inline aliases":     {talconfig: minimal + "patches:\n- |\n  " + strings.ReplaceAll(aliases, "\n", "\n  "), want: "talconfig.yaml:17: aliases expand"},
+		"included aliases":   {talconfig: minimal + "inlineManifests: [{name: a, contents: '@patch.yaml'}]", patch: aliases, want: "patch.yaml:6: aliases expand"},
+		"aliased text":       {talconfig: minimal + "a: &a " + large + "\nb: [" + strings.Repeat("*a,", 5000) + "]", want: "talconfig.yaml:11: the YAML expands"},
+		"aliased variable":   {talconfig: minimal + "a: &a ${A}\nb: [" + strings.Repeat("*a,", 5000) + "]", talenv: "A: " + large, want: "talconfig.yaml:11: the YAML expands"},
+		"repeated variable":  {talconfig: minimal + "a: " + strings.Repeat("${A}", 5000), talenv: "A: " + large, want: "talconfig.yaml:10: variables expand"},
+		"nested variables":   {talconfig: minimal, talenv: "V0: ab\n" + numbered(60, "V%[2]d: ${V%[1]d}${V%[1]d}\n"), want: "talenv.yaml:19: variables expand"},
+		"YAML in a variable": {talconfig: minimal + "a: ${A}", talenv: "A: '{" + strings.ReplaceAll(aliases, "\n", ",") + "}'", want: "talconfig.yaml:10: aliases expand"},
+		"repeated include":   {talconfig: minimal + "inlineManifests: [" + strings.Repeat("{name: a, contents: '@patch.yaml', skipEnvsubst: true},", 100) + "]", patch: large, want: "talconfig.yaml:10: the YAML expands"},
+		"depth":              {talconfig: uses, patch: "#\na: " + strings.Repeat("{a: ", 9000) + strings.Repeat("}", 9000), want: "patch.yaml:2: the YAML is nested"},
+		"JSON path":          {talconfig: uses, patch: "#\n- {op: add, value: 1, path: " + strings.Repeat("/a", 9000) + "}", want: "patch.yaml:2: the path is more"},
+		"JSON copies":        {talconfig: uses, patch: numbered(60, "- {op: copy, from: /machine, path: /machine/a%d-%d}\n"), want: "patch.yaml:21: the machine's JSON patches copy"},
+		"JSON copy size":     {talconfig: uses, patch: numbered(20, "- {op: copy, from: /machine, path: /machine/a%d-%d}\n"), want: "patch.yaml:1: cannot apply the patch to cp: it copies more"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := Read(t.Context(), inMemory(t, map[string]string{"talconfig.yaml": c.talconfig, "patch.yaml": c.patch, "talenv.yaml": c.talenv}))
+			require.ErrorContains(t, err, c.want)
+		})
+	}
+}
+
+func TestExecute_Limits(t *testing.T) {
+	for text, want := range map[string]error{
+		`{{ range 100000000000 }}{{ end }}`:                                               errSteps,
+		`{{ define "a" }}{{ template "a" }}{{ template "a" }}{{ end }}{{ template "a" }}`: errSteps,
+		`{{ range until 100000 }}{{ repeat 100000 "#" }}{{ end }}`:                        errOutput,
+		`{{ repeat 100000000000 "#" }}`:                                                   errData,
+		`{{ until 100000000000 }}`:                                                        errData,
+		`{{ untilStep 0 100000000000 2 }}`:                                                errData,
+		`{{ seq 100000000000 }}`:                                                          errData,
+		`{{ randAlpha 100000000000 }}`:                                                    errData,
+		`{{ indent 100000000000 "a" }}`:                                                   errData,
+		`{{ $a := repeat 1000000 "a" }}{{ replace "a" $a $a }}`:                           errData,
+		`{{ $a := repeat 200000 "a" }}{{ regexReplaceAll "a" $a $a }}`:                    errData,
+		`{{ join (repeat 1000000 "a") (until 100000) }}`:                                  errData,
+		`{{ printf (repeat 100000 "%999999[1]d") 1 }}`:                                    errData,
+		`{{ $a := "a" }}{{ range 99 }}{{ $a = print $a $a }}{{ end }}`:                    errData,
+		`{{ $a := list }}{{ range 99 }}{{ $a = list $a $a }}{{ end }}`:                    errData,
+		`{{ $a := dict }}{{ set $a "a" $a }}`:                                             errData,
+		`{{ $top := dict }}{{ $a := $top }}{{ range 60 }}{{ $b := dict }}{{ $_ := set (set $a "l" $b) "r" $b }}{{ $a = $b }}{{ end }}{{ $top }}`: errData,
+	} {
+		r := &reader{}
+		r.execute(file{name: "patch.yaml", text: []byte("machine: {}\n" + text)}, nil, nil)
+		require.EqualError(t, r.err, "patch.yaml:2: "+want.Error(), text)
+	}
+}
+
+func TestExecute_KeepsResults(t *testing.T) {
+	const text = `{{- range $i := until 3 }}{{ if $i }},{{ else }}[{{ end }}{{ printf "%02d" $i }}{{ end -}} ] {{ .a | upper }} {{ .none }} {{ .none | default 7 }}`
+	r, data := &reader{}, object{"a": "b"}
+	result := r.execute(file{text: []byte(text)}, data, data)
+	require.NoError(t, r.err)
+	require.Equal(t, file{text: []byte("[00,01,02] B <no value> 7")}, result)
+}
