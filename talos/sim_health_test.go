@@ -18,6 +18,7 @@ func TestObserve_CrashLoopWithoutPodStatusAndVolumes(t *testing.T) {
 			"provisioning": map[string]any{"diskSelector": map[string]any{"match": selector}, "maxSize": "1GiB"}}
 	}
 	r.configure(n, r.render(n, volume("data", "system_disk"), volume("fast", "!system_disk"),
+		map[string]any{"apiVersion": "v1alpha1", "kind": "VolumeConfig", "name": "EPHEMERAL", "provisioning": map[string]any{"maxSize": "10GiB"}},
 		map[string]any{"cluster": map[string]any{"apiServer": map[string]any{"extraArgs": map[string]any{"no-such-flag": "x"}}}}))
 	r.seen(n, "awaits the bootstrap", func(o talos.Observation) bool { return o.Etcd.Data == talos.No && o.Etcd.Service == "Preparing" })
 	require.NoError(t, r.session(n).Bootstrap(r.soon()))
@@ -27,7 +28,7 @@ func TestObserve_CrashLoopWithoutPodStatusAndVolumes(t *testing.T) {
 	})
 	require.Zero(t, o.StaticPods[0].Started, "Talos has no status for the pod")
 	require.Equal(t, []talos.Volume{
-		{ID: "u-data", Ready: true, Phase: "ready"},
+		{ID: "u-data", Ready: true, Phase: "ready", Disk: "/dev/sda", Size: 1 << 30},
 		{ID: "u-fast", Phase: "failed", Message: "no disks matched selector for volume"},
 	}, o.Volumes)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -21,7 +22,8 @@ import (
 func TestReclaim_RemovedMachineAndItsVolume(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.216.1", 1, 1)
-	w.files[clusterDir+"/patches/volume.yaml"] = "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, provisioning: {diskSelector: {match: system_disk}, minSize: 1GiB}}\n"
+	w.files[clusterDir+"/patches/volume.yaml"] = fleettest.SmallEphemeralPatch + "---\n" +
+		"{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, provisioning: {diskSelector: {match: system_disk}, minSize: 1GiB}}\n"
 	w.change(clusterDir+"/cluster.yaml", "patches: {all: [", "patches: {worker: [{file: patches/volume.yaml}], all: [")
 	commit := w.push()
 	s := w.meet()

@@ -29,7 +29,7 @@ func (w *world) makeReference(vip string, controlPlanes int) {
     controlPlane: [{file: patches/controlplane.yaml}, {file: patches/apiserver.yaml}]
     worker: [{file: patches/worker.yaml}]
 `
-	w.files[clusterDir+"/patches/all.yaml"] = fleettest.SignedKubeletPatch + "---\n" + fleettest.VolumePatch("data", "system_disk")
+	w.files[clusterDir+"/patches/all.yaml"] = fleettest.SignedKubeletPatch + "---\n" + fleettest.SmallEphemeralPatch + "---\n" + fleettest.VolumePatch("data", "system_disk")
 	w.files[clusterDir+"/patches/controlplane.yaml"] = fleettest.VIPPatch(vip, "eth0") + "---\n" + fleettest.NoFlannelPatch
 	w.files[clusterDir+"/patches/worker.yaml"] = workerLabel
 	w.apiServerFlags("event-ttl: 1h")

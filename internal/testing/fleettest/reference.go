@@ -42,6 +42,13 @@ func VIPPatch(address, link string) string {
 	return fmt.Sprintf("apiVersion: v1alpha1\nkind: Layer2VIPConfig\nname: %s\nlink: %s\n", address, link)
 }
 
+// SmallEphemeralPatch leaves room for volumes on the system disk, if it is in the first config.
+const SmallEphemeralPatch = `apiVersion: v1alpha1
+kind: VolumeConfig
+name: EPHEMERAL
+provisioning: {maxSize: 10GiB}
+`
+
 // VolumePatch declares a user volume of 1 GiB on a disk that the CEL selector matches.
 func VolumePatch(name, selector string) string {
 	return fmt.Sprintf(`apiVersion: v1alpha1

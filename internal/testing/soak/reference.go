@@ -27,7 +27,7 @@ func (c *wantedCluster) makeReference() {
 // referenceFiles adds the patches of the reference cluster to a cluster's folder.
 func (c *wantedCluster) referenceFiles(files map[string]string, folder string) {
 	join := func(documents ...string) string { return strings.Join(documents, "---\n") }
-	all := []string{fleettest.SignedKubeletPatch, fleettest.VolumePatch("data", "system_disk")}
+	all := []string{fleettest.SignedKubeletPatch, fleettest.SmallEphemeralPatch, fleettest.VolumePatch("data", "system_disk")}
 	worker := "machine: {sysctls: {vm.swappiness: '1'}}\n"
 	switch c.spoiled {
 	case spoilsVolume:

@@ -88,8 +88,9 @@ func TestNode_NeedsCNIAndRoute(t *testing.T) {
 
 func TestUserVolume_FailureLeavesMachineReady(t *testing.T) {
 	b, cp := runningBench(t, "127.0.203.1", 0)
+	// EPHEMERAL has filled the system disk, and there is no other.
 	b.apply(cp, live, fleettest.VolumePatch("data", "system_disk"), fleettest.VolumePatch("fast", `disk.transport == "nvme"`))
-	for id, phase := range map[string]block.VolumePhase{"u-data": block.VolumePhaseReady, "u-fast": block.VolumePhaseFailed} {
+	for id, phase := range map[string]block.VolumePhase{"u-data": block.VolumePhaseFailed, "u-fast": block.VolumePhaseFailed} {
 		b.until(id+" is "+phase.String(), func(ctx context.Context) (bool, error) {
 			volume, err := safe.StateGetByID[*block.VolumeStatus](ctx, b.admin(cp).COSI, id)
 			return err == nil && volume.TypedSpec().Phase == phase, err

@@ -75,7 +75,7 @@ func (m *Machine) partitions(d Disk) (entries []tableEntry) {
 				format = "talosmeta"
 			}
 			if m.cfg.Store.Has(p.label) {
-				add(p.index, Partition{Label: p.label, Filesystem: format, Size: p.size})
+				add(p.index, Partition{Label: p.label, Filesystem: format, Size: m.sizeOf(p)})
 			}
 		}
 	}
@@ -262,10 +262,7 @@ func (m *Machine) addPartition(d Disk, p Partition) (blockDevice, error) {
 // freeSpace returns the bytes of a disk that no partition takes.
 func (m *Machine) freeSpace(d Disk) uint64 {
 	var used uint64
-	if d.DevPath == m.cfg.Store.systemDisk() {
-		used = systemSpace
-	}
-	for _, p := range m.table(d).Entries {
+	for _, p := range m.partitions(d) {
 		used += p.Size
 	}
 	return d.Size - min(used, d.Size)

@@ -33,7 +33,11 @@ func (v *volumes) provision(label string) error {
 	if store.Has(label) {
 		return nil
 	}
+	size := v.m.newEphemeralSize(v.m.conf.current())
 	err := store.changeDisks(func(d *diskState) {
+		if label == ephemeralLabel {
+			d.EphemeralSize = size
+		}
 		d.Encrypted = slices.DeleteFunc(d.Encrypted, func(l string) bool { return l == label })
 		if v.wantsEncryption(label) {
 			d.Encrypted = append(d.Encrypted, label)

@@ -12,9 +12,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 )
 
-// systemSpace is what Talos's own partitions take of the system disk.
-const systemSpace = 13 << 30
-
 var declaredVolume = regexp.MustCompile(`^[urse]-`)
 
 // publishUserVolumes shows the user, raw, swap and existing volumes of a config. As in Talos, a
@@ -23,6 +20,8 @@ func (m *Machine) publishUserVolumes(now config.Provider) {
 	if now == nil {
 		return
 	}
+	m.volumes.provisioning.Lock()
+	defer m.volumes.provisioning.Unlock()
 	wanted := map[string]bool{}
 	publish := func(id string, spec block.VolumeStatusSpec) {
 		r := block.NewVolumeStatus(block.NamespaceName, id)
@@ -66,7 +65,7 @@ func (m *Machine) provisionVolume(p Partition, request configapi.VolumeProvision
 	if !onDisk {
 		return block.VolumeStatusSpec{Phase: block.VolumePhaseReady, Type: block.VolumeTypeDirectory}
 	}
-	if !m.cfg.Store.Installed() {
+	if !m.cfg.Store.Installed() || !m.cfg.Store.Has(ephemeralLabel) {
 		return block.VolumeStatusSpec{Phase: block.VolumePhaseWaiting}
 	}
 	if device, found := m.locateVolume(p.Label); found {
@@ -82,6 +81,7 @@ func (m *Machine) provisionVolume(p Partition, request configapi.VolumeProvision
 		if failure = "no disks matched for volume: not enough space"; p.Size > m.freeSpace(d) {
 			continue
 		}
+		p.Size = min(m.freeSpace(d), cmp.Or(request.MaxSize().ValueOrZero(), d.Size))
 		device, err := m.addPartition(d, p)
 		if err == nil {
 			return readyOn(device)
@@ -102,4 +102,26 @@ func (m *Machine) existingVolume(v configapi.ExistingVolumeConfig) block.VolumeS
 		}
 	}
 	return block.VolumeStatusSpec{Phase: block.VolumePhaseMissing}
+}
+
+// newEphemeralSize returns the size of a new EPHEMERAL partition. As in Talos, it takes the rest
+// of the system disk unless the config limits it.
+func (m *Machine) newEphemeralSize(c config.Provider) (size uint64) {
+	for _, d := range m.cfg.Disks {
+		if d.DevPath == m.cfg.Store.systemDisk() {
+			size = m.freeSpace(d)
+		}
+	}
+	if c == nil {
+		return size
+	}
+	volume, _ := c.Volumes().ByName(ephemeralLabel)
+	return min(size, cmp.Or(volume.Provisioning().MaxSize().ValueOrZero(), size))
+}
+
+func (m *Machine) sizeOf(p systemPartition) uint64 {
+	if p.label == ephemeralLabel {
+		return cmp.Or(m.cfg.Store.disks().EphemeralSize, p.size)
+	}
+	return p.size
 }

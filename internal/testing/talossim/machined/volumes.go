@@ -22,6 +22,8 @@ type volumes struct {
 	mounted map[string]bool
 	// discovering keeps an older view of the disks from replacing a newer one.
 	discovering sync.Mutex
+	// provisioning keeps a boot and a config change from creating one user volume twice.
+	provisioning sync.Mutex
 }
 
 type systemPartition struct {
@@ -88,7 +90,7 @@ func (v *volumes) publish() {
 			if v.encrypted(p.label) {
 				spec.EncryptionProvider = block.EncryptionProviderLUKS2
 			}
-			spec.SetSize(p.size)
+			spec.SetSize(m.sizeOf(p))
 			if mounted[p.label] || p.label == metaLabel {
 				spec.Phase = block.VolumePhaseReady
 			}
@@ -156,6 +158,7 @@ func (v *volumes) mountEphemeral() error {
 	v.mounted[ephemeralLabel] = true
 	v.mu.Unlock()
 	v.locate()
+	v.m.publishUserVolumes(v.m.conf.current())
 	return nil
 }
 
