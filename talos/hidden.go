@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/sealed"
 )
 
 // minHiddenValue is the length of the shortest value of a sealed patch that is hidden wherever else it appears too.
@@ -60,6 +62,9 @@ func (h *hiddenPaths) walk(node *yaml.Node, path string, budget *int) {
 		}
 	case yaml.ScalarNode:
 		h.paths[path] = true
+		if sealed.IsPublic(node.Value) {
+			return
+		}
 		h.all = append(h.all, strings.ToLower(node.Value))
 		if len(node.Value) >= minHiddenValue {
 			h.values[node.Value] = true

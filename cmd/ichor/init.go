@@ -23,16 +23,11 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The versions of a new repository. They match schema.DefaultContract, not the machinery.
-const (
-	defaultTalosVersion      = "v1.13.6"
-	defaultKubernetesVersion = "v1.36.2"
-)
-
 // initFlags are the command line of init.
 type initFlags struct {
 	backup  initBackupFlags
 	setup   initSetup
+	shape   initClusterFlags
 	vipLink string
 
 	cluster, endpoint               string
@@ -81,10 +76,11 @@ The GitHub workflow also runs on Gitea and Forgejo. It installs Ichor from --ci-
 	flags.StringVar(&f.cluster, "cluster", "", "name of the cluster")
 	flags.StringVar(&f.endpoint, "endpoint", "", "Kubernetes API URL: a virtual IP, load balancer or DNS name (default: the only control plane)")
 	flags.StringVar(&f.vipLink, "vip-link", "", "network interface on which the control planes share the --endpoint address as a virtual IP")
+	f.shape.add(flags)
 	f.backup.add(flags)
 	f.setup.add(cmd)
-	flags.StringVar(&f.talosVersion, "talos-version", defaultTalosVersion, "version of Talos")
-	flags.StringVar(&f.kubernetesVersion, "kubernetes-version", defaultKubernetesVersion, "version of Kubernetes")
+	flags.StringVar(&f.talosVersion, "talos-version", "", "version of Talos (default: "+defaultTalosVersion+", or an older release that a machine booted)")
+	flags.StringVar(&f.kubernetesVersion, "kubernetes-version", "", "version of Kubernetes (default: that of the Talos release)")
 	flags.StringArrayVar(&f.controlPlanes, "control-plane", nil, "a control plane, as NAME=ADDRESS[,UUID] (may be repeated)")
 	flags.StringArrayVar(&f.workers, "worker", nil, "a worker, as NAME=ADDRESS[,UUID] (may be repeated)")
 	flags.IntVar(&f.count, "control-plane-count", 0, "number of control planes: 1, 3 or 5 (default: the number given, or 3)")
@@ -108,6 +104,9 @@ func (f *initFlags) addRepository(cmd *cobra.Command) {
 }
 
 func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
+	if err := f.applyPreset(); err != nil {
+		return err
+	}
 	if err := f.check(); err != nil {
 		return err
 	}
@@ -130,6 +129,7 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 	if err != nil {
 		return err
 	}
+	a.chooseVersions(f, machines)
 	files, err := a.initFiles(f, keys, machines)
 	if err != nil {
 		return err
@@ -204,8 +204,8 @@ type initMachine struct {
 	name, endpoint, uuid, image string
 	role                        schema.Role
 
-	// fingerprint is empty if the machine was not contacted.
-	fingerprint string
+	// fingerprint and booted, its Talos version, are empty if the machine was not contacted.
+	fingerprint, booted string
 }
 
 func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, error) {
@@ -234,7 +234,7 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 			return nil, cannot(fmt.Errorf("cannot read the UUID of %s from %s: %s", machines[i].name, machines[i].endpoint, probeFailure(found)),
 				fmt.Sprintf("boot it into maintenance mode, or specify its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))
 		}
-		machines[i].fingerprint = found.Fingerprint
+		machines[i].fingerprint, machines[i].booted = found.Fingerprint, found.TalosVersion
 		machines[i].uuid = found.UUID
 		if f.installImage == "" {
 			machines[i].image = found.Installation.FactoryImage()
@@ -370,7 +370,12 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	if err != nil {
 		return nil, err
 	}
+	patches, err := f.shape.copyPatches(files)
+	if err != nil {
+		return nil, err
+	}
 	files["cluster.yaml"], err = scaffold.Cluster{
+		CNI: f.shape.cni, Upkeep: presets[f.shape.preset].Upkeep, Patches: patches,
 		Name: f.cluster, ID: schema.ClusterID(bundle.ClusterID()), Endpoint: f.endpoint, VIP: vip, VIPLink: f.vipLink,
 		TalosVersion: f.talosVersion, KubernetesVersion: f.kubernetesVersion, Contract: contract,
 		ControlPlanes: f.count, Schedulable: f.schedulable, InstallImage: f.installImage, InstallDisk: f.installDisk,
@@ -425,6 +430,9 @@ func (a *app) initNext(f *initFlags, dir string, keys *initKeys, machines []init
 		line("\nKeep %s safe, and store a copy offline: it decrypts the cluster's secrets and backups.", a.clean(keys.out))
 	}
 	line("\nNext, in %s:", a.clean(dir))
+	if f.shape.cni != "flannel" {
+		line("  ichor manifests add cni < FILE    # the manifests of your CNI; no Node is Ready without one")
+	}
 	switch {
 	case len(machines) == 0:
 		line("  ichor discover ADDRESS    # save the output in clusters/%s/machines, then run 'ichor approve'", f.cluster)

@@ -38,7 +38,7 @@ func (a *app) writeFleet(ctx context.Context, f *initFlags, dir string, keys *in
 			return nil, notWritten(err)
 		}
 	}
-	if err := checkFleet(staging); err != nil {
+	if err := checkFleet(staging, len(f.shape.patches) > 0); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
@@ -114,17 +114,25 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 	return written, nil
 }
 
-// checkFleet validates what was written, as ichor validate would.
-func checkFleet(dir string) error {
+// checkFleet validates what was written, as ichor validate would. Only patches need rendering and
+// a search for secrets.
+func checkFleet(dir string, patched bool) error {
 	engine, err := validate.New()
 	if err != nil {
 		return cannot(err, "this is a bug in ichor; please report it")
 	}
 	fleet, problems := schema.Load(os.DirFS(dir), []string{"."})
 	findings := append(validate.FromProblems(problems), engine.Check(nil, fleet, validate.WithProblems(problems))...)
+	if patched {
+		configs, err := validate.RenderConfigs(fleet, nil)
+		if err != nil {
+			return cannot(err, "")
+		}
+		findings = slices.Concat(findings, configs.Findings, validate.FindSecrets(fleet.Tree, []string{"."}, fleet).Findings)
+	}
 	for _, finding := range findings {
 		if finding.Severity == validate.Error {
-			return usageError(fmt.Errorf("the generated files would be invalid: %s: %s", finding.File, finding.Message), "correct the flags; nothing was written")
+			return usageError(fmt.Errorf("the generated files would be invalid: %s:%d: %s", finding.File, finding.Line, finding.Message), "correct the flags; nothing was written")
 		}
 	}
 	return nil

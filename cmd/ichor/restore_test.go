@@ -46,7 +46,7 @@ func newRestoreBench(t *testing.T, first string, controlPlanes int) *restoreBenc
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = farm.Close() })
 	b.farm = farm
-	args := []string{"init", b.fleet, "--cluster", "prod", "--endpoint", "https://" + first + ":6443", "--age-identity-out", b.keys, "--approve", "--install-disk", "/dev/sda"}
+	args := []string{"init", b.fleet, "--talos-version", "v1.13.6", "--cluster", "prod", "--endpoint", "https://" + first + ":6443", "--age-identity-out", b.keys, "--approve", "--install-disk", "/dev/sda"}
 	client := talos.NewClient(nil, talos.ClientOptions{})
 	defer func() { _ = client.Close() }()
 	for _, node := range farm.Nodes() {

@@ -9,10 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
 )
@@ -54,4 +57,47 @@ func TestSchematicPush(t *testing.T) {
 			require.NotContains(t, stderr.String(), "hunter2")
 		})
 	}
+}
+
+func TestSchematicPush_ChecksExtensions(t *testing.T) {
+	tier.Integration(t)
+	dir, pushed := t.TempDir(), atomic.Int32{}
+	file := filepath.Join(dir, "schematic.yaml")
+	factory := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/version/v1.13.6/extensions/official":
+			fmt.Fprint(w, `[{"name":"siderolabs/iscsi-tools","ref":"r","digest":"d"},{"name":"siderolabs/gone"}]`)
+		case "/version/v1.14.1/extensions/official":
+			fmt.Fprint(w, `[{"name":"siderolabs/iscsi-tools"}]`)
+		case "/schematics":
+			body, _ := io.ReadAll(r.Body)
+			id, _ := schematic.ID(body)
+			pushed.Add(1)
+			fmt.Fprintf(w, `{"id":%q}`, id)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer factory.Close()
+	push := func(extension string, registered bool, says string, flags ...string) {
+		t.Helper()
+		require.NoError(t, os.WriteFile(file, []byte("customization: {systemExtensions: {officialExtensions: ["+extension+"]}}\n"), 0o600))
+		var stderr bytes.Buffer
+		a := &app{terminal: &terminal{out: io.Discard, err: &stderr}, getenv: func(string) string { return "" }}
+		code := a.execute(t.Context(), append([]string{"schematic", "push", file, "--factory", factory.URL}, flags...))
+		require.Equal(t, registered, code == exitOK, stderr.String())
+		require.Equal(t, registered, pushed.Swap(0) == 1)
+		require.Contains(t, stderr.String(), says)
+	}
+	push("siderolabs/iscsi-tools", true, "")
+	push("siderolabs/iscsi-tool", false, `"siderolabs/iscsi-tool"; did you mean "siderolabs/iscsi-tools"?`)
+	push("iscsi-tools", false, `did you mean "siderolabs/iscsi-tools"?`)
+	push("siderolabs/gone", false, "for Talos v1.14.1")
+	push("siderolabs/gone", true, "", "--skip-extension-check")
+	push("siderolabs/gone", true, "not checked", "--talos-version", "1.12.0")
+
+	cluster := strings.Replace(fleettest.Cluster("prod", "0123456789abcdef", "10.0.0.1", 1), "install: {", "install: {schematic: {file: schematic.yaml}, ", 1)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "cluster.yaml"), []byte(cluster), 0o600))
+	push("siderolabs/gone", true, "")
+	push("siderolabs/other", false, "for Talos v1.13.6")
 }

@@ -37,7 +37,8 @@ func (a *app) secretsCommand() *cobra.Command {
 		Long: `Secrets are encrypted with age to the nearest recipients.txt, which lists one age or SSH public
 key per line. These commands never write plaintext to disk.`,
 	}
-	cmd.AddCommand(a.secretsGenerateCommand(), a.secretsImportCommand(), a.secretsSealCommand(), a.secretsRekeyCommand(), a.secretsRotateCommand())
+	cmd.AddCommand(a.secretsGenerateCommand(), a.secretsImportCommand(), a.secretsSealCommand(), a.secretsRegistryCommand(),
+		a.secretsRekeyCommand(), a.secretsRotateCommand())
 	return cmd
 }
 

@@ -72,6 +72,15 @@ func ID(data []byte) (string, error) {
 	return fmt.Sprintf("%x", sha256.Sum256(encoded)), nil
 }
 
+// Extensions returns the official extensions of a schematic, or nil if it is invalid.
+func Extensions(data []byte) []string {
+	var doc document
+	if encoded, err := normalize(data); err != nil || yaml.Unmarshal(encoded, &doc) != nil {
+		return nil
+	}
+	return doc.Customization.Extensions.Official
+}
+
 // goType matches the Go types in the decoder's errors, which mean nothing to a user.
 var goType = regexp.MustCompile(` (in type|into) (\[\])?(struct|schematic\.)[^\n;]*(;[^\n]*\})?`)
 

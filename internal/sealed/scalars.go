@@ -17,6 +17,12 @@ import (
 // kinds of everything else.
 var structural = []string{"apiVersion", "kind", "op"}
 
+// IsPublic reports whether a value is the host of a public registry. Encrypted credentials name
+// one, and hiding it would hide the name of every image.
+func IsPublic(value string) bool {
+	return slices.Contains([]string{"docker.io", "registry-1.docker.io", "ghcr.io", "gcr.io", "quay.io", "registry.k8s.io", "factory.talos.dev"}, value)
+}
+
 // Scalars gives the values in a YAML or JSON text: every scalar that is not a mapping's key or the value of a structural one,
 // as written, and the text as a whole when it is no YAML. Sorted, nothing twice, blank ones left out.
 func Scalars(data []byte) []string {
@@ -39,7 +45,7 @@ func Scalars(data []byte) []string {
 	}
 	slices.Sort(values)
 	values = slices.Compact(values)
-	return slices.DeleteFunc(values, func(value string) bool { return strings.TrimSpace(value) == "" })
+	return slices.DeleteFunc(values, func(value string) bool { return strings.TrimSpace(value) == "" || IsPublic(value) })
 }
 
 var expression = regexp.MustCompile(`(?s)\$\{\{.*?\}\}`)

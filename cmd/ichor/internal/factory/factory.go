@@ -28,9 +28,9 @@ func Push(ctx context.Context, client *http.Client, factoryURL string, data []by
 	if err != nil {
 		return "", err
 	}
-	base, err := url.Parse(factoryURL)
-	if err != nil || base.Host == "" || base.Scheme != "https" && base.Scheme != "http" {
-		return "", errors.New("the factory must be an http or https URL") // err may contain a password
+	base, err := parseURL(factoryURL)
+	if err != nil {
+		return "", err
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, base.JoinPath("schematics").String(), bytes.NewReader(data))
 	if err != nil {
@@ -56,4 +56,12 @@ func Push(ctx context.Context, client *http.Client, factoryURL string, data []by
 		return "", &MismatchError{Local: id, Remote: reply.ID}
 	}
 	return id, nil
+}
+
+func parseURL(factoryURL string) (*url.URL, error) {
+	base, err := url.Parse(factoryURL)
+	if err != nil || base.Host == "" || base.Scheme != "https" && base.Scheme != "http" {
+		return nil, errors.New("the factory must be an http or https URL") // err may contain a password
+	}
+	return base, nil
 }

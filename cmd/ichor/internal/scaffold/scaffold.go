@@ -30,6 +30,20 @@ type Cluster struct {
 	InstallImage, InstallDisk string
 	// VIP, if set, is an address that the control planes share on the interface VIPLink.
 	VIP, VIPLink string
+	// CNI is none, cilium (none, and no kube-proxy), or anything else for Talos's default.
+	CNI string
+	Upkeep
+	// Patches lists patch files.
+	Patches schema.PatchesSpec
+}
+
+// Upkeep holds the settings of a preset. Zero values are not written.
+type Upkeep struct {
+	// Defragment is a cron expression.
+	Defragment            string
+	MaxUnavailableWorkers string
+	// EtcdQuota is in bytes.
+	EtcdQuota int64
 }
 
 // YAML gives cluster.yaml.

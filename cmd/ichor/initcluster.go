@@ -1,0 +1,118 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/schema"
+)
+
+// defaultTalosVersion is the version of a new cluster.
+const defaultTalosVersion = "v1.14.1"
+
+// defaultKubernetesVersions has the Kubernetes version of a new cluster for each Talos release.
+var defaultKubernetesVersions = map[string]string{"v1.11": "v1.34.1", "v1.12": "v1.35.0", "v1.13": "v1.36.2", "v1.14": "v1.37.0"}
+
+// preset is a starting point for cluster.yaml. No cluster refers to it afterwards.
+type preset struct {
+	controlPlanes int
+	schedulable   bool
+	scaffold.Upkeep
+}
+
+const weekly = "0 3 * * 0"
+
+var presets = map[string]preset{
+	"single":   {1, true, scaffold.Upkeep{}},
+	"standard": {3, false, scaffold.Upkeep{Defragment: weekly}},
+	"large":    {5, false, scaffold.Upkeep{Defragment: weekly, MaxUnavailableWorkers: "10%", EtcdQuota: 8 << 30}},
+}
+
+// initClusterFlags choose what cluster.yaml says beyond its addresses and versions.
+type initClusterFlags struct {
+	preset, cni string
+	patches     []string
+}
+
+func (c *initClusterFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&c.preset, "preset", "", "start from a size: single (1 control plane), standard (3) or large (5); other flags override it")
+	flags.StringVar(&c.cni, "cni", "flannel", "pod network: flannel, none (you install one) or cilium (none, and no kube-proxy)")
+	flags.StringArrayVar(&c.patches, "patch", nil, "config patch to copy into the cluster, as [controlplane=|worker=]FILE (may be repeated)")
+}
+
+// applyPreset sets the flags that were not given.
+func (f *initFlags) applyPreset() error {
+	if f.shape.cni != "flannel" && f.shape.cni != "none" && f.shape.cni != "cilium" {
+		return usageError(fmt.Errorf("unknown --cni %q", f.shape.cni), "use flannel, none or cilium")
+	}
+	if f.shape.preset == "" {
+		return nil
+	}
+	p, known := presets[f.shape.preset]
+	if !known {
+		return usageError(fmt.Errorf("unknown --preset %q", f.shape.preset), "use single, standard or large")
+	}
+	f.count = cmp.Or(f.count, p.controlPlanes)
+	if !f.setup.flags.Changed("schedulable") {
+		f.schedulable = p.schedulable
+	}
+	return nil
+}
+
+// chooseVersions follows boot images that are older than the default, because they would refuse
+// its config, and gives Kubernetes the default of the Talos release.
+func (a *app) chooseVersions(f *initFlags, machines []initMachine) {
+	if f.talosVersion == "" {
+		f.talosVersion = defaultTalosVersion
+		oldest := ""
+		for _, m := range machines {
+			if talosrelease.AtLeast(m.booted, talosrelease.Oldest) && !talosrelease.AtLeast(m.booted, semver.MajorMinor(f.talosVersion)) {
+				f.talosVersion, oldest = m.booted, m.name
+			}
+		}
+		if oldest != "" {
+			fmt.Fprintf(a.err, "Using Talos %s, which %s booted. For %s, boot every machine from that version.\n", a.clean(f.talosVersion), a.clean(oldest), defaultTalosVersion)
+		}
+	}
+	release := semver.MajorMinor("v" + strings.TrimPrefix(f.talosVersion, "v"))
+	f.kubernetesVersion = cmp.Or(f.kubernetesVersion, defaultKubernetesVersions[release], defaultKubernetesVersions[talosrelease.Newest])
+}
+
+var patchName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// copyPatches adds the --patch files to the cluster's files, and returns their entries by role.
+func (c *initClusterFlags) copyPatches(files map[string][]byte) (listed schema.PatchesSpec, err error) {
+	for _, file := range c.patches {
+		list := &listed.All
+		if rest, is := strings.CutPrefix(file, "controlplane="); is {
+			list, file = &listed.ControlPlane, rest
+		} else if rest, is := strings.CutPrefix(file, "worker="); is {
+			list, file = &listed.Worker, rest
+		}
+		file = strings.TrimPrefix(file, "@") // as talosctl names a file
+		data, err := readAtMost(file, maxSecretFile)
+		name := "patches/" + filepath.Base(file)
+		switch {
+		case err != nil:
+			return listed, usageError(fmt.Errorf("--patch: %w", err), "name a file, as in --patch worker=gpu.yaml")
+		case sealed.IsSealed(data):
+			return listed, usageError(fmt.Errorf("--patch %s is encrypted, and the new cluster's key may not decrypt it", file),
+				"add it after init, with 'ichor secrets seal'")
+		case files[name] != nil || !patchName.MatchString(filepath.Base(file)):
+			return listed, usageError(errors.New("--patch "+file+" has an invalid or repeated file name"), "give each patch its own name of letters, digits, dots and dashes")
+		}
+		files[name] = data
+		*list = append(*list, schema.Patch{File: name, Expand: strings.Contains(string(data), "${{")})
+	}
+	return listed, nil
+}

@@ -1,0 +1,69 @@
+package factory
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/schema"
+)
+
+// UnlistedError names the extensions that a factory does not offer for a Talos version.
+type UnlistedError struct {
+	Version  string
+	Unlisted []string
+}
+
+func (e *UnlistedError) Error() string {
+	return fmt.Sprintf("for Talos %s, the factory does not list %s", e.Version, strings.Join(e.Unlisted, "; "))
+}
+
+// maxList bounds a factory's list of extensions.
+const maxList = 4 << 20
+
+// CheckExtensions returns an [*UnlistedError] unless the factory lists each extension. A factory
+// registers any name, and fails only when a machine pulls the installer.
+func CheckExtensions(ctx context.Context, client *http.Client, factoryURL, version string, extensions []string) error {
+	base, err := parseURL(factoryURL)
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath("version", version, "extensions", "official").String(), nil)
+	if err != nil {
+		return err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = response.Body.Close() }()
+	var listed []struct{ Name string }
+	if response.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(response.Body, maxList)).Decode(&listed) != nil {
+		return fmt.Errorf("%s did not list its extensions for Talos %s (status %d)", base.Host, version, response.StatusCode)
+	}
+	var names []string
+	for _, extension := range listed {
+		names = append(names, extension.Name)
+	}
+	unlisted := &UnlistedError{Version: version}
+	for _, name := range extensions {
+		if !slices.Contains(names, name) {
+			unlisted.Unlisted = append(unlisted.Unlisted, fmt.Sprintf("%.100q%s", name, suggestion(name, names)))
+		}
+	}
+	if len(unlisted.Unlisted) > 0 {
+		return unlisted
+	}
+	return nil
+}
+
+func suggestion(name string, names []string) string {
+	if n := slices.IndexFunc(names, func(listed string) bool { return strings.HasSuffix(listed, "/"+name) }); n >= 0 {
+		return fmt.Sprintf("; did you mean %q?", names[n])
+	}
+	return schema.DidYouMean(name, names)
+}

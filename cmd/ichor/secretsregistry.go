@@ -1,0 +1,149 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/schema"
+)
+
+type registryFlags struct {
+	fleet, cluster, username, recipients string
+	passwordStdin                        bool
+}
+
+func (a *app) secretsRegistryCommand() *cobra.Command {
+	f := &registryFlags{}
+	cmd := &cobra.Command{
+		Use:   "registry HOST --username NAME --password-stdin",
+		Short: "Store the credentials of a container registry",
+		Long: `Writes the credentials to an encrypted patch, and lists it in spec.patches.all of the cluster. Run
+it again to replace them. If a mirror serves the registry, HOST is the mirror, with its port.
+
+Talos and all pods use the credentials. Before Talos 1.14, a change reboots each machine.`,
+		Example: `  printf %s "$TOKEN" | ichor secrets registry registry.example.com --username robot --password-stdin`,
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(_ *cobra.Command, args []string) error { return a.runSecretsRegistry(f, args[0]) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.StringVar(&f.cluster, "cluster", "", "cluster that gets the credentials (default: the only one)")
+	flags.StringVar(&f.username, "username", "", "user name at the registry")
+	flags.BoolVar(&f.passwordStdin, "password-stdin", false, "read the password or token from standard input")
+	flags.StringVar(&f.recipients, "recipients", "", "file with one recipient per line (default: the nearest recipients.txt in the checkout)")
+	return cmd
+}
+
+var registryHost = regexp.MustCompile(`^([a-z0-9]([a-z0-9.-]{0,200}[a-z0-9])?|\[[0-9a-f:]{2,45}\])(:\d{1,5})?$`)
+
+func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
+	switch {
+	case !registryHost.MatchString(host): // It is not quoted, because a URL can hold a password.
+		return usageError(errors.New("invalid registry host"), "use a lower-case host name and an optional port, without https:// or a path")
+	case f.username == "" || !f.passwordStdin:
+		return usageError(errors.New("--username and --password-stdin are required"), "see 'ichor secrets registry --help'")
+	}
+	cluster, before, err := clusterToEdit(f.fleet, f.cluster)
+	if err != nil {
+		return err
+	}
+	input, err := a.readSecret("-")
+	if err != nil {
+		return err
+	}
+	password := strings.TrimRight(string(input), "\r\n")
+	if !utf8.ValidString(password) || strings.ContainsFunc(password, func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\r' }) {
+		return usageError(errors.New("the password is not text"), "pass it as UTF-8")
+	}
+	patch, err := registryPatch(cluster.Spec.ContractVersion(), host, f.username, password)
+	if err != nil {
+		return cannot(err, "")
+	}
+	file := "patches/registry-" + strings.NewReplacer(":", "_", "[", "", "]", "").Replace(host) + ".age"
+	listed := slices.ContainsFunc(cluster.Spec.Patches.All, func(p schema.Patch) bool { return path.Clean(p.File) == file })
+	source := filepath.Join(f.fleet, filepath.FromSlash(cluster.Source.File))
+	// A file that the cluster does not list may be another cluster's, so it is not replaced.
+	out := &secretsFlags{out: filepath.Join(filepath.Dir(source), filepath.FromSlash(file)), recipients: f.recipients, force: listed}
+	if !listed && exists(out.out) {
+		return answerNo(fmt.Errorf("%s exists, and %s does not list it", out.out, source), "delete it, or add '- file: "+file+"' to spec.patches.all")
+	}
+	if f.recipients == "" {
+		out.recipients = nearestRecipients(filepath.Dir(source))
+	}
+	if err := os.MkdirAll(filepath.Dir(out.out), 0o755); err != nil {
+		return cannot(err, "")
+	}
+	count, err := out.write(patch)
+	if err != nil {
+		return err
+	}
+	if err := a.saySealed(out, secretsAnswer{File: out.out, Recipients: count}); err != nil {
+		return err
+	}
+	if !listed {
+		after, err := yamledit.Append(before, cluster.Source.Line, []string{"spec", "patches", "all"}, "file: "+file)
+		if err == nil {
+			err = wholefile.Save(source, after, 0o644, true)
+		}
+		if err != nil {
+			return cannot(fmt.Errorf("cannot edit %s: %w", source, err), "add '- file: "+file+"' to spec.patches.all by hand")
+		}
+		fmt.Fprintf(a.err, "Listed it in %s\n", a.clean(source))
+	}
+	if !talosrelease.AtLeast(cluster.Spec.TalosVersion, "v1.14") {
+		fmt.Fprintf(a.err, "Talos %s reads credentials when it boots, so running machines will reboot one by one.\n", cluster.Spec.TalosVersion)
+	}
+	return nil
+}
+
+// clusterToEdit returns the named or only cluster of a fleet, and the content of its file.
+func clusterToEdit(dir, name string) (*schema.TalosCluster, []byte, error) {
+	fleet, problems := loadTree(dir)
+	if len(problems) > 0 {
+		return nil, nil, cannot(fmt.Errorf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].Message), "run 'ichor validate' and correct the errors")
+	}
+	cluster := fleet.Cluster(name)
+	switch {
+	case len(fleet.Clusters) == 0:
+		return nil, nil, cannot(fmt.Errorf("no cluster found in %q", dir), "run this in a checkout of the fleet repository, or set --fleet")
+	case name == "" && len(fleet.Clusters) == 1:
+		cluster = fleet.Clusters[0]
+	case name == "":
+		return nil, nil, usageError(errors.New("the fleet has several clusters"), "choose one, as in --cluster "+fleet.Clusters[0].Metadata.Name)
+	case cluster == nil:
+		return nil, nil, usageError(fmt.Errorf("cluster %q not found", name), "choose one of the fleet's, as in --cluster "+fleet.Clusters[0].Metadata.Name)
+	}
+	data, err := fs.ReadFile(fleet.Tree, cluster.Source.File)
+	if err != nil {
+		return nil, nil, cannot(err, "")
+	}
+	return cluster, data, nil
+}
+
+// registryPatch returns the patch for a contract. RegistryAuthConfig exists from Talos 1.12.
+func registryPatch(contract, host, username, password string) ([]byte, error) {
+	type object = map[string]any
+	// A password can look like a template, which validation would report.
+	literal := &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: password, LineComment: "ichor:literal"}
+	auth := object{"username": username, "password": literal}
+	if !talosrelease.AtLeast(contract, "v1.12") {
+		return yaml.Marshal(object{"machine": object{"registries": object{"config": object{host: object{"auth": auth}}}}})
+	}
+	auth["apiVersion"], auth["kind"], auth["name"] = "v1alpha1", "RegistryAuthConfig", host
+	return yaml.Marshal(auth)
+}
