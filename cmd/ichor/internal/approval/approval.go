@@ -62,6 +62,8 @@ type Candidate struct {
 	InstallDisk string
 	// DiskProblem predicts why the agent would refuse InstallDisk.
 	DiskProblem string
+	// BootProblem predicts why the booted Talos would refuse the config.
+	BootProblem string
 }
 
 // Inspect requires an observation to show the declared machine in maintenance mode.
@@ -81,8 +83,11 @@ func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation
 		return Candidate{}, failure.Refuse(fmt.Errorf("%s at %s %s", m.Metadata.Name, m.Spec.Endpoint, problem), hint)
 	}
 	c := Candidate{Machine: m, Fingerprint: seen.Fingerprint, Disks: seen.Disks}
-	if cluster := fleet.Cluster(m.Spec.ClusterRef.Name); cluster != nil && seen.Preinstalled != talos.Yes {
-		c.InstallDisk, c.DiskProblem = installDisk(cluster, m, seen.Disks)
+	if cluster := fleet.Cluster(m.Spec.ClusterRef.Name); cluster != nil {
+		c.BootProblem = BootImageProblem(fleet, cluster, m, seen.TalosVersion)
+		if seen.Preinstalled != talos.Yes {
+			c.InstallDisk, c.DiskProblem = installDisk(cluster, m, seen.Disks)
+		}
 	}
 	return c, nil
 }
@@ -95,6 +100,9 @@ func (c Candidate) Warnings() (warnings []string) {
 	}
 	if spec.Install != nil && spec.Install.Wipe {
 		warnings = append(warnings, "spec.install.wipe is set: data on the install disk will be erased")
+	}
+	if c.BootProblem != "" {
+		warnings = append(warnings, c.BootProblem+", and approve it again")
 	}
 	if c.DiskProblem != "" {
 		warnings = append(warnings, c.DiskProblem+"; correct spec.install in "+c.Machine.Source.File)

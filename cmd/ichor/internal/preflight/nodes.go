@@ -67,6 +67,8 @@ func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.O
 	switch {
 	case err != nil:
 		return failed(err, "")
+	case candidate.BootProblem != "":
+		return failed(errors.New(candidate.BootProblem), "then "+approve)
 	case !m.Spec.Approved:
 		return warned(name+" is not approved", approve)
 	case !trusted && m.Spec.Fingerprint != seen.Fingerprint:

@@ -1,0 +1,49 @@
+package approval
+
+import (
+	"fmt"
+	"sync"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
+)
+
+var standInBundle = sync.OnceValues(func() (*talos.Bundle, error) { return talos.GenerateBundle(validate.StandInContract) })
+
+// BootImageProblem returns why the Talos that a machine booted would refuse its first config, or
+// "". It needs no secrets, so it omits the patches if one of them is encrypted.
+func BootImageProblem(fleet *schema.Fleet, cluster *schema.TalosCluster, m *schema.TalosMachine, booted string) string {
+	target := cluster.Spec.Target(m.Spec).Version
+	if !semver.IsValid(booted) || talosrelease.AtLeast(booted, semver.MajorMinor(target)) {
+		return ""
+	}
+	why := ""
+	if needs := neededRelease(fleet, *cluster, *m); needs != talosrelease.Oldest && !talosrelease.AtLeast(booted, needs) {
+		why = "and its config has documents that need " + needs
+	} else if talosrelease.CheckKubernetes(booted, cluster.Spec.KubernetesVersion) != nil {
+		why = "which does not support Kubernetes " + cluster.Spec.KubernetesVersion
+	} else {
+		return ""
+	}
+	return fmt.Sprintf("%s booted Talos %s, %s; boot it from a Talos %s image", m.Metadata.Name, booted, why, target)
+}
+
+func neededRelease(fleet *schema.Fleet, cluster schema.TalosCluster, m schema.TalosMachine) string {
+	bundle, err := standInBundle()
+	if err != nil {
+		return talosrelease.Oldest
+	}
+	options := talos.RenderOptions{Read: fleet.ReadRef, Platform: "cloud"} // A patch may name the install disk.
+	rendered, err := talos.Render(&cluster, &m, bundle, options)
+	if err != nil {
+		cluster.Spec.Patches, m.Spec.Patches = schema.PatchesSpec{}, nil
+		if rendered, err = talos.Render(&cluster, &m, bundle, options); err != nil {
+			return talosrelease.Oldest // Validation reports it.
+		}
+	}
+	return talos.OldestRelease(rendered.Config)
+}
