@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile/plan"
@@ -172,7 +174,7 @@ func newPlanBench(t *testing.T, controlPlanes, workers int, initArgs ...string) 
 	require.NoError(t, err)
 	t.Cleanup(func() { farm.Close() })
 	b.farm = farm
-	args := []string{"init", b.fleet, "--cluster", "prod", "--endpoint", "https://127.0.62.1:6443", "--age-identity-out", b.keys, "--approve",
+	args := []string{"init", b.fleet, "--talos-version", "v1.13.6", "--cluster", "prod", "--endpoint", "https://127.0.62.1:6443", "--age-identity-out", b.keys, "--approve",
 		"--install-disk", "/dev/sda"}
 	client := talos.NewClient(nil, talos.ClientOptions{})
 	defer client.Close()
@@ -201,7 +203,9 @@ func (b *planBench) ready() bool {
 // TestThePlanIsWhatTheAgentDoesToMachines plans on simulated machines, from Git alone and from a look at them, lets an agent go, and
 // compares what it began with the plan, call by call.
 func TestThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
-	b := newPlanBench(t, 3, 2)
+	volume := filepath.Join(t.TempDir(), "volume.yaml")
+	require.NoError(t, os.WriteFile(volume, []byte(fleettest.SmallEphemeralPatch+"---\n"+fleettest.VolumePatch("data", "system_disk")), 0o600))
+	b := newPlanBench(t, 3, 2, "--patch", volume)
 	require.NoError(t, os.Mkdir(b.state, 0o700))
 
 	// A cluster from nothing.
@@ -210,7 +214,12 @@ func TestThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
 	require.Equal(t, []string{"first-config cp-1", "first-config cp-2", "first-config cp-3", "first-config w-1", "first-config w-2", "bootstrap cp-1"},
 		planCalls(fromGit))
 	require.Empty(t, b.files(b.state), "a plan writes nothing")
-	b.agent(b.ready)
+	require.Equal(t, []plan.Volume{{ID: "u-data", Disk: "/dev/sda", Size: 1 << 30}}, planMachine(fromMachines, "w-1").Live.Volumes)
+	listed := regexp.MustCompile(`u-data +ready +/dev/sda +1.0 GiB +cp-1, cp-2, cp-3, w-1, w-2`)
+	b.agent(func() bool {
+		_, out, _ := b.run("status", "--state", "file://"+b.state)
+		return b.ready() && listed.MatchString(out)
+	})
 	require.Equal(t, planCalls(fromGit), b.begun())
 	// The state is of the agent's last look: a control plane may have been between its etcd's start and its API server's.
 	require.Eventually(t, func() bool { return !b.live().Changes }, 5*time.Minute, time.Second)
@@ -219,8 +228,7 @@ func TestThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
 	cluster := filepath.Join(b.fleet, "clusters/prod/cluster.yaml")
 	before, err := os.ReadFile(cluster)
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(cluster, append(before, []byte(`  patches:
-    controlPlane: [{inline: {machine: {sysctls: {vm.overcommit_memory: "1"}}}}, {file: sealed.age}]
+	require.NoError(t, os.WriteFile(cluster, append(before, []byte(`    controlPlane: [{inline: {machine: {sysctls: {vm.overcommit_memory: "1"}}}}, {file: sealed.age}]
     worker: [{inline: {machine: {files: [{path: /var/x, permissions: 0o644, op: create, content: "canary-in-a-file"}]}}}]
 `)...), 0o600))
 	b.seal("clusters/prod/sealed.age", "machine: {sysctls: {kernel.core_pattern: canary-sealed-7}}\n")
@@ -287,7 +295,14 @@ func (b *planBench) machinesInTrouble() {
 	for _, node := range b.farm.Nodes() {
 		counts[node.Name()] = b.applies(node.Name())
 	}
+	patch := filepath.Join(b.fleet, "clusters/prod/patches/volume.yaml")
+	text, err = os.ReadFile(patch)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(patch, append(text, "---\n"+fleettest.VolumePatch("fast", `disk.transport == "nvme"`)...), 0o600))
 	report := b.live()
+	require.Equal(t, []plan.Volume{
+		{ID: "u-data", Disk: "/dev/sda", Size: 1 << 30, Exists: true, Ready: true}, {ID: "u-fast", Problem: "its selector matches none of /dev/sda"},
+	}, planMachine(report, "w-1").Live.Volumes)
 	for _, name := range []string{"cp-1", "cp-2", "cp-3", "w-2"} {
 		require.Equal(t, "not-sent", planMachine(report, name).Live.DryRun, name)
 		require.Equal(t, counts[name], b.applies(name), "%s was asked nothing", name)

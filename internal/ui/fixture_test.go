@@ -175,6 +175,10 @@ func failing(name string) reconcile.ClusterStatus {
 	setStatus(&c.Machines[2], "Unreachable", "cp-3 is unreachable at 10.0.0.13:50000: connection refused")
 	c.Etcd.Members[2].Healthy = false
 	c.Machines[3].Conditions = append(c.Machines[3].Conditions, statefile.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
+	c.Machines[3].Volumes = []statefile.VolumeSummary{
+		{ID: "u-data", Ready: true, Phase: "ready", Disk: "/dev/nvme0n1", Size: 500 << 30},
+		{ID: "u-fast", Phase: "failed", Message: "no disks matched selector for volume"},
+	}
 	held, pending := machine("cp-5", 4), machine("w-9", 19)
 	setStatus(&held, "ControlPlaneOverCap", "cp-5 is held: count is 3, so at most 4 control planes may be approved")
 	setStatus(&pending, "NotApproved", "w-9 is not approved")

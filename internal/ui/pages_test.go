@@ -30,7 +30,9 @@ func TestPages_Content(t *testing.T) {
 			"edge Transitioning", "Held approvals cp-5 is held", "Commit b4dc0de5a1b2 was refused; the cluster stays on 7d1e5ca0c0ff", "count must be odd",
 			"Config rollout w-2: draining", "Stopped: w-2 did not become Ready", "2 of 3 healthy", "UpgradePending (w-1): Talos v1.13.7 is desired",
 		},
-		"/clusters/edge/machines/w-1": {"UpgradePending Talos v1.13.7 is desired", "Reboot w-1 cannot drain w-1"},
+		"/clusters/edge/machines/w-1": {
+			"UpgradePending Talos v1.13.7 is desired", "Reboot w-1 cannot drain w-1", "Ready u-data on /dev/nvme0n1 500.0 GiB", "Not ready u-fast : no disks matched",
+		},
 		"/clusters/prod/backups": {
 			"s3://talos-backups/prod", "Hourly at :00 0 * * * *", "Next snapshot in 40 min", "Last 24, daily for 7 days", "Last success 2026-11-30 12:00:00 UTC",
 			"Last request Completed 5 h ago by ops@example.com", "Pending request None", "Back up now", "Snapshot size 60.0 MiB", "1–10 of 24",
