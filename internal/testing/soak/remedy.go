@@ -43,7 +43,7 @@ type remedy struct {
 }
 
 var (
-	quotedCommand = regexp.MustCompile(`'(ichor [^']+)'`)
+	quotedCommand = regexp.MustCompile(`'(ichor [^']+)'( \(once etcd on )?`)
 	capital       = regexp.MustCompile(`[A-Z]`)
 	rules         = sync.OnceValues(validate.New)
 )
@@ -60,7 +60,7 @@ func printedRemedies(state *statefile.State) (remedies []remedy, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", quoted[1], err)
 		}
-		if request.Kind != "" {
+		if request.Kind != "" && quoted[2] == "" { // Otherwise, another repair comes first.
 			remedies = append(remedies, remedy{quoted[1], request})
 		}
 	}

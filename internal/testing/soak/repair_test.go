@@ -111,6 +111,17 @@ func TestRepair_KeepsQuorum(t *testing.T) {
 	})
 }
 
+func TestRepair_OrdersRemedies(t *testing.T) {
+	play(t, 3, 0, func(s *scenario) {
+		s.pushReboot()
+		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
+		s.hang("etcd", "cp-3")
+		s.awaitStatus("cp-1", `reboot cp-1[^']*' \(once etcd on cp-3 is healthy\)$`)
+		s.follow("node reboot cp-3")
+		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
+	}, manualReboots)
+}
+
 func TestRepair_RebootsMembersWithoutQuorum(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.hang("etcd", "cp-1", "cp-2", "cp-3")
