@@ -17,7 +17,7 @@ import (
 // The contracts that configs can be generated for, newest first.
 const (
 	newestContract = 14
-	oldestContract = 0
+	oldestContract = 1
 )
 
 // ContractOf estimates the version contract with which a config was generated: the one whose output
@@ -39,7 +39,11 @@ func ContractOf(data []byte) string {
 	}
 	best, fewest := "", math.MaxInt
 	for minor := newestContract; minor >= oldestContract; minor-- {
-		generated, err := generatedLike(active, imported, &config.VersionContract{Major: 1, Minor: minor})
+		contract := &config.VersionContract{Major: 1, Minor: minor}
+		if imported.secrets.Secrets.SecretboxEncryptionSecret != "" && !contract.SecretboxEncryptionSupported() {
+			break // Patches that delete defaults make a config look older, but this one would lose the key.
+		}
+		generated, err := generatedLike(active, imported, contract)
 		if err != nil {
 			continue
 		}

@@ -178,3 +178,16 @@ func TestRender_DefaultInstallerFollowsPinnedVersion(t *testing.T) {
 	options.TalosVersion = "v1.14.3"
 	require.Equal(t, "factory.talos.dev/metal-installer/"+schema.EmptySchematic+":v1.14.3", ImagesOf(render(t, cluster, machine, options).Config).Installer)
 }
+
+func TestContractOf_KeepsTheSecretboxKey(t *testing.T) {
+	cluster, machine := testCluster(), testMachine("cp-1")
+	cluster.Spec.Contract = "v1.3"
+	remove := map[string]any{"$patch": "delete"}
+	cluster.Spec.Patches.All = inline(map[string]any{
+		"machine": map[string]any{"features": remove},
+		"cluster": map[string]any{"apiServer": map[string]any{"admissionControl": remove, "auditPolicy": remove}},
+	})
+	cluster.Spec.Contract = ContractOf(render(t, cluster, machine, RenderOptions{}).Bytes)
+	cluster.Spec.Patches.All = nil
+	require.Contains(t, string(render(t, cluster, machine, RenderOptions{}).Bytes), "secretboxEncryptionSecret", cluster.Spec.Contract)
+}
