@@ -60,11 +60,15 @@ type builder struct {
 	machines []*machine
 	roles    map[schema.Role]int
 	files    map[string][]byte
+	// header is a comment for the top of cluster.yaml.
+	header string
 }
 
 type machine struct {
 	Node
 	object schema.TalosMachine
+	// header is a comment for the top of its file.
+	header string
 	// target is the config to reproduce, and base is what Ichor renders without patches.
 	target configdiff.Tree
 	base   config.Provider
@@ -81,6 +85,8 @@ type change struct {
 	configdiff.Change
 	key    string
 	secret bool
+	// own keeps the change in a patch of its machine.
+	own bool
 }
 
 // Build returns a fleet that is valid and renders the source's configs.
@@ -89,6 +95,10 @@ func Build(ctx context.Context, source *Source, options Options) (*Fleet, error)
 	fleet, err := build(ctx, source, options, true)
 	if err != nil && slices.ContainsFunc(source.Nodes, func(n *Node) bool { return len(n.Files) > 0 }) {
 		// The user's files may depend on talhelper's patch order.
+		fleet, err = build(ctx, source, options, false)
+	}
+	if err != nil && source.hasLayers() {
+		source.Notef("generated patches replace your patch files, because the fleet did not work with them: %v", err)
 		fleet, err = build(ctx, source, options, false)
 	}
 	if err != nil {
@@ -116,7 +126,11 @@ func build(ctx context.Context, source *Source, options Options, keepFiles bool)
 			fleet.Approved++
 		}
 	}
-	if keepFiles {
+	if keepFiles && source.hasLayers() {
+		if err := b.keepLayers(ctx); err != nil {
+			return nil, err
+		}
+	} else if keepFiles {
 		b.keepFiles()
 	}
 	if err := errors.Join(b.factor(), b.encode()); err != nil {
@@ -149,7 +163,7 @@ func (b *builder) compare(m *machine) error {
 	}
 	m.redacted = configdiff.Diff(m.target, redacted)
 	for _, c := range withDiskSelector(configdiff.Diff(base, m.target), m.target) {
-		m.changes = append(m.changes, change{c, c.Key(), b.isSecret(m, c)})
+		m.changes = append(m.changes, change{Change: c, key: c.Key(), secret: b.isSecret(m, c)})
 		if c.Value != nil && strings.HasSuffix(c.Field(), ".image") {
 			how := "a patch sets %s"
 			if slices.ContainsFunc(m.Secret, c.Overlaps) {

@@ -3,6 +3,7 @@ package importer
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -38,9 +39,10 @@ func (b *builder) encode() (err error) {
 		if !m.Running {
 			text = append(text, "  approved: false\n"...)
 		}
-		b.files["machines/"+m.object.Metadata.Name+".yaml"] = text
+		b.files["machines/"+m.object.Metadata.Name+".yaml"] = append([]byte(m.header), text...)
 	}
-	b.files["cluster.yaml"], err = encodeObject(b.cluster, comments)
+	text, err := encodeObject(b.cluster, comments)
+	b.files["cluster.yaml"] = append([]byte(b.header), text...)
 	return err
 }
 
@@ -77,7 +79,7 @@ func tidy(node *yaml.Node, path string, comments map[string]string) {
 			value.Style = yaml.DoubleQuotedStyle // Hex digits can look like a number.
 		}
 		unset := at == ".spec.rollout" || at == ".spec.uuid" && value.Value == ""
-		if !unset && (value.Kind == yaml.ScalarNode || len(value.Content) > 0) {
+		if !unset && (value.Kind == yaml.ScalarNode || len(value.Content) > 0 || strings.HasPrefix(at, ".spec.values.")) {
 			kept = append(kept, pair...)
 		}
 	}

@@ -50,7 +50,7 @@ func (b *builder) scope(c change, role schema.Role, users map[schema.Role]int) S
 	alone := users[schema.RoleControlPlane]+users[schema.RoleWorker] == 1
 	individual := slices.Contains([]string{"network", "storage", "node", "extensions"}, topic(c)) && c.Value != nil
 	switch {
-	case users[role] < b.roles[role], alone && individual:
+	case c.own, users[role] < b.roles[role], alone && individual:
 		return Machines
 	case !maps.Equal(users, b.roles):
 		return Scope(role)
@@ -101,7 +101,7 @@ func (b *builder) factor() error {
 
 // declareLabel moves a node label into spec.labels, if that renders the same config.
 func (m *machine) declareLabel(c change) bool {
-	if c.secret || c.Remove || len(c.Path) == 0 {
+	if c.secret || c.own || c.Remove || len(c.Path) == 0 {
 		return false
 	}
 	key, spec := c.Path[len(c.Path)-1], &m.object.Spec
@@ -155,12 +155,16 @@ func (b *builder) addPatch(scope Scope, name string, text []byte) string {
 
 // reference lists a patch in the cluster, or in m for the scope Machines.
 func (b *builder) reference(scope Scope, m *machine, file string) {
+	b.list(scope, m, schema.Patch{File: file})
+}
+
+func (b *builder) list(scope Scope, m *machine, patch schema.Patch) {
 	patches := &b.cluster.Spec.Patches
 	list := map[Scope]*[]schema.Patch{All: &patches.All, ControlPlanes: &patches.ControlPlane, Workers: &patches.Worker}[scope]
 	if scope == Machines {
-		list, file = &m.object.Spec.Patches, "../"+file
+		list, patch.File = &m.object.Spec.Patches, "../"+patch.File
 	}
-	*list = append(*list, schema.Patch{File: file})
+	*list = append(*list, patch)
 }
 
 // bindOrdered keeps the documents of an ordered kind in one file, so that their order survives. It

@@ -29,6 +29,8 @@ type Source struct {
 	Secrets Secrets
 	// Unclassified is set if the source does not tell which of its values are secret.
 	Unclassified bool
+	// Values are read by the expressions of layers.
+	Values map[string]any
 	// Notes are what the user must know about the import.
 	Notes []string
 
@@ -49,6 +51,9 @@ type Node struct {
 	Secret []configdiff.Change
 	// Files are the patch files that contributed to Config. Nodes share the pointers.
 	Files []*PatchFile
+	// Layers are an alternative to Files, in the order in which they were applied. Values are for their expressions.
+	Layers []Applied
+	Values map[string]any
 }
 
 // PatchFile is a user's patch. It keeps its name and comments if it has the same effect in Ichor.

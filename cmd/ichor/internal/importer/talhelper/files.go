@@ -2,20 +2,18 @@ package talhelper
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
+	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/internal/yamllimit"
 )
 
@@ -32,28 +30,6 @@ type file struct {
 
 func (f file) at(line int) string { return fmt.Sprintf("%s:%d", f.name, f.offset+line) }
 
-// SOPS returns a function that decrypts files with the user's sops program and keys.
-func SOPS(ctx context.Context) func(name string) ([]byte, error) {
-	return func(name string) ([]byte, error) {
-		name, err := filepath.Abs(name) // A relative name could be taken for a flag.
-		if err != nil {
-			return nil, err
-		}
-		text, err := exec.CommandContext(ctx, "sops", "--decrypt", name).Output()
-		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-			first, _, _ := strings.Cut(string(exit.Stderr), "\n")
-			return nil, fmt.Errorf("sops cannot decrypt the file (%s); check that 'sops --decrypt' works on it", first)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("the file is encrypted and needs the sops program: %w", err)
-		}
-		return text, nil
-	}
-}
-
-// sopsMAC matches the metadata of an encrypted YAML, JSON, dotenv or INI file.
-var sopsMAC = regexp.MustCompile(`mac"?\s*[:=]\s*["']?ENC\[AES256_GCM,`)
-
 // open reads and decrypts a file once. at is where the file is named.
 func (r *reader) open(at, name string) file {
 	f, known := r.files[name]
@@ -61,7 +37,7 @@ func (r *reader) open(at, name string) file {
 		return f
 	}
 	text, err := r.ReadFile(name)
-	f = file{name: name, text: text, secret: sopsMAC.Match(text)}
+	f = file{name: name, text: text, secret: importer.IsSOPS(text)}
 	if r.ok(at, err) && f.secret {
 		f.text, err = r.Decrypt(name)
 		r.ok(name, err)
@@ -73,31 +49,22 @@ func (r *reader) open(at, name string) file {
 	return f
 }
 
-// locked matches a file that git-crypt or strongbox has not decrypted.
-var locked = regexp.MustCompile(`^(\x00GITCRYPT|# STRONGBOX ENCRYPTED RESOURCE|-----BEGIN AGE ENCRYPTED FILE)`)
-
 // private reports whether the user keeps the content of a plain file out of Git.
 func (r *reader) private(f file) bool {
-	if r.Private == nil || slices.ContainsFunc(r.Public, func(name string) bool { return sameFile(name, f.name) }) {
+	if r.Private == nil || slices.ContainsFunc(r.Public, func(name string) bool { return importer.SameFile(name, f.name) }) {
 		return false
 	}
 	reason, err := r.Private(f.name)
 	switch {
 	case !r.ok(f.name, err) || reason == "":
 		return false
-	case locked.Match(f.text):
+	case importer.IsLocked(f.text):
 		r.failf(f.name, "the file is still encrypted; unlock the repository first")
 	case f.name == r.File:
 		r.failf(f.name, "%s, but a fleet stores its names, addresses and versions in plain text; allow that with --public %s", reason, f.name)
 	}
 	r.source.Notef("%s: %s, so its values are written only to encrypted files", f.name, reason)
 	return true
-}
-
-func sameFile(a, b string) bool {
-	a, _ = filepath.Abs(a)
-	b, _ = filepath.Abs(b)
-	return a == b
 }
 
 // resolve returns the path of a reference such as "@./patch.yaml".

@@ -43,28 +43,29 @@ func TestRead_Limits(t *testing.T) {
 }
 
 func TestExecute_Limits(t *testing.T) {
-	for text, want := range map[string]error{
-		`{{ range 100000000000 }}{{ end }}`:                                               errSteps,
-		`{{ define "a" }}{{ template "a" }}{{ template "a" }}{{ end }}{{ template "a" }}`: errSteps,
-		`{{ range until 100000 }}{{ repeat 100000 "#" }}{{ end }}`:                        errOutput,
-		`{{ repeat 100000000000 "#" }}`:                                                   errData,
-		`{{ until 100000000000 }}`:                                                        errData,
-		`{{ untilStep 0 100000000000 2 }}`:                                                errData,
-		`{{ seq 100000000000 }}`:                                                          errData,
-		`{{ randAlpha 100000000000 }}`:                                                    errData,
-		`{{ indent 100000000000 "a" }}`:                                                   errData,
-		`{{ $a := repeat 1000000 "a" }}{{ replace "a" $a $a }}`:                           errData,
-		`{{ $a := repeat 200000 "a" }}{{ regexReplaceAll "a" $a $a }}`:                    errData,
-		`{{ join (repeat 1000000 "a") (until 100000) }}`:                                  errData,
-		`{{ printf (repeat 100000 "%999999[1]d") 1 }}`:                                    errData,
-		`{{ $a := "a" }}{{ range 99 }}{{ $a = print $a $a }}{{ end }}`:                    errData,
-		`{{ $a := list }}{{ range 99 }}{{ $a = list $a $a }}{{ end }}`:                    errData,
-		`{{ $a := dict }}{{ set $a "a" $a }}`:                                             errData,
-		`{{ $top := dict }}{{ $a := $top }}{{ range 60 }}{{ $b := dict }}{{ $_ := set (set $a "l" $b) "r" $b }}{{ $a = $b }}{{ end }}{{ $top }}`: errData,
+	const steps, output, data = "takes more than 100000 steps", "produces more than 8 MiB", "handles more than 64 MiB"
+	for text, want := range map[string]string{
+		`{{ range 100000000000 }}{{ end }}`:                                               steps,
+		`{{ define "a" }}{{ template "a" }}{{ template "a" }}{{ end }}{{ template "a" }}`: steps,
+		`{{ range until 100000 }}{{ repeat 100000 "#" }}{{ end }}`:                        output,
+		`{{ repeat 100000000000 "#" }}`:                                                   data,
+		`{{ until 100000000000 }}`:                                                        data,
+		`{{ untilStep 0 100000000000 2 }}`:                                                data,
+		`{{ seq 100000000000 }}`:                                                          data,
+		`{{ randAlpha 100000000000 }}`:                                                    data,
+		`{{ indent 100000000000 "a" }}`:                                                   data,
+		`{{ $a := repeat 1000000 "a" }}{{ replace "a" $a $a }}`:                           data,
+		`{{ $a := repeat 200000 "a" }}{{ regexReplaceAll "a" $a $a }}`:                    data,
+		`{{ join (repeat 1000000 "a") (until 100000) }}`:                                  data,
+		`{{ printf (repeat 100000 "%999999[1]d") 1 }}`:                                    data,
+		`{{ $a := "a" }}{{ range 99 }}{{ $a = print $a $a }}{{ end }}`:                    data,
+		`{{ $a := list }}{{ range 99 }}{{ $a = list $a $a }}{{ end }}`:                    data,
+		`{{ $a := dict }}{{ set $a "a" $a }}`:                                             data,
+		`{{ $top := dict }}{{ $a := $top }}{{ range 60 }}{{ $b := dict }}{{ $_ := set (set $a "l" $b) "r" $b }}{{ $a = $b }}{{ end }}{{ $top }}`: data,
 	} {
 		r := &reader{}
 		r.execute(file{name: "patch.yaml", text: []byte("machine: {}\n" + text)}, nil, nil)
-		require.EqualError(t, r.err, "patch.yaml:2: "+want.Error(), text)
+		require.ErrorContains(t, r.err, "patch.yaml:2: the template "+want, text)
 	}
 }
 

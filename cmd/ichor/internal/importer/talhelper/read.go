@@ -59,6 +59,10 @@ type reader struct {
 
 // Read evaluates a talconfig. It contacts neither nodes nor an Image Factory.
 func Read(ctx context.Context, options Options) (*importer.Source, error) {
+	text, _ := options.ReadFile(options.File) // The reader reports a failure.
+	if err := importer.ExpectFormat("talhelper", options.File, text); err != nil {
+		return nil, err
+	}
 	r := &reader{
 		Options: options, source: &importer.Source{Schematics: map[string][]byte{}},
 		variables: map[string]variable{}, files: map[string]file{}, kept: map[string]*importer.PatchFile{},

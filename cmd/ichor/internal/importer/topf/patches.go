@@ -1,0 +1,176 @@
+package topf
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"ichor.maesh.dev/cmd/ichor/internal/importer"
+	"ichor.maesh.dev/cmd/ichor/internal/importer/gotemplate"
+	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/yamllimit"
+)
+
+// patchFile is a patch or a schematic.
+type patchFile struct {
+	importer.Layer
+	importer.File
+	// template is nil for a plain file, and for a template that cannot be parsed.
+	template *gotemplate.Template
+	// header has the template's comments.
+	header string
+	users  []*node
+	// unreadable is set if the result is unknown for a node.
+	unreadable bool
+}
+
+var (
+	// patchName is not anchored, because topf also applies a file such as patch.yaml.bak.
+	patchName   = regexp.MustCompile(`\.ya?ml`)
+	extensions  = regexp.MustCompile(`(\.sops)?\.ya?ml(\.tpl)?$`)
+	unsafeRunes = regexp.MustCompile(`[^\w./-]+|(^|/)\.+`)
+	valsInText  = regexp.MustCompile(`(?m)^[^#\n]*\bref\+\w+://`)
+)
+
+func (r *reader) readPatches(ctx context.Context) error {
+	dir, shared := r.resolve(r.PatchesDir), map[string][]*patchFile{}
+	for name, scope := range map[string]importer.Scope{"all": importer.All, "control-plane": importer.ControlPlanes, "worker": importer.Workers} {
+		var err error
+		if shared[name], err = r.list(filepath.Join(dir, name), "", scope, map[string]bool{}); err != nil {
+			return err
+		}
+	}
+	for _, n := range r.nodes {
+		own, err := r.list(filepath.Join(dir, "node", n.settings.Host), "", importer.Machines, map[string]bool{})
+		if err = cmp.Or(ctx.Err(), err, r.readSchematic(n)); err != nil {
+			return err
+		}
+		for _, files := range [][]*patchFile{shared["all"], shared[n.settings.Role], own} {
+			for _, f := range files {
+				if err := r.apply(f, n); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	for _, f := range r.order {
+		r.finish(f)
+	}
+	return nil
+}
+
+// list returns the patches in a directory, in topf's order. It follows symbolic links, each once.
+func (r *reader) list(root, sub string, scope importer.Scope, seen map[string]bool) (files []*patchFile, err error) {
+	entries, err := os.ReadDir(filepath.Join(root, sub))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, entry := range entries {
+		name := filepath.Join(sub, entry.Name())
+		target, err := filepath.EvalSymlinks(filepath.Join(root, name))
+		if err != nil {
+			return nil, err
+		}
+		info, err := os.Stat(target)
+		if err != nil {
+			return nil, err
+		}
+		var found []*patchFile
+		switch {
+		case seen[target]:
+		case info.IsDir():
+			seen[target] = true
+			found, err = r.list(root, name, scope, seen)
+		case patchName.MatchString(info.Name()):
+			seen[target], found = true, []*patchFile{nil}
+			found[0], err = r.open(string(scope)+target, filepath.Join(root, name), name, scope)
+		}
+		if files = append(files, found...); err != nil {
+			return nil, err
+		}
+	}
+	return files, err
+}
+
+// open reads a file once for each key.
+func (r *reader) open(key, path, name string, scope importer.Scope) (*patchFile, error) {
+	if f := r.files[key]; f != nil {
+		return f, nil
+	}
+	file, err := r.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	name = unsafeRunes.ReplaceAllString(extensions.ReplaceAllString(filepath.ToSlash(name), ""), "-")
+	f := &patchFile{File: file, Layer: importer.Layer{Origin: path, Name: cmp.Or(name, "patch"), Scope: scope, Template: strings.HasSuffix(path, ".tpl")}}
+	if f.Template {
+		f.template, _ = gotemplate.Parse(string(f.Text), functions, "missingkey=error")
+		_, f.header = parseTemplate(string(f.Text))
+	} else if err := checkLimits(path, f.Text); err != nil {
+		return nil, err
+	}
+	r.files[key] = f
+	r.source.TrackComments(path, f.Text)
+	return f, nil
+}
+
+func checkLimits(name string, text []byte) error {
+	if exceeded, ok := errors.AsType[*yamllimit.Error](yamllimit.Check(text)); ok {
+		return fmt.Errorf("%s:%d: %s", name, max(exceeded.Line, 1), exceeded.Message)
+	}
+	return nil
+}
+
+func (r *reader) apply(f *patchFile, n *node) error {
+	text, secret, err := r.result(f, n)
+	if err != nil {
+		return err
+	}
+	if len(f.users) == 0 && !f.unreadable {
+		r.order = append(r.order, f)
+	}
+	if text == nil {
+		n.tainted, f.unreadable = true, true
+		return nil
+	}
+	n.tainted = n.tainted || secret
+	n.Layers, f.users = append(n.Layers, importer.Applied{Layer: &f.Layer, Text: text, Secret: secret}), append(f.users, n)
+	return nil
+}
+
+// finish converts a template, once its users are known, and reports what became of a file.
+func (r *reader) finish(f *patchFile) {
+	switch {
+	case f.unreadable:
+		r.source.Notes = append(r.source.Notes, f.Origin+": Ichor cannot evaluate this file, because it reads the environment, a vals reference or "+
+			"missing data; its settings are taken from the configs and encrypted")
+	case f.Private != "":
+		r.source.Notes = append(r.source.Notes, fmt.Sprintf("%s: %s, so Ichor encrypts it", f.Origin, f.Private))
+	}
+	if f.Template && f.Private == "" && len(f.users) > 0 {
+		f.Parts = convert(string(f.Text), func(names []string) (operand, int) { return r.field(names, f.users) })
+	}
+}
+
+// readSchematic offers a node's schematic file, which the fleet uses if the installer has its ID.
+func (r *reader) readSchematic(n *node) error {
+	name, isFile := strings.CutPrefix(cmp.Or(n.settings.SchematicID, r.SchematicID), "@")
+	if !isFile {
+		return nil
+	}
+	f, err := r.open(name, r.resolve(name), name, "")
+	if err != nil {
+		return err
+	}
+	text, secret, err := r.result(f, n)
+	if id, invalid := schematic.ID(text); invalid == nil && !secret {
+		r.source.Schematics[id] = text
+	}
+	return err
+}
