@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 )
 
 // NewObject is an object to create.
@@ -50,10 +51,6 @@ func (c *Client) CreateObject(ctx context.Context, o NewObject) (created bool, e
 	}
 	ctx, cancel := c.call(ctx)
 	defer cancel()
-	api, name := c.api.CoreV1().RESTClient(), o.Object.GetName()
-	if err := api.Get().AbsPath(collection).Name(name).SetHeader("Accept", kindJSON).Do(ctx).Error(); !apierrors.IsNotFound(err) {
-		return false, o.explain(err)
-	}
 	object := o.Object.DeepCopy()
 	object.SetNamespace(query.Namespace)
 	object.SetResourceVersion(staleVersion)
@@ -63,15 +60,20 @@ func (c *Client) CreateObject(ctx context.Context, o NewObject) (created bool, e
 	if err != nil {
 		return false, &RejectedError{"it cannot be encoded as JSON"}
 	}
-	err = api.Patch(types.ApplyPatchType).AbsPath(collection).Name(name).Param("fieldManager", o.FieldManager).Param("fieldValidation", "Strict").
-		SetHeader("Accept", kindJSON).Body(body).Do(ctx).Error()
+	request := func(verb *rest.Request) *rest.Request {
+		return verb.AbsPath(collection).Name(object.GetName()).SetHeader("Accept", kindJSON)
+	}
+	api := c.api.CoreV1().RESTClient()
+	err = request(api.Patch(types.ApplyPatchType)).Param("fieldManager", o.FieldManager).Param("fieldValidation", "Strict").Body(body).Do(ctx).Error()
 	switch {
-	case apierrors.IsConflict(err): // Someone else has just created it.
-		return false, nil
+	case err == nil:
+		return true, nil
 	case apierrors.IsNotFound(err):
 		return false, fmt.Errorf("the namespace %s does not exist", clean(query.Namespace))
+	case request(api.Get()).Do(ctx).Error() == nil: // Admission may refuse before the version is compared.
+		return false, nil
 	}
-	return err == nil, o.explain(err)
+	return false, o.explain(err)
 }
 
 // explain classifies the API's answer.

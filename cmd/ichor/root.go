@@ -158,6 +158,7 @@ func (a *app) commands() []*cobra.Command {
 		a.importCommand(),
 		a.initCommand(),
 		a.kubeconfigCommand(),
+		a.manifestsCommand(),
 		a.nodeCommand(),
 		a.opCommand(),
 		a.operationsCommand(),

@@ -14,6 +14,8 @@ const (
 	helmNamespace = "meta.helm.sh/release-namespace"
 )
 
+const helmHook = "helm.sh/hook"
+
 // SetHelmRelease marks the object as part of a release.
 func (o Object) SetHelmRelease(namespace, release string) {
 	o.setMetadata("labels", helmLabel, "Helm")

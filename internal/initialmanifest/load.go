@@ -7,8 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
+	"regexp"
 	"slices"
+	"strings"
 
+	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 )
@@ -44,14 +48,14 @@ func Load(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.
 			s.Unread = append(s.Unread, err)
 			continue
 		}
-		s.add(name, data, identities)
+		s.add(cluster, name, data, identities)
 	}
 	s.Problems = append(s.Problems, Duplicates(s.Objects)...)
 	slices.SortStableFunc(s.Objects, func(a, b Object) int { return cmp.Compare(a.rank(), b.rank()) })
 	return s
 }
 
-func (s *Set) add(name string, data []byte, identities *sealed.Identities) {
+func (s *Set) add(cluster *schema.TalosCluster, name string, data []byte, identities *sealed.Identities) {
 	encrypted := sealed.IsSealed(data)
 	if encrypted {
 		var err error
@@ -70,17 +74,29 @@ func (s *Set) add(name string, data []byte, identities *sealed.Identities) {
 	for _, o := range objects {
 		if o.Encrypted = encrypted; encrypted {
 			o.rememberSecrets(identities)
-		} else if o.IsSecret() && o.hasData() {
-			s.Problems = append(s.Problems, &Problem{o.At, fmt.Sprintf("%s is in plaintext: pass the file to 'ichor manifests add', "+
-				"which encrypts its Secrets; if it was pushed, treat them as leaked and replace them", o)})
+		} else if o.holdsSecret() {
+			s.Problems = append(s.Problems, &Problem{o.At, fmt.Sprintf("%s is in plaintext: %s; if it was pushed, treat it as leaked and replace it",
+				o, encryptRemedy(cluster, name))})
 		}
 		s.Objects = append(s.Objects, o)
 	}
 }
 
-// hasData is false for a Secret that a controller fills in, such as a service account's token.
-func (o Object) hasData() bool {
-	return slices.ContainsFunc([]any{o.Object["data"], o.Object["stringData"]}, func(value any) bool {
+// encryptRemedy returns the command that moves a file's Secrets to an encrypted one.
+func encryptRemedy(cluster *schema.TalosCluster, file string) string {
+	name := strings.Trim(notLabel.ReplaceAllString(strings.ToLower(strings.TrimSuffix(path.Base(file), path.Ext(file))), "-"), "-")
+	command := fmt.Sprintf("ichor manifests add %s %s --cluster %s --force", name, printable.Text(file), cluster.Metadata.Name)
+	if file == path.Join(path.Dir(cluster.Source.File), "manifests", name+".yaml") {
+		return fmt.Sprintf("run '%s'", command)
+	}
+	return fmt.Sprintf("remove the file from spec.initialManifests, run '%s', and delete the file", strings.TrimSuffix(command, " --force"))
+}
+
+var notLabel = regexp.MustCompile(`[^a-z0-9]+`)
+
+// holdsSecret is false for a Secret that a controller fills in, such as a service account's token.
+func (o Object) holdsSecret() bool {
+	return o.GetAPIVersion() == "v1" && o.GetKind() == "Secret" && slices.ContainsFunc([]any{o.Object["data"], o.Object["stringData"]}, func(value any) bool {
 		entries, isMap := value.(map[string]any)
 		return len(entries) > 0 || !isMap && value != nil
 	})

@@ -31,9 +31,6 @@ func (o Object) String() string {
 	return printable.Text(o.GetKind() + " " + strings.TrimPrefix(o.GetNamespace()+"/"+o.GetName(), "/"))
 }
 
-// IsSecret reports whether the object is a core Secret.
-func (o Object) IsSecret() bool { return o.GetAPIVersion() == "v1" && o.GetKind() == "Secret" }
-
 // Problem is a mistake in a file. Its message quotes no value.
 type Problem struct {
 	At      schema.Position

@@ -96,6 +96,7 @@ var statuses = []Info{
 	// Upgrades.
 	{"Upgrading", Progress, 0, "Talos or Kubernetes is being upgraded", "", "upgrades.md"},
 	{"ApplyingInitialManifests", Progress, 0, "The objects of the initial manifests are being created", "", "manifests.md"},
+	{"WaitingForCNI", Warning, NeedsOperator, "A new cluster has no Ready Node and no initial manifests", "install a CNI, or add its manifests to Git", "manifests.md"},
 	{"InitialManifestFailed", Fault, NeedsOperator | FailsCommit | SlowPoll, "An object of the initial manifests cannot be created, which is retried", "correct the file that the message names", "manifests.md#when-an-object-fails"},
 	{"KubeProxyNeeded", Warning, NeedsOperator | OutOfSync | SlowPoll, "Git disables kube-proxy, but Cilium does not replace it on every Node", "follow the message, or remove spec.network.kubeProxy", "kube-proxy.md"},
 	{"RemovingKubeProxy", Progress, OutOfSync, "kube-proxy is being removed", "", "kube-proxy.md"},

@@ -43,6 +43,7 @@ func (c *cluster) initFleet(t *testing.T, chosen []step) {
 	for _, m := range c.machines {
 		c.appendTo(t, m.file(), "  install: {wipe: true}\n")
 	}
+	c.addCNI(t)
 	c.addPatches(t)
 	c.ichor(t, "validate", "fleet")
 	c.validateUpgrades(t, chosen)
@@ -56,12 +57,28 @@ func (c *cluster) initFleet(t *testing.T, chosen []step) {
 	c.write(t, "allowed_signers", `acceptance@example.com namespaces="ichor-*@`+clusterName+`" `+c.read(t, "operator.key.pub"))
 }
 
+// addCNI replaces Flannel. Its fields come first in spec, because addPatches appends to the file.
+func (c *cluster) addCNI(t *testing.T) {
+	if !c.cni.given() {
+		return
+	}
+	const file = clusterDir + "cluster.yaml"
+	fields := withoutFlannel
+	if c.cni.manifest != "" {
+		fields += "  initialManifests: []\n"
+	}
+	c.write(t, file, strings.Replace(c.read(t, file), "\nspec:\n", "\nspec:\n"+fields, 1))
+	if c.cni.manifest != "" {
+		c.write(t, "cni.yaml", c.cni.manifest)
+		c.ichor(t, "manifests", "add", "cni", "cni.yaml", "--fleet", "fleet")
+	}
+}
+
 // addPatches gives the cluster the parts of the reference cluster that the settings ask for. It
 // leaves spec.patches last in the file, so that a step can append to it.
 func (c *cluster) addPatches(t *testing.T) {
-	noFlannel, signedKubelet := fleettest.NoFlannelPatch, fleettest.SignedKubeletPatch
+	signedKubelet := fleettest.SignedKubeletPatch
 	if !c.contractAtLeast("v1.14") {
-		noFlannel = "cluster: {network: {cni: {name: none}}}\n"
 		signedKubelet = "machine: {kubelet: {extraArgs: {rotate-server-certificates: \"true\"}}}\n"
 	}
 	var patches string
@@ -70,10 +87,6 @@ func (c *cluster) addPatches(t *testing.T) {
 	}
 	c.setAPIServerArgs(t, "")
 	patches += "    - file: patches/apiserver.yaml\n"
-	if c.cni.given() {
-		c.write(t, clusterDir+"patches/cni.yaml", noFlannel)
-		patches += "    - file: patches/cni.yaml\n"
-	}
 	var all []string
 	add := func(name, patch string) {
 		c.write(t, clusterDir+"patches/"+name, patch)

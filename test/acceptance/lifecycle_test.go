@@ -18,10 +18,11 @@ func (c *cluster) bringUp(t *testing.T) {
 	if c.cni.given() || c.approver.given() {
 		c.awaitNodes(t)
 	}
-	for _, a := range []addon{c.cni, c.approver} {
-		if a.given() {
-			c.install(t, a)
-		}
+	if c.cni.command != "" { // The agent creates a manifest's objects.
+		c.install(t, c.cni)
+	}
+	if c.approver.given() {
+		c.install(t, c.approver)
 	}
 	c.awaitReady(t)
 	c.await(t, "the kubelets' serving certificates", c.servingCertificates)
@@ -35,13 +36,13 @@ func (c *cluster) awaitNodes(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			require.False(t, c.cni.given() && nodeReady(node), "%s is Ready without a CNI", m.name)
+			require.False(t, c.cni.command != "" && nodeReady(node), "%s is Ready without a CNI", m.name)
 		}
 		return nil
 	})
 	status, err := c.status(call(t))
 	require.NoError(t, err)
-	require.False(t, c.cni.given() && status.Ready, "Ichor reports Ready without a CNI")
+	require.False(t, c.cni.command != "" && status.Ready, "Ichor reports Ready without a CNI")
 }
 
 func (c *cluster) reboot(t *testing.T) {

@@ -106,7 +106,7 @@ func (s *settings) resolve() ([]*machine, error) {
 	addresses := words(s.nodes)
 	if s.simulated() {
 		s.vip, s.vipLink, s.volumeDisk = simulatedVIP, "eth0", "/dev/sdz"
-		s.cni.manifest, s.approver.manifest = fleettest.CNIManifest, approverAccount+fleettest.Approver
+		s.cni.manifest, s.approver.manifest = standInCilium(fleettest.CNIManifest), approverAccount+fleettest.Approver
 		for n := range s.controlPlaneCount + simulatedWorkers {
 			addresses = append(addresses, fmt.Sprint("127.0.122.", n+1))
 		}

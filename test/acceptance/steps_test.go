@@ -33,6 +33,7 @@ var steps = []step{
 		}
 		return needsWorker(c)
 	}},
+	{name: "kube-proxy-switch", run: (*cluster).switchKubeProxy, impossible: needsCilium},
 	{name: "reboot", run: (*cluster).reboot},
 	{name: "backup", run: (*cluster).backup},
 	{name: "talos-upgrade", run: (*cluster).upgradeTalos, impossible: func(c *cluster) string {
@@ -109,7 +110,7 @@ func TestSettings(t *testing.T) {
 	for args, want := range map[string]string{
 		"":                            "^cp-1 cp-2 cp-3 w-1 w-2; bring-up good-change .* wipe; $",
 		"-steps total-loss,reboot":    "; bring-up reboot backup total-loss wipe; $",
-		one:                           "^cp-1; .*; isolating-route: NODES has no worker removal: NODES has no worker$",
+		one:                           "^cp-1; .*; isolating-route: NODES has no worker kube-proxy-switch: CNI_MANIFEST is not Cilium .* removal: NODES has no worker$",
 		three + ",::1":                "^cp-1 cp-2 cp-3 w-1;",
 		"-steps rebot":                `unknown step "rebot"; the steps are bring-up, `,
 		one + " -steps removal":       "removal cannot run: NODES has no worker",

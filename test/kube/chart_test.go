@@ -20,19 +20,25 @@ import (
 
 const inCluster = "inCluster.enabled=true,inCluster.cluster=prod"
 
+// kubeconfig writes a kubeconfig for Helm.
+func (w *world) kubeconfig(t *testing.T, server string) string {
+	certificate, key := w.secrets.Issue(t, "helm", []string{"system:masters"})
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	require.NoError(t, clientcmd.WriteToFile(clientcmdapi.Config{
+		Clusters:       map[string]*clientcmdapi.Cluster{"test": {Server: server, CertificateAuthorityData: w.secrets.CA()}},
+		AuthInfos:      map[string]*clientcmdapi.AuthInfo{"test": {ClientCertificateData: certificate, ClientKeyData: key}},
+		Contexts:       map[string]*clientcmdapi.Context{"test": {Cluster: "test", AuthInfo: "test"}},
+		CurrentContext: "test",
+	}, kubeconfig))
+	return kubeconfig
+}
+
 // The API server has no controllers here, so the test submits the pods for admission itself.
 func TestChartInstalls(t *testing.T) {
 	t.Parallel()
 	helmtest.Require(t)
 	w := newWorld(t, "127.0.131.1")
-	certificate, key := w.secrets.Issue(t, "helm", []string{"system:masters"})
-	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	require.NoError(t, clientcmd.WriteToFile(clientcmdapi.Config{
-		Clusters:       map[string]*clientcmdapi.Cluster{"test": {Server: w.server.URL(), CertificateAuthorityData: w.secrets.CA()}},
-		AuthInfos:      map[string]*clientcmdapi.AuthInfo{"test": {ClientCertificateData: certificate, ClientKeyData: key}},
-		Contexts:       map[string]*clientcmdapi.Context{"test": {Cluster: "test", AuthInfo: "test"}},
-		CurrentContext: "test",
-	}, kubeconfig))
+	kubeconfig := w.kubeconfig(t, w.server.URL())
 
 	// Each namespace enforces the Pod Security level that it is named after.
 	for level, upgrades := range map[string][]string{

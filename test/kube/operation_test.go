@@ -170,6 +170,9 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	scrubber := scrub.New()
 	files := fleetOf(t, w, farm, endpoint, controlPlanes, recipients)
 	files["cluster.yaml"].Data = append(files["cluster.yaml"].Data, strings.Join(spec, "")...)
+	if w.addFiles != nil {
+		w.addFiles(files, recipients)
+	}
 	a.agent = reconcile.New(reconcile.Config{
 		Source: oneRevision{&gitsource.Revision{Commit: fmt.Sprintf("%040x", 1), TreeHash: "1", Tree: files,
 			Committed: time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)}},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/ptr"
 
+	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
@@ -32,6 +34,8 @@ type world struct {
 	server  *harness.APIServer
 	// servers are the addresses that a client of this world is given.
 	servers []string
+	// addFiles, if set, adds files to the agent's repository.
+	addFiles func(fstest.MapFS, []sealed.Recipient)
 	// api is the test's own client.
 	api kubernetes.Interface
 }

@@ -110,6 +110,26 @@ func TestInitialManifests_RejectedThenCorrected(t *testing.T) {
 	})
 }
 
+func TestInitialManifests_AddedAfterBootstrap(t *testing.T) {
+	for name, byHand := range map[string]bool{"still no CNI": false, "CNI installed by hand": true} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 0, func(s *scenario) {
+				s.awaitCluster("^WaitingForCNI: .*'ichor manifests add cni --cluster prod'")
+				want := allCreated
+				if byHand {
+					s.locked(func() { s.cluster.c.Addons.CNI = "" })
+					s.awaitReady()
+					want = nil
+				}
+				s.fleet.bad[manifestFile] = cniObjects
+				s.setSpec(withoutKubeProxy + "  initialManifests: [{file: cni.yaml}]\n")
+				s.awaitReady()
+				require.Equal(s.t, want, s.addons().Created)
+			}, startingWith(withoutKubeProxy), beforeReady, func(s *scenario) { s.cluster.c.Addons.CNI = "DaemonSet cni" })
+		})
+	}
+}
+
 func TestInitialManifests_WaitForTheirKind(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.awaitCluster(`^ApplyingInitialManifests: waiting to create clusters/prod/cni.yaml:3: Pool main`)

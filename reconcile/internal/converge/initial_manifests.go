@@ -5,14 +5,17 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // ExpectInitialManifests records that the objects are due if the plan bootstraps etcd. The record
-// is stored before the bootstrap's intent, and nothing else creates it.
+// is stored before the bootstrap's intent, and nothing else creates it. A cluster without kube-proxy
+// gets it even for an empty list, so that a forgotten CNI can still be added.
 func ExpectInitialManifests(d *steps.Decision) {
 	bootstraps := slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return a.Kind == core.ActBootstrap })
-	if bootstraps && len(d.In.Cluster.Object.Spec.InitialManifests) > 0 {
+	if spec := d.In.Cluster.Object.Spec; bootstraps && (len(spec.InitialManifests) > 0 || spec.Network.DisablesKubeProxy()) {
 		d.Next.InitialManifests = &statefile.InitialManifests{}
 	}
 }
@@ -21,14 +24,18 @@ func ExpectInitialManifests(d *steps.Decision) {
 // Nodes, which need the CNI among the objects.
 func CreateInitialManifests(d *steps.Decision) core.Verdict {
 	record, bootstrap, cluster := d.Next.InitialManifests, d.Next.Bootstrap, d.In.Cluster
+	empty := len(cluster.Object.Spec.InitialManifests) == 0
 	switch outside := d.In.Outside(); {
 	case record == nil, bootstrap == nil:
 		return core.Verdict{}
-	case bootstrap.Adopted, d.Next.LastRestore != nil, len(cluster.Object.Spec.InitialManifests) == 0:
+	case bootstrap.Adopted, d.Next.LastRestore != nil, empty && anyNodeReady(d.In):
 		d.Next.InitialManifests = nil
 		return core.Verdict{}
-	case bootstrap.Done.IsZero():
+	case bootstrap.Done.IsZero(), empty && (outside == nil || outside.Nodes.Problem != "" || len(outside.Nodes.Nodes) == 0):
 		return core.Verdict{}
+	case empty:
+		return core.Verdictf("WaitingForCNI", "no Node is Ready, and spec.initialManifests is empty; install a CNI, "+
+			"or pipe its manifests to 'ichor manifests add cni --cluster %s' and push them", cluster.Name())
 	case outside != nil && outside.Nodes.Problem != "":
 		return core.Verdictf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", outside.Nodes.Problem)
 	}
@@ -46,4 +53,11 @@ func CreateInitialManifests(d *steps.Decision) core.Verdict {
 		return core.Verdictf("ApplyingInitialManifests", "waiting to create %s", result.Failure)
 	}
 	return core.Verdictf("InitialManifestFailed", "%s; Ichor retries with the newest commit, so correct the file or remove it from spec.initialManifests", result.Failure)
+}
+
+func anyNodeReady(in *core.Input) bool {
+	return slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		seen, _ := in.Observed(m.Metadata.Name)
+		return seen.NodeReady == talos.Yes
+	})
 }

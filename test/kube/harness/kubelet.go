@@ -66,7 +66,7 @@ func StartKubelet(t testing.TB, client kubernetes.Interface, name string, change
 
 func newKubelet(client kubernetes.Interface, name string, state func() kubeletState) *Kubelet {
 	k := &Kubelet{client: client, state: state, done: make(chan struct{}), held: map[string]bool{}}
-	k.node = corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}, Status: corev1.NodeStatus{
+	k.node = corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelOSStable: "linux"}}, Status: corev1.NodeStatus{
 		NodeInfo:  corev1.NodeSystemInfo{SystemUUID: "uuid-" + name, KubeletVersion: "v1.36.3"},
 		Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.5.0.9"}, {Type: corev1.NodeHostName, Address: name}},
 		Allocatable: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("8"), corev1.ResourceMemory: resource.MustParse("16Gi"),

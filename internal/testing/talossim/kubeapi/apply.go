@@ -28,6 +28,9 @@ func (s *Server) apply(ctx context.Context, req *request, query url.Values, body
 		return nil, 0, apierrors.NewInternalError(err)
 	}
 	merge := func(live object) ([]byte, error) {
+		if !scheme.Scheme.Recognizes(kind) { // There is no schema to merge by.
+			return json.Marshal(patch)
+		}
 		live.GetObjectKind().SetGroupVersionKind(kind)
 		live.SetResourceVersion("")
 		merged, err := manager.Apply(live, patch, query.Get("fieldManager"), query.Get("force") == "true")
@@ -46,6 +49,7 @@ func (s *Server) apply(ctx context.Context, req *request, query url.Values, body
 	if !apierrors.IsNotFound(err) {
 		return o, http.StatusOK, err
 	}
+	patch.SetResourceVersion("") // As in Kubernetes, it is compared only with an existing object.
 	merged, err := merge(req.resource.empty())
 	if err != nil {
 		return nil, 0, err

@@ -4,10 +4,13 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	schedulingv1 "k8s.io/api/scheduling/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
@@ -45,7 +48,7 @@ const registry = "/registry/"
 
 // resources are all the kinds that the API serves.
 func resources(secretsKey *[32]byte) []*resource {
-	return []*resource{
+	return append(storedOnly(), []*resource{
 		{
 			version: "v1", kind: "Node", plural: "nodes", short: []string{"no"}, prefix: registry + "minions/", status: true, blind: true,
 			empty: func() object { return &corev1.Node{} },
@@ -103,7 +106,30 @@ func resources(secretsKey *[32]byte) []*resource {
 			group: storagev1.GroupName, version: "v1", kind: "VolumeAttachment", plural: "volumeattachments", prefix: registry + "volumeattachments/",
 			empty: func() object { return &storagev1.VolumeAttachment{} },
 		},
+	}...)
+}
+
+// definitionKind keeps only its metadata, and defines nothing.
+var definitionKind = schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"}
+
+// storedOnly are the kinds that a CNI or a GitOps controller is installed with. Nothing acts on them.
+func storedOnly() (all []*resource) {
+	add := func(group, kind, plural string, namespaced bool, empty object) {
+		all = append(all, &resource{group: group, version: "v1", kind: kind, plural: plural, namespaced: namespaced, prefix: registry + plural + "/",
+			blind: true, empty: func() object { return empty.DeepCopyObject().(object) }})
 	}
+	add("", "ServiceAccount", "serviceaccounts", true, &corev1.ServiceAccount{})
+	add("", "Service", "services", true, &corev1.Service{})
+	add("", "ResourceQuota", "resourcequotas", true, &corev1.ResourceQuota{})
+	add(rbacv1.GroupName, "Role", "roles", true, &rbacv1.Role{})
+	add(rbacv1.GroupName, "RoleBinding", "rolebindings", true, &rbacv1.RoleBinding{})
+	add(appsv1.GroupName, "StatefulSet", "statefulsets", true, &appsv1.StatefulSet{})
+	add(batchv1.GroupName, "Job", "jobs", true, &batchv1.Job{})
+	add(networkingv1.GroupName, "NetworkPolicy", "networkpolicies", true, &networkingv1.NetworkPolicy{})
+	add(schedulingv1.GroupName, "PriorityClass", "priorityclasses", false, &schedulingv1.PriorityClass{})
+	add(storagev1.GroupName, "StorageClass", "storageclasses", false, &storagev1.StorageClass{})
+	add(definitionKind.Group, definitionKind.Kind, "customresourcedefinitions", false, &metav1.PartialObjectMetadata{})
+	return all
 }
 
 func (r *resource) groupVersion() schema.GroupVersion {
@@ -170,11 +196,13 @@ func newScheme() (*runtime.Scheme, serializer.CodecFactory, error) {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
 		corev1.AddToScheme, coordinationv1.AddToScheme, policyv1.AddToScheme, appsv1.AddToScheme, storagev1.AddToScheme, rbacv1.AddToScheme,
+		batchv1.AddToScheme, networkingv1.AddToScheme, schedulingv1.AddToScheme,
 	} {
 		if err := add(s); err != nil {
 			return nil, serializer.CodecFactory{}, err
 		}
 	}
+	s.AddKnownTypeWithName(definitionKind, &metav1.PartialObjectMetadata{})
 	metav1.AddToGroupVersion(s, schema.GroupVersion{Version: "v1"})
 	return s, serializer.NewCodecFactory(s), nil
 }

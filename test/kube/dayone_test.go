@@ -1,0 +1,132 @@
+package kubetest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ichor.maesh.dev/internal/initialmanifest"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/helmtest"
+	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/test/kube/harness"
+)
+
+const standInChart = "testdata/cni"
+
+// releaseFiles returns what 'ichor manifests add' writes for the chart.
+func releaseFiles(t *testing.T) func(fstest.MapFS, []sealed.Recipient) {
+	rendered, err := helmtest.Run(t, "template", "cni", standInChart, "--namespace", "kube-system", "--include-crds")
+	require.NoError(t, err)
+	objects, err := initialmanifest.Parse("chart", []byte(rendered))
+	require.NoError(t, err)
+	objects, _ = initialmanifest.ForRelease(objects, nil, "kube-system", "cni")
+	return func(files fstest.MapFS, recipients []sealed.Recipient) {
+		plain, secrets := initialmanifest.Split(objects)
+		text, err := initialmanifest.Encode(plain)
+		require.NoError(t, err)
+		files["cni.yaml"] = &fstest.MapFile{Data: text, Mode: 0o644}
+		text, err = initialmanifest.Encode(secrets)
+		require.NoError(t, err)
+		text, err = sealed.Seal(recipients, text)
+		require.NoError(t, err)
+		files["cni.age"] = &fstest.MapFile{Data: text, Mode: 0o644}
+	}
+}
+
+func newObject(t *testing.T, document string) kube.NewObject {
+	return kube.NewObject{Object: selected(t, document).Selected[0], Namespace: "kube-system", FieldManager: "kubectl"}
+}
+
+func TestDayOne(t *testing.T) {
+	t.Parallel()
+	helmtest.Require(t)
+	const endpoint = "127.0.75.119"
+	w := withSecrets(t)
+	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: "127.0.75.110", ControlPlanes: 1, Workers: 1, TimeScale: 20, ForeignKubernetes: true})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, farm.Close()) })
+	simulated := harness.StartSimulated(t, farm, w.secrets, endpoint)
+	w.api, w.servers, w.addFiles = simulated.API, []string{simulated.Endpoint}, releaseFiles(t)
+	a := startAgent(t, w, farm, endpoint, 1, "  network: {cni: none, kubeProxy: false}\n  initialManifests: [{file: cni.yaml}, {file: cni.age}]\n")
+	harness.Eventually(t, "the cluster is Ready", func() error {
+		if report := a.agent.Report(); len(report.Clusters) == 0 || !report.Clusters[0].Ready.Status {
+			return errors.New(strings.Join(report.Problems(), "; "))
+		}
+		return nil
+	})
+	client, daemonSets := w.client(t), w.api.AppsV1().DaemonSets("kube-system")
+	require.Equal(t, kube.Yes, w.node(t, "w-1").Ready)
+	kubeconfig := w.kubeconfig(t, simulated.Endpoint)
+	upgrade := func(t *testing.T, values string) {
+		_, err := helmtest.Run(t, "upgrade", "--install", "cni", standInChart, "--kubeconfig", kubeconfig, "--namespace", "kube-system", "--set", values)
+		require.NoError(t, err)
+	}
+
+	t.Run("Helm takes over and changes fields", func(t *testing.T) {
+		before, err := daemonSets.Get(t.Context(), "cilium", metav1.GetOptions{})
+		require.NoError(t, err)
+		upgrade(t, "tag=v2,kubeProxyReplacement=false")
+		after, err := daemonSets.Get(t.Context(), "cilium", metav1.GetOptions{})
+		require.NoError(t, err)
+		require.Equal(t, before.UID, after.UID)
+		require.Equal(t, "example.com/cni:v2", after.Spec.Template.Spec.Containers[0].Image)
+	})
+	t.Run("an existing object is not changed", func(t *testing.T) {
+		created, err := client.CreateObject(within(t), newObject(t, configMap("late", "first")))
+		require.True(t, created, err)
+		created, err = client.CreateObject(within(t), newObject(t, configMap("late", "second")))
+		require.NoError(t, err)
+		require.False(t, created)
+		live, err := w.api.CoreV1().ConfigMaps("kube-system").Get(t.Context(), "late", metav1.GetOptions{})
+		require.NoError(t, err)
+		require.Equal(t, "first", live.Data["key"])
+	})
+	t.Run("rejections and waits", func(t *testing.T) {
+		for document, want := range map[string]string{
+			"{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, dta: {}}":                      "rejected: .*dta: field not declared",
+			"{apiVersion: v1, kind: Service, metadata: {name: a}, spec: {ports: [{port: 99999}]}}": "rejected: .*99999",
+			"{apiVersion: v1, kind: Secret, metadata: {name: a}, data: {a: 1234567}}":              "rejected: it has an unknown field, or a value",
+			"{apiVersion: v1, kind: Secret, metadata: {name: a}, data: {1234567 !: YQ==}}":         "rejected: 422",
+			"{apiVersion: example.com/v2, kind: Pool, metadata: {name: a}}":                        "^the API does not serve this kind",
+		} {
+			o := newObject(t, document)
+			o.Confidential = o.Object.GetKind() == "Secret"
+			_, err := client.CreateObject(within(t), o)
+			if _, rejected := errors.AsType[*kube.RejectedError](err); rejected {
+				err = fmt.Errorf("rejected: %w", err)
+			}
+			require.Regexp(t, want, err)
+		}
+		o := newObject(t, configMap("a", "b"))
+		o.Namespace = "later"
+		_, err := client.CreateObject(within(t), o)
+		require.EqualError(t, err, "the namespace later does not exist")
+	})
+	t.Run("kube-proxy is needed until Cilium replaces it", func(t *testing.T) {
+		_, err := client.CreateObject(within(t), newObject(t, `{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: kube-proxy},
+  spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}}}`))
+		require.NoError(t, err)
+		proxy, err := client.KubeProxy(within(t))
+		require.NoError(t, err)
+		require.Contains(t, proxy.Needed, "kubeProxyReplacement=true")
+		upgrade(t, "tag=v3")
+		harness.Eventually(t, "the new pods", func() error {
+			if proxy, err = client.KubeProxy(within(t)); err == nil && proxy.Needed != "" {
+				err = errors.New(proxy.Needed)
+			}
+			return err
+		})
+		require.ErrorIs(t, client.DeleteKubeProxy(within(t), "another"), kube.ErrChanged)
+		require.NoError(t, client.DeleteKubeProxy(within(t), proxy.UID))
+		proxy, err = client.KubeProxy(within(t))
+		require.NoError(t, err)
+		require.Zero(t, proxy)
+	})
+}
