@@ -95,8 +95,10 @@ func parseConfig(c Config) (config.Provider, error) {
 	if exceeded, ok := errors.AsType[*yamllimit.Error](err); ok {
 		return nil, fmt.Errorf("%s:%d: %s", c.Path, max(exceeded.Line, 1), exceeded.Message)
 	}
-	if format := Recognize(c.Text); err != nil && format != nil && format.Command == "configs" {
-		return nil, fmt.Errorf("%s:%s: the config is not valid YAML", c.Path, lineOf(err))
+	if err != nil {
+		if format := Recognize(c.Text); format != nil && format.Command == "configs" {
+			return nil, fmt.Errorf("%s:%s: the config is not valid YAML", c.Path, lineOf(err))
+		}
 	}
 	full := false
 	for _, document := range documents {

@@ -195,7 +195,10 @@ func (c *converter) finish() []byte {
 }
 
 func (c *converter) operand(text string) operand {
-	n, _ := strconv.Atoi(placeholder.FindStringSubmatch(text)[1])
+	n, err := strconv.Atoi(placeholder.FindStringSubmatch(text)[1])
+	if err != nil || n >= len(c.operands) {
+		return operand{} // The user's own text spells a placeholder.
+	}
 	return c.operands[n]
 }
 

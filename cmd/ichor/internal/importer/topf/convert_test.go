@@ -38,6 +38,7 @@ var conversions = map[string]string{
 	`{{ if and .Data.on (not .Data.text) }}a: b{{ end }}`:     `if (values.on && !(size(values.text) > 0)) a: b`,
 	"a: b\n{{ if .Data.number }}\n---\nc: d\n{{ end }}":       "a: b if values.number != 0 ---\nc: d",
 
+	`{{ .Data.text }}: ichor{{/* */}}expression9x`:              "",
 	`a: {{ .Data.secret }}`:                                     "",
 	`a: {{ .Data.digits }}`:                                     "", // topf would read a number.
 	`a: "{{ .Data.quotes }}"`:                                   "",

@@ -35,7 +35,7 @@ var (
 	patchName   = regexp.MustCompile(`\.ya?ml`)
 	extensions  = regexp.MustCompile(`(\.sops)?\.ya?ml(\.tpl)?$`)
 	unsafeRunes = regexp.MustCompile(`[^\w./-]+|(^|/)\.+`)
-	valsInText  = regexp.MustCompile(`(?m)^[^#\n]*\bref\+\w+://`)
+	valsInText  = regexp.MustCompile(`(?m)^[^#\n]*\b(ref\+\w+|op)://`)
 )
 
 func (r *reader) readPatches(ctx context.Context) error {
@@ -139,7 +139,7 @@ func (r *reader) apply(f *patchFile, n *node) error {
 		n.tainted, f.unreadable = true, true
 		return nil
 	}
-	n.tainted = n.tainted || secret
+	n.tainted = n.tainted || secret || variable.Match(text)
 	n.Layers, f.users = append(n.Layers, importer.Applied{Layer: &f.Layer, Text: text, Secret: secret}), append(f.users, n)
 	return nil
 }

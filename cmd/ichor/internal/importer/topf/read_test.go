@@ -36,12 +36,13 @@ import (
 // This contract has no slow RSA key.
 var bundle = sync.OnceValues(func() (*secrets.Bundle, error) { return secrets.NewBundle(secrets.NewClock(), config.TalosVersion1_6) })
 
-// repository holds topf's files. In them, SOPS(x) is an encrypted value and ref+echo://x a vals reference.
+// repository holds topf's files. In them, SOPS(x) is an encrypted value and ref+echo://x, op://x and
+// $VARIABLE_x are references to the secret x.
 type repository map[string]string
 
 var (
 	encryptedValue = regexp.MustCompile(`SOPS\(([^)]*)\)`)
-	echoReference  = regexp.MustCompile(`ref\+echo://`)
+	echoReference  = regexp.MustCompile(`ref\+echo://|op://|\$VARIABLE_`)
 )
 
 func lab(t testing.TB) repository {
@@ -243,14 +244,16 @@ func TestRead_PlantedSecretsAreEncrypted(t *testing.T) {
 		func(_ repository, _, secret string) (string, string) { return "x.yaml", "SOPS(" + secret + ")" },
 		func(_ repository, _, secret string) (string, string) { return "x-ignored.yaml", secret },
 		func(_ repository, _, secret string) (string, string) { return "x.yaml", "ref+echo://" + secret },
+		func(_ repository, _, secret string) (string, string) { return "x.yaml", "op://" + secret },
 		func(repository, string, string) (string, string) { return "x.yaml.tpl", `{{ env "X" }}` },
 		data("SOPS(%s)", "{{ .Data.x }}"),
 		data("{a: [SOPS(%s)]}", `{{ index .Data.x.a 0 | trimPrefix "p" }}`),
 		data("ref+echo://%s", `{{ index .Data "x" | default "a" }}`),
+		data("$VARIABLE_%s", "{{ .Data.x }}"),
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	for i, source := range sources {
-		for _, j := range []int{i, random.IntN(len(sinks)), random.IntN(len(sinks))} {
+		for _, j := range []int{i % len(sinks), random.IntN(len(sinks))} {
 			r, secret := lab(t), fmt.Sprintf("p%08x", random.Uint32())
 			name, value := source(r, sinks[j], secret)
 			scope := []string{"all/", "worker/", "node/w1/"}[random.IntN(3)]

@@ -52,8 +52,11 @@ func (n nodeSettings) Endpoint() string {
 	return n.Host
 }
 
-// valsReference matches a value that topf has the vals program look up.
-var valsReference = regexp.MustCompile(`^ref\+\w+://`)
+// valsReference matches a value that vals looks up, or that 1Password's op inject replaces before topf runs.
+var valsReference = regexp.MustCompile(`^(ref\+\w+|op)://`)
+
+// variable matches what a program such as envsubst may have replaced before topf ran.
+var variable = regexp.MustCompile(`\$(\{|[A-Z_])`)
 
 // unencryptable are the settings that a fleet stores in plain text.
 var unencryptable = []string{"kubernetesVersion", "talosVersion", "nodes.host", "nodes.ip", "nodes.talosVersion"}
@@ -141,7 +144,7 @@ func (r *reader) classify(file importer.File) error {
 		})
 	}
 	eachSetting(r.document, "", func(setting string, scalar *yaml.Node) {
-		if valsReference.MatchString(scalar.Value) {
+		if valsReference.MatchString(scalar.Value) || variable.MatchString(scalar.Value) {
 			r.unknown[setting] = true
 		}
 		if file.Private != "" && file.Encrypted == nil || r.unknown[setting] ||
@@ -159,8 +162,11 @@ func (r *reader) classify(file importer.File) error {
 	})
 	if needed := slices.DeleteFunc(slices.Clone(unencryptable), func(setting string) bool { return !r.secret[setting] }); len(needed) > 0 {
 		list := strings.Join(needed, ",")
-		return failure.New(fmt.Errorf("%s: a fleet stores names, addresses and versions in plain text, but these are secret: %s", r.File, list),
-			"allow that with --public "+list)
+		hint := "allow that with --public " + list
+		if file.Private != "" {
+			hint += fmt.Sprintf(", or all values of the file with --public %s (%s)", r.File, file.Private)
+		}
+		return failure.New(fmt.Errorf("%s: a fleet stores names, addresses and versions in plain text, but these are secret: %s", r.File, list), hint)
 	}
 	return nil
 }
