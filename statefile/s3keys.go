@@ -13,6 +13,8 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"sigs.k8s.io/yaml"
+
+	"ichor.maesh.dev/internal/yamllimit"
 )
 
 // S3Credentials holds the credentials for a bucket. Formatting it never prints their values.
@@ -37,7 +39,7 @@ func (S3Credentials) GoString() string { return "statefile.S3Credentials{…}" }
 // optionally sessionToken and ca.crt. Its errors never contain the values.
 func ParseS3Credentials(data []byte) (*S3Credentials, error) {
 	var fields map[string]string
-	if len(data) > 1<<20 || yaml.UnmarshalStrict(data, &fields) != nil {
+	if len(data) > 1<<20 || yamllimit.Check(data) != nil || yaml.UnmarshalStrict(data, &fields) != nil {
 		return nil, errNoS3Credentials
 	}
 	given := &S3Credentials{}

@@ -181,6 +181,9 @@ func ImportBundle(data []byte) (*Bundle, error) {
 	if bundle, err := LoadBundle(data); err == nil || errors.Is(err, errSOPSBundle) {
 		return bundle, err
 	}
+	if err := yamllimit.Check(data); err != nil {
+		return nil, err
+	}
 	provider, err := configloader.NewFromBytes(data)
 	if err != nil || provider.RawV1Alpha1() == nil || provider.RawV1Alpha1().MachineConfig == nil || provider.RawV1Alpha1().ClusterConfig == nil {
 		return nil, errors.New("the input is neither a Talos secrets bundle nor a machine config")

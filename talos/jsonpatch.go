@@ -27,14 +27,16 @@ func listProblem(provider config.Provider, patch *loadedPatch, root *yaml.Node) 
 	return errors.New("a patch must be a mapping, or several documents separated by ---, not a list")
 }
 
+// maxOperations limits the JSON patches that are converted for the error message.
+const maxOperations = 100
+
 // jsonPatchProblem refuses a JSON patch (RFC 6902) and shows the strategic-merge patch that does the same, as far as
 // there is one. Talos refuses JSON patches on configs of several documents, which all configs since contract v1.12 are.
 func jsonPatchProblem(provider config.Provider, root *yaml.Node) error {
-	expected := applyOperations(provider, root)
 	var merged *yaml.Node
 	for _, operation := range root.Content {
 		step, ok := strategicForm(operation)
-		if !ok {
+		if !ok || len(root.Content) > maxOperations {
 			merged = nil
 			break
 		}
@@ -51,7 +53,7 @@ func jsonPatchProblem(provider config.Provider, root *yaml.Node) error {
 		}
 	}
 	text, err := yaml.Marshal(merged)
-	if err != nil || expected == nil || !reflect.DeepEqual(expected, applyStrategic(provider, text)) {
+	if expected := applyOperations(provider, root); err != nil || expected == nil || !reflect.DeepEqual(expected, applyStrategic(provider, text)) {
 		return errors.New("JSON patches (RFC 6902) are not supported, and this one has no direct strategic-merge " +
 			"form; write one by hand, and check the result with 'ichor plan'")
 	}
@@ -85,7 +87,7 @@ func flow(node *yaml.Node) {
 // strategicForm turns one operation into nested keys. Places in lists have no such form, except the end ("-").
 func strategicForm(operation *yaml.Node) (*yaml.Node, bool) {
 	verb, where := lookUp(operation, []string{"op"}), lookUp(operation, []string{"path"})
-	if verb == nil || where == nil || !strings.HasPrefix(where.Value, "/") {
+	if verb == nil || where == nil || !strings.HasPrefix(where.Value, "/") || strings.Count(where.Value, "/") > maxNesting {
 		return nil, false
 	}
 	value := lookUp(operation, []string{"value"})

@@ -75,7 +75,7 @@ type loadedPatch struct {
 func (r *renderer) patches() ([]*loadedPatch, error) {
 	var all []*loadedPatch
 	var closed error
-	var total yamllimit.Usage // A list can name one file many times.
+	total := yamllimit.ForPatches() // A list can name one file many times.
 	for _, ref := range r.patchRefs() {
 		loaded, err := r.resolve(ref)
 		// A check without the identity must still find the mistakes in later patches.
@@ -188,7 +188,7 @@ func parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 		return nil, patch.problem(spot{}, fmt.Errorf("the patch is larger than %d MiB", maxPatch>>20))
 	}
 	var err error
-	if patch.nodes, err = yamlDocuments(patch.text); err != nil {
+	if patch.nodes, err = yamllimit.ForPatches().Parse(patch.text); err != nil {
 		if exceeded, ok := errors.AsType[*yamllimit.Error](err); ok {
 			return nil, patch.problem(spot{exceeded.Line, exceeded.Column}, errors.New(exceeded.Message))
 		}

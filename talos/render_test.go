@@ -418,11 +418,20 @@ func FuzzRenderAPatch(f *testing.F) {
 	f.Add("a: &a {<<: *a}\n")
 	f.Add("machine: &m {<<: [*m, *m], env: {A: b}}\n")
 	f.Add("machine:\n  certSANs:\n    $patch: delete\n---\napiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n")
+	f.Add("machine:\n  env: &e {A: '${{ values.a }}', B: 'x${{ machine.name }}'}\n  sysctls: {<<: *e}\n")
+	f.Add("machine:\n  certSANs: ${{ values.list.map(a, values.list.map(b, a + b))[0] }}\n")
+	f.Add("machine:\n  kubelet:\n    extraConfig: {a: &a ['${{ values }}', 1], b: &b [*a, *a], c: [*b, *b]}\n")
+	f.Add("apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: ${{ cluster.name }}\nurl: tcp://a:1\n---\nmachine: {install: {$patch: delete}}\n")
+	f.Add("- {op: add, path: /machine/env/A, value: &a [b]}\n- {op: remove, path: /machine/install}\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		machine := testMachine("cp-1")
-		machine.Spec.Patches = []schema.Patch{{File: "p.yaml"}}
+		machine.Spec.Values = map[string]any{"a": "b", "list": []any{"c", "d"}}
+		machine.Spec.Patches = []schema.Patch{{File: "p.yaml", Expand: strings.Contains(text, "${{")}}
 		read := func(string, schema.FileRef) (string, []byte, error) { return "p.yaml", []byte(text), nil }
 		rendered, err := Render(testCluster(), machine, testBundle(), RenderOptions{Read: read})
+		checker := NewChecker(testCluster(), testBundle(), RenderOptions{Read: read})
+		checker.Lint(machine)
+		require.Equal(t, err == nil, checker.Check(machine) == nil, "validation and rendering disagree")
 		if err != nil {
 			return
 		}

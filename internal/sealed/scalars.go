@@ -1,9 +1,7 @@
 package sealed
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,22 +24,16 @@ func IsPublic(value string) bool {
 // Scalars gives the values in a YAML or JSON text: every scalar that is not a mapping's key or the value of a structural one,
 // as written, and the text as a whole when it is no YAML. Sorted, nothing twice, blank ones left out.
 func Scalars(data []byte) []string {
-	if yamllimit.Check(data) != nil {
-		return []string{strings.TrimSpace(string(data))} // Nothing reads the values of such a text.
+	documents, err := yamllimit.Parse(data)
+	if _, exceeded := errors.AsType[*yamllimit.Error](err); exceeded {
+		return nil // Every reader refuses such a text without quoting it.
 	}
 	var values []string
-	decoder := yaml.NewDecoder(bytes.NewReader(data))
-	for {
-		var document yaml.Node
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			values = append(values, strings.TrimSpace(string(data)))
-			break
-		}
-		values = collect(&document, values, 0)
+	if err != nil {
+		values = append(values, strings.TrimSpace(string(data)))
+	}
+	for _, document := range documents {
+		values = collect(document, values, 0)
 	}
 	slices.Sort(values)
 	values = slices.Compact(values)

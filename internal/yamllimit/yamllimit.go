@@ -22,6 +22,9 @@ const (
 	MaxDepth = 100
 	// MaxValues limits the keys and values, with aliases expanded.
 	MaxValues = 300_000
+	// MaxPatchValues replaces MaxValues for the patches of a machine. Rendering copies each value
+	// many times.
+	MaxPatchValues = 50_000
 	// MaxAliased limits the keys and values that aliases add.
 	MaxAliased = 100_000
 	// MaxKeys limits the keys of one mapping. Decoders compare every pair of them.
@@ -51,9 +54,15 @@ func (e *Error) Error() string {
 // Usage is the expanded size of the YAML counted so far. The zero value is empty.
 type Usage struct {
 	Values, Aliased, Size int
+
+	patches bool
 }
 
-// Parse returns the documents of a text. The error is an [*Error], or the parser's own.
+// ForPatches returns an empty Usage that is limited to [MaxPatchValues].
+func ForPatches() *Usage { return &Usage{patches: true} }
+
+// Parse returns the documents of a text. The error is an [*Error], or the parser's own, which
+// comes with the documents before it.
 func Parse(text []byte) ([]*yaml.Node, error) {
 	return new(Usage).Parse(text)
 }
@@ -82,10 +91,10 @@ func (u *Usage) Parse(text []byte) ([]*yaml.Node, error) {
 		if failed, ok := errors.AsType[*yaml.LoadError](err); ok && strings.Contains(failed.Message, "exceeded max depth") {
 			return nil, &Error{failed.Mark.Line, failed.Mark.Column, tooDeep}
 		}
-		if err == nil {
-			err = u.Add(document)
-		}
 		if err != nil {
+			return documents, err
+		}
+		if err := u.Add(document); err != nil {
 			return nil, err
 		}
 		documents = append(documents, document)
@@ -137,6 +146,8 @@ func (u *Usage) exceeded(node *yaml.Node, depth int) string {
 		return tooDeep
 	case u.Aliased > MaxAliased:
 		return fmt.Sprintf("aliases expand to more than %d keys and values; use fewer aliases", MaxAliased)
+	case u.patches && u.Values > MaxPatchValues:
+		return fmt.Sprintf("the YAML expands to more than %d keys and values; make it smaller, or use fewer aliases", MaxPatchValues)
 	case u.Values > MaxValues:
 		return fmt.Sprintf("the YAML has more than %d keys and values; make it smaller", MaxValues)
 	case u.Size > MaxSize:

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/yamllimit"
 	"ichor.maesh.dev/talos"
 )
 
@@ -53,6 +54,9 @@ func ReadCluster(ctx context.Context, options ClusterOptions) (*Source, error) {
 
 // parseTalosconfig omits the causes of its errors, because they may quote a key.
 func parseTalosconfig(data []byte, name string) (*tls.Config, []string, error) {
+	if err := yamllimit.Check(data); err != nil {
+		return nil, nil, fmt.Errorf("the talosconfig: %w", err)
+	}
 	var parsed clientconfig.Config
 	if err := yaml.Unmarshal(data, &parsed); err != nil || len(parsed.Contexts) == 0 {
 		return nil, nil, errors.New("the file is not a talosconfig")

@@ -61,7 +61,7 @@ func (n *node) add(g *generator) {
 		}
 	}()
 	n.Origin, n.TalosVersion, n.contract = n.at, n.version, g.contract
-	n.emitted = map[*yamlv3.Node][]emitted{}
+	n.usage, n.emitted = *yamllimit.ForPatches(), map[*yamlv3.Node][]emitted{}
 	if n.Hostname = decode[string](n.reader, n.own["hostname"]); n.Hostname == "" {
 		n.failf(n.at, "hostname is required")
 	}
