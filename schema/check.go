@@ -44,7 +44,7 @@ func (d *decoder) has(field string) bool {
 
 // checkMeta refuses annotations in Ichor's own domain that Ichor doesn't know, and a pause without a reason.
 func (d *decoder) checkMeta(meta ObjectMeta) {
-	known := []string{AnnotationPaused, AnnotationAllowDelete, AnnotationAcknowledged}
+	known := []string{AnnotationPaused, AnnotationAllowDelete, AnnotationAcknowledged, AnnotationNetworksOverlap}
 	for _, name := range slices.Sorted(maps.Keys(meta.Annotations)) {
 		at := join("metadata.annotations", name)
 		switch {
@@ -53,7 +53,7 @@ func (d *decoder) checkMeta(meta ObjectMeta) {
 		case strings.HasPrefix(name, AnnotationDomain) && !slices.Contains(known, name):
 			hint := didYouMean(name, known)
 			if hint == "" {
-				hint = "; the known annotations are " + strings.Join(known, " and ")
+				hint = "; the known annotations are " + strings.Join(known, ", ")
 			}
 			d.problem(d.at(at), "unknown annotation %s%s", shown(name), hint)
 		}

@@ -25,6 +25,9 @@ const (
 	AnnotationAcknowledged = "ichor.maesh.dev/acknowledged"
 	// AnnotationAllowDelete, with the object's own name as its value, permits the removal of that object.
 	AnnotationAllowDelete = "ichor.maesh.dev/allow-delete"
+	// AnnotationNetworksOverlap, on a cluster, makes overlapping pod and service networks a warning.
+	// Its value is the reason.
+	AnnotationNetworksOverlap = "ichor.maesh.dev/networks-overlap"
 	// AnnotationDomain is where only the annotations named here are known: a misspelt one is refused, since a pause that
 	// doesn't pause is worse than none.
 	AnnotationDomain = "ichor.maesh.dev/"

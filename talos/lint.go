@@ -82,7 +82,7 @@ func (r *renderer) lint(ref patchRef) (found Lint) {
 		}
 		kind := kindOf(root)
 		// checkKinds rejects the kinds of the newest release, which no older fleet can have.
-		if needs := talosrelease.OfKind(kind); needs != talosrelease.Oldest && needs != talosrelease.Newest && !talosrelease.AtLeast(r.target().Version, needs) {
+		if needs := talosrelease.Introduced(kind); needs != talosrelease.Newest && !talosrelease.AtLeast(r.target().Version, needs) {
 			report(&found.Kinds, root, fmt.Sprintf("%s needs Talos %s or later; upgrade first, or remove the document", kind, needs))
 		}
 		found.Retyped = append(found.Retyped, retyped(ref.source, ref.field+".inline", func(keys []string) bool {
@@ -130,6 +130,10 @@ var (
 	template = regexp.MustCompile(`\$\{[A-Za-z_]\w*(:?[-=?+][^}]*)?\}|\{\{-?\s*[.$A-Za-z_][^{}]*\}\}|^\$[A-Z][A-Z0-9_]{2,}$|^ENC\[AES256_GCM`)
 	// talosVariables are expanded by Talos itself, in the talos.config kernel argument.
 	talosVariables = regexp.MustCompile(`(?i)\$\{(uuid|serial|mac|hostname|code)\}`)
+	// vaultReference matches the references of 1Password, Akeyless and vals.
+	vaultReference = regexp.MustCompile(`(?:^|[^\w.+-])((?:op|ak|(?:secret)?ref\+[a-z0-9]+)://\S+)`)
+	// wholeReference matches a text that is one reference. A 1Password item may have spaces.
+	wholeReference = regexp.MustCompile(`^\s*(op|ak|(secret)?ref\+[a-z0-9]+)://.+\s*$`)
 	// embedded are the keys and kinds that hold text for other programs, which have their own variables.
 	embedded = []string{"content", "contents", "manifest", "pod", "pods", "udev", "UdevRulesConfig", "ContainerConfig"}
 )
@@ -139,7 +143,8 @@ const doubledDollar = "write $patch instead of $$patch: Ichor does not substitut
 // templateProblem describes the unfilled template in a value or its keys, or returns "".
 func templateProblem(kind string, keys []string, value *yaml.Node, encrypted bool) string {
 	isEmbedded := func(key string) bool { return slices.Contains(embedded, key) }
-	if isEmbedded(kind) || slices.ContainsFunc(keys, isEmbedded) || strings.Contains(value.LineComment, "ichor:literal") {
+	if (isEmbedded(kind) || slices.ContainsFunc(keys, isEmbedded)) && !wholeReference.MatchString(value.Value) ||
+		strings.Contains(value.LineComment, "ichor:literal") {
 		return ""
 	}
 	if slices.Contains(keys, "$$patch") {
@@ -150,6 +155,9 @@ func templateProblem(kind string, keys []string, value *yaml.Node, encrypted boo
 		text = talosVariables.ReplaceAllString(text, "")
 	}
 	match := cmp.Or(template.FindString(text), template.FindString(field))
+	if reference := vaultReference.FindStringSubmatch(text); match == "" && reference != nil {
+		match = reference[1]
+	}
 	const advice = ", which Ichor does not fill in; write the value, in an encrypted patch if it is secret"
 	switch {
 	case match == "":
@@ -157,7 +165,7 @@ func templateProblem(kind string, keys []string, value *yaml.Node, encrypted boo
 	case strings.Contains(text+field, "${{"):
 		return "the patch contains an expression that is not evaluated; add expand: true where the patch is listed"
 	case encrypted:
-		return "the patch contains a variable" + advice
+		return "the patch contains a variable or a vault reference" + advice
 	}
 	return fmt.Sprintf("%.100s contains %.60q%s", printable.Text(field), match, advice)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
+	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -40,7 +41,7 @@ func DefaultedImages(provider config.Provider) (defaulted []Component) {
 	return defaulted
 }
 
-// defaultedImages reports each of them at the patch that deletes its image.
+// defaultedImages reports each of them, and the installer, at the patch that deletes its image.
 func (r *renderer) defaultedImages(provider config.Provider) (found []*RenderError) {
 	for _, c := range DefaultedImages(provider) {
 		problem := &RenderError{Position: positionOf(r.cluster.Source, "spec.patches"),
@@ -57,7 +58,28 @@ func (r *renderer) defaultedImages(provider config.Provider) (found []*RenderErr
 		}
 		found = append(found, problem)
 	}
+	if ImagesOf(provider).Installer == "" {
+		found = append(found, r.droppedInstaller())
+	}
 	return found
+}
+
+// droppedInstaller reports a config without an installer, at the last patch with install settings.
+func (r *renderer) droppedInstaller() *RenderError {
+	problem := &RenderError{Position: positionOf(r.cluster.Source, "spec.patches"),
+		Message: "the config has no installer image, so Talos would install its own default instead of the declared version and schematic; " +
+			"set the disk in spec.install, and do not delete the image or replace UnattendedInstallConfig with machine.install"}
+	for _, patch := range r.applied {
+		for _, document := range patch.nodes {
+			root := content(document)
+			if key, _ := locate(root, []string{"machine", "install"}); key != nil {
+				problem.Position = patch.position(spotOf(key))
+			} else if kindOf(root) == runtimeconfig.UnattendedInstallConfigKind {
+				problem.Position = patch.position(spotOf(root))
+			}
+		}
+	}
+	return problem
 }
 
 // imageDeletion finds the key with which a patch document deletes a component's section or image.

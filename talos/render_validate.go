@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
+	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/talosrelease"
 )
@@ -29,12 +31,22 @@ func (r *renderer) validate(provider config.Provider, mode validation.RuntimeMod
 	}
 	main := (&draft{provider.Documents()}).main()
 	if mode.RequiresInstall() && main.MachineConfig.MachineInstall == nil && provider.UnattendedInstallConfig() == nil {
-		problems = append(problems, "an install disk is required; set spec.install.disk")
+		problem := "an install disk is required; set spec.install.disk"
+		if slices.ContainsFunc(r.applied, patchesInstallDocument) {
+			problem += ", and repeat provisioning.diskSelector in each patch of UnattendedInstallConfig, because Talos resets it"
+		}
+		problems = append(problems, problem)
 	}
 	if len(problems) > 0 {
 		return nil, errors.New(strings.Join(problems, "\n"))
 	}
 	return warnings, nil
+}
+
+func patchesInstallDocument(patch *loadedPatch) bool {
+	return slices.ContainsFunc(patch.nodes, func(document *yaml.Node) bool {
+		return kindOf(content(document)) == runtimeconfig.UnattendedInstallConfigKind
+	})
 }
 
 // checkKinds refuses the documents of Talos 1.14 in a patch for an older version.
@@ -72,6 +84,10 @@ func (r *renderer) blame(invalid error, base config.Provider, patches []*loadedP
 		}
 		culprit := patches[n-1]
 		return culprit.problem(culprit.spotOfValue(said[0]), message)
+	}
+	// The document is dropped only after the patches, so no step above fails.
+	if n := slices.IndexFunc(patches, patchesInstallDocument); n >= 0 && strings.Contains(said[0], runtimeconfig.UnattendedInstallConfigKind) {
+		return patches[n].problem(patches[n].documentSpot(runtimeconfig.UnattendedInstallConfigKind), message)
 	}
 	return message
 }

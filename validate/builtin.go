@@ -59,7 +59,7 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleTalosWarning, "# Talos's validator has no warning.\n# This is not a CEL rule: it checks the rendered configs.\n"},
 	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n# This " +
 		"is not a CEL rule: it checks the rendered configs.\n"},
-	{ruleComponentImage, "# Each enabled Kubernetes component has an image.\n# This is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleComponentImage, "# The installer and each enabled Kubernetes component have an image.\n# This is not a CEL rule: it checks the rendered configs.\n"},
 	{rulePinnedImage, "# No patch holds a Kubernetes component at another version than kubernetesVersion.\n# This is " +
 		"not a CEL rule: it checks the rendered configs.\n"},
 	{ruleIssuer, "# The API servers keep accepting the service account tokens of running pods.\n# This is not a CEL " +

@@ -58,7 +58,11 @@ func (r renderedMachine) report(rule string, severity Severity, values []string,
 
 func (r renderedMachine) checkNetworks() {
 	all := slices.Concat(r.PodSubnets, r.ServiceSubnets)
-	if pair := overlapping(all); pair != nil {
+	_, accepted := r.cluster.Metadata.Annotations[schema.AnnotationNetworksOverlap]
+	if pair := overlapping(all); pair != nil && accepted {
+		r.report("networks", Warning, pair, "the networks %s and %s overlap, so a pod and a service can get the same address; "+
+			"separate them if you rebuild the cluster", pair[0], pair[1])
+	} else if pair != nil {
 		r.report("networks", Error, pair, "the networks %s and %s overlap; give pods and services separate networks", pair[0], pair[1])
 	}
 	for _, subnets := range [][]string{r.PodSubnets, r.ServiceSubnets} {

@@ -528,11 +528,26 @@ spec:
   - name: networks
     scope: cluster
     field: spec.network
-    expr: overlapping(self.spec.network.podSubnets + self.spec.network.serviceSubnets).size() == 0
+    expr: >-
+      overlapping(self.spec.network.podSubnets + self.spec.network.serviceSubnets).size() == 0
+      || 'ichor.maesh.dev/networks-overlap' in self.metadata.annotations
     message: >-
       cel.bind(pair, overlapping(self.spec.network.podSubnets + self.spec.network.serviceSubnets),
         "%s has the overlapping networks %s and %s; pods use %s and services use %s (Talos's defaults if not set in spec.network); give them separate networks"
         .format([self.metadata.name, pair[0], pair[1], self.spec.network.podSubnets.join(', '), self.spec.network.serviceSubnets.join(', ')]))
+
+  # An existing cluster cannot change its networks, so an annotation makes their overlap a warning.
+  - name: networks
+    scope: cluster
+    field: spec.network
+    severity: warning
+    expr: >-
+      !('ichor.maesh.dev/networks-overlap' in self.metadata.annotations)
+      || overlapping(self.spec.network.podSubnets + self.spec.network.serviceSubnets).size() == 0
+    message: >-
+      cel.bind(pair, overlapping(self.spec.network.podSubnets + self.spec.network.serviceSubnets),
+        "the networks %s and %s of %s overlap, so a pod and a service can get the same address; separate them if you rebuild the cluster"
+        .format([pair[0], pair[1], self.metadata.name]))
 
   # Kubernetes accepts one IPv4 and one IPv6 network each for pods and for services.
   - name: networks

@@ -22,16 +22,15 @@ func AtLeast(version, release string) bool {
 	return semver.Compare(semver.MajorMinor(version), release) >= 0
 }
 
-// kinds lists the config document kinds by the first supported release that has them.
+// kinds lists the config document kinds by the first release that has them.
 var kinds = map[string][]string{
-	"v1.11": {
-		"v1alpha1",
-		"EthernetConfig", "EventSinkConfig", "ExistingVolumeConfig", "ExtensionServiceConfig",
-		"KmsgLogConfig", "KubeSpanEndpointsConfig", "NetworkDefaultActionConfig",
-		"NetworkRuleConfig", "PCIDriverRebindConfig", "RawVolumeConfig", "SideroLinkConfig",
-		"SwapVolumeConfig", "TrustedRootsConfig", "UserVolumeConfig", "VolumeConfig",
-		"WatchdogTimerConfig", "ZswapConfig",
-	},
+	"v1.0":  {"v1alpha1"},
+	"v1.5":  {"EventSinkConfig", "KmsgLogConfig", "SideroLinkConfig"},
+	"v1.6":  {"NetworkDefaultActionConfig", "NetworkRuleConfig"},
+	"v1.7":  {"ExtensionServiceConfig", "WatchdogTimerConfig"},
+	"v1.8":  {"KubeSpanEndpointsConfig", "TrustedRootsConfig", "VolumeConfig"},
+	"v1.10": {"EthernetConfig", "PCIDriverRebindConfig", "UserVolumeConfig"},
+	"v1.11": {"ExistingVolumeConfig", "RawVolumeConfig", "SwapVolumeConfig", "ZswapConfig"},
 	"v1.12": {
 		"BondConfig", "BridgeConfig", "DHCPv4Config", "DHCPv6Config", "DummyLinkConfig",
 		"HCloudVIPConfig", "HostnameConfig", "Layer2VIPConfig", "LinkAliasConfig", "LinkConfig",
@@ -47,6 +46,14 @@ var kinds = map[string][]string{
 
 // OfKind returns the first supported release that accepts a document kind of the machinery.
 func OfKind(kind string) string {
+	if release := Introduced(kind); AtLeast(release, Oldest) {
+		return release
+	}
+	return Oldest
+}
+
+// Introduced is like OfKind, but also returns releases before [Oldest].
+func Introduced(kind string) string {
 	for release, names := range kinds {
 		if slices.Contains(names, kind) {
 			return release

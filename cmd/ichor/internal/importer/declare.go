@@ -116,6 +116,9 @@ func (b *builder) declareNetwork(m *machine) {
 		}
 		return values
 	}
+	if slices.ContainsFunc(b.machines, networksOverlap) {
+		b.cluster.Metadata.Annotations = map[string]string{schema.AnnotationNetworksOverlap: "imported with these networks"}
+	}
 	network := &b.cluster.Spec.Network
 	// One list alone could overlap with the default of the other.
 	if pods, services := setting("podSubnets"), setting("serviceSubnets"); pods != nil && services != nil {
@@ -127,6 +130,13 @@ func (b *builder) declareNetwork(m *machine) {
 	if m.target.Text("cluster.network.cni.name") == "none" || m.target.Find("KubeNetworkConfig") != nil && m.target.Find("KubeFlannelCNIConfig") == nil {
 		network.CNI = "none"
 	}
+}
+
+func networksOverlap(m *machine) bool {
+	network := m.Config.K8sNetworkConfig()
+	return network != nil && slices.ContainsFunc(network.PodCIDRs(), func(pods netip.Prefix) bool {
+		return slices.ContainsFunc(network.ServiceCIDRs(), pods.Overlaps)
+	})
 }
 
 func (b *builder) declareMachine(m *machine, name string, now time.Time) {
