@@ -135,6 +135,7 @@ func (a *app) writeImport(ctx context.Context, f *initFlags, out string, fleet *
 	if _, err := a.writeFleet(ctx, f, dir, keys, files); err != nil {
 		return err
 	}
+	a.coexist(ctx, dir)
 	for _, note := range fleet.Notes {
 		fmt.Fprintf(a.err, "note: %s\n", a.clean(note))
 	}

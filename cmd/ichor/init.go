@@ -141,6 +141,7 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 	if err != nil {
 		return err
 	}
+	written = append(written, a.coexist(ctx, dir)...)
 	for _, name := range written {
 		fmt.Fprintln(a.out, a.clean(name))
 	}
