@@ -32,7 +32,7 @@ func repositories(t *testing.T) []string {
 			names = append(names, entry.Name())
 		}
 	}
-	require.Len(t, names, 3, "a new example is to be named in README.md")
+	require.Len(t, names, 4, "a new example is to be named in README.md")
 	return names
 }
 
@@ -122,7 +122,7 @@ func TestTheJSONSchemasTakeEveryExample(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, 20, checked)
+	require.Equal(t, 26, checked)
 }
 
 // files lists the files of a fleet's objects, each once.
@@ -154,6 +154,9 @@ func TestEveryMachineOfAnExampleRenders(t *testing.T) {
 	require.NoError(t, err)
 	for _, name := range repositories(t) {
 		fleet, _ := schema.Load(os.DirFS(name), []string{"."})
+		for _, c := range fleet.Clusters { // Nobody has the key of an encrypted patch.
+			c.Spec.Patches.All = slices.DeleteFunc(c.Spec.Patches.All, func(p schema.Patch) bool { return path.Ext(p.File) == ".age" })
+		}
 		for _, m := range fleet.Machines {
 			rendered, err := talos.Render(fleet.Cluster(m.Spec.ClusterRef.Name), m, bundle, talos.RenderOptions{Read: fleet.ReadRef})
 			require.NoError(t, err, "%s: %s", name, m.Metadata.Name)
@@ -214,12 +217,12 @@ func TestNoExampleHoldsASecret(t *testing.T) {
 			require.Equal(t, "AGE ENCRYPTED FILE", block.Type)
 			require.Empty(t, bytes.TrimSpace(rest))
 			require.True(t, bytes.HasPrefix(block.Bytes, []byte("age-encryption.org/v1\n")))
-			recipients, err := os.ReadFile(path.Join(path.Dir(name), "recipients.txt"))
+			recipients, err := os.ReadFile(path.Join(strings.TrimSuffix(path.Dir(name), "/patches"), "recipients.txt"))
 			require.NoError(t, err)
 			require.Contains(t, string(recipients), "\nage1")
 		}
 		return nil
 	})
 	require.NoError(t, err)
-	require.Equal(t, 6, sealed)
+	require.Equal(t, 8, sealed)
 }

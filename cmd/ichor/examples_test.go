@@ -12,7 +12,7 @@ import (
 
 // Each example is clean as it stands, warnings included, and a plan can be made of it.
 func TestEachExampleValidatesAndPlans(t *testing.T) {
-	for _, example := range []string{"single-node", "highly-available", "two-clusters"} {
+	for _, example := range []string{"single-node", "highly-available", "two-clusters", "cilium-flux"} {
 		dir := checkoutOf(t, filepath.Join("..", "..", "examples", example))
 		for _, command := range [][]string{{"validate", "--strict"}, {"plan"}} {
 			var out, errs bytes.Buffer

@@ -284,6 +284,8 @@ func (a *app) readSecret(name string) ([]byte, error) {
 		}
 		defer file.Close()
 		source = file
+	} else {
+		name = "standard input"
 	}
 	data, err := io.ReadAll(io.LimitReader(source, maxSecretFile+1))
 	if err != nil {

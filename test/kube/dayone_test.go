@@ -123,10 +123,17 @@ func TestDayOne(t *testing.T) {
 			}
 			return err
 		})
+		const inventory = "talos-bootstrap-manifests-inventory"
+		_, err = client.CreateObject(within(t), newObject(t, "{apiVersion: v1, kind: ConfigMap, metadata: {name: "+inventory+"}, "+
+			"data: {kube-system_kube-proxy_apps_DaemonSet: '', kube-system_coredns_apps_Deployment: ''}}"))
+		require.NoError(t, err)
 		require.ErrorIs(t, client.DeleteKubeProxy(within(t), "another"), kube.ErrChanged)
 		require.NoError(t, client.DeleteKubeProxy(within(t), proxy.UID))
 		proxy, err = client.KubeProxy(within(t))
 		require.NoError(t, err)
 		require.Zero(t, proxy)
+		applied, err := w.api.CoreV1().ConfigMaps("kube-system").Get(t.Context(), inventory, metav1.GetOptions{})
+		require.NoError(t, err)
+		require.Equal(t, map[string]string{"kube-system_coredns_apps_Deployment": ""}, applied.Data, "Talos must be able to create it again")
 	})
 }

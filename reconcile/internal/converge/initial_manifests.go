@@ -37,7 +37,11 @@ func CreateInitialManifests(d *steps.Decision) core.Verdict {
 		return core.Verdictf("WaitingForCNI", "no Node is Ready, and spec.initialManifests is empty; install a CNI, "+
 			"or pipe its manifests to 'ichor manifests add cni --cluster %s' and push them", cluster.Name())
 	case outside != nil && outside.Nodes.Problem != "":
-		return core.Verdictf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", outside.Nodes.Problem)
+		why := outside.Nodes.Problem
+		if slices.ContainsFunc(d.Wanted, func(name string) bool { return d.In.Seen[name].APIServer.Blocked }) {
+			why = "the agent cannot connect to port 6443 of the control planes; allow it through the firewall"
+		}
+		return core.Verdictf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", why)
 	}
 	if record.Commit != cluster.Commit || record.Since.IsZero() {
 		record.Commit, record.Since = cluster.Commit, d.In.Timestamp()
