@@ -24,9 +24,13 @@ func (a *app) importCommand() *cobra.Command {
 		Use:   "import",
 		Short: "Write a fleet for an existing cluster",
 		Long: `Writes a fleet that renders the same machine configs as an existing cluster. Secrets are encrypted
-with age. An import only reads from nodes, and writes nothing if it fails.`,
+with age. An import only reads from nodes, and writes nothing if it fails.
+
+If you are not sure which command reads a file, run 'ichor import FILE'.`,
+		Args: cobra.ArbitraryArgs,
+		RunE: redirectImport,
 	}
-	cmd.AddCommand(a.importClusterCommand(), a.importTalhelperCommand())
+	cmd.AddCommand(a.importClusterCommand(), a.importConfigsCommand(), a.importTalhelperCommand(), a.importTopfCommand())
 	return cmd
 }
 
@@ -45,11 +49,11 @@ talosconfig, cluster discovery and etcd. Each must be directly reachable.`,
 	flags.StringVar(&file, "talosconfig", "", "talosconfig with the os:admin role")
 	flags.StringVar(&options.Context, "context", "", "context of the talosconfig (default: the current one)")
 	flags.StringSliceVar(&options.Nodes, "nodes", nil, "addresses of all nodes to import (default: discover them)")
-	return a.importFrom(cmd, func(ctx context.Context, _ []string) (_ *importer.Source, err error) {
+	return a.importFrom(cmd, "", func(ctx context.Context, _ []string) (_ *importer.Source, err error) {
 		if file == "" {
 			return nil, usageError(errors.New("--talosconfig is required"), "talosctl keeps its own in ~/.talos/config")
 		}
-		if options.Talosconfig, err = readAtMost(file, maxImportFile); err != nil {
+		if options.Talosconfig, err = readTalosconfig(file); err != nil {
 			return nil, err
 		}
 		return importer.ReadCluster(ctx, options)
@@ -57,7 +61,7 @@ talosconfig, cluster discovery and etcd. Each must be directly reachable.`,
 }
 
 func (a *app) importTalhelperCommand() *cobra.Command {
-	options := talhelper.Options{Getenv: a.getenv, ReadFile: func(name string) ([]byte, error) { return readAtMost(name, maxImportFile) }}
+	options := talhelper.Options{Getenv: a.getenv, ReadFile: readImportFile}
 	var offline bool
 	cmd := &cobra.Command{
 		Use:   "talhelper TALCONFIG --out DIR",
@@ -75,8 +79,8 @@ decrypted with your sops program. The nodes are asked for their UUIDs and runnin
 	flags.BoolVar(&offline, "offline", false, "do not contact the nodes; machines are written unapproved, without UUIDs")
 	flags.BoolVar(&options.NewSecrets, "new-secrets", false, "generate a secrets bundle for a trial (implies --offline)")
 	cmd.MarkFlagsMutuallyExclusive("new-secrets", "secret-file")
-	return a.importFrom(cmd, func(ctx context.Context, args []string) (*importer.Source, error) {
-		options.File, options.Decrypt, options.Private = args[0], talhelper.SOPS(ctx), importer.GitPrivate(ctx)
+	return a.importFrom(cmd, "with its secrets and without --offline", func(ctx context.Context, args []string) (*importer.Source, error) {
+		options.File, options.Decrypt, options.Private = args[0], importer.SOPS(ctx), importer.GitPrivate(ctx)
 		source, err := talhelper.Read(ctx, options)
 		if err != nil || offline || options.NewSecrets {
 			return source, err
@@ -87,8 +91,8 @@ decrypted with your sops program. The nodes are asked for their UUIDs and runnin
 	})
 }
 
-// importFrom adds the flags and steps that all sources share.
-func (a *app) importFrom(cmd *cobra.Command, read func(context.Context, []string) (*importer.Source, error)) *cobra.Command {
+// importFrom adds the flags and steps that all sources share. online says how to import running machines.
+func (a *app) importFrom(cmd *cobra.Command, online string, read func(context.Context, []string) (*importer.Source, error)) *cobra.Command {
 	f := &initFlags{}
 	var out string
 	cmd.Flags().StringVar(&out, "out", "", "directory of the fleet; the cluster is written to clusters/NAME")
@@ -110,12 +114,12 @@ func (a *app) importFrom(cmd *cobra.Command, read func(context.Context, []string
 			return cannot(err, "nothing was written")
 		}
 		f.cluster = fleet.Name
-		return a.writeImport(cmd.Context(), f, out, fleet)
+		return a.writeImport(cmd.Context(), f, out, online, fleet)
 	}
 	return cmd
 }
 
-func (a *app) writeImport(ctx context.Context, f *initFlags, out string, fleet *importer.Fleet) error {
+func (a *app) writeImport(ctx context.Context, f *initFlags, out, online string, fleet *importer.Fleet) error {
 	place := filepath.Join(out, "clusters", fleet.Name)
 	if _, err := os.Lstat(place); err == nil {
 		return cannot(fmt.Errorf("%s already exists", place), "choose another --out or --cluster")
@@ -146,7 +150,7 @@ func (a *app) writeImport(ctx context.Context, f *initFlags, out string, fleet *
 	}
 	fmt.Fprintf(a.err, "\nNext, in %s:\n  ichor render MACHINE --age-identity %s\n", a.clean(out), identity)
 	if fleet.Approved == 0 {
-		fmt.Fprintln(a.err, "To manage a running cluster, import again with its secrets and without --offline.\nTo install a new one, set uuid and 'approved: true' on its machines.")
+		fmt.Fprintf(a.err, "To manage a running cluster, import again %s.\nTo install a new one, set uuid and 'approved: true' on its machines.\n", online)
 		return nil
 	}
 	fmt.Fprintf(a.err, "  ichor plan --live --age-identity %s\n  commit, push and start 'ichor agent'\n", identity)

@@ -55,6 +55,29 @@ func (w *world) createWithTalosctl() {
 	}
 }
 
+// importWithTopf imports the same nodes with topf files that describe a part of their configs.
+func (w *world) importWithTopf() {
+	t := w.t
+	settings := "clusterName: prod\nclusterEndpoint: https://" + w.first + ":6443\nnodes:\n"
+	for _, node := range w.farm.Nodes() {
+		settings += fmt.Sprintf("- {host: %s, ip: %s, data: {rack: %[1]s}}\n", node.Name(), node.Address())
+	}
+	require.NoError(t, os.MkdirAll(w.path("topf", "all"), 0o700))
+	w.writeFile("topf/topf.yaml", settings)
+	w.writeFile("topf/all/rack.yaml.tpl", "machine:\n  nodeLabels:\n    rack: {{ .Node.Data.rack }}\n")
+	w.writeFile("topf/all/env.yaml", "machine: {env: {UPSTREAM: ref+vault://upstream}}\n")
+	imported := w.ichor("import", "topf", "topf/topf.yaml", "--talosconfig", "talosconfig", "--out", "moved", "--recipient", w.identity.Recipient().String())
+	require.Zero(t, imported.code, imported.err)
+	require.Contains(t, imported.out, "3 machines (3 approved)")
+	patch, err := os.ReadFile(w.path("moved", "clusters", "prod", "patches", "all", "rack.yaml"))
+	require.NoError(t, err)
+	require.Contains(t, string(patch), "rack: ${{ values.rack }}")
+
+	plan := w.ichorIn(w.path("moved"), "plan", "--live", "--age-identity", w.path("age.key"))
+	require.Zero(t, plan.code, plan.err)
+	require.Contains(t, plan.out, "cluster prod: nothing would change")
+}
+
 func TestImportCluster_CreatedWithTalosctl(t *testing.T) {
 	tier.Program(t, "talosctl")
 	t.Parallel()
@@ -77,6 +100,8 @@ func TestImportCluster_CreatedWithTalosctl(t *testing.T) {
 	plan := w.ichorIn(w.path("fleet"), "plan", "--live", "--age-identity", w.path("age.key"))
 	require.Zero(t, plan.code, plan.err)
 	require.Contains(t, plan.out, "cluster prod: nothing would change")
+
+	w.importWithTopf()
 
 	files := gittest.Files{}
 	require.NoError(t, fs.WalkDir(os.DirFS(w.path("fleet")), ".", func(name string, entry fs.DirEntry, err error) error {

@@ -38,7 +38,12 @@ func (r results) cells(row row) []string {
 		peer = row.peerTitle + ": " + r.duration(row.peer)
 	}
 	own, measured := r.seconds(row.time)
-	if other, _ := r.seconds(row.peer); measured && other > 0 {
+	other, _ := r.seconds(row.peer)
+	if row.byMemory && measured {
+		own, other = r.figures[figure{row.time.benchmark, row.memory}], r.figures[figure{row.peer.benchmark, row.memory}]
+		peer = fmt.Sprintf("%s: %.0f MiB", row.peerTitle, other)
+	}
+	if measured && other > 0 {
 		ratio = fmt.Sprintf("%.2f", own/other)
 		switch {
 		case row.target == 0:

@@ -14,6 +14,8 @@ type row struct {
 	peerTitle string
 	// target is the highest wanted ratio of time to peer, or zero.
 	target float64
+	// byMemory compares memory instead of time.
+	byMemory bool
 }
 
 // Units. Other times are in seconds.
@@ -66,6 +68,18 @@ var rows = []row{
 	{title: "Import 1,000 machines", jobs: once(here, "ImportCommand"),
 		time: figure{"ImportCommand/1000_machines", cpu}, memory: anonymous,
 		peer: figure{"ImportCommand/100_machines", cpu}, peerTitle: "100 machines", target: 12},
+	{title: "Import 1,000 machines from topf", jobs: once(here, "ImportRendered"),
+		time: figure{"ImportRendered/topf_1000", cpu},
+		peer: figure{"ImportRendered/topf_100", cpu}, peerTitle: "100 machines", target: 12},
+	{title: "That import from topf, in memory", jobs: once(here, "ImportRendered"),
+		time: figure{"ImportRendered/topf_1000", cpu}, memory: anonymous, byMemory: true,
+		peer: figure{"ImportRendered/topf_100", cpu}, peerTitle: "100 machines", target: 12},
+	{title: "Import 1,000 rendered configs", jobs: once(here, "ImportRendered"),
+		time: figure{"ImportRendered/configs_1000", cpu},
+		peer: figure{"ImportRendered/configs_100", cpu}, peerTitle: "100 configs", target: 12},
+	{title: "That import of configs, in memory", jobs: once(here, "ImportRendered"),
+		time: figure{"ImportRendered/configs_1000", cpu}, memory: anonymous, byMemory: true,
+		peer: figure{"ImportRendered/configs_100", cpu}, peerTitle: "100 configs", target: 12},
 	{title: "Back up 512 MiB to S3", jobs: once(reconcilePkg, "WholeBackup"),
 		time: figure{"WholeBackup/ichor", wall},
 		peer: figure{"WholeBackup/stream", wall}, peerTitle: "The bare stream to a file", target: 1.3},
