@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/ui"
+	"ichor.maesh.dev/web/internal/login"
 )
 
 // Paths that need no token: whoever asks for them has none.
@@ -26,6 +27,7 @@ const (
 // access decides who may read.
 type access struct {
 	tokens   *secrets
+	login    *login.Login // nil without OIDC
 	byCert   bool
 	listen   string // the host that was given to listen on
 	hosts    map[string]bool
@@ -34,11 +36,14 @@ type access struct {
 	said     *throttle
 }
 
-func newAccess(config Config, tokens *secrets) *access {
-	a := &access{tokens: tokens, byCert: config.ClientCAFile != "", hosts: map[string]bool{"localhost": true}, log: config.Log,
+func newAccess(config Config, tokens *secrets, signIn *login.Login) *access {
+	a := &access{tokens: tokens, login: signIn, byCert: config.ClientCAFile != "", hosts: map[string]bool{"localhost": true}, log: config.Log,
 		scrubber: config.Scrubber, said: newThrottle(config.Clock, saidGap)}
 	if host, _, err := net.SplitHostPort(config.Address); err == nil {
 		a.listen = plainHost(host)
+	}
+	if signIn != nil {
+		a.hosts[plainHost(signIn.Host())] = true
 	}
 	for _, host := range config.Hosts {
 		a.hosts[plainHost(host)] = true
@@ -65,15 +70,13 @@ func (a *access) guard(next http.Handler) http.Handler {
 				brief(r.Host)))
 		case !methodAllowed(r):
 			allow := "GET, HEAD"
-			if r.URL.Path == pathHook {
+			if takesPost(r.URL.Path) {
 				allow = http.MethodPost
 			}
 			answer.Header().Set("Allow", allow)
 			refuse(answer, r, http.StatusMethodNotAllowed, "method not allowed; use "+allow)
 		case !open(r.URL.Path) && !a.authorised(r):
-			answer.Header().Add("WWW-Authenticate", `Bearer realm="ichor"`)
-			answer.Header().Add("WWW-Authenticate", `Basic realm="ichor: the token is the password", charset="UTF-8"`)
-			refuse(answer, r, http.StatusUnauthorized, a.unauthorised())
+			a.challenge(answer, r)
 		default:
 			next.ServeHTTP(answer, r)
 		}
@@ -86,6 +89,8 @@ func (a *access) unauthorised() string {
 		return "a token (as a bearer token or a password) or a client certificate is required"
 	case a.byCert:
 		return "a client certificate is required"
+	case a.tokens == nil:
+		return "sign in with a browser"
 	}
 	return "a token is required, as a bearer token or a password"
 }
@@ -120,17 +125,22 @@ func (a *access) hostAllowed(r *http.Request) bool {
 }
 
 func methodAllowed(r *http.Request) bool {
-	if r.URL.Path == pathHook {
+	if takesPost(r.URL.Path) {
 		return r.Method == http.MethodPost
 	}
 	return r.Method == http.MethodGet || r.Method == http.MethodHead
 }
 
+func takesPost(path string) bool { return path == pathHook || path == login.PathLogout }
+
 func open(path string) bool { return path == pathLive || path == pathReady || path == pathHook }
 
 // authorised says whether a request may read everything.
 func (a *access) authorised(r *http.Request) bool {
-	if a.tokens == nil && !a.byCert {
+	if a.tokens == nil && !a.byCert && a.login == nil {
+		return true
+	}
+	if a.login != nil && (isLoginPath(r.URL.Path) || a.login.User(r) != "") {
 		return true
 	}
 	if a.byCert && r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {

@@ -8,7 +8,11 @@ import (
 
 // site returns the read-only pages.
 func (s *Server) site() *ui.Site {
-	return &ui.Site{Read: s.pageData, Now: s.config.Clock.Now, Scrubber: s.config.Scrubber, Version: s.config.Version}
+	site := &ui.Site{Read: s.pageData, Now: s.config.Clock.Now, Scrubber: s.config.Scrubber, Version: s.config.Version}
+	if s.access.login != nil {
+		site.User = s.access.login.User
+	}
+	return site
 }
 
 func (s *Server) pageData(ctx context.Context, cluster string) ui.Data {

@@ -37,7 +37,7 @@ const (
 
 // Config specifies the listen address and access control.
 type Config struct {
-	// Address is host:port. An address beyond loopback needs TokenFile, ClientCAFile or Public.
+	// Address is host:port. An address beyond loopback needs TokenFile, ClientCAFile, OIDC or Public.
 	Address string
 	Public  bool
 	// TokenFile holds tokens that grant full access, one per line.
@@ -45,6 +45,8 @@ type Config struct {
 	// CertFile and KeyFile enable TLS; without them the server uses plain HTTP. ClientCAFile holds
 	// the CAs whose client certificates grant full access.
 	CertFile, KeyFile, ClientCAFile string
+	// OIDC lets users sign in to read.
+	OIDC OIDC
 	// Hosts are additional host names that requests may use.
 	Hosts []string
 	// HookSecretFile holds the secret of the Git webhook; without it there is no webhook.
@@ -107,6 +109,10 @@ func Listen(config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	signIn, err := s.newLogin()
+	if err != nil {
+		return nil, err
+	}
 	secure, err := config.tls()
 	if err != nil {
 		return nil, err
@@ -118,7 +124,7 @@ func Listen(config Config) (*Server, error) {
 		_ = s.listener.Close()
 		return nil, err
 	}
-	s.access = newAccess(config, tokens)
+	s.access = newAccess(config, tokens, signIn)
 	s.pacer = newPacer(config.Clock, hookGap, s.poke)
 	s.hook = &hook{secrets: hookSecrets, asked: s.pacer.ask, log: config.Log, said: newThrottle(config.Clock, saidGap)}
 	s.http = &http.Server{
@@ -143,11 +149,11 @@ func protocols() *http.Protocols {
 func (c Config) permit(bound net.Addr) error {
 	address, ok := bound.(*net.TCPAddr)
 	loopback := ok && address.IP.IsLoopback()
-	if loopback || c.Public || c.TokenFile != "" || c.ClientCAFile != "" {
+	if loopback || c.Public || c.TokenFile != "" || c.ClientCAFile != "" || c.OIDC.Issuer != "" {
 		return nil
 	}
 	return fmt.Errorf("--listen %s would expose the names, addresses and status of all clusters to the network; set "+
-		"--token-file or --client-ca, or allow it with --listen-public", c.Address)
+		"--token-file, --client-ca or --oidc-issuer, or allow it with --listen-public", c.Address)
 }
 
 // Loopback reports whether the server listens on a loopback address.
@@ -255,6 +261,9 @@ func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	metrics := s.metricsHandler()
 	s.site().Register(mux)
+	if s.access.login != nil {
+		s.access.login.Register(mux)
+	}
 	mux.HandleFunc("/api/v1/status", s.apiStatus)
 	mux.HandleFunc("/api/v1/agent", s.apiAgent)
 	mux.HandleFunc("/api/v1/clusters/{cluster}", s.apiCluster)

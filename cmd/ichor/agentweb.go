@@ -35,6 +35,11 @@ func (f *webFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.config.CertFile, "tls-cert", "", "PEM certificate for HTTPS")
 	flags.StringVar(&f.config.KeyFile, "tls-key", "", "PEM private key for HTTPS")
 	flags.StringVar(&f.config.ClientCAFile, "client-ca", "", "PEM CA whose client certificates grant access")
+	flags.StringVar(&f.config.OIDC.Issuer, "oidc-issuer", "", "URL of an OpenID Connect provider with which users sign in to read")
+	flags.StringVar(&f.config.OIDC.ClientID, "oidc-client-id", "", "client ID at the provider")
+	flags.StringVar(&f.config.OIDC.ClientSecretFile, "oidc-client-secret-file", "", "file with the client secret")
+	flags.StringVar(&f.config.OIDC.RedirectURL, "oidc-redirect-url", "", "the agent's URL as browsers see it, followed by /auth/callback")
+	flags.StringArrayVar(&f.config.OIDC.Allow, "oidc-allow", nil, "who may sign in: group:NAME or email:ADDRESS (may be repeated)")
 	flags.StringSliceVar(&f.config.Hosts, "host", nil, "additional host name to accept (may be repeated)")
 	flags.StringVar(&f.config.HookSecretFile, "hook-secret-file", "", "file with the secret that enables the Git webhook at /hooks/git")
 	f.listen = flags.Lookup("listen")
@@ -85,7 +90,7 @@ func (f *webFlags) serve(ctx context.Context, clock clock.WithTicker, log *slog.
 // warn says what whoever runs this should know of an address beyond this machine.
 func (f *webFlags) warn(server *web.Server, log *slog.Logger) {
 	switch {
-	case server.Loopback():
+	case server.Loopback(), f.config.OIDC.Issuer != "" && f.config.TokenFile == "":
 	case f.config.TokenFile == "" && f.config.ClientCAFile == "":
 		log.Warn("the status page is readable without authentication (--listen-public)")
 	case f.config.CertFile == "":

@@ -14,6 +14,7 @@ type page struct {
 	Crumbs  []link
 	Version string
 	Signer  *Signer
+	User    string
 	// FromAgent adds links to the agent's API.
 	FromAgent bool
 	// Live makes the page refresh itself.
@@ -47,11 +48,22 @@ type clusterHeader struct {
 }
 
 // message is the content of a page that only explains something.
-type message struct{ Title, Text string }
+type message struct {
+	Title, Text string
+	Links       []Link
+}
+
+// Link is a choice on a page that explains something.
+type Link = link
 
 func (s *Site) newPage(r *http.Request, data Data) *page {
 	now := s.Now()
+	user := ""
+	if s.User != nil {
+		user = s.User(r)
+	}
 	return &page{
+		User:    user,
 		Version: s.Version, Signer: s.Signer, FromAgent: data.Agent != nil, Problems: data.Problems,
 		Live: r.URL.Query().Get("refresh") != "off", Rendered: instantOf(now, now), code: http.StatusOK, now: now,
 	}
@@ -78,9 +90,9 @@ func (p *page) show(template, title string, content any) {
 	p.template, p.Title, p.Content = template, title, content
 }
 
-func (p *page) explain(code int, title, text string) {
+func (p *page) explain(code int, title, text string, links ...Link) {
 	p.code = code
-	p.show("message", title, message{title, text})
+	p.show("message", title, message{title, text, links})
 }
 
 func (p *page) notFound(kind, name string) {
@@ -88,10 +100,10 @@ func (p *page) notFound(kind, name string) {
 }
 
 // Explain responds with a page that has only a message and shows nothing about the fleet.
-func (s *Site) Explain(w http.ResponseWriter, r *http.Request, code int, title, text string) {
+func (s *Site) Explain(w http.ResponseWriter, r *http.Request, code int, title, text string, links ...Link) {
 	p := s.newPage(r, Data{})
-	p.Live, p.Signer, p.Version = false, nil, ""
-	p.explain(code, title, text)
+	p.Live, p.Signer, p.Version, p.User = false, nil, "", ""
+	p.explain(code, title, text, links...)
 	s.writePage(w, p)
 }
 

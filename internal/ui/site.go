@@ -21,6 +21,8 @@ type Site struct {
 	Version  string
 	// Signer is nil if the site is read-only.
 	Signer *Signer
+	// User, if set, returns who is signed in, or "". Pages then offer a POST to /auth/logout.
+	User func(*http.Request) string
 }
 
 // Data is what the pages show. They do not modify it.

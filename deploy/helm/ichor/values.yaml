@@ -25,6 +25,7 @@ secret:
     token-file: web-token
     # See docs/notifications.md.
     # forge-token-file: forge-token
+    # oidc-client-secret-file: oidc-client-secret
     # notify-url-file: notify-urls
 
 env: []

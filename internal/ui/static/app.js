@@ -96,7 +96,7 @@ async function refresh() {
     document.title = result.content.title;
     morph(page, next);
   } else {
-    const cause = !result ? "Ichor is not responding." : result.status === 401 ? "You are no longer signed in." : `Ichor responded with error ${result.status}.`;
+    const cause = !result ? "Ichor is not responding." : result.status === 401 ? "You are no longer signed in; reload the page." : `Ichor responded with error ${result.status}.`;
     const text = `${cause} This page is stale: it shows data from ${page.dataset.rendered}.`;
     if (offline.textContent !== text) offline.textContent = text;
   }

@@ -53,6 +53,11 @@ var keys = map[string]kind{
 	"agent.notify-url-file":           {path: true},
 	"agent.notify-problems-only":      {},
 	"agent.listen":                    {},
+	"agent.oidc-issuer":               {},
+	"agent.oidc-client-id":            {},
+	"agent.oidc-client-secret-file":   {path: true},
+	"agent.oidc-redirect-url":         {},
+	"agent.oidc-allow":                {list: true},
 	"agent.log-format":                {},
 	"agent.log-level":                 {},
 }
