@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"ichor.maesh.dev/internal/nodeproxy"
 )
 
 // maxReply bounds one reply of an API server, in bytes. Lists are asked for in pages, whose objects are at most 1.5 MiB
@@ -58,12 +60,14 @@ type notSentError struct{ error }
 func (e notSentError) Unwrap() error { return e.error }
 
 func newFailover(servers []string, authorities *x509.CertPool, certificate func(root *x509.Certificate) (tls.Certificate, error), timeout time.Duration) *failover {
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		var made tls.Certificate
 		ctx, cancel := context.WithTimeout(ctx, min(maxDial, timeout))
 		defer cancel()
-		dialer := &tls.Dialer{Config: &tls.Config{
-			RootCAs: authorities,
+		host, _, _ := net.SplitHostPort(address) // The dial reports an invalid one.
+		config := &tls.Config{
+			ServerName: host,
+			RootCAs:    authorities,
 			VerifyConnection: func(state tls.ConnectionState) (err error) {
 				chain := state.VerifiedChains[0]
 				if made, err = certificate(chain[len(chain)-1]); err != nil {
@@ -74,9 +78,14 @@ func newFailover(servers []string, authorities *x509.CertPool, certificate func(
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &made, nil },
 			MinVersion:           tls.VersionTLS12,
 			NextProtos:           []string{"http/1.1"},
-		}}
-		connection, err := dialer.DialContext(ctx, network, address)
+		}
+		tcp, err := nodeproxy.Dial(ctx, address, 0)
 		if err != nil {
+			return nil, notSentError{err}
+		}
+		connection := tls.Client(tcp, config)
+		if err := connection.HandshakeContext(ctx); err != nil {
+			_ = tcp.Close()
 			return nil, notSentError{err}
 		}
 		return connection, nil

@@ -244,9 +244,11 @@ func (l *lab) accepted(method string) map[string]int {
 }
 
 // start runs an agent in the background and gives it with what stops it.
-func start(config Config) (agent *Agent, stop func()) {
+func start(config Config) (agent *Agent, stop func()) { return startIn(context.Background(), config) }
+
+func startIn(ctx context.Context, config Config) (agent *Agent, stop func()) {
 	agent = New(config)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
@@ -339,5 +340,27 @@ func Observe(ctx context.Context, nodes Observer, targets []talos.Target, timing
 		})
 	}
 	group.Wait()
+	markUnwitnessed(ctx, found)
 	return found
+}
+
+// markUnwitnessed marks the silent machines behind a proxy through which nothing else responds. A
+// tunnel that has lost its far end looks like machines that are off.
+func markUnwitnessed(ctx context.Context, found map[string]talos.Observation) {
+	proxy, _ := nodeproxy.Of(ctx) // The observations have the error.
+	if proxy == nil {
+		return
+	}
+	for _, o := range found {
+		if o.Mode != talos.ModeUnknown {
+			return
+		}
+	}
+	if proxy.Works(ctx) {
+		return
+	}
+	for name, o := range found {
+		o.Unwitnessed = true
+		found[name] = o
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -177,6 +178,7 @@ func (w *worker) close() {
 
 // once makes one pass and records its result. A panic fails only this cluster's pass.
 func (w *worker) once(ctx context.Context) (wait time.Duration) {
+	ctx = nodeproxy.Select(ctx, w.name)
 	wait = w.agent.timing.Busy
 	defer w.agent.scrubber.Recover(func(text string) {
 		w.recordPass(trouble("InternalError", "reconciliation failed: %s", text))

@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
+
+	"ichor.maesh.dev/internal/nodeproxy"
 )
 
 // maxReply bounds one message from a node: a config is at most a few MiB, Talos itself sends up to 32.
@@ -31,8 +33,7 @@ var errReconnect = errors.New("the connection was lost and will not be reopened"
 //
 // It returns once the server has spoken, so that a server that refuses the client's certificate is noticed here.
 func dialOnce(ctx context.Context, address string, config *tls.Config) (*grpc.ClientConn, tls.ConnectionState, error) {
-	var dialer net.Dialer
-	tcp, err := dialer.DialContext(ctx, "tcp", address)
+	tcp, err := nodeproxy.Dial(ctx, address, 0)
 	if err != nil {
 		return nil, tls.ConnectionState{}, err
 	}

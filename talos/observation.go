@@ -41,6 +41,9 @@ type Observation struct {
 	// DialProblem is why no connection was established, without the machine's name and address;
 	// scrubbed.
 	DialProblem string
+	// Unwitnessed reports that the machine is silent behind a proxy that is not known to work. Such
+	// silence is no evidence that the machine is off.
+	Unwitnessed bool
 	// ClientCertificateRequired reports that the machine rejected the connection for lack of a
 	// certificate from its own CA.
 	ClientCertificateRequired bool

@@ -11,6 +11,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"ichor.maesh.dev/internal/nodeproxy"
 )
 
 // limits bound the time of one look.
@@ -39,6 +41,7 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 		observation.Problem = c.scrubber.Text(err.Error())
 		if dial, ok := errors.AsType[*dialFailure](err); ok {
 			observation.DialProblem = c.scrubber.Text(dial.text)
+			observation.Unwitnessed = errors.Is(dial.err, nodeproxy.ErrProxy)
 			observation.ClientCertificateRequired = isCertificateDemand(dial.err)
 		}
 		return observation

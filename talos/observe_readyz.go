@@ -18,6 +18,8 @@ import (
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"ichor.maesh.dev/internal/nodeproxy"
 )
 
 // Readyz is the result of asking one control plane's API server for /readyz.
@@ -52,7 +54,7 @@ func (l *look) readyz(ctx context.Context, active config.Provider) Readyz {
 	return readyzProbe{
 		address:   net.JoinHostPort(l.target.Host(), strconv.Itoa(port)),
 		tls:       l.client.kubernetesTLS(sameIssuer),
-		dial:      (&net.Dialer{Timeout: readyzDial}).DialContext,
+		dial:      nodeproxy.Dialer(readyzDial),
 		listening: func(ctx context.Context) Fact { return l.session.listening(ctx, port) },
 	}.check(ctx)
 }

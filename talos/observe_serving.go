@@ -12,6 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+
+	"ichor.maesh.dev/internal/nodeproxy"
 )
 
 // A kubelet can ask the cluster's CA for its serving certificate. Talos then lists no static pods
@@ -58,7 +60,7 @@ func (l *look) mirrorStatuses(ctx context.Context, definitions []*k8s.StaticPod)
 	if err != nil {
 		return nil
 	}
-	transport := &http.Transport{DialContext: (&net.Dialer{Timeout: readyzDial}).DialContext, TLSClientConfig: l.client.kubernetesTLS(sameIssuer)}
+	transport := &http.Transport{DialContext: nodeproxy.Dialer(readyzDial), TLSClientConfig: l.client.kubernetesTLS(sameIssuer)}
 	defer transport.CloseIdleConnections()
 	server := net.JoinHostPort(l.target.Host(), strconv.Itoa(l.observation.Active.K8sAPIServerConfig().APIPort()))
 	for _, definition := range definitions {

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
@@ -122,7 +123,9 @@ func (a *app) inspectMachines(ctx context.Context, fleet *schema.Fleet, cluster 
 	}
 	candidates := make([]approval.Candidate, len(machines))
 	for n, m := range machines {
-		seen := approval.Locate(m, func(address string) talos.Observation { return a.observeCandidate(ctx, address) })
+		seen := approval.Locate(m, func(address string) talos.Observation {
+			return a.observeCandidate(nodeproxy.Select(ctx, m.Spec.ClusterRef.Name), address)
+		})
 		if candidates[n], err = approval.Inspect(fleet, m, seen); err != nil {
 			return nil, err
 		}

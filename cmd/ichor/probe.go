@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/talos"
 )
 
@@ -48,10 +49,11 @@ func retryOnce(try func() probe) probe {
 
 // ask probes an address. It checks the port first to skip unused addresses quickly.
 func (a *app) ask(ctx context.Context, timeout time.Duration, address string) probe {
-	dialer := net.Dialer{Timeout: timeout}
-	conn, err := dialer.DialContext(ctx, "tcp", talos.Target{Endpoint: address}.Address())
+	conn, err := nodeproxy.Dial(ctx, talos.Target{Endpoint: address}.Address(), timeout)
 	var late net.Error
 	switch {
+	case errors.Is(err, nodeproxy.ErrProxy): // The observation says so.
+		return a.observeMaintenance(ctx, address)
 	case errors.As(err, &late) && late.Timeout():
 		return probe{port: portTimedOut}
 	case err != nil:

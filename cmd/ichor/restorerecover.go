@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/disaster"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -23,6 +24,7 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 		return err
 	}
 	defer r.Close()
+	ctx = nodeproxy.Select(ctx, r.Name)
 	proposal, err := r.Prepare(ctx)
 	if err != nil {
 		return err

@@ -95,9 +95,13 @@ cannot run.`,
 			if err := flagsFromEnvironment(cmd, a.getenv); err != nil {
 				return err
 			}
-			return a.flagsFromConfig(cmd)
+			if err := a.flagsFromConfig(cmd); err != nil {
+				return err
+			}
+			return useNodeProxy(cmd)
 		},
 	}
+	addNodeProxy(root)
 	root.Flags().Bool("version", false, "print the version")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
 		if asked, _ := cmd.Flags().GetBool("version"); asked {

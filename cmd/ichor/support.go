@@ -16,6 +16,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
@@ -64,6 +65,7 @@ age, by default to the cluster's recipients.txt.`,
 }
 
 func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
+	ctx = nodeproxy.Select(ctx, name)
 	if f.plain && len(f.recipients) > 0 {
 		return usageError(errors.New("--plain cannot be used with --recipient"), "omit one of them")
 	}

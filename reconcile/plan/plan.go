@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
@@ -84,7 +85,7 @@ func Of(ctx context.Context, change Change, options Options) (*Report, error) {
 		p.report.Findings = []validate.Finding{}
 	}
 	for _, name := range p.clusters() {
-		cluster, err := p.cluster(ctx, name)
+		cluster, err := p.cluster(nodeproxy.Select(ctx, name), name)
 		if err != nil {
 			return nil, options.Scrubber.Error(err)
 		}

@@ -78,6 +78,8 @@ func repairHint(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) strin
 	}
 	seen, looked := d.In.Seen[name]
 	switch {
+	case seen.Unwitnessed:
+		return "; check the node proxy first, because nothing responds through it"
 	case looked && seen.Mode == talos.ModeUnknown:
 		// A worker's removal would wait until etcd accepts writes.
 		if !strings.Contains(v.Message, "remove "+name+" --gone") && (core.IsControlPlane(m) || !d.Etcd.ReadOnly()) {

@@ -161,6 +161,9 @@ func (c clusterShutdown) watch(m *statefile.ShutdownMachine) string {
 		return c.ignoredCall(m)
 	case m.Off:
 		return ""
+	case c.In.Seen[m.Name].Unwitnessed:
+		m.SilentSince = time.Time{}
+		return ""
 	}
 	node, known := core.NodeOf(c.In, m.Name)
 	if known && !node.Heartbeat.Equal(m.Heartbeat) {
@@ -198,6 +201,9 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 		seen, _ := c.In.Observed(m.Name)
 		if !c.due(m) {
 			if c.Op.Step == step && c.Since() >= c.In.Timing.Return && c.In.WatchedFor(c.In.Timing.Silent) {
+				if c.In.Seen[m.Name].Unwitnessed {
+					return move{Pause: fmt.Sprintf("cannot confirm that %s is off: %s; then resume", m.Name, core.UnwitnessedSilence)}
+				}
 				return move{Pause: fmt.Sprintf("%s is not off after %s; check its console, and resume once it is off", m.Name, core.FormatDuration(c.In.Timing.Return))}
 			}
 			continue

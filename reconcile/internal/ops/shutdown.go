@@ -156,6 +156,10 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 // GoneSilent reports whether a silent machine is off: Kubernetes has had no heartbeat from it
 // for as long or, for a sole control plane, is down too.
 func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long time.Duration) (off bool, say string) {
+	if in.Seen[name].Unwitnessed {
+		op.SilentSince = time.Time{}
+		return false, core.UnwitnessedSilence
+	}
 	if op.SilentSince.IsZero() {
 		op.SilentSince = in.Timestamp()
 	}

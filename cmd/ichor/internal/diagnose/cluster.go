@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -71,6 +72,7 @@ type Node struct {
 
 // Connect reaches a machine in either mode, at its endpoint or its maintenance endpoint.
 func (c *Cluster) Connect(ctx context.Context, m *schema.TalosMachine, role talos.Role) (*Node, error) {
+	ctx = nodeproxy.Select(ctx, c.object.Metadata.Name)
 	n, err := c.connectAt(ctx, m, m.Spec.Endpoint, role)
 	if other := m.Spec.MaintenanceEndpoint; err != nil && other != "" {
 		if there, failed := c.connectAt(ctx, m, other, role); failed == nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
@@ -132,6 +133,7 @@ const kubernetesTimeout = 5 * time.Second
 
 // Describe reads the machine's state. It fails only if the machine does not respond.
 func (n *Node) Describe(ctx context.Context) (*Description, error) {
+	ctx = nodeproxy.Select(ctx, n.cluster.object.Metadata.Name)
 	return n.describe(ctx, n.observe(ctx))
 }
 

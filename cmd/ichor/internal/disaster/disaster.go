@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -91,7 +92,7 @@ func Open(ctx context.Context, source *snapshots.Source, options Options) (*Reco
 	if err := r.chooseMachines(); err != nil {
 		return nil, err
 	}
-	if err := r.connect(ctx); err != nil {
+	if err := r.connect(nodeproxy.Select(ctx, r.Name)); err != nil {
 		r.Close()
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -19,7 +20,9 @@ func (s *Server) prepareApproval(ctx context.Context, p *prepared, choice ui.Cho
 	cluster, name := choice.Request.Cluster, choice.Request.Target
 	approval, err := submit.PrepareApproval(p.workspace, rules, submit.ApprovalRequest{
 		Cluster: cluster, Machine: name, Branch: s.config.Branch, Decision: schema.ApprovalDecision{At: at, By: s.config.Approver},
-		Observe: func(address string) talos.Observation { return s.config.Observe(ctx, address) },
+		Observe: func(address string) talos.Observation {
+			return s.config.Observe(nodeproxy.Select(ctx, cluster), address)
+		},
 	})
 	if err != nil {
 		return err

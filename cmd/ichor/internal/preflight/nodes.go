@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -19,6 +20,7 @@ import (
 const parallelNodes = 32
 
 func (c *checker) checkNodes(ctx context.Context, cluster string, bundle *talos.Bundle) {
+	ctx = nodeproxy.Select(ctx, cluster)
 	machines := c.fleet.MachinesOf(cluster)
 	results := make([]Result, len(machines))
 	removed := c.removedMachines(ctx, cluster, bundle)

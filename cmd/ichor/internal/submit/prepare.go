@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/reconcile"
@@ -110,6 +111,7 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if err != nil {
 		return nil, requestError(err)
 	}
+	ctx = nodeproxy.Select(ctx, target.Cluster.Name())
 	if request.At.IsZero() {
 		request.At = sources.Clock.Now()
 	}

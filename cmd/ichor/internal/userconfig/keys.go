@@ -21,6 +21,7 @@ var keys = map[string]kind{
 	"key":               {path: true},
 	"certificate":       {path: true},
 	"path":              {list: true},
+	"node-proxy":        {list: true},
 	"watched":           {},
 	"state":             {},
 	"state-endpoint":    {},

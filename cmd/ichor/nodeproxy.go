@@ -1,0 +1,26 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/internal/nodeproxy"
+)
+
+func addNodeProxy(root *cobra.Command) {
+	root.PersistentFlags().StringSlice("node-proxy", nil, "SOCKS5 proxy through which to reach machines, as [CLUSTER=]socks5://HOST:PORT (may be repeated)")
+}
+
+// useNodeProxy puts the routes into the command's context. Commands that find their cluster in
+// another way than by --cluster select it themselves.
+func useNodeProxy(cmd *cobra.Command) error {
+	entries, _ := cmd.Flags().GetStringSlice("node-proxy") // Completion commands do not parse flags.
+	routes, err := nodeproxy.Parse(entries)
+	if err != nil {
+		return usageError(fmt.Errorf("--node-proxy: %w", err), "for 'ssh -D 1080', use socks5://127.0.0.1:1080")
+	}
+	cluster, _ := cmd.Flags().GetString("cluster") // Not every command has it.
+	cmd.SetContext(nodeproxy.Select(nodeproxy.With(cmd.Context(), routes), cluster))
+	return nil
+}
