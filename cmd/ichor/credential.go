@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/reconcile"
@@ -48,7 +49,7 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 	case nextCA:
 		bundle = bundle.At(talos.CAIssue)
 	case rotating && !cmd.Flags().Changed("next-ca"):
-		bundle = a.bundleInUse(cmd.Context(), fleet.MachinesOf(name), bundle)
+		bundle = a.bundleInUse(nodeproxy.Select(cmd.Context(), name), fleet.MachinesOf(name), bundle)
 	}
 	return fleet, cluster, bundle, nil
 }
@@ -81,8 +82,9 @@ func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, 
 // credential is a text that holds a key, and where it goes.
 type credential struct {
 	out, what, cluster string
-	life               time.Duration
-	text               []byte
+	// life is zero if the text holds no key.
+	life time.Duration
+	text []byte
 	// replaces says whether an older file may be replaced: it is of the same kind, and of the cluster alone. merge says what to
 	// do where it may not.
 	replaces func(old []byte, cluster string) bool
@@ -117,6 +119,10 @@ func (a *app) writeCredential(c credential) error {
 	}
 	if err := wholefile.Save(c.out, c.text, 0o600, err == nil); err != nil {
 		return cannot(fmt.Errorf("writing %s: %w", c.out, err), "")
+	}
+	if c.life == 0 {
+		fmt.Fprintf(a.err, "Wrote %s, which holds no key and does not expire\n", a.clean(c.out))
+		return nil
 	}
 	if full, err := filepath.Abs(c.out); err == nil {
 		if checkout, err := gitsource.OpenCheckout(filepath.Dir(full)); err == nil && within(checkout.Dir, full) {

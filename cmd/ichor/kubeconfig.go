@@ -2,9 +2,9 @@ package main
 
 import (
 	"bytes"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/talos"
 )
 
@@ -22,20 +23,29 @@ type kubeconfigFlags struct {
 	groups           []string
 	life             time.Duration
 	nextCA           bool
+
+	exec, execCredential     bool
+	oidcIssuer, oidcClientID string
+	oidcScopes               []string
 }
 
 func (a *app) kubeconfigCommand() *cobra.Command {
 	f := &kubeconfigFlags{}
 	cmd := &cobra.Command{
 		Use:   "kubeconfig CLUSTER",
-		Short: "Create a short-lived kubeconfig",
+		Short: "Create a kubeconfig",
 		Long: `Issues a client certificate from the cluster's Kubernetes CA. It contacts a node only during a
 rotation of that CA. The server is the cluster's spec.endpoint. Files are written with mode 0600.
 
 The default group, system:masters, bypasses RBAC. The certificate can be revoked only by rotating
-the CA.`,
+the CA.
+
+With --exec, the kubeconfig holds no key: kubectl runs Ichor to renew the certificate, which needs
+the checkout and the age identity. With --oidc-issuer, it holds no secret and needs neither: each
+user signs in with the kubelogin plugin, so the file can be shared.`,
 		Example: `  ichor kubeconfig prod --age-identity key.txt --user alice@example.com --out ~/prod.kubeconfig
-  kubectl --kubeconfig ~/prod.kubeconfig get nodes`,
+  ichor kubeconfig prod --exec --out ~/.kube/prod
+  ichor kubeconfig prod --oidc-issuer https://id.example.com --oidc-client-id kubernetes --out prod.kubeconfig`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.kubeconfig(cmd, f, args[0]) },
 	}
@@ -47,46 +57,93 @@ the CA.`,
 	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
 	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation (default: ask the control planes)")
 	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
+	flags.BoolVar(&f.exec, "exec", false, "write a kubeconfig that renews its certificate by running Ichor")
+	flags.StringVar(&f.oidcIssuer, "oidc-issuer", "", "write a kubeconfig that signs in with this OpenID Connect provider")
+	flags.StringVar(&f.oidcClientID, "oidc-client-id", "", "ID of a public client at the provider")
+	flags.StringSliceVar(&f.oidcScopes, "oidc-scope", []string{"email"}, "scope to request besides openid (may be repeated)")
+	flags.BoolVar(&f.execCredential, "exec-credential", false, "print a certificate for kubectl")
+	flags.Lookup("exec-credential").Hidden = true
 	return cmd
 }
 
 func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) error {
-	if err := a.keyNeedsFile(f.out, "kubeconfig"); err != nil {
-		return err
-	}
 	if f.user == "" {
 		f.user = whoIsHere()
 	}
-	_, cluster, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityKubernetes)
+	oidc := f.oidcIssuer != "" || f.oidcClientID != ""
+	switch {
+	case f.execCredential:
+		return a.printCredential(cmd, f, name)
+	case oidc && (f.exec || cmd.Flags().Changed("group")):
+		return usageError(errors.New("--oidc-issuer cannot be used with --exec or --group"), "omit them; the provider names the user and the groups")
+	case !oidc && !f.exec:
+		if err := a.keyNeedsFile(f.out, "kubeconfig"); err != nil {
+			return err
+		}
+	}
+	issued, err := a.issueKubernetes(cmd, f, name)
 	if err != nil {
 		return err
 	}
+	c := credential{out: f.out, what: "kubeconfig", cluster: name, replaces: onlyKubernetes, merge: "list both in KUBECONFIG, separated by a colon"}
+	switch {
+	case oidc:
+		f.user = "oidc"
+		issued.user, err = f.oidcUser()
+	case f.exec:
+		issued.user, err = f.renewingUser(name, issued)
+	default:
+		c.life = f.life
+	}
+	if err != nil {
+		return err
+	}
+	// A shared file must not name one person's tunnel.
+	if proxy, _ := nodeproxy.Of(nodeproxy.Select(cmd.Context(), name)); proxy != nil && !oidc {
+		issued.cluster.ProxyURL = proxy.URL()
+	}
+	if c.text, err = kubeconfigText(name, f.user, issued.cluster, issued.user); err != nil {
+		return cannot(err, "")
+	}
+	return a.writeCredential(c)
+}
+
+// kubernetesAccess is a cluster's server and a certificate for it.
+type kubernetesAccess struct {
+	cluster *clientcmdapi.Cluster
+	user    *clientcmdapi.AuthInfo
+	expires time.Time
+}
+
+func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name string) (*kubernetesAccess, error) {
+	_, cluster, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityKubernetes)
+	if err != nil {
+		return nil, err
+	}
 	minted, err := bundle.MintKubernetes(f.user, f.groups, f.life, a.clock.Now())
 	if err != nil {
-		return cannot(err, "")
+		return nil, cannot(err, "")
 	}
-	text, err := kubeconfigText(name, cluster.Spec.Endpoint, f.user, bundle.KubernetesCA(), minted)
+	key, err := x509.MarshalPKCS8PrivateKey(minted.PrivateKey)
 	if err != nil {
-		return cannot(err, "")
+		return nil, cannot(fmt.Errorf("encoding the key of the kubeconfig: %w", err), "")
 	}
-	return a.writeCredential(credential{out: f.out, what: "kubeconfig", cluster: name, life: f.life, text: text, replaces: onlyKubernetes,
-		merge: "list both in KUBECONFIG, separated by a colon"})
+	return &kubernetesAccess{
+		cluster: &clientcmdapi.Cluster{Server: cluster.Spec.Endpoint, CertificateAuthorityData: bundle.KubernetesCA()},
+		user: &clientcmdapi.AuthInfo{
+			ClientCertificateData: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: minted.Leaf.Raw}),
+			ClientKeyData:         pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
+		},
+		expires: minted.Leaf.NotAfter,
+	}, nil
 }
 
 // kubeconfigText gives a kubeconfig with one context, called USER@CLUSTER as Talos's own are.
-func kubeconfigText(cluster, server, user string, authority []byte, minted tls.Certificate) ([]byte, error) {
-	key, err := x509.MarshalPKCS8PrivateKey(minted.PrivateKey)
-	if err != nil {
-		return nil, fmt.Errorf("encoding the key of the kubeconfig: %w", err)
-	}
-	context := user + "@" + cluster
+func kubeconfigText(name, userName string, cluster *clientcmdapi.Cluster, user *clientcmdapi.AuthInfo) ([]byte, error) {
+	context := userName + "@" + name
 	made := clientcmdapi.NewConfig()
-	made.Clusters[cluster] = &clientcmdapi.Cluster{Server: server, CertificateAuthorityData: authority}
-	made.AuthInfos[context] = &clientcmdapi.AuthInfo{
-		ClientCertificateData: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: minted.Leaf.Raw}),
-		ClientKeyData:         pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
-	}
-	made.Contexts[context] = &clientcmdapi.Context{Cluster: cluster, AuthInfo: context, Namespace: "default"}
+	made.Clusters[name], made.AuthInfos[context] = cluster, user
+	made.Contexts[context] = &clientcmdapi.Context{Cluster: name, AuthInfo: context, Namespace: "default"}
 	made.CurrentContext = context
 	text, err := clientcmd.Write(*made)
 	if err != nil {

@@ -40,9 +40,10 @@ type APIServer struct {
 
 // StartAPIServer starts an API server with the given CAs and etcd, and waits until it is ready. It
 // listens on port 6443 of address, a loopback address reserved for the test.
-func StartAPIServer(t testing.TB, secrets *Secrets, address string, etcd Etcd) *APIServer {
+func StartAPIServer(t testing.TB, secrets *Secrets, address string, etcd Etcd, flags ...string) *APIServer {
 	t.Helper()
 	s := newAPIServer(t, secrets, address, Port, etcd)
+	s.args = append(s.args, flags...)
 	s.Start()
 	return s
 }

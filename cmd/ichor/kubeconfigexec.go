@@ -1,0 +1,128 @@
+package main
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clientauth "k8s.io/client-go/pkg/apis/clientauthentication/v1"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"ichor.maesh.dev/internal/wholefile"
+)
+
+// execArguments returns the command line that kubectl runs for a certificate. Its paths are
+// absolute, because kubectl runs it from any directory.
+func (f *kubeconfigFlags) execArguments(cluster string) ([]string, error) {
+	fleet, err := filepath.Abs(f.fleet)
+	args := []string{"kubeconfig", cluster, "--exec-credential", "--fleet=" + fleet, "--user=" + f.user, "--ttl=" + f.life.String()}
+	for _, group := range f.groups {
+		args = append(args, "--group="+group)
+	}
+	if len(f.groups) == 0 {
+		args = append(args, "--group=") // Without the flag, the certificate would bypass RBAC.
+	}
+	for _, file := range f.identities {
+		identity, pathErr := filepath.Abs(file)
+		args, err = append(args, "--age-identity="+identity), errors.Join(err, pathErr)
+	}
+	if f.nextCA {
+		return nil, usageError(errors.New("--exec cannot be used with --next-ca, which ends with the rotation"), "omit --next-ca")
+	}
+	return args, err
+}
+
+// renewingUser returns a user whose certificate kubectl gets from this program. It replaces the
+// cached certificate, which may be from an earlier CA.
+func (f *kubeconfigFlags) renewingUser(cluster string, issued *kubernetesAccess) (*clientcmdapi.AuthInfo, error) {
+	args, err := f.execArguments(cluster)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := saveCredential(args, issued.user, issued.expires); err != nil {
+		return nil, err
+	}
+	program, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	// A link on PATH outlives an upgrade by a package manager, and its target does not.
+	if link, err := exec.LookPath("ichor"); err == nil && filepath.IsAbs(link) && sameFile(link, program) {
+		program = link
+	}
+	return &clientcmdapi.AuthInfo{Exec: &clientcmdapi.ExecConfig{
+		APIVersion: clientauth.SchemeGroupVersion.String(), Command: program, Args: args, InteractiveMode: clientcmdapi.IfAvailableExecInteractiveMode,
+	}}, nil
+}
+
+// oidcUser returns a user whose token kubectl gets from the kubelogin plugin.
+func (f *kubeconfigFlags) oidcUser() (*clientcmdapi.AuthInfo, error) {
+	if issuer, err := url.Parse(f.oidcIssuer); err != nil || issuer.Scheme != "https" || issuer.Host == "" || issuer.User != nil || f.oidcClientID == "" {
+		return nil, usageError(errors.New("--oidc-issuer must be an https URL, and needs --oidc-client-id"), "use the values that the API server is configured with")
+	}
+	args := []string{"oidc-login", "get-token", "--oidc-issuer-url=" + f.oidcIssuer, "--oidc-client-id=" + f.oidcClientID}
+	for _, scope := range f.oidcScopes {
+		args = append(args, "--oidc-extra-scope="+scope)
+	}
+	return &clientcmdapi.AuthInfo{Exec: &clientcmdapi.ExecConfig{
+		APIVersion: clientauth.SchemeGroupVersion.String(), Command: "kubectl", Args: args, InteractiveMode: clientcmdapi.IfAvailableExecInteractiveMode,
+	}}, nil
+}
+
+// credentialCache returns the file that keeps the certificate for a command line, or "".
+func credentialCache(args []string) string {
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(dir, "ichor", "kubectl", fmt.Sprintf("%x.json", sha256.Sum256(fmt.Appendf(nil, "%q", args))))
+}
+
+// saveCredential encodes a certificate for kubectl and caches it. Without a cache, each call is
+// only slower.
+func saveCredential(args []string, user *clientcmdapi.AuthInfo, expires time.Time) ([]byte, error) {
+	data, err := json.Marshal(clientauth.ExecCredential{
+		TypeMeta: metav1.TypeMeta{APIVersion: clientauth.SchemeGroupVersion.String(), Kind: "ExecCredential"},
+		Status: &clientauth.ExecCredentialStatus{
+			ExpirationTimestamp: &metav1.Time{Time: expires}, ClientCertificateData: string(user.ClientCertificateData), ClientKeyData: string(user.ClientKeyData),
+		},
+	})
+	if file := credentialCache(args); err == nil && file != "" && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
+		_ = wholefile.Save(file, data, 0o600, true)
+	}
+	return data, err
+}
+
+// printCredential answers kubectl. It decrypts the bundle only when less than a quarter of the
+// cached certificate's lifetime is left.
+func (a *app) printCredential(cmd *cobra.Command, f *kubeconfigFlags, cluster string) error {
+	if err := a.keyNeedsFile("", "credential"); err != nil {
+		return err
+	}
+	args, err := f.execArguments(cluster)
+	if err != nil {
+		return err
+	}
+	var cached clientauth.ExecCredential
+	data, err := readAtMost(credentialCache(args), maxSecretFile)
+	if err != nil || json.Unmarshal(data, &cached) != nil || cached.Status == nil || cached.Status.ExpirationTimestamp == nil ||
+		cached.Status.ExpirationTimestamp.Sub(a.clock.Now()) < f.life/4 {
+		issued, err := a.issueKubernetes(cmd, f, cluster)
+		if err != nil {
+			return err
+		}
+		if data, err = saveCredential(args, issued.user, issued.expires); err != nil {
+			return cannot(err, "")
+		}
+	}
+	_, err = a.out.Write(data)
+	return err
+}
