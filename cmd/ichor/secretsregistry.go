@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -58,7 +57,7 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 	case f.username == "" || !f.passwordStdin:
 		return usageError(errors.New("--username and --password-stdin are required"), "see 'ichor secrets registry --help'")
 	}
-	cluster, before, err := clusterToEdit(f.fleet, f.cluster)
+	_, cluster, err := a.clusterOfCheckout(f.fleet, f.cluster)
 	if err != nil {
 		return err
 	}
@@ -96,9 +95,12 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 		return err
 	}
 	if !listed {
-		after, err := yamledit.Append(before, cluster.Source.Line, []string{"spec", "patches", "all"}, "file: "+file)
+		text, err := os.ReadFile(source)
 		if err == nil {
-			err = wholefile.Save(source, after, 0o644, true)
+			text, err = yamledit.Append(text, cluster.Source.Line, []string{"spec", "patches", "all"}, "file: "+file)
+		}
+		if err == nil {
+			err = wholefile.Save(source, text, 0o644, true)
 		}
 		if err != nil {
 			return cannot(fmt.Errorf("cannot edit %s: %w", source, err), "add '- file: "+file+"' to spec.patches.all by hand")
@@ -109,30 +111,6 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 		fmt.Fprintf(a.err, "Talos %s reads credentials when it boots, so running machines will reboot one by one.\n", cluster.Spec.TalosVersion)
 	}
 	return nil
-}
-
-// clusterToEdit returns the named or only cluster of a fleet, and the content of its file.
-func clusterToEdit(dir, name string) (*schema.TalosCluster, []byte, error) {
-	fleet, problems := loadTree(dir)
-	if len(problems) > 0 {
-		return nil, nil, cannot(fmt.Errorf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].Message), "run 'ichor validate' and correct the errors")
-	}
-	cluster := fleet.Cluster(name)
-	switch {
-	case len(fleet.Clusters) == 0:
-		return nil, nil, cannot(fmt.Errorf("no cluster found in %q", dir), "run this in a checkout of the fleet repository, or set --fleet")
-	case name == "" && len(fleet.Clusters) == 1:
-		cluster = fleet.Clusters[0]
-	case name == "":
-		return nil, nil, usageError(errors.New("the fleet has several clusters"), "choose one, as in --cluster "+fleet.Clusters[0].Metadata.Name)
-	case cluster == nil:
-		return nil, nil, usageError(fmt.Errorf("cluster %q not found", name), "choose one of the fleet's, as in --cluster "+fleet.Clusters[0].Metadata.Name)
-	}
-	data, err := fs.ReadFile(fleet.Tree, cluster.Source.File)
-	if err != nil {
-		return nil, nil, cannot(err, "")
-	}
-	return cluster, data, nil
 }
 
 // registryPatch returns the patch for a contract. RegistryAuthConfig exists from Talos 1.12.
