@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/yamllimit"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -96,6 +97,9 @@ func (n *node) add(g *generator) {
 	if err != nil || n.Config.RawV1Alpha1() == nil || n.Config.RawV1Alpha1().MachineConfig == nil {
 		n.failf(n.at, "the patches do not produce a valid machine config")
 		return
+	}
+	if talosrelease.AtLeast(n.version, splitContract) {
+		n.checkConflicts()
 	}
 	if tagged := talos.ReleaseOf(talos.ImagesOf(n.Config).Of(talos.Kubelet)); tagged != "" && tagged != "v"+g.settings.kubernetes {
 		n.source.Notef("the files specify Kubernetes v%s but a patch sets the kubelet to %s; the fleet declares the version of most kubelets", g.settings.kubernetes, tagged)

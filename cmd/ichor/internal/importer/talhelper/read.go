@@ -49,6 +49,8 @@ type reader struct {
 	top       section
 	version   string
 
+	newestContract string
+
 	taints []taint
 	// hidden holds the names of the secret variables in use, and distinctive the long secrets.
 	hidden, distinctive map[string]bool
@@ -63,12 +65,14 @@ func Read(ctx context.Context, options Options) (*importer.Source, error) {
 	if err := importer.ExpectFormat("talhelper", options.File, text); err != nil {
 		return nil, err
 	}
-	r := &reader{
-		Options: options, source: &importer.Source{Schematics: map[string][]byte{}},
-		variables: map[string]variable{}, files: map[string]file{}, kept: map[string]*importer.PatchFile{},
-		hidden: map[string]bool{}, distinctive: map[string]bool{},
+	r := readWith(ctx, options, splitContract)
+	if r.err != nil && r.source.Contract == splitContract {
+		// The patches may be those of a cluster that was upgraded with talosctl.
+		if older := readWith(ctx, options, legacyContract); older.err == nil {
+			r = older
+		}
 	}
-	if r.read(ctx); r.err != nil {
+	if r.err != nil {
 		return nil, errors.New(r.source.Secrets.Redact(r.err.Error()))
 	}
 	if f := r.firstUnencryptable; r.unencryptable != nil {
@@ -77,6 +81,16 @@ func Read(ctx context.Context, options Options) (*importer.Source, error) {
 	}
 	r.addDistinctive()
 	return r.source, nil
+}
+
+func readWith(ctx context.Context, options Options, newestContract string) *reader {
+	r := &reader{
+		Options: options, source: &importer.Source{Schematics: map[string][]byte{}}, newestContract: newestContract,
+		variables: map[string]variable{}, files: map[string]file{}, kept: map[string]*importer.PatchFile{},
+		hidden: map[string]bool{}, distinctive: map[string]bool{},
+	}
+	r.read(ctx)
+	return r
 }
 
 func (r *reader) failf(at, format string, args ...any) {
@@ -138,8 +152,9 @@ func (r *reader) readVersion() {
 		r.failf(version.at(), "talosVersion must be a version such as %s", defaultTalosVersion)
 	}
 	r.source.Contract = semver.MajorMinor(r.version)
-	if semver.Compare(r.source.Contract, splitContract) > 0 {
-		r.source.Contract = splitContract // Validation refuses the version.
+	if semver.Compare(r.source.Contract, r.newestContract) > 0 {
+		r.source.Contract = r.newestContract
+		r.source.Notef("%s: the configs use the format of Talos %s and may differ from talhelper's; prefer 'ichor import cluster'", version.at(), r.newestContract)
 	}
 	if r.source.Contract == splitContract {
 		r.source.Notef("%s: talhelper generates a pre-release format of Talos %s, and the fleet uses the released one, so machines need "+

@@ -60,6 +60,18 @@ func (n *node) splitCNI(f field, cni *v1alpha1.CNIConfig) {
 	}
 }
 
+// checkConflicts refuses a setting that is both in the v1alpha1 document and in its own.
+func (n *node) checkConflicts() {
+	for _, document := range n.Config.Documents() {
+		if validator, ok := document.(container.V1Alpha1ConflictValidator); ok {
+			if err := validator.V1Alpha1ConflictValidate(n.Config.RawV1Alpha1()); err != nil {
+				n.failf(n.at, "the patches mix the formats of Talos %s and %s: %s: %v; move the setting to that document, or use 'ichor import cluster'",
+					legacyContract, splitContract, document.Kind(), err)
+			}
+		}
+	}
+}
+
 // splitting moves fields from the v1alpha1 document to others.
 type splitting struct {
 	*node

@@ -35,3 +35,14 @@ patches:
 		require.Contains(t, plain, want)
 	}
 }
+
+func TestImport_Talos114WithOlderPatches(t *testing.T) {
+	talconfig := strings.Replace(minimal, "v1.13.6", "v1.14.1", 1) + "patches:\n- 'cluster: {proxy: {disabled: true}}'\n"
+	plain, _, err := run(t, inMemory(t, map[string]string{"talconfig.yaml": talconfig}))
+	require.NoError(t, err)
+	require.Regexp(t, "(?s)use the format of Talos v1.13.*contract: v1.13", plain)
+
+	talconfig += "- '{apiVersion: v1alpha1, kind: KubeSchedulerConfig, enabled: false}'"
+	_, _, err = run(t, inMemory(t, map[string]string{"talconfig.yaml": talconfig}))
+	require.ErrorContains(t, err, "talconfig.yaml:6: the patches mix the formats of Talos v1.13 and v1.14: KubeProxyConfig")
+}
