@@ -126,7 +126,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.cluster }} has not fully returned from its shutdown."
-      description: Backups, rollouts and other alerts are still suspended. `ichor status` names the missing machine; `ichor run-op cancel` ends the wait.
+      description: Backups, rollouts and other alerts are still suspended. `ichor status` names the missing machine; `ichor operation cancel` ends the wait.
 - name: ichor-etcd
   rules:
   - alert: IchorEtcdNearlyFull

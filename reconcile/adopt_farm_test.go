@@ -68,9 +68,9 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		left := says(map[string]string{"cp-1": "Adopting", "w-1": "ManagedElsewhere"})
 		// What is in Git before the agent knows what was there when it came is skipped.
 		report := l.run(l.config("agent-1"), func(r Report) bool { return left(r) && r.Clusters[0].State.OperationsFrom != "" })
-		require.Contains(t, saysOf(report, "cp-1").Message, "ichor run-op adopt cp-1")
+		require.Contains(t, saysOf(report, "cp-1").Message, "ichor node adopt cp-1")
 		require.Contains(t, saysOf(report, "cp-1").Message, "vm.swappiness")
-		require.Contains(t, saysOf(report, "w-1").Message, "ichor run-op adopt w-1")
+		require.Contains(t, saysOf(report, "w-1").Message, "ichor node adopt w-1")
 		require.Equal(t, map[string]int{"cp-1": 1, "w-1": 1}, l.accepted("ApplyConfiguration"), "by hand, and nothing since")
 
 		adopted := func(machine string) *statefile.OperationState {
@@ -131,9 +131,9 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 		v := l.withBackups(t, "")
 		v.leave(t, "etcd-20250101T000000Z.snapshot.age")
 		report := l.run(l.config("agent-1"), func(r Report) bool {
-			return strings.Contains(strings.Join(r.Problems(), "\n"), "ichor run-op bootstrap") && says(map[string]string{"cp-1": "NeedsApproval"})(r)
+			return strings.Contains(strings.Join(r.Problems(), "\n"), "ichor cluster bootstrap") && says(map[string]string{"cp-1": "NeedsApproval"})(r)
 		})
-		require.Contains(t, strings.Join(report.Problems(), "\n"), "run 'ichor run-op bootstrap cp-1' if there is nothing to restore")
+		require.Contains(t, strings.Join(report.Problems(), "\n"), "run 'ichor cluster bootstrap cp-1' if there is nothing to restore")
 		require.Contains(t, saysOf(report, "cp-1").Message, "renew spec.approvalDecision.at")
 		require.Empty(t, l.accepted("ApplyConfiguration"))
 

@@ -57,6 +57,6 @@ func TestARemovedMachineThatRunsAgainIsSaidAndNotTouched(t *testing.T) {
 		m.tick(2 * time.Second)
 	}
 	require.Equal(t, "RemovedAndBack", d.state.Machines["w-1"].Ready.Reason, "%+v", d.state.Machines["w-1"].Ready)
-	require.Contains(t, d.state.Machines["w-1"].Ready.Message, "'ichor machine reclaim w-1 --cluster prod'")
+	require.Contains(t, d.state.Machines["w-1"].Ready.Message, "'ichor node reclaim w-1 --cluster prod'")
 	require.Len(t, d.log, done, "nothing is done to it: %v", d.log)
 }

@@ -29,11 +29,11 @@ func TestAnInstalledTalosWithDataGetsNoFirstConfig(t *testing.T) {
 		says            string
 	}{
 		"EPHEMERAL is there, and may be lost":   {[]string{"gpt", "partition EFI vfat", "partition META talosmeta", "partition EPHEMERAL xfs"}, nil, true, "keep its EPHEMERAL partition"},
-		"EPHEMERAL is there":                    {[]string{"partition META talosmeta", "partition EPHEMERAL luks"}, nil, false, "erase that data with 'ichor machine reclaim cp-1 --cluster prod'"},
+		"EPHEMERAL is there":                    {[]string{"partition META talosmeta", "partition EPHEMERAL luks"}, nil, false, "erase that data with 'ichor node reclaim cp-1 --cluster prod'"},
 		"etcd's own partition, on another disk": {[]string{"partition META talosmeta"}, []string{"partition ETCD xfs"}, true, "keep its ETCD partition"},
 		"all was wiped but META":                {[]string{"gpt", "partition EFI vfat", "partition META talosmeta", "partition EPHEMERAL"}, nil, true, ""},
 		"another system, which may be lost":     {[]string{"partition EPHEMERAL xfs", "partition root ext4"}, nil, true, ""},
-		"another system":                        {[]string{"partition root ext4"}, nil, false, "'ichor machine reclaim cp-1 --cluster prod --disk " + path + "', set spec.install.wipe: true"},
+		"another system":                        {[]string{"partition root ext4"}, nil, false, "'ichor node reclaim cp-1 --cluster prod --disk " + path + "', set spec.install.wipe: true"},
 		"nothing":                               {nil, nil, false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

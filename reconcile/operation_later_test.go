@@ -120,5 +120,5 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	intent := statefile.Intent{Action: string(ActReboot), Machine: "w-1", BootID: "boot-2", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
 	converge.ResolveRolledReboot(&in, next, intent)
 	require.Contains(t, next.Rollout.Stopped, "check its console")
-	require.NotContains(t, next.Rollout.Stopped, "run-op node reboot", "no call reaches it")
+	require.NotContains(t, next.Rollout.Stopped, "ichor node reboot", "no call reaches it")
 }

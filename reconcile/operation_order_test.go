@@ -44,7 +44,7 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 	op := operationNamed(w.state(), "remove")
 	require.Equal(t, statefile.OperationPending, op.Phase, op.Message)
 	require.Contains(t, op.Message, "cp-4")
-	require.Contains(t, op.Message, "ichor run-op cancel remove")
+	require.Contains(t, op.Message, "ichor operation cancel remove")
 	require.Empty(t, w.model.accepted)
 	require.Nil(t, w.state().Lock)
 	require.Contains(t, steps, "replacement (cp-4)")
@@ -80,7 +80,7 @@ func TestShutdown_DrainsFirst(t *testing.T) {
 	w.sign("blocked", aboutNode("w-1", "shutdown")(w))
 	op := w.reach("blocked", statefile.OperationPaused)
 	require.Contains(t, op.Message, "is held by a budget")
-	require.Contains(t, op.Message, "ichor run-op node shutdown w-1 --skip-drain")
+	require.Contains(t, op.Message, "ichor node shutdown w-1 --skip-drain")
 	require.True(t, w.model.nodes["w-1"].Powered)
 	require.Empty(t, w.cordoned())
 

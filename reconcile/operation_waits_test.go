@@ -25,7 +25,7 @@ func TestAnOperationThatWaitsWritesNothing(t *testing.T) {
 			d.operations.s.forge("first", map[string]string{"phase": string(statefile.OperationPaused)})
 			first := operationNamed(d.state, "first")
 			first.Kind, first.Action, d.state.Lock = "node", schema.ActionReboot, nil
-		}, "'ichor run-op cancel first"},
+		}, "'ichor operation cancel first"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDrive(newModel(3, 2), 3)

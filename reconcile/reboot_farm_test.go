@@ -112,7 +112,7 @@ func TestRebootsForAChangeWaitForAWindowOrForSomebodyWhoSigns(t *testing.T) {
 
 		l.wants("one", "  rollout: {reboots: manual}\n")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
-			return says(waits)(r) && strings.Contains(saysOf(r, "w-1").Message, "reboot it with 'ichor run-op node reboot w-1'")
+			return says(waits)(r) && strings.Contains(saysOf(r, "w-1").Message, "reboot it with 'ichor node reboot w-1'")
 		})
 		require.True(t, says(waits)(report), "%+v", report.Problems())
 		require.Empty(t, l.accepted("Reboot"))

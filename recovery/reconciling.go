@@ -41,7 +41,7 @@ func (d *decision) reconciling() nextStep {
 	case d.Stuck > d.Timing.Converge:
 		unhealthy := d.unhealthyControlPlanes()
 		if unhealthy != "" && d.StopIfUnhealthy {
-			return stop("etcd is restored, but %s; if the fix is a config change, end this restore first with 'ichor run-op cancel', which keeps the restored etcd", unhealthy)
+			return stop("etcd is restored, but %s; if the fix is a config change, end this restore first with 'ichor operation cancel', which keeps the restored etcd", unhealthy)
 		}
 		return nextStep{Phase: PhaseDone, Unhealthy: unhealthy, Note: fmt.Sprintf("%s unresolved after %s without progress: %s",
 			plural.Of(len(open), "problem is", "problems are"), d.Stuck.Round(time.Minute),

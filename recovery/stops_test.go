@@ -71,7 +71,7 @@ var stops = []struct {
 		in.Stuck, in.StopIfUnhealthy = 11*time.Minute, true
 		in.see("cp-1", func(o *talos.Observation) { o.Ready, o.StaticPods = true, []talos.StaticPod{{Name: "kube-scheduler"}} })
 	}, "etcd is restored, but cp-1 is not healthy: kube-scheduler has not started; if the fix is a config change, end this restore first with " +
-		"'ichor run-op cancel', which keeps the restored etcd"},
+		"'ichor operation cancel', which keeps the restored etcd"},
 	{"a marker of another ichor", "wiping", func(*input) {}, `the marker has phase "wiping", which this ichor does not support`},
 	{"an hour in which cp-2 does not answer", PhaseConfiguring, func(in *input) {
 		in.Driven = 61 * time.Minute

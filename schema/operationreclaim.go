@@ -80,7 +80,7 @@ func summarizeReclaim(s OperationSpec) string {
 func (d *decoder) checkReclaim(r *Reclaim) {
 	const at = "spec.node.reclaim"
 	if r == nil {
-		d.problem(d.at("spec.node.action"), "%s is missing; create the operation with 'ichor machine reclaim', which reads the disks", at)
+		d.problem(d.at("spec.node.action"), "%s is missing; create the operation with 'ichor node reclaim', which reads the disks", at)
 		return
 	}
 	if r.Mode != "" && (r.Mode == ReclaimMaintenance) != (r.Fingerprint != "") {

@@ -130,7 +130,7 @@ machine's name. A disk that is in use is refused.
 	Kind: OperationEtcdBackup, Body: "etcdBackup", Target: TargetBackup,
 	Short: "Take one snapshot of etcd now",
 	Long: `Requests one snapshot with a signed operation. BACKUP names the TalosEtcdBackup, and is optional if
-the cluster has only one. 'ichor backup now' and 'ichor run-op etcd-backup' are the same command.`,
+the cluster has only one.`,
 	summary: summarizeBackup,
 }, {
 	Kind: OperationEtcdRestore, Body: "etcdRestore", Target: TargetBackup, Confirm: TargetCluster, Override: true,
@@ -172,7 +172,7 @@ to read the two CAs, and you must type the cluster's name.`,
 	Short: "Power off a whole cluster; completes when the machines are back",
 	Long: `Takes a snapshot, then shuts down the workers, the control planes, and the agent's own machine last.
 Nothing is drained. The operation rests in ShutDown until you power the machines on, in any order.
-You must type the cluster's name. To shut down one machine, use 'ichor run-op node shutdown'.`,
+You must type the cluster's name. To shut down one machine, use 'ichor node shutdown'.`,
 	summary: summarizeShutdown,
 }, {
 	Kind: OperationPause, Body: "pause", Target: TargetOperation,
@@ -186,7 +186,7 @@ such as a reboot, finishes first. A restore cannot be paused once it has written
 	Options: []OperationOption{optionDigest, {Field: "pause", Help: "the number of the pause to end (default: from the state)"}},
 	Short:   "Resume a paused operation",
 	Long: `Ends the current pause of an operation, and no later one. The pause number and the digest of the
-operation's file come from the state (--state); 'ichor op show' also prints them.`,
+operation's file come from the state (--state); 'ichor operation get' also prints them.`,
 	summary: summarizeResume,
 }, {
 	Kind: OperationCancel, Body: "cancel", Target: TargetOperation,

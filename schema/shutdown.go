@@ -37,7 +37,7 @@ func machinesDigest(machines map[string]string) string {
 
 func (d *decoder) checkShutdown(s ShutdownOperation) {
 	if (len(s.Machines) == 0) == (s.Digest == "") {
-		d.problem(d.at("spec.shutdown"), "spec.shutdown must have either machines or digest; 'ichor run-op shutdown' writes it")
+		d.problem(d.at("spec.shutdown"), "spec.shutdown must have either machines or digest; 'ichor cluster shutdown' writes it")
 	}
 }
 

@@ -40,7 +40,7 @@ func (e *Engine) CheckRemovals(old, proposed *schema.Fleet, problems []schema.Pr
 	var found []Finding
 	if len(unsigned) > 0 {
 		for _, f := range beyond(unsigned) {
-			f.Message += fmt.Sprintf("; %s no machine without a signature: run 'ichor op sign'", taking(unsigned, f.Cluster))
+			f.Message += fmt.Sprintf("; %s no machine without a signature: run 'ichor operation sign'", taking(unsigned, f.Cluster))
 			found = append(found, f)
 		}
 	}

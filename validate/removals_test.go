@@ -25,7 +25,7 @@ func TestAPlaceUnderTheCapIsFreedByARemovalWhoseSignatureIsThere(t *testing.T) {
 		{name: "unchecked, that is a warning", old: three, now: three + removal + approval, signed: true, severity: Warning,
 			want: "cp-5 can be approved only if remove-cp-1 removes a machine, and the signer was not verified; pass --allowed-signers FILE"},
 		{name: "without one it takes nothing away", old: three, now: three + removal + approval, severity: Error,
-			want: "; remove-cp-1 removes no machine without a signature: run 'ichor op sign'"},
+			want: "; remove-cp-1 removes no machine without a signature: run 'ichor operation sign'"},
 		{name: "without one, though others were checked", old: three, now: three + removal + approval, checked: true, severity: Error, want: "no machine without a signature"},
 		{name: "merged before, it is no different", old: three + removal, now: three + removal + approval, signed: true, severity: Warning, want: "the signer was not verified"},
 		{name: "merged before and without one", old: three + removal, now: three + removal + approval, severity: Error, want: "no machine without a signature"},

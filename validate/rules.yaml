@@ -293,7 +293,7 @@ spec:
     field: spec.talosVersion
     expr: "!semver(self.spec.talosVersion).isLessThan(semver(oldSelf.?spec.talosVersion.orValue(self.spec.talosVersion)))"
     message: >-
-      "%s lowers Talos from %s to %s: upgraded machines keep their version until you run 'ichor run-op node upgrade --allow-downgrade'"
+      "%s lowers Talos from %s to %s: upgraded machines keep their version until you run 'ichor node upgrade --allow-downgrade'"
       .format([self.metadata.name, oldSelf.value().spec.talosVersion, self.spec.talosVersion])
 
   - name: talos-upgrade
@@ -305,7 +305,7 @@ spec:
       !semver(self.spec.?talosVersion.orValue(cluster.spec.talosVersion))
       .isLessThan(semver(oldSelf.?spec.?talosVersion.orValue(oldCluster.value().spec.talosVersion)))
     message: >-
-      "%s lowers Talos from %s to %s: if it was upgraded, it keeps its version until you run 'ichor run-op node upgrade --allow-downgrade'"
+      "%s lowers Talos from %s to %s: if it was upgraded, it keeps its version until you run 'ichor node upgrade --allow-downgrade'"
       .format([self.metadata.name, oldSelf.?spec.?talosVersion.orValue(oldCluster.value().spec.talosVersion),
         self.spec.?talosVersion.orValue(cluster.spec.talosVersion)])
 

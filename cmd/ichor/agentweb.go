@@ -42,6 +42,9 @@ func (f *webFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.config.OIDC.Allow, "oidc-allow", nil, "who may sign in: group:NAME or email:ADDRESS (may be repeated)")
 	flags.StringSliceVar(&f.config.Hosts, "host", nil, "additional host name to accept (may be repeated)")
 	flags.StringVar(&f.config.HookSecretFile, "hook-secret-file", "", "file with the secret that enables the Git webhook at /hooks/git")
+	for _, name := range []string{"oidc-issuer", "oidc-client-id"} { // kubeconfig has flags of these names too.
+		_ = flags.SetAnnotation(name, groupNote, []string{"Web Flags:"})
+	}
 	f.listen = flags.Lookup("listen")
 }
 

@@ -16,10 +16,12 @@ import (
 )
 
 func (a *app) auditCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "audit",
-		Short: "Inspect the audit log",
-	}
+	cmd := a.auditVerifyCommand()
+	cmd.Use, cmd.Short, cmd.Args = "audit [CLUSTER...]", "Print and verify the audit log", cobra.ArbitraryArgs
+	cmd.Long, cmd.Example = "Prints every event, and then checks the log like 'ichor audit verify'.", "  ichor audit prod"
+	events := cmd.Flags().Lookup("events")
+	_ = events.Value.Set("true") // It is a valid boolean.
+	events.Hidden = true
 	cmd.AddCommand(a.auditVerifyCommand())
 	return cmd
 }
@@ -51,7 +53,7 @@ func (a *app) auditVerifyCommand() *cobra.Command {
 		Short: "Verify the integrity of the audit log",
 		Long: `Detects audit events that are missing, modified, out of order, or not authenticated by the cluster's
 secrets. Exits 1 if it finds any.`,
-		Example: "  ichor audit verify --state s3://ichor/prod --age-identity agent.key\n  ichor audit verify prod --events -o json",
+		Example: "  ichor audit verify --state s3://ichor/prod --age-identity agent.key\n  ichor audit verify prod -o json",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.verifyAudits(cmd.Context(), f, args) },
 	}
 	f.state.add(cmd)

@@ -110,7 +110,7 @@ func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Lo
 	}}
 	op, err := follower.Follow(ctx, digest)
 	if err != nil {
-		return cannot(fmt.Errorf("stopped following %s; the operation continues", name), "to follow it again, run 'ichor op show "+name+" --follow'")
+		return cannot(fmt.Errorf("stopped following %s; the operation continues", name), "to follow it again, run 'ichor operation get "+name+" --follow'")
 	}
 	switch statefile.OperationPhase(op.Phase) {
 	case statefile.OperationCompleted, statefile.OperationShutDown:

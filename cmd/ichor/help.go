@@ -16,9 +16,9 @@ type helpGroup struct{ title, patterns string }
 var commandGroups = []helpGroup{
 	{"Setup Commands:", "init import discover approve check config agent"},
 	{"Repository Commands:", "validate plan render secrets manifests policy schema schematic"},
-	{"Cluster Commands:", "status history ui node etcd operation support kubeconfig talosconfig"},
+	{"Cluster Commands:", "status history ui cluster node etcd operation support kubeconfig talosconfig"},
 	{"Backup Commands:", "backup restore"},
-	{"Advanced Commands:", "run-op op state audit"},
+	{"Advanced Commands:", "run-op state audit"},
 }
 
 var flagGroups = []helpGroup{
@@ -28,7 +28,8 @@ var flagGroups = []helpGroup{
 	{"Git Flags:", "repo branch remote watched offline path interval allow-rewind"},
 	{"Git Credential Flags:", "git-* ssh-* known-hosts"},
 	{"State Flags:", "state state-*"},
-	{"Web Flags:", "listen listen-* token-file tls-* client-ca host hook-secret-file"},
+	{"Network Flags:", "node-proxy"},
+	{"Web Flags:", "listen listen-* token-file tls-* client-ca host hook-secret-file oidc-allow oidc-client-secret-file oidc-redirect-url"},
 	{"Reporting Flags:", "comment pull-request forge forge-* notify-*"},
 	{"Logging Flags:", "log-*"},
 }
@@ -50,35 +51,45 @@ func groupOf(groups []helpGroup, name string) string {
 	return ""
 }
 
-// groupHelp lists commands and flags under headings.
-func groupHelp(root *cobra.Command) {
+// groupHelp lists commands and flags under headings. ICHOR_HELP_ALL=true adds what is hidden or shared.
+func (a *app) groupHelp(root *cobra.Command) {
 	for _, group := range commandGroups {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 	}
 	for _, cmd := range root.Commands() {
 		cmd.GroupID = groupOf(commandGroups, cmd.Name())
 	}
+	root.AddCommand(sharedFlagsTopic())
 	// A custom template would use reflection, which disables the linker's removal of unused methods.
 	standard := root.UsageFunc()
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
-		if cmd.HasSubCommands() {
+		shared := sharedFlags(root)
+		if a.getenv("ICHOR_HELP_ALL") == "true" {
+			shared = pflag.NewFlagSet("", pflag.ContinueOnError)
+			cmd.Flags().VisitAll(func(flag *pflag.Flag) { flag.Hidden = false })
+			for _, child := range cmd.Commands() {
+				child.Hidden = false
+			}
+		}
+		if cmd.HasSubCommands() && cmd.Flags().Lookup("state") == nil {
 			return standard(cmd)
 		}
 		cmd.Printf("Usage:\n  %s\n", cmd.UseLine())
+		for _, child := range cmd.Commands() {
+			cmd.Printf("\nAvailable Commands:\n  %s  %s\n", child.Name(), child.Short)
+		}
 		if cmd.HasExample() {
 			cmd.Printf("\nExamples:\n%s\n", cmd.Example)
 		}
-		for title, flags := range groupedFlags(cmd) {
-			cmd.Printf("\n%s\n%s", title, flags.FlagUsages())
-		}
+		cmd.Printf("\n%s", flagHelp(cmd, shared))
 		return nil
 	})
 }
 
-// groupedFlags yields a command's flags by heading, general flags first.
-func groupedFlags(cmd *cobra.Command) iter.Seq2[string, *pflag.FlagSet] {
+// groupedFlags yields flags by heading, general flags first.
+func groupedFlags(all *pflag.FlagSet) iter.Seq2[string, *pflag.FlagSet] {
 	sets := map[string]*pflag.FlagSet{}
-	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+	all.VisitAll(func(flag *pflag.Flag) {
 		title := cmp.Or(cmp.Or(flag.Annotations[groupNote]...), groupOf(flagGroups, flag.Name), generalFlags)
 		if sets[title] == nil {
 			sets[title] = pflag.NewFlagSet(title, pflag.ContinueOnError)

@@ -82,6 +82,9 @@ func wrongLetters(name, command string) int {
 func named(holder *cobra.Command, name string) []string {
 	var found []string
 	for _, child := range holder.Commands() {
+		if child.Hidden || child.Name() == "run-op" { // They repeat other commands.
+			continue
+		}
 		if child.Name() == name {
 			found = append(found, child.CommandPath())
 		}

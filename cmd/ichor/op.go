@@ -21,8 +21,7 @@ func (a *app) opCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "op",
 		Short: "Inspect, sign and verify operation files",
-		Long: `An operation is a TalosOperation file with an SSH signature, in the format of 'ssh-keygen -Y sign'.
-To create, sign and push one in a single step, use 'ichor node', 'ichor etcd' or 'ichor run-op'.`,
+		Long:  "This is an earlier name of 'ichor operation'.",
 	}
 	cmd.AddCommand(a.opListCommand(), a.opShowCommand(), a.opSignCommand(), a.opVerifyCommand(), a.opRightsCommand())
 	return cmd

@@ -55,7 +55,7 @@ func (a *app) opListCommand() *cobra.Command {
 		Short: "List operations",
 		Long: `Lists the operations in the state, oldest first, and then those in Git that no agent has seen.
 Either source is enough.`,
-		Example: "  ichor op list --state s3://ichor/prod",
+		Example: "  ichor operation list --state s3://ichor/prod",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.opList(cmd.Context(), f) },
 	}

@@ -40,7 +40,7 @@ func (a *app) opRightsCommand() *cobra.Command {
 		Short: "Show who may sign operations for each cluster",
 		Long: `Lists the keys that may sign ordinary operations, and those that may sign overrides such as removals
 and restores. Lines that grant nothing are reported on standard error. Exits 1 if no key may sign.`,
-		Example: `  ichor op rights --allowed-signers ~/allowed_signers --cluster prod --cluster staging`,
+		Example: `  ichor operation rights --allowed-signers ~/allowed_signers --cluster prod --cluster staging`,
 		Args:    cobra.NoArgs,
 		RunE:    func(*cobra.Command, []string) error { return a.opRights(f) },
 	}

@@ -29,7 +29,7 @@ func (a *app) opShowCommand() *cobra.Command {
 		Short: "Show the details and progress of an operation",
 		Long: `Shows an operation's signer, steps and calls. For a paused operation, shows the cause and the
 commands that resume or cancel it.`,
-		Example:           "  ichor op show 20261129-reboot-w-1 --state s3://ichor/prod --follow",
+		Example:           "  ichor operation get 20261129-reboot-w-1 --state s3://ichor/prod --follow",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeOperations(&f.workspace),
 		RunE:              func(cmd *cobra.Command, args []string) error { return a.opShow(cmd.Context(), f, args[0]) },
@@ -95,7 +95,7 @@ func (l *opLook) find(a *app, f *opLookFlags, name string) (runop.Entry, error) 
 	}
 	switch len(found) {
 	case 0:
-		return runop.Entry{}, answerNo(fmt.Errorf("operation %s not found", a.clean(name)), "run 'ichor op list' to see the operations")
+		return runop.Entry{}, answerNo(fmt.Errorf("operation %s not found", a.clean(name)), "run 'ichor operation list' to see the operations")
 	case 1:
 		return found[0], nil
 	}

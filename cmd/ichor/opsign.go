@@ -34,8 +34,8 @@ func (a *app) opSignCommand() *cobra.Command {
 
 --key is a private key, or the public key or certificate of a key in the SSH agent. By default,
 Ichor uses the SSH agent's only key, or else the first of id_ed25519, id_ecdsa and id_rsa in ~/.ssh.`,
-		Example: `  ichor op sign operations/20261129-reboot-w1.yaml
-  ichor op sign --key ~/.ssh/id_ed25519 operations/20261129-reboot-w1.yaml`,
+		Example: `  ichor operation sign operations/20261129-reboot-w1.yaml
+  ichor operation sign --key ~/.ssh/id_ed25519 operations/20261129-reboot-w1.yaml`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.opSign(cmd.Context(), f, args[0]) },
 	}
@@ -62,7 +62,7 @@ func (a *app) opSign(ctx context.Context, f *opSignFlags, file string) error {
 	}
 	target := file + operation.SignatureSuffix
 	if _, err := os.Lstat(target); err == nil && !f.force {
-		return answerNo(fmt.Errorf("%s already exists and may be someone else's signature", target), "inspect it with 'ichor op verify', or "+
+		return answerNo(fmt.Errorf("%s already exists and may be someone else's signature", target), "inspect it with 'ichor operation verify', or "+
 			"replace it with --force")
 	}
 	for _, line := range describeOperation(op, a.clock.Now()) {

@@ -67,8 +67,8 @@ func (a *app) opVerifyCommand() *cobra.Command {
 line that authorizes them, or the reasons for refusal.
 
 It does not check the target (use 'ichor validate'), or whether the name was already used.`,
-		Example: `  ichor op verify operations/20261129-reboot-w1.yaml --allowed-signers ~/allowed_signers
-  ichor op verify operations/20261129-reboot-w1.yaml --allowed-signers ~/allowed_signers --at 2026-11-29T12:00:00Z`,
+		Example: `  ichor operation verify operations/20261129-reboot-w1.yaml --allowed-signers ~/allowed_signers
+  ichor operation verify operations/20261129-reboot-w1.yaml --allowed-signers ~/allowed_signers --at 2026-11-29T12:00:00Z`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return a.opVerify(f, args[0]) },
 	}

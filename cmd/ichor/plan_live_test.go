@@ -214,7 +214,7 @@ func TestThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
 	require.Equal(t, []string{"first-config cp-1", "first-config cp-2", "first-config cp-3", "first-config w-1", "first-config w-2", "bootstrap cp-1"},
 		planCalls(fromGit))
 	require.Empty(t, b.files(b.state), "a plan writes nothing")
-	require.Equal(t, []plan.Volume{{ID: "u-data", Disk: "/dev/sda", Size: 1 << 30}}, planMachine(fromMachines, "w-1").Live.Volumes)
+	require.Equal(t, []plan.Volume{{ID: "u-data", Disk: "/dev/sda", Size: 1 << 30}}, fromMachines.Clusters[0].Volumes["w-1"])
 	listed := regexp.MustCompile(`u-data +ready +/dev/sda +1.0 GiB +cp-1, cp-2, cp-3, w-1, w-2`)
 	b.agent(func() bool {
 		_, out, _ := b.run("status", "--state", "file://"+b.state)
@@ -302,7 +302,7 @@ func (b *planBench) machinesInTrouble() {
 	report := b.live()
 	require.Equal(t, []plan.Volume{
 		{ID: "u-data", Disk: "/dev/sda", Size: 1 << 30, Exists: true, Ready: true}, {ID: "u-fast", Problem: "its selector matches none of /dev/sda"},
-	}, planMachine(report, "w-1").Live.Volumes)
+	}, report.Clusters[0].Volumes["w-1"])
 	for _, name := range []string{"cp-1", "cp-2", "cp-3", "w-2"} {
 		require.Equal(t, "not-sent", planMachine(report, name).Live.DryRun, name)
 		require.Equal(t, counts[name], b.applies(name), "%s was asked nothing", name)

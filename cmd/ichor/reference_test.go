@@ -3,14 +3,20 @@ package main
 import (
 	"flag"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/spelling"
+	"ichor.maesh.dev/schema"
 )
 
 var updateReference = flag.Bool("update-reference", false, "rewrite docs/cli.md")
@@ -19,7 +25,7 @@ const regenerate = "go test ./cmd/ichor -run TestReference -update-reference"
 
 func TestReference_IsCurrent(t *testing.T) {
 	const file = "../../docs/cli.md"
-	page := &reference{seen: map[string]string{}}
+	page := &reference{}
 	fmt.Fprintf(page, "# Command reference\n\n<!-- Generated from the help text by: %s -->\n", regenerate)
 	page.add(parsed(t, ""))
 	if *updateReference {
@@ -33,52 +39,86 @@ func TestReference_IsCurrent(t *testing.T) {
 
 func TestHelp_GroupsEveryCommand(t *testing.T) {
 	for _, cmd := range parsed(t, "").Commands() {
-		require.True(t, cmd.GroupID != "" || cmd.Name() == "version", "add %s to commandGroups", cmd.Name())
+		require.True(t, cmd.GroupID != "" || !cmd.IsAvailableCommand() || cmd.Name() == "version", "add %s to commandGroups", cmd.Name())
 	}
 }
 
 func TestHelp_SeparatesRestoreModes(t *testing.T) {
-	groups := maps.Collect(groupedFlags(parsed(t, "restore")))
+	groups := maps.Collect(groupedFlags(parsed(t, "restore").Flags()))
 	for title, name := range map[string]string{generalFlags: "snapshot", recoverOnlyFlags: "wipe", liveOnlyFlags: "key"} {
 		require.NotNil(t, groups[title].Lookup(name), name)
 	}
 }
 
-// reference renders help as Markdown. A repeated group of flags becomes a link to its first use.
-type reference struct {
-	strings.Builder
-	seen map[string]string
-}
+// reference renders help as Markdown. The commands under run-op repeat others, so they are only named.
+type reference struct{ strings.Builder }
 
 func (r *reference) add(cmd *cobra.Command) {
 	fmt.Fprintf(r, "\n## %s\n\n%s.\n", cmd.CommandPath(), cmd.Short)
-	parts := []string{cmd.UseLine(), cmd.Long, cmd.Example}
-	if cmd.HasSubCommands() {
-		parts[0] = cmd.CommandPath() + " COMMAND"
-	}
-	var shared []string
-	for title, flags := range groupedFlags(cmd) {
-		text := title + "\n" + strings.TrimRight(flags.FlagUsages(), "\n")
-		if first := r.seen[text]; first != "" && strings.Count(text, "\n") > 2 {
-			shared = append(shared, fmt.Sprintf("[%s](#%s)", strings.TrimSuffix(title, ":"), first))
-			continue
-		}
-		r.seen[text], parts = anchor(cmd), append(parts, text)
+	parts := []string{cmd.UseLine(), cmd.Long, cmd.Example, strings.TrimSpace(flagHelp(cmd, sharedFlags(cmd.Root())))}
+	switch {
+	case cmd.IsAdditionalHelpTopicCommand():
+		parts = []string{strings.TrimSpace(sharedFlagsText(cmd.Root()))}
+	case cmd.HasSubCommands() && cmd.Flags().Lookup("state") == nil:
+		parts = []string{cmd.CommandPath() + " COMMAND", cmd.Long, cmd.Example}
 	}
 	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
 	fmt.Fprintf(r, "\n```text\n%s\n```\n", strings.Join(parts, "\n\n"))
-	if len(shared) > 0 {
-		fmt.Fprintf(r, "\nShared with other commands: %s.\n", strings.Join(shared, ", "))
-	}
 	if cmd.HasSubCommands() {
 		r.WriteString("\n")
 	}
-	for _, child := range cmd.Commands() {
+	if cmd.Name() == "run-op" {
+		for _, t := range schema.OperationTypes() {
+			name := spelling.Of(t)
+			fmt.Fprintf(r, "- `%s` is [`%s`](#ichor-%s)\n", strings.TrimSpace("run-op "+string(t.Kind)+" "+t.Action), name,
+				strings.ReplaceAll(strings.TrimSuffix(name, " --live"), " ", "-"))
+		}
+		return
+	}
+	children := slices.DeleteFunc(slices.Clone(cmd.Commands()), func(child *cobra.Command) bool { return child.Hidden })
+	for _, child := range children {
 		fmt.Fprintf(r, "- [%s](#%s)\n", child.Name(), anchor(child))
 	}
-	for _, child := range cmd.Commands() {
+	for _, child := range children {
 		r.add(child)
 	}
 }
 
 func anchor(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
+
+func TestVocabulary_EveryOperationHasACommand(t *testing.T) {
+	for _, operation := range schema.OperationTypes() {
+		cmd := parsed(t, spelling.Of(operation))
+		require.True(t, cmd.IsAvailableCommand() && !cmd.HasSubCommands() && strings.HasPrefix("ichor "+spelling.Of(operation), cmd.CommandPath()), spelling.Of(operation))
+	}
+}
+
+// Only the general form's own help may use a second spelling.
+func TestVocabulary_OneSpellingInMessages(t *testing.T) {
+	other := regexp.MustCompile(`["' ]ichor (run-op \w|op \w|machine \w|node reset|etcd backup|etcd \S+ --node)`)
+	require.NoError(t, filepath.WalkDir("../..", func(name string, entry fs.DirEntry, err error) error {
+		if entry.IsDir() && slices.Contains([]string{"bin", "testdata", ".git"}, entry.Name()) {
+			return fs.SkipDir
+		}
+		if err != nil || !slices.Contains([]string{".go", ".yaml", ".html", ".tmpl"}, filepath.Ext(name)) || strings.HasSuffix(name, "_test.go") || entry.Name() == "runop.go" {
+			return err
+		}
+		text, err := os.ReadFile(name)
+		require.Empty(t, other.FindString(string(text)), name)
+		return err
+	}))
+}
+
+func TestHelp_NamesSharedFlagsWithoutDescribingThem(t *testing.T) {
+	reboot := parsed(t, "node reboot")
+	own, shared, _ := strings.Cut(flagHelp(reboot, sharedFlags(reboot.Root())), "Shared Flags")
+	require.Contains(t, own, "--skip-drain")
+	require.NotContains(t, own, "--state-region")
+	require.Contains(t, shared, "--state-region")
+	require.NotContains(t, shared, "region of the bucket")
+	require.Contains(t, sharedFlagsText(reboot.Root()), "region of the bucket")
+
+	agent := parsed(t, "agent")
+	own, _, _ = strings.Cut(flagHelp(agent, sharedFlags(agent.Root())), "Shared Flags")
+	require.Contains(t, own, "--repo", "it has another meaning there")
+}

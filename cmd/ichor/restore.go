@@ -33,9 +33,8 @@ func (a *app) restoreCommand() *cobra.Command {
 		Short: "Restore etcd from a snapshot",
 		Long: `Both modes show a plan and ask you to type the cluster's name.
 
-Use --live if the cluster or its agent is running. It signs and pushes an operation, like 'ichor
-run-op etcd-restore', and follows it to the end. With --file, it first uploads the file, like
-'ichor backup put'.
+Use --live if the cluster or its agent is running. It signs and pushes an operation, and follows
+it to the end. With --file, it first uploads the file, like 'ichor backup put'.
 
 Use --recover-cluster if etcd is lost. It needs the secrets bundle, a snapshot and the control
 planes, but no agent, Kubernetes API or state. A control plane with etcd data is refused unless

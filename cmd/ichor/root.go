@@ -114,7 +114,7 @@ cannot run.`,
 	})
 	root.AddCommand(a.commands()...)
 	hinted(root)
-	groupHelp(root)
+	a.groupHelp(root)
 	aliasFleetFlag(root)
 	return root
 }
@@ -155,6 +155,7 @@ func (a *app) commands() []*cobra.Command {
 		a.auditCommand(),
 		a.backupCommand(),
 		a.checkCommand(),
+		a.clusterCommand(),
 		a.configCommand(),
 		a.discoverCommand(),
 		a.etcdCommand(),
@@ -164,7 +165,8 @@ func (a *app) commands() []*cobra.Command {
 		a.kubeconfigCommand(),
 		a.manifestsCommand(),
 		a.nodeCommand(),
-		a.opCommand(),
+		hidden("machine", a.nodeCommand()),
+		hidden("op", a.opCommand()),
 		a.operationsCommand(),
 		a.planCommand(),
 		a.policyCommand(),

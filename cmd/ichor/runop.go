@@ -16,7 +16,10 @@ func (a *app) runOpCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run-op",
 		Short: "Create, sign and push any type of operation",
-		Long: `Shows a plan, asks for confirmation, and pushes operations/NAME.yaml and its signature to the branch
+		Long: `This is the general form of the commands under cluster, node, etcd, backup and operation. Its
+names are the kinds and actions of a TalosOperation file.
+
+Shows a plan, asks for confirmation, and pushes operations/NAME.yaml and its signature to the branch
 that the agent watches. The agent runs the operation once.
 
 The fleet is read from the tip of that branch. Your local changes are neither pushed nor modified; a
@@ -103,7 +106,7 @@ func (f *runOpFlags) add(cmd *cobra.Command) {
 	addOutput(flags, &f.output, "text", "json")
 	outputOnlyWith(flags, "dry-run")
 	flags.BoolVar(&f.noPush, "no-push", false, "write the signed operation to the checkout without committing")
-	flags.BoolVar(&f.print, "print", false, "print the unsigned operation, for 'ichor op sign'")
+	flags.BoolVar(&f.print, "print", false, "print the unsigned operation, for 'ichor operation sign'")
 	flags.StringVar(&f.branch, "branch", "", "push to this branch, to be merged into the watched one")
 	flags.BoolVar(&f.viaState, "via-state", false, "deliver through the state backend, if Git is unavailable")
 }

@@ -162,7 +162,7 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 	require.Zero(t, code, errText)
 	require.NotContains(t, out, "\x1b")
 	for _, want := range []string{"status:   Paused (drain): shop/cart can't be evicted", "signer:   alice@example.com", "pauses:   2", "OperationAccepted git operations/",
-		"Intent w-1 reboot", "ichor run-op resume 20261130-reboot-w-1 --cluster prod --digest " + op.Digest + " --pause 2", "ichor run-op cancel "} {
+		"Intent w-1 reboot", "ichor operation resume 20261130-reboot-w-1 --cluster prod --pause 2", "ichor operation cancel "} {
 		require.Contains(t, out, want)
 	}
 	require.NotContains(t, out, "another's")
@@ -273,7 +273,7 @@ func TestFollowingEndsWithTheOperationsOwnAnswer(t *testing.T) {
 			require.Contains(t, out, "Running (drain): 2 pods are left\n")
 			require.Contains(t, out, "2026-11-30T10:00:00Z  Running (reboot): it goes down\n")
 			require.Contains(t, out, string(phase))
-			require.Equal(t, phase == statefile.OperationPaused, strings.Contains(errText, "ichor run-op resume "), errText)
+			require.Equal(t, phase == statefile.OperationPaused, strings.Contains(errText, "ichor operation resume "), errText)
 		})
 	}
 }

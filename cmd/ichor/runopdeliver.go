@@ -88,5 +88,5 @@ func (r *runOpRun) printNext() {
 	if resumed := r.Draft.Operation.Spec.Resume; resumed != nil {
 		name = resumed.Operation
 	}
-	fmt.Fprintf(r.out, "To watch progress, run 'ichor op show %s --state %s --follow' or open the status page\n", name, r.clean(state))
+	fmt.Fprintf(r.out, "To watch progress, run 'ichor operation get %s --state %s --follow' or open the status page\n", name, r.clean(state))
 }

@@ -60,7 +60,7 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 		if _, err := a.out.Write(r.Draft.Data); err != nil {
 			return err
 		}
-		fmt.Fprintf(a.err, "Save this as %s, sign it with 'ichor op sign %s', then commit both files and push them "+
+		fmt.Fprintf(a.err, "Save this as %s, sign it with 'ichor operation sign %s', then commit both files and push them "+
 			"to the watched branch\n", a.clean(r.Draft.Path), a.clean(r.Draft.Path))
 		return nil
 	}

@@ -27,12 +27,12 @@ func (a *app) secretsRotateCommand() *cobra.Command {
 		Use:   "rotate [talos|kubernetes]",
 		Short: "Prepare or finish the rotation of a CA",
 		Long: `Writes secrets.next.age beside the cluster's bundle: a copy with a new Talos or Kubernetes CA. Merging
-it changes no machine; 'ichor run-op ca-rotation' does that.
+it changes no machine; 'ichor cluster rotate-ca' does that.
 
 After that operation, --finish moves the next bundle over the current one. With --state it first
 checks that the rotation has completed. The agent refuses the commit until then.`,
 		Example: `  ichor secrets rotate talos --cluster prod        # then commit and merge
-  ichor run-op ca-rotation --cluster prod --follow
+  ichor cluster rotate-ca prod --follow
   ichor secrets rotate --finish --cluster prod     # then commit and merge`,
 		Args:      cobra.MaximumNArgs(1),
 		ValidArgs: []string{string(talos.AuthorityTalos), string(talos.AuthorityKubernetes)},
@@ -75,7 +75,7 @@ func (a *app) prepareRotation(f *rotateFlags, files *bundles.Files, authority ta
 	if _, err := (&secretsFlags{out: files.Next, recipients: f.recipients}).write(text); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "Wrote %s with a new %s CA (%.12s).\nCommit and merge it, which changes no machine. Then run:\n  ichor run-op ca-rotation --cluster %s --follow\n",
+	fmt.Fprintf(a.out, "Wrote %s with a new %s CA (%.12s).\nCommit and merge it, which changes no machine. Then run:\n  ichor cluster rotate-ca %s --follow\n",
 		a.clean(files.Next), authority.Title(), next.CAs()[authority.Key()], files.Cluster)
 	return nil
 }

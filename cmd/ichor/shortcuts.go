@@ -1,36 +1,80 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/spelling"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
 
-// The commands in this file are run-op and op commands under the names that talosctl and kubectl
-// users expect. They only rearrange arguments.
+// The commands in this file create operations under the names of package spelling. They only
+// rearrange the arguments of run-op.
 
-func (a *app) nodeAction(name, action string) *cobra.Command {
-	return a.operationCommand(name, schema.OperationNode.Type(action))
+// hidden keeps a released spelling working without listing it.
+func hidden(name string, cmd *cobra.Command) *cobra.Command {
+	_, arguments, _ := strings.Cut(cmd.Use, " ")
+	cmd.Use, cmd.Hidden = strings.TrimSpace(name+" "+arguments), true
+	return cmd
+}
+
+// addOperations adds the commands whose spelling starts with the parent's name.
+func (a *app) addOperations(parent *cobra.Command) *cobra.Command {
+	for _, t := range schema.OperationTypes() {
+		switch name, is := strings.CutPrefix(spelling.Of(t), parent.Name()+" "); {
+		case !is:
+		case t.Action == schema.ActionRestartService:
+			parent.AddCommand(a.restartServiceCommand())
+		case t.Target == schema.TargetCluster:
+			parent.AddCommand(a.wholeClusterCommand(name, t))
+		case parent.Name() == "etcd":
+			parent.AddCommand(a.memberCommand(name, t))
+		default:
+			parent.AddCommand(a.operationCommand(name, t))
+		}
+	}
+	return parent
+}
+
+func (a *app) clusterCommand() *cobra.Command {
+	return a.addOperations(&cobra.Command{
+		Use:     "cluster",
+		Short:   "Shut down, adopt or bootstrap a cluster, or rotate a CA",
+		Long:    "Each command shows a plan, asks for confirmation, and signs and pushes an operation for the agent.",
+		Example: "  ichor cluster shutdown prod --dry-run\n  ichor cluster rotate-ca prod --follow",
+	})
+}
+
+// wholeClusterCommand takes the cluster as its argument, or from --cluster.
+func (a *app) wholeClusterCommand(name string, t schema.OperationType) *cobra.Command {
+	cmd, f := a.newOperationCommand(name, t)
+	cmd.Use, cmd.Args, cmd.ValidArgsFunction = name+" [CLUSTER]", cobra.MaximumNArgs(1), cobra.NoFileCompletions
+	cmd.Flags().Lookup("cluster").Hidden = true
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 1 {
+			if f.request.Cluster != "" && f.request.Cluster != args[0] {
+				return usageError(fmt.Errorf("the argument is %s, but --cluster or ICHOR_CLUSTER is %s", args[0], f.request.Cluster), "name the cluster once")
+			}
+			f.request.Cluster = args[0]
+		}
+		return a.runOp(cmd.Context(), f)
+	}
+	return cmd
 }
 
 func (a *app) nodeCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	cmd := a.addOperations(&cobra.Command{
 		Use:     "node",
-		Aliases: []string{"machine"},
-		Short:   "Inspect, reboot, shut down, upgrade, remove or reset a node",
+		Short:   "Inspect, reboot, shut down, upgrade or remove a machine",
 		Long:    "describe, logs and pcap only read from the machine. The other commands show a plan, ask for\nconfirmation, and sign and push an operation for the agent.",
 		Example: "  ichor node describe w-1\n  ichor node reboot w-1 --follow\n  ichor node remove w-1 --dry-run",
-	}
-	for _, action := range []string{schema.ActionReboot, schema.ActionShutdown, schema.ActionRemove, schema.ActionReclaim, schema.ActionUpgrade} {
-		child := a.nodeAction(action, action)
-		child.Use = action + " NODE"
-		cmd.AddCommand(child)
-	}
-	cmd.AddCommand(a.nodeResetCommand(), a.restartServiceCommand())
-	cmd.AddCommand(a.nodeLogsCommand(), a.nodeDescribeCommand(), a.nodePcapCommand())
+	})
+	cmd.AddCommand(a.nodeLogsCommand(), a.nodeDescribeCommand(), a.nodePcapCommand(), hidden("reset", a.nodeResetCommand()))
 	return cmd
 }
 
@@ -45,49 +89,61 @@ func (a *app) nodeActionWith(use, action string, fill func(*runop.Request, []str
 }
 
 func (a *app) nodeResetCommand() *cobra.Command {
-	cmd := a.nodeActionWith("reset NODE", schema.ActionRemove, func(r *runop.Request, _ []string) { r.Then = "reboot" }, "then", "gone")
+	cmd := a.nodeActionWith("reset MACHINE", schema.ActionRemove, func(r *runop.Request, _ []string) { r.Then = "reboot" }, "then", "gone")
 	cmd.Short = "Remove and wipe a machine, and reboot it into maintenance mode"
-	cmd.Long = `Same as 'ichor node remove --then reboot'. You must type the machine's name. Afterwards, delete its
-YAML and push. Once 'ichor status' no longer lists it, you can discover and approve it again.`
+	cmd.Long = "This is an earlier name of 'ichor node remove --then reboot'."
 	return cmd
 }
 
 func (a *app) restartServiceCommand() *cobra.Command {
-	cmd := a.nodeActionWith("restart-service NODE SERVICE", schema.ActionRestartService,
+	cmd := a.nodeActionWith("restart-service MACHINE SERVICE", schema.ActionRestartService,
 		func(r *runop.Request, args []string) { r.Target, r.Service = args[0], args[1] }, "service")
 	cmd.Short, cmd.Args = "Restart a Talos service on a machine", cobra.ExactArgs(2)
 	return cmd
 }
 
 func (a *app) etcdCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	cmd := a.addOperations(&cobra.Command{
 		Use:     "etcd",
-		Short:   "Defragment or repair etcd, transfer leadership or take a snapshot",
-		Example: "  ichor etcd defrag --node cp-2\n  ichor etcd backup now hourly --follow",
-	}
-	backups := &cobra.Command{Use: "backup", Short: "Take a snapshot; see 'ichor backup' for stored snapshots"}
-	backups.AddCommand(a.operationCommand("now", schema.OperationEtcdBackup.Type("")))
-	cmd.AddCommand(backups, a.memberCommand("defrag", schema.ActionEtcdDefrag), a.memberCommand("forfeit-leadership", schema.ActionEtcdForfeit),
-		a.memberCommand("disarm", schema.ActionEtcdDisarm), a.memberCommand("rejoin", schema.ActionEtcdRejoin))
+		Short:   "Defragment or repair etcd, or transfer its leadership",
+		Example: "  ichor etcd defrag cp-2 --follow",
+	})
+	backups := &cobra.Command{Use: "backup", Short: "Take a snapshot", Hidden: true}
+	backups.AddCommand(a.backupNowCommand())
+	cmd.AddCommand(backups)
 	return cmd
 }
 
-// memberCommand takes its target from --node.
-func (a *app) memberCommand(name, action string) *cobra.Command {
-	cmd, f := a.newOperationCommand(name, schema.OperationNode.Type(action))
-	cmd.Flags().StringVarP(&f.request.Target, "node", "n", "", "control plane to act on (required)")
-	_ = cmd.MarkFlagRequired("node")
+// memberCommand takes its target as the argument, or from --node.
+func (a *app) memberCommand(name string, t schema.OperationType) *cobra.Command {
+	cmd, f := a.newOperationCommand(name, t)
+	cmd.Flags().StringVarP(&f.request.Target, "node", "n", "", "control plane to act on")
+	cmd.Flags().Lookup("node").Hidden = true
 	_ = cmd.RegisterFlagCompletionFunc("node", cmd.ValidArgsFunction)
-	cmd.Use, cmd.Args, cmd.ValidArgsFunction = name+" --node NODE", cobra.NoArgs, cobra.NoFileCompletions
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("node") {
+			return cobra.NoArgs(cmd, args)
+		}
+		return cobra.MaximumNArgs(1)(cmd, args)
+	}
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error { // ICHOR_NODE is known only now.
+		if len(args) == 0 && f.request.Target == "" {
+			return usageError(errors.New("the machine is required"), "name a control plane, as in '"+cmd.CommandPath()+" cp-1'")
+		}
+		return nil
+	}
 	return cmd
 }
 
 func (a *app) operationsCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "operation", Short: "List, show, pause, resume or cancel operations"}
+	cmd := a.addOperations(&cobra.Command{
+		Use:   "operation",
+		Short: "List, pause, resume, cancel, sign or verify operations",
+		Long: `An operation is a TalosOperation file with an SSH signature, in the format of 'ssh-keygen -Y sign'.
+The commands under cluster, node, etcd and backup create, sign and push one in a single step.`,
+	})
 	get := a.opShowCommand()
-	get.Use, get.Example = "get NAME", "  ichor operation get 20261129-reboot-w-1 --follow"
-	list := a.opListCommand()
-	list.Example = "  ichor operation list --all"
-	cmd.AddCommand(get, list, a.operationCommand("pause", schema.OperationPause.Type("")), a.operationCommand("resume", schema.OperationResume.Type("")), a.operationCommand("cancel", schema.OperationCancel.Type("")))
+	get.Use = "get NAME"
+	cmd.AddCommand(get, a.opListCommand(), a.opSignCommand(), a.opVerifyCommand(), a.opRightsCommand(), hidden("show", a.opShowCommand()))
 	return cmd
 }

@@ -22,6 +22,7 @@ func TestShortcuts_MatchRunOp(t *testing.T) {
 		"etcd defrag -n cp-1 --allow-leader":  "etcd-defrag cp-1 --allow-leader",
 		"etcd disarm -n cp-1 --allow-corrupt": "etcd-disarm cp-1 --allow-corrupt",
 		"etcd rejoin --node cp-1":             "etcd-rejoin cp-1",
+		"etcd rejoin cp-1":                    "etcd-rejoin cp-1",
 		"etcd forfeit-leadership --node cp-1": "etcd-forfeit-leadership cp-1",
 	} {
 		wantCode, want, _ := b.run(strings.Fields("run-op node " + long + " --dry-run --offline")...)

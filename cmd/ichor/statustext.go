@@ -179,7 +179,7 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 		}
 	}
 	if ended > mostOperations {
-		fmt.Fprintf(a.out, "  %s not shown; see 'ichor op list'\n", plural.Count(ended-mostOperations, "more finished operation"))
+		fmt.Fprintf(a.out, "  %s not shown; see 'ichor operation list'\n", plural.Count(ended-mostOperations, "more finished operation"))
 	}
 	if c.OperationsRefusedMore > 0 {
 		fmt.Fprintf(a.out, "  %s not shown; see the audit log\n", plural.Count(c.OperationsRefusedMore, "older refused operation"))

@@ -79,7 +79,7 @@ func Select(declared *talos.Bundle, state *statefile.State) (*talos.Bundle, erro
 		}
 	}
 	return nil, errors.New("the secrets bundle has different CAs than the machines, which would become unreachable; " +
-		"restore the previous bundle, and change a CA only with 'ichor secrets rotate' and 'ichor run-op ca-rotation'")
+		"restore the previous bundle, and change a CA only with 'ichor secrets rotate' and 'ichor cluster rotate-ca'")
 }
 
 // RotationOf returns the CAs of a rotation in the state.

@@ -59,7 +59,7 @@ func OpenFiles(checkout, name string, identities *sealed.Identities) (*Files, er
 func (f *Files) GenerateNext(authority talos.Authority, now time.Time) (*talos.Bundle, error) {
 	if _, err := os.Lstat(f.Next); err == nil {
 		return nil, failure.Refuse(fmt.Errorf("%s already exists, and machines may use its CA", f.Next),
-			"complete that rotation with 'ichor run-op ca-rotation' and 'ichor secrets rotate --finish'; delete the file only if it never started")
+			"complete that rotation with 'ichor cluster rotate-ca' and 'ichor secrets rotate --finish'; delete the file only if it never started")
 	}
 	next, err := f.Bundle.GenerateNext(authority, now)
 	if err != nil {
@@ -82,7 +82,7 @@ func (f *Files) Finish(state *statefile.State) error {
 		return failure.Refuse(fmt.Errorf("the rotation of %s is still in phase %s; nothing was changed", f.Cluster, state.Rotation.Phase), "see 'ichor status'")
 	case state.Cluster.CAs[rotation.Authority.Key()] != rotation.To:
 		return failure.Refuse(fmt.Errorf("the machines of %s do not use the new %s CA yet; nothing was changed", f.Cluster, rotation.Authority.Title()),
-			"merge "+f.Next+", then run 'ichor run-op ca-rotation --cluster "+f.Cluster+"'")
+			"merge "+f.Next+", then run 'ichor cluster rotate-ca "+f.Cluster+"'")
 	}
 	if err := os.Rename(f.Next, f.Current); err != nil {
 		return failure.New(err, "")

@@ -6,7 +6,10 @@ import (
 )
 
 // clusterCommand matches a quoted command that acts on something in one cluster.
-var clusterCommand = regexp.MustCompile(`'ichor (?:run-op|node|machine|etcd|operation (?:pause|resume|cancel)|backup now)(?: [^']*)?'`)
+var clusterCommand = regexp.MustCompile(`'ichor (?:run-op|node|machine|etcd|cluster|operation (?:pause|resume|cancel)|backup now)(?: [^']*)?'`)
+
+// wholeCluster matches the commands whose argument is the cluster, and that argument.
+var wholeCluster = regexp.MustCompile(`^('ichor cluster (?:shutdown|rotate-ca|adopt))( \w)?`)
 
 // Complete makes the commands in a message work in any fleet: it adds --cluster, because clusters
 // may have machines of the same name, and replaces MACHINE unless machine is "".
@@ -18,7 +21,9 @@ func Complete(message, cluster, machine string) string {
 		if machine != "" {
 			command = strings.Replace(command, " MACHINE", " "+machine, 1)
 		}
-		if strings.Contains(command, " --cluster ") {
+		if named := wholeCluster.FindStringSubmatch(command); named != nil && named[2] == "" {
+			return named[1] + " " + cluster + command[len(named[1]):]
+		} else if named != nil || strings.Contains(command, " --cluster ") {
 			return command
 		}
 		return strings.TrimSuffix(command, "'") + " --cluster " + cluster + "'"

@@ -92,6 +92,7 @@ func (c *clusterPlan) dryRuns(ctx context.Context, in reconcile.Input) error {
 		return nil
 	}
 	var group sync.WaitGroup
+	c.out.Volumes = map[string][]Volume{}
 	for n := range c.out.Machines {
 		m := &c.out.Machines[n]
 		s, looked := in.Seen[m.Name]
@@ -99,7 +100,9 @@ func (c *clusterPlan) dryRuns(ctx context.Context, in reconcile.Input) error {
 			continue
 		}
 		m.Live = &Live{Mode: cmp.Or(string(s.Mode), "unreachable"), Stage: s.Stage, Ready: s.Ready, TalosVersion: c.clean(s.TalosVersion), Problem: c.clean(s.Problem)}
-		m.Live.Volumes = c.volumes(in, m.Name)
+		if volumes := c.volumes(in, m.Name); volumes != nil {
+			c.out.Volumes[m.Name] = volumes
+		}
 		if m.Outcome != OutcomeLive && m.Outcome != OutcomeReboot && m.Diff == "" {
 			m.Live.DryRun = "not-sent"
 			continue

@@ -38,6 +38,8 @@ type Cluster struct {
 	Operations []Operation `json:"operations"`
 	Gates      []Gate      `json:"gates,omitempty"`
 	Notes      []string    `json:"notes"`
+	// Volumes holds, in a live plan, the declared volumes that need a disk, by machine.
+	Volumes map[string][]Volume `json:"volumes,omitempty"`
 }
 
 // Counts holds the number of machines per outcome.
@@ -104,8 +106,6 @@ type Live struct {
 	// DryRun is ok, refused, unknown or not-sent. DryRunMessage explains any value but ok.
 	DryRun        string `json:"dryRun"`
 	DryRunMessage string `json:"dryRunMessage"`
-	// Volumes are the declared volumes that need a disk.
-	Volumes []Volume `json:"volumes,omitempty"`
 }
 
 // Step is one call of the agent, or what a machine does by itself.

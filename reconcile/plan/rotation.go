@@ -16,7 +16,7 @@ func (c *clusterPlan) rotationBundles(old, proposed *talos.Bundle) (before, afte
 			c.note("this removes the next secrets bundle; the agent refuses that once a rotation to it has started")
 		}
 		if was != is && is != (talos.Rotation{}) {
-			c.note("this adds a new %s CA, which no machine uses until you run 'ichor run-op ca-rotation'", is.Authority.Title())
+			c.note("this adds a new %s CA, which no machine uses until you run 'ichor cluster rotate-ca'", is.Authority.Title())
 		}
 		return old, proposed, false
 	case maps.Equal(old.Rotated().CAs(), proposed.CAs()):

@@ -30,7 +30,7 @@ func TestPlan_Upgrades(t *testing.T) {
 		"schematic":         {from: "install: {", to: image, reboots: "cp-1 cp-2 cp-3 w-1 w-2", text: []string{"w-2 installs factory.example.com"}},
 		"removed schematic": {from: "install: {", to: image, reverse: true, text: []string{"does not finish (WouldLoseExtensions)"}},
 		"revert":            {from: "v1.13.6", to: "v1.13.7", reverse: true, text: []string{"cp-1, cp-2, cp-3, w-1, w-2 (Ahead)"}},
-		"manual":            {rollout: "reboots: manual", from: "v1.13.6", to: "v1.13.7", text: []string{"(UpgradePending)", "run-op node upgrade"}},
+		"manual":            {rollout: "reboots: manual", from: "v1.13.6", to: "v1.13.7", text: []string{"(UpgradePending)", "ichor node upgrade"}},
 		"closed window": {rollout: "reboots: window, windows: [{schedule: '0 2 * * *', duration: 2h}]", from: "v1.13.6", to: "v1.13.7",
 			reboots: "cp-1 cp-2 cp-3 w-1 w-2", text: []string{"only during a maintenance window"}},
 	} {

@@ -53,10 +53,7 @@ func (c *Cluster) volumeLines() (lines []string) {
 	var order []Volume
 	who := map[Volume][]string{}
 	for _, m := range c.Machines {
-		if m.Live == nil {
-			continue
-		}
-		for _, v := range m.Live.Volumes {
+		for _, v := range c.Volumes[m.Name] {
 			if who[v] == nil && !v.Ready {
 				order = append(order, v)
 			}

@@ -244,22 +244,22 @@ func (t *Target) complete(request *Request, state *statefile.State) (override bo
 	request.Digest = cmp.Or(request.Digest, digest)
 	switch {
 	case request.Digest == "":
-		return false, usage("pass --state URL or --digest; 'ichor op list' shows the operations", "operation %s of %s is not in Git or in the state",
+		return false, usage("pass --state URL or --digest; 'ichor operation list' shows the operations", "operation %s of %s is not in Git or in the state",
 			printable.Text(request.Target), t.Cluster.Name())
 	case request.Kind == schema.OperationResume && request.Pause == 0 && state != nil:
-		return false, usage("check its phase with 'ichor op show'", "%s has never paused, so there is nothing to resume", printable.Text(request.Target))
+		return false, usage("check its phase with 'ichor operation get'", "%s has never paused, so there is nothing to resume", printable.Text(request.Target))
 	case request.Kind == schema.OperationResume && request.Pause == 0:
-		return false, usage("pass --state URL, or --pause N with the number from 'ichor op show'", "cannot tell which pause of %s to resume", printable.Text(request.Target))
+		return false, usage("pass --state URL, or --pause N with the number from 'ichor operation get'", "cannot tell which pause of %s to resume", printable.Text(request.Target))
 	}
 	return override, nil
 }
 
-// inState finds an accepted operation by its name, and its digest where that is given.
+// inState finds the newest accepted operation by its name, and its digest where that is given.
 func inState(state *statefile.State, name, digest string) *statefile.OperationState {
 	if state == nil {
 		return nil
 	}
-	for _, op := range state.Operations {
+	for _, op := range slices.Backward(state.Operations) {
 		if op.Name == name && (digest == "" || op.Digest == digest) && !op.AcceptedAt.IsZero() {
 			return op
 		}

@@ -109,22 +109,21 @@ func Describe(entry Entry, status *reconcile.ClusterStatus, events []statefile.E
 }
 
 var (
-	isLabel  = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	isDigest = regexp.MustCompile(`^[0-9a-f]{64}$`)
+	isLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 )
 
 // Next returns the shell commands that apply to an operation in its current phase. It returns none
-// if a name or digest is malformed, because it may come from a forged state or another agent.
+// if a name is malformed, because it may come from a forged state or another agent.
 func Next(cluster string, op reconcile.OperationStatus) []string {
-	if !isLabel.MatchString(cluster) || !isLabel.MatchString(op.Name) || !isDigest.MatchString(op.Digest) {
+	if !isLabel.MatchString(cluster) || !isLabel.MatchString(op.Name) {
 		return []string{}
 	}
-	of := fmt.Sprintf("%s --cluster %s --digest %s", op.Name, cluster, op.Digest)
+	of := fmt.Sprintf("%s --cluster %s", op.Name, cluster)
 	switch statefile.OperationPhase(op.Phase) {
 	case statefile.OperationPaused:
-		return []string{fmt.Sprintf("ichor run-op resume %s --pause %d", of, op.Pause), "ichor run-op cancel " + of}
+		return []string{fmt.Sprintf("ichor operation resume %s --pause %d", of, op.Pause), "ichor operation cancel " + of}
 	case statefile.OperationPending:
-		return []string{"ichor run-op cancel " + of}
+		return []string{"ichor operation cancel " + of}
 	}
 	return []string{}
 }

@@ -15,6 +15,7 @@ import (
 var record = flag.String("record", "", "build this Git revision and write its commands.txt")
 
 func TestCommands(t *testing.T) {
+	t.Setenv("ICHOR_HELP_ALL", "true")
 	// Read the sources: the test cache cannot see what 'go build' reads.
 	newSource(t, os.DirFS(root), dependencies(t)).public()
 	bin := buildPrograms(t, root)
@@ -38,6 +39,7 @@ func TestRecordCommands(t *testing.T) {
 	if *record == "" {
 		t.Skip("runs once per release, with -record")
 	}
+	t.Setenv("ICHOR_HELP_ALL", "true")
 	tree, dir := t.TempDir(), filepath.Join("testdata", *record)
 	// os.CopyFS cannot read the symbolic links in a zip archive.
 	archive := filepath.Join(t.TempDir(), "release.tar")

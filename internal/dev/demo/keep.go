@@ -78,8 +78,8 @@ This sets ICHOR_STATE, ICHOR_AGE_IDENTITY and ICHOR_KEY and enters a checkout of
     ichor backup verify
 
   Reboot a node (` + operatorKey + ` is authorized, ` + strangerKey + ` is not):
-    ichor run-op node reboot w-1 --follow
-    ichor run-op node reboot w-1 --follow --key $DEMO/` + strangerKey + `
+    ichor node reboot w-1 --follow
+    ichor node reboot w-1 --follow --key $DEMO/` + strangerKey + `
 
   Delete an etcd key and restore it from a snapshot:
     talossim ctl --dir $DEMO/nodes etcd delete {key}

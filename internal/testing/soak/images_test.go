@@ -72,7 +72,7 @@ func TestImages_EarlierDifferenceIsHeld(t *testing.T) {
 			time.Sleep(time.Hour)
 			s.awaitSynced(0, "")
 			require.Empty(s.t, s.calls("reboot"))
-			require.Regexp(s.t, "UpgradePending: .*etcd v3.6.12, desired v3.6.13.*run-op adopt", s.conditions())
+			require.Regexp(s.t, "UpgradePending: .*etcd v3.6.12, desired v3.6.13.*node adopt", s.conditions())
 
 			release(s)
 			s.awaitStatus("cp-1", "^R(ollingOut|eboot)")

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/spelling"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -69,16 +70,12 @@ func printedRemedies(state *statefile.State) (remedies []remedy, err error) {
 
 // parseCommand returns the zero Request for a command that creates no operation.
 func parseCommand(command string) (runop.Request, error) {
-	words := strings.Fields(strings.Replace(command, "run-op node ", "node ", 1))[1:]
-	if len(words) < 2 || !slices.Contains([]string{"run-op", "node", "machine", "etcd", "operation"}, words[0]) {
+	words := strings.Fields(command)[1:]
+	if len(words) < 2 {
 		return runop.Request{}, nil
 	}
 	types := schema.OperationTypes()
-	n := slices.IndexFunc(types, func(t schema.OperationType) bool {
-		names := []string{t.Action, string(t.Kind)}
-		return slices.Contains(names, words[1]) && (t.Action == "") == (words[0] == "run-op" || words[0] == "operation") ||
-			slices.Contains(names, words[0]+"-"+words[1])
-	})
+	n := slices.IndexFunc(types, func(t schema.OperationType) bool { return spelling.Of(t) == words[0]+" "+words[1] })
 	if n < 0 {
 		return runop.Request{}, nil
 	}
@@ -86,7 +83,6 @@ func parseCommand(command string) (runop.Request, error) {
 	flags := pflag.NewFlagSet(command, pflag.ContinueOnError)
 	flags.StringVar(&request.Cluster, "cluster", "", "")
 	flags.StringVar(&request.Confirm, "confirm", "", "")
-	flags.StringVar(&request.Target, "node", "", "")
 	for _, option := range types[n].Options {
 		name := strings.ToLower(capital.ReplaceAllString(option.Field, "-$0"))
 		switch value := request.Option(option).(type) {
@@ -99,7 +95,9 @@ func parseCommand(command string) (runop.Request, error) {
 		}
 	}
 	err := flags.Parse(words[2:])
-	if flags.NArg() > 0 {
+	if flags.NArg() > 0 && types[n].Target == schema.TargetCluster {
+		request.Cluster = flags.Arg(0)
+	} else if flags.NArg() > 0 {
 		request.Target = flags.Arg(0)
 	}
 	return request, err
@@ -148,7 +146,7 @@ func (r *run) seeToRemedies(c *wantedCluster, state *statefile.State) {
 		r.locked(func() { r.w.monitor.breach("the status of %s prints a command that does not parse: %v", c.c.Name, err) })
 	}
 	for command := range r.advice.since {
-		if strings.Contains(command, " --cluster "+c.c.Name) && !slices.ContainsFunc(remedies, func(x remedy) bool { return x.command == command }) {
+		if strings.Contains(command, " "+c.c.Name) && !slices.ContainsFunc(remedies, func(x remedy) bool { return x.command == command }) {
 			delete(r.advice.since, command)
 		}
 	}

@@ -157,7 +157,7 @@ func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
 			s.patchByHand(m, etcdFlag(model.FlagStopsEtcd))
 			m.PowerCycle()
 		})
-		s.awaitStatus("cp-1", "^RebootRequired: .*ichor run-op node reboot cp-1 --skip-drain")
+		s.awaitStatus("cp-1", "^RebootRequired: .*ichor node reboot cp-1 --skip-drain")
 		s.push(s.sign(s.cluster.c, nodeBody(m, schema.ActionReboot, "    skipDrain: true\n"), false, time.Hour))
 		s.awaitReady()
 	})

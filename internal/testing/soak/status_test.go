@@ -50,7 +50,7 @@ func TestStatus_ReplacementIsTransitioning(t *testing.T) {
 			s.machine("cp-4").Partitioned = true // etcd accepts no member while one is down.
 		})
 		s.push("a replacement")
-		s.awaitStatus("cp-4", "^Joining: .*ichor run-op node remove cp-2 --gone")
+		s.awaitStatus("cp-4", "^Joining: .*ichor node remove cp-2 --gone")
 		require.Equal(s.t, "Transitioning", s.state().Ready.Reason)
 	})
 }

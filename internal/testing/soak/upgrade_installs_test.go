@@ -57,7 +57,7 @@ func TestUpgrade_KeepsTheWayBack(t *testing.T) {
 				time.Sleep(15 * time.Minute)
 				require.Len(s.t, s.calls("install"), 1)
 				require.False(s.t, s.runsDefault("cp-1"))
-				const remedy = "talosctl -n 10.0.1.11 rollback.*ichor run-op node upgrade cp-1 --boot-entry-checked"
+				const remedy = "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked"
 				require.Regexp(s.t, remedy, s.state().Ready.Message)
 				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
 				require.Regexp(s.t, remedy, refused.Message)

@@ -207,7 +207,7 @@ func TestUpgrade_WaitsForEtcdWithoutBlockingRemoval(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.locked(func() { s.machine("cp-3").PowerOff() })
 		s.bump("v1.13.7", "v1.36.2")
-		s.awaitCluster("waiting: etcd is not healthy.*run-op node remove cp-3")
+		s.awaitCluster("waiting: etcd is not healthy.*ichor node remove cp-3")
 		time.Sleep(5 * time.Minute)
 		require.Empty(s.t, s.journal("cordon", "install"))
 		require.Nil(s.t, s.state().Lock)
@@ -309,7 +309,7 @@ func TestUpgrade_ExistingDifferenceWaitsForAdopt(t *testing.T) {
 			s.pushLive()
 			s.awaitReady()
 		}
-		require.Contains(s.t, s.conditions(), "ichor run-op adopt")
+		require.Contains(s.t, s.conditions(), "ichor node adopt")
 		require.Empty(s.t, s.calls("install"))
 		op := s.sign(s.cluster.c, "  kind: adopt\n  adopt:\n    machineRef:\n      name: cp-1\n      uuid: "+m.UUID+"\n", true, time.Hour)
 		s.push("adopt")

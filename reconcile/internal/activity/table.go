@@ -139,7 +139,7 @@ func rotating(s *statefile.State) Conflict {
 func pausedHalfway(s *statefile.State) Conflict {
 	for _, op := range s.Operations {
 		if w := Of(op.Kind, op.Action); op.Phase == statefile.OperationPaused && !op.Unchanged && Disruptive(op) && w != caRotation && w != nodeUpgrade {
-			return conflict(op, "waiting for %s, which is paused (%s); cancel it with 'ichor run-op cancel %s', or resume it with '%s'",
+			return conflict(op, "waiting for %s, which is paused (%s); cancel it with 'ichor operation cancel %s', or resume it with '%s'",
 				op.Name, op.FailureReason, core.OperationArgs(s.Cluster.Name, op), core.ResumeCommand(s.Cluster.Name, op))
 		}
 	}

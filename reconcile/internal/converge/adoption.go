@@ -20,7 +20,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	view := seen.Config
 	if !steps.Marked(in, memory, view.Owner) {
 		return core.Verdictf("ManagedElsewhere", "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed; "+
-			"run one instance per cluster, or take it over with 'ichor run-op adopt %s'", name, view.Owner, in.Mark, name)
+			"run one instance per cluster, or take it over with 'ichor node adopt %s'", name, view.Owner, in.Mark, name)
 	}
 	if memory.Managed {
 		if view.Owner == in.Mark && CompareConfigs(next, name, view) == ConfigSame {
@@ -41,7 +41,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 		return core.Verdict{}
 	}
 	return core.Verdictf("Adopting", "%s was configured outside Ichor and differs from Git%s, so it is only observed; "+
-		"make Git match its config, or let Ichor change it with 'ichor run-op adopt %s'", name, SummarizeDiff(view.Diff), name)
+		"make Git match its config, or let Ichor change it with 'ichor node adopt %s'", name, SummarizeDiff(view.Diff), name)
 }
 
 // SummarizeDiff returns the number of changed lines in a redacted diff, with the first few.
@@ -90,5 +90,5 @@ func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
 			"to remove it, add its YAML back under a new name and sign its removal, or remove it manually", uuid, first, memory.Address)
 	}
 	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git but was not removed from the cluster; "+
-		"to remove it, run 'ichor run-op node remove %s', with --gone if it is permanently down", name, memory.Address, name)
+		"to remove it, run 'ichor node remove %s', with --gone if it is permanently down", name, memory.Address, name)
 }

@@ -18,7 +18,7 @@ import (
 func LostStateRemedy(controlPlanes ...string) string {
 	remedy := "restore a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md)"
 	if len(controlPlanes) > 0 {
-		remedy += fmt.Sprintf(", or run 'ichor run-op bootstrap %s' if there is nothing to restore", controlPlanes[0])
+		remedy += fmt.Sprintf(", or run 'ichor cluster bootstrap %s' if there is nothing to restore", controlPlanes[0])
 	}
 	return remedy
 }

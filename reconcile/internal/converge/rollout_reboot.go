@@ -76,14 +76,14 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	// this one must not reboot the machines that they left waiting.
 	byHand := policy.RebootPolicy() == schema.RebootsManual || f.Next.Machines[name].StagedDigest == ""
 	if byHand && core.NeedsRepair(f.In, f.Next, name) {
-		return fmt.Sprintf("it is failing (%s); reboot it with 'ichor run-op node reboot %s --skip-drain'", core.Unhealthy(f.In, f.Next, name), name)
+		return fmt.Sprintf("it is failing (%s); reboot it with 'ichor node reboot %s --skip-drain'", core.Unhealthy(f.In, f.Next, name), name)
 	}
 	switch policy.RebootPolicy() {
 	case schema.RebootsManual:
-		return fmt.Sprintf("reboot it with 'ichor run-op node reboot %s'", name)
+		return fmt.Sprintf("reboot it with 'ichor node reboot %s'", name)
 	case schema.RebootsWindow:
 		if open, next := f.In.WindowOpen(f.Next); !open && f.Next.Rollback == nil {
-			return fmt.Sprintf("it reboots in a maintenance window (%s), or when you run 'ichor run-op node reboot %s'", next, name)
+			return fmt.Sprintf("it reboots in a maintenance window (%s), or when you run 'ichor node reboot %s'", next, name)
 		}
 	}
 	if why := mayNotRoll(f.In, f.Next, f.Etcd, f.Wanted, m); why != "" {
@@ -284,7 +284,7 @@ func ResolveRolledReboot(in *core.Input, next *statefile.State, intent statefile
 	}
 	e := steps.ResolveReboot(in, intent)
 	if e.Failure != "" {
-		way := "the request is not repeated; run 'ichor run-op node reboot " + intent.Machine + "', or change the config in Git"
+		way := "the request is not repeated; run 'ichor node reboot " + intent.Machine + "', or change the config in Git"
 		if _, answers := in.Observed(intent.Machine); !answers {
 			way = "the request is not repeated; check its console, because the change may have made it unreachable; " + stoppedRemedy
 		}

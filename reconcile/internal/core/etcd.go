@@ -382,7 +382,7 @@ func DeadMemberHint(in *Input, etcd EtcdView) string {
 	for _, member := range etcd.Members {
 		name := etcd.Machine[member.ID]
 		if _, responds := in.Observed(name); name != "" && !responds && !member.Learner {
-			return fmt.Sprintf("; etcd accepts no new member while %s is down: bring it back, or run 'ichor run-op node remove %s --gone'", name, name)
+			return fmt.Sprintf("; etcd accepts no new member while %s is down: bring it back, or run 'ichor node remove %s --gone'", name, name)
 		}
 	}
 	return ""

@@ -114,7 +114,7 @@ func ChangesEtcd(seen Seen) bool {
 
 // EtcdCommand returns a quoted 'ichor etcd' command for a control plane.
 func EtcdCommand(cluster, verb, machine string, flags ...string) string {
-	return "'" + strings.Join(append([]string{"ichor etcd", verb, "--node", machine, "--cluster", cluster}, flags...), " ") + "'"
+	return "'" + strings.Join(append([]string{"ichor etcd", verb, machine, "--cluster", cluster}, flags...), " ") + "'"
 }
 
 // SeeStatus replaces AlarmRemedy in messages that are kept after the remedy has changed.

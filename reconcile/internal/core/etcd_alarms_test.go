@@ -19,7 +19,7 @@ func TestQuotaRemedy_MemberThatIchorMayNotChange(t *testing.T) {
 	require.NotContains(t, remedy(), "ichor etcd defrag")
 
 	m.Spec.Approved = true
-	require.Contains(t, remedy(), "ichor etcd defrag --node cp-4")
+	require.Contains(t, remedy(), "ichor etcd defrag cp-4")
 
 	in.State.Machines = map[string]*statefile.MachineState{"cp-4": {Ready: statefile.Condition{Reason: "ControlPlaneOverCap"}}}
 	require.Contains(t, remedy(), "cp-4 is held, so raise spec.controlPlane.count")

@@ -188,12 +188,13 @@ func OperationOf(s *statefile.State, digest string) *statefile.OperationState {
 	return s.Operations[n]
 }
 
-// OperationArgs returns the arguments that identify an operation to run-op resume and cancel.
+// OperationArgs returns the arguments that identify an operation to resume and cancel. The
+// command finds the digest in the state or in Git.
 func OperationArgs(cluster string, op *statefile.OperationState) string {
-	return fmt.Sprintf("%s --cluster %s --digest %s", op.Name, cluster, op.Digest)
+	return fmt.Sprintf("%s --cluster %s", op.Name, cluster)
 }
 
 // ResumeCommand returns the command that resumes a paused operation.
 func ResumeCommand(cluster string, op *statefile.OperationState) string {
-	return fmt.Sprintf("ichor run-op resume %s --pause %d", OperationArgs(cluster, op), op.Pause)
+	return fmt.Sprintf("ichor operation resume %s --pause %d", OperationArgs(cluster, op), op.Pause)
 }

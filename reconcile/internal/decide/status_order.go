@@ -8,7 +8,7 @@ import (
 )
 
 // rebootCommand matches a command in single quotes.
-var rebootCommand = regexp.MustCompile(`\x27ichor (?:run-op )?node reboot ([a-z0-9-]+)[^\x27]*\x27`)
+var rebootCommand = regexp.MustCompile(`\x27ichor node reboot ([a-z0-9-]+)[^\x27]*\x27`)
 
 // orderRemedies marks each reboot command in a message that the agent would refuse while another
 // etcd member is down, so that the operator repairs that member first.

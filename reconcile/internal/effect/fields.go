@@ -21,7 +21,7 @@ import (
 const InstallImage = "machine.install.image"
 
 const (
-	byUpgrade   = "takes effect at the next upgrade ('ichor run-op node upgrade MACHINE')"
+	byUpgrade   = "takes effect at the next upgrade ('ichor node upgrade MACHINE')"
 	byReinstall = "does not affect what is already on disk (wipe the volume or reinstall the machine)"
 	bySync      = "does not reach existing Kubernetes objects (use kubectl; a sync updates only what spec.rollout.manifests selects, and deletes nothing)"
 )

@@ -40,7 +40,7 @@ func unsettledConfig(seen core.Seen) bool {
 }
 
 func stagedConfig(name string) string {
-	return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor run-op node reboot %s' first", name, name)
+	return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor node reboot %s' first", name, name)
 }
 
 // betweenMachines reports whether the system pods work, and no machine has a change that is still

@@ -102,7 +102,7 @@ func RotationVerdict(d *steps.Decision) core.Verdict {
 		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Message)
 	}
 	return core.Verdictf("RotationUnfinished", "a rotation of the %s CA stopped in phase %s, and %s; "+
-		"to continue, run 'ichor run-op ca-rotation --cluster %s --confirm %[4]s'", ca, r.Phase, waiting, name)
+		"to continue, run 'ichor cluster rotate-ca %s --confirm %[4]s'", ca, r.Phase, waiting, name)
 }
 
 // RotationReminder returns what is left to do in Git after a rotation, or "".

@@ -54,7 +54,7 @@ func (s Situation) mayNotStop(name string, seen core.Seen) string {
 		}
 	}
 	if memory := s.Next.Machines[name]; !memory.Managed || !steps.Marked(s.In, memory, seen.Config.Owner) {
-		return fmt.Sprintf("%s is not managed by this agent; run 'ichor run-op adopt %s', or power it off yourself", name, name)
+		return fmt.Sprintf("%s is not managed by this agent; run 'ichor node adopt %s', or power it off yourself", name, name)
 	}
 	return ""
 }
@@ -71,7 +71,7 @@ func otherMachines(signed schema.ShutdownOperation, machines map[string]string) 
 		slices.Sort(names)
 		detail = " in " + someOf(slices.Compact(names))
 	}
-	return fmt.Sprintf("the signed machines differ from the cluster's%s; cancel this operation and run 'ichor run-op shutdown' again with --state", detail)
+	return fmt.Sprintf("the signed machines differ from the cluster's%s; cancel this operation and run 'ichor cluster shutdown' again with --state", detail)
 }
 
 // runClusterShutdown advances a cluster shutdown. No other reconciliation runs meanwhile.

@@ -69,7 +69,7 @@ func (c clusterShutdown) awaitReturn() move {
 	}
 	count := plural.Of(stopped, "machine", "machines")
 	if why := cmp.Or(missing, unhealthy); why != "" {
-		return move{Step: statefile.ShutdownReturning, rest: fmt.Sprintf("%d of %s restarted, and %s; to stop waiting, run 'ichor run-op cancel %s'", back, count, why, c.Op.Name)}
+		return move{Step: statefile.ShutdownReturning, rest: fmt.Sprintf("%d of %s restarted, and %s; to stop waiting, run 'ichor operation cancel %s'", back, count, why, c.Op.Name)}
 	}
 	if c.Etcd.ReadOnly() { // Kubernetes cannot confirm that the machines are Ready.
 		return move{Step: statefile.ShutdownReturning, Done: fmt.Sprintf("the cluster is back: %s restarted, but %s", count, c.Etcd.DescribeAlarms())}

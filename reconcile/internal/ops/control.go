@@ -31,7 +31,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	op := namedOperation(d, spec)
 	switch {
 	case op == nil:
-		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest; see 'ichor op list'", d.In.Cluster.Name(), operation.TargetOf(spec))
+		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest; see 'ichor operation list'", d.In.Cluster.Name(), operation.TargetOf(spec))
 	case IsControl(schema.OperationKind(op.Kind)):
 		return no(refusedOperationUnknown, "%s is a %s operation, which cannot be resumed or cancelled", op.Name, op.Kind)
 	case op.Phase.Over():
@@ -73,7 +73,7 @@ func cancellation(state *statefile.State, op *statefile.OperationState) (effect,
 	case op.Phase == statefile.OperationShutDown:
 		return "", fmt.Sprintf("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	}
-	return "", fmt.Sprintf("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor run-op pause %[1]s'",
+	return "", fmt.Sprintf("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor operation pause %[1]s'",
 		op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
 }
 

@@ -131,7 +131,7 @@ func (d *description) others() {
 func (d *description) blockedBy(other *statefile.OperationState) {
 	switch other.Phase {
 	case statefile.OperationPaused:
-		d.block("operation %s is paused (%s); resume or cancel it first ('ichor run-op resume %[1]s', 'ichor run-op cancel %[1]s')",
+		d.block("operation %s is paused (%s); resume or cancel it first ('ichor operation resume %[1]s', 'ichor operation cancel %[1]s')",
 			other.Name, cmp.Or(other.FailureReason, "no reason given"))
 	case statefile.OperationShutDown:
 		d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)
@@ -161,7 +161,7 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 		case removing:
 			d.block("%s is being removed", ref.Name)
 		case d.spec.Node != nil && d.spec.Node.Action != schema.ActionRemove && (memory == nil || !memory.Managed):
-			d.block("%s is not managed by this Ichor instance; adopt it first ('ichor run-op adopt %s')", ref.Name, ref.Name)
+			d.block("%s is not managed by this Ichor instance; adopt it first ('ichor node adopt %s')", ref.Name, ref.Name)
 		}
 	}
 	return d.cluster.Machine(ref.Name)

@@ -46,7 +46,7 @@ func (d *description) resume(resume schema.ResumeOperation) {
 	case d.state == nil:
 		d.step("%s resumes where it paused", resume.Operation)
 	case op == nil || op.Name != resume.Operation:
-		d.block("the state has no accepted operation %s with that digest; see 'ichor op list'", resume.Operation)
+		d.block("the state has no accepted operation %s with that digest; see 'ichor operation list'", resume.Operation)
 	case op.Phase != statefile.OperationPaused:
 		d.block("%s is %s; only a paused operation can be resumed", op.Name, op.Phase)
 	case op.Pause != resume.Pause:
@@ -66,7 +66,7 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	case d.state == nil:
 		d.step("%s is cancelled", cancel.Operation)
 	case op == nil || op.Name != cancel.Operation:
-		d.block("the state has no accepted operation %s with that digest; see 'ichor op list'", cancel.Operation)
+		d.block("the state has no accepted operation %s with that digest; see 'ichor operation list'", cancel.Operation)
 	case op.Phase.Over():
 		d.block("%s is already %s", op.Name, op.Phase)
 	default:

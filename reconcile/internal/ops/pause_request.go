@@ -73,7 +73,7 @@ func (s Situation) nextUnlessPaused(proc Procedure) move {
 	if !request.Once {
 		return move{Wait: "pausing, as requested by " + request.Name}
 	}
-	return s.fail(s.Op.Target, fmt.Sprintf("paused by %s; continue with 'ichor run-op resume %s'", request.Name, s.Op.Name))
+	return s.fail(s.Op.Target, fmt.Sprintf("paused by %s; continue with 'ichor operation resume %s'", request.Name, s.Op.Name))
 }
 
 // awaitPause completes a pause once the operation that it names has stopped.
@@ -91,7 +91,7 @@ func awaitPause(d *steps.Decision, op *statefile.OperationState, spec schema.Ope
 func (d *description) pause(pause schema.PauseOperation) {
 	switch op := d.named; {
 	case d.state != nil && (op == nil || op.Name != pause.Operation):
-		d.block("the state has no accepted operation %s with that digest; see 'ichor op list'", pause.Operation)
+		d.block("the state has no accepted operation %s with that digest; see 'ichor operation list'", pause.Operation)
 	case op != nil && mayNotPause(op) != nil:
 		d.block("%s", mayNotPause(op).Message)
 	default:

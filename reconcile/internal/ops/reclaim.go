@@ -101,7 +101,7 @@ func (s Situation) reclaimAgain() string {
 		}
 	}
 	cluster := s.In.Cluster.Name()
-	return fmt.Sprintf("run 'ichor run-op cancel %s', then '%s'", core.OperationArgs(cluster, s.Op), reclaim.Command(cluster, s.Op.Target, paths...))
+	return fmt.Sprintf("run 'ichor operation cancel %s', then '%s'", core.OperationArgs(cluster, s.Op), reclaim.Command(cluster, s.Op.Target, paths...))
 }
 
 func nextReclaim(s Situation) move {
@@ -244,7 +244,7 @@ func describeReclaim(d *description) {
 	switch r.Mode {
 	case schema.ReclaimRemoved:
 		if d.state != nil && !d.removed(name) {
-			d.block("%s has not been removed; to wipe it, run 'ichor node reset %s --cluster %s'", name, name, d.cluster.Name())
+			d.block("%s has not been removed; to wipe it, run 'ichor node remove %s --then reboot --cluster %s'", name, name, d.cluster.Name())
 		}
 		d.step("Talos wipes STATE and EPHEMERAL on %s and reboots it, without a drain or an etcd call; this step ends when %s is in maintenance mode", name, name)
 		d.step("the Kubernetes Node of %s is deleted", name)

@@ -141,12 +141,12 @@ func (s Situation) awaitReplacement(name string, count int) string {
 	}
 	joining := slices.DeleteFunc(slices.Clone(s.Wanted), func(other string) bool { return s.Etcd.Joined[other] })
 	return fmt.Sprintf("waiting for the replacement (%s) to vote in etcd: without %s there would be %s, and count is %d; "+
-		"'ichor status' shows why it has not joined, and 'ichor run-op cancel %s' withdraws the removal",
+		"'ichor status' shows why it has not joined, and 'ichor operation cancel %s' withdraws the removal",
 		strings.Join(joining, ", "), name, plural.Count(healthy-1, "voting member"), count, core.OperationArgs(s.In.Cluster.Name(), s.Op))
 }
 
 func removeGoneCommand(machine string) string {
-	return fmt.Sprintf("'ichor run-op node remove %s --gone'", machine)
+	return fmt.Sprintf("'ichor node remove %s --gone'", machine)
 }
 
 // beforeEtcd reports whether the cluster is new and no bootstrap was attempted.

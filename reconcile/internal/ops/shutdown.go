@@ -48,7 +48,7 @@ func (s Situation) ours(m *schema.TalosMachine) (core.Seen, string) {
 	case seen.BootID == "":
 		return seen, fmt.Sprintf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case memory == nil || !memory.Managed || !steps.Marked(s.In, memory, seen.Config.Owner):
-		return seen, fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it first ('ichor run-op adopt %s')", name, s.WhyUnmanaged(name, seen), name)
+		return seen, fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it first ('ichor node adopt %s')", name, s.WhyUnmanaged(name, seen), name)
 	}
 	return seen, ""
 }

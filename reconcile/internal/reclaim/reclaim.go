@@ -26,7 +26,7 @@ var ErrChanged = errors.New("it has changed since the operation was signed")
 
 // Command returns the command that reclaims a machine.
 func Command(cluster, machine string, disks ...string) string {
-	return strings.Join(append([]string{fmt.Sprintf("ichor machine reclaim %s --cluster %s", machine, cluster)}, disks...), " --disk ")
+	return strings.Join(append([]string{fmt.Sprintf("ichor node reclaim %s --cluster %s", machine, cluster)}, disks...), " --disk ")
 }
 
 // isSystemData reports whether a partition holds what Talos keeps in /var.

@@ -153,7 +153,7 @@ func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, string) {
 	case seen.Mode != talos.ModeConfigured:
 		return seen, fmt.Sprintf("%s is in maintenance mode", name)
 	case !d.Eligible(name):
-		return seen, fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it first ('ichor run-op adopt %s')", name, d.WhyUnmanaged(name, seen), name)
+		return seen, fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it first ('ichor node adopt %s')", name, d.WhyUnmanaged(name, seen), name)
 	}
 	return seen, ""
 }
@@ -208,5 +208,5 @@ func (d *Decision) CheckCapacity(name, action string, skipDrain bool) string {
 }
 
 func SkipDrainHint(action, machine string) string {
-	return fmt.Sprintf("to proceed without a drain, run 'ichor run-op node %s %s --skip-drain'", action, machine)
+	return fmt.Sprintf("to proceed without a drain, run 'ichor node %s %s --skip-drain'", action, machine)
 }

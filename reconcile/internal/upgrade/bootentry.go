@@ -17,7 +17,7 @@ import (
 // install would overwrite the only system that boots. Only an operator can tell them apart.
 
 const bootEntryRemedy = "check which entry its boot menu selects; if that is not the running system, run 'talosctl -n %s rollback'; " +
-	"to install again, then run 'ichor run-op node upgrade %s --boot-entry-checked'"
+	"to install again, then run 'ichor node upgrade %s --boot-entry-checked'"
 
 // runsEntry reports whether the machine is known to run the entry.
 func runsEntry(seen core.Seen, entry *statefile.BootEntry) bool {

@@ -15,7 +15,7 @@ func lacksKernelArgs(seen core.Seen) bool {
 func KernelArgsConditions(seen core.Seen) (pending, ignored string) {
 	switch {
 	case lacksKernelArgs(seen):
-		return "the kernel lacks some of machine.install.extraKernelArgs; they take effect at the next upgrade ('ichor run-op node upgrade MACHINE')", ""
+		return "the kernel lacks some of machine.install.extraKernelArgs; they take effect at the next upgrade ('ichor node upgrade MACHINE')", ""
 	case seen.Installation.SDBoot == talos.Yes && len(seen.ExtraKernelArgs()) > 0 && seen.HasKernelArgs() != talos.Yes:
 		return "", "machine.install.extraKernelArgs has no effect with systemd-boot; remove it, and set customization.extraKernelArgs in spec.install.schematic or in your own image"
 	}

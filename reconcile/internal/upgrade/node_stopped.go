@@ -16,7 +16,7 @@ func (n node) stop(v core.Verdict) Result {
 }
 
 func (n node) stopForRetry(v core.Verdict) Result {
-	v.Message += fmt.Sprintf("; revert or correct the commit, or retry with 'ichor run-op node upgrade %s'", n.Machine)
+	v.Message += fmt.Sprintf("; revert or correct the commit, or retry with 'ichor node upgrade %s'", n.Machine)
 	return n.stop(v)
 }
 
@@ -29,7 +29,7 @@ func (n node) stopRolledBack() Result {
 
 // goBack is the remedy for a machine that runs a broken installation.
 func goBack(machine string) string {
-	return fmt.Sprintf("repair it, or revert the commit and run 'ichor run-op node upgrade %s --allow-downgrade'", machine)
+	return fmt.Sprintf("repair it, or revert the commit and run 'ichor node upgrade %s --allow-downgrade'", machine)
 }
 
 // giveUp ends a stopped upgrade whose target has changed. The machine may run the failed image.

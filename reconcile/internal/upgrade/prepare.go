@@ -22,7 +22,7 @@ func postponed(d *steps.Decision, reboots bool) string {
 	switch d.In.Cluster.Object.Spec.Rollout.RebootPolicy() {
 	case schema.RebootsManual:
 		if reboots {
-			return "reboots are manual, so run 'ichor run-op node upgrade MACHINE'"
+			return "reboots are manual, so run 'ichor node upgrade MACHINE'"
 		}
 	case schema.RebootsWindow:
 		if open, next := d.In.WindowOpen(d.Next); !open {
@@ -72,7 +72,7 @@ func awaitGates(d *steps.Decision, name string, request steps.GateRequest) Resul
 // unsettled returns a message if the machine would boot with a config other than its active one.
 func unsettled(name string, seen core.Seen) string {
 	if c := seen.Config; c.Persistent != "" && c.Persistent != c.Active {
-		return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor run-op node reboot %s' first", name, name)
+		return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor node reboot %s' first", name, name)
 	}
 	return ""
 }

@@ -146,7 +146,7 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 		newer = fmt.Sprintf("the machine runs a newer version than Git declares (%s); Ichor does not downgrade on its own, so raise the version in Git",
 			seen.Config.Upgrade)
 		if isAhead(seen) {
-			newer += ", or run 'ichor run-op node upgrade MACHINE --allow-downgrade'"
+			newer += ", or run 'ichor node upgrade MACHINE --allow-downgrade'"
 		}
 	}
 	install := needsInstall(seen, d.Next.Machines[name].Upgrade)
@@ -158,7 +158,7 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 	}
 	next := cmp.Or(postponed(d, install), "it is queued")
 	if NeedsRequest(d, name) {
-		next = "no new commit requested it, so it starts with the next version change or with 'ichor run-op adopt MACHINE'"
+		next = "no new commit requested it, so it starts with the next version change or with 'ichor node adopt MACHINE'"
 	}
 	return fmt.Sprintf("an upgrade is needed (%s); %s", cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image), next), newer
 }

@@ -137,7 +137,7 @@ func checkMachine(d *steps.Decision, m *schema.TalosMachine, signed *schema.Node
 	case !core.RunsReady(seen) && signed != nil:
 		return d.CheckRepair(m)
 	case !core.RunsReady(seen):
-		return fmt.Sprintf("%s is not Ready: %s; to upgrade it anyway, run 'ichor run-op node upgrade %s'", name, core.Unhealthy(d.In, d.Next, name), name), ""
+		return fmt.Sprintf("%s is not Ready: %s; to upgrade it anyway, run 'ichor node upgrade %s'", name, core.Unhealthy(d.In, d.Next, name), name), ""
 	case core.IsControlPlane(m):
 		return d.CheckControlPlane(name)
 	case signed != nil:

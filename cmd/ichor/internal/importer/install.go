@@ -49,10 +49,10 @@ func (b *builder) correctInstaller(m *machine) error {
 	switch version, _, _ := strings.Cut(tag, "@"); {
 	case !m.Running:
 		name = repository + "/" + installed
-		b.Notef("%s: the config has no installer; the fleet declares %s, which 'ichor run-op adopt-cluster' accepts", m.Origin, name)
+		b.Notef("%s: the config has no installer; the fleet declares %s, which 'ichor cluster adopt' accepts", m.Origin, name)
 	case id != "" && installed != id, name == "", unpublished:
 		name = repository + "/" + installed
-		b.Notef("%s: the config's installer is not what the node runs; the fleet declares %s, which 'ichor run-op adopt-cluster' accepts", m.Origin, name)
+		b.Notef("%s: the config's installer is not what the node runs; the fleet declares %s, which 'ichor cluster adopt' accepts", m.Origin, name)
 	case version != m.TalosVersion && (id != "" || talos.ReleaseOf(old) != ""):
 		b.Notef("%s: the node runs Talos %s but its installer is tagged %s; the fleet declares the running version", m.Origin, m.TalosVersion, version)
 	default:

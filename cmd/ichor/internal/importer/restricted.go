@@ -49,7 +49,7 @@ func (b *builder) takeRestricted(m *machine) {
 	}
 	if moved := append(slices.Sorted(maps.Keys(m.labels)), m.taints...); len(moved) > 0 {
 		m.Config = edited
-		b.Notef("%s: a worker may not set %s on its own Node, so the TalosMachine declares it instead; 'ichor run-op adopt-cluster' accepts this config change",
+		b.Notef("%s: a worker may not set %s on its own Node, so the TalosMachine declares it instead; 'ichor cluster adopt' accepts this config change",
 			m.Origin, strings.Join(moved, ", "))
 	}
 }

@@ -47,7 +47,7 @@ func (c *checker) removedMachines(ctx context.Context, cluster string, bundle *t
 func checkRemovedNode(m *schema.TalosMachine, seen talos.Observation) Result {
 	name := m.Metadata.Name
 	if seen.Mode == talos.ModeConfigured && strings.EqualFold(seen.UUID, m.Spec.UUID) {
-		return warned(name+" was removed, but runs again with its old config", fmt.Sprintf("run 'ichor machine reclaim %s --cluster %s'", name, m.Spec.ClusterRef.Name))
+		return warned(name+" was removed, but runs again with its old config", fmt.Sprintf("run 'ichor node reclaim %s --cluster %s'", name, m.Spec.ClusterRef.Name))
 	}
 	return skipped(fmt.Sprintf("%s was removed; delete %s once its disk is wiped or destroyed", name, m.Source.File))
 }

@@ -158,7 +158,7 @@ func (r *reader) readVersion() {
 	}
 	if r.source.Contract == splitContract {
 		r.source.Notef("%s: talhelper generates a pre-release format of Talos %s, and the fleet uses the released one, so machines need "+
-			"'ichor run-op adopt-cluster'; do not adopt a node whose KubeEtcdEncryptionConfig names its key key1", version.at(), splitContract)
+			"'ichor cluster adopt'; do not adopt a node whose KubeEtcdEncryptionConfig names its key key1", version.at(), splitContract)
 	}
 }
 

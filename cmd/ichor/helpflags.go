@@ -1,0 +1,78 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// sharedFlags returns the flags that many commands have. An operation's command has all of them.
+func sharedFlags(root *cobra.Command) *pflag.FlagSet {
+	shared := pflag.NewFlagSet("shared", pflag.ContinueOnError)
+	shared.AddFlagSet(root.PersistentFlags())
+	reboot, _, _ := root.Find([]string{"node", "reboot"}) // The command exists.
+	reboot.Flags().VisitAll(func(flag *pflag.Flag) {
+		if groupOf(flagGroups, flag.Name) != "" && shared.Lookup(flag.Name) == nil {
+			shared.AddFlag(flag)
+		}
+	})
+	return shared
+}
+
+// flagHelp describes a command's own flags, and only names the shared ones. A flag with a shared
+// name and another meaning is the command's own.
+func flagHelp(cmd *cobra.Command, shared *pflag.FlagSet) string {
+	own, common := pflag.NewFlagSet("own", pflag.ContinueOnError), pflag.NewFlagSet("common", pflag.ContinueOnError)
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		switch same := shared.Lookup(flag.Name); {
+		case flag.Hidden:
+		case same == nil || same.Usage != flag.Usage || same.DefValue != flag.DefValue:
+			own.AddFlag(flag)
+		case cmd.Root().PersistentFlags().Lookup(flag.Name) == nil: // Every command has those.
+			common.AddFlag(flag)
+		}
+	})
+	sections := describeFlags(own)
+	if common.HasFlags() {
+		var names []string
+		common.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
+		sections = append(sections, "Shared Flags, which 'ichor help flags' describes:\n"+wrapped(names))
+	}
+	return strings.Join(sections, "\n")
+}
+
+func describeFlags(all *pflag.FlagSet) (sections []string) {
+	for title, flags := range groupedFlags(all) {
+		sections = append(sections, title+"\n"+flags.FlagUsages())
+	}
+	return sections
+}
+
+// wrapped returns words as indented lines.
+func wrapped(words []string) string {
+	const width = 100
+	text, line := "", " "
+	for _, word := range words {
+		if len(line)+1+len(word) > width {
+			text, line = text+line+"\n", " "
+		}
+		line += " " + word
+	}
+	return text + line + "\n"
+}
+
+func sharedFlagsText(root *cobra.Command) string {
+	return `Many commands accept these flags. Save the ones that you always use with 'ichor config set'.
+With ICHOR_HELP_ALL=true, each command's help describes them too.
+
+` + strings.Join(describeFlags(sharedFlags(root)), "\n")
+}
+
+// sharedFlagsTopic is 'ichor help flags'.
+func sharedFlagsTopic() *cobra.Command {
+	topic := &cobra.Command{Use: "flags", Short: "Flags that many commands share"}
+	topic.SetHelpFunc(func(cmd *cobra.Command, _ []string) { fmt.Fprint(cmd.OutOrStdout(), sharedFlagsText(cmd.Root())) })
+	return topic
+}
