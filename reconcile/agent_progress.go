@@ -35,6 +35,7 @@ func (w *worker) noteObserved(in *core.Input) {
 	details := status.DetailsOf(in)
 	w.sizes.Smooth(details.Etcd, in.Now)
 	details.Revision = w.unstored.details()
+	details.Snapshots, details.Reasons = w.keeper.Labels(), w.reasons.Update(in, w.agent.scrubber.Text)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.observed, w.observedAt, w.failure, w.details = true, in.Now, "", details

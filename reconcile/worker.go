@@ -117,9 +117,10 @@ type worker struct {
 	// stored is compared as of the last stored decision.
 	stored map[string]time.Time
 
-	jobs  jobs
-	pacer pacer
-	sizes status.Sizes
+	jobs    jobs
+	pacer   pacer
+	sizes   status.Sizes
+	reasons status.Reasons
 	// installing is set during an install, which delays the next observation.
 	installing atomic.Bool
 

@@ -14,6 +14,30 @@ type Details struct {
 	Revision *RevisionDetails `json:"revision,omitempty"`
 	// Volumes holds the declared volumes of each machine that responded, by machine.
 	Volumes map[string][]VolumeSummary `json:"volumes,omitempty"`
+	// Snapshots describes the snapshots of each backup, oldest first.
+	Snapshots map[string][]SnapshotLabel `json:"snapshots,omitempty"`
+	// Reasons holds the reasons that signers gave for operations, by digest.
+	Reasons map[string]string `json:"reasons,omitempty"`
+}
+
+// SnapshotLabel gives the versions of the snapshot named From and of the later ones, up to the next
+// label. PreUpgrade applies to From alone.
+type SnapshotLabel struct {
+	From              string `json:"from,omitempty"`
+	TalosVersion      string `json:"talosVersion,omitempty"`
+	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	PreUpgrade        bool   `json:"preUpgrade,omitempty"`
+}
+
+// LabelOf returns the label that applies to a snapshot, or the zero value.
+func LabelOf(labels []SnapshotLabel, snapshot string) (found SnapshotLabel) {
+	for _, label := range labels {
+		if label.From <= snapshot {
+			found = label
+		}
+	}
+	found.PreUpgrade = found.PreUpgrade && found.From == snapshot
+	return found
 }
 
 // VolumeSummary is a user, raw, swap, existing or external volume, as Talos reports it.

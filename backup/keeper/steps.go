@@ -69,6 +69,7 @@ func (t *tender) saw(at time.Time, c backup.Contents, err error) {
 		return
 	}
 	t.seen.Problem, t.seen.Marker, t.seen.Foreign, t.seen.Unlisted = Verdict{}, c.Marker, c.Foreign, c.Unlisted
+	t.labels.Store(new(labelsOf(c.Snapshots)))
 }
 
 // contents opens the destination and lists it. The place is nil on an error.

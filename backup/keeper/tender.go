@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -37,6 +38,8 @@ type tender struct {
 
 	mu     sync.Mutex
 	object *schema.TalosEtcdBackup
+
+	labels atomic.Pointer[[]statefile.SnapshotLabel]
 
 	// The rest belongs to the loop.
 	seen     Seen

@@ -133,6 +133,7 @@ func (a *app) printOperation(d runop.Detail) {
 	}
 	fmt.Fprintln(a.out, a.clean(title))
 	line("action", d.Does)
+	line("reason", d.Reason)
 	if d.Seen {
 		line("status", runop.Sentence(d.OperationStatus))
 		if d.Phase == string(statefile.OperationRefused) {

@@ -31,7 +31,7 @@ func List(fleet *schema.Fleet, clusters []reconcile.ClusterStatus, now time.Time
 		for _, op := range c.Operations {
 			entry := Entry{Cluster: c.Name, OperationStatus: op, Seen: true}
 			if file := fileOf(fleet, c.Name, op.Digest); file != nil {
-				entry.Does = operation.Sentence(file.Spec)
+				entry.Does, entry.Reason = operation.Sentence(file.Spec), file.Spec.Reason
 			}
 			entries = append(entries, entry)
 		}
@@ -47,7 +47,7 @@ func List(fleet *schema.Fleet, clusters []reconcile.ClusterStatus, now time.Time
 		}
 		entries = append(entries, Entry{Cluster: file.Spec.ClusterRef.Name, Does: operation.Sentence(file.Spec), OperationStatus: reconcile.OperationStatus{
 			Name: file.Metadata.Name, Digest: digest, Kind: string(file.Spec.Kind), Action: actionOf(file.Spec), Target: operation.TargetOf(file.Spec),
-			ExpiresAt: file.Spec.ExpiresAt.UTC().Format(time.RFC3339), Source: "git", File: file.Source.File, Steps: []reconcile.OperationStepStatus{}}})
+			Reason: file.Spec.Reason, ExpiresAt: file.Spec.ExpiresAt.UTC().Format(time.RFC3339), Source: "git", File: file.Source.File, Steps: []reconcile.OperationStepStatus{}}})
 	}
 	return entries
 }

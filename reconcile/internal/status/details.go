@@ -133,8 +133,17 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 	for n := range c.Machines {
 		c.Machines[n].Volumes = details.Volumes[c.Machines[n].Name]
 	}
+	for n := range c.Operations {
+		c.Operations[n].Reason = details.Reasons[c.Operations[n].Digest]
+	}
 	for n := range c.Backups {
 		b := &c.Backups[n]
+		for k := range b.Snapshots {
+			if s := &b.Snapshots[k]; !s.Unavailable {
+				label := statefile.LabelOf(details.Snapshots[b.Name], s.Name)
+				s.PreUpgrade, s.TalosVersion, s.KubernetesVersion = label.PreUpgrade, label.TalosVersion, label.KubernetesVersion
+			}
+		}
 		if s, known := details.Backups[b.Name]; known {
 			b.Schedule, b.DrillSchedule, b.Retention, b.Suspended = s.Schedule, s.DrillSchedule, &s.Retention, s.Suspended
 		}

@@ -159,6 +159,10 @@ type SnapshotStatus struct {
 	Drill    string `json:"drill"`
 	// PreRestore marks the safety snapshot of a restore.
 	PreRestore bool `json:"preRestore,omitempty"`
+	// PreUpgrade, TalosVersion and KubernetesVersion are empty unless a running agent has read them.
+	PreUpgrade        bool   `json:"preUpgrade,omitempty"`
+	TalosVersion      string `json:"talosVersion,omitempty"`
+	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	// Unavailable means that the snapshot is missing from the bucket or the index, or being pruned.
 	Unavailable bool `json:"unavailable,omitempty"`
 }
@@ -175,6 +179,8 @@ type OperationStatus struct {
 	Step    string `json:"step"`
 	Signer  string `json:"signer"`
 	Message string `json:"message"`
+	// Reason is the one that the signer gave, if it is known.
+	Reason string `json:"reason,omitempty"`
 	// FailureReason is why the operation paused, or the reason code of its refusal.
 	FailureReason string `json:"failureReason"`
 	StartedAt     string `json:"startedAt"`
