@@ -2,17 +2,32 @@ package web
 
 import (
 	"context"
+	"errors"
 
 	"ichor.maesh.dev/internal/ui"
+	"ichor.maesh.dev/statefile"
 )
 
 // site returns the read-only pages.
 func (s *Server) site() *ui.Site {
-	site := &ui.Site{Read: s.pageData, Now: s.config.Clock.Now, Scrubber: s.config.Scrubber, Version: s.config.Version}
+	site := &ui.Site{Read: s.pageData, History: s.pageHistory, Now: s.config.Clock.Now, Scrubber: s.config.Scrubber, Version: s.config.Version}
 	if s.access.login != nil {
 		site.User = s.access.login.User
 	}
 	return site
+}
+
+func (s *Server) pageHistory(ctx context.Context, cluster string) ([]statefile.HistoryEntry, error) {
+	from := s.sources.Load()
+	if from == nil {
+		return nil, errors.New("the agent is starting")
+	}
+	for _, c := range from.agent.Report().Clusters {
+		if c.Name == cluster && c.History != nil {
+			return c.History, nil
+		}
+	}
+	return from.stored.history(ctx, cluster)
 }
 
 func (s *Server) pageData(ctx context.Context, cluster string) ui.Data {

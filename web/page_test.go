@@ -67,7 +67,7 @@ func TestPages_AreReadOnly(t *testing.T) {
 	b := newBench(t, nil)
 	b.agent.report.Clusters[0].State.Machines["cp-1"].Managed = true
 	const reboot = "/clusters/prod/actions/reboot?target=cp-1"
-	require.Contains(t, b.get(reboot).Body.String(), "ichor run-op node reboot cp-1 --cluster prod")
+	require.Contains(t, b.get(reboot).Body.String(), "ichor node reboot cp-1 --cluster prod")
 	require.NotContains(t, b.get(reboot).Body.String(), "data-signing")
 	require.Equal(t, http.StatusMethodNotAllowed, b.ask(http.MethodPost, reboot, nil).Code)
 	require.Contains(t, b.get("/").Body.String(), "More workers")

@@ -39,10 +39,11 @@ type stored struct {
 
 	mu sync.Mutex
 	// listed is when the clusters were listed, or last could not be: then unlisted is set, and they are listed again with the next reading.
-	listed   time.Time
-	unlisted bool
-	names    []string
-	known    map[string]storedStatus
+	listed    time.Time
+	unlisted  bool
+	names     []string
+	known     map[string]storedStatus
+	histories map[string]storedHistory
 	// reading is closed when the reading that is under way ends; nil: none is.
 	reading chan struct{}
 }
@@ -64,7 +65,7 @@ func (s storedStatus) at(now time.Time) *reconcile.ClusterStatus {
 }
 
 func newStored(store statefile.Store, clock clock.PassiveClock, failed func(value any)) *stored {
-	return &stored{store: store, clock: clock, limit: storedLimit, failed: failed, known: map[string]storedStatus{}}
+	return &stored{store: store, clock: clock, limit: storedLimit, failed: failed, known: map[string]storedStatus{}, histories: map[string]storedHistory{}}
 }
 
 var errNoSealer = errors.New("this agent does not manage the cluster")
@@ -182,6 +183,32 @@ func (s *stored) old(names []string) []string {
 	old := xslices.Filter(names, func(name string) bool { return !s.fresh(s.known[name].read, storedAge) })
 	slices.SortStableFunc(old, func(a, b string) int { return s.known[a].read.Compare(s.known[b].read) })
 	return old
+}
+
+type storedHistory struct {
+	read    time.Time
+	entries []statefile.HistoryEntry
+	err     error
+}
+
+// history reads a cluster's history, and reuses the result for storedAge.
+func (s *stored) history(ctx context.Context, name string) ([]statefile.HistoryEntry, error) {
+	s.mu.Lock()
+	h := s.histories[name]
+	s.mu.Unlock()
+	if s.fresh(h.read, storedAge) {
+		return h.entries, h.err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.limit)
+	defer cancel()
+	handle, err := statefile.OpenCluster(s.store, statefile.Options{Name: name})
+	if h = (storedHistory{read: s.clock.Now(), err: err}); err == nil {
+		h.entries, h.err = handle.LoadHistory(ctx)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.histories[name] = h
+	return h.entries, h.err
 }
 
 func without(names []string, some map[string]bool) []string {

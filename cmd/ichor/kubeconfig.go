@@ -13,6 +13,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
@@ -120,6 +121,10 @@ func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name strin
 	if err != nil {
 		return nil, err
 	}
+	return a.mintKubernetes(f, cluster, bundle)
+}
+
+func (a *app) mintKubernetes(f *kubeconfigFlags, cluster *schema.TalosCluster, bundle *talos.Bundle) (*kubernetesAccess, error) {
 	minted, err := bundle.MintKubernetes(f.user, f.groups, f.life, a.clock.Now())
 	if err != nil {
 		return nil, cannot(err, "")

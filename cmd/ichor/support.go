@@ -32,8 +32,9 @@ type supportFlags struct {
 	tail                 int
 }
 
-// The bounds of what a support bundle reads from the state.
+// The bounds of what a support bundle reads.
 const (
+	supportTail         = 5000
 	supportEvents       = 1000
 	supportStateTimeout = time.Minute
 )
@@ -60,7 +61,7 @@ age, by default to the cluster's recipients.txt.`,
 	flags.StringArrayVar(&f.recipients, "recipient", nil, "age or SSH public key to encrypt to, instead of the cluster's (may be repeated)")
 	flags.BoolVar(&f.plain, "plain", false, "do not encrypt the archive")
 	flags.StringSliceVar(&f.machines, "machine", nil, "include only this machine (may be repeated)")
-	flags.IntVar(&f.tail, "tail", 5000, "number of recent lines of each log, or -1 for all")
+	flags.IntVar(&f.tail, "tail", supportTail, "number of recent lines of each log, or -1 for all")
 	return cmd
 }
 
@@ -70,7 +71,7 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 		return usageError(errors.New("--plain cannot be used with --recipient"), "omit one of them")
 	}
 	if f.out == "" {
-		if f.out = name + "-support-" + a.clock.Now().UTC().Format("20060102-150405") + ".zip"; !f.plain {
+		if f.out = a.supportName(name); !f.plain {
 			f.out += ".age"
 		}
 	}
@@ -95,18 +96,28 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	var problems []string
 	err = saveEncrypted(f.out, recipients, func(w io.Writer) (err error) {
 		fmt.Fprintf(a.err, "Reading %s.\n", plural.Count(len(machines), "machine"))
-		bundle := cluster.NewSupport(w, a.clock.Now())
-		bundle.AddJSON("version.json", readVersion())
-		a.addStateToBundle(ctx, f, cluster, bundle, name)
-		reached = bundle.AddMachines(ctx, machines, f.tail)
-		problems, err = bundle.Close()
-		return cmp.Or(ctx.Err(), err)
+		reached, problems, err = a.writeSupport(ctx, w, f, cluster, name, machines)
+		return err
 	})
 	if err != nil {
 		return cannot(fmt.Errorf("writing %s: %w", f.out, err), "")
 	}
 	a.reportBundle(f, problems, reached, len(machines))
 	return nil
+}
+
+func (a *app) supportName(cluster string) string {
+	return cluster + "-support-" + a.clock.Now().UTC().Format("20060102-150405") + ".zip"
+}
+
+// writeSupport writes the archive, and returns how many machines responded and what is missing.
+func (a *app) writeSupport(ctx context.Context, w io.Writer, f *supportFlags, cluster *diagnose.Cluster, name string, machines []*schema.TalosMachine) (int, []string, error) {
+	bundle := cluster.NewSupport(w, a.clock.Now())
+	bundle.AddJSON("version.json", readVersion())
+	a.addStateToBundle(ctx, f, cluster, bundle, name)
+	reached := bundle.AddMachines(ctx, machines, f.tail)
+	problems, err := bundle.Close()
+	return reached, problems, cmp.Or(ctx.Err(), err)
 }
 
 func (a *app) reportBundle(f *supportFlags, problems []string, reached, machines int) {
@@ -153,20 +164,22 @@ func (f *supportFlags) encryptTo(cluster *diagnose.Cluster) (recipients []sealed
 
 // saveEncrypted creates a file, which is encrypted if there are recipients.
 func saveEncrypted(name string, recipients []sealed.Recipient, write func(io.Writer) error) error {
-	return wholefile.SaveStream(name, 0o600, false, func(w io.Writer) error {
-		if len(recipients) == 0 {
-			return write(w)
-		}
-		var to []age.Recipient
-		for _, r := range recipients {
-			to = append(to, r.Recipient)
-		}
-		encrypted, err := age.Encrypt(w, to...)
-		if err != nil {
-			return err
-		}
-		return errors.Join(write(encrypted), encrypted.Close())
-	})
+	return wholefile.SaveStream(name, 0o600, false, func(w io.Writer) error { return writeEncrypted(w, recipients, write) })
+}
+
+func writeEncrypted(w io.Writer, recipients []sealed.Recipient, write func(io.Writer) error) error {
+	if len(recipients) == 0 {
+		return write(w)
+	}
+	var to []age.Recipient
+	for _, r := range recipients {
+		to = append(to, r.Recipient)
+	}
+	encrypted, err := age.Encrypt(w, to...)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(encrypted), encrypted.Close())
 }
 
 // addStateToBundle is best effort: the state may be what is broken.

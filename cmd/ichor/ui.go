@@ -33,11 +33,11 @@ func (a *app) uiCommand() *cobra.Command {
 		Use:   "ui",
 		Short: "Open the web UI, and sign operations from a browser",
 		Long: `Serves the web UI on this machine and prints a link that signs in one browser. The UI reads the state,
-and plans, signs and submits operations as 'ichor run-op' does. Run it in a checkout of the fleet
-repository. It does not use the Kubernetes API.
+and plans, signs and submits operations as the other commands do. Run it in a checkout of the fleet
+repository. It does not need the Kubernetes API.
 
 With --allowed-signers, a key that lacks permission is rejected before anything is submitted.
-Restores and CA rotations need --age-identity.`,
+Logs, configs, downloads, restores and CA rotations need --age-identity.`,
 		Example: "  ichor ui --state s3://ichor/prod\n  ichor ui --state s3://ichor/prod --branch operations",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runUI(cmd.Context(), f) },
@@ -78,6 +78,7 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 		Address: f.listen, Announce: a.announceLogin(), Store: store, IdentityFiles: f.state.identities,
 		Workspace: f.workspace.WorkspaceOptions, Branch: f.branch, AllowedSigners: f.signers.load,
 		Approver: a.userName(ctx, f.workspace.Repo), Observe: a.observeCandidate, Rules: sync.OnceValues(a.engine),
+		Kubeconfig: a.downloadKubeconfig(f), Support: a.downloadSupport(f),
 		Scrubber: scrubber, Clock: a.clock, Log: slog.New(scrubber.Handler(slog.NewTextHandler(a.err, nil))), Version: readVersion().Version,
 	}
 	config.Workspace.Clock = a.clock

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/xslices"
@@ -38,10 +39,10 @@ var actions = []action{
 		applies: func(s subject) bool { return awaitsApproval(*s.machine) }},
 	{id: "adopt", kind: schema.OperationAdopt, on: schema.TargetMachine, label: "Adopt", title: "Adopt %s",
 		applies: func(s subject) bool { return reason.Status.Of(s.machine.Reason).Is(reason.Adoptable) }},
-	{id: schema.ActionReboot, kind: schema.OperationNode, on: schema.TargetMachine, label: "Reboot", title: "Reboot %s", applies: operable},
-	{id: schema.ActionRestartService, kind: schema.OperationNode, on: schema.TargetMachine, label: "Restart a service", title: "Restart a service on %s",
-		help: "Restart a Talos service without draining the machine", applies: operable},
-	{id: schema.ActionUpgrade, kind: schema.OperationNode, on: schema.TargetMachine, label: "Upgrade Talos", title: "Upgrade Talos on %s", applies: operable},
+	{id: schema.ActionReboot, kind: schema.OperationNode, on: schema.TargetMachine, label: "Reboot", title: "Reboot %s", applies: mayGoDown},
+	{id: schema.ActionRestartService, kind: schema.OperationNode, on: schema.TargetMachine, label: "Restart the kubelet", title: "Restart a service on %s",
+		help: "Restart the kubelet without draining the machine. Talos does not allow restarting its other services", applies: operable},
+	{id: schema.ActionUpgrade, kind: schema.OperationNode, on: schema.TargetMachine, label: "Upgrade Talos", title: "Upgrade Talos on %s", applies: mayGoDown},
 	{id: schema.ActionEtcdDefrag, kind: schema.OperationNode, on: schema.TargetMachine, label: "Defragment etcd", title: "Defragment etcd on %s",
 		applies: func(s subject) bool { return operable(s) && s.machine.EtcdMember != "" }},
 	{id: schema.ActionEtcdForfeit, kind: schema.OperationNode, on: schema.TargetMachine, label: "Forfeit leadership", title: "Forfeit etcd leadership on %s",
@@ -57,7 +58,7 @@ var actions = []action{
 			return operable(s) && (s.machine.Reason == "MemberRemoved" || s.machine.Reason == "EtcdCorrupt")
 		}},
 	{id: schema.ActionShutdown, kind: schema.OperationNode, on: schema.TargetMachine, label: "Shut down", title: "Shut down %s",
-		help: "Drain the machine and power it off", danger: true, typeName: true, applies: operable},
+		help: "Drain the machine and power it off", danger: true, typeName: true, applies: mayGoDown},
 	{id: schema.ActionRemove, kind: schema.OperationNode, on: schema.TargetMachine, label: "Remove", title: "Remove %s", danger: true,
 		applies: func(s subject) bool {
 			return (s.machine.Managed || s.machine.EtcdMember != "") && !s.machine.Removed && s.machine.Reason != "Removing"
@@ -67,7 +68,9 @@ var actions = []action{
 		applies: func(s subject) bool { return s.machine.Reason == "DiskRefused" || s.machine.Reason == "RemovedAndBack" }},
 
 	{id: "etcd-backup", kind: schema.OperationEtcdBackup, on: schema.TargetBackup, label: "Back up now", title: "Back up etcd (%s)",
-		applies: func(s subject) bool { return !s.backup.Suspended }},
+		applies: func(s subject) bool {
+			return !s.backup.Suspended && s.backup.Reason != "RestoreInProgress" && !shutDown(s.cluster)
+		}},
 
 	{id: "etcd-restore", kind: schema.OperationEtcdRestore, on: schema.TargetCluster, label: "Restore from backup", title: "Restore %s from backup",
 		help: "Replace the data in etcd with a snapshot. Everything written to Kubernetes since then is lost", danger: true,
@@ -82,8 +85,7 @@ var actions = []action{
 	{id: "cluster-shutdown", kind: schema.OperationShutdown, on: schema.TargetCluster, label: "Shut down the cluster", title: "Shut down cluster %s",
 		help: "Take a snapshot and power off every machine. You must power them on yourself", danger: true,
 		applies: func(s subject) bool {
-			return s.cluster.Reason != "ShuttingDown" && s.cluster.Reason != "ShutDown" &&
-				slices.ContainsFunc(s.cluster.Machines, func(m reconcile.MachineStatus) bool { return m.Managed })
+			return slices.ContainsFunc(s.cluster.Machines, func(m reconcile.MachineStatus) bool { return m.Managed })
 		}},
 
 	{id: "pause", kind: schema.OperationPause, on: schema.TargetOperation, label: "Pause", title: "Pause %s",
@@ -98,6 +100,35 @@ var actions = []action{
 func operable(s subject) bool {
 	m := s.machine
 	return m.Managed && !m.Removed && !awaitsApproval(*m) && !reason.Status.Of(m.Reason).Is(reason.Inoperable)
+}
+
+// mayGoDown reports whether the machine can be rebooted or shut down.
+func mayGoDown(s subject) bool { return operable(s) && !holdsQuorum(s.cluster, s.machine.Name) }
+
+func shutDown(c *reconcile.ClusterStatus) bool {
+	return c.Reason == "ShuttingDown" || c.Reason == "ShutDown"
+}
+
+// heldBy returns the activity that holds all operations on a cluster and its machines, or "".
+func heldBy(c *reconcile.ClusterStatus) string {
+	switch {
+	case activeRestore(c) != nil:
+		return "restore"
+	case shutDown(c):
+		return "cluster shutdown"
+	}
+	return ""
+}
+
+// withheld explains why a machine, which may be nil, lacks its usual actions.
+func withheld(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) string {
+	switch {
+	case heldBy(c) != "":
+		return "No other operation can run until the " + heldBy(c) + " has ended."
+	case m != nil && holdsQuorum(c, m.Name):
+		return m.Name + " cannot be rebooted, upgraded or shut down now, because etcd would lose its quorum."
+	}
+	return ""
 }
 
 func awaitsApproval(m reconcile.MachineStatus) bool {
@@ -138,6 +169,14 @@ func (s subject) target() string {
 	return ""
 }
 
+// name makes the label or title of a CA rotation say which CA it replaces.
+func (s subject) name(text string) string {
+	if s.cluster.NextCA == "" {
+		return text
+	}
+	return strings.Replace(text, "Rotate the CA", "Rotate the "+capitalize(s.cluster.NextCA)+" CA", 1)
+}
+
 // query identifies the subject in the URL of an action.
 func (s subject) query() url.Values {
 	query := url.Values{}
@@ -173,6 +212,9 @@ var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 func ValidName(name string) bool { return namePattern.MatchString(name) }
 
 func (a *action) appliesTo(s subject) bool {
+	if a.id != approveID && (a.on == schema.TargetMachine || a.on == schema.TargetCluster) && heldBy(s.cluster) != "" {
+		return false
+	}
 	return ValidName(s.cluster.Name) && (a.on == schema.TargetCluster || ValidName(s.target())) && a.applies(s)
 }
 
@@ -198,7 +240,7 @@ func offeredByID(s subject, id string) []actionLink {
 	if !a.appliesTo(s) {
 		return nil
 	}
-	link := actionLink{ID: a.id, Label: a.label, Help: a.summary(), URL: actionURL(s.cluster.Name, a.id), Danger: a.danger}
+	link := actionLink{ID: a.id, Label: s.name(a.label), Help: a.summary(), URL: actionURL(s.cluster.Name, a.id), Danger: a.danger}
 	if query := s.query(); len(query) > 0 {
 		link.URL += "?" + query.Encode()
 	}

@@ -14,12 +14,16 @@ import (
 func TestActions_Offered(t *testing.T) {
 	suspended := healthy("suspended", 0)
 	suspended.Backups[0].Suspended, suspended.Backups[0].Snapshots = true, nil
-	f := newFixture(healthy("prod", 1), failing("edge"), upgrading("staging"), rotating("keys"), suspended)
+	f := newFixture(healthy("prod", 1), failing("edge"), upgrading("staging"), rotating("keys"), restoring("lab"), suspended)
 	for url, want := range map[string]string{
 		"/clusters/prod/machines/w-1":           "reboot restart-service upgrade shutdown remove",
 		"/clusters/prod/machines/cp-1":          "reboot restart-service upgrade etcd-defrag shutdown remove",
 		"/clusters/prod/machines/cp-2":          "reboot restart-service upgrade etcd-defrag etcd-forfeit-leadership shutdown remove",
 		"/clusters/edge/machines/cp-3":          "remove",
+		"/clusters/edge/machines/cp-1":          "restart-service etcd-defrag remove",
+		"/clusters/lab":                         "",
+		"/clusters/lab/machines/w-1":            "",
+		"/clusters/lab/backups":                 "",
 		"/clusters/edge/machines/w-9":           "approve",
 		"/clusters/edge/machines/cp-5":          "",
 		"/clusters/edge/operations/reboot-2":    "resume cancel",
@@ -57,17 +61,19 @@ func TestActions_MatchOperationTypes(t *testing.T) {
 func TestChoice_Command(t *testing.T) {
 	digest := strings.Repeat("ab", 32)
 	for _, c := range []struct{ action, form, want string }{
-		{"reboot", "target=w-1&skipDrain=on&gone=on", "ichor run-op node reboot w-1 --cluster prod --skip-drain"},
-		{"reboot", "target=w-1&reason=it's+$(late)", `ichor run-op node reboot w-1 --cluster prod --reason 'it'\''s $(late)'`},
-		{"restart-service", "target=w-1", "ichor run-op node restart-service w-1 --cluster prod --service kubelet"},
-		{"remove", "target=w-1&then=reboot", "ichor run-op node remove w-1 --cluster prod --then reboot"},
-		{"remove", "target=w-1&then=reboot&gone=on", "ichor run-op node remove w-1 --cluster prod --gone"},
-		{"etcd-backup", "target=hourly", "ichor run-op etcd-backup hourly --cluster prod"},
+		{"reboot", "target=w-1&skipDrain=on&gone=on", "ichor node reboot w-1 --cluster prod --skip-drain"},
+		{"reboot", "target=w-1&reason=it's+$(late)", `ichor node reboot w-1 --cluster prod --reason 'it'\''s $(late)'`},
+		{"restart-service", "target=w-1", "ichor node restart-service w-1 kubelet --cluster prod"},
+		{"remove", "target=w-1&then=reboot", "ichor node remove w-1 --cluster prod --then reboot"},
+		{"remove", "target=w-1&then=reboot&gone=on", "ichor node remove w-1 --cluster prod --gone"},
+		{"etcd-defrag", "target=cp-1&allowLeader=on", "ichor etcd defrag cp-1 --cluster prod --allow-leader"},
+		{"adopt", "target=w-1", "ichor node adopt w-1 --cluster prod"},
+		{"etcd-backup", "target=hourly", "ichor backup now hourly --cluster prod"},
 		{"etcd-restore", "snapshot=hourly/etcd-20261130T110000Z.snapshot.age&without=cp-3&acceptOlder=on",
-			"ichor run-op etcd-restore hourly --cluster prod --snapshot etcd-20261130T110000Z.snapshot.age --without cp-3 --accept-older"},
-		{"ca-rotation", "skipGates=on", "ichor run-op ca-rotation --cluster prod --skip-gates"},
-		{"cluster-shutdown", "", "ichor run-op shutdown --cluster prod --expires 30m"},
-		{"resume", "target=op&digest=" + digest, "ichor run-op resume op --cluster prod --digest " + digest},
+			"ichor restore --live --cluster prod --backup hourly --snapshot etcd-20261130T110000Z.snapshot.age --without cp-3 --accept-older"},
+		{"ca-rotation", "skipGates=on", "ichor cluster rotate-ca prod --skip-gates"},
+		{"cluster-shutdown", "", "ichor cluster shutdown prod --expires 30m"},
+		{"resume", "target=op&digest=" + digest, "ichor operation resume op --cluster prod"},
 		{"approve", "target=w-9&reason=x", "ichor approve w-9 --cluster prod --push"},
 	} {
 		form, err := url.ParseQuery(c.form)
@@ -84,6 +90,7 @@ func TestParseChoice_Errors(t *testing.T) {
 		{"reboot", "", "not a valid name"},
 		{"reboot", "target=--yes", "not a valid name"},
 		{"restart-service", "target=w-1&service=etcd", "service must be one of"},
+		{"restart-service", "target=w-1&service=containerd", "service must be one of"},
 		{"etcd-restore", "snapshot=hourly/latest", "choose a snapshot"},
 		{"cancel", "target=op&digest=xyz", "not a SHA-256 digest"},
 	} {

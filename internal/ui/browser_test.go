@@ -1,9 +1,11 @@
 package ui
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -21,6 +23,7 @@ func TestBrowser(t *testing.T) {
 	t.Run("live updates", func(t *testing.T) { testLiveUpdates(t, tab.For(t)) })
 	t.Run("keyboard", func(t *testing.T) { testKeyboard(t, tab.For(t)) })
 	t.Run("stale plan", func(t *testing.T) { testStalePlan(t, tab.For(t)) })
+	t.Run("unticked check", func(t *testing.T) { testUntickedCheck(t, tab.For(t)) })
 }
 
 func serve(t *testing.T, handler http.Handler) string {
@@ -38,7 +41,7 @@ func refreshNow(tab *browser.Page, selector, text string) {
 var signer = &Signer{Key: "SHA256:uNiVztksCsDhcc0u9e8BujQXVUpKZIDTMczCvj3tD2s", Destination: "Git"}
 
 func testLayout(t *testing.T, tab *browser.Page) {
-	f := newFixture(healthy("prod", 4), failing("edge"), upgrading("staging"), stale("lab"))
+	f := newFixture(healthy("prod", 4), failing("edge"), upgrading("staging"), stale("lab"), restoring("test"))
 	f.Signer = signer
 	base := serve(t, f)
 	agent := newFixture(healthy("prod", 4), healthy("staging", 1))
@@ -49,7 +52,8 @@ func testLayout(t *testing.T, tab *browser.Page) {
 		"cluster": base + "/clusters/prod", "cluster-failing": base + "/clusters/edge", "cluster-upgrading": base + "/clusters/staging", "cluster-stale": base + "/clusters/lab",
 		"node": base + "/clusters/prod/machines/cp-2", "node-failing": base + "/clusters/edge/machines/cp-3",
 		"backups": base + "/clusters/prod/backups", "backups-failing": base + "/clusters/edge/backups",
-		"history": base + "/clusters/prod/operations", "history-failing": base + "/clusters/edge/operations",
+		"history": base + "/clusters/prod/history", "cluster-restoring": base + "/clusters/test", "node-quorum": base + "/clusters/edge/machines/cp-1",
+		"operations": base + "/clusters/prod/operations", "operations-failing": base + "/clusters/edge/operations",
 		"operation": base + "/clusters/prod/operations/restore-1", "operation-failing": base + "/clusters/edge/operations/reboot-2",
 		"restore": base + "/clusters/edge/actions/etcd-restore", "command": readOnly + "/clusters/prod/actions/remove?target=w-1",
 	} {
@@ -115,20 +119,20 @@ func testKeyboard(t *testing.T, tab *browser.Page) {
 	f.set(failing("prod")) // Alerts appear above the filter.
 	refreshNow(tab, "main", "Held approvals")
 	require.Equal(t, "cp-2", tab.Eval("document.activeElement.value"))
+	f.set(healthy("prod", 2))
 	tab.Press("Tab")
 	tab.Press("Enter")
 	tab.Wait("document.querySelector('#actions') && document.readyState === 'complete'")
 
 	tab.Eval("document.querySelector('#actions summary').focus()")
 	tab.Press("ArrowDown")
-	f.set(healthy("prod", 2))
 	tab.Eval("document.querySelector('#stats dd').textContent = ''")
 	refreshNow(tab, "#stats", "Control plane")
 	require.Equal(t, "reboot", tab.Eval("document.querySelector('#actions').open && document.activeElement.dataset.dialog"))
 	tab.Screenshot("menu")
 	tab.Press("ArrowUp")
 	tab.Press("Enter")
-	tab.WaitText("dialog", "ichor run-op node remove cp-2 --cluster prod")
+	tab.WaitText("dialog", "ichor node remove cp-2 --cluster prod")
 	tab.Press("Escape")
 	tab.Wait("!document.querySelector('dialog').open && document.activeElement.matches('#actions summary')")
 }
@@ -159,4 +163,31 @@ func testStalePlan(t *testing.T, tab *browser.Page) {
 	require.Contains(t, tab.Text("#errors"), "out of date")
 	require.Equal(t, "", tab.Eval("document.querySelector('#confirm').value"))
 	require.EqualValues(t, 1, submissions.Load())
+}
+
+// testUntickedCheck checks that a phone shows the box that an error asks for.
+func testUntickedCheck(t *testing.T, tab *browser.Page) {
+	f := newFixture(healthy("prod", 1))
+	f.Signer = signer
+	f.mux.HandleFunc("POST /clusters/{cluster}/actions/{action}", func(w http.ResponseWriter, _ *http.Request) {
+		f.WriteReview(w, Review{SubmitURL: "/submit", Key: signer.Key, Plan: &Plan{
+			OperationPlan: reconcile.OperationPlan{Steps: slices.Repeat([]string{"a step"}, 30), Confirm: "w-1"},
+			Checks:        []Check{{Name: "override", Label: "Sign as an override", Help: "This needs a permission that allows destroying data and skipping safeguards."}},
+		}})
+	})
+	f.mux.HandleFunc("POST /submit", func(w http.ResponseWriter, _ *http.Request) {
+		f.WriteError(w, http.StatusUnprocessableEntity, errors.New("tick “Sign as an override” to continue; nothing was signed"))
+	})
+	tab.Resize(390, 660)
+	tab.Open(serve(t, f) + "/clusters/prod/machines/w-1")
+	tab.Click("#actions summary")
+	tab.Click("[data-dialog=remove]")
+	tab.WaitText("dialog", "a step")
+	tab.Click("#submit")
+	tab.WaitText("#errors", "to continue")
+	const visible = "(box => { const r = box.getBoundingClientRect(); return document.elementFromPoint(r.x + 8, r.y + 8) === box })(document.querySelector('[value=override]'))"
+	require.Equal(t, true, tab.Eval(visible))
+	tab.Resize(390, 480)
+	tab.Wait(visible)
+	tab.Screenshot("unticked-390")
 }

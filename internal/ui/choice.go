@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/spelling"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
@@ -42,9 +43,15 @@ var optionTexts = map[string]option{
 	"allowDowngrade":   {Label: "Allow a downgrade", Help: "By at most one minor version."},
 	"bootEntryChecked": {Label: "The running system is the default boot entry", Help: "Needed after a failed boot. Otherwise the install overwrites the running system."},
 	"gone":             {Label: "The machine is permanently off", Help: "Remove only its etcd member and its Node."},
-	"service":          {Label: "Service", Choices: []string{"kubelet", "containerd", "cri"}},
+	"service":          {Label: "Service", Choices: []string{"kubelet"}},
 	"then":             {Label: "After the wipe", Choices: []string{"powerOff", "reboot"}},
 }
+
+var choiceLabels = map[string]string{
+	"powerOff": "Power off", "reboot": "Reboot into maintenance mode", "30m": "30 minutes", "1h": "1 hour", "4h": "4 hours", "24h": "24 hours",
+}
+
+func choiceLabel(choice string) string { return cmp.Or(choiceLabels[choice], choice) }
 
 // derivedOptions come from the state or Git, so dialogs do not ask for them.
 var derivedOptions = []string{"digest", "pause", "image"}
@@ -157,10 +164,16 @@ func (c Choice) Confirmation() string {
 // Command returns the equivalent shell command. It omits --confirm, so that the command asks.
 func (c Choice) Command() string {
 	r := c.Request
-	words := []string{"ichor", "run-op", string(r.Kind), r.Action, r.Target, "--cluster", r.Cluster}
-	if c.IsApproval() {
+	words := []string{"ichor", spelling.Of(r.Type()), r.Target, r.Service, "--cluster", r.Cluster}
+	switch {
+	case c.IsApproval():
 		words = []string{"ichor", "approve", r.Target, "--cluster", r.Cluster, "--push"}
+	case r.Kind == schema.OperationEtcdRestore:
+		words = []string{"ichor", spelling.Of(r.Type()), "--cluster", r.Cluster, "--backup", r.Target}
+	case c.action.on == schema.TargetCluster:
+		words = []string{"ichor", spelling.Of(r.Type()), r.Cluster}
 	}
+	r.Service = "" // It is an argument.
 	add := func(flag, value string) {
 		if value != "" {
 			words = append(words, flag, shellQuote(value))
@@ -170,7 +183,6 @@ func (c Choice) Command() string {
 	for _, name := range r.Restore.Without {
 		add("--without", name)
 	}
-	add("--digest", r.Digest)
 	for _, o := range c.action.options() {
 		switch value := o.value(&r).(type) {
 		case *bool:

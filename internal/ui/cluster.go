@@ -25,6 +25,7 @@ type clusterView struct {
 	Remedy                    string
 	Talos, Kubernetes         string
 	Revision                  reconcile.RevisionStatus
+	Applied, Refused          statefile.Commit
 	Findings, Ignored         excerpt
 	Health                    reconcile.Health
 	Sync                      reconcile.Sync
@@ -48,14 +49,15 @@ type clusterView struct {
 	LockSince, WaitingSince instant
 
 	Operations []operationRow
+	Downloads  []download
 	Danger     []actionLink
 }
 
-// progress is a rollout, an upgrade or a CA rotation.
+// progress is a restore, a rollout, an upgrade or a CA rotation.
 type progress struct {
-	Title, Detail, Stopped string
-	Done, Total            int
-	Unit                   string
+	Title, URL, Detail, Stopped string
+	Done, Total                 int
+	Unit                        string
 }
 
 type machineRow struct {
@@ -93,7 +95,9 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 		v.Remedy = remedy(reason.Status, c.Reason, c.Name, c.Upgrade.Machine)
 	}
 	v.Talos, v.Kubernetes = versions(c)
+	v.Downloads = s.downloads(c.Name)
 	if refused := c.Revision.Refused; refused != nil {
+		v.Applied, v.Refused = c.Commit(c.Revision.Applied), c.Commit(refused.Commit)
 		v.Findings = excerptOf(refused.Findings, listLimit)
 	}
 	if c.Lock != nil {
@@ -159,6 +163,9 @@ func newMachineRow(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) machi
 }
 
 func progressOf(c *reconcile.ClusterStatus) (all []progress) {
+	if op := activeRestore(c); op != nil {
+		all = append(all, restoreProgress(c, op))
+	}
 	if u := c.Upgrade; u != nil {
 		p := progress{Title: cmp.Or(u.Stage, "Cluster") + " upgrade", Done: u.Done, Total: u.Done + u.Left, Unit: "machines", Stopped: u.Stopped}
 		if u.Stage == "Kubernetes" {

@@ -80,6 +80,9 @@ type errorView struct {
 
 // WriteReview responds with the review part of a dialog.
 func (s *Site) WriteReview(w http.ResponseWriter, review Review) {
+	if review.Plan != nil {
+		review.Plan = review.Plan.forDialog()
+	}
 	s.write(w, http.StatusOK, "dialog", "review", review)
 }
 
@@ -107,11 +110,11 @@ func (s *Site) actionPage(p *page, r *http.Request, c *reconcile.ClusterStatus) 
 	}
 	on, found := findSubject(c, a.on, query)
 	if !found || !a.appliesTo(on) {
-		p.explain(http.StatusConflict, "Action not available", "“"+a.titleFor(c.Name, query.Get("target"))+"” does not apply now.")
+		p.explain(http.StatusConflict, "Action not available", "“"+a.titleFor(c.Name, query.Get("target"))+"” does not apply now. "+withheld(c, on.machine))
 		return
 	}
 	v := dialogView{
-		Title: a.titleFor(c.Name, on.target()), Help: a.summary(), Button: a.label, URL: actionURL(c.Name, a.id), Back: on.pageURL(),
+		Title: on.name(a.titleFor(c.Name, on.target())), Help: a.summary(), Button: on.name(a.label), URL: actionURL(c.Name, a.id), Back: on.pageURL(),
 		Danger: a.danger, Signing: s.Signer != nil, Subject: on.query(), Options: a.options(), HasReason: a.id != approveID,
 	}
 	if a.kind == schema.OperationEtcdRestore {

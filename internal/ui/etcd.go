@@ -1,7 +1,10 @@
 package ui
 
 import (
+	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
 )
 
 type etcdView struct {
@@ -10,12 +13,14 @@ type etcdView struct {
 	Members         []memberRow
 	Voters, Healthy int
 	Quorum          int
+	Alarms          []string
 }
 
 type memberRow struct {
 	ID, Machine, URL string
 	Leader           bool
 	Status           badge
+	Database         string
 }
 
 func newEtcdView(c *reconcile.ClusterStatus) etcdView {
@@ -28,9 +33,9 @@ func newEtcdView(c *reconcile.ClusterStatus) etcdView {
 		}
 		return v
 	}
-	v := etcdView{Known: true}
+	v := etcdView{Known: true, Alarms: c.Etcd.Alarms}
 	for _, m := range c.Etcd.Members {
-		row := memberRow{ID: m.ID, Machine: m.Machine, URL: MachineURL(c.Name, m.Machine), Leader: m.Leader, Status: badge{"Unhealthy", toneBad}}
+		row := memberRow{ID: m.ID, Machine: m.Machine, URL: MachineURL(c.Name, m.Machine), Leader: m.Leader, Database: databaseSize(m), Status: badge{"Unhealthy", toneBad}}
 		switch {
 		case m.Learner:
 			row.Status = badge{"Learner", toneBusy}
@@ -45,6 +50,32 @@ func newEtcdView(c *reconcile.ClusterStatus) etcdView {
 	}
 	v.Quorum = v.Voters/2 + 1
 	return v
+}
+
+// databaseSize returns "" if the size is not known.
+func databaseSize(m statefile.EtcdMemberSummary) string {
+	if m.DBSize == 0 {
+		return ""
+	}
+	text := bytesize.Text(m.DBSize)
+	if m.Quota > 0 {
+		text += " of " + bytesize.Text(m.Quota)
+	}
+	return text + ", " + bytesize.Text(m.DBSizeInUse) + " in use"
+}
+
+func memberOf(c *reconcile.ClusterStatus, machine string) *statefile.EtcdMemberSummary {
+	if c.Etcd == nil {
+		return nil
+	}
+	return xslices.Find(c.Etcd.Members, func(m statefile.EtcdMemberSummary) bool { return m.Machine == machine })
+}
+
+// holdsQuorum reports whether etcd has a quorum that it would lose without the machine. A sole
+// member may go down.
+func holdsQuorum(c *reconcile.ClusterStatus, machine string) bool {
+	v, m := newEtcdView(c), memberOf(c, machine)
+	return m != nil && m.Healthy && !m.Learner && v.Voters > 1 && v.Healthy == v.Quorum
 }
 
 // leader returns the machine that leads etcd, or "" if that is not known.

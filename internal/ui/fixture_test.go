@@ -23,13 +23,21 @@ var noon = time.Date(2026, 11, 30, 12, 20, 0, 0, time.UTC)
 
 func ago(d time.Duration) string { return noon.Add(-d).Format(time.RFC3339) }
 
+var (
+	upgradeCommit = statefile.Commit{Hash: "0a1b2c3d4e5f6071", Subject: "Upgrade Talos", Author: "Alice"}
+	appliedCommit = statefile.Commit{Hash: "7d1e5ca0c0ffee11", Subject: "Add two workers", Author: "Alice"}
+	refusedCommit = statefile.Commit{Hash: "b4dc0de5a1b2c3d4", Subject: "Add a control plane", Author: "Bob"}
+	succeeded     = statefile.CommitOutcome{Result: statefile.ResultSuccess}
+)
+
 // fixture is a site whose data a test can change.
 type fixture struct {
 	*Site
 	mux *http.ServeMux
 
-	mu   sync.Mutex
-	data Data
+	mu      sync.Mutex
+	data    Data
+	history []statefile.HistoryEntry
 }
 
 func newFixture(clusters ...reconcile.ClusterStatus) *fixture {
@@ -39,6 +47,12 @@ func newFixture(clusters ...reconcile.ClusterStatus) *fixture {
 		defer f.mu.Unlock()
 		return f.data
 	}}
+	f.History = func(context.Context, string) ([]statefile.HistoryEntry, error) { return f.history, nil }
+	f.history = []statefile.HistoryEntry{
+		{Commit: upgradeCommit, Upgrade: "Talos v1.13.6", CommitOutcome: succeeded, StartedAt: noon.Add(-26 * time.Hour), FinishedAt: noon.Add(-26*time.Hour + 21*time.Minute)},
+		{Commit: appliedCommit, CommitOutcome: succeeded, StartedAt: noon.Add(-3 * time.Hour), FinishedAt: noon.Add(-3*time.Hour + 4*time.Minute)},
+		{Commit: refusedCommit, StartedAt: noon.Add(-time.Hour), CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: "controlPlane.count must be odd"}},
+	}
 	f.Register(f.mux)
 	return f
 }
@@ -132,12 +146,14 @@ func healthy(name string, workers int) reconcile.ClusterStatus {
 		Name: name, ID: "1f3a9c0d2b4e6f78", Ready: true, Reason: "Ready", Message: "all machines are in sync with Git", Seal: "checked",
 		Freshness: &reconcile.Freshness{ConfirmedAt: ago(2 * time.Second), AgeSeconds: 2}, Lease: reconcile.LeaseStatus{Holder: "9b1deb4d3b7d4bad"},
 		Revision: reconcile.RevisionStatus{Observed: "7d1e5ca0c0ffee11", Applied: "7d1e5ca0c0ffee11"}, Etcd: &statefile.EtcdSummary{},
-		CAs: []reconcile.CAStatus{{Name: "os", ExpiresAt: "2036-03-02T09:00:00Z"}},
+		Branch: &statefile.Branch{Commits: []statefile.Commit{refusedCommit, appliedCommit}},
+		CAs:    []reconcile.CAStatus{{Name: "os", ExpiresAt: "2036-03-02T09:00:00Z"}},
 	}
 	for n := range 3 {
 		m := machine(fmt.Sprintf("cp-%d", n+1), n)
 		c.Machines = append(c.Machines, m)
-		c.Etcd.Members = append(c.Etcd.Members, statefile.EtcdMemberSummary{ID: m.EtcdMember, Machine: m.Name, Healthy: true, Leader: n == 1})
+		c.Etcd.Members = append(c.Etcd.Members, statefile.EtcdMemberSummary{ID: m.EtcdMember, Machine: m.Name, Healthy: true, Leader: n == 1,
+			DBSize: 96 << 20, DBSizeInUse: 52 << 20, Quota: 2 << 30})
 	}
 	for n := range workers {
 		c.Machines = append(c.Machines, machine(fmt.Sprintf("w-%d", n+1), n+10))
@@ -147,6 +163,7 @@ func healthy(name string, workers int) reconcile.ClusterStatus {
 	restore.Message = "restored etcd from " + restore.Snapshot
 	request := finished("backup-1", "etcd-backup", "", "hourly", 5*time.Hour, "snapshot")
 	c.Operations = []reconcile.OperationStatus{restore, request, finished("reboot-1", "node", "reboot", "cp-3", 3*time.Hour, "evacuate", "reboot", "lift the cordon")}
+	c.Operations[2].Reason = "Replace a fan"
 	b := reconcile.BackupStatus{
 		Name: "hourly", Ready: true, Reason: "Succeeded", LastSuccess: ago(20 * time.Minute), Destination: "s3://talos-backups/" + name + " (on s3.example.com)",
 		Schedule: "0 * * * *", Retention: &statefile.BackupRetention{KeepLast: 24, KeepDaily: 7}, Drill: &statefile.BackupDrill{At: noon.Add(-2 * time.Hour), Passed: true, Keys: 4182},
@@ -156,6 +173,7 @@ func healthy(name string, workers int) reconcile.ClusterStatus {
 		at := noon.Add(-20*time.Minute - time.Duration(n)*time.Hour)
 		b.Snapshots = append(b.Snapshots, reconcile.SnapshotStatus{
 			Name: backup.ObjectName(at), Time: at.Format(time.RFC3339), Size: int64(52<<20 - n*600<<10 - n*n%7*400<<10), Revision: int64(9021044 - n*18211),
+			TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2", PreUpgrade: n == 1,
 		})
 	}
 	b.Snapshots[2].Drill = "passed"
@@ -198,6 +216,7 @@ func failing(name string) reconcile.ClusterStatus {
 	b.Failures, b.LastAttempt = 3, ago(4*time.Minute)
 	b.PendingRequest = &reconcile.BackupRequestStatus{Operation: "backup-2", Phase: "Running", RequestedAt: ago(time.Minute)}
 	b.Snapshots[0].PreRestore, b.Snapshots[3].Drill, b.Snapshots[4].Unavailable = true, "failed", true
+	c.Assess()
 	return c
 }
 
@@ -221,6 +240,21 @@ func rotating(name string) reconcile.ClusterStatus {
 	c := healthy(name, 1)
 	c.Ready, c.Reason, c.NextCA = false, "RotationUnfinished", "talos"
 	c.Rotation = &reconcile.RotationStatus{Authority: "talos", Phase: "issue", Done: 1, Machine: "cp-2"}
+	return c
+}
+
+// restoring returns a cluster in the middle of a live restore.
+func restoring(name string) reconcile.ClusterStatus {
+	c := healthy(name, 1)
+	c.Ready, c.Reason, c.Message, c.Etcd = false, "Restoring", "restore-2 is restoring etcd; all other changes are suspended", nil
+	for n := range 3 {
+		setStatus(&c.Machines[n], "NotReady", "etcd is not running")
+	}
+	op := finished("restore-2", "etcd-restore", "", "hourly", 4*time.Minute, "preparing", "looking", "leaving", "configuring", "recovering")
+	op.Phase, op.FinishedAt, op.Step, op.Message = "Running", "", "recovering", "uploading the snapshot to cp-1"
+	c.Operations = append(c.Operations, op)
+	c.Backups[0].Ready, c.Backups[0].Reason = false, "RestoreInProgress"
+	c.Assess()
 	return c
 }
 

@@ -66,7 +66,7 @@ func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 	for n := range data.Clusters {
 		row := newClusterRow(&data.Clusters[n], p.now)
 		v.tally(&data.Clusters[n], row)
-		fields := []string{row.Name, row.Status.Text, row.Talos, row.Kubernetes}
+		fields := []string{row.Name, row.Status.Text, row.Health.Text, row.Sync.Text, row.Talos, row.Kubernetes}
 		for _, f := range row.Flags {
 			fields = append(fields, f.Text)
 		}

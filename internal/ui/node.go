@@ -11,13 +11,29 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-type nodeView struct {
+// nodeHeader is what all pages of a machine show.
+type nodeHeader struct {
 	machineRow
+	Actions []actionLink
+	// Inspect adds tabs, and View selects one. It is empty for the overview.
+	Inspect bool
+	View    string
+}
+
+func (s *Site) newNodeHeader(c *reconcile.ClusterStatus, m *reconcile.MachineStatus, view string) nodeHeader {
+	actions := slices.DeleteFunc(offered(subject{cluster: c, machine: m}, schema.TargetMachine), func(a actionLink) bool { return a.ID == approveID })
+	return nodeHeader{machineRow: newMachineRow(c, m), Actions: actions, Inspect: s.Inspect && ValidName(m.Name), View: view}
+}
+
+type nodeView struct {
+	nodeHeader
+	// Withheld explains why usual actions are missing.
+	Withheld   string
+	Database   string
 	Machine    reconcile.MachineStatus
 	Remedy     string
 	Conditions []conditionRow
 	Volumes    []volumeRow
-	Actions    []actionLink
 	Operations []operationRow
 }
 
@@ -49,8 +65,10 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 		p.notFound("Machine", name)
 		return
 	}
-	v := nodeView{machineRow: newMachineRow(c, m), Machine: *m, Remedy: remedy(reason.Status, m.Reason, c.Name, name)}
-	v.Actions = slices.DeleteFunc(offered(subject{cluster: c, machine: m}, schema.TargetMachine), func(a actionLink) bool { return a.ID == approveID })
+	v := nodeView{nodeHeader: s.newNodeHeader(c, m, ""), Withheld: withheld(c, m), Machine: *m, Remedy: remedy(reason.Status, m.Reason, c.Name, name)}
+	if member := memberOf(c, name); member != nil {
+		v.Database = databaseSize(*member)
+	}
 	for n, condition := range m.Conditions {
 		row := conditionRow{Type: condition.Type, Message: condition.Message, Since: instantOf(condition.Since, p.now)}
 		switch {

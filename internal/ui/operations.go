@@ -16,7 +16,7 @@ import (
 
 const operationsPerPage = 20
 
-type historyView struct {
+type operationsView struct {
 	Filter      filter
 	Rows        []operationRow
 	Pager       pager
@@ -79,15 +79,17 @@ var stepNames = map[string]string{
 	"reconciling":     "Restart kubelets and network pods",
 }
 
-func (s *Site) historyPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
-	v := historyView{Filter: filter{"Filter operations", r.URL.Query().Get("q")}, RefusedMore: c.OperationsRefusedMore}
+func stepName(stored string) string { return cmp.Or(stepNames[stored], capitalize(stored)) }
+
+func (s *Site) operationsPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+	v := operationsView{Filter: filter{"Filter operations", r.URL.Query().Get("q")}, RefusedMore: c.OperationsRefusedMore}
 	operations := slices.DeleteFunc(byRelevance(c.Operations), func(op reconcile.OperationStatus) bool {
-		return !v.Filter.matches(op.Name, operationTitle(c, op), op.Phase, op.Signer)
+		return !v.Filter.matches(op.Name, operationTitle(c, op), op.Phase, op.Signer, op.Reason)
 	})
 	operations, v.Pager = paginate(operations, operationsPerPage, r.URL.Query(), "page")
 	v.Rows = operationRows(c, operations, p.now)
 	p.Tab = "operations"
-	p.show("history", "Operations · "+c.Name, v)
+	p.show("operations", "Operations · "+c.Name, v)
 }
 
 func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
@@ -193,7 +195,7 @@ func principal(signer string) string {
 func stepRows(op reconcile.OperationStatus, now time.Time) (rows []stepRow) {
 	for n, step := range op.Steps {
 		at := parseTime(step.At)
-		row := stepRow{Name: cmp.Or(stepNames[step.Name], capitalize(step.Name)), At: instantOf(at, now)}
+		row := stepRow{Name: stepName(step.Name), At: instantOf(at, now)}
 		end := cmp.Or(parseTime(op.FinishedAt), now)
 		if n+1 < len(op.Steps) {
 			end = parseTime(op.Steps[n+1].At)

@@ -35,8 +35,8 @@ type link struct{ Text, URL string }
 
 // clusterHeader is what all pages of a cluster show.
 type clusterHeader struct {
-	Name, URL string
-	Status    badge
+	Name, URL            string
+	Status, Health, Sync badge
 	// Summary is the status message, unless it is a problem and gets an alert.
 	Summary string
 	// Active counts the operations that have not ended.
@@ -71,7 +71,7 @@ func (s *Site) newPage(r *http.Request, data Data) *page {
 
 // enter makes p a page of a cluster.
 func (p *page) enter(c *reconcile.ClusterStatus) {
-	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Status: clusterBadge(c), Confirmed: heartbeat(c, p.now)}
+	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Status: clusterBadge(c), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
 	if p.Cluster.Status.Tone < toneWarn {
 		p.Cluster.Summary = c.Message
 	}

@@ -13,21 +13,33 @@ import (
 	"golang.org/x/net/html"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
 )
 
 func TestPages_Content(t *testing.T) {
-	f := newFixture(healthy("prod", 2), failing("edge"), upgrading("staging"), stale("lab"), rotating("keys"))
+	f := newFixture(healthy("prod", 2), failing("edge"), upgrading("staging"), stale("lab"), rotating("keys"), restoring("backup"))
 	for url, wanted := range map[string][]string{
 		"/": {
 			"3 clusters need attention", "The status of 1 cluster is stale", "Commit refused", "Backup: StoreFailed", "Approval pending",
 			"prod Ready Healthy Synced 5 / 5 v1.13.6 v1.36.2 20 min ago just now", "v1.13.6 – v1.13.7",
 		},
-		"/clusters/prod":    {"cp-2 etcd leader Ready", "3 of 3 healthy, quorum 2", "cp-2 Leader Healthy", "Health Healthy 5 of 5 machines are healthy Sync Synced Attempted commit 7d1e5ca0c0ff", "Danger zone Restore from backup", "Talos: 2036-03-02"},
-		"/clusters/keys":    {"Talos CA rotation phase issue on cp-2 1 of 4 machines"},
+		"/clusters/prod":                           {"cp-2 etcd leader Ready", "3 of 3 healthy, quorum 2", "cp-2 Leader Healthy 96.0 MiB of 2.0 GiB, 52.0 MiB in use", "Health Healthy 5 of 5 machines are healthy Sync Synced Attempted commit 7d1e5ca0c0ff", "Danger zone Restore from backup", "Talos: 2036-03-02"},
+		"/clusters/keys":                           {"Talos CA rotation phase issue on cp-2 1 of 4 machines", "Rotate the Talos CA"},
+		"/clusters/keys/actions/ca-rotation":       {"Rotate the Talos CA of keys"},
+		"/clusters/backup":                         {"Restore Recover etcd from the snapshot 3 of 7 steps", "cp-1 cp-1 is not Ready while etcd is restored Restoring"},
+		"/clusters/backup/machines/cp-1":           {"No other operation can run until the restore has ended"},
+		"/clusters/edge/machines/cp-1":             {"because etcd would lose its quorum", "etcd database 96.0 MiB"},
+		"/clusters/prod/operations":                {"ichor audit prod prints"},
+		"/clusters/prod/operations/reboot-1":       {"Reason Replace a fan"},
+		"/clusters/prod/actions/remove?target=w-1": {"After the wipe Power off Reboot into maintenance mode"},
+		"/clusters/prod/history": {
+			"Health Healthy Sync Synced", "Add a control plane controlPlane.count must be odd Refused b4dc0de5a1b2 Bob",
+			"Upgrade to Talos v1.13.6 Started at “Upgrade Talos” Succeeded 0a1b2c3d4e5f Alice 26 h ago 21 min",
+		},
 		"/clusters/staging": {"Talos upgrade w-2 to v1.13.7 4 of 7 machines"},
 		"/clusters/lab":     {"This status is stale An agent last confirmed it 60 min ago : no agent is running", "The leader is not known"},
 		"/clusters/edge": {
-			"edge Transitioning", "Held approvals cp-5 is held", "Commit b4dc0de5a1b2 was refused; the cluster stays on 7d1e5ca0c0ff", "count must be odd",
+			"edge Transitioning", "Held approvals cp-5 is held", "Refused: commit b4dc0de5a1b2 Add a control plane by Bob", "The cluster stays on 7d1e5ca0c0ff Add two workers by Alice", "count must be odd",
 			"Config rollout w-2: draining", "Stopped: w-2 did not become Ready", "2 of 3 healthy", "UpgradePending (w-1): Talos v1.13.7 is desired",
 		},
 		"/clusters/edge/machines/w-1": {
@@ -36,14 +48,15 @@ func TestPages_Content(t *testing.T) {
 		"/clusters/prod/backups": {
 			"s3://talos-backups/prod", "Hourly at :00 0 * * * *", "Next snapshot in 40 min", "Last 24, daily for 7 days", "Last success 2026-11-30 12:00:00 UTC",
 			"Last request Completed 5 h ago by ops@example.com", "Pending request None", "Back up now", "Snapshot size 60.0 MiB", "1–10 of 24",
+			"v1.13.6 v1.36.2 Not drilled Pre-upgrade",
 		},
 		"/clusters/edge/backups":                   {"Last error access denied", "Pending request Running", "Pre-restore", "Drill failed", "Unavailable"},
 		"/clusters/prod/operations/restore-1":      {"Restore prod from backup Completed", "Snapshot taken 2026-11-27 10:20:00 UTC", "Signed by ops@example.com SHA256:"},
 		"/clusters/edge/operations/reboot-2":       {"The operation is paused cannot drain w-1", "Cordon and drain"},
 		"/clusters/edge/operations/remove-1":       {"The agent refused the operation (KeyUnknown) the key is not in"},
 		"/clusters/staging/operations/backup-2":    {"Take a snapshot 12 s taking a snapshot"},
-		"/clusters/edge/actions/etcd-restore":      {"--snapshot etcd-20261130T110000Z.snapshot.age", "Restore without cp-3", "Pre-restore", "51.0 MiB"},
-		"/clusters/prod/actions/reboot?target=w-1": {"ichor run-op node reboot w-1 --cluster prod Copy", "This page is read-only"},
+		"/clusters/edge/actions/etcd-restore":      {"--snapshot etcd-20261130T110000Z.snapshot.age", "Restore without cp-3", "Pre-restore", "51.0 MiB", "Talos v1.13.6 · Kubernetes v1.36.2 Not drilled Pre-upgrade"},
+		"/clusters/prod/actions/reboot?target=w-1": {"ichor node reboot w-1 --cluster prod Copy", "This page is read-only"},
 	} {
 		page := f.get(t, url)
 		require.Equal(t, http.StatusOK, page.code, url)
@@ -51,6 +64,7 @@ func TestPages_Content(t *testing.T) {
 			require.Contains(t, page.text(), want, url)
 		}
 	}
+	require.NotContains(t, f.get(t, "/clusters/backup/machines/cp-1").text(), "NotReady")
 	for _, url := range []string{"/clusters/none", "/clusters/prod/machines/none", "/clusters/prod/operations/none", "/clusters/prod/actions/none"} {
 		require.Equal(t, http.StatusNotFound, f.get(t, url).code, url)
 	}
@@ -140,10 +154,11 @@ func TestPages_TextStaysText(t *testing.T) {
 	})
 	f := newFixture()
 	f.data = data
+	f.history = []statefile.HistoryEntry{{Commit: statefile.Commit{Hash: hostile, Subject: hostile, Author: hostile}, CommitOutcome: statefile.CommitOutcome{Message: hostile}, Upgrade: hostile}}
 	f.Scrubber.Add(secret)
 	for _, url := range []string{
 		"/", "/clusters/edge", ClusterURL(hostile), "/clusters/edge/machines/w-1", MachineURL("edge", hostile), "/clusters/edge/backups",
-		"/clusters/edge/operations", "/clusters/edge/operations/reboot-2", "/clusters/edge/actions/etcd-restore", "/clusters/edge/actions/reboot?target=w-1",
+		"/clusters/edge/history", "/clusters/edge/operations", "/clusters/edge/operations/reboot-2", "/clusters/edge/actions/etcd-restore", "/clusters/edge/actions/reboot?target=w-1",
 	} {
 		page := f.get(t, url)
 		require.Equal(t, http.StatusOK, page.code, url)

@@ -9,18 +9,24 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
 )
 
 // Site serves the pages. It does no access control.
 type Site struct {
 	// Read returns the named cluster, or all clusters if the name is empty. It may return more.
 	Read func(ctx context.Context, cluster string) Data
-	Now  func() time.Time
+	// History returns a cluster's commits and upgrades, oldest first. After an error, they may be old.
+	History func(ctx context.Context, cluster string) ([]statefile.HistoryEntry, error)
+	Now     func() time.Time
 	// Scrubber redacts every text on a page.
 	Scrubber *scrub.Scrubber
 	Version  string
 	// Signer is nil if the site is read-only.
 	Signer *Signer
+	// Inspect offers a machine's services, logs and config, and downloads. The server must handle the
+	// POSTs for them. The agent never sets it.
+	Inspect bool
 	// User, if set, returns who is signed in, or "". Pages then offer a POST to /auth/logout.
 	User func(*http.Request) string
 }
@@ -65,9 +71,13 @@ func (s *Site) Register(mux *http.ServeMux) {
 	mux.HandleFunc("/clusters/{cluster}", s.inCluster(s.clusterPage))
 	mux.HandleFunc("/clusters/{cluster}/machines/{machine}", s.inCluster(s.nodePage))
 	mux.HandleFunc("/clusters/{cluster}/backups", s.inCluster(s.backupsPage))
-	mux.HandleFunc("/clusters/{cluster}/operations", s.inCluster(s.historyPage))
+	mux.HandleFunc("/clusters/{cluster}/operations", s.inCluster(s.operationsPage))
+	mux.HandleFunc("/clusters/{cluster}/history", s.inCluster(s.historyPage))
 	mux.HandleFunc("/clusters/{cluster}/operations/{operation}", s.inCluster(s.operationPage))
 	mux.HandleFunc("/clusters/{cluster}/actions/{action}", s.inCluster(s.actionPage))
+	if s.Inspect {
+		mux.HandleFunc("/clusters/{cluster}/machines/{machine}/{view}", s.inCluster(s.inspectPage))
+	}
 	mux.HandleFunc("/style.css", serveAsset)
 	mux.HandleFunc("/app.js", serveAsset)
 	mux.HandleFunc("/icon.svg", serveAsset)
@@ -92,6 +102,7 @@ func (s *Site) inCluster(fill func(*page, *http.Request, *reconcile.ClusterStatu
 		data := s.Read(r.Context(), name)
 		p := s.newPage(r, data)
 		if c := xslices.Find(data.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }); c != nil {
+			c = new(duringRestore(*c))
 			p.enter(c)
 			fill(p, r, c)
 		} else {

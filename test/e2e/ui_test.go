@@ -37,7 +37,8 @@ func TestUI(t *testing.T) {
 		do   func()
 	}{
 		{"approve", s.approve}, {"backup", s.backUp}, {"refused removal", s.refuseRemoval}, {"other origin", s.otherOrigin},
-		{"reboot", s.reboot}, {"restore", s.restore}, {"agent", s.readOnly}, {"CA rotation", s.planRotation},
+		{"reboot", s.reboot}, {"inspect", s.inspect}, {"restore", s.restore}, {"agent", s.readOnly}, {"CA rotation", s.planRotation},
+		{"no agent and a dead machine", s.inspectWithoutAgent},
 	} {
 		if !t.Run(step.name, func(t *testing.T) {
 			s.t, s.tab = t, s.tab.For(t)
@@ -190,6 +191,7 @@ func (s *uiScenario) reboot() {
 	s.submitPlan(func() { s.screenshot("reboot") })
 	s.followToCompletion()
 	require.Contains(s.t, s.tab.Text("#steps"), "Reboot")
+	s.tab.WaitText("#details", "kernel <b>update</b>")
 	require.Equal(s.t, boots+1, worker.Boots())
 	require.Equal(s.t, map[string]int{"w-1": 1}, s.accepted("Reboot"))
 	require.Contains(s.t, s.repo.Git("show", "main"), "kernel <b>update</b>")
@@ -221,6 +223,7 @@ func (s *uiScenario) restore() {
 	s.awaitState("the cluster Ready", ready)
 	s.tab.Open(s.base + "/clusters/prod/backups")
 	s.tab.WaitText("tbody", "Pre-restore")
+	s.tab.WaitText("[data-label=Talos]", "v1.")
 }
 
 // planRotation stops at the plan. The rotation itself has its own tests.
@@ -231,6 +234,7 @@ func (s *uiScenario) planRotation() {
 	s.succeeds(s.local("secrets", "rotate", "talos"))
 	s.merge()
 	s.tab.Click("[data-dialog=ca-rotation]")
+	s.tab.WaitText("#action-title", "Rotate the Talos CA of prod")
 	s.tab.WaitText("#review[data-submit]", "every existing talosconfig stops working")
 	require.Contains(s.t, s.tab.Text(".confirm"), "ichor-override@prod")
 	require.Contains(s.t, s.tab.Text(".confirm"), "Type prod to confirm")
@@ -241,7 +245,7 @@ func (s *uiScenario) readOnly() {
 	s.tab.Open(s.agentURL + "/clusters/prod/backups")
 	s.tab.WaitText("main", "Daily at")
 	s.tab.Click("[data-dialog=etcd-backup]")
-	s.tab.WaitText("dialog", "ichor run-op etcd-backup hourly --cluster prod")
+	s.tab.WaitText("dialog", "ichor backup now hourly --cluster prod")
 	api, _ := s.tab.Eval("fetch('/api/v1/clusters/prod').then(response => response.text())").(string)
 	for _, want := range []string{`"destination": "s3://fleet/backups/prod`, `"keepLast": 24`, `"suspended": false`, `"lastRequest": {`, `"pendingRequest": null`} {
 		require.Contains(s.t, api, want)

@@ -37,11 +37,24 @@ if (location.hash.startsWith("#key=")) {
  * @param {{body?: URLSearchParams, signal?: AbortSignal}} options
  * @returns {Promise<{status: number, content: Document}>}
  */
-async function load(url, { body, signal } = {}) {
+async function load(url, options = {}) {
+  const response = await request(url, options);
+  return { status: response.status, content: await parse(response) };
+}
+
+/**
+ * @param {string} url
+ * @param {{body?: URLSearchParams, signal?: AbortSignal}} options
+ */
+function request(url, { body, signal }) {
   const write = body && { method: "POST", body, headers: { "X-Ichor-Key": localStorage.getItem(keyName) ?? "" } };
   // The document's base URL may contain a password, which fetch refuses.
-  const response = await fetch(new URL(url, location.origin), { signal, ...write });
-  return { status: response.status, content: new DOMParser().parseFromString(await response.text(), "text/html") };
+  return fetch(new URL(url, location.origin), { signal, ...write });
+}
+
+/** @param {Response} response */
+async function parse(response) {
+  return new DOMParser().parseFromString(await response.text(), "text/html");
 }
 
 // Live updates
@@ -134,6 +147,11 @@ function errorElement(text) {
   return Object.assign(document.createElement("div"), { className: "alert bad", textContent: text });
 }
 
+/** @param {HTMLFormElement} form */
+function valuesOf(form) {
+  return new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]));
+}
+
 /** The form of one action, from its options to its submission. */
 class ActionForm {
   /** @param {HTMLFormElement} form */
@@ -196,7 +214,7 @@ class ActionForm {
   }
 
   values() {
-    return new URLSearchParams([...new FormData(this.form)].map(([name, value]) => [name, String(value)]));
+    return valuesOf(this.form);
   }
 
   /**
@@ -211,8 +229,8 @@ class ActionForm {
     this.setBusy("plan");
     await new Promise((resolve) => setTimeout(resolve, delay));
     const url = this.form.getAttribute("action") ?? "";
-    const request = this.signing ? load(url, { body: this.values(), signal }) : load(`${url}?${this.values()}`, { signal });
-    const result = await request.catch(() => null);
+    const planned = this.signing ? load(url, { body: this.values(), signal }) : load(`${url}?${this.values()}`, { signal });
+    const result = await planned.catch(() => null);
     if (signal.aborted) return;
     const review = result?.content.getElementById("review");
     if (review) {
@@ -258,6 +276,7 @@ class ActionForm {
     this.errors.replaceChildren(error);
     const unfinished = this.form.querySelector(".confirm [type=checkbox]:not(:checked), #confirm");
     this.form.querySelector(".confirm")?.scrollIntoView({ block: "nearest" });
+    unfinished?.scrollIntoView({ block: "center" }); // On a phone, the error can leave less room than .confirm needs.
     (unfinished instanceof HTMLElement ? unfinished : must(this.form, "#submit", HTMLElement)).focus();
   }
 }
@@ -291,8 +310,80 @@ dialog.addEventListener("close", () => {
   dialog.replaceChildren();
 });
 
+// A phone's keyboard or a rotation can move the field that an error asks for out of view.
+window.addEventListener("resize", () => {
+  if (document.activeElement?.closest(".confirm")) document.activeElement.scrollIntoView({ block: "center" });
+});
+
 const inline = page.querySelector("#action");
 if (inline instanceof HTMLFormElement) current = new ActionForm(inline);
+
+// A machine's services, logs and config, and downloads
+
+const inspection = page.querySelector("#inspection");
+const logForm = page.querySelector("#log-form");
+let inspecting = new AbortController();
+
+/** @param {Element} target */
+async function inspect(target) {
+  inspecting.abort();
+  const { signal } = (inspecting = new AbortController());
+  target.setAttribute("aria-busy", "true");
+  const result = await load(location.pathname, { body: new URLSearchParams(location.search), signal }).catch(() => null);
+  if (signal.aborted) return;
+  target.replaceChildren(result?.content.querySelector("#report, #error") ?? errorElement("Ichor is not responding."));
+  target.removeAttribute("aria-busy");
+  for (const log of target.querySelectorAll(".log")) log.scrollTop = log.scrollHeight;
+  const select = logForm?.querySelector("[name=log]");
+  if (!(select instanceof HTMLSelectElement)) return;
+  for (const { textContent: name } of target.querySelectorAll("datalist option")) {
+    if (name && ![...select.options].some((option) => option.value === name)) select.add(new Option(name));
+  }
+}
+
+if (inspection) inspect(inspection);
+if (inspection && logForm instanceof HTMLFormElement) {
+  for (const type of ["change", "submit"]) {
+    logForm.addEventListener(type, (event) => {
+      event.preventDefault();
+      history.replaceState(null, "", `${location.pathname}?${valuesOf(logForm)}`);
+      inspect(inspection);
+    });
+  }
+}
+
+/** The URLs being downloaded. A live update would reset a disabled button. */
+const downloading = new Set();
+
+/** @param {string} url */
+async function download(url) {
+  if (downloading.has(url)) return;
+  downloading.add(url);
+  const text = Object.assign(document.createElement("div"), { textContent: "Preparing the download…" });
+  const notice = Object.assign(document.createElement("div"), { className: "notice busy" });
+  notice.append(text);
+  notices.append(notice);
+  try {
+    const response = await request(url, { body: new URLSearchParams() });
+    const name = response.ok && /filename="(.+)"/.exec(response.headers.get("Content-Disposition") ?? "")?.[1];
+    if (name) {
+      const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(await response.blob()), download: name });
+      link.click();
+      setTimeout(() => URL.revokeObjectURL(link.href), 60000);
+      text.textContent = `Downloaded ${name}. ${decodeURIComponent(response.headers.get("X-Ichor-Note") ?? "")}`;
+    } else {
+      text.replaceChildren(...((await parse(response)).getElementById("error")?.children ?? [`Ichor responded with error ${response.status}.`]));
+    }
+    notice.className = name ? "notice ok" : "notice bad";
+  } catch {
+    text.textContent = "The download failed, because Ichor is not responding.";
+    notice.className = "notice bad";
+  }
+  downloading.delete(url);
+  const dismiss = Object.assign(document.createElement("button"), { className: "close", textContent: "×", ariaLabel: "Dismiss" });
+  dismiss.dataset.dismiss = "";
+  notice.append(dismiss);
+}
 
 // Menus, copy buttons and keys
 
@@ -323,7 +414,7 @@ document.addEventListener("click", (event) => {
   if (!(event.target instanceof Element)) return;
   const menu = document.querySelector("details.menu[open]");
   if (menu instanceof HTMLDetailsElement && !menu.contains(event.target)) closeMenu(menu, false);
-  const control = event.target.closest("[data-dialog], [data-close], [data-copy], [data-dismiss]");
+  const control = event.target.closest("[data-dialog], [data-close], [data-copy], [data-dismiss], [data-download]");
   if (!(control instanceof HTMLElement) || event.ctrlKey || event.metaKey || event.shiftKey) return;
   if (control instanceof HTMLAnchorElement && "dialog" in control.dataset) {
     event.preventDefault();
@@ -333,6 +424,8 @@ document.addEventListener("click", (event) => {
     dialog.close();
   } else if ("copy" in control.dataset) {
     copy(control);
+  } else if (control.dataset.download) {
+    download(control.dataset.download);
   } else if ("dismiss" in control.dataset) {
     control.parentElement?.remove();
   }

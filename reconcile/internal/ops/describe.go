@@ -24,6 +24,8 @@ type OperationPlan struct {
 	Steps    []string `json:"steps"`
 	Warnings []string `json:"warnings"`
 	Blockers []string `json:"blockers"`
+	// Routine are those of Warnings that hold for every drain.
+	Routine []string `json:"-"`
 	// Confirm is the name that the user must type, or "" if a yes is enough.
 	Confirm string `json:"confirm,omitempty"`
 	// Namespace is the signature namespace.
@@ -85,6 +87,11 @@ func (d *description) step(format string, args ...any) {
 
 func (d *description) warn(format string, args ...any) {
 	d.plan.Warnings = append(d.plan.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (d *description) warnRoutinely(format string, args ...any) {
+	d.warn(format, args...)
+	d.plan.Routine = append(d.plan.Routine, fmt.Sprintf(format, args...))
 }
 
 func (d *description) block(format string, args ...any) {
@@ -212,7 +219,7 @@ func (d *description) evacuates(name string) {
 		if d.failing(name) {
 			d.warn("the drain is skipped if the kubelet on %s is not running or its Node is not Ready", name)
 		} else {
-			d.warn("the drain is skipped if no other node can take the pods by then")
+			d.warnRoutinely("the drain is skipped if no other node can take the pods by then")
 		}
 		return
 	}
@@ -249,9 +256,9 @@ func (d *description) drains(name string) {
 	if d.cluster.Object.Spec.Rollout.Drain.Force {
 		d.warn("pods on %s that have no controller are permanently deleted (spec.rollout.drain.force)", name)
 	} else {
-		d.warn("a pod on %s that has no controller blocks the drain and pauses the operation (spec.rollout.drain.force is not set)", name)
+		d.warnRoutinely("a pod on %s that has no controller blocks the drain and pauses the operation (spec.rollout.drain.force is not set)", name)
 	}
-	d.warn("data in emptyDir volumes on %s is lost; data on its disks is not moved", name)
+	d.warnRoutinely("data in emptyDir volumes on %s is lost; data on its disks is not moved", name)
 	d.evictsAgent(name)
 }
 

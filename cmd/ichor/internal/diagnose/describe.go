@@ -49,6 +49,8 @@ type Problem struct {
 	Component string `json:"component"`
 	Message   string `json:"message"`
 	Command   string `json:"command"`
+	// Log is the name of that log.
+	Log string `json:"-"`
 }
 
 // Service is a Talos service. Health is healthy, unhealthy or unknown.
@@ -171,9 +173,13 @@ func (d *Description) note(err error) {
 	}
 }
 
+func (n *Node) problem(component, message, log string) Problem {
+	return Problem{component, message, strings.Trim(n.command("logs", log), "'"), log}
+}
+
 func (n *Node) addProblems(d *Description, seen talos.Observation) {
 	add := func(p health.Problem) {
-		d.Problems = append(d.Problems, Problem{p.Component, p.Message, strings.Trim(n.command("logs", health.LogOf(seen, p).Name), "'")})
+		d.Problems = append(d.Problems, n.problem(p.Component, p.Message, health.LogOf(seen, p).Name))
 	}
 	for _, p := range health.Check(seen) {
 		add(p)
@@ -247,7 +253,7 @@ func (n *Node) addStaleReady(d *Description) {
 	}
 	for _, c := range d.Conditions {
 		if c.Type == "Ready" && c.Status != "True" {
-			d.Problems = append(d.Problems, Problem{health.Node, "its Kubernetes Node is not Ready", strings.Trim(n.command("logs", health.Kubelet), "'")})
+			d.Problems = append(d.Problems, n.problem(health.Node, "its Kubernetes Node is not Ready", health.Kubelet))
 		}
 	}
 }

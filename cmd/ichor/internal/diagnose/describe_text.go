@@ -32,16 +32,19 @@ func (d *Description) Text() string {
 	}
 	section(&out, "Node conditions", "TYPE STATUS REASON MESSAGE", d.Conditions, func(c Condition) []any { return []any{c.Type, c.Status, c.Reason, c.Message} })
 	section(&out, "Disks", "PATH SIZE MODEL SERIAL CONTENTS", d.Disks, func(k Disk) []any { return []any{k.Path, k.Size, k.Model, cmp.Or(k.Serial, k.WWID), k.Contents} })
-	// Talos has dozens of directories and overlays, which matter only if they fail.
-	volumes := slices.DeleteFunc(slices.Clone(d.Volumes), func(v Volume) bool {
-		return v.Phase == "ready" && !strings.HasPrefix(v.ID, "u-") && slices.Contains([]string{"directory", "overlay", "symlink"}, v.Type)
-	})
-	section(&out, "Volumes", "ID PHASE LOCATION SIZE MESSAGE", volumes, func(v Volume) []any { return []any{v.ID, v.Phase, v.Location, v.Size, v.Message} })
+	section(&out, "Volumes", "ID PHASE LOCATION SIZE MESSAGE", d.NotableVolumes(), func(v Volume) []any { return []any{v.ID, v.Phase, v.Location, v.Size, v.Message} })
 	interfaces := slices.DeleteFunc(slices.Clone(d.Interfaces), func(i Interface) bool { return len(i.Addresses) == 0 })
 	section(&out, "Interfaces", "NAME STATE ADDRESSES", interfaces, func(i Interface) []any { return []any{i.Name, i.State, i.Addresses} })
 	section(&out, "Extensions", "NAME VERSION", d.Extensions, func(e Extension) []any { return []any{e.Name, e.Version} })
 	section(&out, "Unavailable", "", d.Unavailable, func(text string) []any { return []any{text} })
 	return out.String()
+}
+
+// NotableVolumes omits Talos's dozens of directories and overlays, unless they fail.
+func (d *Description) NotableVolumes() []Volume {
+	return slices.DeleteFunc(slices.Clone(d.Volumes), func(v Volume) bool {
+		return v.Phase == "ready" && !strings.HasPrefix(v.ID, "u-") && slices.Contains([]string{"directory", "overlay", "symlink"}, v.Type)
+	})
 }
 
 // section writes a table, unless it has no rows. A uint64 is a size.

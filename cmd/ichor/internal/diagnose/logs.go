@@ -66,6 +66,25 @@ func (n *Node) Logs(ctx context.Context, o LogOptions, line, note func(string)) 
 	return n.cluster.Scrubber.Error(err)
 }
 
+// LogNames returns the names that Logs accepts, as far as they can be read.
+func (n *Node) LogNames(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	names, _ := n.session.ServiceLogs(ctx)
+	slices.Sort(names)
+	containers, _ := n.session.Containers(ctx)
+	var pods []string
+	for _, c := range containers {
+		pods = append(pods, c.Pod+":"+c.Name)
+	}
+	slices.Sort(pods)
+	names = slices.Concat([]string{talos.KernelLog}, names, slices.Compact(pods))
+	for k, name := range names {
+		names[k] = n.cluster.Scrubber.Text(name)
+	}
+	return names
+}
+
 func (n *Node) findLog(ctx context.Context, o LogOptions, note func(string)) (talos.LogRequest, error) {
 	if o.Name == talos.KernelLog || o.Name == "dmesg" {
 		return talos.LogRequest{Service: talos.KernelLog}, nil

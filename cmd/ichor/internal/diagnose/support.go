@@ -19,7 +19,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -162,25 +161,13 @@ func (s *Support) addMachine(ctx context.Context, m *schema.TalosMachine, tail i
 
 // addConfig adds the config in Git, and how the active one differs from it.
 func (s *Support) addConfig(dir string, m *schema.TalosMachine, seen talos.Observation) {
-	c := s.cluster
-	options := talos.RenderOptions{Read: c.fleet.ReadRef, Identities: c.identities}
-	if seen.Active != nil {
-		options.Running, options.TalosVersion, options.StateAnnotation = talos.VersionsOf(seen.Active), seen.TalosVersion, talos.StateAnnotationOf(seen.Active)
+	config, err := s.cluster.config(m, seen)
+	s.Note(dir+"/config.yaml", err)
+	if config.Desired != "" {
+		s.add(dir+"/config.yaml", config.Desired)
 	}
-	add := func(name, text string, err error) {
-		if s.Note(dir+name, err); err == nil && text != "" {
-			s.add(dir+name, c.Scrubber.String(printable.Lines(c.Scrubber.String(text))))
-		}
-	}
-	rendered, err := talos.Render(c.object, m, c.bundle, options)
-	if err != nil {
-		s.Note(dir+"/config.yaml", err)
-		return
-	}
-	text, err := rendered.Redacted()
-	if add("/config.yaml", text, err); seen.Active != nil {
-		text, err = talos.Diff(seen.Active, rendered)
-		add("/config.diff", text, err)
+	if config.Diff != "" {
+		s.add(dir+"/config.diff", config.Diff)
 	}
 }
 

@@ -3,5 +3,6 @@
 //
 // access.go has the login and the checks on every request. source.go reads the state. A dialog
 // first requests a review (review.go), which records the plan that was shown. Submitting it plans
-// the action again (plan.go), and signs only if nothing has changed.
+// the action again (plan.go), and signs only if nothing has changed. inspect.go reads from
+// machines, and download.go serves files.
 package operator

@@ -154,7 +154,7 @@ func (s *Server) announce(choice ui.Choice, op *schema.TalosOperation, file stri
 	cluster := op.Spec.ClusterRef.Name
 	status := reconcile.OperationStatus{
 		Name: op.Metadata.Name, Digest: operation.Digest(content), Kind: string(op.Spec.Kind), Action: choice.Request.Action,
-		Target: operation.TargetOf(op.Spec), Phase: ui.PhaseSubmitted, Message: outcome + " The agent has not picked it up yet.", File: file,
+		Target: operation.TargetOf(op.Spec), Reason: op.Spec.Reason, Phase: ui.PhaseSubmitted, Message: outcome + " The agent has not picked it up yet.", File: file,
 		FirstSeen: s.config.Clock.Now().UTC().Format(time.RFC3339), ExpiresAt: op.Spec.ExpiresAt.UTC().Format(time.RFC3339),
 	}
 	s.source.remember(cluster, status)

@@ -45,6 +45,9 @@ type Config struct {
 	Approver string
 	Observe  func(ctx context.Context, address string) talos.Observation
 
+	// Kubeconfig and Support create the downloads.
+	Kubeconfig, Support Download
+
 	Rules    func() (*validate.Engine, error)
 	Scrubber *scrub.Scrubber
 	Clock    clock.WithTicker
@@ -77,7 +80,7 @@ func Listen(config Config) (*Server, error) {
 	s := &Server{config: config, listener: listener, turn: make(chan struct{}, 1), reviews: map[string]*review{}}
 	s.sessions = newSessions(listener.Addr(), config.Announce)
 	s.source = newSource(config)
-	s.site = &ui.Site{Read: s.source.read, Now: config.Clock.Now, Scrubber: config.Scrubber, Version: config.Version}
+	s.site = &ui.Site{Read: s.source.read, History: s.source.history, Inspect: true, Now: config.Clock.Now, Scrubber: config.Scrubber, Version: config.Version}
 	if config.Key != nil {
 		s.site.Signer = &ui.Signer{Key: fingerprint(config.Key), Destination: describeDestination(config.Destination, config.Branch)}
 	}
@@ -112,7 +115,11 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) handler() http.Handler {
 	pages, writes := http.NewServeMux(), http.NewServeMux()
 	s.site.Register(pages)
+	// These only read, but are POSTs so that the cookie alone, which other ports receive, is not enough.
+	writes.HandleFunc("POST /clusters/{cluster}/machines/{machine}/{view}", s.handleInspect)
+	writes.HandleFunc("POST /clusters/{cluster}/downloads/"+ui.DownloadSupport, s.serveDownload(s.config.Support))
 	if s.config.Key != nil {
+		writes.HandleFunc("POST /clusters/{cluster}/downloads/"+ui.DownloadKubeconfig, s.serveDownload(s.config.Kubeconfig))
 		writes.HandleFunc("POST /clusters/{cluster}/actions/{action}", s.handleReview)
 		writes.HandleFunc("POST /reviews/{id}", s.handleSubmit)
 	}

@@ -36,8 +36,9 @@ type source struct {
 	shards  reconcile.ShardCache
 	reads   *semaphore.Weighted
 
-	mu       sync.Mutex
-	clusters map[string]*cached[*reconcile.ClusterStatus]
+	mu        sync.Mutex
+	clusters  map[string]*cached[*reconcile.ClusterStatus]
+	histories map[string]*cached[[]statefile.HistoryEntry]
 	// submitted holds the operations that this process delivered, by cluster.
 	submitted map[string][]reconcile.OperationStatus
 }
@@ -46,6 +47,7 @@ func newSource(config Config) *source {
 	return &source{
 		config: config, sealers: &sealers{config: config}, reads: semaphore.NewWeighted(parallelReads),
 		clusters: map[string]*cached[*reconcile.ClusterStatus]{}, submitted: map[string][]reconcile.OperationStatus{},
+		histories: map[string]*cached[[]statefile.HistoryEntry]{},
 	}
 }
 
@@ -132,6 +134,28 @@ func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatu
 		return nil, fmt.Errorf("cluster %w", err)
 	}
 	return &status.Clusters[0], nil
+}
+
+// history is read only for its own page, because it costs another request.
+func (s *source) history(ctx context.Context, name string) ([]statefile.HistoryEntry, error) {
+	ctx, cancel := context.WithTimeout(ctx, pageWait)
+	defer cancel()
+	s.mu.Lock()
+	entry := s.histories[name]
+	if entry == nil {
+		entry = &cached[[]statefile.HistoryEntry]{}
+		s.histories[name] = entry
+	}
+	s.mu.Unlock()
+	entries, _, err := entry.get(ctx, s.config.Clock, statusTTL, func(ctx context.Context) ([]statefile.HistoryEntry, error) {
+		sealer, _ := s.sealers.get(ctx, name) // The cluster's page reports that integrity is not checked.
+		handle, err := statefile.OpenCluster(s.config.Store, statefile.Options{Name: name, Sealer: sealer})
+		if err != nil {
+			return nil, err
+		}
+		return handle.LoadHistory(ctx)
+	})
+	return entries, err
 }
 
 // remember shows an operation until the agent has recorded it, or it expires.

@@ -1,0 +1,46 @@
+package diagnose
+
+import (
+	"context"
+
+	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// Config is a machine's config in Git, and how its active one differs. Both are redacted.
+type Config struct {
+	Desired string
+	// Diff leads from the active config to Desired. It is meaningful only if Compared is set.
+	Diff     string
+	Compared bool
+}
+
+// DesiredConfig renders a machine's config without contacting it.
+func (c *Cluster) DesiredConfig(m *schema.TalosMachine) (Config, error) {
+	return c.config(m, talos.Observation{})
+}
+
+// Config renders the machine's config, and compares it with the active one if there is one.
+func (n *Node) Config(ctx context.Context) (Config, error) {
+	return n.cluster.config(n.machine, n.observe(nodeproxy.Select(ctx, n.cluster.object.Metadata.Name)))
+}
+
+func (c *Cluster) config(m *schema.TalosMachine, seen talos.Observation) (Config, error) {
+	options := talos.RenderOptions{Read: c.fleet.ReadRef, Identities: c.identities}
+	if seen.Active != nil {
+		options.Running, options.TalosVersion, options.StateAnnotation = talos.VersionsOf(seen.Active), seen.TalosVersion, talos.StateAnnotationOf(seen.Active)
+	}
+	rendered, err := talos.Render(c.object, m, c.bundle, options)
+	if err != nil {
+		return Config{}, c.Scrubber.Error(err)
+	}
+	clean := func(text string) string { return c.Scrubber.String(printable.Lines(c.Scrubber.String(text))) }
+	desired, err := rendered.Redacted()
+	if err != nil || seen.Active == nil {
+		return Config{Desired: clean(desired)}, c.Scrubber.Error(err)
+	}
+	diff, err := talos.Diff(seen.Active, rendered)
+	return Config{Desired: clean(desired), Diff: clean(diff), Compared: err == nil}, c.Scrubber.Error(err)
+}

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/cmd/ichor/internal/operator"
+	"ichor.maesh.dev/cmd/ichor/internal/submit"
+	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// downloadKubeconfig issues what 'ichor kubeconfig' does by default.
+func (a *app) downloadKubeconfig(f *uiFlags) operator.Download {
+	return func(ctx context.Context, w *submit.Workspace, cluster *schema.TalosCluster) (operator.File, error) {
+		identities, err := f.state.load()
+		if err != nil {
+			return operator.File{}, err
+		}
+		bundle, err := reconcile.OpenBundle(w.Fleet, cluster, identities)
+		if err != nil {
+			return operator.File{}, err
+		}
+		name := cluster.Metadata.Name
+		if bundle.Rotation().Authority == talos.AuthorityKubernetes {
+			bundle = a.bundleInUse(ctx, w.Fleet.MachinesOf(name), bundle)
+		}
+		options := &kubeconfigFlags{user: whoIsHere(), groups: []string{talos.GroupMasters}, life: time.Hour}
+		issued, err := a.mintKubernetes(options, cluster, bundle)
+		if err != nil {
+			return operator.File{}, err
+		}
+		if proxy, _ := nodeproxy.Of(ctx); proxy != nil {
+			issued.cluster.ProxyURL = proxy.URL()
+		}
+		text, err := kubeconfigText(name, options.user, issued.cluster, issued.user)
+		return operator.File{Name: name + ".kubeconfig", Data: text, Note: fmt.Sprintf("It holds a private key, and expires at %s. For one that renews itself, run 'ichor kubeconfig %s --exec'.",
+			issued.expires.UTC().Format("15:04 UTC"), name)}, err
+	}
+}
+
+// maxDownload bounds a support bundle that the UI and the browser hold in memory.
+const maxDownload = 256 << 20
+
+// downloadSupport collects what 'ichor support' does by default.
+func (a *app) downloadSupport(f *uiFlags) operator.Download {
+	return func(ctx context.Context, w *submit.Workspace, object *schema.TalosCluster) (operator.File, error) {
+		name := object.Metadata.Name
+		cluster, err := diagnose.Open(w.Fleet, name, f.state.identities)
+		if err != nil {
+			return operator.File{}, err
+		}
+		defer cluster.Close()
+		recipients, err := cluster.Recipients(w.Tree())
+		if err != nil {
+			return operator.File{}, cannot(err, "commit a recipients.txt beside the secrets bundle, or run 'ichor support "+name+" --plain'")
+		}
+		options := &supportFlags{statusFlags: statusFlags{state: f.state, fleet: w.Dir()}, tail: supportTail}
+		machines, file := w.Fleet.MachinesOf(name), operator.File{Name: a.supportName(name) + ".age"}
+		out := &boundedBuffer{limit: maxDownload}
+		err = writeEncrypted(out, recipients, func(w io.Writer) error {
+			reached, problems, err := a.writeSupport(ctx, w, options, cluster, name, machines)
+			file.Note = fmt.Sprintf("%d of %s responded. ", reached, plural.Count(len(machines), "machine"))
+			if len(problems) > 0 {
+				file.Note += "errors.txt lists what is missing. "
+			}
+			return err
+		})
+		if err != nil {
+			return operator.File{}, cannot(cluster.Scrubber.Error(err), "run 'ichor support "+name+"'")
+		}
+		file.Data = out.data.Bytes()
+		file.Note += "To open it, run: age -d -i " + quoted(f.state.identities[0]) + " -o support.zip " + file.Name
+		return file, nil
+	}
+}
+
+type boundedBuffer struct {
+	data  bytes.Buffer
+	limit int
+}
+
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	if b.data.Len()+len(p) > b.limit {
+		return 0, fmt.Errorf("the download is larger than %d MiB", b.limit>>20)
+	}
+	return b.data.Write(p)
+}

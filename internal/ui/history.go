@@ -1,0 +1,69 @@
+package ui
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+const changesPerPage = 25
+
+type historyView struct {
+	Filter  filter
+	Rows    []changeRow
+	Pager   pager
+	Problem string
+}
+
+// changeRow is a commit or an upgrade.
+type changeRow struct {
+	statefile.HistoryEntry
+	Status   badge
+	At       instant
+	Duration string
+}
+
+var resultBadges = map[statefile.Result]badge{
+	statefile.ResultSuccess: {"Succeeded", toneOK}, statefile.ResultFailure: {"Failed", toneBad}, statefile.ResultSuperseded: {"Superseded", toneIdle},
+}
+
+func (s *Site) historyPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+	v := historyView{Filter: filter{"Filter history", r.URL.Query().Get("q")}}
+	entries, err := s.History(r.Context(), c.Name)
+	if err != nil {
+		v.Problem = err.Error()
+	}
+	for _, e := range slices.Backward(entries) {
+		if row := newChangeRow(e, p.now); v.Filter.matches(e.Hash, e.Subject, e.Author, row.Kind(), e.Upgrade, row.Status.Text, e.Reason) {
+			v.Rows = append(v.Rows, row)
+		}
+	}
+	v.Rows, v.Pager = paginate(v.Rows, changesPerPage, r.URL.Query(), "page")
+	p.Tab = "history"
+	p.show("history", "History · "+c.Name, v)
+}
+
+func newChangeRow(e statefile.HistoryEntry, now time.Time) changeRow {
+	row := changeRow{HistoryEntry: e, Status: badge{"Pending", toneBusy}, At: instantOf(e.StartedAt, now)}
+	if b, ended := resultBadges[e.Result]; ended {
+		row.Status = b
+	}
+	if e.Reason == "RevisionRefused" {
+		row.Status.Text = "Refused"
+	}
+	if !e.FinishedAt.IsZero() {
+		row.Duration = duration(e.FinishedAt.Sub(e.StartedAt))
+	}
+	return row
+}
+
+// Kind is Commit or Upgrade.
+func (r changeRow) Kind() string {
+	if r.Upgrade != "" {
+		return "Upgrade"
+	}
+	return "Commit"
+}

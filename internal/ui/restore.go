@@ -1,0 +1,53 @@
+package ui
+
+import (
+	"cmp"
+	"slices"
+
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// restoreSteps are the stored steps of a restore, in order. It may observe or wait between them.
+var restoreSteps = []string{"preparing", "leaving", "configuring", "recovering", "joining", "reconciling", "snapshot"}
+
+// activeRestore returns the restore that holds all other work, or nil. A paused one does so once it
+// has written its marker, and then has a manual recovery command.
+func activeRestore(c *reconcile.ClusterStatus) *reconcile.OperationStatus {
+	return xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool {
+		return op.Kind == string(schema.OperationEtcdRestore) && (op.Phase == string(statefile.OperationRunning) || paused(op) && op.WayOut != "")
+	})
+}
+
+func restoreProgress(c *reconcile.ClusterStatus, op *reconcile.OperationStatus) progress {
+	p := progress{
+		Title: "Restore", URL: OperationURL(c.Name, op.Name, op.Digest), Detail: stepName(cmp.Or(op.Step, restoreSteps[0])),
+		Total: len(restoreSteps), Unit: "steps",
+	}
+	for _, step := range op.Steps {
+		p.Done = max(p.Done, slices.Index(restoreSteps, step.Name))
+	}
+	if paused(*op) {
+		p.Stopped = op.FailureReason
+	}
+	return p
+}
+
+// duringRestore does not report machines as faulty because a running restore has stopped etcd.
+func duringRestore(c reconcile.ClusterStatus) reconcile.ClusterStatus {
+	if c.Reason != "Restoring" {
+		return c
+	}
+	c.Machines = slices.Clone(c.Machines)
+	for n := range c.Machines {
+		if m := &c.Machines[n]; m.Reason == "NotReady" {
+			m.Reason, m.Message = "Restoring", m.Name+" is not Ready while etcd is restored"
+			if m.Conditions = slices.Clone(m.Conditions); len(m.Conditions) > 0 {
+				m.Conditions[0].Message = m.Message
+			}
+		}
+	}
+	return c
+}

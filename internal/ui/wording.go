@@ -1,0 +1,41 @@
+package ui
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Plans are written for the command line. optionTerms names their flags and fields as a dialog does.
+var optionTerms = func() *strings.Replacer {
+	quote := func(label string) string { return "“" + label + "”" }
+	pairs := []string{"--then reboot", quote(choiceLabels["reboot"]), "--accept-older", quote(restoreOptions[0].Label), "--without", quote("Restore without")}
+	for field, text := range optionTexts {
+		if len(text.Choices) == 0 {
+			pairs = append(pairs, flagName(field), quote(text.Label), "("+field+")", "("+quote(text.Label)+")")
+		}
+	}
+	return strings.NewReplacer(pairs...)
+}()
+
+var quotedCommand = regexp.MustCompile(`'(ichor|talosctl|kubectl) [^']*'`)
+
+// inDialogTerms rewords lines of a plan. Quoted commands stay as they are, so that they can be copied.
+func inDialogTerms(lines []string) (reworded []string) {
+	for _, line := range lines {
+		text, from := "", 0
+		for _, command := range quotedCommand.FindAllStringIndex(line, -1) {
+			text += optionTerms.Replace(line[from:command[0]]) + line[command[0]:command[1]]
+			from = command[1]
+		}
+		reworded = append(reworded, text+optionTerms.Replace(line[from:]))
+	}
+	return reworded
+}
+
+// forDialog returns the plan as a dialog shows it, with routine warnings apart from the others.
+func (p Plan) forDialog() *Plan {
+	p.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(warning string) bool { return slices.Contains(p.Routine, warning) })
+	p.Warnings, p.Blockers, p.Steps = inDialogTerms(p.Warnings), inDialogTerms(p.Blockers), inDialogTerms(p.Steps)
+	return &p
+}
