@@ -118,7 +118,7 @@ func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Lo
 	case statefile.OperationPaused:
 		fmt.Fprintln(a.err, "To resume or cancel it:")
 		for _, command := range runop.Next(cluster, *op) {
-			fmt.Fprintf(a.err, "  %s\n", a.clean(command))
+			fmt.Fprintf(a.err, "  %s\n", a.clean(forTyping(command)))
 		}
 	case statefile.OperationRefused:
 		if way := refusalRemedy(operation.Reason(op.FailureReason)); way != "" {

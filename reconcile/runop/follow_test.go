@@ -142,8 +142,8 @@ func TestAListHoldsWhatTheStateKnowsAndTheFilesThatItDoesNot(t *testing.T) {
 	detail := runop.Describe(entries[1], &status, []statefile.Event{{Operation: digest, Action: "OperationAccepted"}, {Operation: "another", Action: "OperationAccepted"}})
 	require.Len(t, detail.Events, 1)
 	require.Equal(t, "cp-1", detail.Intent.Machine)
-	require.Equal(t, []string{"ichor operation resume 20261130-reboot-cp-1 --cluster prod --pause 2",
-		"ichor operation cancel 20261130-reboot-cp-1 --cluster prod"}, detail.Next)
+	require.Equal(t, []string{"ichor operation resume 20261130-reboot-cp-1 --cluster prod --digest " + digest + " --pause 2",
+		"ichor operation cancel 20261130-reboot-cp-1 --cluster prod --digest " + digest}, detail.Next)
 	require.Nil(t, runop.Describe(entries[0], &status, nil).Intent)
 	for _, name := range []string{"x; touch /tmp/y", "$(id)", "", "X", "a\nb"} {
 		require.Empty(t, runop.Next("prod", reconcile.OperationStatus{Name: name, Digest: digest, Phase: "Paused"}), name)

@@ -31,7 +31,7 @@ func List(fleet *schema.Fleet, clusters []reconcile.ClusterStatus, now time.Time
 		for _, op := range c.Operations {
 			entry := Entry{Cluster: c.Name, OperationStatus: op, Seen: true}
 			if file := fileOf(fleet, c.Name, op.Digest); file != nil {
-				entry.Does, entry.Reason = operation.Sentence(file.Spec), file.Spec.Reason
+				entry.Does = operation.Sentence(file.Spec)
 			}
 			entries = append(entries, entry)
 		}
@@ -47,7 +47,7 @@ func List(fleet *schema.Fleet, clusters []reconcile.ClusterStatus, now time.Time
 		}
 		entries = append(entries, Entry{Cluster: file.Spec.ClusterRef.Name, Does: operation.Sentence(file.Spec), OperationStatus: reconcile.OperationStatus{
 			Name: file.Metadata.Name, Digest: digest, Kind: string(file.Spec.Kind), Action: actionOf(file.Spec), Target: operation.TargetOf(file.Spec),
-			Reason: file.Spec.Reason, ExpiresAt: file.Spec.ExpiresAt.UTC().Format(time.RFC3339), Source: "git", File: file.Source.File, Steps: []reconcile.OperationStepStatus{}}})
+			ExpiresAt: file.Spec.ExpiresAt.UTC().Format(time.RFC3339), Source: "git", File: file.Source.File, Steps: []reconcile.OperationStepStatus{}}})
 	}
 	return entries
 }
@@ -109,16 +109,17 @@ func Describe(entry Entry, status *reconcile.ClusterStatus, events []statefile.E
 }
 
 var (
-	isLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	isLabel  = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	isDigest = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
 // Next returns the shell commands that apply to an operation in its current phase. It returns none
-// if a name is malformed, because it may come from a forged state or another agent.
+// if a name or digest is malformed, because it may come from a forged state or another agent.
 func Next(cluster string, op reconcile.OperationStatus) []string {
-	if !isLabel.MatchString(cluster) || !isLabel.MatchString(op.Name) {
+	if !isLabel.MatchString(cluster) || !isLabel.MatchString(op.Name) || !isDigest.MatchString(op.Digest) {
 		return []string{}
 	}
-	of := fmt.Sprintf("%s --cluster %s", op.Name, cluster)
+	of := fmt.Sprintf("%s --cluster %s --digest %s", op.Name, cluster, op.Digest)
 	switch statefile.OperationPhase(op.Phase) {
 	case statefile.OperationPaused:
 		return []string{fmt.Sprintf("ichor operation resume %s --pause %d", of, op.Pause), "ichor operation cancel " + of}
