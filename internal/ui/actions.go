@@ -68,9 +68,7 @@ var actions = []action{
 		applies: func(s subject) bool { return s.machine.Reason == "DiskRefused" || s.machine.Reason == "RemovedAndBack" }},
 
 	{id: "etcd-backup", kind: schema.OperationEtcdBackup, on: schema.TargetBackup, label: "Back up now", title: "Back up etcd (%s)",
-		applies: func(s subject) bool {
-			return !s.backup.Suspended && s.backup.Reason != "RestoreInProgress" && !shutDown(s.cluster)
-		}},
+		applies: mayBackUp},
 
 	{id: "etcd-restore", kind: schema.OperationEtcdRestore, on: schema.TargetCluster, label: "Restore from backup", title: "Restore %s from backup",
 		help: "Replace the data in etcd with a snapshot. Everything written to Kubernetes since then is lost", danger: true,
@@ -104,6 +102,12 @@ func operable(s subject) bool {
 
 // mayGoDown reports whether the machine can be rebooted or shut down.
 func mayGoDown(s subject) bool { return operable(s) && !holdsQuorum(s.cluster, s.machine.Name) }
+
+// mayBackUp allows a snapshot during a restore only to another destination.
+func mayBackUp(s subject) bool {
+	restore := activeRestore(s.cluster)
+	return !s.backup.Suspended && !shutDown(s.cluster) && (restore == nil || restore.Target != s.backup.Name)
+}
 
 func shutDown(c *reconcile.ClusterStatus) bool {
 	return c.Reason == "ShuttingDown" || c.Reason == "ShutDown"

@@ -253,7 +253,6 @@ func restoring(name string) reconcile.ClusterStatus {
 	op := finished("restore-2", "etcd-restore", "", "hourly", 4*time.Minute, "preparing", "looking", "leaving", "configuring", "recovering")
 	op.Phase, op.FinishedAt, op.Step, op.Message = "Running", "", "recovering", "uploading the snapshot to cp-1"
 	c.Operations = append(c.Operations, op)
-	c.Backups[0].Ready, c.Backups[0].Reason = false, "RestoreInProgress"
 	c.Assess()
 	return c
 }

@@ -124,7 +124,7 @@ func (s *uiScenario) requireAgentServesNone() {
 			require.Equal(s.t, want, code, fmt.Sprint(method, " ", path))
 		}
 	}
-	for path, want := range map[string]string{"/": "Healthy", prod: "in use", prod + "/machines/cp-1": "cp-1", prod + "/history": "Succeeded", "/api/v1/status": "cp-1", "/metrics": "cp-1"} {
+	for path, want := range map[string]string{"/": "Health", prod: "Sync", prod + "/machines/cp-1": "cp-1", prod + "/history": "Succeeded", "/api/v1/status": "cp-1", "/metrics": "cp-1"} {
 		_, body := ask(http.MethodGet, path)
 		require.Contains(s.t, body, want, path)
 	}

@@ -223,7 +223,7 @@ func (s *uiScenario) restore() {
 	s.awaitState("the cluster Ready", ready)
 	s.tab.Open(s.base + "/clusters/prod/backups")
 	s.tab.WaitText("tbody", "Pre-restore")
-	s.tab.WaitText("[data-label=Talos]", "v1.")
+	s.tab.WaitText("tbody tr:last-child [data-label=Talos]", "v1.")
 }
 
 // planRotation stops at the plan. The rotation itself has its own tests.

@@ -1,0 +1,37 @@
+package web
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	testclock "k8s.io/utils/clock/testing"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// An agent on standby has no history of its own.
+func TestStoredHistory(t *testing.T) {
+	store, err := statefile.OpenFolder(t.TempDir(), statefile.FolderOptions{})
+	require.NoError(t, err)
+	defer store.Close()
+	sealer, err := statefile.NewSealer("cluster id", "an encryption secret of the bundle", "")
+	require.NoError(t, err)
+	clock := testclock.NewFakeClock(noon)
+	writer, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: "agent", Clock: clock})
+	require.NoError(t, err)
+	require.NoError(t, writer.Create(t.Context(), &statefile.State{SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod"}}))
+	s := newStored(store, clock, nil)
+	s.limit = time.Hour
+	read := func() []statefile.HistoryEntry {
+		entries, err := s.history(t.Context(), "prod")
+		require.NoError(t, err)
+		return entries
+	}
+	require.Empty(t, read())
+	written := []statefile.HistoryEntry{{Commit: statefile.Commit{Hash: "ab", Subject: "More workers"}}}
+	require.NoError(t, writer.StoreHistory(t.Context(), written))
+	require.Empty(t, read(), "the store is read at most once in storedAge")
+	clock.Step(storedAge)
+	require.Equal(t, written, read())
+}
