@@ -95,7 +95,7 @@ test-seaweedfs: ## the store suite against SeaweedFS, started on loopback (WEED=
 	ICHOR_WEED=$(WEED) go test -count=1 -ldflags=-w -v -run '^TestSeaweedFS$$' ./statefile
 
 # The test binary is run directly, because `go test` would not pass the typed confirmation to it.
-test-talos: build $(if $(NODES),,kube-servers) ## the acceptance run of docs/acceptance.md: on the simulator, or on NODES, which it wipes
+test-talos: build $(if $(NODES),,kube-servers) ## the acceptance run of docs/dev/acceptance.md: on the simulator, or on NODES, which it wipes
 	go test -c -ldflags=-w -o bin/acceptance.test ./test/acceptance
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers bin/acceptance.test -test.v -test.run '^TestAcceptance$$' -ichor bin/ichor \
 	  -nodes "$(NODES)" -init-flags "$(INIT_FLAGS)" -patch "$(TALOS_PATCH)" $(if $(INSTALL_DISK),-install-disk "$(INSTALL_DISK)") \
@@ -145,9 +145,9 @@ crash: ## kill the agent at every point of every procedure, on the model (SIMULA
 	  -run Killed $(if $(SIMULATE),-skip OfARestore ./reconcile -simulate,./recovery ./reconcile ./internal/testing/soak) || failed=1; \
 	go run ./internal/testing/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
 
-bench: ## measure the table of docs/benchmarks.md and update the page (ONLY=text: only print those rows)
+bench: ## measure the table of docs/dev/benchmarks.md and update the page (ONLY=text: only print those rows)
 	@mkdir -p bin
-	go run ./internal/dev/bench -log bin/bench.txt $(if $(ONLY),-only "$(ONLY)",-write docs/benchmarks.md)
+	go run ./internal/dev/bench -log bin/bench.txt $(if $(ONLY),-only "$(ONLY)",-write docs/dev/benchmarks.md)
 
 # Random histories: SEEDS of them from FIRST on. One that fails is printed, with the command that replays it.
 SEEDS ?= 100

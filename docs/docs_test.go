@@ -1,34 +1,60 @@
-// Package docs_test holds that the pages can be found.
+// Package docs_test checks the index, the links and the size of the manual.
 package docs_test
 
 import (
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheIndexNamesEveryPage(t *testing.T) {
-	index, err := os.ReadFile("README.md")
-	require.NoError(t, err)
-	pages, err := filepath.Glob("*.md")
-	require.NoError(t, err)
-	kinds, err := filepath.Glob("kinds/*.md")
-	require.NoError(t, err)
-	for _, page := range append(pages, kinds...) {
-		if page != "README.md" {
-			require.Contains(t, string(index), "]("+filepath.ToSlash(page)+")")
+// pages returns the files that match the patterns, with their text.
+func pages(t *testing.T, patterns ...string) map[string]string {
+	t.Helper()
+	found := map[string]string{}
+	for _, pattern := range patterns {
+		names, err := filepath.Glob(pattern)
+		require.NoError(t, err)
+		require.NotEmpty(t, names, pattern)
+		for _, name := range names {
+			text, err := os.ReadFile(name)
+			require.NoError(t, err)
+			found[filepath.ToSlash(name)] = string(text)
+		}
+	}
+	return found
+}
+
+func TestIndex_NamesEveryPage(t *testing.T) {
+	for index, patterns := range map[string][]string{"README.md": {"*.md", "guides/*.md", "kinds/*.md"}, "dev/README.md": {"dev/*.md"}} {
+		all := pages(t, patterns...)
+		for page := range all {
+			if page != index {
+				assert.Contains(t, all[index], "]("+strings.TrimPrefix(page, path.Dir(index)+"/")+")", index)
+			}
 		}
 	}
 }
 
+// The count includes commands, YAML and output, as wc -w does.
+func TestGuides_StayUnder20000Words(t *testing.T) {
+	words := 0
+	for _, text := range pages(t, "guides/*.md") {
+		words += len(strings.Fields(text))
+	}
+	require.Less(t, words, 20000, "move rules and limits to the reference pages")
+}
+
 // The architecture page names every top-level package and command. Internal packages have package comments.
 func TestTheArchitectureNamesEveryPackage(t *testing.T) {
-	page, err := os.ReadFile("architecture.md")
+	page, err := os.ReadFile("dev/architecture.md")
 	require.NoError(t, err)
 	for _, pattern := range []string{"../*/*.go", "../cmd/*/*.go"} {
 		files, err := filepath.Glob(pattern)
@@ -41,20 +67,57 @@ func TestTheArchitectureNamesEveryPackage(t *testing.T) {
 	}
 }
 
-// Every link from one file of the repository to another leads somewhere. docs/kinds holds the anchors, too.
-func TestEveryLinkLeads(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)#:\s]+)(?:#[^)]*)?\)`)
-	for _, pattern := range []string{"*.md", "kinds/*.md", "operations/*.md", "../*.md", "../examples/*.md", "../examples/*/*.md"} {
-		pages, err := filepath.Glob(pattern)
-		require.NoError(t, err)
-		require.NotEmpty(t, pages, pattern)
-		for _, page := range pages {
-			text, err := os.ReadFile(page)
-			require.NoError(t, err)
-			for _, match := range link.FindAllStringSubmatch(string(text), -1) {
-				_, err := os.Stat(path.Join(path.Dir(filepath.ToSlash(page)), match[1]))
-				require.NoError(t, err, "%s links to %s", page, match[1])
+var (
+	link        = regexp.MustCompile(`\]\(([^)#:\s]*)(?:#([^)]*))?\)`)
+	fenced      = regexp.MustCompile("(?ms)^```.*?^```")
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)`)
+	punctuation = regexp.MustCompile(`[^\w -]`)
+)
+
+// anchors returns the anchors that GitHub gives to the headings of a page.
+func anchors(text string) []string {
+	var all []string
+	for _, match := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
+		all = append(all, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(match[1]), ""), " ", "-"))
+	}
+	return all
+}
+
+func TestLinks_Resolve(t *testing.T) {
+	for page, text := range pages(t, "*.md", "*/*.md", "../*.md", "../examples/*.md", "../examples/*/*.md", "../test/*/*.md") {
+		for _, match := range link.FindAllStringSubmatch(text, -1) {
+			target := page
+			if match[1] != "" {
+				target = path.Join(path.Dir(page), match[1])
+			}
+			_, err := os.Stat(target)
+			if assert.NoError(t, err, page) && match[2] != "" {
+				assert.Contains(t, anchors(pages(t, target)[target]), match[2], "%s links to %s", page, target)
 			}
 		}
 	}
+}
+
+// Messages, comments, alerts and the Makefile name pages by their path.
+func TestSource_NamesExistingPages(t *testing.T) {
+	named := regexp.MustCompile(`\bdocs/([a-z/-]+\.md)`)
+	count := 0
+	require.NoError(t, filepath.WalkDir("..", func(file string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() && slices.Contains([]string{".git", "bin", "dist", "testdata"}, entry.Name()) {
+			return fs.SkipDir
+		}
+		if entry.Name() != "Makefile" && !slices.Contains([]string{".go", ".yaml", ".tmpl"}, filepath.Ext(file)) {
+			return nil
+		}
+		text, err := os.ReadFile(file)
+		for _, match := range named.FindAllStringSubmatch(string(text), -1) {
+			count++
+			assert.FileExists(t, match[1], file)
+		}
+		return err
+	}))
+	require.NotZero(t, count)
 }

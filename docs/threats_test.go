@@ -13,7 +13,7 @@ import (
 
 // Each test that the threats page names is there.
 func TestTheTestsThatTheThreatsPageNamesExist(t *testing.T) {
-	page, err := os.ReadFile("threats.md")
+	page, err := os.ReadFile("dev/threat-tests.md")
 	require.NoError(t, err)
 	tests := map[string]bool{}
 	defined := regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)
@@ -35,7 +35,7 @@ func TestTheTestsThatTheThreatsPageNamesExist(t *testing.T) {
 }
 
 func TestEachFuzzerStandsOnTheReliabilityPage(t *testing.T) {
-	page, err := os.ReadFile("reliability.md")
+	page, err := os.ReadFile("dev/reliability.md")
 	require.NoError(t, err)
 	_, section, found := strings.Cut(string(page), "\n## Fuzzing\n")
 	require.True(t, found)

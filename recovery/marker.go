@@ -46,7 +46,7 @@ const (
 	PhaseDone Phase = backup.MarkerDone
 )
 
-// Marker is the persisted state of a recovery. See docs/formats.md for each field.
+// Marker is the persisted state of a recovery. See docs/dev/formats.md for each field.
 type Marker struct {
 	SchemaVersion int    `json:"schemaVersion"`
 	Kind          string `json:"kind"`

@@ -67,7 +67,7 @@ func (d *decoder) checkNoID(ref ClusterRef) {
 	}
 }
 
-// checkClusterName keeps the names of clusters apart from what else stands beside their folders in the state (docs/formats.md).
+// checkClusterName keeps the names of clusters apart from what else stands beside their folders in the state (docs/dev/formats.md).
 func (d *decoder) checkClusterName(name string) {
 	if name == "leases" {
 		d.problem(d.at("metadata.name"), "the cluster name leases is reserved for the agents' leases in the state; "+

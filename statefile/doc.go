@@ -10,6 +10,6 @@
 //     cannot fork their chain or leave a gap.
 //   - A [Lease] distributes clusters among agents. It provides no fencing; the state does.
 //
-// See docs/formats.md for the object formats and compatibility guarantees. An object with an
+// See docs/dev/formats.md for the object formats and compatibility guarantees. An object with an
 // unknown, newer version is rejected and never rewritten.
 package statefile

@@ -16,7 +16,7 @@ import (
 
 func readFormats(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/formats.md")
+	page, err := os.ReadFile("../docs/dev/formats.md")
 	require.NoError(t, err)
 	return string(page)
 }
@@ -84,7 +84,7 @@ func TestEveryFieldIsOnTheFormatsPage(t *testing.T) {
 			if name == "" {
 				require.True(t, field.Anonymous, "%s.%s has no name in JSON", kind, field.Name)
 			} else if !strings.Contains(page, "`"+name+"`") {
-				t.Errorf("docs/formats.md says nothing of `%s` (%s.%s)", name, kind, field.Name)
+				t.Errorf("docs/dev/formats.md says nothing of `%s` (%s.%s)", name, kind, field.Name)
 			}
 			walk(field.Type)
 		}

@@ -10,7 +10,7 @@ import (
 // SchemaVersion is the version of the state's format that this program reads and writes.
 const SchemaVersion = 1
 
-// State is everything that the agent persists about one cluster. See docs/formats.md for each
+// State is everything that the agent persists about one cluster. See docs/dev/formats.md for each
 // field.
 type State struct {
 	SchemaVersion int             `json:"schemaVersion"`

@@ -15,7 +15,7 @@ import (
 
 // machines is a command for scripts: `machines N FIRST [SCHEMATIC]` starts simulated control planes in maintenance mode at FIRST and the
 // addresses after it, and sets $UUID_1 and so on. They go with the script. Each script has a range of its own.
-// A schematic adds one more machine, booted from its Secure Boot image.
+// A schematic adds one more machine, booted from its Secure Boot image. $BOOT_VERSION selects the version of Talos.
 func machines(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: machines N FIRST [SCHEMATIC]")
@@ -30,6 +30,7 @@ func machines(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	farm, err := talossim.Start(context.Background(), talossim.Options{
 		Dir: filepath.Join(ts.Getenv("WORK"), ".machines"), First: args[1], ControlPlanes: count, Nodes: extra, TimeScale: 20,
+		TalosVersion: ts.Getenv("BOOT_VERSION"),
 	})
 	ts.Check(err)
 	ts.Defer(func() { _ = farm.Close() })

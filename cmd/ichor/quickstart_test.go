@@ -23,25 +23,56 @@ func codeBlock(page, heading string) (string, error) {
 	return regexp.MustCompile(`(?m)(^    .*\n)+`).FindString(section), err
 }
 
-// excerpt is a script command. "excerpt PAGE HEADING [OLD NEW]..." writes a code block to
-// $WORK/excerpt.sh, with its example addresses and keys replaced.
+// blocks matches a fenced block, with its language and content, or an indented one.
+var blocks = regexp.MustCompile("(?m)^```(\\w*)\n((?s).*?)^```\n|(?:^    .*\n)+")
+
+// guideScript turns a page into shell commands, as docs/dev/README.md describes.
+func guideScript(page string) string {
+	var script strings.Builder
+	for _, block := range blocks.FindAllStringSubmatch(page, -1) {
+		language, content := block[1], block[2]
+		switch {
+		case strings.HasPrefix(block[0], "    "):
+			script.WriteString(block[0])
+		case language == "diff":
+			fmt.Fprintf(&script, "git apply <<'EOF'\n%sEOF\n", content)
+		case language == "yaml" && strings.HasPrefix(content, "# clusters/"):
+			fmt.Fprintf(&script, "cat > %s <<'EOF'\n%sEOF\n", strings.Fields(content)[1], content)
+		}
+	}
+	return script.String()
+}
+
+// excerpt is a script command. "excerpt PAGES [OLD NEW]..." writes the commands of the guides in the
+// comma-separated PAGES to $WORK/excerpt.sh, with their example addresses and keys replaced.
+// PAGE:HEADING selects the first code block below a heading.
 func excerpt(ts *testscript.TestScript, _ bool, args []string) {
-	block, err := codeBlock(args[0], args[1])
-	ts.Check(err)
-	for pair := range slices.Chunk(args[2:], 2) {
-		if !strings.Contains(block, pair[0]) { // The commands would contact some other host.
+	var commands string
+	for page := range strings.SplitSeq(args[0], ",") {
+		if page, heading, found := strings.Cut("docs/guides/"+page, ":"); found {
+			block, err := codeBlock(page, heading)
+			ts.Check(err)
+			commands += block
+		} else {
+			text, err := os.ReadFile(filepath.Join("..", "..", page))
+			ts.Check(err)
+			commands += guideScript(string(text))
+		}
+	}
+	for pair := range slices.Chunk(args[1:], 2) {
+		if !strings.Contains(commands, pair[0]) { // The commands would contact some other host.
 			ts.Fatalf("%s no longer contains %s", args[0], pair[0])
 		}
 	}
-	script := "trap 'test -z \"$!\" || { kill $!; wait; }' EXIT\n" + strings.NewReplacer(args[2:]...).Replace(block)
+	script := "trap 'test -z \"$!\" || { kill $!; wait; }' EXIT\n" + strings.NewReplacer(args[1:]...).Replace(commands)
 	ts.Check(os.WriteFile(filepath.Join(ts.Getenv("WORK"), "excerpt.sh"), []byte(script), 0o644))
 }
 
-// testdata/script/quickstart.txtar runs these commands.
+// testdata/script/guides.txtar runs these commands.
 func TestQuickStart_HasAtMostEightCommands(t *testing.T) {
 	readme, err := codeBlock("README.md", "Quick start")
 	require.NoError(t, err)
-	manual, err := codeBlock("docs/start.md", "Quick start")
+	manual, err := codeBlock("docs/guides/first-cluster.md", "Quick start")
 	require.NoError(t, err)
 	require.Equal(t, readme, manual)
 	require.LessOrEqual(t, strings.Count(readme, "\n")-strings.Count(readme, "\\\n"), 8)

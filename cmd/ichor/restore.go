@@ -51,7 +51,7 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 			switch {
 			case f.recover == f.live:
 				return usageError(errors.New("specify --live or --recover-cluster"),
-					"use --live if etcd or an agent is working, or --recover-cluster if etcd is lost; see docs/recovery.md")
+					"use --live if etcd or an agent is working, or --recover-cluster if etcd is lost; see docs/guides/disaster.md")
 			case f.live:
 				return a.restoreLive(cmd.Context(), cmd, live)
 			}

@@ -158,10 +158,10 @@ func (b *restoreBench) lock() *statefile.Lock {
 	return state.Lock
 }
 
-// pageCommands gives the commands of docs/recovery.md that need no agent, in their order; test/e2e runs the others.
+// pageCommands gives the commands of docs/guides/disaster.md that need no agent, in their order; test/e2e runs the others.
 func pageCommands(t *testing.T) []string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/recovery.md")
+	text, err := os.ReadFile("../../docs/guides/disaster.md")
 	require.NoError(t, err)
 	var commands []string
 	for line := range strings.Lines(string(text)) {
@@ -183,20 +183,13 @@ func pageCommands(t *testing.T) []string {
 // typed makes of a command of the page one for the bench: with its files, and with the time of its machines.
 func (b *restoreBench) typed(command string) []string {
 	words := strings.Fields(strings.ReplaceAll(command, "\\", " "))
-	for n, word := range words {
-		switch word {
-		case ".":
-			words[n] = b.fleet
-		case "key.txt":
-			words[n] = b.keys
-		case "s3://ichor/prod":
-			words[n] = "file://" + b.state
-		case "10.0.0.0/24":
-			words[n] = b.network
-		}
+	if n := slices.Index(words, "10.0.0.0/24"); n >= 0 {
+		words[n] = b.network
 	}
+	// The page assumes a checkout and saved flags.
+	words = append(words, "--fleet", b.fleet, "--age-identity", b.keys)
 	if words[0] == "restore" {
-		words = append(words, "--confirm", "prod", "--time-scale", "10", "--spool", filepath.Join(b.dir, "spool"))
+		words = append(words, "--state", "file://"+b.state, "--confirm", "prod", "--time-scale", "10", "--spool", filepath.Join(b.dir, "spool"))
 	}
 	return words
 }

@@ -124,37 +124,3 @@ func TestTheFieldsOfAllKindsAreNamed(t *testing.T) {
 		require.Contains(t, string(data), "`"+annotation)
 	}
 }
-
-func TestLinksBetweenPagesLead(t *testing.T) {
-	pages, err := filepath.Glob("*.md")
-	require.NoError(t, err)
-	for _, name := range pages {
-		data, err := os.ReadFile(name)
-		require.NoError(t, err)
-		for _, link := range regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`).FindAllStringSubmatch(string(data), -1) {
-			file := link[1]
-			if file == "" {
-				file = name
-			}
-			_, err := os.Stat(file)
-			require.NoError(t, err, "%s links to %s", name, file)
-			if link[2] == "" {
-				continue
-			}
-			linked, err := os.ReadFile(file)
-			require.NoError(t, err)
-			require.Contains(t, anchors(string(linked)), link[2], "%s links to %s#%s", name, file, link[2])
-		}
-	}
-}
-
-// anchors gives the anchors of a page's headings, as GitHub makes them.
-func anchors(text string) []string {
-	var all []string
-	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(text, -1) {
-		anchor := strings.ToLower(heading[1])
-		anchor = regexp.MustCompile(`[^\w\- ]`).ReplaceAllString(anchor, "")
-		all = append(all, strings.ReplaceAll(anchor, " ", "-"))
-	}
-	return all
-}

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/internal/testing/fleettest"
 )
 
-// settings are the variables of `make test-talos`; see docs/acceptance.md.
+// settings are the variables of `make test-talos`; see docs/dev/acceptance.md.
 type settings struct {
 	program, nodes, steps string
 	controlPlaneCount     int

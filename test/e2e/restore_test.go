@@ -83,7 +83,7 @@ func (r *restorable) handIn(args ...string) result {
 	return r.ichor(append(args, r.stateArguments()...)...)
 }
 
-// The commands of docs/recovery.md that an agent carries out, or is asked by, in the order of the page. Those that need none are run beside the
+// The commands of docs/guides/disaster.md that an agent carries out, or is asked by, in the order of the page. Those that need none are run beside the
 // command itself.
 const (
 	pageDryRun = iota
@@ -102,7 +102,7 @@ const (
 // typed runs a command of the page in the checkout, with the names of this world in the place of the page's, and more behind it.
 func (r *restorable) typed(which int, operation string, more ...string) result {
 	r.t.Helper()
-	text, err := os.ReadFile("../../docs/recovery.md")
+	text, err := os.ReadFile("../../docs/guides/disaster.md")
 	require.NoError(r.t, err)
 	var commands []string
 	for line := range strings.Lines(string(text)) {
@@ -123,8 +123,6 @@ func (r *restorable) typed(which int, operation string, more ...string) result {
 	words := strings.Fields(commands[which])
 	for n, word := range words {
 		switch word {
-		case "key.txt":
-			words[n] = r.path("age.key")
 		case "etcd.snapshot":
 			words[n] = r.path(word)
 		case "NAME":
@@ -133,11 +131,12 @@ func (r *restorable) typed(which int, operation string, more ...string) result {
 			words[n] = r.newer.Name
 		}
 	}
-	words = append(append(words, r.stateArguments()...), more...)
-	switch words[0] {
-	case "restore":
+	// The page assumes that the state and the identity are saved.
+	words = slices.Concat(words, r.stateArguments(), []string{"--age-identity", r.path("age.key")}, more)
+	switch {
+	case words[0] == "restore":
 		words = append(words, "--key", r.path("alice.key"), "--s3-credentials", r.path("s3.yaml"))
-	case "run-op":
+	case which == pageResume, which == pageCancel:
 		words = append(words, "--key", r.path("alice.key"))
 	}
 	return r.ichorIn(r.checked, words...)
@@ -283,7 +282,7 @@ func TestALiveRestoreBringsBackWhatWasThereAndNobodyElsesWill(t *testing.T) {
 
 func (r *restorable) onlySaid() {
 	before, commit := r.disruptions(), r.repo.Tip("main")
-	got := r.typed(pageDryRun, "", "--local-data-loss", "accepted")
+	got := r.typed(pageDryRun, "")
 	assert.Zero(r.t, got.code, "%s%s", got.out, got.err)
 	assert.Contains(r.t, got.out, r.newer.Name+": taken ")
 	assert.Contains(r.t, got.out, "etcd is healthy with 3 members, so only one machine is wiped")

@@ -1,4 +1,4 @@
-// Command bench runs the benchmarks of docs/benchmarks.md and prints their table.
+// Command bench runs the benchmarks of docs/dev/benchmarks.md and prints their table.
 package main
 
 import (

@@ -40,7 +40,7 @@ load: 0.5
 }
 
 func TestWritePage(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/benchmarks.md")
+	manual, err := os.ReadFile("../../../docs/dev/benchmarks.md")
 	require.NoError(t, err)
 	page := filepath.Join(t.TempDir(), "page.md")
 	require.NoError(t, os.WriteFile(page, manual, 0o600))

@@ -16,7 +16,7 @@ import (
 
 // LostStateRemedy is the advice given when Ichor must not bootstrap. Any of the control planes will do.
 func LostStateRemedy(controlPlanes ...string) string {
-	remedy := "restore a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md)"
+	remedy := "restore a snapshot with 'ichor restore --recover-cluster' (docs/guides/disaster.md)"
 	if len(controlPlanes) > 0 {
 		remedy += fmt.Sprintf(", or run 'ichor cluster bootstrap %s' if there is nothing to restore", controlPlanes[0])
 	}

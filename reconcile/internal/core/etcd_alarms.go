@@ -133,7 +133,7 @@ func AlarmRemedy(in *Input, v EtcdView) string {
 		}
 		return fmt.Sprintf("the data of %s differs from the other members; replace it with %s, then disarm the alarm", corrupt[0], EtcdCommand(cluster, "rejoin", corrupt[0]))
 	case len(corrupt) > 0 || v.AllCorrupt():
-		return "no majority of the members is known to have good data; restore a snapshot (docs/recovery.md)"
+		return "no majority of the members is known to have good data; restore a snapshot (docs/guides/disaster.md)"
 	case len(over) > 0:
 		return quotaRemedy(in, v, over)
 	case v.Corrupt():

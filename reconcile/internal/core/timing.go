@@ -8,7 +8,7 @@ import (
 )
 
 // Timing holds the durations that decisions and the gate use. Most derive from Talos, which retries
-// learner promotion for 10 minutes and joining for 30. See docs/decisions.md.
+// learner promotion for 10 minutes and joining for 30. See docs/dev/decisions.md.
 type Timing struct {
 	// LearnerGrace is how long a learner may wait for promotion.
 	LearnerGrace time.Duration

@@ -24,7 +24,7 @@ import (
 
 // Gate makes a cluster's mutating calls, one at a time. It checks the machine's identity and boot
 // and sends the call on one connection that never reconnects, so a late call, such as from a frozen
-// process, reaches the intended boot or nothing. See docs/decisions.md.
+// process, reaches the intended boot or nothing. See docs/dev/decisions.md.
 type Gate struct {
 	Nodes Nodes
 	// Kubernetes is nil if the agent has no Kubernetes client.

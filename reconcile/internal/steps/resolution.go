@@ -40,7 +40,7 @@ func LostEtcdRemedy(in *core.Input, intent statefile.Intent) string {
 	if in.IntentAge(intent) < in.Timing.Return {
 		return ""
 	}
-	return "; if etcd does not recover, repair it manually, or restore a snapshot with 'ichor restore --recover-cluster' (docs/recovery.md), " +
+	return "; if etcd does not recover, repair it manually, or restore a snapshot with 'ichor restore --recover-cluster' (docs/guides/disaster.md), " +
 		"which discards this call"
 }
 

@@ -92,14 +92,14 @@ func TestConformance(t *testing.T) {
 
 //nolint:gochecknoglobals // flags of a test binary are
 var (
-	update      = flag.Bool("update", false, "write docs/conformance.md")
+	update      = flag.Bool("update", false, "write docs/dev/conformance.md")
 	talosconfig = flag.String("talosconfig", "", "talosconfig of an admin of running nodes; none: simulated machines are started")
 	nodes       = flag.String("nodes", "", "addresses of those nodes, comma-separated; control planes first or last, the suite finds out")
 	destructive = flag.Bool("destructive", false, "also run what reboots, wipes and breaks the given nodes")
 )
 
 func TestDocumentListsEveryExpectation(t *testing.T) {
-	path := filepath.Join("..", "..", "..", "..", "docs", "conformance.md")
+	path := filepath.Join("..", "..", "..", "..", "docs", "dev", "conformance.md")
 	want := document(all())
 
 	if *update {

@@ -2,7 +2,7 @@
 // programs.
 //
 // etcd's flags come from its own flag set. Each text file lists the flags that a Kubernetes program
-// prints for --help; docs/talossim.md has the versions and the command that regenerates a list.
+// prints for --help; docs/dev/talossim.md has the versions and the command that regenerates a list.
 package flagset
 
 import (
