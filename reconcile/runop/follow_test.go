@@ -148,5 +148,6 @@ func TestAListHoldsWhatTheStateKnowsAndTheFilesThatItDoesNot(t *testing.T) {
 	for _, name := range []string{"x; touch /tmp/y", "$(id)", "", "X", "a\nb"} {
 		require.Empty(t, runop.Next("prod", reconcile.OperationStatus{Name: name, Digest: digest, Phase: "Paused"}), name)
 		require.Empty(t, runop.Next(name, reconcile.OperationStatus{Name: "a", Digest: digest, Phase: "Paused"}), name)
+		require.Empty(t, runop.Next("prod", reconcile.OperationStatus{Name: "a", Digest: name, Phase: "Paused"}), name)
 	}
 }
