@@ -41,7 +41,7 @@ func TestKubeconfig_WithKubectl(t *testing.T) {
 	require.NoError(t, err)
 	provider := startProvider(t, pair)
 	w.writeFile("ca.crt", string(secrets.CA()))
-	harness.StartAPIServer(t, secrets, address, harness.StartEtcd(t, secrets, address), "--oidc-issuer-url="+provider.Issuer(),
+	harness.StartAPIServerWith(t, secrets, address, harness.StartEtcd(t, secrets, address), "--oidc-issuer-url="+provider.Issuer(),
 		"--oidc-client-id=kubernetes", "--oidc-ca-file="+w.path("ca.crt"), "--oidc-username-claim=email", "--oidc-groups-claim=groups")
 
 	write := func(flags ...string) {

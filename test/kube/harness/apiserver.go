@@ -40,7 +40,13 @@ type APIServer struct {
 
 // StartAPIServer starts an API server with the given CAs and etcd, and waits until it is ready. It
 // listens on port 6443 of address, a loopback address reserved for the test.
-func StartAPIServer(t testing.TB, secrets *Secrets, address string, etcd Etcd, flags ...string) *APIServer {
+func StartAPIServer(t testing.TB, secrets *Secrets, address string, etcd Etcd) *APIServer {
+	t.Helper()
+	return StartAPIServerWith(t, secrets, address, etcd)
+}
+
+// StartAPIServerWith is [StartAPIServer] with more flags.
+func StartAPIServerWith(t testing.TB, secrets *Secrets, address string, etcd Etcd, flags ...string) *APIServer {
 	t.Helper()
 	s := newAPIServer(t, secrets, address, Port, etcd)
 	s.args = append(s.args, flags...)
