@@ -80,6 +80,9 @@ func (a *app) flagsFromConfig(cmd *cobra.Command) error {
 			flags[key] = flag
 		}
 	}
+	if top := strings.Fields(cmd.CommandPath() + " help")[1]; slices.Contains(offlineCommands, top) {
+		delete(flags, "node-proxy") // Every command has the flag, but these must work with a broken config file.
+	}
 	if len(flags) == 0 {
 		return nil
 	}

@@ -8,6 +8,11 @@ import (
 	"ichor.maesh.dev/internal/nodeproxy"
 )
 
+// offlineCommands contact no machine.
+var offlineCommands = []string{
+	"completion", "config", "help", "manifests", "policy", "render", "schema", "schematic", "secrets", "validate", "version", cobra.ShellCompRequestCmd,
+}
+
 func addNodeProxy(root *cobra.Command) {
 	root.PersistentFlags().StringSlice("node-proxy", nil, "SOCKS5 proxy through which to reach machines, as [CLUSTER=]socks5://HOST:PORT (may be repeated)")
 }
