@@ -134,14 +134,27 @@ func TestStaticPods_FollowTheConfig(t *testing.T) {
 	require.Equal(t, scheduler, pod(k8s.SchedulerID).Metadata())
 	b.eventually("the API server is ready", readyz)
 
-	b.apply(n, live, fmt.Sprintf(`cluster: {apiServer: %s, controllerManager: %[1]s, scheduler: %[1]s}`, `{extraArgs: {no-such-flag: x}}`))
+	const badFlag = `{extraArgs: {no-such-flag: x}}`
+	b.apply(n, live, fmt.Sprintf(`cluster: {apiServer: {extraArgs: {event-ttl: 2h}}, controllerManager: %s, scheduler: %[1]s}`, badFlag))
 	hostname, err := b.hostname(t.Context(), n)
 	require.NoError(t, err)
-	for _, name := range []string{k8s.APIServerID, k8s.ControllerManagerID, k8s.SchedulerID} {
+	for _, name := range []string{k8s.ControllerManagerID, k8s.SchedulerID} {
 		crashed := b.awaitContainer(n, name, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 && c.State.Waiting != nil })
 		require.Equal(t, "CrashLoopBackOff", crashed.State.Waiting.Reason)
 		require.Contains(t, b.logs(n, "k8s.io", fmt.Sprintf("kube-system/%s-%s:%[1]s", name, hostname)), "no-such-flag")
 	}
+	// Without an API server, pod statuses freeze when the kubelet's cached authorization expires.
+	b.apply(n, live, fmt.Sprintf(`cluster: {apiServer: %s, controllerManager: %[1]s, scheduler: %[1]s}`, badFlag))
+	b.until("the API server rejects the flag", func(ctx context.Context) (bool, error) {
+		stream, err := b.admin(n).Logs(ctx, "k8s.io", common.ContainerDriver_CRI, "kube-system/kube-apiserver-"+hostname+":kube-apiserver", false, 5)
+		var text []byte
+		for err == nil {
+			var data *common.Data
+			data, err = stream.Recv()
+			text = append(text, data.GetBytes()...)
+		}
+		return strings.Contains(string(text), "no-such-flag"), nil
+	})
 	require.ErrorContains(t, readyz(t.Context()), "connection refused")
 
 	repaired := time.Now()
