@@ -73,6 +73,10 @@ func Etcd(version string) string {
 	return "v3.5"
 }
 
+// ValidatesKubernetes reports whether a Talos version refuses a config whose Kubernetes version it
+// does not support. It does so in maintenance mode too, whatever version the config installs.
+func ValidatesKubernetes(version string) bool { return AtLeast(version, "v1.11") }
+
 // CheckKubernetes returns an error unless a Talos version supports a Kubernetes version.
 func CheckKubernetes(talos, kubernetes string) error {
 	host, err := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: talos})

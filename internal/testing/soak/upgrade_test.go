@@ -361,7 +361,7 @@ func TestUpgrade_JoiningMachineGetsRunningVersions(t *testing.T) {
 		})
 		s.push("a worker with an old disk image")
 		s.awaitStatus("w-2", "^WrongVersion: .*Kubernetes v1.36.2; boot it from a Talos v1.13.6 image")
-		s.locked(func() { s.machine("w-2").Preinstalled = false })
+		s.locked(func() { s.machine("w-2").Version, s.machine("w-2").Preinstalled = "v1.13.6", false })
 		s.awaitReady()
 		require.Equal(s.t, "v1.13.6 v1.13.6 v1.13.6", s.each(talosOf))
 		s.cluster.reboots = "automatic"

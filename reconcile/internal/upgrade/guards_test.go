@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -76,6 +77,25 @@ func TestCheckJoin(t *testing.T) {
 		d, m := decisionWith(c.target)
 		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}
 		seen.Config.Installer.Version, seen.Config.NeedsTalos = c.target, c.needs
+		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message, "%+v", c)
+	}
+}
+
+func TestCheckJoin_BootedTalosValidatesKubernetes(t *testing.T) {
+	for _, c := range []struct {
+		booted    string
+		diskImage talos.Fact
+		want      string
+	}{
+		{"v1.13.6", talos.No, "^$"},
+		{"v1.12.6", talos.No, "does not support Kubernetes v1.36.2"},
+		{"v1.10.9", talos.No, "^$"},
+		{"v1.10.9", talos.Yes, "does not support Kubernetes v1.36.2"},
+	} {
+		d, m := decisionWith("v1.14.1")
+		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}
+		seen.Config.Installer.Version, seen.Config.NeedsTalos = "v1.14.1", talosrelease.Oldest
+		seen.Config.Targets.Kubelet = "kubelet:v1.36.2"
 		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message, "%+v", c)
 	}
 }

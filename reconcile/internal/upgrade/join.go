@@ -62,17 +62,17 @@ func CheckJoin(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 	wrong := func(format string, args ...any) core.Verdict {
 		return core.Verdictf("WrongVersion", "%s booted Talos %s, %s; boot it from a Talos %s image", name, booted, fmt.Sprintf(format, args...), target)
 	}
-	switch {
+	switch unsupported := unsupportedKubernetes(booted, seen.Config.Targets); {
 	case booted == "" || target == "" || minor(booted) == minor(target):
 	case TooOldForConfig(seen):
 		return wrong("and its config has documents that need %s", seen.Config.NeedsTalos)
-	case seen.Preinstalled != talos.Yes && unsupportedKubernetes(booted, seen.Config.Targets) == "": // The declared installer runs.
+	case unsupported != "" && (seen.Preinstalled == talos.Yes || talosrelease.ValidatesKubernetes(booted)):
+		return wrong("which does not support Kubernetes %s", unsupported)
+	case seen.Preinstalled != talos.Yes: // The declared installer runs.
 	case minor(booted) > minor(target) && minor(booted) > minor(d.In.Cluster.Object.Spec.Target(m.Spec).Version):
 		return wrong("which is newer than Git declares")
 	case minor(booted) < minor(target)-1:
 		return wrong("which is more than one minor version behind")
-	case unsupportedKubernetes(booted, seen.Config.Targets) != "":
-		return wrong("which does not support Kubernetes %s", unsupportedKubernetes(booted, seen.Config.Targets))
 	case core.IsControlPlane(m) && seen.Config.Targets.Etcd == "" && minor(talosrelease.Etcd(booted)) < minor(storageVersion(d.In)):
 		return wrong("whose etcd cannot read storage version %s", storageVersion(d.In))
 	}

@@ -24,7 +24,7 @@ func BootImageProblem(fleet *schema.Fleet, cluster *schema.TalosCluster, m *sche
 	why := ""
 	if needs := neededRelease(fleet, *cluster, *m); needs != talosrelease.Oldest && !talosrelease.AtLeast(booted, needs) {
 		why = "and its config has documents that need " + needs
-	} else if talosrelease.CheckKubernetes(booted, cluster.Spec.KubernetesVersion) != nil {
+	} else if talosrelease.ValidatesKubernetes(booted) && talosrelease.CheckKubernetes(booted, cluster.Spec.KubernetesVersion) != nil {
 		why = "which does not support Kubernetes " + cluster.Spec.KubernetesVersion
 	} else {
 		return ""

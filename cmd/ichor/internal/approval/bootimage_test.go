@@ -21,6 +21,7 @@ func TestBootImageProblem(t *testing.T) {
 		{"v1.13", "v1.36.2", "", "v1.13.6", ""},
 		{"v1.13", "v1.37.0", "", "v1.13.6", "w-1 booted Talos v1.13.6, which does not support Kubernetes v1.37.0; boot it from a Talos v1.14.1 image"},
 		{"v1.12", "v1.35.0", "", "v1.12.11", ""},
+		{"v1.10", "v1.35.0", "", "v1.10.9", ""},
 		{"v1.12", "v1.35.0", "probe.yaml", "v1.12.11", "w-1 booted Talos v1.12.11, and its config has documents that need v1.13; boot it from a Talos v1.14.1 image"},
 	} {
 		cluster := &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}, Spec: schema.ClusterSpec{
