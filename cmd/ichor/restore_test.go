@@ -186,10 +186,14 @@ func (b *restoreBench) typed(command string) []string {
 	if n := slices.Index(words, "10.0.0.0/24"); n >= 0 {
 		words[n] = b.network
 	}
-	// The page assumes a checkout and saved flags.
-	words = append(words, "--fleet", b.fleet, "--age-identity", b.keys)
+	if !slices.Contains(words, "--bundle") { // The other commands assume a checkout and saved flags.
+		words = append(words, "--fleet", b.fleet, "--age-identity", b.keys)
+		if words[0] == "restore" {
+			words = append(words, "--state", "file://"+b.state)
+		}
+	}
 	if words[0] == "restore" {
-		words = append(words, "--state", "file://"+b.state, "--confirm", "prod", "--time-scale", "10", "--spool", filepath.Join(b.dir, "spool"))
+		words = append(words, "--confirm", "prod", "--time-scale", "10", "--spool", filepath.Join(b.dir, "spool"))
 	}
 	return words
 }
