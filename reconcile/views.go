@@ -32,6 +32,8 @@ type Comparer struct {
 	bundle     *talos.Bundle
 	identities *sealed.Identities
 	mark       string
+	// largePatches is [talos.RenderOptions.LargePatches].
+	largePatches bool
 	// files identifies the cluster's files in fleet. Only the worker uses it.
 	files revisions.Digest
 
@@ -132,6 +134,9 @@ func (c *Comparer) FollowMembers(observed map[string]talos.Observation) {
 // them. s may be nil. It must not be called concurrently with other methods.
 func (c *Comparer) FollowState(s *statefile.State) { c.state = s }
 
+// AllowLargePatches sets [talos.RenderOptions.LargePatches]. Call it before the other methods.
+func (c *Comparer) AllowLargePatches() { c.largePatches = true }
+
 // Desired returns the config that the agent sends to an observed machine. Unlike Render, it takes
 // the Talos version that the machine reports into account.
 func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
@@ -161,7 +166,7 @@ func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendere
 	if was && c.stands(earlier, m) {
 		result.config, result.files = earlier.config, earlier.files
 	} else {
-		options := talos.RenderOptions{Identities: c.identities, Running: key.running, Pin: key.pin, TalosVersion: key.talosVersion}
+		options := talos.RenderOptions{Identities: c.identities, Running: key.running, Pin: key.pin, TalosVersion: key.talosVersion, LargePatches: c.largePatches}
 		options.Read = func(from string, ref schema.FileRef) (string, []byte, error) {
 			name, data, err := c.fleet.ReadRef(from, ref)
 			if err == nil {

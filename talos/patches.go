@@ -75,7 +75,7 @@ type loadedPatch struct {
 func (r *renderer) patches() ([]*loadedPatch, error) {
 	var all []*loadedPatch
 	var closed error
-	total := yamllimit.ForPatches() // A list can name one file many times.
+	total := r.patchLimits() // A list can name one file many times.
 	for _, ref := range r.patchRefs() {
 		loaded, err := r.resolve(ref)
 		// A check without the identity must still find the mistakes in later patches.
@@ -95,6 +95,13 @@ func (r *renderer) patches() ([]*loadedPatch, error) {
 		all = append(all, loaded)
 	}
 	return all, closed
+}
+
+func (r *renderer) patchLimits() *yamllimit.Usage {
+	if r.options.LargePatches {
+		return &yamllimit.Usage{}
+	}
+	return yamllimit.ForPatches()
 }
 
 // patchRef is a patch and the field that declares it.
@@ -165,7 +172,7 @@ func (r *renderer) load(source schema.Source, field string, one schema.Patch) (*
 			return nil, at(source, field, errors.New("cannot encode the inline patch as YAML"))
 		}
 		position := positionOf(source, field+".inline")
-		return parsePatch(&loadedPatch{name: position.File, inline: &inlinePatch{at: position, source: source, read: r.options.Read}, text: text})
+		return r.parsePatch(&loadedPatch{name: position.File, inline: &inlinePatch{at: position, source: source, read: r.options.Read}, text: text})
 	case one.File == "":
 		return nil, at(source, field, errors.New("a patch needs a file or an inline document"))
 	case r.options.Read == nil:
@@ -179,16 +186,16 @@ func (r *renderer) load(source schema.Source, field string, one schema.Patch) (*
 	if err != nil {
 		return nil, at(source, field, err)
 	}
-	return parsePatch(&loadedPatch{name: name, text: plain, sealed: wasSealed})
+	return r.parsePatch(&loadedPatch{name: name, text: plain, sealed: wasSealed})
 }
 
 // parsePatch reads the YAML and refuses what no patch may be.
-func parsePatch(patch *loadedPatch) (*loadedPatch, error) {
+func (r *renderer) parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 	if len(patch.text) > maxPatch {
 		return nil, patch.problem(spot{}, fmt.Errorf("the patch is larger than %d MiB", maxPatch>>20))
 	}
 	var err error
-	if patch.nodes, err = yamllimit.ForPatches().Parse(patch.text); err != nil {
+	if patch.nodes, err = r.patchLimits().Parse(patch.text); err != nil {
 		if exceeded, ok := errors.AsType[*yamllimit.Error](err); ok {
 			return nil, patch.problem(spot{exceeded.Line, exceeded.Column}, errors.New(exceeded.Message))
 		}

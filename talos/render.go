@@ -47,6 +47,8 @@ type RenderOptions struct {
 	StateAnnotation string
 	// Platform is what the config is validated for: metal (the default), cloud or container.
 	Platform string
+	// LargePatches allows patches as large as a whole config, which takes up to 1 GiB of memory.
+	LargePatches bool
 }
 
 // Rendered is a machine's full config.

@@ -128,7 +128,7 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 		return err
 	}
 	r.nodes = talos.WithFallbacks(r.nodes, r.fallbacks())
-	comparer := reconcile.NewComparer(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark)
+	comparer := r.comparer(cluster)
 	r.config = r.firstConfigs(comparer)
 	for _, m := range r.declared {
 		r.CustomEncryption = r.CustomEncryption || patchesEncryption(comparer, m, r.source.Bundle)

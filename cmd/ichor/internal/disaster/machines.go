@@ -127,6 +127,14 @@ func (r *Recovery) fallbacks() (targets []talos.Target) {
 	return targets
 }
 
+// comparer renders the checkout's configs. Earlier releases applied larger patches than the agent
+// does, and such a cluster must remain recoverable.
+func (r *Recovery) comparer(cluster *schema.TalosCluster) *reconcile.Comparer {
+	comparer := reconcile.NewComparer(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark)
+	comparer.AllowLargePatches()
+	return comparer
+}
+
 // patchesEncryption reports whether a control plane may encrypt Secrets with keys outside the bundle.
 func patchesEncryption(comparer *reconcile.Comparer, m *schema.TalosMachine, bundle *talos.Bundle) bool {
 	if m.Spec.Role != schema.RoleControlPlane {

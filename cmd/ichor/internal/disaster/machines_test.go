@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/internal/yamllimit"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -46,6 +48,25 @@ func TestFirstConfig_DHCPAddressAndBootImage(t *testing.T) {
 	require.Contains(t, observe().ConfigProblem, "Secure Boot")
 	m.UUID = "the next holder of the lease"
 	require.Equal(t, talos.ModeUnknown, observe().Mode)
+}
+
+func TestComparer_RendersPatchesThatTheAgentRefuses(t *testing.T) {
+	bundle := fleettest.Bundle()
+	tree := fstest.MapFS{
+		"fleet.yaml": {Data: []byte(fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.1", 1) + "  patches: {all: [{file: big.patch}]}\n---\n" +
+			fleettest.Machine("prod", "cp-1", "10.0.0.1", "4c4c4544-0039-3510-8052-b4c04f4e3732", fleettest.Approved(0)))},
+		"big.patch": {Data: []byte("machine: {kubelet: {extraConfig: {list: [" + strings.Repeat("a,", yamllimit.MaxPatchValues) + "]}}}")},
+	}
+	fleet, problems := schema.Load(tree, []string{"."})
+	require.Empty(t, problems)
+	_, err := reconcile.NewComparer(fleet, fleet.Clusters[0], bundle, nil, "").Render(fleet.Machines[0], nil, false)
+	require.ErrorContains(t, err, "the YAML expands to more than")
+
+	r := &Recovery{source: &snapshots.Source{}}
+	r.source.Fleet, r.source.Bundle = fleet, bundle
+	rendered, err := r.comparer(fleet.Clusters[0]).Render(fleet.Machines[0], nil, false)
+	require.NoError(t, err)
+	require.Equal(t, yamllimit.MaxPatchValues, strings.Count(string(rendered.Bytes), "- a\n"))
 }
 
 func TestPatchesEncryption(t *testing.T) {
