@@ -60,6 +60,8 @@ var rows = []row{
 	{title: "Validate 10,000 machines with distinct values", jobs: once(here, "ValidateValues"),
 		time: figure{"ValidateValues/10000_machines", wall}, memory: anonymous,
 		peer: figure{"ValidateValues/1000_machines", wall}, peerTitle: "1,000 machines", target: 12},
+	{title: "Give kubectl a cached certificate", jobs: once(here, "ExecCredential"),
+		time: figure{"ExecCredential/cached", wall}, peer: figure{"ExecCredential/version", wall}, peerTitle: "`ichor version`"},
 	{title: "Import 10 machines", jobs: once(here, "ImportCommand"),
 		time: figure{"ImportCommand/10_machines", cpu}, memory: anonymous},
 	{title: "Import 100 machines", jobs: once(here, "ImportCommand"),
