@@ -18,10 +18,10 @@ KUBERNETES := v1.36.3
 GOTEST := GOGC=400 $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
 # lint runs vet, and tests need no debug information.
 TESTFLAGS := -count=1 -vet=off -ldflags=-s
-# These packages have only integration tests or test the simulator. The unit tier does not link them.
-UNIT = $$(go list ./... | grep -vE '/test/|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest')
+# These packages have only integration tests or whole histories, or test the simulator. The unit tier does not link them.
+UNIT = $$(go list ./... | grep -vE '/test/|/soak$$|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest')
 # The slowest packages start first.
-SLOWEST := ./cmd/ichor ./test/e2e ./reconcile ./internal/testing/talossim/... ./test/kube
+SLOWEST := ./cmd/ichor ./test/e2e ./reconcile ./internal/testing/soak ./internal/testing/talossim/... ./test/kube
 
 BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(firstword $(subst :, ,$(shell go env GOPATH)))/bin))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
@@ -69,8 +69,8 @@ test-dist: dist bin/crane ## run the binaries from the archive, the image and a 
 test-unit: ## the unit tier: no servers, no network
 	GOGC=400 go test -short $(TESTFLAGS) $(UNIT)
 
-test-race: ## the unit tier under the race detector, which needs a C compiler
-	CGO_ENABLED=1 go test -short -race -timeout 60m $(TESTFLAGS) $(UNIT)
+test-race: ## the unit tier and a sample of the soak tests under the race detector, which needs a C compiler
+	CGO_ENABLED=1 go test -short -race -timeout 60m $(TESTFLAGS) $(UNIT) ./internal/testing/soak
 
 # Integration tests mostly wait, so more of them run than there are cores.
 test: lint cross typecheck kube-servers ## lint, the unit tier and the integration tier
