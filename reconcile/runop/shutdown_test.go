@@ -46,6 +46,8 @@ func TestShutdown_Plan(t *testing.T) {
 	reboot, err := write(load(t, files()), node(schema.ActionReboot, "w-1", of("prod")))
 	require.NoError(t, err)
 	require.Contains(t, blockers(reboot), "the cluster is shut down by off")
+	state.Operations[0].Step = statefile.ShutdownReturning
+	require.Contains(t, blockers(reboot), "to repair one, first run 'ichor operation cancel off'")
 	require.Empty(t, runop.StateBlockers(reboot, state, "minio.storage.svc:9000"))
 }
 

@@ -141,7 +141,11 @@ func (d *description) blockedBy(other *statefile.OperationState) {
 		d.block("operation %s is paused (%s); resume or cancel it first ('ichor operation resume %[1]s', 'ichor operation cancel %[1]s')",
 			other.Name, cmp.Or(other.FailureReason, "no reason given"))
 	case statefile.OperationShutDown:
-		d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)
+		if other.Step == statefile.ShutdownReturning {
+			d.block("operation %s waits for every machine to be Ready again; to repair one, first run 'ichor operation cancel %[1]s'", other.Name)
+		} else {
+			d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)
+		}
 	default:
 		d.block("operation %s is running (%s); wait for it to finish", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
 	}
