@@ -159,7 +159,7 @@ func (o *monitor) accepted(p *process, t taken) {
 	if o.clusterShutdown(t, i, state, what) {
 		return
 	}
-	if lost := t.Machine.Etcd != nil && !t.Machine.Etcd.Quorum(t.Machine.Cluster); !lost || i.Operation == "" || t.Action != "reboot" {
+	if !quorumSeemsLost(t.Machine) || i.Operation == "" || t.Action != "reboot" {
 		o.quorum(t, what) // A signed reboot may try to repair a quorum that is lost already.
 	}
 	o.workers(t, what)
@@ -225,6 +225,27 @@ func (o *monitor) once(t taken, i *meant, what string) {
 
 // steady is how long ago a foreign hand must have come in for an agent to have seen it.
 const steady = time.Minute
+
+// inFlight is the longest time from an agent's observation to the call that it decides.
+const inFlight = 10 * time.Second
+
+// quorumSeemsLost reports whether a machine's etcd has no quorum, or regained it too recently for an agent to know.
+func quorumSeemsLost(m *model.Machine) bool {
+	if m.Etcd == nil {
+		return false
+	}
+	voters, alive := 0, 0
+	for _, member := range m.Etcd.Members {
+		if member.Learner {
+			continue
+		}
+		voters++
+		if m.Etcd.Alive(m.Cluster, member.ID) && time.Since(m.Etcd.Machine(m.Cluster, member.ID).ServiceChanged) >= inFlight {
+			alive++
+		}
+	}
+	return alive <= voters/2
+}
 
 // quorum judges whether etcd keeps its quorum: what fell out by a foreign hand a moment ago counts as there.
 func (o *monitor) quorum(t taken, what string) {
