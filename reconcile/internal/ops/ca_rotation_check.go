@@ -68,7 +68,7 @@ func (s Situation) checkRotatingMachines() string {
 		case why != "":
 			return why + "; every machine must take part, so repair or remove it, then resume this operation"
 		case s.Next.Rotation == nil && (unsettledConfig(seen) || memory.StagedDigest != ""):
-			return stagedConfig(name)
+			return stagedConfig(name, memory)
 		case signed.Authority == talos.AuthorityKubernetes && seen.APIServer.Blocked:
 			return fmt.Sprintf("the agent cannot connect to the API server on %s, so it could not verify the new CA; allow the agent through the firewall", name)
 		case mustBeHealthy && seen.ServingCertificate == talos.No:

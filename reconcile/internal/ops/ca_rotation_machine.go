@@ -39,7 +39,10 @@ func unsettledConfig(seen core.Seen) bool {
 	return seen.Config.Persistent != "" && seen.Config.Persistent != seen.Config.Active
 }
 
-func stagedConfig(name string) string {
+func stagedConfig(name string, memory *statefile.MachineState) string {
+	if core.FindCondition(memory, core.ConditionMemberRemoved) != nil { // It would not be Ready after a reboot.
+		return fmt.Sprintf("a config is staged on %s, whose etcd member was removed; let it rejoin first, as its status describes", name)
+	}
 	return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor node reboot %s' first", name, name)
 }
 
@@ -82,7 +85,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 	switch {
 	case at >= stage:
 	case unsettledConfig(seen):
-		return steps.Progress{Wait: stagedConfig(name)}
+		return steps.Progress{Wait: stagedConfig(name, s.Next.Machines[name])}
 	case !kubernetes: // Talos rolls back a change that locks the agent out.
 		return steps.Progress{Act: call(core.ActTryCAs, stage, "trying the change on "+name)}
 	default:
