@@ -136,7 +136,10 @@ func (r *run) approveThird(c *wantedCluster) {
 	if c.machines[name] != nil {
 		return
 	}
-	r.locked(func() { r.want(c, name, schema.RoleControlPlane, true) })
+	r.locked(func() {
+		r.want(c, name, schema.RoleControlPlane, true)
+		c.machines[name].m.Version = c.declared().talos // Older boot media may refuse the config.
+	})
 	if c.machines[name].at = time.Now(); c.count == 1 {
 		c.lower, c.count = 1, 3
 	}
