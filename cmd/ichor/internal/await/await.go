@@ -16,8 +16,8 @@ import (
 // Goal is what to wait for: the success of a commit, or else Ready clusters at the head of the branch.
 type Goal struct {
 	commit string
-	// added are the clusters that the commit creates. The state does not list them at first.
-	added []string
+	// clusters are those in the commit. The state does not list one that has never started.
+	clusters []string
 	// checkout is nil outside a checkout.
 	checkout *gitsource.Checkout
 }
@@ -51,11 +51,7 @@ func NewGoal(dir, revision string, all bool) (*Goal, error) {
 	}
 	g.commit = found.Commit
 	if all {
-		for parent := range checkout.Ancestors(found) {
-			before := clustersIn(parent)
-			g.added = slices.DeleteFunc(clustersIn(found), func(name string) bool { return slices.Contains(before, name) })
-			break
-		}
+		g.clusters = clustersIn(found)
 	}
 	return g, nil
 }
@@ -70,13 +66,13 @@ func clustersIn(revision *gitsource.Revision) (names []string) {
 
 // Check reports the first failure, or else the first cluster or backup that is pending.
 func (g *Goal) Check(status *reconcile.Status) (v Verdict) {
-	for _, name := range g.added {
+	for _, name := range g.clusters {
 		if !slices.ContainsFunc(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }) {
-			v.Pending = cmp.Or(v.Pending, fmt.Sprintf("cluster %s: it has no state yet", name))
+			v.Pending = cmp.Or(v.Pending, fmt.Sprintf("cluster %s: it has no state yet; if it uses another state, name the clusters to wait for", name))
 		}
 	}
 	for _, c := range status.Clusters {
-		if g.commit != "" && c.Reason == "NoCluster" && !slices.Contains(g.added, c.Name) {
+		if g.commit != "" && c.Reason == "NoCluster" && !slices.Contains(g.clusters, c.Name) {
 			continue
 		}
 		commit, outcome := g.outcome(&c)

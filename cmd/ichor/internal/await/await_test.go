@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -52,7 +54,7 @@ func TestCheck_Commit(t *testing.T) {
 	} {
 		require.Equal(t, c.want, (&Goal{commit: "b"}).Check(c.status), name)
 	}
-	require.Equal(t, "cluster new: it has no state yet", (&Goal{commit: "b", added: []string{"new"}}).Check(readyAt("b")).Pending)
+	require.Contains(t, (&Goal{commit: "b", clusters: []string{"new"}}).Check(readyAt("b")).Pending, "cluster new: it has no state yet")
 }
 
 func TestCheck_FollowsThePushedBranch(t *testing.T) {
@@ -84,4 +86,30 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	require.Equal(t, old, goal.commit)
 	_, err = NewGoal(dir, "no-such-branch", true)
 	require.ErrorContains(t, err, "no-such-branch")
+}
+
+func TestCheck_WaitsForEveryClusterInTheCommit(t *testing.T) {
+	tier.Integration(t)
+	server := gittest.New(t)
+	cluster := func(name string) string { return fleettest.Cluster(name, "1f3a9c0d2b4e6f78", "10.0.0.10", 1) }
+	server.Commit(gittest.Files{"prod.yaml": cluster("prod")})
+	server.Commit(gittest.Files{"new.yaml": cluster("new")})
+	server.Commit(gittest.Files{"README.md": "a later commit of the same push"})
+	for name, flags := range map[string][]string{"full": nil, "shallow": {"--depth=1"}} {
+		dir := t.TempDir()
+		out, err := exec.Command("git", append([]string{"clone", "file://" + server.Dir, dir}, flags...)...).CombinedOutput()
+		require.NoError(t, err, string(out))
+		goal, err := NewGoal(dir, "HEAD", true)
+		require.NoError(t, err)
+		status := readyAt(goal.commit)
+		require.Contains(t, goal.Check(status).Pending, "cluster new: it has no state yet", name)
+
+		status.Clusters = append(status.Clusters, status.Clusters[0])
+		status.Clusters[1].Name = "new"
+		require.Zero(t, goal.Check(status), name)
+
+		goal, err = NewGoal(dir, "HEAD", false)
+		require.NoError(t, err)
+		require.Zero(t, goal.Check(readyAt(goal.commit)), "only the named clusters count")
+	}
 }
