@@ -1,0 +1,27 @@
+package submit
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestIgnoredDelivery_GitUnreadable(t *testing.T) {
+	state := &statefile.State{}
+	state.Revision.Observed, state.Revision.Applied = "a", "a"
+	require.Empty(t, ignoredDelivery(state, Git))
+
+	state.Revision.Problem = "authentication failed"
+	for _, destination := range []Destination{Git, Checkout} {
+		require.Regexp(t, `cannot read the repository \(authentication failed\).*--via-state`, ignoredDelivery(state, destination))
+	}
+	require.Empty(t, ignoredDelivery(state, Inbox))
+
+	// A force push is a Git problem too, and keeps its own message.
+	state.Revision.Refused = &statefile.RefusedRevision{Commit: "b", Findings: []string{reconcile.ForcePushed}}
+	require.Regexp(t, "force-pushed.*--via-state", ignoredDelivery(state, Git))
+	require.Empty(t, ignoredDelivery(state, Inbox))
+}
