@@ -121,6 +121,20 @@ func (f *fleet) hasCluster(name string) bool {
 	return f.new.of(name).cluster != nil || f.broken[brokenObject{schema.KindCluster, key{name, name}}]
 }
 
+// renamedTo returns the name of the new cluster that has the ID of a deleted one, or "".
+func (f *fleet) renamedTo(name string) string {
+	was := f.old.of(name).cluster
+	if was == nil || !f.isGone(was) {
+		return ""
+	}
+	for _, h := range holdings(was) {
+		if of := f.holders[h]; h.field == "id" && of != nil && len(of.newcomers) > 0 {
+			return of.newcomers[0].key.name
+		}
+	}
+	return ""
+}
+
 // isGone says whether an object of the old fleet was removed. One that only can't be read any more was not.
 func (f *fleet) isGone(o *object) bool {
 	return f.new.find(o.kind, o.key) == nil && !f.unreadable[o.source.File] && !f.broken[brokenObject{o.kind, o.key}]

@@ -405,18 +405,24 @@ spec:
     when: "!oldSelf.hasValue()"
     expr: fleet.oldMachinesWithUUID(self.spec.uuid).all(m, m.spec.clusterRef.name == self.spec.clusterRef.name)
     message: >-
-      "%s cannot move to cluster %s: the machine with uuid %s belongs to %s; remove it there first, and add it to %s in a later change"
-      .format([self.metadata.name, self.spec.clusterRef.name, self.spec.uuid,
-        fleet.oldMachinesWithUUID(self.spec.uuid)[0].spec.clusterRef.name, self.spec.clusterRef.name])
+      cel.bind(was, fleet.oldMachinesWithUUID(self.spec.uuid)[0].spec.clusterRef.name, cel.bind(now, self.spec.clusterRef.name,
+        fleet.renamedTo(was) == now
+        ? "cluster %s cannot be renamed to %s in one change, and its machines need not be removed; in separate changes, add the annotation ichor.maesh.dev/allow-delete: %s, delete the cluster, and add it under the new name with the same secrets bundle; then run 'ichor cluster adopt %s'"
+        .format([was, now, was, now])
+        : "%s cannot move to cluster %s: the machine with uuid %s belongs to %s; remove it there first, and add it to %s in a later change"
+        .format([self.metadata.name, now, self.spec.uuid, was, now])))
 
   # The move is also reported for the cluster that would lose the machine.
   - name: cluster-ref-immutable
     scope: removedMachine
     expr: fleet.machinesWithUUID(self.spec.uuid).all(m, m.spec.clusterRef.name == self.spec.clusterRef.name)
     message: >-
-      "%s cannot move from cluster %s to %s; remove it from %s first, and add it elsewhere in a later change"
-      .format([self.metadata.name, self.spec.clusterRef.name, fleet.machinesWithUUID(self.spec.uuid)[0].spec.clusterRef.name,
-        self.spec.clusterRef.name])
+      cel.bind(was, self.spec.clusterRef.name, cel.bind(now, fleet.machinesWithUUID(self.spec.uuid)[0].spec.clusterRef.name,
+        fleet.renamedTo(was) == now
+        ? "cluster %s cannot be renamed to %s in one change, and its machines need not be removed; in separate changes, add the annotation ichor.maesh.dev/allow-delete: %s, delete the cluster, and add it under the new name with the same secrets bundle; then run 'ichor cluster adopt %s'"
+        .format([was, now, was, now])
+        : "%s cannot move from cluster %s to %s; remove it from %s first, and add it elsewhere in a later change"
+        .format([self.metadata.name, was, now, was])))
 
   # A cluster can be deleted only if an earlier change annotated it with allow-delete.
   - name: cluster-removal
