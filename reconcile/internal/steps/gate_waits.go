@@ -60,6 +60,7 @@ func (w gateWait) keep() bool {
 	for n := range w.Gates {
 		g := &w.Gates[n]
 		g.OpenSince, g.Checked, g.Advanced = time.Time{}, time.Time{}, time.Time{}
+		g.Error = false // It would fail a commit that has removed the need for the gate.
 	}
 	w.Interrupted = cmp.Or(w.Interrupted, w.In.Timestamp())
 	return w.age(w.Interrupted) < w.In.Timing.Patience

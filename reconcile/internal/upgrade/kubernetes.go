@@ -92,7 +92,7 @@ func startKubernetes(d *steps.Decision, queue []change) Result {
 		_, pulled = pull(d, scheduler, 0)
 	}
 	if pulled.Failed() {
-		return pulled
+		return failUnlessChanging(d, pulled.Verdict)
 	}
 	if why := cmp.Or(clusterBusy(d), checkComponent(d, next)); why != "" {
 		return waiting(why)

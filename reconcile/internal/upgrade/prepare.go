@@ -125,6 +125,13 @@ func pull(d *steps.Decision, c change, retry int) (string, Result) {
 }
 
 func awaitPull(d *steps.Decision, job *core.Action) (string, Result) {
+	// A pulled image outlasts a config change, but a failure does not, because the change may add a
+	// mirror or credentials. Each config therefore has its own job for the retries.
+	retry := *job
+	retry.Digest += d.In.Seen[job.Machine].Config.Active
+	if first := d.In.LastJobResult(*job); !first.Done && (first.Failure != "" || d.In.LastJobResult(retry) != core.JobResult{}) {
+		job = &retry
+	}
 	switch result := d.In.Job(*job); {
 	case result.Done:
 		return result.Output, Result{}

@@ -30,7 +30,7 @@ func checkRemovals(d *steps.Decision, next change) Result {
 	case result.Done:
 		return Result{}
 	case result.Failure != "":
-		return Result{Verdict: core.Verdictf("UpgradeCheckFailed", "cannot move to Kubernetes %s: %s", to, result.Failure)}
+		return failUnlessChanging(d, core.Verdictf("UpgradeCheckFailed", "cannot move to Kubernetes %s: %s", to, result.Failure))
 	}
 	return working("checking for APIs, flags and feature gates that %s removes", to)
 }

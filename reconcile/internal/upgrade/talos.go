@@ -91,7 +91,7 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
 		installer, pulled = pullForInstall(d, m, fmt.Sprint(u.Since.UnixMilli(), u.Done))
 	}
 	if pulled.Failed() {
-		return pulled
+		return failUnlessChanging(d, pulled.Verdict)
 	}
 	if why := cmp.Or(clusterBusy(d), cmp.Or(checkMachine(d, m, nil))); why != "" {
 		return waiting(why)
