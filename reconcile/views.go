@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
@@ -246,6 +247,9 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {
 		v.Problem = err.Error()
 		return
+	}
+	if c.state != nil && c.state.Machines[m.Metadata.Name] != nil && c.state.Machines[m.Metadata.Name].ConfigDigest != v.Active {
+		v.Fields = plural.List(effect.ChangedFields(o.Active, wanted.Config), core.MaxDriftFields)
 	}
 	change, err := effect.Classify(o.Active, wanted.Config, o.TalosVersion)
 	if err != nil {

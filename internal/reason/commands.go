@@ -2,6 +2,7 @@ package reason
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -10,6 +11,14 @@ var clusterCommand = regexp.MustCompile(`'ichor (?:run-op|node|machine|etcd|clus
 
 // wholeCluster matches the commands whose argument is the cluster, and that argument.
 var wholeCluster = regexp.MustCompile(`^('ichor cluster (?:shutdown|rotate-ca|adopt))( \w)?`)
+
+// readOnly matches the commands among those that sign nothing.
+var readOnly = regexp.MustCompile(`^'ichor node (?:logs|describe) `)
+
+// NamesOperation reports whether a text has a command that creates an operation.
+func NamesOperation(text string) bool {
+	return slices.ContainsFunc(clusterCommand.FindAllString(text, -1), func(command string) bool { return !readOnly.MatchString(command) })
+}
 
 // Complete makes the commands in a message work in any fleet: it adds --cluster, because clusters
 // may have machines of the same name, and replaces MACHINE unless machine is "".

@@ -5,6 +5,7 @@ package reason
 import (
 	"cmp"
 	"log/slog"
+	"slices"
 	"strings"
 )
 
@@ -34,6 +35,20 @@ func (s Severity) String() string {
 	return [...]string{"none", "progress", "notice", "warning", "fault", "critical"}[s]
 }
 
+// MarshalText implements encoding.TextMarshaler.
+func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler. An unknown name is a Fault.
+func (s *Severity) UnmarshalText(text []byte) error {
+	*s = Fault
+	for known := None; known <= Critical; known++ {
+		if known.String() == string(text) {
+			*s = known
+		}
+	}
+	return nil
+}
+
 // Level returns the log level.
 func (s Severity) Level() slog.Level {
 	switch {
@@ -58,6 +73,9 @@ const (
 	FailsCommit                      // the applied commit cannot take effect as it is
 	OutOfSync                        // the machine's config or Node differs from Git
 	Degrades                         // the cluster is not healthy, whatever its machines report
+	Down                             // the machine is unreachable or one of its components fails
+	Waits                            // the agent waits as configured, so the reason is no problem
+	StopsAgent                       // the agent cannot work, usually for all clusters alike
 )
 
 // Info is a row of the table.
@@ -75,6 +93,15 @@ type Info struct {
 
 // Is reports whether the reason has the trait.
 func (i Info) Is(t Trait) bool { return i.Traits&t != 0 }
+
+// Summary returns the first clause of the meaning, for use inside a sentence.
+func (i Info) Summary() string {
+	summary, _, _ := strings.Cut(cmp.Or(i.Meaning, i.Name), ";")
+	if first, _, _ := strings.Cut(summary, " "); i.Meaning == "" || slices.Contains([]string{"Ichor", "Git", "Talos", "Kubernetes"}, first) {
+		return summary
+	}
+	return strings.ToLower(summary[:1]) + summary[1:]
+}
 
 // RemedyFor returns the remedy for a cluster and its machine or backup. An empty name leaves its
 // placeholder.
@@ -94,4 +121,12 @@ func (k Kind) Of(name string) Info {
 		}
 	}
 	return Info{Name: name, Severity: Fault}
+}
+
+// Lookup returns the row of a status reason or, if there is none of that name, of a condition.
+func Lookup(name string) Info {
+	if info := Status.Of(name); info.Meaning != "" {
+		return info
+	}
+	return Condition.Of(name)
 }

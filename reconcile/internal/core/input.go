@@ -58,6 +58,9 @@ type ConfigView struct {
 	// the ownership mark.
 	Diff     string
 	BareSame bool
+	// Fields names what differs, separated by commas. It is set only if Ichor did not record the
+	// active config.
+	Fields string
 	// NeedsReboot reports whether the change takes effect only at a boot, and Why names the fields.
 	NeedsReboot bool
 	Why         string

@@ -7,6 +7,9 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+// EtcdFails reports whether a machine that responds shows that its etcd member does not work.
+func EtcdFails(seen Seen) bool { return seen.Etcd.ServiceHealthy == talos.No || etcdStopped(seen) }
+
 // quorumLost counts an unreachable member as working, because it may only be cut off from the agent.
 func quorumLost(in *Input, controlPlanes []string) bool {
 	members, working := 0, 0
@@ -15,7 +18,7 @@ func quorumLost(in *Input, controlPlanes []string) bool {
 			continue
 		}
 		members++
-		if seen, _ := in.Observed(name); seen.Etcd.ServiceHealthy != talos.No && !etcdStopped(seen) {
+		if seen, _ := in.Observed(name); !EtcdFails(seen) {
 			working++
 		}
 	}

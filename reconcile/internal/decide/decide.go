@@ -119,6 +119,7 @@ func recordObservations(d *steps.Decision) {
 			continue
 		}
 		converge.FollowStaged(memory, seen.Config)
+		converge.TrackDrift(d, name, seen.Config)
 		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && core.HeldVIP(seen) == "" {
 			memory.VIPMoves = 0
 		}

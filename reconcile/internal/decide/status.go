@@ -58,8 +58,13 @@ func writeStatus(d *steps.Decision) {
 		u.Reason = d.Upgrade.Reason
 	}
 	d.Plan.Held = len(d.Held) > 0
-	setReady(d, &d.Next.Ready, false, withAlarm(d, clusterStatus(d, ready, total, notReady), notReady))
+	planned := core.PlannedDowntime(d.Next, d.In.Now, d.Cluster.Reason == "Paused")
+	quorum := quorumFault(d, planned)
+	recordDownMachines(d, planned)
+	recordClusterFaults(d, planned, quorum)
+	setReady(d, &d.Next.Ready, false, withAlarm(d, clusterStatus(d, ready, total, notReady, quorum), notReady))
 	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
+	dropBlockedRemovals(d)
 	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
 	if !d.Next.Ready.Status && !awaitsRemoval && !reason.Status.Of(d.Next.Ready.Reason).Is(reason.SlowPoll) {
 		d.Plan.Busy = true
@@ -85,6 +90,7 @@ func repairHint(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) strin
 		if !strings.Contains(v.Message, "remove "+name+" --gone") && (core.IsControlPlane(m) || !d.Etcd.ReadOnly()) {
 			return "; " + core.RemoveGoneHint(name)
 		}
+	case core.FindCondition(d.Next.Machines[name], core.ConditionMemberRemoved) != nil: // A reboot cannot make it a member.
 	case core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && !d.Etcd.ExplainsFailure(seen) && !strings.Contains(v.Message, "reboot "+name):
 		if refuse, wait := d.CheckSignedReboot(m, false); refuse == "" && wait == "" {
 			return fmt.Sprintf("; to reboot it, run 'ichor node reboot %s'", name)
@@ -93,7 +99,7 @@ func repairHint(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) strin
 	return ""
 }
 
-func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.Verdict {
+func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quorum core.Verdict) core.Verdict {
 	etcdOK, etcdWhy := d.Etcd.Healthy(d.Wanted)
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	sort.Strings(notReady)
@@ -105,7 +111,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 	case total == 0:
 		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; " + steps.ApproveAllRemedy(d.In.Cluster.Name())}
 	case d.Etcd.Split != "":
-		return core.Verdict{Reason: "EtcdSplit", Message: d.Etcd.Split + "; no changes are made; inspect both, and restore one from a backup"}
+		return core.Verdict{Reason: "EtcdSplit", Message: describeSplit(d)}
 	case d.Next.Rotation != nil:
 		return ops.RotationVerdict(d)
 	case !gates.None():
@@ -122,6 +128,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string) core.
 		return d.InitialManifests
 	case d.KubeProxy.Reason == "KubeProxyNeeded":
 		return d.KubeProxy
+	case !quorum.None():
+		return core.Verdict{Reason: "EtcdUnhealthy", Message: quorum.Message + statusSuffix(d)}
 	case ready < total && rollingOut(d):
 		return core.Verdictf("MachinesNotReady", "a change is rolling out, and %d of %d machines have it; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case ready < total:
@@ -178,6 +186,9 @@ func readySummary(d *steps.Decision, total int) string {
 	}
 	if slices.Sort(kinds); len(kinds) > 0 {
 		return fmt.Sprintf("%s healthy, and %s; some changes in Git are not in effect (%s)", machines, etcd, strings.Join(slices.Compact(kinds), ", "))
+	}
+	if d.Next.Revision.Refused != nil {
+		return fmt.Sprintf("%s in sync with the last accepted commit, and %s", machines, etcd)
 	}
 	return fmt.Sprintf("%s in sync with Git, and %s", machines, etcd)
 }

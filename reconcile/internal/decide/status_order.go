@@ -2,9 +2,13 @@ package decide
 
 import (
 	"regexp"
+	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // rebootCommand matches a command in single quotes.
@@ -24,4 +28,49 @@ func orderRemedies(d *steps.Decision, message string) string {
 		}
 		return command + " (once etcd on " + other + " is healthy)"
 	})
+}
+
+// removalHint matches core.RemoveGoneHint at the end of a clause, and its machine.
+var removalHint = regexp.MustCompile("; " + core.RemoveGoneHint("([a-z0-9-]+)"))
+
+// dropBlockedRemovals deletes the advice to remove a machine from the status wherever the removal
+// could not run. It needs the finished status, because plans are made from that.
+func dropBlockedRemovals(d *steps.Decision) {
+	blocked := map[string]bool{}
+	check := func(c *statefile.Condition) {
+		if !strings.Contains(c.Message, "--gone") {
+			return
+		}
+		c.Message = removalHint.ReplaceAllStringFunc(c.Message, func(hint string) string {
+			name := removalHint.FindStringSubmatch(hint)[1]
+			if _, known := blocked[name]; !known {
+				blocked[name] = removalBlocked(d, name)
+			}
+			if blocked[name] {
+				return ""
+			}
+			return hint
+		})
+	}
+	check(&d.Next.Ready)
+	for _, memory := range d.Next.Machines {
+		check(&memory.Ready)
+		if down := core.FindCondition(memory, core.ConditionDown); down != nil {
+			check(down)
+		}
+	}
+}
+
+func removalBlocked(d *steps.Decision, name string) bool {
+	m, r := d.In.Cluster.Machine(name), d.Next.Rollout
+	switch {
+	case m == nil:
+		return false
+	case d.Cluster.Reason == "Paused", recordedFault(d.Next, core.ConditionNoQuorum) != nil:
+		return true
+	case r != nil && r.Machine == name && r.Stopped == "" && (r.Phase == core.PhaseTry || r.Phase == core.PhaseTried):
+		return true // The change may have cut it off, and Talos rolls that back.
+	}
+	return core.IsControlPlane(m) && ops.Refuses(d.In.Cluster, d.Next, d.In.Now,
+		schema.NodeOperation{MachineRef: schema.MachineRef{Name: name, UUID: m.Spec.UUID}, Action: schema.ActionRemove, Gone: true, Confirm: name})
 }

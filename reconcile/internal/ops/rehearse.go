@@ -39,6 +39,15 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 	}
 }
 
+// Refuses reports whether the plan of a node action would be blocked once no other operation is in
+// its way.
+func Refuses(cluster core.Cluster, state *statefile.State, now time.Time, node schema.NodeOperation) bool {
+	spec := schema.OperationSpec{Kind: schema.OperationNode, CreatedAt: now, Node: &node}
+	d := &description{cluster: cluster, state: state, spec: spec}
+	procedures()[keyOf(spec.Type())].describe(d)
+	return len(d.plan.Blockers) > 0
+}
+
 // checkRecorded runs the checks of a node action that need only the facts in the state.
 func checkRecorded(s Situation) (refuse, wait string) {
 	switch s.Spec.Node.Action {

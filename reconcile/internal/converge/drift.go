@@ -1,0 +1,35 @@
+package converge
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+)
+
+// TrackDrift keeps the condition Drifted from the first sight of a config that Ichor neither sent
+// nor adopted, until the machine has the config in Git again.
+func TrackDrift(d *steps.Decision, name string, view core.ConfigView) {
+	s, memory := d.Next, d.Next.Machines[name]
+	if !memory.Managed || memory.Removed || view.Active == "" || view.Wanted == "" {
+		return
+	}
+	own := []string{memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest}
+	changing := s.Intent != nil && s.Intent.Machine == name || s.Rotation != nil || core.Restoring(s) != nil ||
+		s.Upgrade != nil && s.Upgrade.Component != nil && s.Upgrade.Component.Machine == name
+	if r := s.Rollout; r != nil && r.Machine == name {
+		own, changing = append(own, r.Digest, r.From), changing || r.Stopped == ""
+	}
+	if b := s.Rollback; b != nil && b.Machine == name {
+		own = append(own, b.Digest, b.To)
+	}
+	switch state := CompareConfigs(s, name, view); {
+	case changing:
+	case state == ConfigSame:
+		// Whoever applied it, the next commit must not find it foreign.
+		memory.ConfigDigest = view.Active
+		core.DropCondition(memory, core.ConditionDrifted)
+	case state == configChange && view.Fields != "" && !slices.Contains(own, view.Active):
+		core.RaiseCondition(d.In, memory, core.ConditionDrifted, core.DriftMessage(view.Fields))
+	}
+}

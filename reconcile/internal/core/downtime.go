@@ -1,0 +1,145 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Conditions that record a fault whatever the Ready condition reports. Each stays until an
+// observation shows that the fault is over, so that a repair in progress does not hide it.
+const (
+	// ConditionDown marks a machine that is unreachable or failing although Ichor did not take it down.
+	ConditionDown = "Down"
+	// ConditionNoQuorum marks the control planes while etcd has no quorum.
+	ConditionNoQuorum = "EtcdNoQuorum"
+)
+
+// startup is how long a new machine or a restarted kubelet may fail before it counts as down.
+const startup = 5 * time.Minute
+
+// Failing reports whether a machine that should be running was not when the state was written.
+func Failing(s *statefile.State, name string) bool {
+	m := s.Machines[name]
+	if reason.Status.Of(m.Ready.Reason).Is(reason.Down) {
+		return !m.Removed
+	}
+	return RecordedDown(s, name) && (m.Managed || m.BootID != "")
+}
+
+// Downtime tells which machines may be down because of the agent's own work.
+type Downtime struct {
+	state *statefile.State
+	now   time.Time
+	// changing are the machines that a call is interrupting.
+	changing []string
+	// all is set during a cluster shutdown, controlPlanes during a restore, and api while the
+	// Kubernetes API is interrupted, which can fail the components of any running machine.
+	all, controlPlanes, api bool
+}
+
+// disruptive are the calls after which a machine may be down.
+var disruptive = []ActionKind{ActReboot, ActShutdown, ActReset, ActResetMachine, ActRestartService, ActDefragment, ActRemoveMember, ActLegacyUpgrade}
+
+// PlannedDowntime derives the downtime from the calls that were sent. Work that has not sent one,
+// has stopped or is paused explains nothing.
+func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
+	d := Downtime{state: s, now: now}
+	if op := ShuttingDown(s); op != nil {
+		d.all = op.Step != statefile.ShutdownReturning || now.Sub(op.StepSince) < DefaultTiming().Return
+	}
+	for _, op := range s.Operations {
+		if op.Phase == statefile.OperationShutDown && op.Kind == string(schema.OperationNode) {
+			d.changing = append(d.changing, op.Target)
+		}
+	}
+	if !paused {
+		d.addRunningWork()
+	}
+	members := 0
+	for _, m := range s.Machines {
+		if m.MemberID != "" {
+			members++
+		}
+	}
+	d.api = d.api || members <= 2 && d.ControlPlane()
+	return d
+}
+
+func (d *Downtime) addRunningWork() {
+	s := d.state
+	add := func(name string, interrupted bool) {
+		if interrupted {
+			d.changing = append(d.changing, name)
+		}
+	}
+	if i := s.Intent; i != nil {
+		add(i.Machine, slices.Contains(disruptive, ActionKind(i.Action)))
+	}
+	if r := s.Rollout; r != nil {
+		add(r.Machine, r.Stopped == "" && !slices.Contains([]string{"drain", "stage", PhaseAgain, PhaseLater}, r.Phase))
+	}
+	if u := s.Upgrade; u != nil && u.Node != nil {
+		add(u.Node.Machine, u.Node.Stopped == "" && (u.Node.Phase == "reboot" || u.Node.Phase == "uncordon"))
+	}
+	if u := s.Upgrade; u != nil && u.Component != nil {
+		add(u.Component.Machine, u.Component.Stopped == "")
+	}
+	for _, op := range s.Operations {
+		switch {
+		case op.Phase != statefile.OperationRunning:
+		case op.Kind == string(schema.OperationEtcdRestore):
+			d.controlPlanes, d.api = d.controlPlanes || op.Marked, d.api || op.Marked
+		case op.Kind == string(schema.OperationCARotation):
+			d.api = d.api || s.Rotation != nil
+		default:
+			add(op.Target, slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }))
+		}
+	}
+}
+
+// ControlPlane reports whether the agent is interrupting a control plane.
+func (d Downtime) ControlPlane() bool {
+	return d.all || d.controlPlanes || slices.ContainsFunc(d.changing, d.isControlPlane)
+}
+
+func (d Downtime) isControlPlane(name string) bool {
+	m := d.state.Machines[name]
+	return m != nil && m.Role == string(schema.RoleControlPlane)
+}
+
+// Etcd reports whether etcd may have no quorum on purpose.
+func (d Downtime) Etcd() bool { return d.all || d.api && d.ControlPlane() }
+
+// Explains reports whether the machine may be down on purpose.
+func (d Downtime) Explains(name string) bool {
+	m := d.state.Machines[name]
+	movedVIP := m.VIPMoves > 0 && m.Unhealthy != nil && d.now.Sub(m.Unhealthy.Since) < startup
+	switch {
+	case d.all, slices.Contains(d.changing, name), d.controlPlanes && d.isControlPlane(name):
+		return true
+	default:
+		return responds(m) && (d.api || movedVIP)
+	}
+}
+
+// Starting reports whether a machine is within the normal course of its first install.
+func (d Downtime) Starting(name string) bool {
+	m := d.state.Machines[name]
+	switch {
+	case m.ConfigSentTo == "" || !m.LastReconciled.IsZero():
+		return false
+	case responds(m) && d.state.InitialManifests != nil:
+		return true // Its Node waits for the CNI, which has its own status.
+	case reason.Status.Of(m.Ready.Reason).Is(reason.Down):
+		return d.now.Sub(m.Ready.Since) < startup
+	}
+	return d.now.Sub(m.Ready.Since) < DefaultTiming().Return
+}
+
+func responds(m *statefile.MachineState) bool {
+	return m.Unhealthy == nil || !m.Unhealthy.Since.IsZero()
+}

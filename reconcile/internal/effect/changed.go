@@ -1,0 +1,66 @@
+package effect
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
+	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/printable"
+)
+
+// ChangedFields returns the sorted paths at which two configs differ. It includes no value, and
+// does not descend into lists.
+func ChangedFields(a, b config.Provider) []string {
+	before, after := leaves(a), leaves(b)
+	changed := map[string]bool{}
+	for _, side := range []map[string]any{before, after} {
+		for path := range side {
+			if !reflect.DeepEqual(before[path], after[path]) {
+				changed[printable.Truncate(printable.Text(path), 100)] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(changed))
+}
+
+// leaves returns a config's values by path. The path of a typed document starts with its kind and name.
+func leaves(c config.Provider) map[string]any {
+	values := map[string]any{}
+	var walk func(path string, value any)
+	walk = func(path string, value any) {
+		fields, isMap := value.(map[string]any)
+		if !isMap {
+			values[strings.TrimPrefix(path, ".")] = value
+		}
+		for key, field := range fields {
+			walk(path+"."+key, field)
+		}
+	}
+	text, _ := c.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled)) // The caller has diffed both configs.
+	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var document map[string]any
+		if decoder.Decode(&document) != nil {
+			return values
+		}
+		id := ""
+		if kind, typed := document["kind"]; typed {
+			if id = fmt.Sprint(kind); document["name"] != nil {
+				id += "/" + fmt.Sprint(document["name"])
+			}
+			delete(document, "apiVersion")
+			delete(document, "kind")
+			delete(document, "name")
+			if len(document) == 0 {
+				values[id] = true
+			}
+		}
+		walk(id, document)
+	}
+}
