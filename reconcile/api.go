@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
@@ -78,6 +79,8 @@ type (
 	MessageGroup        = status.MessageGroup
 	OperationStatus     = status.OperationStatus
 	OperationStepStatus = status.OperationStepStatus
+	Problem             = status.Problem
+	ProblemKind         = status.ProblemKind
 	RefusedRevision     = status.RefusedRevision
 	RevisionStatus      = status.RevisionStatus
 	RolloutStatus       = status.RolloutStatus
@@ -88,6 +91,9 @@ type (
 	StatusReader        = status.StatusReader
 	UpgradeStatus       = status.UpgradeStatus
 )
+
+// Notification is a message for people about a cluster or the agent.
+type Notification = notice.Message
 
 // Input is everything that a decision depends on. It is not an alias, so that its methods stay
 // internal.

@@ -25,6 +25,8 @@ type Progress struct {
 	Details *Details `json:"details,omitempty"`
 	// LastSuccess is the newest commit that the nodes have shown, or nil.
 	LastSuccess *Commit `json:"lastSuccess,omitempty"`
+	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
+	ForgeProblem string `json:"forgeProblem,omitempty"`
 }
 
 // ShardProgress is what an agent reports about the clusters of a shard.
@@ -34,6 +36,8 @@ type ShardProgress struct {
 	Once bool
 	// Branch is nil until the agent has a revision.
 	Branch *Branch
+	// Announced are the reasons of the agent's own problems that were announced and have not ended.
+	Announced []string
 }
 
 // progressRecord is the content of leases/<shard>.progress.json. It is a separate object because
@@ -41,9 +45,10 @@ type ShardProgress struct {
 type progressRecord struct {
 	SchemaVersion int `json:"schemaVersion"`
 	// Token is that of the lease that the record belongs to.
-	Token    uint64              `json:"token"`
-	Clusters map[string]Progress `json:"clusters"`
-	Branch   *Branch             `json:"branch,omitempty"`
+	Token     uint64              `json:"token"`
+	Clusters  map[string]Progress `json:"clusters"`
+	Branch    *Branch             `json:"branch,omitempty"`
+	Announced []string            `json:"announced,omitempty"`
 }
 
 func progressKey(shard int) string { return fmt.Sprintf("%s/%d.progress.json", leasesFolder, shard) }
@@ -67,6 +72,8 @@ func readProgress(ctx context.Context, store Store, shard int, token uint64) (*p
 // publisher is the part of a Lease that writes the progress record. Lease.ticking guards it.
 type publisher struct {
 	report func() ShardProgress
+	// inherit receives what earlier holders announced, before the first report. It may be nil.
+	inherit func(announced []string)
 	// previous is the lease as it was before this process took it; nil if there was none.
 	previous *leaseRecord
 	// inherited is what earlier holders observed; nil until it is read.
@@ -80,6 +87,13 @@ func (l *Lease) PublishProgress(report func() ShardProgress) {
 	l.ticking.Lock()
 	defer l.ticking.Unlock()
 	l.progress.report = report
+}
+
+// InheritAnnounced makes each takeover pass the previous holder's [ShardProgress.Announced] to inherit.
+func (l *Lease) InheritAnnounced(inherit func(announced []string)) {
+	l.ticking.Lock()
+	defer l.ticking.Unlock()
+	l.progress.inherit = inherit
 }
 
 // RenewedAt returns when this process last renewed the lease; zero if it never held it.
@@ -100,9 +114,12 @@ func (l *Lease) publish(ctx context.Context) error {
 			return err
 		}
 		p.inherited = inheritProgress(record, p.previous)
+		if record != nil && p.inherit != nil {
+			p.inherit(record.Announced)
+		}
 	}
 	report := p.report()
-	data, err := json.Marshal(progressRecord{SchemaVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch})
+	data, err := json.Marshal(progressRecord{SchemaVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch, report.Announced})
 	if err != nil || bytes.Equal(data, p.written) {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -52,42 +53,77 @@ type HistoryEntry struct {
 	Files      string    `json:"files,omitempty"`
 	StartedAt  time.Time `json:"startedAt"`
 	FinishedAt time.Time `json:"finishedAt,omitzero"`
+	// Machines and Fields, separated by commas, describe a manual change. They are set only in
+	// [Journal.Reverts].
+	Machines string `json:"machines,omitempty"`
+	Fields   string `json:"fields,omitempty"`
+}
+
+// Journal is what an agent remembers about a cluster for people. No decision depends on it.
+type Journal struct {
+	// Entries are the commits and upgrades, oldest first.
+	Entries []HistoryEntry `json:"entries"`
+	// Reverts are the manual changes that were undone, oldest first.
+	Reverts []HistoryEntry `json:"reverts,omitempty"`
+	// Notices is nil unless the agent sends notifications.
+	Notices *Notices `json:"notices,omitempty"`
+}
+
+// Changes returns the entries and the reverts in the order of their start.
+func (j Journal) Changes() []HistoryEntry {
+	if len(j.Reverts) == 0 {
+		return j.Entries
+	}
+	all := slices.Concat(j.Entries, j.Reverts)
+	slices.SortStableFunc(all, func(a, b HistoryEntry) int { return a.StartedAt.Compare(b.StartedAt) })
+	return all
 }
 
 // historyRecord is a separate object, because older agents refuse a state with unknown fields.
 type historyRecord struct {
-	SchemaVersion int            `json:"schemaVersion"`
-	Entries       []HistoryEntry `json:"entries"`
+	SchemaVersion int `json:"schemaVersion"`
+	Journal
 }
 
 func (c *Cluster) historyKey() string { return c.opts.Name + "/history.json" }
 
 // LoadHistory returns the cluster's history, oldest first, or nil if there is none.
 func (c *Cluster) LoadHistory(ctx context.Context) ([]HistoryEntry, error) {
+	journal, err := c.LoadJournal(ctx)
+	return journal.Entries, err
+}
+
+// StoreHistory replaces the journal with one that has only these entries.
+func (c *Cluster) StoreHistory(ctx context.Context, entries []HistoryEntry) error {
+	return c.StoreJournal(ctx, Journal{Entries: entries})
+}
+
+// LoadJournal returns the cluster's journal, which is empty if none is stored.
+func (c *Cluster) LoadJournal(ctx context.Context) (Journal, error) {
 	object, err := c.store.Get(ctx, c.historyKey(), "")
 	if errors.Is(err, ErrNotFound) {
-		return nil, nil
+		return Journal{}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", c.historyKey(), err)
+		return Journal{}, fmt.Errorf("reading %s: %w", c.historyKey(), err)
 	}
 	record, err := DecodeRecord(c.opts.Sealer, c.historyKey(), object.Data)
 	if err != nil {
-		return nil, err
+		return Journal{}, err
 	}
 	var history historyRecord
 	if err := json.Unmarshal(record.Content, &history); err != nil {
-		return nil, &StateForgedError{Key: c.historyKey(), Why: "it is not a history: " + err.Error()}
+		return Journal{}, &StateForgedError{Key: c.historyKey(), Why: "it is not a history: " + err.Error()}
 	}
 	if history.SchemaVersion > SchemaVersion {
-		return nil, fmt.Errorf("%s was %w", c.historyKey(), ErrNewerSchema)
+		return Journal{}, fmt.Errorf("%s was %w", c.historyKey(), ErrNewerSchema)
 	}
-	return history.Entries, nil
+	return history.Journal, nil
 }
 
-// StoreHistory replaces the history. The write is unconditional, because no decision depends on it.
-func (c *Cluster) StoreHistory(ctx context.Context, entries []HistoryEntry) error {
-	content, err := json.Marshal(historyRecord{SchemaVersion, entries})
+// StoreJournal replaces the journal. The write is unconditional, because no decision depends on it.
+func (c *Cluster) StoreJournal(ctx context.Context, journal Journal) error {
+	content, err := json.Marshal(historyRecord{SchemaVersion, journal})
 	if err != nil {
 		return err
 	}

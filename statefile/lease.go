@@ -233,7 +233,7 @@ func (l *Lease) renew(ctx context.Context, start Instant) error {
 }
 
 func (l *Lease) take(ctx context.Context, start Instant, token uint64, cond If) error {
-	*l.progress = publisher{report: l.progress.report, previous: l.record}
+	*l.progress = publisher{report: l.progress.report, inherit: l.progress.inherit, previous: l.record}
 	err := l.write(ctx, start, l.opts.Holder, token, cond)
 	if errors.Is(err, errLostRace) {
 		return nil // another was first, which is as good

@@ -10,7 +10,7 @@ import (
 
 // outcomeMetrics report health and sync separately.
 type outcomeMetrics struct {
-	health, sync, revision, machineHealthy *prometheus.Desc
+	health, sync, revision, machineHealthy, problem *prometheus.Desc
 }
 
 func newOutcomeMetrics(desc func(name, help string, labels ...string) *prometheus.Desc) outcomeMetrics {
@@ -18,6 +18,7 @@ func newOutcomeMetrics(desc func(name, help string, labels ...string) *prometheu
 		health:         desc("cluster_health", "1 for the cluster's health: Healthy, Degraded, Progressing, Suspended or Unknown.", "cluster", "status"),
 		sync:           desc("cluster_sync", "1 for the outcome of the newest commit: pending, success or failure.", "cluster", "result"),
 		revision:       desc("cluster_revision_info", "The attempted and the last successful commit; always 1.", "cluster", "attempted", "successful"),
+		problem:        desc("problem", "1 for each problem that the status lists.", "cluster", "id", "kind", "reason", "severity"),
 		machineHealthy: desc("machine_healthy", "1 if the components of a managed machine are ready, whether or not it matches Git.", "cluster", "machine"),
 	}
 }
@@ -28,6 +29,9 @@ func (m outcomeMetrics) collect(out output, c reconcile.ClusterStatus) {
 	}
 	for _, result := range []statefile.Result{statefile.ResultPending, statefile.ResultSuccess, statefile.ResultFailure} {
 		out.truth(m.sync, c.Sync.Result == result, c.Name, string(result))
+	}
+	for _, p := range c.Problems {
+		out.gauge(m.problem, 1, c.Name, p.ID, string(p.Kind), p.Reason, p.Severity.String())
 	}
 	successful := ""
 	if last := c.Sync.LastSuccessful; last != nil {

@@ -80,7 +80,9 @@ func TestNoSecretStandsOnAnyPage(t *testing.T) {
 	const known = "a-secret-that-the-agent-knows"
 	b.config.Scrubber.Add(known)
 	b.agent.report.Git = "https://user:" + known + "@git.example.com: denied"
-	b.agent.report.Clusters[0].State.Ready.Message = "the node said: " + known[:5] + "\x00" + known[5:] + " and " + known
+	said := "the node said: " + known[:5] + "\x00" + known[5:] + " and " + known
+	b.agent.report.Clusters[0].State.Ready.Message = said
+	b.agent.report.Clusters[0].State.Machines["w-1"].Ready.Message = said
 	b.agent.report.Leases[0].Problem = "access denied for " + known
 	for _, path := range append([]string{pathReady}, everything...) {
 		require.NotContains(t, b.get(path).Body.String(), known, path)

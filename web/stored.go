@@ -203,7 +203,9 @@ func (s *stored) history(ctx context.Context, name string) ([]statefile.HistoryE
 	defer cancel()
 	handle, err := statefile.OpenCluster(s.store, statefile.Options{Name: name})
 	if h = (storedHistory{read: s.clock.Now(), err: err}); err == nil {
-		h.entries, h.err = handle.LoadHistory(ctx)
+		var journal statefile.Journal
+		journal, h.err = handle.LoadJournal(ctx)
+		h.entries = journal.Changes()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,15 +10,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile"
 )
 
 // historyRow is one line of 'ichor history'.
 type historyRow struct {
 	Cluster string `json:"cluster"`
-	// Type is commit, upgrade or operation.
+	// Type is commit, upgrade, revert (of a manual change) or operation.
 	Type string `json:"type"`
-	// Name is a commit's hash or an operation's name, and Summary its subject, versions or action.
+	// Name is a commit's hash, an operation's name or a revert's machines. Summary is the subject,
+	// the versions, the action or the fields.
 	Name    string `json:"name"`
 	Summary string `json:"summary"`
 	Author  string `json:"author,omitempty"`
@@ -35,8 +37,8 @@ func (a *app) historyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history --state URL [CLUSTER...]",
 		Short: "List commits, upgrades and operations with their outcomes",
-		Long: `Lists the commits that affected each cluster, its upgrades and its operations, newest first. The agent
-keeps the last 100 commits and upgrades of a cluster.`,
+		Long: `Lists the commits that affected each cluster, its upgrades, its operations and the manual changes that
+were undone, newest first. The agent keeps the last 100 commits and upgrades of a cluster.`,
 		Example: "  ichor history --state s3://ichor/prod\n  ichor history prod -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkOutput(f.output, "table", "json"); err != nil {
@@ -75,6 +77,10 @@ func historyRows(status *reconcile.Status) []historyRow {
 			}
 			rows = append(rows, row)
 		}
+		for _, e := range c.Reverts {
+			rows = append(rows, historyRow{Cluster: c.Name, Type: "revert", Name: e.Machines, Summary: "manual change to " + e.Fields, Outcome: string(e.Result),
+				StartedAt: e.StartedAt.Truncate(time.Second), FinishedAt: e.FinishedAt.Truncate(time.Second)})
+		}
 		for _, op := range c.Operations {
 			summary := strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " ")
 			signer, _, _ := strings.Cut(op.Signer, " (")
@@ -91,8 +97,11 @@ func (a *app) printHistory(rows []historyRow) error {
 	fmt.Fprintln(table, "STARTED\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY")
 	for _, row := range rows {
 		name, outcome, duration := row.Name, row.Outcome, "-"
-		if row.Type != "operation" {
+		switch row.Type {
+		case "commit", "upgrade":
 			name = shortCommit(name)
+		case "revert":
+			name = plural.List(strings.Split(name, ", "), 3)
 		}
 		if row.Reason != "" {
 			outcome += " (" + row.Reason + ")"

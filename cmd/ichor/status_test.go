@@ -31,7 +31,7 @@ func TestStatus_Text(t *testing.T) {
 
 	code, out, _ := b.run("status", "--state", "file://"+b.state)
 	require.Equal(t, exitNo, code, out)
-	require.Contains(t, out, "cluster prod: Unknown\n")
+	require.Contains(t, out, "cluster prod\n  health: Unknown: ")
 	require.Regexp(t, `confirmed 2h\w+ ago; the agent's last heartbeat was at `, out)
 
 	code, out, _ = b.run("status", "--state", "file://"+b.state, "--max-age", "3h")

@@ -11,31 +11,25 @@ import (
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
 
-// printCluster prints one cluster: how it stands, its revision, and a line a machine.
+// printCluster prints a cluster's two verdicts, its problems, and a line for each machine.
 func (a *app) printCluster(c reconcile.ClusterStatus) {
-	fmt.Fprintf(a.out, "cluster %s: %s\n", a.clean(c.Name), a.clean(c.Reason))
-	fmt.Fprintf(a.out, "  %s\n", a.clean(c.Message))
+	fmt.Fprintf(a.out, "cluster %s\n", a.clean(c.Name))
+	a.printHealthAndSync(c)
+	if detail := clusterDetail(c); detail != "" {
+		fmt.Fprintf(a.out, "  %s\n", a.clean(detail))
+	}
 	if c.Freshness != nil {
 		fmt.Fprintf(a.out, "  %s\n", a.clean(describeAge(*c.Freshness)))
 	}
 	fmt.Fprintf(a.out, "  state integrity %s\n", a.clean(c.Seal))
-	a.printHealthAndSync(c)
 	if len(c.CAs) > 0 {
 		fmt.Fprintf(a.out, "  %s\n", a.clean(describeCAs(c.CAs)))
-	}
-	if r := c.Revision.Refused; r != nil {
-		fmt.Fprintf(a.out, "  commit %s was refused, so the cluster stays on %s:\n", shortCommit(r.Commit), shortCommit(c.Revision.Applied))
-		for _, finding := range r.Findings {
-			fmt.Fprintf(a.out, "    %s\n", a.clean(finding))
-		}
-	}
-	if c.Revision.Problem != "" {
-		fmt.Fprintf(a.out, "  %s\n", a.clean(c.Revision.Problem))
 	}
 	for _, document := range c.Revision.NotYet {
 		fmt.Fprintf(a.out, "  %s\n", a.clean(document))
@@ -43,14 +37,15 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	if c.Waiting != nil {
 		fmt.Fprintf(a.out, "  waiting for %s on %s since %s\n", a.clean(c.Waiting.Action), a.clean(c.Waiting.Machine), a.clean(c.Waiting.Since))
 	}
+	a.printProblems(c)
 	fmt.Fprintln(a.out)
 	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(table, "  MACHINE\tROLE\tADDRESS\tTALOS\tREADY\tREASON")
+	fmt.Fprintln(table, "  MACHINE\tROLE\tADDRESS\tTALOS\tHEALTHY\tREASON")
 	for _, m := range c.Machines {
-		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%t\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(m.TalosVersion), m.Ready, a.clean(m.Reason))
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%t\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(m.TalosVersion), m.Healthy, a.clean(m.Reason))
 	}
 	table.Flush()
-	for _, group := range slices.Concat(c.NotReadyGroups(), c.ConditionGroups()) {
+	for _, group := range c.Remarks() {
 		fmt.Fprintf(a.out, "  %s\n", a.clean(group.String()))
 	}
 	said := map[string]bool{}
@@ -83,17 +78,23 @@ func (a *app) printEtcdStatus(etcd *statefile.EtcdSummary) {
 	table.Flush()
 }
 
-// printHealthAndSync omits the causes that the cluster's message or a later line has.
 func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
-	health := c.Health.Status
-	if c.Health.Message != c.Message {
-		health += ": " + c.Health.Message
-	}
-	fmt.Fprintf(a.out, "  health: %s\n", a.clean(health))
-	fmt.Fprintf(a.out, "  sync: %s for commit %s\n", a.clean(describeResult(c.Sync.CommitOutcome)), a.clean(describeCommit(c.Sync.Attempted)))
+	fmt.Fprintf(a.out, "  health: %s: %s\n", a.clean(c.Health.Status), a.clean(c.Health.Message))
+	sync := c.Sync.CommitOutcome
+	sync.Reason = cmp.Or(c.Sync.WaitingFor, sync.Reason)
+	fmt.Fprintf(a.out, "  sync: %s for commit %s\n", a.clean(describeResult(sync)), a.clean(describeCommit(c.Sync.Attempted)))
 	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  last successful commit: %s\n", a.clean(describeCommit(*last)))
 	}
+}
+
+// clusterDetail returns the cluster's message, unless the verdicts or a problem have its content.
+func clusterDetail(c reconcile.ClusterStatus) string {
+	repeated := slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return strings.HasPrefix(c.Message, p.Cause) })
+	if repeated || c.Message == c.Health.Message || c.Reason == "MachinesNotReady" && len(c.Problems) > 0 {
+		return ""
+	}
+	return c.Message
 }
 
 func describeResult(o statefile.CommitOutcome) string {
@@ -204,7 +205,7 @@ func (a *app) printBackupStatus(backups []reconcile.BackupStatus) {
 	}
 	table.Flush()
 	for _, b := range backups {
-		if !b.Ready {
+		if !b.Ready && reason.Backup.Of(b.Reason).Severity < reason.Fault { // A fault is among the problems.
 			fmt.Fprintf(a.out, "  %s: %s\n", a.clean(b.Name), a.clean(b.Message))
 		}
 	}

@@ -44,16 +44,8 @@ func badgeOf(kind reason.Kind, ready bool, name string) badge {
 	return b
 }
 
-// clusterBadge does not show a fault for machines that are only being worked on.
-func clusterBadge(c *reconcile.ClusterStatus) badge {
-	b := badgeOf(reason.Status, c.Ready, c.Reason)
-	if c.Reason == "MachinesNotReady" {
-		for _, m := range c.Machines {
-			b.Tone = max(b.Tone, badgeOf(reason.Status, m.Ready, m.Reason).Tone)
-		}
-	}
-	return b
-}
+// problemBadge returns the badge of a problem.
+func problemBadge(p reconcile.Problem) badge { return badge{p.Reason, severityTones[p.Severity]} }
 
 func healthBadge(c *reconcile.ClusterStatus) badge {
 	tones := map[string]tone{reason.HealthHealthy: toneOK, reason.HealthProgressing: toneBusy, reason.HealthSuspended: toneWarn, reason.HealthDegraded: toneBad}

@@ -21,15 +21,17 @@ const (
 )
 
 type clusterView struct {
-	ID, Message, Seal, Holder string
-	Remedy                    string
-	Talos, Kubernetes         string
-	Revision                  reconcile.RevisionStatus
-	Applied, Refused          statefile.Commit
-	Findings, Ignored         excerpt
-	Health                    reconcile.Health
-	Sync                      reconcile.Sync
-	HealthBadge, SyncBadge    badge
+	ID, Seal, Holder string
+	// Problems are the worst ones, and MoreProblems counts the rest.
+	Problems               []problemRow
+	MoreProblems           int
+	Talos, Kubernetes      string
+	Revision               reconcile.RevisionStatus
+	Applied, Refused       statefile.Commit
+	Findings, Ignored      excerpt
+	Health                 reconcile.Health
+	Sync                   reconcile.Sync
+	HealthBadge, SyncBadge badge
 	// Held explains why approved control planes are not installed.
 	Held       excerpt
 	Conditions excerpt
@@ -85,15 +87,13 @@ type caRow struct {
 
 func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 	v := clusterView{
-		ID: c.ID, Message: c.Message, Seal: c.Seal, Holder: c.Lease.Holder, Revision: c.Revision,
+		ID: c.ID, Seal: c.Seal, Holder: c.Lease.Holder, Revision: c.Revision,
 		Health: c.Health, Sync: c.Sync, HealthBadge: healthBadge(c), SyncBadge: syncBadge(c),
 		Ignored: excerptOf(c.Revision.NotYet, listLimit), Progress: progressOf(c), Count: countMachines(c),
 		Filter: filter{"Filter machines", r.URL.Query().Get("q")}, Etcd: newEtcdView(c), Lock: c.Lock, Waiting: c.Waiting,
-		Danger: offered(subject{cluster: c}, schema.TargetCluster), Remedy: remedy(reason.Status, c.Reason, c.Name, ""),
+		Danger: offered(subject{cluster: c}, schema.TargetCluster),
 	}
-	if c.Upgrade != nil { // The reason of a stopped upgrade is about this machine.
-		v.Remedy = remedy(reason.Status, c.Reason, c.Name, c.Upgrade.Machine)
-	}
+	v.Problems, v.MoreProblems = problemRows(c, p.now)
 	v.Talos, v.Kubernetes = versions(c)
 	v.Downloads = s.downloads(c.Name)
 	if refused := c.Revision.Refused; refused != nil {
@@ -108,7 +108,9 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 	}
 	var conditions, held []string
 	for _, group := range c.ConditionGroups() {
-		conditions = append(conditions, group.String())
+		if !reason.Condition.Of(group.Label).Is(reason.Degrades) {
+			conditions = append(conditions, group.String())
+		}
 	}
 	for n, m := range c.Machines {
 		if m.Reason == "ControlPlaneOverCap" {

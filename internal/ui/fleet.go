@@ -23,7 +23,7 @@ type fleetView struct {
 	LastPoll                    instant
 }
 
-// count is how many of some objects are Ready.
+// count is how many of some objects are in a good state.
 type count struct{ Ready, Total int }
 
 func (c *count) add(ready bool) {
@@ -36,10 +36,9 @@ func (c *count) add(ready bool) {
 type clusterRow struct {
 	Health, Sync badge
 	Name, URL    string
-	Status       badge
-	// Message explains a status other than Ready.
+	// Message is the cause of the worst problem, or else what keeps the cluster from being Ready.
 	Message string
-	// Flags are problems that the status does not reflect.
+	// Flags are the reasons of the problems, and a pending approval.
 	Flags             []flag
 	Machines          count
 	Talos, Kubernetes string
@@ -50,6 +49,9 @@ type clusterRow struct {
 
 	urgency tone
 }
+
+// maxFlags is how many reasons a cluster's row shows.
+const maxFlags = 4
 
 type flag struct {
 	badge
@@ -66,7 +68,7 @@ func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 	for n := range data.Clusters {
 		row := newClusterRow(&data.Clusters[n], p.now)
 		v.tally(&data.Clusters[n], row)
-		fields := []string{row.Name, row.Status.Text, row.Health.Text, row.Sync.Text, row.Talos, row.Kubernetes}
+		fields := []string{row.Name, data.Clusters[n].Reason, row.Health.Text, row.Sync.Text, row.Talos, row.Kubernetes}
 		for _, f := range row.Flags {
 			fields = append(fields, f.Text)
 		}
@@ -88,7 +90,7 @@ func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 
 // tally adds a cluster to the totals.
 func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
-	v.Clusters.add(c.Ready)
+	v.Clusters.add(c.Health.Status == reason.HealthHealthy)
 	v.Machines.Ready += row.Machines.Ready
 	v.Machines.Total += row.Machines.Total
 	for _, b := range c.Backups {
@@ -109,39 +111,36 @@ func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
 
 func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 	row := clusterRow{
-		Name: c.Name, URL: ClusterURL(c.Name), Status: clusterBadge(c), Health: healthBadge(c), Sync: syncBadge(c), Machines: countMachines(c),
+		Name: c.Name, URL: ClusterURL(c.Name), Health: healthBadge(c), Sync: syncBadge(c), Machines: countMachines(c),
 		HasBackup: len(c.Backups) > 0, Heartbeat: heartbeat(c, now), Stale: c.Freshness != nil && c.Freshness.Stale,
 	}
 	row.Talos, row.Kubernetes = versions(c)
-	if !c.Ready {
+	if len(c.Problems) > 0 {
+		row.Message = c.Problems[0].Cause
+	} else if !c.Ready {
 		row.Message = c.Message
 	}
-	if c.Revision.Refused != nil {
-		row.Flags = append(row.Flags, flag{badge{"Commit refused", toneBad}, row.URL})
-	}
-	if c.Revision.Problem != "" {
-		row.Flags = append(row.Flags, flag{badge{"Git unreadable", toneWarn}, row.URL})
-	}
-	if c.Reason != "OperationPaused" && slices.ContainsFunc(c.Operations, paused) {
-		row.Flags = append(row.Flags, flag{badge{"Operation paused", toneWarn}, row.URL + "/operations"})
+	pages := map[reconcile.ProblemKind]string{"operation": "/operations", "backup": "/backups"}
+	for _, p := range c.Problems {
+		if f := (flag{problemBadge(p), row.URL + pages[p.Kind]}); len(row.Flags) < maxFlags && !slices.Contains(row.Flags, f) {
+			row.Flags = append(row.Flags, f)
+		}
 	}
 	if slices.ContainsFunc(c.Machines, awaitsApproval) {
 		row.Flags = append(row.Flags, flag{badge{"Approval pending", toneWarn}, row.URL})
 	}
 	var newest time.Time
-	worst := badge{}
 	for _, b := range c.Backups {
 		if at := parseTime(b.LastSuccess); at.After(newest) {
 			newest = at
 		}
-		if status := badgeOf(reason.Backup, b.Ready, b.Reason); status.Tone > worst.Tone {
-			worst = status
-		}
 	}
-	if worst.Tone >= toneWarn && !row.Stale {
-		row.Flags = append(row.Flags, flag{badge{"Backup: " + worst.Text, worst.Tone}, row.URL + "/backups"})
+	row.LastBackup, row.urgency = instantOf(newest, now), max(row.Health.Tone, row.Sync.Tone)
+	if reason.Status.Of(c.Reason).Severity == reason.Progress {
+		row.urgency = max(row.urgency, toneBusy)
+	} else if reason.Status.Of(c.Reason).Is(reason.NeedsOperator) { // A pause is no problem, but someone must end it.
+		row.urgency = max(row.urgency, toneWarn)
 	}
-	row.LastBackup, row.urgency = instantOf(newest, now), row.Status.Tone
 	for _, f := range row.Flags {
 		row.urgency = max(row.urgency, f.Tone)
 	}
@@ -152,7 +151,7 @@ func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 func countMachines(c *reconcile.ClusterStatus) (machines count) {
 	for _, m := range c.Machines {
 		if m.Reason != "NotApproved" && !m.Removed {
-			machines.add(m.Ready)
+			machines.add(m.Healthy)
 		}
 	}
 	return machines

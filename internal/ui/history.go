@@ -18,7 +18,7 @@ type historyView struct {
 	Problem string
 }
 
-// changeRow is a commit or an upgrade.
+// changeRow is a commit, an upgrade or the revert of a manual change.
 type changeRow struct {
 	statefile.HistoryEntry
 	Status   badge
@@ -37,7 +37,7 @@ func (s *Site) historyPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 		v.Problem = err.Error()
 	}
 	for _, e := range slices.Backward(entries) {
-		if row := newChangeRow(e, p.now); v.Filter.matches(e.Hash, e.Subject, e.Author, row.Kind(), e.Upgrade, row.Status.Text, e.Reason) {
+		if row := newChangeRow(e, p.now); v.Filter.matches(e.Hash, e.Subject, e.Author, row.Kind(), e.Upgrade, e.Machines, e.Fields, row.Status.Text, e.Reason) {
 			v.Rows = append(v.Rows, row)
 		}
 	}
@@ -60,10 +60,13 @@ func newChangeRow(e statefile.HistoryEntry, now time.Time) changeRow {
 	return row
 }
 
-// Kind is Commit or Upgrade.
+// Kind is Commit, Upgrade or Revert.
 func (r changeRow) Kind() string {
-	if r.Upgrade != "" {
+	switch {
+	case r.Upgrade != "":
 		return "Upgrade"
+	case r.Machines != "":
+		return "Revert"
 	}
 	return "Commit"
 }

@@ -35,9 +35,9 @@ type link struct{ Text, URL string }
 
 // clusterHeader is what all pages of a cluster show.
 type clusterHeader struct {
-	Name, URL            string
-	Status, Health, Sync badge
-	// Summary is the status message, unless it is a problem and gets an alert.
+	Name, URL    string
+	Health, Sync badge
+	// Summary is the status message, unless the cluster has a problem, which gets an alert.
 	Summary string
 	// Active counts the operations that have not ended.
 	Active int
@@ -71,8 +71,8 @@ func (s *Site) newPage(r *http.Request, data Data) *page {
 
 // enter makes p a page of a cluster.
 func (p *page) enter(c *reconcile.ClusterStatus) {
-	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Status: clusterBadge(c), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
-	if p.Cluster.Status.Tone < toneWarn {
+	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
+	if len(c.Problems) == 0 {
 		p.Cluster.Summary = c.Message
 	}
 	if f := c.Freshness; f != nil {

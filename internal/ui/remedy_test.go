@@ -16,7 +16,9 @@ func TestPages_ShowRemedy(t *testing.T) {
 	rolledBack.Backups[0].Ready, rolledBack.Backups[0].Reason = false, "DestinationUnusable"
 	setStatus(xslices.Find(rolledBack.Machines, func(m reconcile.MachineStatus) bool { return m.Name == "w-1" }), "NeedsApproval", "it was wiped")
 	blocked := upgrading("staging")
-	blocked.Reason = "DrainFailed"
+	blocked.Reason, blocked.Upgrade.Reason = "DrainFailed", "DrainFailed"
+	rolledBack.Assess()
+	blocked.Assess()
 	f := newFixture(rolledBack, blocked, failing("edge"), healthy("fine", 1))
 	for url, want := range map[string]string{
 		"/clusters/prod":                     "What to do: review it, then run 'ichor state accept prod'.",

@@ -118,7 +118,7 @@ func volumesOf(in *core.Input) map[string][]statefile.VolumeSummary {
 // AddHeartbeat adds what an agent has published to a status that StatusOf returned.
 func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	addDetails(c, h.Details)
-	c.Branch, c.Sync.LastSuccessful = h.Branch, h.LastSuccess
+	c.Branch, c.Sync.LastSuccessful, c.ForgeProblem = h.Branch, h.LastSuccess, h.ForgeProblem
 	c.Assess()
 }
 

@@ -3,9 +3,11 @@ package status
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -47,6 +49,24 @@ func (c ClusterStatus) ConditionGroups() []MessageGroup {
 		}
 	}
 	return g.groups
+}
+
+// Remarks returns the groups of NotReadyGroups and ConditionGroups that no problem covers.
+func (c ClusterStatus) Remarks() []MessageGroup {
+	causes := map[string]bool{}
+	for _, p := range c.Problems {
+		causes[p.Cause] = true
+	}
+	var g grouper
+	for _, m := range c.Machines {
+		covered := causes[m.Message] || slices.ContainsFunc(c.Problems, func(p Problem) bool { return p.Kind == KindEtcd && p.Reason == m.Reason })
+		if !m.Ready && !covered && !strings.Contains(c.Message, m.Message) {
+			g.add(m.Reason, m.Name, m.Message)
+		}
+	}
+	return append(g.groups, slices.DeleteFunc(c.ConditionGroups(), func(group MessageGroup) bool {
+		return causes[group.Message] || reason.Condition.Of(group.Label).Is(reason.Degrades)
+	})...)
 }
 
 // otherConditions returns the conditions after Ready, which is the first.

@@ -16,22 +16,12 @@ type Sync struct {
 	Attempted statefile.Commit `json:"attempted"`
 	// LastSuccessful is nil if no commit is known to have succeeded.
 	LastSuccessful *statefile.Commit `json:"lastSuccessful"`
+	// WaitingFor is the reason or condition that keeps a pending commit from succeeding.
+	WaitingFor string `json:"waitingFor,omitempty"`
 }
 
 // notInEffect are the conditions of a Ready machine that does not run all that Git declares.
 var notInEffect = []string{"UpgradePending", "Ahead", "NotInEffect"}
-
-// Assess derives Health and Sync from the other fields. Call it after changing those.
-func (c *ClusterStatus) Assess() {
-	attempted := c.Revision.Applied
-	if r := c.Revision.Refused; r != nil {
-		attempted = r.Commit
-	}
-	c.Health, c.Sync.Attempted, c.Sync.CommitOutcome = c.health(), c.Commit(attempted), c.OutcomeOf(attempted)
-	if c.Sync.Result == statefile.ResultSuccess {
-		c.Sync.LastSuccessful = new(c.Sync.Attempted)
-	}
-}
 
 // Commit returns a commit with its subject and author, if they are known.
 func (c *ClusterStatus) Commit(hash string) statefile.Commit {
@@ -89,28 +79,54 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	if c.Reason == "NoCluster" {
 		return outcome(statefile.ResultSuccess, c.Reason, c.Message)
 	}
-	if c.fails(c.Reason) {
-		return outcome(statefile.ResultFailure, c.Reason, c.Message)
-	}
-	var waiting statefile.CommitOutcome
-	for _, m := range c.Machines {
-		if c.fails(m.Reason) {
-			return outcome(statefile.ResultFailure, m.Reason, m.Message)
-		}
-		for _, condition := range m.otherConditions() {
-			if waiting.Result == "" && condition.Status && m.member() && slices.Contains(notInEffect, condition.Type) {
-				waiting = outcome(statefile.ResultPending, condition.Type, m.Name+": "+condition.Message)
-			}
+	for _, p := range c.reportedProblems() {
+		if p.Kind == KindChange {
+			return outcome(statefile.ResultFailure, p.Reason, p.Cause)
 		}
 	}
-	changing := waiting.Result != "" || c.Rollout != nil || c.Upgrade != nil || slices.ContainsFunc(c.Machines, MachineStatus.outOfSync)
+	deferred := c.deferredChange()
+	changing := deferred.Result != "" || c.Rollout != nil || c.Upgrade != nil || slices.ContainsFunc(c.Machines, MachineStatus.outOfSync)
 	switch last := c.Sync.LastSuccessful; {
 	case !c.stale() && !changing && (c.Ready || last != nil && last.Hash == c.Revision.Applied): // A later fault is one of health.
 		return outcome(statefile.ResultSuccess, "", "")
-	case !c.Ready:
-		return outcome(statefile.ResultPending, c.Reason, c.Message)
+	case c.Ready:
+		return c.wait()
 	}
-	return cmp.Or(waiting, outcome(statefile.ResultPending, "Upgrading", "an upgrade has not finished"))
+	pending := outcome(statefile.ResultPending, c.Reason, c.Message)
+	if w := c.wait(); reason.Status.Of(w.Reason).Severity > reason.Progress && !strings.Contains(c.Message, w.Message) {
+		pending.Message += "; " + w.Message
+	}
+	return pending
+}
+
+// deferredChange returns the first condition of a change that is not in effect, or the zero value.
+func (c *ClusterStatus) deferredChange() statefile.CommitOutcome {
+	for _, m := range c.Machines {
+		for _, condition := range m.otherConditions() {
+			if condition.Status && m.member() && slices.Contains(notInEffect, condition.Type) {
+				return outcome(statefile.ResultPending, condition.Type, m.Name+": "+condition.Message)
+			}
+		}
+	}
+	return statefile.CommitOutcome{}
+}
+
+// wait returns what the applied commit waits for: the cluster's reason or, if that only counts
+// machines, the reason of the one that needs the most attention.
+func (c *ClusterStatus) wait() statefile.CommitOutcome {
+	if c.Ready {
+		return cmp.Or(c.deferredChange(), outcome(statefile.ResultPending, "Upgrading", "an upgrade has not finished"))
+	}
+	w, worst := outcome(statefile.ResultPending, c.Reason, c.Message), reason.None
+	for _, m := range c.Machines {
+		if severity := reason.Status.Of(m.Reason).Severity; c.Reason == "MachinesNotReady" && m.member() && severity > worst {
+			w.Reason, w.Message, worst = m.Reason, m.Message, severity
+		}
+	}
+	if worst == reason.Progress && c.Rollout != nil {
+		w.Reason = "RollingOut" // The machines take turns, which is one wait.
+	}
+	return w
 }
 
 // fails reports whether a reason fails the applied commit. A signed repair stops the work that waits

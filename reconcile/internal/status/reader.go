@@ -62,9 +62,11 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 	one := StatusOf(state, &heartbeat.Lease)
 	one.Seal, one.Freshness = seal, FreshnessOf(state, heartbeat, r.Now())
 	if r.History {
-		if one.History, err = handle.LoadHistory(ctx); err != nil {
+		journal, err := handle.LoadJournal(ctx)
+		if err != nil {
 			return ClusterStatus{}, err
 		}
+		one.History, one.Reverts = journal.Entries, journal.Reverts
 	}
 	AddHeartbeat(&one, heartbeat)
 	return one.Expire(r.MaxAge), nil

@@ -30,6 +30,13 @@ type ClusterStatus struct {
 	// Health and Sync separate what Ready combines.
 	Health Health `json:"health"`
 	Sync   Sync   `json:"sync"`
+	// Problems lists what is wrong, worst first.
+	Problems []Problem `json:"problems"`
+	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
+	ForgeProblem string `json:"-"`
+	// Reverts lists the manual changes that the agent has undone, oldest first. It is nil unless the
+	// history was requested.
+	Reverts []statefile.HistoryEntry `json:"reverts,omitempty"`
 	// History lists the commits that affected the cluster and its upgrades, oldest first. It is nil
 	// unless it was requested.
 	History []statefile.HistoryEntry `json:"history,omitempty"`
@@ -60,6 +67,9 @@ type ClusterStatus struct {
 	NextCA string `json:"nextCA,omitempty"`
 	// CAs are the cluster's certificate authorities, the first to expire first.
 	CAs []CAStatus `json:"cas,omitempty"`
+
+	// since is when the cluster got its reason.
+	since time.Time
 }
 
 // CAStatus is a certificate authority in a ClusterStatus.
@@ -122,6 +132,9 @@ type MachineStatus struct {
 	Removed bool `json:"removed,omitempty"`
 	// Volumes are those that the machine's config declares. It is nil unless a running agent has read them.
 	Volumes []statefile.VolumeSummary `json:"volumes,omitempty"`
+
+	// starting is set during the machine's first install, and excused whenever it may be down on purpose.
+	starting, excused bool
 }
 
 // BackupStatus is a TalosEtcdBackup in a ClusterStatus.
@@ -148,6 +161,9 @@ type BackupStatus struct {
 	// LastRequest is the newest manual request that has ended, and PendingRequest the next to end.
 	LastRequest    *BackupRequestStatus `json:"lastRequest"`
 	PendingRequest *BackupRequestStatus `json:"pendingRequest"`
+
+	// since is when the backup got its reason.
+	since time.Time
 }
 
 // SnapshotStatus is a stored snapshot in a BackupStatus.
@@ -214,7 +230,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: s.Ready.Status, Reason: s.Ready.Reason, Message: s.Ready.Message,
 		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem, NotYet: s.Revision.NotYet},
 		Lock:     s.Lock, Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
-		Rollout: rolloutStatus(s.Rollout), Upgrade: upgradeStatus(s.Upgrade), Rotation: rotationStatus(s.Rotation),
+		Rollout: rolloutStatus(s.Rollout), Upgrade: upgradeStatus(s.Upgrade), Rotation: rotationStatus(s.Rotation), since: s.Ready.Since,
 	}
 	if s.Revision.Refused != nil {
 		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings}
@@ -226,12 +242,9 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		status.Waiting = &IntentStatus{Action: s.Intent.Action, Machine: s.Intent.Machine, Outcome: string(s.Intent.Outcome),
 			Since: s.Intent.At.Format("2006-01-02T15:04:05Z07:00")}
 	}
-	for name, m := range s.Machines {
-		conditions := append([]statefile.Condition{m.Ready}, m.Conditions...)
-		status.Machines = append(status.Machines, MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: m.Ready.Status,
-			Reason: m.Ready.Reason, Message: m.Ready.Message, Conditions: conditions, TalosVersion: m.TalosVersion, BootID: m.BootID,
-			UUID: m.UUID, Hostname: m.Hostname, KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed,
-			Healthy: m.Managed && !m.Removed && !core.RecordedDown(s, name) && !reason.Status.Of(m.Ready.Reason).Is(reason.Degrades)})
+	planned := core.PlannedDowntime(s, time.Time{}, s.Ready.Reason == "Paused") // The agent applies the time limits.
+	for name := range s.Machines {
+		status.Machines = append(status.Machines, machineStatus(s, name, planned))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Backups)) {
 		one := backupStatus(name, s.Backups[name])
@@ -278,10 +291,22 @@ func (c *ClusterStatus) completeCommands() {
 	}
 }
 
+func machineStatus(s *statefile.State, name string, planned core.Downtime) MachineStatus {
+	m := s.Machines[name]
+	status := MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: m.Ready.Status, Reason: m.Ready.Reason, Message: m.Ready.Message,
+		Conditions: append([]statefile.Condition{m.Ready}, m.Conditions...), TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
+		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: planned.Starting(name)}
+	status.excused = status.starting || planned.Explains(name)
+	observed := m.Managed || m.BootID != "" && status.member()
+	status.Healthy = observed && !m.Removed && !core.RecordedDown(s, name) && status.condition(core.ConditionDown) == nil &&
+		!reason.Status.Of(m.Ready.Reason).Is(reason.Degrades|reason.Down)
+	return status
+}
+
 func backupStatus(name string, b *statefile.BackupState) BackupStatus {
 	status := BackupStatus{Name: name, Ready: b.Ready.Status, Reason: b.Ready.Reason, Message: b.Ready.Message, LastAttempt: OptionalTime(b.LastAttempt),
 		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError, Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{},
-		Destination: backup.DisplayLocation(b.Destination), Suspended: b.Ready.Reason == "Suspended"}
+		Destination: backup.DisplayLocation(b.Destination), Suspended: b.Ready.Reason == "Suspended", since: b.Ready.Since}
 	for _, one := range b.Snapshots {
 		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: one.Drill,
 			PreRestore: one.PreRestore, Unavailable: one.Missing || one.Lost || one.Deleting})

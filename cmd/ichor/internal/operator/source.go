@@ -153,7 +153,8 @@ func (s *source) history(ctx context.Context, name string) ([]statefile.HistoryE
 		if err != nil {
 			return nil, err
 		}
-		return handle.LoadHistory(ctx)
+		journal, err := handle.LoadJournal(ctx)
+		return journal.Changes(), err
 	})
 	return entries, err
 }

@@ -1,0 +1,150 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// Health is whether a cluster works, regardless of whether it matches Git.
+type Health struct {
+	// Status is Healthy, Degraded, Progressing (it is being created or restored), Suspended (it is
+	// shut down) or Unknown.
+	Status  string `json:"status"`
+	Message string `json:"message"`
+}
+
+// Assess derives Problems, Health and Sync from the other fields. Call it after changing those. It
+// is the only place that decides what is wrong with a cluster; every report reads its result.
+func (c *ClusterStatus) Assess() {
+	c.Problems = c.problems()
+	attempted := c.Revision.Applied
+	if r := c.Revision.Refused; r != nil {
+		attempted = r.Commit
+	}
+	c.Health, c.Sync.Attempted, c.Sync.CommitOutcome = c.health(), c.Commit(attempted), c.OutcomeOf(attempted)
+	c.Sync.WaitingFor = ""
+	switch c.Sync.Result {
+	case statefile.ResultSuccess:
+		c.Sync.LastSuccessful = new(c.Sync.Attempted)
+	case statefile.ResultPending:
+		c.Sync.WaitingFor = c.wait().Reason
+	}
+}
+
+// problems returns what is wrong, worst first.
+func (c *ClusterStatus) problems() []Problem {
+	if c.Reason == "NoCluster" {
+		return []Problem{}
+	}
+	list := slices.Concat(c.agentProblems(), c.refusedCommit(), c.expiringCAs())
+	if !c.stale() {
+		list = slices.Concat(list, c.downMachines(), c.reportedProblems(), c.pausedOperations(), c.backupProblems())
+	}
+	slices.SortStableFunc(list, CompareProblems)
+	// Signed operations would be blocked, or wait, until etcd works again.
+	if len(list) > 0 && list[0].Kind == KindEtcd {
+		for n, p := range list {
+			if p.Kind != KindEtcd && reason.NamesOperation(p.Remedy) {
+				list[n].Remedy = "repair etcd first"
+			}
+		}
+	}
+	return append([]Problem{}, list...)
+}
+
+func (c *ClusterStatus) health() Health {
+	if c.stale() || c.Reason == "NoCluster" || c.Reason == "" {
+		return Health{reason.HealthUnknown, "no agent observes the cluster"}
+	}
+	worst := slices.IndexFunc(c.Problems, func(p Problem) bool { return p.Degrades })
+	ofCluster := worst >= 0 && c.Problems[worst].Kind != KindMachine
+	switch {
+	case (c.Reason == "ShutDown" || c.Reason == "ShuttingDown") && (worst < 0 || !c.poweredOn()):
+		return Health{reason.HealthSuspended, c.Message}
+	case c.Reason == "Restoring", !ofCluster && c.beingCreated():
+		return Health{reason.HealthProgressing, c.Message}
+	case ofCluster:
+		return Health{reason.HealthDegraded, c.Problems[worst].Title + "; " + c.countMachines()}
+	case worst >= 0:
+		return Health{reason.HealthDegraded, c.countMachines()}
+	}
+	return Health{reason.HealthHealthy, c.countMachines()}
+}
+
+// poweredOn reports whether machines have returned from a cluster shutdown.
+func (c *ClusterStatus) poweredOn() bool {
+	return slices.ContainsFunc(c.Operations, func(op OperationStatus) bool {
+		return op.Phase == string(statefile.OperationShutDown) && op.Step == statefile.ShutdownReturning
+	})
+}
+
+// beingCreated reports whether no etcd member is known, or no machine has worked yet.
+func (c *ClusterStatus) beingCreated() bool {
+	return !slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.EtcdMember != "" }) ||
+		!slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.Healthy || m.Managed && !m.starting || m.down() != nil })
+}
+
+func (c *ClusterStatus) countMachines() string {
+	healthy, total := 0, 0
+	var down, planned, waiting []string
+	for _, m := range c.Machines {
+		if !m.member() {
+			continue
+		}
+		total++
+		switch condition := m.down(); {
+		case condition != nil:
+			down = append(down, fmt.Sprintf("%s (%s)", m.Name, condition.Reason))
+		case m.Healthy:
+			healthy++
+		case m.Managed || m.starting:
+			planned = append(planned, fmt.Sprintf("%s (%s)", m.Name, m.Reason))
+		default:
+			waiting = append(waiting, fmt.Sprintf("%s (%s)", m.Name, m.Reason))
+		}
+	}
+	text := fmt.Sprintf("%d of %d machines are healthy", healthy, total)
+	for n, names := range [][]string{down, planned, waiting} {
+		if len(names) > 0 {
+			text += [...]string{"; not healthy: ", "; being changed: ", "; not installed: "}[n] + plural.List(names, 10)
+		}
+	}
+	return text
+}
+
+// member reports whether the cluster is meant to have the machine.
+func (m MachineStatus) member() bool {
+	return !m.Removed && m.Reason != "NotApproved" && m.Reason != "Unmanaged" && m.Reason != "ControlPlaneOverCap"
+}
+
+// down returns why the machine is down although Ichor did not take it down, or nil. An older agent
+// does not record that condition, so it is then derived from the machine's status.
+func (m MachineStatus) down() *statefile.Condition {
+	if recorded := m.condition(core.ConditionDown); recorded != nil {
+		return recorded
+	}
+	info := reason.Status.Of(m.Reason)
+	if m.Healthy || m.excused || !m.member() || !info.Is(reason.Down) && (!m.Managed || info.Is(reason.Degrades)) {
+		return nil
+	}
+	derived := &statefile.Condition{Reason: "NotReady", Message: m.Message, Since: m.since()}
+	if info.Is(reason.Down) {
+		derived.Reason = m.Reason
+	}
+	return derived
+}
+
+func (m MachineStatus) condition(kind string) *statefile.Condition {
+	conditions := m.otherConditions()
+	if n := slices.IndexFunc(conditions, func(c statefile.Condition) bool { return c.Type == kind && c.Status }); n >= 0 {
+		return &conditions[n]
+	}
+	return nil
+}
+
+func (c *ClusterStatus) stale() bool { return c.Freshness != nil && c.Freshness.Stale }

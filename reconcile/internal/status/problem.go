@@ -1,0 +1,59 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+
+	"ichor.maesh.dev/internal/reason"
+)
+
+// Problem is one thing that is wrong with a cluster.
+type Problem struct {
+	// ID is unique in the cluster, and stays the same while the problem lasts.
+	ID   string      `json:"id"`
+	Kind ProblemKind `json:"kind"`
+	// Severity is warning, fault or critical.
+	Severity reason.Severity `json:"severity"`
+	// Degrades is set if the problem makes the cluster Degraded.
+	Degrades bool   `json:"degrades,omitempty"`
+	Reason   string `json:"reason"`
+	// Title is a short description, and Cause has the observed details.
+	Title  string `json:"title"`
+	Cause  string `json:"cause"`
+	Remedy string `json:"remedy"`
+	// Since is when the problem started, or "" if that is not known.
+	Since    string   `json:"since"`
+	Machines []string `json:"machines,omitempty"`
+	// Occurrence changes if the problem happens again before it has been resolved.
+	Occurrence string `json:"-"`
+}
+
+// ProblemKind is the part of a cluster that has a problem.
+type ProblemKind string
+
+// The kinds of problem.
+const (
+	KindEtcd        ProblemKind = "etcd"        // etcd has no quorum, is split or refuses writes
+	KindMachine     ProblemKind = "machine"     // a machine is down
+	KindChange      ProblemKind = "change"      // a commit is refused, or cannot take effect
+	KindOperation   ProblemKind = "operation"   // an operation is paused
+	KindBackup      ProblemKind = "backup"      // snapshots or drills fail
+	KindCertificate ProblemKind = "certificate" // a CA expires
+	KindAgent       ProblemKind = "agent"       // the agent cannot do its work
+	KindOther       ProblemKind = "other"
+)
+
+// kindOrder breaks ties in severity, so that a cause precedes its effects.
+var kindOrder = []ProblemKind{KindEtcd, KindAgent, KindMachine, KindChange, KindOperation, KindBackup, KindCertificate, KindOther}
+
+// CompareProblems orders problems from worst to least.
+func CompareProblems(a, b Problem) int {
+	mild := func(p Problem) int {
+		if p.Degrades {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(mild(a), mild(b)),
+		cmp.Compare(slices.Index(kindOrder, a.Kind), slices.Index(kindOrder, b.Kind)))
+}

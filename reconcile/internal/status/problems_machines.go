@@ -1,0 +1,130 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/reconcile/internal/core"
+)
+
+// downMachines returns one problem for each machine, so that a second failure is a new problem.
+func (c *ClusterStatus) downMachines() (list []Problem) {
+	for _, m := range c.Machines {
+		down := m.down()
+		if down == nil || c.Reason == "Restoring" && m.condition(core.ConditionDown) == nil {
+			continue
+		}
+		info := reason.Status.Of(down.Reason)
+		p := Problem{ID: "machine/" + m.Name, Kind: KindMachine, Severity: max(reason.Fault, info.Severity), Degrades: true, Reason: down.Reason,
+			Title: m.Name + " is not healthy", Cause: down.Message, Remedy: info.RemedyFor(c.Name, m.Name), Since: OptionalTime(down.Since), Machines: []string{m.Name}}
+		switch down.Reason {
+		case "Unreachable":
+			p.Title = m.Name + " is unreachable"
+		case "Stabilizing":
+			p.Remedy = "wait until it has stayed healthy"
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
+// etcdFaults are the reasons that stop all of etcd.
+var etcdFaults = []string{core.ConditionNoQuorum, "EtcdSplit", core.ReasonEtcdNoSpace, core.ReasonEtcdCorrupt}
+
+// reportedProblems returns one problem for each reason or condition that needs attention, however
+// many machines have it.
+func (c *ClusterStatus) reportedProblems() []Problem {
+	var list []Problem
+	add := func(kind reason.Kind, name, cause, machine string, since time.Time) {
+		info := kind.Of(name)
+		if name == "" || info.Severity < reason.Warning || info.Is(reason.Waits|reason.StopsAgent) || name == "OperationPaused" ||
+			info.Is(reason.FailsCommit) && !c.fails(name) {
+			return
+		}
+		n := slices.IndexFunc(list, func(p Problem) bool { return p.Reason == name })
+		if n < 0 {
+			n, list = len(list), append(list, c.newProblem(info, cause, machine))
+		}
+		p := &list[n]
+		if at := OptionalTime(since); at != "" && (p.Since == "" || at < p.Since) {
+			p.Since = at
+		}
+		if machine != "" && (len(p.Machines) == 0 || p.Machines[len(p.Machines)-1] != machine) {
+			p.Machines = append(p.Machines, machine)
+		}
+	}
+	// The cluster's message has the most detail, so it is the cause of a reason that machines share.
+	if c.Reason != "EtcdUnhealthy" || !c.anyMachine(core.ConditionNoQuorum) {
+		machine := ""
+		if u := c.Upgrade; u != nil && u.Reason == c.Reason {
+			machine = u.Machine
+		}
+		add(reason.Status, c.Reason, c.Message, machine, c.since)
+	}
+	for _, m := range c.Machines {
+		// The condition Down says whether a machine's failure is a problem.
+		if !reason.Status.Of(m.Reason).Is(reason.Down) {
+			add(reason.Status, m.Reason, m.Message, m.Name, m.since())
+		}
+		for _, condition := range m.otherConditions() {
+			if condition.Status && condition.Type != core.ConditionDown {
+				add(reason.Condition, condition.Type, condition.Message, m.Name, condition.Since)
+			}
+		}
+	}
+	for n := range list {
+		c.nameMachines(&list[n])
+	}
+	return list
+}
+
+func (c *ClusterStatus) newProblem(info reason.Info, cause, machine string) Problem {
+	p := Problem{ID: info.Name, Kind: KindOther, Severity: info.Severity, Degrades: info.Is(reason.Degrades), Reason: info.Name,
+		Title: info.Summary(), Cause: cause, Remedy: cmp.Or(info.RemedyFor(c.Name, machine), "follow the message")}
+	switch {
+	case slices.Contains(etcdFaults, info.Name):
+		p.Kind = KindEtcd
+	case info.Is(reason.FailsCommit):
+		p.Kind = KindChange
+	}
+	if machine == "" && info.RemedyFor(c.Name, "-") != p.Remedy {
+		p.Remedy = "follow the message" // The command would lack its machine.
+	}
+	return p
+}
+
+// nameMachines puts the machines into the title, unless the problem is one of the whole cluster.
+func (c *ClusterStatus) nameMachines(p *Problem) {
+	switch {
+	case p.Reason == core.ConditionNoQuorum && c.quorumUnobserved():
+		p.Title, p.Machines = "no control plane responds, so etcd may have lost quorum", nil
+	case p.Kind == KindEtcd, p.Reason == "EndpointDown":
+		p.Machines = nil
+	case len(p.Machines) > 0:
+		slices.Sort(p.Machines)
+		p.Machines = slices.Compact(p.Machines)
+		p.Title = plural.List(p.Machines, 3) + ": " + p.Title
+	}
+}
+
+func (c *ClusterStatus) quorumUnobserved() bool {
+	return slices.ContainsFunc(c.Machines, func(m MachineStatus) bool {
+		condition := m.condition(core.ConditionNoQuorum)
+		return condition != nil && condition.Reason == "Unreachable"
+	})
+}
+
+func (c *ClusterStatus) anyMachine(condition string) bool {
+	return slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.condition(condition) != nil })
+}
+
+// since returns when the machine got its reason.
+func (m MachineStatus) since() time.Time {
+	if len(m.Conditions) == 0 {
+		return time.Time{}
+	}
+	return m.Conditions[0].Since
+}
