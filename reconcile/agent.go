@@ -79,6 +79,11 @@ type Config struct {
 	TrustedNetworks []netip.Prefix
 	// SingleAgent indicates a backend without conditional writes. It is recorded in each state.
 	SingleAgent bool
+	// Notify, if set, receives each notification, without secrets. It must not block, and may be
+	// called from several goroutines.
+	Notify func(Notification)
+	// ForgeProblem, if set, returns why the forge refuses commit statuses, or "".
+	ForgeProblem func() string
 
 	Timing Timing
 	// RecoveryTiming holds the timeouts of restores. It defaults to [recovery.DefaultTiming].
@@ -138,6 +143,8 @@ type Agent struct {
 	// aborted means that this pass was interrupted or could not start.
 	aborted atomic.Bool
 
+	notices ownNotices
+
 	// branch describes the newest revision and its ancestors.
 	branch atomic.Pointer[statefile.Branch]
 
@@ -190,6 +197,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer stopLeasing()
 	for n, lease := range a.leases {
 		background.Go(func() { a.keepLease(leasing, n, lease) })
+	}
+	if firstPoll := a.polled; a.config.Notify != nil {
+		work.Go(func() { a.watchSelf(ctx, firstPoll) })
 	}
 	work.Go(func() { a.pollLoop(ctx) })
 	work.Go(func() { a.runClusters(ctx) })
@@ -379,6 +389,9 @@ func (a *Agent) keepLease(ctx context.Context, shard int, lease ShardLease) {
 func (a *Agent) runLease(ctx context.Context, shard int, lease ShardLease, also func(statefile.LeaseStatus)) {
 	if publisher, is := lease.(progressLease); is {
 		publisher.PublishProgress(func() statefile.ShardProgress { return a.shardProgress(shard) })
+		if a.config.Notify != nil && !a.single {
+			publisher.InheritAnnounced(a.inheritNotices)
+		}
 	}
 	held := false
 	err := lease.Run(ctx, func(s statefile.LeaseStatus) {

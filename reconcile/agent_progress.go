@@ -17,11 +17,13 @@ const passOverdue = 45 * time.Second
 // progressLease is a ShardLease that publishes progress; *statefile.Lease is one.
 type progressLease interface {
 	PublishProgress(report func() statefile.ShardProgress)
+	InheritAnnounced(inherit func(announced []string))
 	RenewedAt() time.Time
 }
 
 func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
-	report := statefile.ShardProgress{Clusters: map[string]statefile.Progress{}, Once: a.single && !a.aborted.Load(), Branch: a.branch.Load()}
+	report := statefile.ShardProgress{Clusters: map[string]statefile.Progress{}, Once: a.single && !a.aborted.Load(), Branch: a.branch.Load(),
+		Announced: a.announced()}
 	for _, w := range a.current() {
 		if a.shard(w.name) == shard {
 			report.Clusters[w.name] = w.progress()
@@ -49,10 +51,12 @@ func (w *worker) noteFailure(why statefile.Condition) {
 }
 
 func (w *worker) progress() statefile.Progress {
+	forge := w.agent.forgeProblem()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.agent.single && w.failure == "" && (w.agent.clock.Since(w.observedAt) <= passOverdue || w.installing.Load()) {
-		return statefile.Progress{Current: true, Details: w.details, LastSuccess: w.lastSuccess}
+	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, ForgeProblem: forge}
+	if p.Current = !w.agent.single && w.failure == "" && (w.agent.clock.Since(w.observedAt) <= passOverdue || w.installing.Load()); !p.Current {
+		p.ObservedAt, p.Once, p.Problem = w.observedAt.UTC(), w.agent.single && !w.observedAt.IsZero(), w.failure
 	}
-	return statefile.Progress{ObservedAt: w.observedAt.UTC(), Once: w.agent.single && !w.observedAt.IsZero(), Problem: w.failure, Details: w.details, LastSuccess: w.lastSuccess}
+	return p
 }

@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"reflect"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/reconcile/internal/announce"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
@@ -44,27 +45,28 @@ func (a *Agent) describeBranch(head *gitsource.Revision) {
 	a.branch.Store(branch)
 }
 
-// historyStore is a StateStore that keeps a history; *statefile.Cluster is one.
-type historyStore interface {
-	LoadHistory(ctx context.Context) ([]statefile.HistoryEntry, error)
-	StoreHistory(ctx context.Context, entries []statefile.HistoryEntry) error
+// journalStore is a StateStore that keeps a journal; *statefile.Cluster is one.
+type journalStore interface {
+	LoadJournal(ctx context.Context) (statefile.Journal, error)
+	StoreJournal(ctx context.Context, journal statefile.Journal) error
 }
 
-// historyLog is a worker's copy of its cluster's history.
+// historyLog is a worker's copy of its cluster's journal.
 type historyLog struct {
-	entries []statefile.HistoryEntry
+	statefile.Journal
 	// epoch is the writer epoch in which it was loaded, and unstored is set while a write is due.
 	epoch    uint64
 	unstored bool
 }
 
-// recordHistory updates the history after a pass. A failure is retried after the next pass, and
-// holds nothing up.
+// recordHistory updates the journal after a pass, and sends the notifications that follow from it.
+// They are sent first, so that a crash repeats a message instead of losing it. A failure is retried
+// after the next pass, and holds nothing up.
 func (w *worker) recordHistory(ctx context.Context) {
 	redacting, _ := w.state.(redactingStore)
-	store, keeps := redacting.StateStore.(historyStore) // The entries are built from redacted text.
+	store, keeps := redacting.StateStore.(journalStore) // The journal is built from redacted text.
 	state := w.report().State
-	if !keeps || !w.owned || state == nil || !w.observed && state.Revision.Refused == nil {
+	if !keeps || !w.owned || state == nil || !w.observed && state.Revision.Refused == nil && state.Ready.Reason != "NoCluster" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, exitWriteTimeout)
@@ -73,7 +75,7 @@ func (w *worker) recordHistory(ctx context.Context) {
 	if err == nil {
 		w.advanceHistory(state)
 		if w.history.unstored {
-			err = store.StoreHistory(ctx, w.history.entries)
+			err = store.StoreJournal(ctx, w.history.Journal)
 			w.history.unstored = err != nil
 		}
 	}
@@ -84,33 +86,49 @@ func (w *worker) recordHistory(ctx context.Context) {
 	w.logOnce("history", "failed", func() { w.log.Warn("cannot update the history; retrying", "error", w.agent.scrubber.Error(err)) })
 }
 
-func (w *worker) loadHistory(ctx context.Context, store historyStore) error {
+func (w *worker) loadHistory(ctx context.Context, store journalStore) error {
 	if w.history.epoch == w.epoch {
 		return nil
 	}
-	entries, err := store.LoadHistory(ctx)
+	journal, err := store.LoadJournal(ctx)
 	if _, forged := errors.AsType[*statefile.StateForgedError](err); forged {
 		w.log.Warn("the history failed authentication, so a new one replaces it", "error", err)
 	} else if err != nil {
 		return err
 	}
-	w.history = historyLog{entries: entries, epoch: w.epoch}
+	// If no other agent came in between, this process knows more than it could store.
+	if w.history.unstored && w.history.epoch+1 == w.epoch {
+		w.history.epoch = w.epoch
+		return nil
+	}
+	w.history = historyLog{Journal: journal, epoch: w.epoch}
 	return nil
 }
 
 func (w *worker) advanceHistory(state *statefile.State) {
+	now, next := core.Stamp(w.agent.clock.Now()), w.history.Journal
 	c := status.StatusOf(state, nil)
 	c.Branch = w.agent.branch.Load()
 	var applied status.Applied
 	if w.observed {
 		spec := w.good.Cluster(w.name).Object.Spec
 		applied = status.Applied{Files: fmt.Sprintf("%.8x", w.good.Declared(w.name)), Versions: fmt.Sprintf("Talos %s, Kubernetes %s", spec.TalosVersion, spec.KubernetesVersion)}
+		next.Reverts = status.AdvanceReverts(next.Reverts, &c, now)
 	}
-	entries := status.AdvanceHistory(w.history.entries, &c, applied, core.Stamp(w.agent.clock.Now()))
-	if !slices.Equal(entries, w.history.entries) {
-		w.history.entries, w.history.unstored = entries, true
+	next.Entries = status.AdvanceHistory(next.Entries, &c, applied, now)
+	lastSuccess := status.LastSuccess(next.Entries, c.Commit(state.Revision.Applied), applied.Files)
+	if w.agent.config.Notify != nil {
+		c.History, c.Reverts, c.Sync.LastSuccessful = next.Entries, next.Reverts, lastSuccess
+		c.Freshness = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}
+		c.Assess()
+		var messages []Notification
+		next.Notices, messages = announce.Cluster(next.Notices, announce.Observation{Status: &c, State: state, Current: w.observed, Now: now})
+		w.agent.notify(messages)
+	}
+	if !reflect.DeepEqual(next, w.history.Journal) {
+		w.history.Journal, w.history.unstored = next, true
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.last.History, w.lastSuccess = w.history.entries, status.LastSuccess(entries, c.Commit(state.Revision.Applied), applied.Files)
+	w.last.History, w.last.Reverts, w.lastSuccess = w.history.Entries, w.history.Reverts, lastSuccess
 }

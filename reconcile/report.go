@@ -44,8 +44,9 @@ type ClusterReport struct {
 	// Compared is when this process last compared each machine with its desired state. It is shared
 	// and must not be modified.
 	Compared map[string]time.Time
-	// History is nil unless this process manages the cluster. It is shared and must not be modified.
-	History []statefile.HistoryEntry
+	// History and Reverts are nil unless this process manages the cluster. They are shared and must
+	// not be modified.
+	History, Reverts []statefile.HistoryEntry
 }
 
 // PassCount counts the reconcile passes of a cluster.

@@ -213,7 +213,7 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 func (w *worker) recordPass(err error) {
 	report := ClusterReport{Name: w.name, Passes: w.passes, Compared: w.compared}
 	if w.owned {
-		report.History = w.history.entries
+		report.History, report.Reverts = w.history.Entries, w.history.Reverts
 	}
 	if w.state != nil {
 		state, _ := w.state.Known()

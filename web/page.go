@@ -24,7 +24,7 @@ func (s *Server) pageHistory(ctx context.Context, cluster string) ([]statefile.H
 	}
 	for _, c := range from.agent.Report().Clusters {
 		if c.Name == cluster && c.History != nil {
-			return c.History, nil
+			return statefile.Journal{Entries: c.History, Reverts: c.Reverts}.Changes(), nil
 		}
 	}
 	return from.stored.history(ctx, cluster)

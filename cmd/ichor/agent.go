@@ -83,6 +83,7 @@ repository or state is unavailable.`,
 	f.web.add(cmd)
 	flags := cmd.Flags()
 	f.report.add(flags)
+	flags.StringVar(&f.report.externalURL, "external-url", "", "URL of the web UI, for links in notifications and commit statuses (default: from --oidc-redirect-url)")
 	flags.BoolVar(&f.once, "once", false, "reconcile every cluster once and exit")
 	flags.IntVar(&f.shards, "shards", 1, "number of shards; must be the same for all agents of a state")
 	flags.IntSliceVar(&f.served, "shard", nil, "serve only this shard, counted from 0 (may be repeated; default: all)")
@@ -165,6 +166,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 		return err
 	}
 	config.Source, config.TrustedNetworks = source, networks
+	f.connectReporter(reporter, &config)
 	agent := reconcile.New(config)
 	defer f.startReporter(ctx, reporter, agent.Report)()
 	if f.once {

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"strings"
 	"time"
 
@@ -53,12 +55,31 @@ type reportFlags struct {
 	forge        forgeFlags
 	urlFile      string
 	problemsOnly bool
+	externalURL  string
 }
 
 func (f *reportFlags) add(flags *pflag.FlagSet) {
 	f.forge.add(flags, "set commit statuses on this forge")
 	flags.StringVar(&f.urlFile, "notify-url-file", "", "file with the URLs to notify, one per line")
-	flags.BoolVar(&f.problemsOnly, "notify-problems-only", false, "do not notify of commits that succeed")
+	flags.BoolVar(&f.problemsOnly, "notify-problems-only", false, "do not notify of commits and upgrades that succeed")
+}
+
+// maxExternalURL keeps a message with a link within the limits of chat services.
+const maxExternalURL = 150
+
+// externalURL returns where people reach the web UI, or "". A sign-in through OIDC implies it.
+func (f *agentFlags) externalURL() (string, error) {
+	text := cmp.Or(f.report.externalURL, strings.TrimSuffix(f.web.config.OIDC.RedirectURL, "/auth/callback"))
+	u, err := url.Parse(text)
+	valid := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && u.User == nil && !strings.ContainsAny(text, "?# ") && len(text) <= maxExternalURL
+	switch {
+	case valid:
+		return strings.TrimSuffix(u.String(), "/"), nil
+	case f.report.externalURL == "":
+		return "", nil
+	}
+	return "", usageError(fmt.Errorf("--external-url must be an HTTP or HTTPS URL of at most %d characters, without credentials or a query", maxExternalURL),
+		"use a URL such as https://ichor.example.com")
 }
 
 // openForge returns nil if no forge is configured.
@@ -100,13 +121,17 @@ func (f *reportFlags) readReceivers(scrubber *scrub.Scrubber) ([]*notify.Receive
 
 // newReporter returns nil if neither a forge nor receivers are configured.
 func (f *agentFlags) newReporter(clock clock.Clock, log *slog.Logger, scrubber *scrub.Scrubber) (*reporter.Reporter, error) {
-	config := reporter.Config{ProblemsOnly: f.report.problemsOnly, Clock: clock, Log: log, Scrubber: scrubber}
+	link, err := f.externalURL()
+	if err != nil {
+		return nil, err
+	}
+	config := reporter.Config{URL: link, ProblemsOnly: f.report.problemsOnly, Clock: clock, Log: log, Scrubber: scrubber}
 	client, err := f.openForge(scrubber)
 	if err != nil || client == nil && f.report.urlFile == "" {
 		return nil, err
 	}
 	if client != nil {
-		config.Forge = client
+		config.Forge, config.Token = client, func() (string, error) { return f.report.forge.readToken(scrubber) }
 	}
 	if f.report.urlFile != "" {
 		read := func() ([]*notify.Receiver, error) { return f.report.readReceivers(scrubber) }
@@ -118,6 +143,17 @@ func (f *agentFlags) newReporter(clock clock.Clock, log *slog.Logger, scrubber *
 	r := reporter.New(config)
 	f.web.config.Deliveries = r.Deliveries
 	return r, nil
+}
+
+// connectReporter gives the agent its way to the receivers and the forge. r may be nil.
+func (f *agentFlags) connectReporter(r *reporter.Reporter, config *reconcile.Config) {
+	if r == nil {
+		return
+	}
+	config.ForgeProblem = r.ForgeProblem
+	if f.report.urlFile != "" {
+		config.Notify = r.Notify
+	}
 }
 
 // startReporter returns a function that sends what is left and stops.

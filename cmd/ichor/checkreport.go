@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/notify"
 	"ichor.maesh.dev/cmd/ichor/internal/preflight"
+	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/scrub"
 )
 
@@ -38,7 +39,7 @@ func (f *checkFlags) checkReporting(ctx context.Context, scrubber *scrub.Scrubbe
 	if err != nil {
 		report("notify", "", err)
 	}
-	test := notify.Message{Title: "Ichor test message", Lines: []string{"Sent by 'ichor check --notify-test'. Notifications reach this receiver."}}
+	test := notify.Message{Title: "Ichor test message", Priority: notice.Normal, Lines: []string{"Sent by 'ichor check --notify-test'. Notifications reach this receiver."}}
 	for _, r := range receivers {
 		if !f.notifyTest {
 			report("notify", r.Name+": the URL is valid; --notify-test sends a message", nil)

@@ -30,7 +30,7 @@ var flagGroups = []helpGroup{
 	{"State Flags:", "state state-*"},
 	{"Network Flags:", "node-proxy"},
 	{"Web Flags:", "listen listen-* token-file tls-* client-ca host hook-secret-file oidc-allow oidc-client-secret-file oidc-redirect-url"},
-	{"Reporting Flags:", "comment pull-request forge forge-* notify-*"},
+	{"Reporting Flags:", "comment pull-request forge forge-* notify-* external-url"},
 	{"Logging Flags:", "log-*"},
 }
 

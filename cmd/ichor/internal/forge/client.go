@@ -103,6 +103,12 @@ func Forbidden(err error) bool {
 	return answered && e.Code == http.StatusForbidden && e.limit == 0
 }
 
+// Refused reports whether err means that the token is not valid, or gives no access to the repository.
+func Refused(err error) bool {
+	e, answered := errors.AsType[*Error](err)
+	return Forbidden(err) || answered && (e.Code == http.StatusUnauthorized || e.Code == http.StatusNotFound)
+}
+
 // call sends one request, and decodes the response into out unless that is nil.
 func (c *Client) call(ctx context.Context, method, path string, in map[string]string, out any) (http.Header, error) {
 	request, err := c.newRequest(ctx, method, path, in)

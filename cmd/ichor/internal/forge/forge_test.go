@@ -63,7 +63,7 @@ func TestStatuses(t *testing.T) {
 			shown, err := m.Statuses(t.Context(), sha)
 			require.NoError(t, err)
 			require.Len(t, shown, 121)
-			require.Equal(t, Status{states[n], status.Description}, shown["ichor/prod"], kind)
+			require.Equal(t, Status{State: states[n], Description: status.Description}, shown["ichor/prod"], kind)
 		}
 	}
 }

@@ -4,10 +4,11 @@ import (
 	"regexp"
 	"strings"
 
+	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/printable"
 )
 
-// The limits, in characters. A message stays within Discord's 2,000 and ntfy's 4,096 bytes.
+// The limits, in characters. With its link and priority, a message stays within Discord's 2,000 and ntfy's 4,096 bytes.
 const (
 	maxTitle = 200
 	maxBody  = 1500
@@ -18,7 +19,10 @@ const (
 type Message struct {
 	Title string
 	// Lines must each start with text of Ichor's own, because markup at the start of a line is kept.
-	Lines []string
+	Lines    []string
+	Priority notice.Priority
+	// Link is a URL from the agent's flags, or "". Unlike other text it is sent as it is.
+	Link string
 }
 
 var (
@@ -43,6 +47,9 @@ func (m Message) Render() (title, body string) {
 	body = printable.Truncate(strings.Join(lines, "\n"), maxBody)
 	if len(body) > maxBytes {
 		body = strings.ToValidUTF8(body[:maxBytes], "") + "…"
+	}
+	if m.Link != "" {
+		body = strings.TrimPrefix(body+"\nDetails: "+m.Link, "\n")
 	}
 	return printable.Truncate(plain(m.Title), maxTitle), body
 }

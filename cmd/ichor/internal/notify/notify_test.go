@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/scrub"
 )
 
@@ -50,6 +51,24 @@ func TestRender_RemovesMarkupAndMentions(t *testing.T) {
 	_, body := Message{Lines: []string{strings.Repeat("@", 9000)}}.Render()
 	require.Less(t, len(body), 4096)
 	require.True(t, utf8.ValidString(body))
+}
+
+func TestSend_PriorityAndLink(t *testing.T) {
+	var header http.Header
+	var body string
+	host := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		data, _ := io.ReadAll(r.Body)
+		header, body = r.Header, string(data)
+		_, _ = io.WriteString(w, "{}")
+	})
+	const link = "https://ichor.example.com/clusters/prod"
+	m := Message{Title: "down", Lines: []string{"Cause: see https://x.example"}, Priority: notice.Urgent, Link: link}
+	require.NoError(t, receiverOf(t, "ntfy://"+host+"/topic?scheme=http").Send(t.Context(), m))
+	require.Equal(t, []string{"Max", link}, []string{header.Get("Priority"), header.Get("Click")})
+	require.NoError(t, receiverOf(t, "ntfy://"+host+"/topic?scheme=http&priority=2").Send(t.Context(), m))
+	require.Equal(t, "Low", header.Get("Priority"))
+	require.NoError(t, receiverOf(t, "generic+http://"+host).Send(t.Context(), m))
+	require.Equal(t, "down\nPriority: urgent\nCause: see https[:]//x.example\nDetails: "+link, body)
 }
 
 func TestParse(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/nicholas-fedor/shoutrrr/pkg/router"
 	"github.com/nicholas-fedor/shoutrrr/pkg/types"
 
+	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/scrub"
 )
 
@@ -29,13 +30,19 @@ const (
 // titled are the services that show a title. The others get it as the first line.
 var titled = []string{"ntfy", "smtp", "slack", "discord", "teams", "gotify", "pushover"}
 
+// priorities holds, for each service that has priorities, its values from low to urgent. The others
+// get a line in an alarm. Pushover's highest would repeat until someone acknowledges it.
+var priorities = map[string][4]string{"ntfy": {"2", "3", "4", "5"}, "gotify": {"2", "5", "8", "10"}, "pushover": {"-1", "0", "1", "1"}}
+
 // Receiver is one URL. Only one goroutine may use it at a time.
 type Receiver struct {
 	// Name identifies the receiver in logs, such as "ntfy (line 2)".
 	Name string
 
 	url, service string
-	open         atomic.Int32
+	// query has the parameters of the URL, which take precedence over a message's.
+	query url.Values
+	open  atomic.Int32
 	// waiting is the text of the call that last timed out, and result receives its outcome.
 	waiting string
 	result  chan error
@@ -70,7 +77,7 @@ func newReceiver(line string, scrubber *scrub.Scrubber) (*Receiver, error) {
 	}
 	password, _ := parsed.User.Password()
 	scrubber.Add(password)
-	r := &Receiver{url: line}
+	r := &Receiver{url: line, query: parsed.Query()}
 	r.service, _, _ = strings.Cut(parsed.Scheme, "+")
 	_, unknown := new(router.ServiceRouter).NewService(r.service)
 	switch {
@@ -107,10 +114,7 @@ func (r *Receiver) Send(ctx context.Context, m Message) error {
 		if r.open.Load() >= maxOpenCalls {
 			return errors.New("the receiver has not answered earlier messages")
 		}
-		params := types.Params{types.TitleKey: title}
-		if !slices.Contains(titled, r.service) {
-			params, body = types.Params{}, text
-		}
+		params, body := r.format(m, title, body)
 		result := make(chan error, 1)
 		r.waiting, r.result = text, result
 		r.open.Add(1)
@@ -126,6 +130,24 @@ func (r *Receiver) Send(ctx context.Context, m Message) error {
 	case <-ctx.Done():
 		return errors.New("the receiver did not answer in time")
 	}
+}
+
+// format returns the parameters and the text that a rendered message has on the receiver's service.
+func (r *Receiver) format(m Message, title, body string) (types.Params, string) {
+	params := types.Params{}
+	if levels, native := priorities[r.service]; native && !r.query.Has("priority") {
+		params["priority"] = levels[m.Priority]
+	} else if !native && m.Priority >= notice.High {
+		body = "Priority: " + m.Priority.String() + "\n" + body
+	}
+	if r.service == "ntfy" && m.Link != "" && !r.query.Has("click") {
+		params["click"] = m.Link
+	}
+	if !slices.Contains(titled, r.service) {
+		return params, title + "\n" + body
+	}
+	params[types.TitleKey] = title
+	return params, body
 }
 
 // causes maps phrases in Shoutrrr's errors, many of which wrap nothing, to safe messages.

@@ -1,12 +1,11 @@
-// Package reporter turns an agent's reports into commit statuses and notifications. It only reads
-// the agent's latest report, so a slow forge or receiver cannot delay a reconcile.
-//
-// cluster.go, findings.go and incidents.go decide what to send, without I/O. Queues send it.
+// Package reporter delivers an agent's notifications, and turns its reports into commit statuses.
+// Queues send both, so a slow forge or receiver cannot delay a reconcile.
 package reporter
 
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,8 +14,10 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/forge"
 	"ichor.maesh.dev/cmd/ichor/internal/notify"
+	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/web"
 )
@@ -25,17 +26,23 @@ const (
 	pollInterval = 2 * time.Second
 	// resendInterval is how often dropped commit statuses are queued again.
 	resendInterval = time.Hour
-	sendTimeout    = 20 * time.Second
-	maxStatuses    = 20000
-	maxMessages    = 200
+	// afterNewToken lets a request with the old token end before they are.
+	afterNewToken = 5 * time.Second
+	sendTimeout   = 20 * time.Second
+	maxStatuses   = 20000
+	maxMessages   = 200
 )
 
 // Config is what a Reporter needs. Forge and Receivers may be nil.
 type Config struct {
 	Forge Forge
+	// Token returns the forge's token, so that its replacement is noticed. It may be nil.
+	Token func() (string, error)
+	// URL is where people reach the agent's web UI, without a trailing slash, or "".
+	URL string
 	// Receivers returns the current receivers. It is called before each poll.
 	Receivers func() ([]*notify.Receiver, error)
-	// ProblemsOnly omits the messages about commits that succeeded.
+	// ProblemsOnly omits the messages of low priority.
 	ProblemsOnly bool
 	Clock        clock.Clock
 	Log          *slog.Logger
@@ -52,11 +59,14 @@ type Reporter struct {
 
 	started, resent time.Time
 	clusters        map[string]cluster
-	agent           problems
+	// token is the forge's token at the last poll.
+	token string
 
 	sender   *statusSender
 	statuses *queue
-	// messages has a queue for each position in the list of receivers, so a retry uses a corrected URL.
+	// mu guards messages, which has a queue for each position in the list of receivers, so that a
+	// retry uses a corrected URL.
+	mu       sync.Mutex
 	messages []*queue
 	running  sync.WaitGroup
 }
@@ -76,12 +86,13 @@ func (r *Reporter) Start(ctx context.Context, report func() reconcile.Report) (s
 	if r.config.Forge != nil {
 		r.statuses = r.startQueue(sending, &queue{limit: maxStatuses, minorLast: true, retry: forge.Retry, counts: &r.statusCounts})
 	}
+	r.loadReceivers(sending)
 	r.running.Go(func() {
 		for last := false; !last; {
 			last = sleep.For(polling, r.config.Clock, pollInterval) != nil
 			r.poll(sending, report)
 		}
-		for _, q := range append(r.messages, r.statuses) {
+		for _, q := range append(slices.Clone(r.messages), r.statuses) {
 			if q != nil {
 				q.close()
 			}
@@ -108,10 +119,12 @@ func (r *Reporter) startQueue(ctx context.Context, q *queue) *queue {
 func (r *Reporter) poll(ctx context.Context, latest func() reconcile.Report) {
 	defer r.config.Scrubber.Recover(func(text string) { r.config.Log.Error("reporting failed; this is a bug in Ichor", "problem", text) })
 	now := r.config.Clock.Now()
-	report := latest()
 	r.loadReceivers(ctx)
+	if r.statuses == nil {
+		return
+	}
 	r.forgetDropped(now)
-	for _, one := range report.Clusters {
+	for _, one := range latest().Clusters {
 		c, known := r.clusters[one.Name]
 		if !known {
 			c.since = r.started.Truncate(time.Millisecond) // The precision of stored times.
@@ -122,26 +135,51 @@ func (r *Reporter) poll(ctx context.Context, latest func() reconcile.Report) {
 			}
 			continue
 		}
-		c, changed := c.observe(one, now)
+		c, updates := c.observe(one, now)
 		r.clusters[one.Name] = c
-		for _, update := range changed.statuses {
-			if r.statuses != nil {
-				r.statuses.add(r.sender.delivery(one.Name, update))
-			}
+		for _, update := range updates {
+			r.statuses.add(r.sender.delivery(one.Name, r.link(one.Name, "/history"), update))
 		}
-		if !r.config.ProblemsOnly {
-			r.notify(changed.successes, true)
-		}
-		r.notify(changed.incidents, false)
 	}
-	var messages []notify.Message
-	r.agent, messages = r.agent.advance(agentFindings(report, r.agent), now)
-	r.notify(messages, false)
 }
 
-// forgetDropped makes the next diff repeat dropped statuses, so that no commit stays pending after an outage.
+// link returns the URL of a cluster's page, of the fleet's if cluster is "", or "" if the agent has none.
+func (r *Reporter) link(cluster, page string) string {
+	if r.config.URL == "" || cluster == "" {
+		return r.config.URL
+	}
+	return r.config.URL + ui.ClusterURL(cluster) + page
+}
+
+// ForgeProblem returns why the forge refuses commit statuses, or "".
+func (r *Reporter) ForgeProblem() string {
+	if refusal := r.sender.refusal.Load(); refusal != nil {
+		return *refusal
+	}
+	return ""
+}
+
+// tokenReplaced reports whether the token differs from that of the last poll, and then forgets its refusal.
+func (r *Reporter) tokenReplaced() bool {
+	if r.config.Token == nil {
+		return false
+	}
+	token, err := r.config.Token()
+	if err != nil || token == r.token {
+		return false
+	}
+	r.token = token
+	r.sender.refusal.Store(nil)
+	return true
+}
+
+// forgetDropped makes the next diff repeat dropped statuses, so that no commit stays pending after
+// an outage or a refused token.
 func (r *Reporter) forgetDropped(now time.Time) {
-	if r.statuses == nil || now.Sub(r.resent) < resendInterval {
+	if r.tokenReplaced() {
+		r.resent = now.Add(afterNewToken - resendInterval)
+	}
+	if now.Sub(r.resent) < resendInterval {
 		return
 	}
 	r.resent = now
@@ -168,6 +206,8 @@ func (r *Reporter) loadReceivers(ctx context.Context) {
 		return
 	}
 	r.receiversProblem = ""
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.receivers.Store(&receivers)
 	always := func(error) (time.Duration, bool) { return 0, true }
 	for len(r.messages) < len(receivers) {
@@ -175,17 +215,18 @@ func (r *Reporter) loadReceivers(ctx context.Context) {
 	}
 }
 
-func (r *Reporter) notify(messages []notify.Message, minor bool) {
-	for _, m := range messages {
-		// Secrets are removed first, because rendering may alter them.
-		clean := notify.Message{Title: r.config.Scrubber.Text(m.Title)}
-		for _, line := range m.Lines {
-			clean.Lines = append(clean.Lines, r.config.Scrubber.Text(line))
-		}
-		for n, receiver := range *r.receivers.Load() {
-			r.messages[n].add(delivery{minor: minor, about: receiver.Name + ": " + clean.Title,
-				send: func(ctx context.Context) error { return r.send(ctx, n, clean) }})
-		}
+// Notify queues a message for each receiver. It does not block, and must follow Start.
+func (r *Reporter) Notify(n notice.Message) {
+	minor := n.Priority == notice.Low
+	if minor && r.config.ProblemsOnly {
+		return
+	}
+	m := notify.Message{Title: n.Title, Lines: n.Lines, Priority: n.Priority, Link: r.link(n.Cluster, "")}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for position, receiver := range *r.receivers.Load() {
+		r.messages[position].add(delivery{minor: minor, about: receiver.Name + ": " + m.Title,
+			send: func(ctx context.Context) error { return r.send(ctx, position, m) }})
 	}
 }
 
