@@ -237,6 +237,7 @@ func (r *run) forge(c *cluster, body string, how int) string {
 // push puts what is meant into Git.
 func (r *run) push(subject string) {
 	commit := r.w.commit(subject, r.fleet.tree())
+	r.locked(func() { r.w.monitor.reports.pushed(commit, r.fleet) })
 	r.w.say("pushed %.16s: %s", commit, subject)
 }
 

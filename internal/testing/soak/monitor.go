@@ -36,6 +36,10 @@ type monitor struct {
 	written time.Time
 	// notReadyAt is the pass count from which a process has only observed a machine while it was not ready.
 	notReadyAt map[sighting]uint64
+	// notifications has the titles and bodies that were delivered.
+	notifications []string
+	// reports is nil in scripted histories.
+	reports *reports
 	watch
 }
 

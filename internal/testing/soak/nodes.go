@@ -122,6 +122,7 @@ func (r route) accepted(call model.Call, effect func()) {
 	case "Cordon", "Uncordon":
 	default:
 		w.monitor.accepted(r.p, taken{call, r.restore})
+		w.monitor.reports.accepted(taken{call, r.restore})
 		w.sayLocked("%s took %s from %s", m.Name, strings.TrimSpace(call.Method+" "+call.Note), r.p.id)
 	}
 	effect()

@@ -23,8 +23,10 @@ type Result struct {
 	Broken, Unsettled []string
 	History           string
 	// Events is how many there are in it, Steps how many of them happened.
-	Events, Steps     int
-	Faults, Calls     map[string]int
+	Events, Steps int
+	Faults, Calls map[string]int
+	// Checked counts the cases in which each rule about reports could have failed.
+	Checked           map[string]int
 	Lasted, Converged time.Duration
 	Logs              string
 }
@@ -84,6 +86,8 @@ type Options struct {
 	Reference bool
 	// Breaks adds the events that need a repair, which a third of the seeds have.
 	Breaks bool
+	// FaultFree replaces the events with good commits, valid operations and agent restarts.
+	FaultFree bool
 	sabotage
 	// events are what the history is made of instead of the usual ones; enough ends it early, before anything converges.
 	events []event
@@ -120,6 +124,11 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		pace, r.w.slowdown = slowdown, slowdown
 	}
 	r.build()
+	reports := newReports(r.w, r.w.monitor.breach)
+	r.w.monitor.reports, reports.faultFree = reports, options.FaultFree
+	if options.FaultFree {
+		r.events = faultFreeEvents()
+	}
 	worldStops := make(chan struct{})
 	var world sync.WaitGroup
 	world.Go(func() { r.w.run(worldStops) })
@@ -143,7 +152,15 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	lasted := time.Since(epoch)
 	var unsettled []string
 	if r.enough == nil {
-		unsettled = r.converge(cmp.Or(options.patience, patience*pace))
+		limit := cmp.Or(options.patience, patience*pace)
+		unsettled = r.converge(limit)
+		if len(unsettled) == 0 && r.events == nil && r.w.draw("lasting faults")%2 == 0 {
+			r.lastingFaults()
+			unsettled = r.converge(limit)
+		}
+		if len(unsettled) == 0 {
+			r.awaitReports()
+		}
 	}
 	stacks := make([]byte, 4<<20)
 	if len(unsettled) > 0 {
@@ -156,6 +173,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	r.secrets()
 	r.judgeBuckets()
 	result.Broken, result.History, result.Faults, result.Calls = r.w.monitor.broken, r.w.history(), r.w.faults, r.w.calls
+	result.Checked = reports.checked
 	if result.Failed() {
 		for _, p := range r.w.monitor.processes {
 			result.Logs += "\n--- " + p.id + "\n" + p.log.String()
@@ -299,7 +317,7 @@ func (r *run) ready() bool {
 
 // secrets looks for every secret of every bundle in whatever the agents said and stored.
 func (r *run) secrets() {
-	texts := map[string]string{}
+	texts := map[string]string{"a notification": strings.Join(r.w.monitor.notifications, "\n")}
 	for _, p := range r.w.monitor.processes {
 		texts["the log of "+p.id] = p.log.String()
 		texts["the report of "+p.id] = fmt.Sprintf("%+v", p.agent.Report())

@@ -10,12 +10,14 @@ import (
 
 // summary adds up many histories.
 type summary struct {
-	seeds, failed, steps int
-	lasted               time.Duration
-	faults, calls        map[string]int
+	seeds, failed, steps   int
+	lasted                 time.Duration
+	faults, calls, checked map[string]int
 }
 
-func newSummary() *summary { return &summary{faults: map[string]int{}, calls: map[string]int{}} }
+func newSummary() *summary {
+	return &summary{faults: map[string]int{}, calls: map[string]int{}, checked: map[string]int{}}
+}
 
 func (s *summary) add(r *Result) {
 	s.seeds++
@@ -30,10 +32,14 @@ func (s *summary) add(r *Result) {
 	for kind, n := range r.Calls {
 		s.calls[kind] += n
 	}
+	for kind, n := range r.Checked {
+		s.checked[kind] += n
+	}
 }
 
 func (s *summary) String() string {
-	return fmt.Sprintf("%d failed; %d steps in %s of modelled time; calls that were taken: %s; what befell: %s", s.failed, s.steps, s.lasted.Round(time.Minute), list(s.calls), list(s.faults))
+	return fmt.Sprintf("%d failed; %d steps in %s of modelled time; calls that were taken: %s; what befell: %s; reports checked: %s",
+		s.failed, s.steps, s.lasted.Round(time.Minute), list(s.calls), list(s.faults), list(s.checked))
 }
 
 func list(counts map[string]int) string {

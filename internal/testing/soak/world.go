@@ -123,6 +123,7 @@ func (w *World) run(stop <-chan struct{}) {
 				c.Tick()
 				w.monitor.oneEtcd(c)
 			}
+			w.monitor.reports.tick()
 			w.mu.Unlock()
 			w.endLodgers()
 		}

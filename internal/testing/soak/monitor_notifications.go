@@ -1,0 +1,95 @@
+package soak
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// announceLimit is how long a fault may last without an alarm.
+const announceLimit = 10 * time.Minute
+
+// announcements is what the notifications have said about a part.
+type announcements struct {
+	// alarmed is set from an alarm until its recovery.
+	alarmed bool
+	// lastedUntil is the last sample of an announced fault that lasted, and resolvedAt the latest recovery.
+	lastedUntil, resolvedAt time.Time
+}
+
+// word keeps hyphens, so that an operation named after a machine does not name the machine.
+var word = regexp.MustCompile(`[a-z0-9]+(-[a-z0-9]+)*`)
+
+// notified takes a notification from an agent. The caller must not hold the world's lock.
+func (o *monitor) notified(p *process, title, body string, alarm bool) {
+	if p.isDead() {
+		return
+	}
+	o.w.mu.Lock()
+	defer o.w.mu.Unlock()
+	o.w.sayLocked("%s notifies (alarm: %t): %q %q", p.id, alarm, title, body)
+	o.notifications = append(o.notifications, title, body)
+	if o.reports != nil {
+		o.reports.notified(p, title, body, alarm)
+	}
+}
+
+func (o *reports) notified(sender *process, title, body string, alarm bool) {
+	recovery := strings.HasPrefix(title, "Resolved: ")
+	if o.faultFree {
+		o.checked["notification without a fault"]++
+		if alarm || recovery {
+			o.breach("a history without faults sent the alarm %q: %s", title, body)
+		}
+	}
+	words := word.FindAllString(strings.ToLower(title+"\n"+body), -1)
+	for _, v := range o.clusters {
+		for _, p := range v.parts {
+			switch {
+			case !slices.Contains(words, v.c.Name) || !slices.Contains(words, p.name):
+			case recovery:
+				p.alarmed, p.resolvedAt = false, time.Now()
+			// A mention of a part that works does not announce its next fault, unless the agent cannot tell the two apart.
+			case alarm && (p.outage != nil || time.Since(p.lastDown) < steady || !sender.host.reaches(v.c.Cluster)):
+				p.alarmed = true
+			}
+		}
+	}
+}
+
+// checkAnnounced enforces that a lasting fault has been named in an alarm.
+func (v *clusterReports) checkAnnounced(p *part) {
+	if !p.faulty() || p.outage.observed < announceLimit {
+		return
+	}
+	p.outage.announced = p.outage.announced || p.alarmed
+	if p.outage.announced {
+		p.lastedUntil = time.Now()
+	}
+	if !p.outage.first("alarm") {
+		return
+	}
+	kind := p.name
+	if p.m != nil {
+		kind = "machine"
+	}
+	v.checked["ten-minute fault ("+kind+")"]++
+	if !p.alarmed {
+		v.breach("no alarm names %s of %s, which %s and has been down for %s", p.name, v.c.Name, p.outage.cause, p.outage.observed)
+		return
+	}
+	v.checked["recovery due"]++
+}
+
+// unresolved returns the lasting faults whose end was not announced. A recovery may come a little
+// early, because Talos shows that a machine is back before its Node does.
+func (v *clusterReports) unresolved() (due []string) {
+	for _, p := range v.parts {
+		if !p.lastedUntil.IsZero() && p.resolvedAt.Before(p.lastedUntil.Add(-steady)) {
+			due = append(due, fmt.Sprintf("no recovery names %s of %s after its fault ended", p.name, v.c.Name))
+		}
+	}
+	return due
+}

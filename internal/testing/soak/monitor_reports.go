@@ -1,0 +1,160 @@
+package soak
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+const (
+	// sampleInterval is how often the status is read.
+	sampleInterval = 10 * time.Second
+	// healthyLimit is how long one working agent may show Healthy during a fault.
+	healthyLimit = time.Minute
+	// handoverLimit replaces healthyLimit when agents fail. The last status takes a minute to
+	// expire, and the next agent gets its own minute.
+	handoverLimit = 3 * healthyLimit
+)
+
+// reports compares what users read, the stored status and the notifications, with the model. It
+// must not use the product's code to decide what is down. The world's lock guards it.
+type reports struct {
+	w        *World
+	breach   func(format string, args ...any)
+	clusters []*clusterReports
+	// faultFree is set if the history has no faults.
+	faultFree bool
+	// checked counts the cases in which each rule could have failed.
+	checked map[string]int
+	sampled time.Time
+}
+
+// clusterReports is what the rules remember about one cluster.
+type clusterReports struct {
+	*reports
+	c *cluster
+	// parts has the quorum, etcd's storage and each machine.
+	parts   []*part
+	commits []*declaration
+	// observer is the agent that could observe the cluster at the last sample, or nil.
+	observer *process
+}
+
+func newReports(w *World, breach func(string, ...any)) *reports {
+	o := &reports{w: w, breach: breach, checked: map[string]int{}}
+	for _, c := range w.clusters {
+		o.clusters = append(o.clusters, &clusterReports{reports: o, c: c, parts: []*part{{name: partQuorum}, {name: partEtcd}}})
+	}
+	return o
+}
+
+// tick samples every cluster when that is due. Scripted histories have no reports, so o may be nil.
+func (o *reports) tick() {
+	if o == nil || time.Since(o.sampled) < sampleInterval {
+		return
+	}
+	o.sampled = time.Now()
+	for _, v := range o.clusters {
+		v.sample(v.read())
+	}
+}
+
+// accepted records a call before it takes effect.
+func (o *reports) accepted(t taken) {
+	if o == nil {
+		return
+	}
+	for _, v := range o.clusters {
+		if v.c.Cluster == t.Machine.Cluster {
+			v.trackCommits() // The call may end a state that no sample has seen.
+			v.recordTakedown(t)
+		}
+	}
+}
+
+// read returns the status as 'ichor status' reads it.
+func (v *clusterReports) read() *reconcile.ClusterStatus {
+	reader := reconcile.StatusReader{Store: v.w.store, History: true, Sealer: func(string) (*statefile.Sealer, error) { return v.c.keys.Sealer, nil }}
+	status, err := reader.Read(context.Background(), []string{v.c.Name})
+	if err != nil {
+		if !errors.Is(err, statefile.ErrNotFound) { // There is no state before the first pass.
+			v.breach("cannot read the status of %s: %v", v.c.Name, err)
+		}
+		return &reconcile.ClusterStatus{}
+	}
+	return &status.Clusters[0]
+}
+
+// sample applies the rules to the status of this moment.
+func (v *clusterReports) sample(status *reconcile.ClusterStatus) {
+	previous := v.observer
+	v.observer = v.w.workingAgent(status.Lease.Holder)
+	v.trackParts()
+	for _, p := range v.parts {
+		v.checkHealth(p, status, v.observer != nil && v.observer == previous)
+		v.checkAnnounced(p)
+	}
+	v.trackCommits()
+	v.checkOutcomes(status)
+}
+
+// workingAgent returns the holder of the lease if it can observe and report, or else nil. It
+// cannot while it is dead or frozen, has no store, or has never fetched the repository.
+func (w *World) workingAgent(holder string) *process {
+	for _, h := range w.hosts {
+		p := h.process
+		if p == nil || p.id != holder || h.store == "unavailable" || h.store == "hangs" || h.away != "" && h.good == "" {
+			continue
+		}
+		p.mu.Lock()
+		running := !p.dead && p.thaw == nil
+		p.mu.Unlock()
+		if running {
+			return p
+		}
+	}
+	return nil
+}
+
+// reaches reports whether the host has a working route to every machine of a cluster.
+func (h *host) reaches(c *model.Cluster) bool {
+	for _, m := range c.Machines {
+		if mode := h.link(m.IP).mode; mode == "refused" || mode == "hangs" || h.cutOff(m) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkHealth enforces that Healthy is not shown for long during a fault.
+func (v *clusterReports) checkHealth(p *part, status *reconcile.ClusterStatus, sameAgent bool) {
+	if p.faulty() && p.outage.observed > healthyLimit && p.outage.first("health") {
+		v.checked["fault over a minute"]++
+	}
+	if !p.faulty() || status.Health.Status != "Healthy" {
+		p.healthySince = time.Time{}
+		return
+	}
+	if p.healthySince.IsZero() {
+		p.healthySince, sameAgent = time.Now(), false
+	}
+	if !sameAgent {
+		p.agentSince = time.Now()
+	}
+	if (time.Since(p.agentSince) > healthyLimit || time.Since(p.healthySince) > handoverLimit) && p.outage.first("false health") {
+		v.breach("%s has been shown as Healthy (%s) for %s, although %s %s", v.c.Name, status.Health.Message, time.Since(p.healthySince), p.name, p.outage.cause)
+	}
+}
+
+// outstanding returns the reports that are still due at the end of a history.
+func (o *reports) outstanding() (due []string) {
+	for _, v := range o.clusters {
+		due = append(due, v.unresolved()...)
+		due = append(due, v.unfinished(v.read())...)
+	}
+	return due
+}
