@@ -72,7 +72,7 @@ func (v *clusterReports) difference(d *declaration) string {
 			continue
 		case m.Active == nil && m.ControlPlane() && d.overCap: // The count asks that it be held.
 			continue
-		case m.Active == nil:
+		case m.Active == nil || m.Persistent == nil:
 			return m.Name + " has no config"
 		case m.Version != d.versions.talos:
 			return m.Name + " runs Talos " + m.Version

@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // The parts of a cluster besides its machines, named as a notification must name them.
@@ -151,7 +150,7 @@ func (v *clusterReports) trackParts() {
 		return // The cluster is being created.
 	}
 	var quorum, etcd symptom
-	if v.c.Quorums() == 0 {
+	if !hasQuorum(v.c.Cluster) {
 		quorum.cause = "is lost"
 	}
 	if v.c.ReadOnly() {
@@ -219,29 +218,40 @@ func (v *clusterReports) ageTakedown(p *part, elapsed time.Duration) {
 	}
 }
 
-// quorumTakenDown reports whether etcd would have a quorum with the members that Ichor took down.
-func (v *clusterReports) quorumTakenDown() bool {
-	return slices.ContainsFunc(v.c.LiveEtcds(), func(e *model.Etcd) bool {
-		voters := slices.DeleteFunc(slices.Clone(e.Members), func(m talos.EtcdMember) bool { return m.Learner })
-		votes := 0
-		for _, member := range voters {
-			m := e.Machine(v.c.Cluster, member.ID)
-			if m == nil {
-				continue
-			}
-			if t := v.partOf(m).takedown; e.Alive(v.c.Cluster, member.ID) || t != nil && !t.restartsServices() {
-				votes++
-			}
-		}
-		return votes > len(voters)/2
+// hasQuorum reports whether a member has a quorum. A sole member keeps it when it is cut off.
+func hasQuorum(c *model.Cluster) bool {
+	return slices.ContainsFunc(c.Machines, func(m *model.Machine) bool {
+		return m.Etcd != nil && m.Etcd.Has(m.Member) && m.Up() && m.Service == "Running" && m.Hung != "etcd" && m.Etcd.QuorumFor(m)
 	})
+}
+
+// quorumTakenDown reports whether the newest etcd would have a quorum with the members that Ichor took down.
+func (v *clusterReports) quorumTakenDown() bool {
+	if len(v.c.Etcds) == 0 {
+		return false
+	}
+	e, voters, votes := v.c.Etcds[len(v.c.Etcds)-1], 0, 0
+	for _, member := range e.Members {
+		if member.Learner {
+			continue
+		}
+		voters++
+		var t *takedown
+		if m := v.c.Machine(member.Name); m != nil {
+			t = v.partOf(m).takedown
+		}
+		if e.Alive(v.c.Cluster, member.ID) || t != nil && !t.restartsServices() {
+			votes++
+		}
+	}
+	return votes > voters/2
 }
 
 // machineSymptom returns how a machine is down in the model.
 func machineSymptom(m *model.Machine) symptom {
 	c := m.Cluster
 	// Without a quorum every member is unhealthy, so the quorum stands for the control planes that are up.
-	noQuorum := m.ControlPlane() && c.Quorums() == 0
+	noQuorum := m.ControlPlane() && !hasQuorum(c)
 	switch {
 	case !m.Powered:
 		return symptom{cause: "is off"}
