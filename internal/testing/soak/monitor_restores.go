@@ -154,9 +154,9 @@ func (o *monitor) restored(c *cluster, e *model.Etcd) {
 // unrestored says what a restore that is said to be completed has not done.
 func (o *monitor) unrestored(cluster string, op *statefile.OperationState) string {
 	c := o.w.cluster(cluster)
-	// The data of a removed member can never run again.
+	// The data of a removed member or a scrapped machine can never run again.
 	living := slices.DeleteFunc(c.LiveEtcds(), func(e *model.Etcd) bool {
-		return !slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return m.Etcd == e && e.Has(m.Member) })
+		return !slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return m.Etcd == e && e.Has(m.Member) && !m.Scrapped() })
 	})
 	switch {
 	case len(living) != 1:

@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
@@ -296,6 +297,7 @@ func (p *process) config() reconcile.Config {
 			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle), bundle: bundle}.client(), Servers: servers}, nil
 		},
 		Backups: p.backups(), NodeName: h.nodeName(),
+		Notify: func(m notice.Message) { w.monitor.notified(p, m.Title, strings.Join(m.Lines, "\n"), m.Priority >= notice.High) },
 		Inbox: func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, false, nil },
 	}
 }

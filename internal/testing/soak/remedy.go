@@ -83,6 +83,9 @@ func parseCommand(command string) (runop.Request, error) {
 	flags := pflag.NewFlagSet(command, pflag.ContinueOnError)
 	flags.StringVar(&request.Cluster, "cluster", "", "")
 	flags.StringVar(&request.Confirm, "confirm", "", "")
+	if request.Kind == schema.OperationEtcdRestore {
+		flags.StringArrayVar(&request.Restore.Without, "without", nil, "")
+	}
 	for _, option := range types[n].Options {
 		name := strings.ToLower(capital.ReplaceAllString(option.Field, "-$0"))
 		switch value := request.Option(option).(type) {
@@ -106,7 +109,7 @@ func parseCommand(command string) (runop.Request, error) {
 // applies reports whether the condition that the status attaches to a remedy holds. The operator
 // knows that from the machine's console or logs.
 func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
-	if x.Type().Target == schema.TargetOperation || x.Kind == schema.OperationCARotation || x.Kind == schema.OperationBootstrap {
+	if x.Type().Target == schema.TargetOperation || slices.Contains([]schema.OperationKind{schema.OperationCARotation, schema.OperationBootstrap, schema.OperationEtcdRestore}, x.Kind) {
 		return false // These need a decision, which other parts of the script make.
 	}
 	want := c.machines[x.Target]
