@@ -31,11 +31,6 @@ MAINTAINER ?= Ichor maintainers
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 STAMP = -ldflags "-s -w -X main.version=$(VERSION)"
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
-# The chart tests skip themselves without helm, or fail if CI is set.
-REPORT_HELM := command -v helm >/dev/null || echo "SKIPPED: the Helm chart tests, because helm is not installed"
-# So do the browser tests without Chromium.
-REPORT_BROWSER := command -v chromium >/dev/null || command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null || \
-  echo "SKIPPED: the browser tests of the web UI, because chromium is not installed"
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist
 .PHONY: build test test-unit test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
@@ -64,7 +59,6 @@ bin/crane: Makefile
 test-dist: dist bin/crane ## run the binaries from the archive, the image and a clone, and measure memory (Linux)
 	go test -C deploy/packager -count=1 .
 	go test $(TESTFLAGS) -v -timeout 40m -run '^TestDist' ./test/e2e -dist $(VERSION)
-	@$(REPORT_HELM)
 
 test-unit: ## the unit tier: no servers, no network
 	GOGC=400 go test -short $(TESTFLAGS) $(UNIT)
@@ -73,12 +67,9 @@ test-race: ## the unit tier and a sample of the soak tests under the race detect
 	CGO_ENABLED=1 go test -short -race -timeout 60m $(TESTFLAGS) $(UNIT) ./internal/testing/soak
 
 # Integration tests mostly wait, so more of them run than there are cores.
-test: lint cross typecheck kube-servers ## lint, the unit tier and the integration tier
-	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) --jsonfile bin/test.json -- $(TESTFLAGS) -p 3 -parallel 3 -timeout 30m $(SLOWEST) ./...
-	@$(REPORT_HELM)
-	@$(REPORT_BROWSER)
-	@command -v tsc >/dev/null || echo "SKIPPED: the type check of the web UI's script, because tsc is not installed"
-	@for program in sops talosctl promtool; do command -v $$program >/dev/null || echo "skipped the tests that need $$program, which is not installed"; done
+test: lint cross kube-servers ## lint, the unit tier and the integration tier
+	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) --jsonfile bin/test.json --post-run-command "go run ./internal/dev/skipped bin/test.json" \
+	  -- $(TESTFLAGS) -p 3 -parallel 3 -timeout 30m $(SLOWEST) ./...
 
 test-kube: kube-servers ## only the tests against Kubernetes's own servers
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
@@ -129,8 +120,8 @@ bin/.golangci-lint-%/bin/golangci-lint:
 vulncheck: ## known vulnerabilities that the command can reach; needs the network
 	go run $(GOVULNCHECK) ./cmd/ichor
 
-typecheck: ## the web UI's script against its JSDoc types, if tsc is installed or CI is set
-	if command -v tsc >/dev/null || [ -n "$$CI" ]; then tsc -p internal/ui; fi
+typecheck: ## the web UI's script against its JSDoc types; make test includes it
+	go test $(TESTFLAGS) -v ./internal/dev/typecheck
 
 cross: ## the command compiles for the desktops people sit at (type-checked, not built)
 	go run ./internal/dev/crosscheck ./cmd/ichor darwin/arm64 windows/amd64

@@ -18,6 +18,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // addition is what run-op adds.
@@ -184,9 +185,7 @@ func TestTheUsersOwnGitSpeaksToTheServer(t *testing.T) {
 		expectAdded(t, r, "main", tip)
 	})
 	t.Run("with the command that the user has for ssh", func(t *testing.T) {
-		if _, err := exec.LookPath("ssh"); err != nil {
-			t.Skip("ssh isn't installed")
-		}
+		tier.Need(t, "ssh")
 		r := gittest.New(t)
 		tip := odd(r)
 		server := gittest.SSH(t, r)
@@ -210,6 +209,7 @@ func TestTheUsersOwnGitSpeaksToTheServer(t *testing.T) {
 		require.Contains(t, err.Error(), server.URL)
 	})
 	t.Run("and signs commits where the user signs them", func(t *testing.T) {
+		tier.Need(t, "ssh-keygen")
 		r := gittest.New(t)
 		odd(r)
 		key := filepath.Join(t.TempDir(), "id")

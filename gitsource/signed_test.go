@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestHostileAuthorsAndSubjectsAreOnlyText(t *testing.T) {
@@ -40,9 +40,7 @@ func TestHostileAuthorsAndSubjectsAreOnlyText(t *testing.T) {
 // The commit that brings files can be signed by whoever adds them, so that an agent that wants signed commits takes it; git itself says that
 // the signature is good.
 func TestACommitThatBringsFilesIsSigned(t *testing.T) {
-	if _, err := exec.LookPath("ssh-keygen"); err != nil {
-		t.Fatal("ssh-keygen is needed for this test: install openssh-client")
-	}
+	tier.Need(t, "ssh-keygen")
 	asAda(t)
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	require.NoError(t, err)

@@ -18,6 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 const operationYAML = `apiVersion: ichor.maesh.dev/v1alpha1
@@ -97,9 +99,7 @@ type openSSH struct {
 
 func newOpenSSH(t *testing.T) *openSSH {
 	t.Helper()
-	if _, err := exec.LookPath("ssh-keygen"); err != nil {
-		t.Fatal("ssh-keygen is needed for this test: install openssh-client")
-	}
+	tier.Need(t, "ssh-keygen")
 	return &openSSH{t, t.TempDir()}
 }
 

@@ -31,6 +31,7 @@ import (
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/talossim/member"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/talos"
 )
 
@@ -77,6 +78,7 @@ func BenchmarkWholeBackup(b *testing.B) {
 
 // encryptAndUpload runs the age command, and uploads the result with the defaults of MinIO's client.
 func encryptAndUpload(b *testing.B) func(file string) {
+	tier.Need(b, "age")
 	identity, err := age.GenerateX25519Identity()
 	require.NoError(b, err)
 	endpoint, err := url.Parse(new(vault).startServer(b))

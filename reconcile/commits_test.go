@@ -20,6 +20,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/validate"
 )
@@ -292,6 +293,7 @@ func TestWhoMaySignCommits(t *testing.T) {
 
 // What git itself signs with ssh-keygen.
 func TestACommitThatGitSignedWithSSHIsTaken(t *testing.T) {
+	tier.Need(t, "ssh-keygen")
 	b := newSignedBranch(t, `namespaces="git"`)
 	first := b.signed("1")
 	public, private, err := ed25519.GenerateKey(rand.Reader)

@@ -27,21 +27,11 @@ func example(t *testing.T, name string) string {
 	return string(found[1])
 }
 
-// needTools skips where a program is missing, but not where everything is tested.
-func needTools(t *testing.T, packages map[string]string) {
-	t.Helper()
-	for program, pkg := range packages {
-		if _, err := exec.LookPath(program); err != nil {
-			require.Empty(t, os.Getenv("CI"), "%s is missing: install %s", program, pkg)
-			t.Skipf("%s is missing: install %s to run this", program, pkg)
-		}
-	}
-}
-
 // The very lines of docs/backups.md open a stored object with Debian's age, and etcd's own program reads what comes out.
 func TestAStoredObjectOpensByHandAsTheDocumentationSays(t *testing.T) {
-	tier.Integration(t)
-	needTools(t, map[string]string{"age": "age", "python3": "python3", "script": "bsdutils", "sh": "dash"})
+	tier.Program(t, "age")
+	tier.Need(t, "python3")
+	tier.Need(t, "script")
 	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
 	s.write("passphrase.py", example(t, "passphrase.py"))
 	run := func(stdin, name string, arguments ...string) string {

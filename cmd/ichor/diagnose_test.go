@@ -213,10 +213,7 @@ func TestDiagnosis(t *testing.T) {
 		require.Equal(t, os.FileMode(0o600), info.Mode())
 		require.EqualValues(t, 24+3*(16+54), info.Size())
 
-		if _, err := exec.LookPath("tcpdump"); err != nil && os.Getenv("CI") == "" {
-			t.Log("tcpdump is not installed, so it does not check the capture")
-			return
-		}
+		tier.Need(t, "tcpdump")
 		filter, err := exec.Command("tcpdump", "-dd", "-y", "EN10MB", "tcp").Output()
 		require.NoError(t, err)
 		capture, _ := b.run(t, exitOK, "node", "pcap", "cp-1", "--count", "1", "--duration", "5m", "--bpf", string(filter), "--out", b.path("tcp.pcap"))

@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -44,6 +45,7 @@ type opBench struct {
 
 func newOpBench(t *testing.T) *opBench {
 	t.Helper()
+	tier.Need(t, "ssh-keygen")
 	dir := t.TempDir()
 	b := &opBench{t: t, server: gittest.New(t), fleet: filepath.Join(dir, "fleet"), state: filepath.Join(dir, "state"), identity: filepath.Join(dir, "age.key"),
 		key: filepath.Join(dir, "id"), sig: filepath.Join(dir, "allowed_signers"), environment: map[string]string{}}

@@ -53,8 +53,23 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"machines": machines, "ready": ready, "dated": dated, "steps": steps,
-			"bucket": bucket, "snapshot": snapshot, "openbundle": openBundle, "flip": flip, "excerpt": excerpt},
+			"bucket": bucket, "snapshot": snapshot, "openbundle": openBundle, "flip": flip, "excerpt": excerpt, "need": need},
+		Setup: func(env *testscript.Env) error {
+			env.Values[testKey{}] = env.T()
+			return nil
+		},
 	})
+}
+
+// testKey is the key of a script's own test among its values.
+type testKey struct{}
+
+// need declares an optional program for the rest of a script: "need PROGRAM".
+func need(ts *testscript.TestScript, _ bool, args []string) {
+	if len(args) != 1 {
+		ts.Fatalf("usage: need PROGRAM")
+	}
+	tier.Need(ts.Value(testKey{}).(testing.TB), args[0])
 }
 
 // dated writes times of now into files: "dated FILE..." puts the present hour in the place of NOW, and a day later in that of LATER.

@@ -14,6 +14,8 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/armor"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 var noon = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
@@ -180,9 +182,8 @@ func TestAKeyringThatCantBeReadWholeIsRefused(t *testing.T) {
 
 // GnuPG's own signatures over a commit of git, with a signing subkey.
 func TestACommitThatGnuPGSignedIsTaken(t *testing.T) {
-	if _, err := exec.LookPath("gpg"); err != nil {
-		t.Skip("gpg is not installed")
-	}
+	tier.Need(t, "gpg")
+	tier.Need(t, "gpgconf")
 	home, err := os.MkdirTemp("", "gpg") // a socket's path must be short
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(home) })

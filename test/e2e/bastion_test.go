@@ -19,6 +19,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/internal/testing/keptport"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -126,6 +127,7 @@ func (b *bastion) disconnect() {
 }
 
 func TestNodeProxy_ThroughSSH(t *testing.T) {
+	tier.Program(t, "ssh")
 	t.Parallel()
 	w := newWorld(t, "127.0.226.1", 1, 0)
 	b, s := startBastion(t), w.meet()

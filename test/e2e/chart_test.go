@@ -16,6 +16,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/helmtest"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -104,7 +105,7 @@ func (p pod) awaitPage(path, token, want string) {
 
 func TestChartAgentsShareShardsAndFailOver(t *testing.T) {
 	t.Parallel()
-	helmtest.Require(t)
+	tier.Program(t, "helm")
 	w := newWorld(t, "127.0.132.1", 1, 0)
 	shard := statefile.ShardOf("prod", 2)
 

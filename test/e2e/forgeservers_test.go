@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/keptport"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // startServer runs a program until the test ends, and waits for its health URL.
@@ -22,7 +23,7 @@ func (w *world) startServer(health, program string, args ...string) {
 	w.t.Helper()
 	cmd, log := exec.Command(program, args...), &transcript{}
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = w.dir, w.environment(), log, log
-	require.NoError(w.t, cmd.Start(), ".ci/run installs %s", program)
+	require.NoError(w.t, cmd.Start())
 	exited := make(chan struct{})
 	go func() {
 		_ = cmd.Wait()
@@ -84,6 +85,7 @@ type gitea struct {
 const giteaRepo = "/repos/ops/fleet"
 
 func (w *world) startGitea() *gitea {
+	tier.Need(w.t, "gitea")
 	address := w.keepPort()
 	host, port, _ := strings.Cut(address, ":")
 	g := &gitea{w: w, url: "http://" + address}
@@ -176,6 +178,7 @@ type ntfy struct {
 type notification struct{ Title, Message string }
 
 func (w *world) startNtfy(topic string) *ntfy {
+	tier.Need(w.t, "ntfy")
 	address := w.keepPort()
 	w.writeFile("ntfy.yaml", "listen-http: "+address+"\nvisitor-request-limit-burst: 1000000\n")
 	w.startServer("http://"+address+"/v1/health", "ntfy", "serve", "--config", w.path("ntfy.yaml"))

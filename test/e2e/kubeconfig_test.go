@@ -24,7 +24,7 @@ import (
 // the kubelogin plugin, which needs a browser.
 func TestKubeconfig_WithKubectl(t *testing.T) {
 	t.Parallel()
-	tier.Integration(t)
+	tier.Program(t, "kubectl")
 	harness.Servers(t)
 	const address = "127.0.227.1"
 	w := &world{t: t, program: program, dir: t.TempDir(), printed: &transcript{}, identity: fleettest.NewKey(), bundle: fleettest.Bundle()}

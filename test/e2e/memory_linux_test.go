@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"ichor.maesh.dev/internal/testing/helmtest"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // procFile returns a file of a process, or nothing if the process has exited.
@@ -68,7 +68,7 @@ func (p pod) requireWithinLimit(what string, work func()) {
 
 func TestDistStaysWithinChartMemoryLimit(t *testing.T) {
 	requireDist(t)
-	helmtest.Require(t)
+	tier.Program(t, "helm")
 	binary := installArchive(t)
 	r := &restorable{world: newWorld(t, "127.0.134.1", 1, 1)}
 	r.program = binary

@@ -16,6 +16,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"ichor.maesh.dev/internal/testing/helmtest"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 const inCluster = "inCluster.enabled=true,inCluster.cluster=prod"
@@ -36,7 +37,7 @@ func (w *world) kubeconfig(t *testing.T, server string) string {
 // The API server has no controllers here, so the test submits the pods for admission itself.
 func TestChartInstalls(t *testing.T) {
 	t.Parallel()
-	helmtest.Require(t)
+	tier.Program(t, "helm")
 	w := newWorld(t, "127.0.131.1")
 	kubeconfig := w.kubeconfig(t, w.server.URL())
 

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/helmtest"
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/test/kube/harness"
 )
@@ -46,7 +47,7 @@ func newObject(t *testing.T, document string) kube.NewObject {
 
 func TestDayOne(t *testing.T) {
 	t.Parallel()
-	helmtest.Require(t)
+	tier.Program(t, "helm")
 	const endpoint = "127.0.75.119"
 	w := withSecrets(t)
 	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: "127.0.75.110", ControlPlanes: 1, Workers: 1, TimeScale: 20, ForeignKubernetes: true})

@@ -20,18 +20,6 @@ import (
 // timeout only ends a test that hangs.
 const timeout = 10 * time.Minute
 
-// findChromium skips the test if there is no browser, or fails it if CI is set.
-func findChromium(t *testing.T) string {
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	require.Empty(t, os.Getenv("CI"), "chromium is not installed")
-	t.Skip("chromium is not installed")
-	return ""
-}
-
 // connection is a DevTools connection. Messages are JSON, each followed by a zero byte.
 type connection struct {
 	commands *os.File
@@ -54,7 +42,7 @@ type reply struct {
 // launch starts Chromium with an empty profile, until the end of the test.
 func launch(t *testing.T) *connection {
 	tier.Integration(t)
-	program := findChromium(t)
+	program := tier.Need(t, "chromium", "chromium-browser", "google-chrome")
 	// Not t.TempDir, which fails the test if a child process is still writing.
 	profile, err := os.MkdirTemp("", "ichor-chromium-")
 	require.NoError(t, err)

@@ -26,22 +26,10 @@ const Chart = "../../deploy/helm/ichor"
 const Required = "--set=image.repository=registry.example.com/ichor,image.tag=v1.2.3," +
 	"flags.repo=https://git.example.com/fleet.git,flags.state=s3://state/fleet"
 
-// Require skips the test if Helm is not installed. In CI it fails instead.
-func Require(t testing.TB) {
-	t.Helper()
-	tier.Integration(t)
-	if _, err := exec.LookPath("helm"); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
-}
-
 // Run runs Helm without the user's configuration or clusters, and returns its standard output.
 func Run(t testing.TB, args ...string) (string, error) {
 	t.Helper()
-	Require(t)
+	tier.Program(t, "helm")
 	home := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), "helm", args...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + filepath.Join(home, "none")}
