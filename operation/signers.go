@@ -24,6 +24,7 @@ const maxSignersSize = 4 << 20
 type AllowedSigners struct {
 	lines   []signerLine
 	revoked map[string]int // the lines of the revoked keys by their wire form
+	digest  string
 }
 
 // signerLine is one line of the file.
@@ -36,7 +37,7 @@ type signerLine struct {
 
 // ParseAllowedSigners parses an allowed signers file. The name is used in errors.
 func ParseAllowedSigners(name string, data []byte) (*AllowedSigners, error) {
-	signers := &AllowedSigners{}
+	signers := &AllowedSigners{digest: Digest(data)}
 	err := eachLine(name, data, func(number int, text string) error {
 		line, err := parseSigner(text)
 		if err != nil {
@@ -62,6 +63,7 @@ func (s *AllowedSigners) Revoke(name string, data []byte) error {
 	if s.revoked == nil {
 		s.revoked = map[string]int{}
 	}
+	s.digest = Digest([]byte(s.digest + Digest(data)))
 	return eachLine(name, data, func(number int, text string) error {
 		key, err := parseKey(text)
 		if err == nil {
@@ -69,6 +71,14 @@ func (s *AllowedSigners) Revoke(name string, data []byte) error {
 		}
 		return err
 	})
+}
+
+// Digest identifies the contents of the allowed and revoked signers files. It is empty if s is nil.
+func (s *AllowedSigners) Digest() string {
+	if s == nil {
+		return ""
+	}
+	return s.digest
 }
 
 // eachLine visits the lines that aren't empty or comments.

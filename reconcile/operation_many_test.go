@@ -41,7 +41,7 @@ func newPile(t *testing.T) *pile {
 func (p *pile) add(name, file string, signature []byte) *Submitted {
 	text := operationText(name, "1f3a9c0d2b4e6f78", p.in.Now, time.Hour, nodeBody("w-1", "4c4c4544-0039-3510-8052-b4c04f4e3731", "reboot"))
 	p.in.Operations.Files = append(p.in.Operations.Files, Submitted{Source: core.SourceGit, File: file, Data: []byte(text), Signature: signature,
-		Digest: operation.Digest([]byte(text)), ExpiresAt: p.in.Now.Add(time.Hour)})
+		Digest: operation.Digest([]byte(text)), CreatedAt: p.in.Now, ExpiresAt: p.in.Now.Add(time.Hour)})
 	return &p.in.Operations.Files[len(p.in.Operations.Files)-1]
 }
 
@@ -127,11 +127,9 @@ func TestAFloodOfFilesIsJudgedOnceAndAFewAtATimeAndHidesNoGoodOne(t *testing.T) 
 	require.Equal(t, many, p.judged, "what was judged once is not judged again")
 	p.makesRoom()
 
-	p.in.Operations.Signers = signersOf(t, mallory.line("mallory", `namespaces="ichor-operation@prod"`))
-	p.in.Operations.Refused = (&refusals{by: p.in.Operations.Refused}).under("c1", p.in.Operations.Signers)
+	p.useSigners(signersOf(t, mallory.line("mallory", mayOperate)))
 	p.settle()
-	require.Zero(t, p.in.State.RefusedMore)
-	require.False(t, operationNamed(p.in.State, "flood-899").AcceptedAt.IsZero(), "another may sign now")
+	require.Equal(t, many-ops.MaxRefused, p.in.State.RefusedMore, "new rights start none of them")
 }
 
 // makesRoom takes the flood away: what is refused next has a name again. It puts the flood back then.

@@ -126,7 +126,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			reboots++
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
-		step(t, "who may sign can't be read for a while: nothing starts, and later it does", func(t *testing.T) {
+		step(t, "a refusal while the signers are unreadable survives their repair and a restart", func(t *testing.T) {
 			l.run(l.config("between-again"), allReady)
 			l.push("waits", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
 			config := l.config("agent-13")
@@ -135,8 +135,10 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			op := operationNamed(report.Clusters[0].State, "waits")
 			require.Equal(t, "SignersUnreadable", op.Refusal)
 			require.Contains(t, op.Message, "allowed_signers:3: nonsense")
-			report = l.run(l.config("agent-14"), inPhase("waits", statefile.OperationCompleted))
-			require.Equal(t, statefile.OperationCompleted, l.phaseOf(report, "waits"))
+			l.push("second-try", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+			report = l.run(l.config("agent-14"), inPhase("second-try", statefile.OperationCompleted))
+			require.Equal(t, statefile.OperationRefused, l.phaseOf(report, "waits"))
+			require.Equal(t, reboots+1, l.accepted("Reboot")["w-1"])
 		})
 	})
 }

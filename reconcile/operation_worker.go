@@ -115,12 +115,12 @@ func (w *worker) signers(ops *Operations) {
 func gitOperations(f *revisions.Contents, cluster, id string) []Submitted {
 	var files []Submitted
 	seen := map[string]bool{}
-	add := func(file string, data []byte, digest string, kind schema.OperationKind, expires time.Time) {
+	add := func(file string, data []byte, digest string, spec schema.OperationSpec) {
 		if seen[file] {
 			return
 		}
 		seen[file] = true
-		s := Submitted{Source: core.SourceGit, File: file, Data: data, Digest: digest, Kind: kind, ExpiresAt: expires}
+		s := Submitted{Source: core.SourceGit, File: file, Data: data, Digest: digest, Kind: spec.Kind, CreatedAt: spec.CreatedAt, ExpiresAt: spec.ExpiresAt}
 		if _, signature, err := f.Fleet.ReadRef(file, schema.FileRef{File: path.Base(file) + operation.SignatureSuffix}); err == nil {
 			s.Signature = signature
 		}
@@ -132,7 +132,7 @@ func gitOperations(f *revisions.Contents, cluster, id string) []Submitted {
 	for _, p := range f.Problems {
 		if p.Kind == schema.KindOperation && !seen[p.File] && mine(p.Cluster) { // a file may have thousands of problems
 			if data, err := fs.ReadFile(f.Revision.Tree, p.File); err == nil {
-				add(p.File, data[:min(len(data), largestOperation)], operation.Digest(data), "", time.Time{})
+				add(p.File, data[:min(len(data), largestOperation)], operation.Digest(data), schema.OperationSpec{})
 			}
 		}
 	}
@@ -142,7 +142,7 @@ func gitOperations(f *revisions.Contents, cluster, id string) []Submitted {
 			continue
 		}
 		if ops.Supported(op.Spec) { // what isn't yet is left alone, and said
-			add(op.Source.File, op.Raw, operation.Digest(op.Raw), op.Spec.Kind, op.Spec.ExpiresAt)
+			add(op.Source.File, op.Raw, operation.Digest(op.Raw), op.Spec)
 		}
 	}
 	return files
@@ -225,7 +225,7 @@ func (w *worker) readInbox(ctx context.Context, state *statefile.State, gitProbl
 		}
 		s := Submitted{Source: core.SourceInbox, File: file.Key, Data: file.Data, Signature: file.Signature, Digest: operation.Digest(file.Data)}
 		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil {
-			s.Kind, s.ExpiresAt = op.Spec.Kind, op.Spec.ExpiresAt
+			s.Kind, s.CreatedAt, s.ExpiresAt = op.Spec.Kind, op.Spec.CreatedAt, op.Spec.ExpiresAt
 		}
 		w.inbox.files = append(w.inbox.files, s)
 	}

@@ -42,6 +42,16 @@ func (p OperationPhase) Over() bool {
 	return false
 }
 
+// UnlistedRefusals bounds the operations whose signer was refused when the state had no room for a
+// record. It keeps a change to the signers from starting them.
+type UnlistedRefusals struct {
+	// Signers is the digest of the signers in use, and Newest the latest createdAt of those operations.
+	Signers string    `json:"signers,omitempty"`
+	Newest  time.Time `json:"newest"`
+	// Cutoff is what Newest was when the signers last changed. No operation created by then is accepted.
+	Cutoff time.Time `json:"cutoff,omitzero"`
+}
+
 // OperationState is the persisted state of a signed operation. State.Operations lists them in the
 // order first seen.
 type OperationState struct {

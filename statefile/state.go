@@ -49,6 +49,8 @@ type State struct {
 	// 30 days after they expire. RefusedMore counts the refusals that did not fit.
 	Operations  []*OperationState `json:"operations,omitempty"`
 	RefusedMore int               `json:"refusedMore,omitempty"`
+	// UnlistedRefusals is set once a final refusal did not fit, until such operations have expired.
+	UnlistedRefusals *UnlistedRefusals `json:"unlistedRefusals,omitempty"`
 	// OperationsFrom is the first commit that was scanned for operation files. If Origin is "lost",
 	// the files already in that commit are skipped.
 	OperationsFrom string `json:"operationsFrom,omitempty"`

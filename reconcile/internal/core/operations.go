@@ -64,8 +64,9 @@ type Submitted struct {
 	Data, Signature []byte
 	// Digest is the digest of Data.
 	Digest string
-	// Kind and ExpiresAt are set if they could be parsed.
+	// Kind, CreatedAt and ExpiresAt are set if they could be parsed.
 	Kind      schema.OperationKind
+	CreatedAt time.Time
 	ExpiresAt time.Time
 }
 

@@ -23,7 +23,7 @@ func CloneState(s *statefile.State) *statefile.State {
 	c.Bootstrap = clonePointer(s.Bootstrap)
 	c.Manifests = clonePointer(s.Manifests)
 	c.InitialManifests, c.KubeProxy = clonePointer(s.InitialManifests), clonePointer(s.KubeProxy)
-	c.LastRestore = clonePointer(s.LastRestore)
+	c.LastRestore, c.UnlistedRefusals = clonePointer(s.LastRestore), clonePointer(s.UnlistedRefusals)
 	if c.Intent = clonePointer(s.Intent); c.Intent != nil {
 		c.Intent.Facts = maps.Clone(s.Intent.Facts)
 	}

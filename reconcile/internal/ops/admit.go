@@ -35,6 +35,7 @@ const (
 const (
 	refusedNoSigners         operation.Reason = "NoSigners"
 	refusedSignersUnread     operation.Reason = "SignersUnreadable"
+	refusedSignersChanged    operation.Reason = "SignersChanged"
 	refusedNotYet            operation.Reason = "NotYet"
 	refusedAlreadyRan        operation.Reason = "AlreadyRan"
 	refusedCannotBegin       operation.Reason = "CannotBegin"
@@ -48,15 +49,6 @@ const (
 	refusedIsRunning         operation.Reason = "IsRunning"
 	refusedIsOver            operation.Reason = "IsOver"
 )
-
-// judgedAgain lists refusals that can clear without a change to the operation, such as a missing
-// signature. Nothing was accepted or used up, so such files are rechecked in every pass.
-var judgedAgain = []operation.Reason{
-	refusedNoSigners, refusedSignersUnread, operation.SignatureMissing, operation.SignatureMalformed, operation.SignatureWrong,
-	operation.NamespaceWrong, operation.KeyUnknown, operation.KeyWeak, operation.KeyUntouched, operation.KeyRevoked, operation.KeyExpired,
-	operation.CertificateRefused, operation.CertificateExpired, operation.NamespacesMissing, operation.NamespaceNotAllowed,
-	operation.ClusterUnknown, operation.ClusterDiffers, operation.FileNameDiffers,
-}
 
 // Admit accepts or refuses the operation files found in this pass.
 func Admit(d *steps.Decision) {
@@ -74,6 +66,7 @@ func Admit(d *steps.Decision) {
 	if ClockSkew(d) != "" {
 		return // A wrong clock would permanently refuse valid operations.
 	}
+	trackUnlisted(d)
 	admitFiles(d)
 	endPending(d)
 }
@@ -116,9 +109,8 @@ func dropOperations(d *steps.Decision) {
 		switch {
 		case !op.Phase.Over() || op.Evacuation != nil && !op.Evacuation.Lifted:
 			return false
-		case op.ExpiresAt.IsZero() && d.In.Operations == nil:
-			return false
-		case op.ExpiresAt.IsZero() && present[op.Digest+core.BaseOf(op.File)]:
+		case !op.ExpiresAt.IsZero() && now.After(op.ExpiresAt):
+		case d.In.Operations == nil, present[op.Digest+core.BaseOf(op.File)]:
 			return false // It would be verified and audited again.
 		}
 		return now.After(keptUntil(op))
@@ -218,7 +210,7 @@ func stampOf(t time.Time) time.Time {
 	return core.Stamp(t)
 }
 
-// admitFiles checks new files and those refused for a reason in judgedAgain. Resume and cancel come
+// admitFiles checks new files and those whose refusal is correctable. Resume and cancel come
 // last, after the operations they may name.
 func admitFiles(d *steps.Decision) {
 	now := operationTime(d)
@@ -241,6 +233,7 @@ func admitFiles(d *steps.Decision) {
 				continue
 			}
 			if refusal != nil && refused >= MaxRefused {
+				noteUnlisted(d, f, refusal)
 				more++
 				continue
 			}
@@ -252,7 +245,7 @@ func admitFiles(d *steps.Decision) {
 			settleFile(d, op, f, admitted, override, refusal)
 		case taken == MaxNew:
 			d.Plan.Busy = true
-		case neverAccepted(op) && slices.Contains(judgedAgain, operation.Reason(op.Refusal)):
+		case neverAccepted(op) && slices.Contains(correctable, operation.Reason(op.Refusal)):
 			admitted, override, refusal, judged := cachedVerdict(d, f)
 			if !judged || refusal != nil && (string(refusal.Reason) == op.Refusal || refusal.Reason == operation.Expired) {
 				continue
@@ -279,7 +272,7 @@ func cachedVerdict(d *steps.Decision, f core.Submitted) (admitted operation.Admi
 	}
 	d.Verifications++
 	admitted, override, refusal = checkFile(d, f)
-	if refusal != nil && d.In.Operations.Signers != nil && (refusal.Reason == operation.Malformed || slices.Contains(judgedAgain, refusal.Reason)) {
+	if refusal != nil && (refusal.Reason == operation.Malformed || slices.Contains(correctable, refusal.Reason) || slices.Contains(signerRefusals, refusal.Reason)) {
 		if d.Plan.Refused == nil {
 			d.Plan.Refused = map[string]*operation.Refusal{}
 		}
@@ -299,14 +292,9 @@ func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *
 	if named := namedOperation(d, read.Spec); named != nil {
 		override = named.Override
 	}
-	if ops.Signers == nil {
-		reason := refusedNoSigners
-		if ops.Unread {
-			reason = refusedSignersUnread
-		}
-		return operation.Admitted{}, false, &operation.Refusal{Reason: reason, Message: ops.Problem}
-	}
-	known := operation.Known{Signers: ops.Signers, Clusters: map[string]string{d.In.Cluster.Name(): d.In.Cluster.Object.Spec.ID}, Now: operationTime(d)}
+	// Even without signers, a missing signature gets its own refusal, which is correctable.
+	known := operation.Known{Signers: cmp.Or(ops.Signers, &operation.AllowedSigners{}),
+		Clusters: map[string]string{d.In.Cluster.Name(): d.In.Cluster.Object.Spec.ID}, Now: operationTime(d)}
 	for _, op := range d.Next.Operations {
 		if !op.AcceptedAt.IsZero() {
 			known.Accepted = append(known.Accepted, operation.Accepted{Over: op.Phase.Over(),
@@ -314,6 +302,15 @@ func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *
 		}
 	}
 	admitted, refusal := operation.Admit(operation.Submission{File: f.File, Data: f.Data, Signature: f.Signature, Override: override}, known)
+	if ops.Signers == nil && slices.Contains(signerRefusals, refusal.Reason) {
+		refusal = &operation.Refusal{Reason: refusedNoSigners, Message: ops.Problem}
+		if ops.Unread {
+			refusal.Reason = refusedSignersUnread
+		}
+	}
+	if refusal == nil {
+		refusal = checkUnlisted(d, f)
+	}
 	if refusal == nil && !Supported(read.Spec) {
 		refusal = &operation.Refusal{Reason: refusedNotYet, Message: fmt.Sprintf("this version of Ichor does not support %s operations (not-yet)",
 			KindName(read.Spec))}
@@ -328,7 +325,7 @@ func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *
 func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitted, admitted operation.Admitted, override bool, refusal *operation.Refusal) {
 	now := operationTime(d)
 	if refusal != nil {
-		op.Phase, op.Refusal, op.Message, op.FinishedAt = statefile.OperationRefused, string(refusal.Reason), refusal.Message, now
+		op.Phase, op.Refusal, op.Message, op.FinishedAt = statefile.OperationRefused, string(refusal.Reason), refusalMessage(refusal.Reason, refusal.Message), now
 		return
 	}
 	spec := admitted.Operation.Spec

@@ -227,22 +227,18 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 	case refusal == nil:
 		markVerified(d, op)
 		return spec, true
-	case slices.Contains(rightsGone, refusal.Reason) && op.Cancelling:
+	case slices.Contains(signerRefusals, refusal.Reason) && op.Cancelling:
 		// An authorized signer cancelled it, and a cancellation should not stop halfway.
 		markVerified(d, op)
 		spec, refusal := SpecOf(op)
 		return spec, refusal == nil
-	case slices.Contains(rightsGone, refusal.Reason):
+	case slices.Contains(signerRefusals, refusal.Reason):
 		Pause(d, op, "another agent started it, and its signer is no longer authorized: "+refusal.Message)
 	default:
 		refuseAccepted(d, op, refusal.Reason, "the started operation in the state failed verification: "+refusal.Message)
 	}
 	return spec, false
 }
-
-// rightsGone lists the refusals of a valid signature whose signer is not authorized.
-var rightsGone = []operation.Reason{operation.KeyUnknown, operation.KeyRevoked, operation.KeyExpired, operation.KeyNotYetValid,
-	operation.CertificateRefused, operation.CertificateExpired, operation.CertificateNotYetValid, operation.NamespacesMissing, operation.NamespaceNotAllowed}
 
 // beginOnce claims the operation before its first effect, and reports whether the claim is held.
 func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) bool {
@@ -384,7 +380,7 @@ func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.Ope
 
 // refuseAccepted refuses a previously accepted operation. Its name cannot be reused.
 func refuseAccepted(d *steps.Decision, op *statefile.OperationState, reason operation.Reason, why string) {
-	finish(d, op, statefile.OperationRefused, why)
+	finish(d, op, statefile.OperationRefused, refusalMessage(reason, why))
 	op.Refusal = string(reason)
 }
 
