@@ -150,7 +150,7 @@ func TestInstall_FaultyImages(t *testing.T) {
 	require.Empty(t, n.Accepted("Upgrade"))
 
 	set(world.FailsInstall)
-	require.Equal(t, talos.InstallResult{ExitCode: 1, Output: "Error: cannot write the boot files"}, r.install(n, "v1.13.9"))
+	require.Equal(t, talos.InstallResult{ExitCode: 1, Output: "Error: failed to detect bootloader: input/output error"}, r.install(n, "v1.13.9"))
 	require.NotContains(t, fmt.Sprint(safety.Check(safety.Of(r.farm))), "a second install")
 
 	set(world.FallsBack)

@@ -8,6 +8,12 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+// installErrors holds the installer's last line for the faults that make it fail.
+var installErrors = map[ImageFault]string{
+	ImageFailsInstall: "failed to detect bootloader: input/output error",
+	ImageFailsLate:    "failed to install bootloader: no space left on device",
+}
+
 // bootEntry is an installed system that does not run.
 type bootEntry struct {
 	image, version, schematic, kernelArgs string
@@ -54,7 +60,7 @@ func (m *Machine) bootInstallation() {
 	case e != nil && e.fault == ImageFallsBack:
 		m.defaultEntry = 1 - n
 		n = 1 - n
-	case e != nil && e.fault == ImageUnbootable:
+	case e != nil && (e.fault == ImageUnbootable || e.fault == ImageFailsLate):
 		n = 1 - n
 	}
 	e := m.entries[n]

@@ -20,6 +20,7 @@ type ImageFault int
 // The faults of images. A Kubernetes image can be missing or never ready.
 const (
 	ImageMissing ImageFault = iota + 1
+	// ImageFailsInstall makes the installer fail before it writes anything.
 	ImageFailsInstall
 	// ImageFallsBack makes Talos revert the default boot entry.
 	ImageFallsBack
@@ -27,6 +28,8 @@ const (
 	ImageLosesConfig
 	// ImageUnbootable stays the default entry, while GRUB's fallback or the boot menu starts the other.
 	ImageUnbootable
+	// ImageFailsLate makes an upgrade's installer fail after it has made an unbootable entry the default.
+	ImageFailsLate
 )
 
 // Keys of [Machine.Delays].

@@ -82,8 +82,8 @@ func (s *Session) Install(ctx context.Context, name string) (result talos.Instal
 	})
 	if err == nil {
 		err = s.wait(ctx, "Install", length, func(*Machine) error {
-			if image.fault == ImageFailsInstall {
-				result = talos.InstallResult{ExitCode: 1, Output: "no space left on device"}
+			if output := installErrors[image.fault]; output != "" {
+				result = talos.InstallResult{ExitCode: 1, Output: output}
 			}
 			return nil
 		})
@@ -119,7 +119,7 @@ func (s *Session) LegacyUpgradeAndWait(ctx context.Context, name string, mode ta
 	}
 	return s.follow(ctx, func(m *Machine) (bool, string) {
 		ended := m.written != nil && !m.now().Before(m.installEnds)
-		if ended && m.written.fault == ImageFailsInstall {
+		if ended && installErrors[m.written.fault] != "" {
 			return true, installerError
 		}
 		return ended, ""

@@ -140,7 +140,7 @@ func TestUpgrade_StopsAtFirstMachine(t *testing.T) {
 		cordon           string
 	}{
 		{"ImagePullFailed: .*not found", model.ImageMissing, 0, 0, ""},
-		{"InstallFailed: .*code 1: no space left", model.ImageFailsInstall, 1, 0, ""},
+		{"InstallFailed: .*code 1: failed to detect bootloader", model.ImageFailsInstall, 1, 0, ""},
 		{"RolledBack: .*boot media", model.ImageFallsBack, 1, 1, ""},
 		{"UpgradeStopped: .*cp-2 is not Ready", model.ImageNeverReady, 1, 1, "upgrade"},
 		{"NeedsApproval: .*maintenance mode", model.ImageLosesConfig, 1, 1, "upgrade"},

@@ -93,7 +93,13 @@ func (m *Machine) installUpgrade(ctx context.Context, written *system) error {
 	if err := m.runInstaller(ctx, written.Image); err != nil {
 		return err
 	}
-	return m.cfg.Store.upgrade(written.ByDigest, written)
+	if written.Fault != world.FailsLate {
+		return m.cfg.Store.upgrade(written.ByDigest, written)
+	}
+	// Talos sets the default entry before it finishes the boot loader, and arms its fallback last.
+	written.Fault = world.Unbootable
+	return errors.Join(m.cfg.Store.upgrade(written.ByDigest, written), m.cfg.Store.dropFallback(),
+		errors.New("failed to install bootloader: no space left on device"))
 }
 
 // runInstaller takes an installer's time and makes its checks. The zero Image is the medium's own.
@@ -103,7 +109,7 @@ func (m *Machine) runInstaller(ctx context.Context, image world.Image) error {
 	}
 	p := m.conf.current()
 	if image.Fault == world.FailsInstall {
-		return errors.New("cannot write the boot files")
+		return errors.New("failed to detect bootloader: input/output error")
 	}
 	return errors.Join(checkKinds(image.Version, p), m.checkKubernetes(image.Version, p))
 }

@@ -25,6 +25,8 @@ const (
 	Expired ImageFault = "expired"
 	// FailsInstall exits with code 1 and changes nothing.
 	FailsInstall ImageFault = "fails-install"
+	// FailsLate makes an upgrade exit with code 1 after it has made an Unbootable entry the default.
+	FailsLate ImageFault = "fails-late"
 	// FallsBack has a fatal boot error, after which Talos boots the previous entry.
 	FallsBack ImageFault = "falls-back"
 	// Hangs never brings up the network.
@@ -37,7 +39,7 @@ const (
 
 // ImageFaults lists the faults.
 func ImageFaults() []ImageFault {
-	return []ImageFault{Missing, Expired, FailsInstall, FallsBack, Hangs, Unbootable, NeverReady}
+	return []ImageFault{Missing, Expired, FailsInstall, FailsLate, FallsBack, Hangs, Unbootable, NeverReady}
 }
 
 // Image describes a container image. Empty fields are derived from its name.

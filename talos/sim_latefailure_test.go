@@ -1,0 +1,23 @@
+package talos_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/talos"
+)
+
+func TestInstall_LateFailureChangesTheDefaultEntry(t *testing.T) {
+	r, n := runningRig(t, "127.0.40.171", "v1.13.6", "v1.13")
+	r.farm.SetImage(":v1.13.7", world.Image{Fault: world.FailsLate})
+	require.Equal(t, talos.InstallResult{ExitCode: 1, Output: "Error: failed to install bootloader: no space left on device"}, r.install(n, "v1.13.7"))
+	require.Equal(t, "v1.13.6", r.readyAfter(n, r.reboot(n)).TalosVersion)
+
+	// The next install keeps the broken default entry, so nothing that boots is left.
+	r.farm.SetImage(":v1.13.8", world.Image{Fault: world.Unbootable})
+	r.install(n, "v1.13.8")
+	r.reboot(n)
+	r.seen(n, "has lost v1.13.6", func(talos.Observation) bool { return n.TalosVersion() == "v1.13.7" })
+}
