@@ -13,6 +13,8 @@ type UpgradeRequest struct {
 type BootEntry struct {
 	Version   string `json:"version,omitempty"`
 	Schematic string `json:"schematic,omitempty"`
+	// Incomplete is set if its installer failed, possibly after it made the entry the default.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Upgrade is the progress of a Talos or Kubernetes upgrade.

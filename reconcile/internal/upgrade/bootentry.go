@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"regexp"
 
 	"golang.org/x/mod/semver"
 
@@ -15,6 +16,14 @@ import (
 // a machine then runs its previous system, Talos may have reverted the default, or the boot menu or
 // GRUB's fallback may have bypassed it. The API does not show which, and in the second case another
 // install would overwrite the only system that boots. Only an operator can tell them apart.
+//
+// The installer also sets the default before it has finished the boot loader and armed Talos's
+// fallback, so a failed install leaves the same doubt.
+
+// earlyFailure matches the installer's errors that precede its boot loader step, in Talos 1.13 and
+// 1.14. The one-call upgrade reports only an exit code, which proves nothing.
+var earlyFailure = regexp.MustCompile(`^the installer exited with code \d+: (Error: )?(error loading machine configuration|machine configuration is invalid|` +
+	`pre-flight checks failed|failed to (detect bootloader|get bootloader partitions|get blockdevice data|perform disk operations)):`)
 
 const bootEntryRemedy = "check which entry its boot menu selects; if that is not the running system, run 'talosctl -n %s rollback'; " +
 	"to install again, then run 'ichor node upgrade %s --boot-entry-checked'"
@@ -25,9 +34,10 @@ func runsEntry(seen core.Seen, entry *statefile.BootEntry) bool {
 }
 
 // defaultUnknown reports whether the running system may not be the default entry. It is false
-// between an install and its reboot, when no second install is sent anyway.
+// between an install that has not failed and its reboot, when no second install is sent anyway.
 func defaultUnknown(memory *statefile.MachineState, seen core.Seen) bool {
-	return memory.DefaultEntry != nil && compared(seen) && seen.BootID != "" && seen.BootID != memory.InstalledOn && !runsEntry(seen, memory.DefaultEntry)
+	entry := memory.DefaultEntry
+	return entry != nil && compared(seen) && seen.BootID != "" && (entry.Incomplete || seen.BootID != memory.InstalledOn) && !runsEntry(seen, entry)
 }
 
 // trackBootEntry notices a return to an older system, and forgets an entry that has proven to work.
@@ -74,5 +84,9 @@ func BootEntryCondition(memory *statefile.MachineState, seen core.Seen) string {
 	if !defaultUnknown(memory, seen) {
 		return ""
 	}
-	return "the machine returned to its previous system, and its next reboot may start the other one; " + fmt.Sprintf(bootEntryRemedy, "ADDRESS", "MACHINE")
+	cause := "the machine returned to its previous system, and its next reboot may start the other one; "
+	if memory.DefaultEntry.Incomplete {
+		cause = "an install failed, and the machine's next reboot may start the half-installed system; "
+	}
+	return cause + fmt.Sprintf(bootEntryRemedy, "ADDRESS", "MACHINE")
 }

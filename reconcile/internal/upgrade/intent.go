@@ -126,10 +126,19 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its result is unknown; it is not repeated before the next boot"}
 }
 
-// installFailed stops the upgrade. The installer changes the default entry last, so that is as before.
+// installFailed stops the upgrade. Unless the installer failed early, the default entry is unknown.
 func (n node) installFailed(intent statefile.Intent) steps.Outcome {
-	n.Next.Machines[n.Machine].DefaultEntry = nil
-	n.stopForRetry(core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message))
+	memory := n.Next.Machines[n.Machine]
+	v := core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message)
+	if earlyFailure.MatchString(intent.Message) {
+		memory.DefaultEntry = nil
+		n.stopForRetry(v)
+	} else {
+		memory.DefaultEntry = entryOf(n.NodeUpgrade)
+		memory.DefaultEntry.Incomplete = true
+		v.Message += "; it may have changed the default boot entry, so even if you revert the commit, " + bootEntryHint(n.In, n.Machine)
+		n.stop(v)
+	}
 	return steps.Outcome{Result: steps.ResolveDone, Message: intent.Message}
 }
 
