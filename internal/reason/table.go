@@ -139,7 +139,7 @@ var conditions = []Info{
 	{"Ahead", Notice, 0, "The machine runs a newer version than Git declares", "declare that version, or downgrade", "upgrades.md#stopping-and-going-back"},
 	{"UpgradePending", Notice, 0, "The versions, schematic or installer options differ from Git", "follow the message", "upgrades.md#when-an-upgrade-starts"},
 	{"UnsyncedObjects", Notice, NeedsOperator, "The last manifest sync found leftover or missing objects, or skipped those of another tool", "review the objects in the message", "upgrades.md#bootstrap-manifests"},
-	{"BootEntryUnknown", Warning, NeedsOperator, "The machine returned to its previous system, so the other one may be the default", "check the default boot entry", "upgrades.md#after-a-failed-boot"},
+	{"BootEntryUnknown", Warning, NeedsOperator, "An install failed or the machine returned to its previous system, so the other one may be the default", "check the default boot entry", "upgrades.md#after-a-failed-boot"},
 	{"NotInEffect", Notice, 0, "Talos accepted a change that it does not act on", "apply it as the message says", "rollouts.md#when-a-change-takes-effect"},
 	{"KubeProxyRules", Notice, 0, "The packet rules of the removed kube-proxy remain", "wait for the next reboot, or run 'ichor node reboot MACHINE --cluster CLUSTER'", "kube-proxy.md"},
 	{"StaleNode", Notice, NeedsOperator, "The Node of an earlier hostname still exists", "delete the Node once no volume needs it", "machines.md#changing-a-hostname"},
