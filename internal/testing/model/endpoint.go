@@ -18,7 +18,8 @@ type candidate struct {
 }
 
 // electVIP follows Talos: the holder resigns when it goes down or its API server's pod status is
-// deleted, but not when that server restarts or crashes.
+// deleted, but not when that server restarts or crashes. A new candidate needs an etcd lease, which
+// an alarm refuses.
 func (c *Cluster) electVIP() {
 	now := c.now()
 	c.vipQueue = slices.DeleteFunc(c.vipQueue, func(q candidate) bool {
@@ -31,7 +32,7 @@ func (c *Cluster) electVIP() {
 		}
 		if n := slices.IndexFunc(c.vipQueue, func(q candidate) bool { return q.m == m }); n >= 0 {
 			c.vipQueue[n].renewed = now
-		} else {
+		} else if len(m.Etcd.Alarms) == 0 {
 			c.vipQueue = append(c.vipQueue, candidate{m, m.Boot, now})
 		}
 		if !slices.Contains(c.vips, m.Active.vip) {

@@ -54,10 +54,26 @@ func (v *virtualIP) sync(p config.Provider) {
 			election.Resign(wanted, m.cfg.Address) // an earlier boot's session
 		}
 		v.address = wanted
-		election.Campaign(wanted, m.cfg.Address, max(m.pace.Of(vipSession), workFloor))
+		if election.IsCandidate(wanted, m.cfg.Address) || v.obtainsLease() {
+			election.Campaign(wanted, m.cfg.Address, max(m.pace.Of(vipSession), workFloor))
+		}
 	}
 	holder, _ := election.Holder(v.address)
 	v.hold(holder == m.cfg.Address)
+}
+
+// obtainsLease reports whether etcd grants the lease that a new session needs. During an alarm it
+// grants none, but still renews those that exist.
+func (v *virtualIP) obtainsLease() bool {
+	c, err := v.m.etcdLocalClient()
+	if err != nil {
+		return false
+	}
+	defer c.Close() //nolint:errcheck // the lease expires
+	ctx, cancel := v.m.pace.Within(v.m.ctx, workFloor)
+	defer cancel()
+	_, err = c.Grant(ctx, int64(vipSession/time.Second))
+	return err == nil
 }
 
 // apiServerStatusDeleted makes the holder resign. Other candidates keep their place.

@@ -35,6 +35,13 @@ func (v *VIPs) Campaign(vip, machine netip.Addr, session time.Duration) {
 	v.queues[vip] = append(queue, renewed)
 }
 
+// IsCandidate reports whether a machine has a session that has not expired.
+func (v *VIPs) IsCandidate(vip, machine netip.Addr) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return slices.ContainsFunc(v.live(vip), func(c candidate) bool { return c.machine == machine })
+}
+
 // Resign takes a machine out of the election.
 func (v *VIPs) Resign(vip, machine netip.Addr) {
 	v.mu.Lock()
