@@ -45,7 +45,7 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	}
 	nodes := &KubernetesView{Problem: "no API server is ready"}
 	if !direct && !blocked {
-		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem}
+		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem, EndpointAnswered: w.kube.endpoint.answered}
 	}
 	began := w.agent.clocks.Now()
 	var probe sync.WaitGroup
@@ -61,7 +61,7 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	}
 	now := w.agent.clocks.Now()
 	return &core.Outside{
-		Nodes: nodes, Renewed: w.kube.leases.Update(nodes, began, now), EndpointProblem: e.problem,
+		Nodes: nodes, Renewed: w.kube.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered,
 		EndpointDown: e.problem != "" && e.answered && now.Passed(e.failing) >= w.agent.timing.Quiet,
 	}
 }

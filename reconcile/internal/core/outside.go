@@ -20,10 +20,11 @@ type Outside struct {
 	Nodes *KubernetesView
 	// Renewed bounds, by Node UID, how long ago each kubelet renewed its lease.
 	Renewed map[string]time.Duration
-	// EndpointProblem is why spec.endpoint does not answer, or "". EndpointDown reports that it
-	// has answered this agent before, so that a missing route is not the explanation.
+	// EndpointProblem is why spec.endpoint does not answer, or "".
 	EndpointProblem string
-	EndpointDown    bool
+	// EndpointAnswered reports that it has answered this agent, so that a missing route explains no
+	// problem. EndpointDown reports that it has since failed for the quiet period.
+	EndpointAnswered, EndpointDown bool
 }
 
 // outsideView is what a machine's observation gains from [Input.SetOutside].

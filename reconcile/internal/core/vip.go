@@ -2,6 +2,7 @@ package core
 
 import (
 	"net/netip"
+	"net/url"
 	"slices"
 
 	"ichor.maesh.dev/talos"
@@ -19,6 +20,28 @@ func HeldVIP(seen Seen) string {
 
 // MayHold reports whether a machine's active config makes it a candidate for a virtual IP.
 func MayHold(seen Seen, vip string) bool { return slices.Contains(vipsOf(seen), vip) }
+
+// EndpointVIP returns the virtual IP that spec.endpoint names, or "", and whether an observed
+// machine holds it.
+func EndpointVIP(in *Input) (vip string, held bool) {
+	endpoint, err := url.Parse(in.Cluster.Object.Spec.Endpoint)
+	if err != nil {
+		return "", false
+	}
+	for _, name := range ControlPlaneNames(in) {
+		if seen, _ := in.Observed(name); MayHold(seen, endpoint.Hostname()) {
+			vip = endpoint.Hostname()
+			held = held || slices.Contains(seen.Addresses, vip)
+		}
+	}
+	return vip, held
+}
+
+// VIPAlarmWarning describes what an etcd alarm does to a virtual IP. To campaign for it, a machine
+// needs a new etcd lease, which the alarm refuses.
+func VIPAlarmWarning(vip string) string {
+	return "a control plane that restarts cannot hold the virtual IP " + vip + " until the alarm is disarmed, so the endpoint goes down when the last one restarts"
+}
 
 func vipsOf(seen Seen) (vips []string) {
 	if seen.Active == nil || seen.Active.Machine() == nil || !seen.Active.Machine().Type().IsControlPlane() {

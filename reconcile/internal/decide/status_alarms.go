@@ -31,9 +31,17 @@ func memberAlarm(d *steps.Decision, name string) core.Verdict {
 	return core.Verdict{}
 }
 
-// withAlarm names etcd's alarm in the cluster's status, whatever else that reports. The alarm is
-// the reason unless something has stopped the whole decision.
+// withAlarm names etcd's alarm and an endpoint that is down in the cluster's status, whatever else
+// that reports.
 func withAlarm(d *steps.Decision, v core.Verdict, notReady []string) core.Verdict {
+	if v = alarmVerdict(d, v, notReady); v.Reason != reasonEndpointDown {
+		v.Message += endpointSuffix(d)
+	}
+	return v
+}
+
+// alarmVerdict makes etcd's alarm the reason, unless something has stopped the whole decision.
+func alarmVerdict(d *steps.Decision, v core.Verdict, notReady []string) core.Verdict {
 	if !d.Etcd.ReadOnly() || d.Etcd.Split != "" {
 		return v
 	}

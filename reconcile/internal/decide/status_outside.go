@@ -18,6 +18,8 @@ const (
 	conditionVolumeNotReady      = "VolumeNotReady"
 )
 
+const reasonEndpointDown = "EndpointDown"
+
 // outsideConditions returns the message of each of those conditions, or "" if it does not apply.
 func outsideConditions(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) (node, endpoint string, volumes []string) {
 	for _, volume := range seen.Volumes {
@@ -26,17 +28,45 @@ func outsideConditions(d *steps.Decision, m *schema.TalosMachine, seen core.Seen
 		}
 	}
 	outside := d.In.Outside()
-	if outside == nil || !core.RunsReady(seen) {
-		return "", "", volumes // A machine that is not ready claims nothing.
+	if outside == nil {
+		return "", "", volumes
 	}
-	if why := core.NodeUnchecked(seen); why != "" {
+	ready := core.RunsReady(seen) // A machine that is not ready claims nothing that needs a caveat.
+	if why := core.NodeUnchecked(seen); why != "" && ready {
 		node = why + ", so Node readiness is the machine's own report, which can be stale"
 	}
-	if outside.EndpointProblem != "" && core.IsControlPlane(m) {
-		endpoint = fmt.Sprintf("the cluster endpoint %s does not answer the agent (%s); check spec.endpoint, or ignore this if the agent has no route to it",
-			d.In.Cluster.Object.Spec.Endpoint, endpointCause(outside))
+	if outside.EndpointProblem != "" && core.IsControlPlane(m) && (ready || outside.EndpointDown) {
+		endpoint = describeEndpoint(d)
 	}
 	return node, endpoint, volumes
+}
+
+// describeEndpoint returns the problem of an endpoint that does not answer, and its remedy.
+func describeEndpoint(d *steps.Decision) string {
+	outside := d.In.Outside()
+	state, remedy := "has not answered since the agent started", "check spec.endpoint and the agent's route to it"
+	if outside.EndpointAnswered {
+		state, remedy = "no longer answers", "check its load balancer, DNS name or virtual IP"
+	}
+	if vip, held := core.EndpointVIP(d.In); vip != "" && !held && d.Etcd.ReadOnly() {
+		remedy = fmt.Sprintf("no control plane can take the virtual IP %s during the alarm, and disarming it restores the endpoint", vip)
+	}
+	return fmt.Sprintf("the cluster endpoint %s %s (%s); %s", d.In.Cluster.Object.Spec.Endpoint, state, endpointCause(outside), remedy)
+}
+
+// endpointSuffix returns what the cluster's status must add about an endpoint that is down, or
+// that etcd's alarm endangers.
+func endpointSuffix(d *steps.Decision) string {
+	outside := d.In.Outside()
+	vip, held := core.EndpointVIP(d.In)
+	endangered := vip != "" && d.Etcd.ReadOnly()
+	switch {
+	case outside != nil && (outside.EndpointDown || endangered && !held && outside.EndpointProblem != ""):
+		return "; " + describeEndpoint(d)
+	case endangered:
+		return "; " + core.VIPAlarmWarning(vip)
+	}
+	return ""
 }
 
 // endpointCause drops what the probe was doing from its error.
@@ -51,8 +81,7 @@ func endpointVerdict(d *steps.Decision) core.Verdict {
 	if outside == nil || !outside.EndpointDown {
 		return core.Verdict{}
 	}
-	return core.Verdictf("EndpointDown", "the machines are Ready, but the cluster endpoint %s no longer answers (%s); check its load balancer, DNS name or virtual IP",
-		d.In.Cluster.Object.Spec.Endpoint, endpointCause(outside))
+	return core.Verdict{Reason: reasonEndpointDown, Message: "the machines are Ready, but " + describeEndpoint(d)}
 }
 
 // caveats returns a suffix for the status of a Ready cluster that says what it does not cover.
