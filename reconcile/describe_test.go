@@ -170,6 +170,7 @@ func plans() []planned {
 		{story: "the only member is defragmented", controlPlanes: 1, spec: nodeSpec("etcd-defrag", "cp-1"), state: remembered("cp-1")},
 		{story: "alarms are disarmed", controlPlanes: 3, spec: nodeSpec("etcd-disarm", "cp-1"), state: remembered(three...)},
 		{story: "a member is still over its quota", controlPlanes: 3, spec: nodeSpec("etcd-disarm", "cp-1"), state: alarmed("EtcdNoSpace", "EtcdOverQuota")},
+		{story: "a control plane reboots during an alarm", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: alarmed("EtcdNoSpace", "EtcdOverQuota")},
 		{story: "CORRUPT is not disarmed without the option", controlPlanes: 3, spec: nodeSpec("etcd-disarm", "cp-1"), state: alarmed("EtcdCorrupt")},
 		{story: "CORRUPT is disarmed with an override", controlPlanes: 3, state: alarmed("EtcdCorrupt"),
 			spec: nodeSpec("etcd-disarm", "cp-1", func(n *schema.NodeOperation) { n.AllowCorrupt = true })},

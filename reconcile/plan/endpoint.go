@@ -3,19 +3,21 @@ package plan
 import (
 	"net/url"
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/talos"
 )
 
-// noteEndpoint says what the restarts of API servers do to the cluster endpoint.
+// noteEndpoint says what reboots and restarts of API servers do to the cluster endpoint.
 func (c *clusterPlan) noteEndpoint(in reconcile.Input, f reconcile.Forecast) {
 	endpoint, err := url.Parse(in.Cluster.Object.Spec.Endpoint)
 	if err != nil {
 		return
 	}
 	host := endpoint.Hostname()
+	c.noteVIPAlarm(in, f, host)
 	var candidates []string
 	for name, seen := range in.Seen {
 		if core.MayHold(seen, host) {
@@ -36,6 +38,19 @@ func (c *clusterPlan) noteEndpoint(in reconcile.Input, f reconcile.Forecast) {
 			return
 		case holds || in.Cluster.Machine(a.Machine).Spec.Host() == host:
 			c.note("only %s serves the cluster's endpoint, which is down for about a minute if its API server restarts", a.Machine)
+			return
+		}
+	}
+}
+
+// noteVIPAlarm warns that reboots during an etcd alarm take the virtual IP away. A plan may not see
+// the alarm, but a new quota suggests one.
+func (c *clusterPlan) noteVIPAlarm(in reconcile.Input, f reconcile.Forecast, host string) {
+	for _, step := range f.Steps {
+		seen := in.Seen[step.Machine]
+		reboots := step.Action != nil && step.Refused == "" && (step.Action.Kind == core.ActStage || step.Action.Kind == core.ActReboot)
+		if reboots && core.MayHold(seen, host) && (len(seen.Etcd.Alarms) > 0 || strings.Contains(seen.Config.Diff, "quota-backend-bytes")) {
+			c.note("if etcd has an alarm, %s", core.VIPAlarmWarning(host))
 			return
 		}
 	}

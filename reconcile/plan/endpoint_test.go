@@ -21,4 +21,9 @@ func TestPlan_SaysWhatHappensToTheEndpoint(t *testing.T) {
 	require.Contains(t, notes("10.0.0.9", flag), "the holder of the virtual IP 10.0.0.9 goes last")
 	require.Contains(t, notes("10.0.0.12", flag), "only cp-2 serves the cluster's endpoint")
 	require.NotContains(t, notes("10.0.0.9", "{machine: {sysctls: {a: b}}}"), "virtual IP")
+
+	const quota = "{cluster: {etcd: {extraArgs: {quota-backend-bytes: '4294967296'}}}}"
+	require.Contains(t, notes("10.0.0.9", quota), "if etcd has an alarm, a control plane that restarts cannot hold the virtual IP 10.0.0.9")
+	require.NotContains(t, notes("10.0.0.12", quota), "virtual IP")
+	require.NotContains(t, notes("10.0.0.9", "{cluster: {etcd: {extraArgs: {election-timeout: '2000'}}}}"), "alarm")
 }

@@ -101,6 +101,9 @@ func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOper
 	if controlPlane {
 		d.away(name, "down", "until it is back")
 	}
+	if d.undrainedUnderAlarm(name) {
+		d.warn("if the cluster has a virtual IP, %s cannot hold it again until the etcd alarm is disarmed; the address goes down when the last control plane restarts", name)
+	}
 	d.evacuates(name)
 	d.step("%s is rebooted once", name)
 	back := "be Ready"
