@@ -65,3 +65,17 @@ provisioning:
 func BlackholePatch(network string) string {
 	return fmt.Sprintf("apiVersion: v1alpha1\nkind: BlackholeRouteConfig\nname: %s\n", network)
 }
+
+// FirewallPatch blocks all ingress except to the Talos API from a network.
+func FirewallPatch(network string) string {
+	return fmt.Sprintf(`apiVersion: v1alpha1
+kind: NetworkDefaultActionConfig
+ingress: block
+---
+apiVersion: v1alpha1
+kind: NetworkRuleConfig
+name: talos-api
+portSelector: {ports: [50000], protocol: tcp}
+ingress: [{subnet: %s}]
+`, network)
+}

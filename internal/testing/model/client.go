@@ -115,7 +115,13 @@ func (c Client) connect(ctx context.Context, target talos.Target, what string, t
 
 // Observe implements talos.Machines.
 func (c Client) Observe(ctx context.Context, target talos.Target) (o talos.Observation) {
-	err := c.connect(ctx, target, "observe", 15*time.Second, func(m *Machine) error { o = c.view(m).Observe(); return nil })
+	err := c.connect(ctx, target, "observe", 15*time.Second, func(m *Machine) error {
+		if !c.view(m).observable() {
+			return ErrNoAnswer
+		}
+		o = c.view(m).Observe()
+		return nil
+	})
 	if err != nil {
 		return talos.Observation{At: c.Cluster.now(), Problem: err.Error()}
 	}
@@ -130,6 +136,9 @@ func (c Client) Connect(ctx context.Context, target talos.Target, fingerprint st
 	err = c.connect(ctx, target, "dial", 4*time.Second, func(m *Machine) error {
 		if !c.view(m).Answers() {
 			return errors.New("connection refused")
+		}
+		if !c.view(m).Active.admitsClients() {
+			return ErrNoAnswer
 		}
 		if s = c.Session(m); s.fingerprint != fingerprint {
 			return errors.New("it shows another certificate")

@@ -66,6 +66,8 @@ type Machine struct {
 	// BeforeTry becomes active again at tryEnds.
 	BeforeTry *Config
 	tryEnds   time.Time
+	// bootConfig is the config that this boot started with.
+	bootConfig *Config
 
 	// Etcd is the cluster whose data the machine holds, or nil.
 	Etcd    *Etcd
@@ -202,7 +204,7 @@ func (m *Machine) BootUp() {
 	m.Boot++
 	m.bootInstallation()
 	m.Powered, m.DownBy, m.hungAt, m.DataUnreadable = true, "", nil, false
-	m.Active, m.BeforeTry, m.PersistentShown = m.Persistent, nil, false
+	m.Active, m.bootConfig, m.BeforeTry, m.PersistentShown = m.Persistent, m.Persistent, nil, false
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
 	m.ServesUntil, m.KubeletStarted, m.Hung = time.Time{}, time.Time{}, ""
 	m.afterPull, m.pulling, m.installing = nil, nil, nil

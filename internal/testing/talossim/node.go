@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"ichor.maesh.dev/internal/testing/firewall"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/talossim/machined"
 )
@@ -114,8 +115,9 @@ func newNode(f *Farm, spec NodeSpec) (*Node, error) {
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return f.world.Network.Dial(ctx, addr, address)
 		},
-		Link:  n.link,
-		Clock: f.opts.Clock, TimeScale: f.opts.TimeScale,
+		Admits: func(source netip.Addr) bool { return firewall.Admits(n.Config(), source, constants.ApidPort) },
+		Link:   n.link,
+		Clock:  f.opts.Clock, TimeScale: f.opts.TimeScale,
 	})
 	n.faults = &machined.Faults{Cut: n.front.ResetConnections}
 	return n, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -39,6 +40,8 @@ type Config struct {
 	BootID func() string
 	// Link is the node's cable; one that is always up when nil.
 	Link *Link
+	// Admits is the node's firewall for new connections; all pass when nil.
+	Admits func(source netip.Addr) bool
 	// Clock is the real one when nil.
 	Clock clock.WithTicker
 	// TimeScale divides Talos's constants (the graceful stop down to five seconds, the back-off between nodes); 1 when zero.
@@ -120,7 +123,7 @@ func (s *Server) Start(context.Context) error {
 		grpc.ChainStreamInterceptor(s.passing.stream, recoverStream, injector.stream, s.journalRefusals),
 	)
 
-	tracked := newTrackingListener(listener, s.cfg.Link)
+	tracked := newTrackingListener(filteringListener{listener, s.cfg.Admits}, s.cfg.Link)
 	served := make(chan struct{})
 
 	go func() {
