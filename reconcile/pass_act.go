@@ -47,6 +47,11 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 				w.log.Warn("cannot configure machine", "machine", action.Machine, "why", err)
 				continue
 			}
+			if action.Kind == ActConfirm && errors.As(err, new(gate.DialError)) {
+				if err := w.blameTry(ctx, base, action.Machine); err != nil {
+					return acted, err
+				}
+			}
 			return acted, trouble("NotDone", "%w", err)
 		}
 		if action.Kind == ActUpdateNode {
@@ -67,6 +72,14 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 		}
 	}
 	return acted, nil
+}
+
+// blameTry stores that a confirmation could not connect. No observation would show it, because
+// observations keep their connection.
+func (w *worker) blameTry(ctx context.Context, base *statefile.State, machine string) error {
+	next := core.CloneState(base)
+	converge.BlameTry(next, machine)
+	return w.store(ctx, base, Plan{Next: next})
 }
 
 // settled ends the intent of a first config that the machine took: its answer is all the proof there is, and enough. Nil: the

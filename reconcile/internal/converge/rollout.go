@@ -251,7 +251,7 @@ func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 	case late:
 		stop(next, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, in.Timing.ComeBack,
 			cmp.Or(core.Unhealthy(in, next, name), DescribePhase(r.Phase)), stoppedRemedy), says)
-	case r.Phase == PhaseTried && !ok:
+	case r.Phase == PhaseTried && !ok && r.Cause != noNewConnection:
 		r.Cause = noResponse
 	}
 	return nil, false

@@ -25,6 +25,7 @@ func verifyTry(in *core.Input, next *statefile.State, m *schema.TalosMachine, se
 	}
 	why = cmp.Or(why, lost)
 	switch {
+	case r.Cause == noNewConnection:
 	case len(caused) > 0:
 		r.Cause = caused.String()
 	case blame:
@@ -38,6 +39,16 @@ func verifyTry(in *core.Input, next *statefile.State, m *schema.TalosMachine, se
 	}
 	says[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)
 	return nil
+}
+
+const noNewConnection = "the agent could not open a new connection to its Talos API; a firewall rule for port 50000 must allow the agent's address"
+
+// BlameTry records that a machine refuses new connections while it tries a config, as behind a
+// firewall that keeps established ones. If the try then expires, it is not repeated.
+func BlameTry(s *statefile.State, machine string) {
+	if r := s.Rollout; r != nil && r.Machine == machine && r.Phase == PhaseTried {
+		r.Cause = noNewConnection
+	}
 }
 
 // problemKeys lists a machine's problems in the form of RolloutState.Failing.

@@ -72,6 +72,11 @@ type Call struct {
 // ErrUntouched marks a failure that affects one machine and precedes the intent.
 var ErrUntouched = errors.New("nothing was sent")
 
+// DialError is a failure to open the connection for a call.
+type DialError struct{ error }
+
+func (e DialError) Unwrap() error { return e.error }
+
 // Do makes one call. If it returns nil, the call was sent and the state has its outcome. ErrRefused
 // means that it was not sent. After any other error, the next pass reads the state to find out.
 func (g *Gate) Do(ctx context.Context, c Call) error {
@@ -161,7 +166,7 @@ func (g *Gate) probe(ctx context.Context, c Call) (Session, Attempt, error) {
 		session, err = g.Nodes.Dial(ctx, c.Target)
 	}
 	if err != nil {
-		return nil, a, fmt.Errorf("cannot start %s on %s: %w", c.Action.Kind, c.Action.Machine, err)
+		return nil, a, fmt.Errorf("cannot start %s on %s: %w", c.Action.Kind, c.Action.Machine, DialError{err})
 	}
 	if err := readFacts(ctx, session, &a); err != nil {
 		session.Close()

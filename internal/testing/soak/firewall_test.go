@@ -1,0 +1,26 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
+)
+
+func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
+	play(t, 1, 2, func(s *scenario) {
+		pushed := time.Now()
+		s.commitFile("worker.yaml", fleettest.FirewallPatch("10.0.1.0/24"))
+		s.awaitStatus("w-1", "^RolloutStopped")
+		s.t.Log("stopped after", time.Since(pushed))
+		require.Equal(s.t, []string{"w-1"}, s.calls("config-try"))
+		require.Contains(s.t, s.state().Rollout.Stopped, "was rolled back: the agent could not open a new connection to its Talos API")
+
+		s.commitFile("worker.yaml", fleettest.FirewallPatch(model.ClientAddress+"/32"))
+		s.awaitReady()
+		require.Equal(s.t, []string{"w-1", "w-2"}, s.calls("config-confirm"))
+	}, asReference)
+}
