@@ -14,12 +14,12 @@ import (
 
 // The phases of a rollout on one machine.
 const (
-	PhaseTry     = core.PhaseTry   // applying in try mode, which the node reverts by itself
-	PhaseTried   = core.PhaseTried // active; confirmed once the machine is healthy
-	PhaseConfirm = "confirm"       // being made permanent
-	PhaseSettle  = "settle"        // permanent; waiting for the machine to be Ready
-	phaseStage   = "stage"         // being staged for the next boot
-	PhaseAgain   = core.PhaseAgain // had no effect; retried after a delay
+	PhaseTry     = core.PhaseTry     // applying in try mode, which the node reverts by itself
+	PhaseTried   = core.PhaseTried   // active; confirmed once the machine is healthy
+	PhaseConfirm = core.PhaseConfirm // being made permanent
+	PhaseSettle  = "settle"          // permanent; waiting for the machine to be Ready
+	phaseStage   = "stage"           // being staged for the next boot
+	PhaseAgain   = core.PhaseAgain   // had no effect; retried after a delay
 )
 
 // DescribePhase returns a rollout phase as shown to users.

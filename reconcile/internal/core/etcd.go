@@ -382,6 +382,9 @@ func DeadMemberHint(in *Input, etcd EtcdView) string {
 	for _, member := range etcd.Members {
 		name := etcd.Machine[member.ID]
 		if _, responds := in.Observed(name); name != "" && !responds && !member.Learner {
+			if Trying(in.State, name) {
+				return fmt.Sprintf("; etcd accepts no new member while %s is down; %s", name, TryingHint)
+			}
 			return fmt.Sprintf("; etcd accepts no new member while %s is down: bring it back, or run 'ichor node remove %s --gone'", name, name)
 		}
 	}

@@ -18,10 +18,11 @@ const (
 
 // The phases of a rollout that affect other work. Package converge describes all of them.
 const (
-	PhaseTry   = "try"
-	PhaseTried = "tried"
-	PhaseAgain = "again"
-	PhaseLater = "reboot-later"
+	PhaseTry     = "try"
+	PhaseTried   = "tried"
+	PhaseConfirm = "confirm"
+	PhaseAgain   = "again"
+	PhaseLater   = "reboot-later"
 )
 
 // OwnLock reports whether the lock belongs to one of the agent's procedures.

@@ -31,6 +31,16 @@ func RecordedDown(s *statefile.State, name string) bool {
 	return m != nil && m.Unhealthy != nil && m.Unhealthy.QuietSince.IsZero()
 }
 
+// Trying reports whether a machine may be trying a config. That can hide it until Talos rolls back.
+func Trying(s *statefile.State, name string) bool {
+	r, i := s.Rollout, s.Intent
+	return r != nil && r.Machine == name && r.Stopped == "" && (r.Phase == PhaseTry || r.Phase == PhaseTried || r.Phase == PhaseConfirm) ||
+		i != nil && i.Machine == name && i.Action == string(ActTryCAs)
+}
+
+// TryingHint replaces RemoveGoneHint while a machine is [Trying] a config.
+const TryingHint = "it is trying a new config, so wait for Talos to roll that back"
+
 // RemoveGoneHint is the remedy for a machine that may never respond again.
 func RemoveGoneHint(name string) string {
 	return fmt.Sprintf("if it is permanently down, run 'ichor node remove %s --gone'", name)

@@ -41,7 +41,9 @@ func TooManyWorkersDown(in *core.Input, next *statefile.State, name string, drai
 		return ""
 	}
 	state, remedy := "not Ready", fmt.Sprintf("repair it, reboot it with 'ichor node reboot %s'", first)
-	if seen, responds := in.Observed(first); !responds {
+	if seen, responds := in.Observed(first); !responds && core.Trying(next, first) {
+		state, remedy = "unreachable", core.TryingHint
+	} else if !responds {
 		state, remedy = "unreachable", "start it; "+core.RemoveGoneHint(first)
 	} else if core.RunsReady(seen) {
 		state, remedy = "cordoned", fmt.Sprintf("run 'kubectl uncordon %s'", in.Hostname(first))

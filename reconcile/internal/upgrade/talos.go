@@ -84,7 +84,11 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
 	}
 	m := queue[0]
 	if _, responds := d.In.Observed(m.Metadata.Name); !responds && !core.IsControlPlane(m) {
-		return waiting(fmt.Sprintf("%s is unreachable, and is upgraded when it returns; %s", m.Metadata.Name, core.RemoveGoneHint(m.Metadata.Name)))
+		remedy := core.RemoveGoneHint(m.Metadata.Name)
+		if core.Trying(d.Next, m.Metadata.Name) {
+			remedy = core.TryingHint
+		}
+		return waiting(fmt.Sprintf("%s is unreachable, and is upgraded when it returns; %s", m.Metadata.Name, remedy))
 	}
 	installer, pulled := "", pullImages(d, pulls)
 	if u := d.Next.Upgrade; pulled.None() && len(pulls) > 0 && pulls[0].machine == m.Metadata.Name {
