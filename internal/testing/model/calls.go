@@ -93,13 +93,21 @@ func (s *Session) Reset(ctx context.Context, request talos.ResetRequest) error {
 func (s *Session) RestartService(ctx context.Context, id string) error {
 	return s.change(ctx, Call{Method: "ServiceRestart", Action: "restart-service", Note: id}, func(m *Machine) (func(), error) {
 		if id == "kubelet" {
-			return func() { m.KubeletStarted = m.now(); m.deletePodStatuses() }, nil
+			return m.restartKubelet, nil
 		}
 		if _, exists := m.ExtraServices[id]; exists {
 			return func() { m.ExtraServices[id] = m.now() }, nil
 		}
 		return nil, failure(codes.Unknown, fmt.Sprintf("service %q doesn't support restart operation via API", id))
 	})
+}
+
+func (m *Machine) restartKubelet() {
+	if m.Hung == "kubelet" {
+		m.Hung = ""
+	}
+	m.KubeletStarted = m.now()
+	m.deletePodStatuses()
 }
 
 // checkBootstrap requires an empty control plane whose etcd service exists and does not run.

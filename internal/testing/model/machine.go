@@ -99,7 +99,7 @@ type Machine struct {
 	Unmet string
 	// DataUnreadable hides whether the machine holds etcd data, until it reboots.
 	DataUnreadable bool
-	// Hung is "kubelet" or "etcd" if that service runs without responding, until the next boot.
+	// Hung is "kubelet" or "etcd" if that service runs without responding, until it restarts.
 	Hung string
 	// Dead keeps the machine from being powered on.
 	Dead bool
@@ -256,11 +256,18 @@ func (m *Machine) stepBoot() {
 	}
 }
 
+// inhibitorTimeout is how long Talos waits for a hung kubelet to release its shutdown inhibitor.
+const inhibitorTimeout = 20 * time.Minute
+
 // GoDown runs a reboot, reset or shutdown sequence and then calls done. The API answers until the
 // services have stopped.
 func (m *Machine) GoDown(stage string, done func()) {
 	m.pass(BeforeStopping, func() {
-		m.Enter(stage, m.Delay(DelayGoingDown, 4*time.Second, 25*time.Second), func() {
+		takes := m.Delay(DelayGoingDown, 4*time.Second, 25*time.Second)
+		if m.Hung == "kubelet" {
+			takes += inhibitorTimeout
+		}
+		m.Enter(stage, takes, func() {
 			m.pass(BeforeGoingDown, func() { m.away(done) })
 		})
 	})

@@ -281,6 +281,9 @@ func (n *Node) PowerCycle() error {
 	return nil
 }
 
+// FreezeKubelet stops the kubelet from responding until it is restarted. The machine must be on.
+func (n *Node) FreezeKubelet() { n.current().FreezeKubelet() }
+
 // Partition pulls the machine's cable: nothing reaches it or leaves it, and nobody is told.
 func (n *Node) Partition() { n.link.Partition() }
 

@@ -53,7 +53,7 @@ type kubelet struct {
 	lease      *coordinationv1.Lease
 	ending     map[types.UID]time.Time
 
-	inOrder atomic.Bool
+	inOrder, frozen atomic.Bool
 	// version is that of the image that the service last started with.
 	version atomic.Value
 }

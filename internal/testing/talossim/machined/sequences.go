@@ -183,7 +183,7 @@ func (m *Machine) rebootPhases(mode machine.RebootRequest_Mode) []phase {
 		return []phase{last}
 	}
 	return append(append([]phase{
-		m.takes("cleanup", "stopAllPods", stopTime),
+		m.stopPods("stopAllPods"),
 		m.takes("dbus", "stopDBus", phaseTime),
 	}, m.stopList(true)...), last)
 }
@@ -193,7 +193,7 @@ func (m *Machine) shutdownPhases(force bool) []phase {
 	if !force && !m.skipsNodeRegistration() {
 		phases = append(phases, one("drain", "cordonAndDrainNode", m.drain))
 	}
-	phases = append(phases, m.takes("cleanup", "stopAllPods", stopTime), m.takes("dbus", "stopDBus", phaseTime))
+	phases = append(phases, m.stopPods("stopAllPods"), m.takes("dbus", "stopDBus", phaseTime))
 	phases = append(phases, m.stopList(false)...)
 	return append(phases, one("shutdown", "shutdown", func(context.Context) error { return m.end(PowerOff) }))
 }
@@ -221,9 +221,9 @@ func (m *Machine) resetPhases(o resetOptions) []phase {
 			drain.logged = true
 			phases = append(phases, drain)
 		}
-		phases = append(phases, m.takes("cleanup", "removeAllPods", stopTime))
+		phases = append(phases, m.stopPods("removeAllPods"))
 	} else {
-		phases = append(phases, m.takes("cleanup", "stopAllPods", stopTime))
+		phases = append(phases, m.stopPods("stopAllPods"))
 	}
 	phases = append(phases, m.takes("dbus", "stopDBus", phaseTime))
 	if o.graceful && m.conf.machineType() != machineconfig.TypeWorker {

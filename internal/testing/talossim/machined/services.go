@@ -171,6 +171,7 @@ func (m *Machine) serviceDef(id string) serviceDef {
 	case "kubelet":
 		def := quick(2 * time.Second)
 		def.deps = []string{"cri"}
+		def.health, def.after = m.kubelet.health, func() { m.kubelet.frozen.Store(false) }
 		def.waits = []condition{m.ephemeralMounted(), m.timeSynced(), m.networkReady(), {"nodename", func() bool { return m.hostname() != "" }}}
 		def.configure = func() error {
 			settings := m.conf.current().K8sKubeletConfig()
