@@ -288,7 +288,7 @@ func ResolveRolledReboot(in *core.Input, next *statefile.State, intent statefile
 		if _, answers := in.Observed(intent.Machine); !answers {
 			way = "the request is not repeated; check its console, because the change may have made it unreachable; " + stoppedRemedy
 		}
-		r.Stopped = fmt.Sprintf("%s did not reboot for a config change within %s (%s%s); %s", intent.Machine, in.Timing.Return, steps.DescribeBoot(in, intent), steps.ResponseNote(intent), way)
+		r.Stopped = fmt.Sprintf("%s did not reboot for a config change within %s (%s%s); %s", intent.Machine, in.Timing.Return, steps.DescribeBoot(in, intent), steps.ResponseNote(in, intent), way)
 	}
 	return e.Result, e.Message
 }

@@ -136,7 +136,7 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still running",
 			Failure: fmt.Sprintf("%s did not shut down within %s (%s%s); the request is not repeated, so check its console, "+
 				"cancel this operation and sign a new one",
-				name, s.In.Timing.Return, steps.DescribeBoot(s.In, intent), steps.ResponseNote(intent))}
+				name, s.In.Timing.Return, steps.DescribeBoot(s.In, intent), steps.ResponseNote(s.In, intent))}
 	case ok:
 		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
 		return steps.Waiting(fmt.Sprintf("waiting for the shutdown of %s, requested at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))

@@ -87,7 +87,7 @@ func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 		return Outcome{Result: ResolveTimedOut, Message: fmt.Sprintf("it did not reboot within %s; the request is not repeated", in.Timing.Return),
 			Failure: fmt.Sprintf("%s did not reboot within %s (%s%s); the request is not repeated, because it may still take effect; "+
 				"check its console; this operation completes once it is back, or cancel it and sign a new one",
-				intent.Machine, in.Timing.Return, DescribeBoot(in, intent), ResponseNote(intent))}
+				intent.Machine, in.Timing.Return, DescribeBoot(in, intent), ResponseNote(in, intent))}
 	}
 	return Waiting(fmt.Sprintf("waiting for the reboot of %s, requested at %s: %s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent)) +
 		WaitNote(in, intent.Machine, intent.At))
@@ -116,9 +116,13 @@ func DescribeBoot(in *core.Input, intent statefile.Intent) string {
 	return fmt.Sprintf("its boot ID is unchanged, and it is %s", cmp.Or(seen.Stage, "in an unknown stage"))
 }
 
-// ResponseNote returns a message suffix with the machine's response to a call.
-func ResponseNote(intent statefile.Intent) string {
-	switch {
+// ResponseNote returns a message suffix with what became of a call that takes a machine down.
+func ResponseNote(in *core.Input, intent statefile.Intent) string {
+	switch seen, responds := in.Observed(intent.Machine); {
+	case GoingDown(seen.Stage):
+		return "; Talos is still stopping it, and waits up to 20 minutes for a kubelet that hangs"
+	case intent.Outcome == statefile.OutcomeOK && !responds:
+		return "; it accepted the request"
 	case intent.Outcome == statefile.OutcomeOK:
 		return "; it accepted the request, but Talos drops requests while another sequence is running"
 	case intent.Message != "":
