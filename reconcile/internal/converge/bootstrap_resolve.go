@@ -56,6 +56,10 @@ func resolveBootstrap(in *core.Input, next *statefile.State, intent statefile.In
 	case failure != "":
 		return steps.ResolveWait, failure
 	}
+	// Talos does not report the pull, but nothing else takes long in a service that a bootstrap has replaced.
+	if etcd.Service == "Preparing" && !untouched && intent.Outcome != statefile.OutcomeRefused {
+		return steps.ResolveWait, "it is pulling the etcd image, and etcd starts once the pull completes"
+	}
 	return steps.ResolveWait, "it has no etcd data yet, and its etcd service is " + describeService(etcd)
 }
 
