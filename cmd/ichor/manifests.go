@@ -195,7 +195,8 @@ func (a *app) reportManifests(plain, secrets *manifestFile, dropped []initialman
 	} else if exists(secrets.path) {
 		fmt.Fprintf(a.err, "Kept %s, although the input has no Secrets; if it is obsolete, delete it and its entry\n", a.clean(secrets.path))
 	}
-	fmt.Fprintf(a.err, "Listed in spec.initialManifests of %s; push the files before the cluster is bootstrapped\n", a.clean(clusterFile))
+	fmt.Fprintf(a.err, "Listed in spec.initialManifests of %s; commit and push the files\n", a.clean(clusterFile))
+	fmt.Fprintln(a.err, "The agent creates the objects when it bootstraps the cluster, or at once if the status is WaitingForCNI or InitialManifestFailed")
 }
 
 // clusterOfCheckout returns the named cluster, or the only one. Other problems do not matter, since
