@@ -177,6 +177,8 @@ type MachineState struct {
 	FailedVolumes []string `json:"failedVolumes,omitempty"`
 	// VIPMoves counts the attempts to take the virtual IP off the machine before its next change.
 	VIPMoves int `json:"vipMoves,omitempty"`
+	// KubeletRestarted is set between the restart of a hung kubelet and the call that it prepares.
+	KubeletRestarted bool `json:"kubeletRestarted,omitempty"`
 	// Deferred are changes that are not in effect.
 	Deferred []DeferredChange `json:"deferred,omitempty"`
 	// Node is nil unless Ichor sets labels or taints for the machine.

@@ -12,7 +12,11 @@ import (
 func (o *monitor) clusterShutdown(t taken, i *meant, state *statefile.State, what string) bool {
 	n := slices.IndexFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Digest == i.Operation && op.Kind == kindShutdown })
 	if n < 0 {
-		if stage := state.ShutdownStage(); stage != "" && state.Writer == i.Writer {
+		stage := state.ShutdownStage()
+		if stage == statefile.ShutdownStopping && t.Action == "restart-service" && i.Facts["hung"] != "" {
+			return true // It prepares the machine's shutdown.
+		}
+		if stage != "" && state.Writer == i.Writer {
 			o.breach("%s was accepted during a cluster shutdown (%s)", what, stage)
 		}
 		return false

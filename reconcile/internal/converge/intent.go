@@ -27,6 +27,7 @@ func countOperationCall(s *statefile.State, a core.Action) {
 func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	s.Intent = &intent
 	steps.CountVIPMove(s, intent)
+	steps.RecordKubeletRestart(s, intent)
 	if a.Lock != "" && s.Lock == nil {
 		s.Lock = &statefile.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
 	}

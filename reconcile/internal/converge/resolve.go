@@ -25,7 +25,7 @@ var OwnResolvers = map[core.ActionKind]func(*core.Input, *statefile.State, state
 
 	core.ActDefragment:     resolveDefragmentation,
 	core.ActForfeit:        resolveDefragmentation,
-	core.ActRestartService: steps.ResolveVIPMove,
+	core.ActRestartService: resolveOwnRestart,
 
 	core.ActDeleteKubeProxy: resolveKubeProxy,
 }
@@ -36,6 +36,14 @@ func resolveOwnReboot(in *core.Input, next *statefile.State, intent statefile.In
 		return ResolveRolledReboot(in, next, intent)
 	}
 	return resolveRepair(in, next, intent, etcd)
+}
+
+// resolveOwnRestart tells the restart of a hung kubelet from one that moves the virtual IP.
+func resolveOwnRestart(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
+	if intent.Facts[steps.FactHung] != "" {
+		return steps.ResolveKubeletRestart(in, next, intent)
+	}
+	return steps.ResolveVIPMove(in, next, intent, etcd)
 }
 
 func resolveFirstConfig(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (result steps.Resolution, why string) {

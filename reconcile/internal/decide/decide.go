@@ -19,6 +19,7 @@ import (
 func Decide(in core.Input) core.Plan {
 	d := steps.NewDecision(&in)
 	decide(d)
+	steps.RestartHungKubelet(d)
 	converge.ExpectInitialManifests(d)
 	steps.EndGateWaits(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
@@ -122,6 +123,9 @@ func recordObservations(d *steps.Decision) {
 		converge.TrackDrift(d, name, seen.Config)
 		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && core.HeldVIP(seen) == "" {
 			memory.VIPMoves = 0
+		}
+		if memory.Unhealthy == nil {
+			memory.KubeletRestarted = false // The call that it prepared may have been cancelled.
 		}
 		versions := talos.VersionsOf(seen.Active)
 		kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")

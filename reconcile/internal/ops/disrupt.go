@@ -34,6 +34,12 @@ func (s Situation) disruption(check func(Situation) (refuse, wait string)) steps
 	return x
 }
 
+// skipsDrain reports whether the machine goes down with its pods. A drain that its failure
+// prevented stays skipped, even if the restart of its kubelet has repaired it since.
+func (s Situation) skipsDrain() bool {
+	return s.Spec.Node.SkipDrain || s.Op.Evacuation != nil && s.Op.Evacuation.Undrained != ""
+}
+
 // prepare returns the move for a stage before the call.
 func (s Situation) prepare(step steps.Step) move {
 	name, action := s.Spec.Node.MachineRef.Name, s.Spec.Node.Action

@@ -16,7 +16,7 @@ func refuseReboot(s Situation) (refuse, wait string) {
 	if refuse != "" {
 		return refuse, ""
 	}
-	return s.CheckSignedReboot(m, s.Spec.Node.SkipDrain)
+	return s.CheckSignedReboot(m, s.skipsDrain())
 }
 
 // nextReboot drains the machine, reboots it once and waits for it.

@@ -1,0 +1,71 @@
+package steps
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Before a machine goes down, Talos waits up to 20 minutes for the kubelet to release its shutdown
+// inhibitor. A kubelet that hangs never does, but a restart kills it. A forced reboot would also
+// avoid the wait, but it skips the orderly stop of pods and etcd, needs Talos 1.12, and has no
+// counterpart for a shutdown or a reset.
+
+// FactHung marks the intent of such a restart.
+const FactHung = "hung"
+
+// awaitsKubelet lists the calls whose Talos sequence has that wait.
+var awaitsKubelet = []core.ActionKind{core.ActReboot, core.ActShutdown, core.ActReset, core.ActResetMachine, core.ActLegacyUpgrade}
+
+// RestartHungKubelet postpones the planned calls that would wait for a hung kubelet, and restarts
+// the first such kubelet once no other call is left. The owner of a postponed call plans it again
+// with all its guards. A restart that was sent is not repeated, whatever its result.
+func RestartHungKubelet(d *Decision) {
+	var restart []core.Action
+	d.Plan.Actions = slices.DeleteFunc(d.Plan.Actions, func(a core.Action) bool {
+		seen, _ := d.In.Observed(a.Machine)
+		kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
+		if !slices.Contains(awaitsKubelet, a.Kind) || kubelet.State != "Running" || kubelet.Healthy != talos.No || d.Next.Machines[a.Machine].KubeletRestarted {
+			return false
+		}
+		restart = append(restart, core.Action{
+			Kind: core.ActRestartService, Machine: a.Machine, UUID: a.UUID, Boot: a.Boot, Lock: a.Lock, Attempt: 1, Service: health.Kubelet,
+			Facts: map[string]string{"started": core.StartedFact(seen.Services, health.Kubelet), "service": health.Kubelet, FactHung: "yes"},
+			Why:   fmt.Sprintf("restarting the unhealthy kubelet on %s before the machine goes down, because Talos may wait 20 minutes for it", a.Machine),
+		})
+		return true
+	})
+	if len(restart) > 0 && len(d.Plan.Actions) == 0 {
+		d.Plan.Actions = restart[:1]
+	}
+}
+
+// RecordKubeletRestart records the attempt with its intent. The machine's next call clears it.
+func RecordKubeletRestart(s *statefile.State, intent statefile.Intent) {
+	if memory := s.Machines[intent.Machine]; memory != nil {
+		memory.KubeletRestarted = intent.Facts[FactHung] != ""
+	}
+}
+
+// ResolveKubeletRestart waits until the hung process is gone. The new one need not become healthy.
+func ResolveKubeletRestart(in *core.Input, next *statefile.State, intent statefile.Intent) (Resolution, string) {
+	seen, _ := in.Observed(intent.Machine)
+	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
+	switch {
+	case !kubelet.Started.IsZero() && core.StartedFact(seen.Services, health.Kubelet) != intent.Facts["started"]:
+		return ResolveDone, "the kubelet restarted"
+	case intent.Withdrawn(), intent.Outcome == "" && Elapsed(in, next, intent, in.Timing.Patience/2):
+		if memory := next.Machines[intent.Machine]; memory != nil {
+			memory.KubeletRestarted = false
+		}
+		return ResolveNoEffect, "the call was not sent"
+	case intent.Outcome == statefile.OutcomeRefused, Elapsed(in, next, intent, in.Timing.Patience/2):
+		return ResolveTimedOut, fmt.Sprintf("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, "no error"))
+	}
+	return ResolveWait, "waiting for the unhealthy kubelet to restart before the machine goes down"
+}
