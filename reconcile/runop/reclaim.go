@@ -49,7 +49,7 @@ func DraftReclaim(target *Target, disks []string, facts ReclaimFacts) (*ReclaimD
 		return nil, usage("run this on a host that reaches the machine on port 50000; a configured machine also needs --age-identity",
 			"cannot read the disks of %s: %s", name, cmp.Or(seen.Problem, "no response"))
 	case m.Spec.UUID != "" && !strings.EqualFold(seen.UUID, m.Spec.UUID):
-		return nil, usage("correct spec.endpoint or spec.uuid in "+m.Source.File, "the machine at %s has UUID %s, but %s is declared with %s",
+		return nil, usage("in "+m.Source.File+", "+core.WrongMachineRemedy, "the machine at %s has UUID %s, but %s is declared with %s",
 			m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID)
 	case seen.Disks == nil:
 		return nil, usage("try again", "cannot read the disks of %s: %s", name, cmp.Or(seen.Problem, "no response"))

@@ -41,6 +41,10 @@ func Trying(s *statefile.State, name string) bool {
 // TryingHint replaces RemoveGoneHint while a machine is [Trying] a config.
 const TryingHint = "it is trying a new config, so wait for Talos to roll that back"
 
+// WrongMachineRemedy is the advice for a machine that reports another UUID. Validation refuses a new
+// spec.uuid under the same name.
+const WrongMachineRemedy = "correct spec.endpoint or, if this is the right machine, change metadata.name and spec.uuid in one commit"
+
 // RemoveGoneHint is the remedy for a machine that may never respond again.
 func RemoveGoneHint(name string) string {
 	return fmt.Sprintf("if it is permanently down, run 'ichor node remove %s --gone'", name)

@@ -115,8 +115,8 @@ func refuseBundle(a Attempt) string {
 func refuseMachine(a Attempt) string {
 	switch {
 	case a.Declared == "" || !strings.EqualFold(a.UUID, a.Declared):
-		return fmt.Sprintf("the machine has UUID %s, but %s is declared with %s; correct spec.endpoint or spec.uuid",
-			cmp.Or(a.UUID, "(unreadable)"), core.Recipient(a.Action), cmp.Or(a.Declared, "(none)"))
+		return fmt.Sprintf("the machine has UUID %s, but %s is declared with %s; %s",
+			cmp.Or(a.UUID, "(unreadable)"), core.Recipient(a.Action), cmp.Or(a.Declared, "(none)"), core.WrongMachineRemedy)
 	case a.Boot == "" || a.Boot != a.Action.Boot:
 		return fmt.Sprintf("%s has boot ID %s, but the call was planned for %s; retrying", core.Recipient(a.Action),
 			cmp.Or(a.Boot, "(unreadable)"), cmp.Or(a.Action.Boot, "(none)"))

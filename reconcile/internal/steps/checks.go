@@ -54,8 +54,8 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 		return core.Verdictf("IdentityUnknown", "cannot read the UUID of the machine at %s (%s) to confirm that it is %s",
 			m.Spec.Endpoint, cmp.Or(seen.Problem, "no reason given"), name)
 	}
-	return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, but %s is declared with %s; correct spec.endpoint or spec.uuid",
-		m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID)
+	return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, but %s is declared with %s; %s",
+		m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID, core.WrongMachineRemedy)
 }
 
 // Eligible reports whether a machine may be changed: not excluded, and observed to be managed.

@@ -97,7 +97,7 @@ func (c *Cluster) connectAt(ctx context.Context, m *schema.TalosMachine, endpoin
 	if uuid, err := session.UUID(ctx); err == nil && m.Spec.UUID != "" && !talos.SameUUID(uuid, m.Spec.UUID) {
 		session.Close()
 		return nil, failure.New(fmt.Errorf("the machine at %s has UUID %s, but %s has %s", target.Address(), uuid, target.Name, m.Spec.UUID),
-			"correct spec.endpoint or spec.uuid in "+m.Source.File)
+			"in "+m.Source.File+", correct spec.endpoint or, if this is the right machine, change metadata.name and spec.uuid in one commit")
 	}
 	return &Node{cluster: c, machine: m, target: target, session: session}, nil
 }
