@@ -69,7 +69,7 @@ var statuses = []Info{
 	{"Stabilizing", Progress, 0, "The machine must stay healthy for 30 seconds", "", ""},
 	{"NotLookedAt", Notice, 0, "The machine has not been observed yet", "", ""},
 	{"Unreachable", Fault, Inoperable | BlocksRotation | Down, "The machine does not respond", "check its power, its network and spec.endpoint", "guides/sick-node.md#if-it-is-unreachable"},
-	{"WrongMachine", Critical, NeedsOperator | Inoperable | BlocksRotation | Down, "A machine with another UUID responds at the endpoint", "correct spec.endpoint or spec.uuid", ""},
+	{"WrongMachine", Critical, NeedsOperator | Inoperable | BlocksRotation | Down, "A machine with another UUID responds at the endpoint", "correct spec.endpoint or, if it is the right machine, give it a new name with that UUID", "machines.md#a-new-mainboard"},
 	{"AddressPending", Warning, 0, "The machine responds only at its previous address or maintenanceEndpoint", "give it its address with a patch, DHCP or DNS, or correct spec.endpoint", "machines.md#changing-an-address"},
 	{"IdentityUnknown", Fault, Down, "The UUID of the machine cannot be read", "if this persists, check its console", ""},
 	{"ConfigUnread", Fault, 0, "The config of the machine cannot be read", "if this persists, fix the cause in the message", ""},
