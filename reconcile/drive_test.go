@@ -141,7 +141,12 @@ func memberHex(id uint64) string {
 // operation is a signed operation that was accepted and verified.
 func (d *drive) operation(t testing.TB, name, action, machine string, options map[string]string) {
 	t.Helper()
-	uuid := cmp.Or(options["uuid"], d.model.nodes[machine].UUID)
+	uuid := options["uuid"]
+	if node := d.model.nodes[machine]; node != nil {
+		uuid = cmp.Or(uuid, node.UUID)
+	} else {
+		uuid = d.state.Machines[machine].UUID // Only the state knows it.
+	}
 	kind, data := "node", ""
 	switch action {
 	case "adopt-cluster":

@@ -454,19 +454,16 @@ func (s Situation) deleteNode(r removed) move {
 		return move{Step: StepDelete, act: &core.Action{Kind: core.ActDeleteNode, Machine: r.name, UUID: s.In.UUID(r.name), Boot: cmp.Or(s.Op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
 			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: fmt.Sprintf("deleting the Node of %s", r.name)}}
 	}
-	memory := s.Next.Machines[r.name]
+	memory, done := s.Next.Machines[r.name], s.goodbye(r)
 	memory.Removed, memory.MemberID = true, ""
 	if s.Op.Evacuation != nil {
 		s.Op.Evacuation.Lifted = true // the cordon went with the Node
 	}
-	return move{Step: StepDelete, Done: s.goodbye(r)}
+	return move{Step: StepDelete, Done: done}
 }
 
 func (s Situation) goodbye(r removed) string {
-	out := "its Node is deleted"
-	if r.controlPlane {
-		out = "its etcd member and Node are deleted"
-	}
+	out := s.deleted(r)
 	switch {
 	case r.controlPlane && s.beforeEtcd():
 		return fmt.Sprintf("removed %s: it never joined etcd, which is not bootstrapped yet; the machine was declared gone and was not wiped", r.name)
