@@ -135,13 +135,9 @@ func describeSplit(d *steps.Decision) string {
 func describeAlarm(d *steps.Decision) string {
 	alarm := d.Etcd.DescribeAlarms() + " and refuses writes"
 	if !d.Cluster.None() || core.RepairingEtcd(d.Next) != nil {
-		return alarm // No further repair can start.
+		return alarm + endpointSuffix(d) // No further repair can start.
 	}
-	return alarm + "; " + core.AlarmRemedy(d.In, d.Etcd)
-}
-
-func describeEndpoint(d *steps.Decision) string {
-	return fmt.Sprintf("the cluster endpoint %s no longer answers (%s)", d.In.Cluster.Object.Spec.Endpoint, endpointCause(d.In.Outside()))
+	return alarm + "; " + core.AlarmRemedy(d.In, d.Etcd) + endpointSuffix(d)
 }
 
 // quorumFault reports that no member list was read and a majority of the members is unreachable or

@@ -62,13 +62,13 @@ func dropBlockedRemovals(d *steps.Decision) {
 }
 
 func removalBlocked(d *steps.Decision, name string) bool {
-	m, r := d.In.Cluster.Machine(name), d.Next.Rollout
+	m := d.In.Cluster.Machine(name)
 	switch {
 	case m == nil:
 		return false
 	case d.Cluster.Reason == "Paused", recordedFault(d.Next, core.ConditionNoQuorum) != nil:
 		return true
-	case r != nil && r.Machine == name && r.Stopped == "" && (r.Phase == core.PhaseTry || r.Phase == core.PhaseTried):
+	case core.Trying(d.Next, name):
 		return true // The change may have cut it off, and Talos rolls that back.
 	}
 	return core.IsControlPlane(m) && ops.Refuses(d.In.Cluster, d.Next, d.In.Now,
