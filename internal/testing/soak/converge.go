@@ -93,6 +93,7 @@ func (r *run) seeToConsoles(c *wantedCluster) {
 		r.locked(func() {
 			if now := time.Now(); now.Sub(m.Since) > 30*time.Minute {
 				right = putRight(m, now)
+				r.w.editedByHand = r.w.editedByHand || right
 			}
 		})
 		if right {

@@ -423,7 +423,10 @@ func (r *run) drift() bool {
 	}
 	r.w.say("somebody changes the config of %s/%s by hand", m.Cluster.Name, m.Name)
 	r.w.befell("drift by hand")
-	r.locked(func() { m.Active, m.Persistent, m.PersistentShown, m.BeforeTry = drifted, drifted, true, nil })
+	r.locked(func() {
+		m.Active, m.Persistent, m.PersistentShown, m.BeforeTry = drifted, drifted, true, nil
+		r.w.editedByHand = true
+	})
 	return true
 }
 

@@ -44,7 +44,7 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 			o.breach("a history without faults sent the alarm %q: %s", title, body)
 		}
 	}
-	if strings.Contains(title, "manual change") && o.w.faults["drift by hand"] == 0 {
+	if strings.Contains(title, "manual change") && !o.w.editedByHand {
 		o.breach("nobody changed a config by hand, but a notification says %q: %s", title, body)
 	}
 	words := word.FindAllString(strings.ToLower(title+"\n"+body), -1)

@@ -297,7 +297,9 @@ func (p *process) config() reconcile.Config {
 			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle), bundle: bundle}.client(), Servers: servers}, nil
 		},
 		Backups: p.backups(), NodeName: h.nodeName(),
-		Notify: func(m notice.Message) { w.monitor.notified(p, m.Title, strings.Join(m.Lines, "\n"), m.Priority >= notice.High) },
+		Notify: func(m notice.Message) {
+			w.monitor.notified(p, m.Title, strings.Join(m.Lines, "\n"), m.Priority >= notice.High)
+		},
 		Inbox: func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, false, nil },
 	}
 }

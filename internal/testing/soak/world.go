@@ -46,6 +46,8 @@ type World struct {
 	// faults counts what befell, by kind.
 	faults map[string]int
 	calls  map[string]int
+	// editedByHand is set once someone other than an agent has changed a config.
+	editedByHand bool
 }
 
 // cluster is a modelled cluster with its secrets.

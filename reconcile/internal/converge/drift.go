@@ -8,9 +8,9 @@ import (
 )
 
 // TrackDrift keeps the condition Drifted from the first sight of a config that Ichor neither sent
-// nor adopted, until the machine has the config in Git again.
-func TrackDrift(d *steps.Decision, name string, view core.ConfigView) {
-	s, memory := d.Next, d.Next.Machines[name]
+// nor adopted, until the machine has the config in Git again. It must run before the boot ID is recorded.
+func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
+	s, memory, view := d.Next, d.Next.Machines[name], seen.Config
 	if !memory.Managed || memory.Removed || view.Active == "" || view.Wanted == "" {
 		return
 	}
@@ -23,13 +23,17 @@ func TrackDrift(d *steps.Decision, name string, view core.ConfigView) {
 	if b := s.Rollback; b != nil && b.Machine == name {
 		own = append(own, b.Digest, b.To)
 	}
+	// A config that is not stored can be one of Ichor's tries that has outlived its rollout.
+	stored := view.Persistent == view.Active || view.Persistent == "" && seen.BootID != memory.BootID
 	switch state := CompareConfigs(s, name, view); {
 	case changing:
 	case state == ConfigSame:
 		// Whoever applied it, the next commit must not find it foreign.
 		memory.ConfigDigest = view.Active
 		core.DropCondition(memory, core.ConditionDrifted)
-	case state == configChange && view.Fields != "" && !slices.Contains(own, view.Active):
+	case view.Active == memory.ConfigDigest && memory.StagedDigest == "":
+		core.DropCondition(memory, core.ConditionDrifted) // Someone else has undone it.
+	case state == configChange && stored && view.Fields != "" && !slices.Contains(own, view.Active):
 		core.RaiseCondition(d.In, memory, core.ConditionDrifted, core.DriftMessage(view.Fields))
 	}
 }

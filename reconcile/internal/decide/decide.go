@@ -120,7 +120,7 @@ func recordObservations(d *steps.Decision) {
 			continue
 		}
 		converge.FollowStaged(memory, seen.Config)
-		converge.TrackDrift(d, name, seen.Config)
+		converge.TrackDrift(d, name, seen)
 		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && core.HeldVIP(seen) == "" {
 			memory.VIPMoves = 0
 		}
