@@ -52,6 +52,13 @@ func (c *Client) connect(ctx context.Context, target Target, maintenance bool, c
 	channel, state, err := dialOnce(ctx, target.Address(), config)
 	if err != nil {
 		var authority x509.UnknownAuthorityError
+		// Go checks the name before the issuer, but a maintenance certificate lacks a DNS name or a
+		// translated address, and only its issuer tells it from the cluster's own.
+		if name, ok := errors.AsType[x509.HostnameError](err); ok {
+			if _, issuer := name.Certificate.Verify(x509.VerifyOptions{Roots: config.RootCAs, CurrentTime: c.clock.Now()}); errors.As(issuer, &authority) {
+				err = issuer
+			}
+		}
 		if errors.As(err, &authority) {
 			err = errors.Join(err, errAnotherMachine)
 		}
