@@ -21,7 +21,7 @@ import (
 // if they are equal. It redacts:
 //   - everything that the Talos machinery redacts;
 //   - every value from an encrypted patch, in both configs;
-//   - private keys, and passwords in URLs;
+//   - private keys, passwords in URLs, and what follows token=, secret= or password=;
 //   - parts of the active config that often hold secrets (file contents, environment, inline
 //     manifests, headers, typed documents), unless the desired config has the same value in
 //     plaintext.
@@ -141,6 +141,7 @@ func (m *masker) walk(node, shadow *yaml.Node, path string, isActive bool) {
 	case yaml.MappingNode:
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			key := node.Content[n].Value
+			node.Content[n].Value = m.withoutCredentials(key)
 			if path == yamlID(node) && isIdentity(key) && path != "" {
 				continue
 			}
@@ -173,8 +174,17 @@ func (m *masker) scalar(node, shadow *yaml.Node, path string, isActive bool) {
 		if !isActive {
 			m.clear[place] = true
 		}
-		node.Value = userinfo.ReplaceAllString(node.Value, "${1}(hidden)@")
+		node.Value = m.withoutCredentials(node.Value)
 	}
+}
+
+// withoutCredentials hides the parts of a value that redactLine hides in logs.
+func (m *masker) withoutCredentials(value string) string {
+	value = userinfo.ReplaceAllString(value, "${1}(hidden)@")
+	return credentialParameter.ReplaceAllStringFunc(value, func(parameter string) string {
+		name, secret, _ := strings.Cut(parameter, "=")
+		return name + "=" + m.placeholder(secret)
+	})
 }
 
 // hide puts a number in the place of a value.
@@ -184,12 +194,17 @@ func (m *masker) hide(node *yaml.Node) {
 		text, _ := yaml.Marshal(node)
 		key = string(text)
 	}
-	number, known := m.numbers[key]
+	*node = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: m.placeholder(key)}
+}
+
+// placeholder returns the text that stands for a secret. Equal secrets get the same number.
+func (m *masker) placeholder(secret string) string {
+	number, known := m.numbers[secret]
 	if !known {
 		number = len(m.numbers) + 1
-		m.numbers[key] = number
+		m.numbers[secret] = number
 	}
-	*node = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: fmt.Sprintf("(hidden %d)", number)}
+	return fmt.Sprintf("(hidden %d)", number)
 }
 
 // userinfo finds user name and password of a URL.
