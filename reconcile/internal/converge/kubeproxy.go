@@ -140,6 +140,8 @@ func kubeProxyWait(d *steps.Decision) string {
 		return "a config change is rolling out"
 	case s.Revision.Problem != "":
 		return "Git cannot be read, so a revert would go unnoticed"
+	case s.Revision.Refused != nil:
+		return "the newest commit is refused, and it may be a revert"
 	case s.Lock != nil || len(d.Plan.Actions) > 0 || d.In.QueuedOperation() != "" || activity.Held(s, activity.Rollout):
 		return "other work goes first"
 	}
