@@ -11,7 +11,7 @@ import (
 
 const (
 	// maxUnstored is how long the state may name an older commit. It bounds the commits that the
-	// next agent validates, and whose signatures it verifies, again.
+	// next agent validates again.
 	maxUnstored = time.Hour
 	// exitWriteTimeout bounds the write of such a commit when the agent stops.
 	exitWriteTimeout = 5 * time.Second
@@ -22,10 +22,8 @@ const (
 // dies, the next one validates the commits in between again.
 type unstoredCommit struct {
 	statefile.RevisionDetails
-	verified string
-	// since is when the state first fell behind, and signers are those who were allowed then.
-	since   time.Time
-	signers CommitSigners
+	// since is when the state first fell behind.
+	since time.Time
 }
 
 // apply returns the cluster's revision, given the stored one. The receiver may be nil.
@@ -33,7 +31,7 @@ func (u *unstoredCommit) apply(stored statefile.RevisionState) statefile.Revisio
 	if u == nil || stored.Applied != u.Stored {
 		return stored
 	}
-	stored.Applied, stored.Verified = u.Applied, u.verified
+	stored.Applied, stored.Verified = u.Applied, ""
 	if stored.Refused == nil {
 		stored.Observed = u.Applied
 	}
@@ -59,18 +57,15 @@ func (u *unstoredCommit) details() *statefile.RevisionDetails {
 }
 
 // skipRevisionWrite takes the new commit out of a plan that changes nothing else, and remembers it.
+// A verified commit is always stored: after a crash, its key may have expired or been removed.
 func (w *worker) skipRevisionWrite(state *statefile.State, plan Plan) {
 	stored, next, now := state.Revision, plan.Next.Revision, w.agent.clock.Now()
-	if w.agent.single || next.Applied == stored.Applied || next.Refused != nil || !w.filesUnchanged(state) {
+	if w.agent.single || w.agent.config.CommitSigners != nil || next.Applied == stored.Applied || next.Refused != nil || !w.filesUnchanged(state) {
 		return
 	}
-	unstored := unstoredCommit{statefile.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, next.Verified, now, CommitSigners{}}
-	if load := w.agent.config.CommitSigners; load != nil {
-		unstored.signers, _ = load() // Unreadable signers count as changed.
-	}
+	unstored := unstoredCommit{statefile.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, now}
 	if u := w.unstored; u != nil && u.Stored == stored.Applied {
-		// Once a key is removed, the next agent could not verify the commits that it signed.
-		if now.Sub(u.since).Abs() >= maxUnstored || u.signers != unstored.signers {
+		if now.Sub(u.since).Abs() >= maxUnstored {
 			return
 		}
 		unstored.since = u.since

@@ -174,7 +174,8 @@ func TestAgent_TakesOverWhileBundleIsRefused(t *testing.T) {
 	})
 }
 
-func TestCommit_IsStoredWhenSignersChange(t *testing.T) {
+// An agent that takes over after a crash must not verify the commit again: its key may have expired.
+func TestCommit_IsStoredAtOnceIfSigned(t *testing.T) {
 	b := newSignedBench(t, "prod")
 	first := b.signed(b.commit())
 	b.start()
@@ -183,12 +184,5 @@ func TestCommit_IsStoredWhenSignersChange(t *testing.T) {
 	second := b.signed(b.commit())
 	b.until("prod", applied(second))
 	fleet := twoClusters{bench: b.bench}
-	fleet.requireStored("prod", first)
-
-	b.branch.allow()
-	b.until("prod", func(ClusterReport) bool {
-		stored, _ := fleet.stored("prod")
-		return stored == second
-	})
-	require.Nil(t, b.cluster("prod").State.Revision.Refused)
+	fleet.requireStored("prod", second)
 }
