@@ -100,6 +100,12 @@ func New(options Options) (*Client, error) {
 	return &Client{api: api, timeout: timeout, transport: transport}, nil
 }
 
+// SetDialer makes the client, and those created from [Client.RESTConfig], open every TCP connection
+// with dial. It must be called before the first request.
+func (c *Client) SetDialer(dial func(ctx context.Context, address string) (net.Conn, error)) {
+	c.transport.dial = dial
+}
+
 // hostPort gives the address of an API server from one of the forms of Options.Servers.
 func hostPort(given string) (string, error) {
 	address := given

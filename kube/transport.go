@@ -39,6 +39,8 @@ type failover struct {
 	current atomic.Int32
 	timeout time.Duration
 	base    http.RoundTripper
+	// dial opens the TCP connections.
+	dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // unreachableError says that no server gave an answer to a request, with what each one said. It hides the errors beneath,
@@ -60,6 +62,9 @@ type notSentError struct{ error }
 func (e notSentError) Unwrap() error { return e.error }
 
 func newFailover(servers []string, authorities *x509.CertPool, certificate func(root *x509.Certificate) (tls.Certificate, error), timeout time.Duration) *failover {
+	f := &failover{servers: servers, timeout: timeout, dial: func(ctx context.Context, address string) (net.Conn, error) {
+		return nodeproxy.Dial(ctx, address, 0)
+	}}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		var made tls.Certificate
 		ctx, cancel := context.WithTimeout(ctx, min(maxDial, timeout))
@@ -79,7 +84,7 @@ func newFailover(servers []string, authorities *x509.CertPool, certificate func(
 			MinVersion:           tls.VersionTLS12,
 			NextProtos:           []string{"http/1.1"},
 		}
-		tcp, err := nodeproxy.Dial(ctx, address, 0)
+		tcp, err := f.dial(ctx, address)
 		if err != nil {
 			return nil, notSentError{err}
 		}
@@ -90,11 +95,12 @@ func newFailover(servers []string, authorities *x509.CertPool, certificate func(
 		}
 		return connection, nil
 	}
-	return &failover{servers: servers, timeout: timeout, base: &http.Transport{
+	f.base = &http.Transport{
 		DialTLSContext:         dial,
 		DisableKeepAlives:      true,
 		MaxResponseHeaderBytes: 1 << 20,
-	}}
+	}
+	return f
 }
 
 // RoundTrip tries the servers in turn. A request that only reads goes to the next whatever happened; a write does so only

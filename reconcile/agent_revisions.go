@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -66,6 +67,9 @@ func (a *Agent) pollOnce(ctx context.Context) {
 	if moved || revision != nil && (a.discovered != revision.Commit || wasUnsigned) {
 		a.tryDiscover(revision)
 	}
+	if moved && !a.headUnsigned() {
+		a.logUnknownProxy(ctx, revision)
+	}
 	a.mu.Lock()
 	close(a.polled)
 	a.polled = make(chan struct{})
@@ -75,6 +79,17 @@ func (a *Agent) pollOnce(ctx context.Context) {
 		a.wakeAll()
 	case moved:
 		a.wakeAffected(previous, revision)
+	}
+}
+
+// logUnknownProxy reports a node proxy for a cluster that a revision lacks. It stops nothing, because
+// a commit that removes one cluster must not end the backups of the others.
+func (a *Agent) logUnknownProxy(ctx context.Context, revision *gitsource.Revision) {
+	if nodeproxy.Check(ctx, nil) == nil {
+		return // No entry names a cluster, so the revision need not be loaded.
+	}
+	if err := nodeproxy.Check(ctx, a.history.Load(revision).Names()); err != nil {
+		a.log.Error("correct or remove the node proxy's entry, and restart the agent", "commit", revision.Commit, "problem", err)
 	}
 }
 

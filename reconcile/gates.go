@@ -21,7 +21,7 @@ func (w *worker) observeGates(ctx context.Context, desired Cluster, next *statef
 	for _, e := range next.Evictions {
 		request.LonghornNamespaces = append(request.LonghornNamespaces, e.Namespace)
 	}
-	client, _ := w.kubernetes(desired) // Without a client, every gate reports an error.
+	client, _ := w.kubernetes(ctx, desired) // Without a client, every gate reports an error.
 	api, _ := client.(healthgate.API)
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()

@@ -105,7 +105,7 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 		running, cancel := context.WithCancel(ctx)
 		j.byKey[jobKeyOf(action)], one.cancel = one, cancel
 		g := w.gate()
-		g.Kubernetes, _ = w.kubernetes(in.Cluster) // The gate reports a missing client.
+		g.Kubernetes, _ = w.kubernetes(ctx, in.Cluster) // The gate reports a missing client.
 		j.group.Go(func() {
 			defer cancel()
 			result := runJob(running, g, call)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
@@ -34,14 +35,23 @@ func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (Kuberne
 // kubernetesLook bounds one look at the Kubernetes API.
 const kubernetesLook = 20 * time.Second
 
+// openKubernetes creates a client that is bound to the cluster's node proxy.
+func (w *worker) openKubernetes(ctx context.Context, servers []string) (Kubernetes, error) {
+	api, err := w.agent.config.OpenKubernetes(w.bundle, servers)
+	if err == nil {
+		nodeproxy.Bind(ctx, api)
+	}
+	return api, err
+}
+
 // kubernetes gives the way to the cluster's Kubernetes API, made anew when its addresses changed; nil and why where there is none.
-func (w *worker) kubernetes(desired Cluster) (Kubernetes, string) {
+func (w *worker) kubernetes(ctx context.Context, desired Cluster) (Kubernetes, string) {
 	if w.agent.config.OpenKubernetes == nil {
 		return nil, gate.ErrNoKubernetes.Error()
 	}
 	servers := core.KubernetesServers(desired)
 	if w.kube.api == nil || !slices.Equal(w.kube.servers, servers) || w.kube.bundle != w.bundle {
-		api, err := w.agent.config.OpenKubernetes(w.bundle, servers)
+		api, err := w.openKubernetes(ctx, servers)
 		if err != nil {
 			return nil, w.agent.scrubber.Text(err.Error())
 		}
@@ -52,7 +62,7 @@ func (w *worker) kubernetes(desired Cluster) (Kubernetes, string) {
 
 // lookAtKubernetes asks the Kubernetes API what it says of the cluster's machines.
 func (w *worker) lookAtKubernetes(ctx context.Context, desired Cluster, in *core.Input) *KubernetesView {
-	api, problem := w.kubernetes(desired)
+	api, problem := w.kubernetes(ctx, desired)
 	view := &KubernetesView{Nodes: map[string]kube.Node{}, Problem: problem}
 	if problem == "" {
 		view = w.readNodes(ctx, api, in)

@@ -3,7 +3,10 @@ package reconcile
 import (
 	"context"
 	"fmt"
+	"maps"
+	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
@@ -48,4 +51,19 @@ func TestNodeProxy_SilenceNeedsAWitness(t *testing.T) {
 		l.push("gone", override, nodeBody("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    gone: true\n")
 		require.Contains(t, l.behindProxy("gone", statefile.OperationPending).Message, "its silence proves nothing")
 	})
+}
+
+func TestNodeProxy_RemovedClusterStopsNoOther(t *testing.T) {
+	b := newBench(t, "prod", "staging")
+	agent, stop := startIn(nodeproxy.With(context.Background(), nodeproxy.Routes{"staging": {}}), b.config())
+	defer stop()
+	b.agent = agent
+	b.until("prod", applied(b.source.Tip()))
+	require.NotContains(t, b.log.String(), "unknown cluster")
+
+	maps.DeleteFunc(b.files, func(name string, _ *fstest.MapFile) bool { return strings.HasPrefix(name, "clusters/staging/") })
+	b.until("prod", applied(b.source.Push(b.files)))
+	b.write(prodFile, b.read(prodFile)+"# changed\n")
+	b.until("prod", applied(b.source.Push(b.files)))
+	require.Contains(t, b.log.String(), "--node-proxy names the unknown cluster")
 }

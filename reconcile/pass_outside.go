@@ -77,7 +77,7 @@ func (w *worker) probeEndpoint(ctx context.Context, url string) {
 	}
 	var err error
 	if e.api == nil || e.bundle != w.bundle {
-		e.api, err = w.agent.config.OpenKubernetes(w.bundle, []string{url})
+		e.api, err = w.openKubernetes(ctx, []string{url})
 		e.bundle = w.bundle
 	}
 	if err == nil {

@@ -410,7 +410,7 @@ func (w *worker) drive(ctx context.Context, desired Cluster, r *restoration, fil
 	state, _ := w.state.Known()
 	nodes := talos.WithFallbacks(w.nodes.Recovery(), core.Targets(desired, cmp.Or(state, &statefile.State{})))
 	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: nodes, Marker: file, Fence: restoreFence{w, r.order.Digest}, Prepared: r.ready,
-		StopIfUnhealthy: true, Kubernetes: w.restoreKubernetes(desired), Count: recovery.CountIn(w.agent.backups.Spool),
+		StopIfUnhealthy: true, Kubernetes: w.restoreKubernetes(ctx, desired), Count: recovery.CountIn(w.agent.backups.Spool),
 		Say:   func(line string) { w.log.Info("restore", "says", w.agent.scrubber.Text(line)) },
 		Clock: w.agent.clock, Clocks: w.agent.clocks, Timing: w.agent.config.RecoveryTiming, Scrubber: w.agent.scrubber}
 	if err := run.Begin(ctx, m); err != nil {
@@ -421,8 +421,8 @@ func (w *worker) drive(ctx context.Context, desired Cluster, r *restoration, fil
 }
 
 // restoreKubernetes gives a restore the way to the Kubernetes API; nil where there is none.
-func (w *worker) restoreKubernetes(desired Cluster) recovery.Kubernetes {
-	api, problem := w.kubernetes(desired)
+func (w *worker) restoreKubernetes(ctx context.Context, desired Cluster) recovery.Kubernetes {
+	api, problem := w.kubernetes(ctx, desired)
 	if problem != "" {
 		w.log.Warn("restoring without the Kubernetes API", "problem", problem)
 		return nil
@@ -451,7 +451,7 @@ func (w *worker) revisionsElsewhere(ctx context.Context, desired Cluster, r *res
 
 // revisionOfAPI is the revision that the Kubernetes API has reached; zero where it doesn't answer.
 func (w *worker) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
-	api := w.restoreKubernetes(desired)
+	api := w.restoreKubernetes(ctx, desired)
 	if api == nil {
 		return 0
 	}

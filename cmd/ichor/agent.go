@@ -161,6 +161,9 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 		return cannot(scrubber.Error(err), "")
 	}
 	defer source.Close()
+	if err := f.checkProxyClusters(ctx, store, source); err != nil {
+		return err
+	}
 	config, err := f.config(ctx, a, store, log, scrubber)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
@@ -119,6 +120,9 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 func (a *app) inspectMachines(ctx context.Context, fleet *schema.Fleet, cluster string, names []string) ([]approval.Candidate, error) {
 	machines, err := approval.Select(fleet, cluster, names)
 	if err != nil {
+		return nil, err
+	}
+	if err := access.CheckProxy(ctx, fleet); err != nil {
 		return nil, err
 	}
 	candidates := make([]approval.Candidate, len(machines))

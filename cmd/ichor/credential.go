@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/nodeproxy"
@@ -33,6 +34,9 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 	if cluster == nil {
 		return nil, nil, nil, cannot(fmt.Errorf("%s contains no valid TalosCluster %s", folder, a.clean(name)), "set --fleet to a checkout, or run "+
 			"'ichor validate' to find errors")
+	}
+	if err := access.CheckProxy(cmd.Context(), fleet); err != nil {
+		return nil, nil, nil, err
 	}
 	bundle, err := bundleFromCheckout(folder, name, identities)
 	if err != nil {

@@ -39,6 +39,9 @@ func (f *nodeFlags) withNode(ctx context.Context, name string, role talos.Role, 
 	if err != nil {
 		return err
 	}
+	if err := access.CheckProxy(ctx, fleet); err != nil {
+		return err
+	}
 	cluster, err := diagnose.Open(fleet, machine.Spec.ClusterRef.Name, f.identities)
 	if err != nil {
 		return err

@@ -112,6 +112,9 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 	}
 	defer c.Close()
 	if f.live {
+		if err := access.CheckProxy(ctx, c.Proposal.Fleet); err != nil {
+			return err
+		}
 		closeState, look, err := f.look(ctx, a, scrubber)
 		if err != nil {
 			return err

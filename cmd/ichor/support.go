@@ -79,6 +79,9 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 		return err
 	}
 	fleet, _ := loadTree(f.fleet)
+	if err := access.CheckProxy(ctx, fleet); err != nil {
+		return err
+	}
 	cluster, err := diagnose.Open(fleet, name, f.state.identities)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/gitsource"
 )
@@ -50,6 +51,10 @@ func (a *app) openWorkspace(ctx context.Context, f *workspaceFlags, push bool) (
 	}
 	for _, warning := range workspace.Warnings {
 		fmt.Fprintln(a.err, a.clean(warning))
+	}
+	if err := access.CheckProxy(ctx, workspace.Fleet); err != nil {
+		workspace.Close()
+		return nil, err
 	}
 	return workspace, nil
 }

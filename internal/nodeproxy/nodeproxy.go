@@ -2,18 +2,23 @@
 //
 // The routes travel in the context: a program calls [With] once, and [Select] wherever it turns to
 // a cluster. A dial that needs a selection and has none fails instead of taking another route.
+// A Kubernetes client gets its route once, from [Bind].
 package nodeproxy
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/net/proxy"
+
+	"ichor.maesh.dev/internal/failure"
 )
 
 // ErrProxy matches the error of a dial that did not reach the proxy, and so says nothing about the machine.
@@ -87,6 +92,34 @@ func Of(ctx context.Context) (*Proxy, error) {
 		return p, nil
 	}
 	return routes[""], nil
+}
+
+// Check fails if an entry names a cluster that is not known. The cluster that was meant would be
+// dialed directly, and its machines would look as if they were off.
+func Check(ctx context.Context, known []string) error {
+	routes, _ := ctx.Value(routesKey{}).(Routes)
+	for _, cluster := range slices.Sorted(maps.Keys(routes)) {
+		if cluster != "" && !slices.Contains(known, cluster) {
+			return failure.New(fmt.Errorf("--node-proxy names the unknown cluster %q", cluster),
+				"correct or remove that entry in the flag, ICHOR_NODE_PROXY or the saved config")
+		}
+	}
+	return nil
+}
+
+// Bind makes a new Kubernetes client take the route of ctx for all of its requests, because client-go
+// sends some without the caller's context. It ignores clients that open no connections.
+func Bind(ctx context.Context, client any) {
+	type dialer interface {
+		SetDialer(func(context.Context, string) (net.Conn, error))
+	}
+	if c, ok := client.(dialer); ok {
+		routes, _ := ctx.Value(routesKey{}).(Routes)
+		cluster, _ := ctx.Value(clusterKey{}).(string)
+		c.SetDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return Dial(Select(With(ctx, routes), cluster), address, 0)
+		})
+	}
 }
 
 // URL returns the proxy's URL without a password.

@@ -65,7 +65,7 @@ func (c *clusterPlan) noteKubeProxy(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
-	api, err := c.options.Look.Kubernetes(c.bundle, core.KubernetesServers(c.after.cluster))
+	api, err := c.kubernetes(ctx, c.after.cluster)
 	var view core.KubeProxyView
 	if err == nil {
 		view.KubeProxy, err = gate.ReadKubeProxy(ctx, api)

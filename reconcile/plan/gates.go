@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 )
@@ -57,7 +56,7 @@ func (c *clusterPlan) evaluateGates(ctx context.Context, spec schema.RolloutSpec
 	if look == nil || look.Kubernetes == nil {
 		return nil, nil
 	}
-	client, err := look.Kubernetes(c.bundle, core.KubernetesServers(c.after.cluster))
+	client, err := c.kubernetes(ctx, c.after.cluster)
 	if err != nil {
 		return nil, fmt.Errorf("evaluating the health gates of %s: %w", c.name, err)
 	}

@@ -9,7 +9,9 @@ import (
 	"slices"
 	"sync"
 
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -153,4 +155,13 @@ func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine
 		m.Live.DryRun = "unknown"
 	}
 	m.Live.DryRunMessage = c.clean(err.Error())
+}
+
+// kubernetes creates a client that is bound to the cluster's node proxy.
+func (c *clusterPlan) kubernetes(ctx context.Context, cluster reconcile.Cluster) (reconcile.Kubernetes, error) {
+	api, err := c.options.Look.Kubernetes(c.bundle, core.KubernetesServers(cluster))
+	if err == nil {
+		nodeproxy.Bind(ctx, api)
+	}
+	return api, err
 }

@@ -82,7 +82,7 @@ func (c *clusterPlan) previewManifests(ctx context.Context, in reconcile.Input, 
 	if !ok || c.options.Look.Kubernetes == nil {
 		return none, errors.ErrUnsupported
 	}
-	api, err := c.options.Look.Kubernetes(c.bundle, core.KubernetesServers(in.Cluster))
+	api, err := c.kubernetes(ctx, in.Cluster)
 	previewer, ok := api.(manifestPreviewer)
 	if err != nil || !ok {
 		return none, cmp.Or(err, errors.ErrUnsupported)

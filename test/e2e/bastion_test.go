@@ -8,20 +8,28 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 
 	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
+
+// hiddenHost is the only address of the machine and its cluster that Ichor is given. Nothing listens
+// there, so there is no direct route; the bastion translates it.
+const hiddenHost = "127.0.226.200"
 
 // bastion is an SSH server that forwards connections, with OpenSSH's client as its SOCKS5 proxy.
 type bastion struct {
@@ -29,20 +37,20 @@ type bastion struct {
 	listener net.Listener
 	socks    *keptport.Port
 	client   *exec.Cmd
+	// machine is the address behind hiddenHost.
+	machine string
 	// stalled leaves new connections unanswered, as a tunnel does that has lost its far end.
 	stalled atomic.Bool
-	// reached holds the addresses that were asked for.
-	reached sync.Map
 }
 
-func startBastion(t *testing.T) *bastion {
+func startBastion(t *testing.T, machine string) *bastion {
 	_, key, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
 	signer, err := ssh.NewSignerFromKey(key)
 	require.NoError(t, err)
 	config := &ssh.ServerConfig{NoClientAuth: true}
 	config.AddHostKey(signer)
-	b := &bastion{t: t}
+	b := &bastion{t: t, machine: machine}
 	b.socks, err = keptport.Keep()
 	require.NoError(t, err)
 	b.listener, err = net.Listen("tcp", "127.0.0.1:0")
@@ -86,9 +94,10 @@ func (b *bastion) forward(request ssh.NewChannel) {
 		FromPort uint32
 	}
 	_ = ssh.Unmarshal(request.ExtraData(), &to) // The dial fails without it.
-	address := net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port)))
-	b.reached.Store(address, true)
-	target, err := net.Dial("tcp", address)
+	if to.Host == hiddenHost {
+		to.Host = b.machine
+	}
+	target, err := net.Dial("tcp", net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))))
 	if err != nil {
 		_ = request.Reject(ssh.ConnectionFailed, err.Error())
 		return
@@ -130,15 +139,27 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 	tier.Program(t, "ssh")
 	t.Parallel()
 	w := newWorld(t, "127.0.226.1", 1, 0)
-	b, s := startBastion(t), w.meet()
+	b, s := startBastion(t, w.first), w.meet()
+	w.change(clusterDir+"/cluster.yaml", w.first, hiddenHost)
+	w.change(machineFile("cp-1"), w.first, hiddenHost)
 	proxy := fmt.Sprintf("--node-proxy=prod=socks5://%s?witness=%s", b.socks.Address, b.listener.Addr())
 	commit := w.push()
 	w.startAgent("agent", append(w.signing(), proxy)...)
 	w.awaitState("the cluster ready", readyAt(commit))
-	for _, port := range []string{":50000", ":6443"} {
-		_, used := b.reached.Load(w.first + port)
-		require.True(t, used, port)
-	}
+
+	// The sync after an upgrade uses client-go's discovery.
+	w.change(clusterDir+"/cluster.yaml", "kubernetesVersion: v1.36.2", "kubernetesVersion: v1.36.3")
+	commit = w.push()
+	w.awaitState("the manifests synced", func(s *statefile.State) error {
+		require.NotEqual(t, "ManifestSyncFailed", s.Ready.Reason, s.Ready.Message)
+		return readyAt(commit)(s)
+	})
+	api, err := reconcile.OpenKubernetes(time.Now)(w.bundle, []string{w.first})
+	require.NoError(t, err)
+	kubeProxy, err := kubernetes.NewForConfigOrDie(api.(*kube.Client).RESTConfig()).AppsV1().DaemonSets("kube-system").Get(t.Context(), "kube-proxy", metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Contains(t, kubeProxy.Spec.Template.Spec.Containers[0].Image, ":v1.36.3")
+
 	checkout := w.clone("alices")
 	secrets := []string{"--age-identity", w.path("age.key"), proxy}
 	commands := [][]string{
@@ -158,7 +179,12 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 		})
 	}
 
-	// The machine is still reachable from here, so these errors show that nothing bypasses the proxy.
+	for _, command := range commands {
+		got := w.ichorIn(checkout, append(slices.Clone(command), "--node-proxy=prdo=socks5://"+b.socks.Address)...)
+		require.NotZero(t, got.code, command[0])
+		require.Contains(t, got.out+got.err, `--node-proxy names the unknown cluster "prdo"`, command[0])
+	}
+
 	b.disconnect()
 	for _, command := range append(commands, []string{"discover", w.first, proxy}) {
 		got := w.ichorIn(checkout, command...)

@@ -227,7 +227,7 @@ func (d *Description) addEtcd(e talos.EtcdObservation) {
 func (n *Node) addConditions(ctx context.Context, d *Description, seen talos.Observation) {
 	ctx, cancel := context.WithTimeout(ctx, kubernetesTimeout)
 	defer cancel()
-	api, err := n.cluster.kubernetes()
+	api, err := n.cluster.kubernetes(ctx)
 	if err == nil {
 		short, _, _ := strings.Cut(strings.ToLower(seen.Hostname), ".")
 		conditions, failed := api.NodeConditions(ctx, cmp.Or(talos.NodeName(seen.Active), short))
@@ -258,7 +258,7 @@ func (n *Node) addStaleReady(d *Description) {
 	}
 }
 
-func (c *Cluster) kubernetes() (*kube.Client, error) {
+func (c *Cluster) kubernetes(ctx context.Context) (*kube.Client, error) {
 	var servers []string
 	for _, m := range c.fleet.MachinesOf(c.object.Metadata.Name) {
 		if m.Spec.Role == schema.RoleControlPlane && m.Spec.Approved {
@@ -266,6 +266,7 @@ func (c *Cluster) kubernetes() (*kube.Client, error) {
 		}
 	}
 	api, err := reconcile.OpenKubernetes(time.Now)(c.bundle, append(servers, c.object.Spec.Endpoint))
+	nodeproxy.Bind(ctx, api)
 	client, _ := api.(*kube.Client)
 	return client, err
 }

@@ -86,6 +86,9 @@ func Open(ctx context.Context, source *snapshots.Source, options Options) (*Reco
 		if err := r.loadFleet(); err != nil {
 			return nil, err
 		}
+		if err := access.CheckProxy(ctx, source.Fleet); err != nil {
+			return nil, err
+		}
 	} else if r.Name == "" {
 		return nil, failure.New(errors.New("the cluster name is required without a checkout"), "set --cluster NAME")
 	}
@@ -154,7 +157,7 @@ func (r *Recovery) Close() {
 }
 
 // kubernetes returns a client for the control planes' API servers.
-func (r *Recovery) kubernetes(machines []recovery.Machine) (recovery.Kubernetes, error) {
+func (r *Recovery) kubernetes(ctx context.Context, machines []recovery.Machine) (recovery.Kubernetes, error) {
 	var servers []string
 	for _, machine := range machines {
 		servers = append(servers, net.JoinHostPort(talos.Target{Endpoint: machine.Endpoint}.Host(), "6443"))
@@ -166,6 +169,7 @@ func (r *Recovery) kubernetes(machines []recovery.Machine) (recovery.Kubernetes,
 	if err != nil {
 		return nil, failure.New(err, "")
 	}
+	nodeproxy.Bind(ctx, api)
 	return api, nil
 }
 

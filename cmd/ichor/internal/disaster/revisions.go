@@ -44,7 +44,7 @@ func (r *Recovery) revisions(ctx context.Context, state *statefile.State, before
 			}
 		}
 	}
-	if api, err := r.kubernetes(r.machines); err == nil {
+	if api, err := r.kubernetes(ctx, r.machines); err == nil {
 		known.APIServer, _ = api.Revision(ctx) // it is normally down
 	}
 	return known

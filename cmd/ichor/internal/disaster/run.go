@@ -34,7 +34,7 @@ func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, erro
 	if err != nil {
 		return nil, err
 	}
-	kubernetes, err := r.kubernetes(m.Machines)
+	kubernetes, err := r.kubernetes(ctx, m.Machines)
 	if err != nil {
 		return nil, err
 	}

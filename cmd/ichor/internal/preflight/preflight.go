@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/scrub"
@@ -91,6 +92,11 @@ type checker struct {
 func Run(ctx context.Context, env Environment, emit func(Result)) {
 	c := &checker{Environment: env, emit: emit}
 	clusters := c.checkFleet(c.checkGit(ctx))
+	if len(clusters) > 0 {
+		if err := access.CheckProxy(ctx, c.fleet); err != nil {
+			c.report("node", failed(err, "correct or remove that entry"))
+		}
+	}
 	c.report("state", c.checkState(ctx))
 	if len(clusters) == 0 {
 		for _, check := range []string{"identity", "signers", "backup", "node"} {

@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
@@ -46,7 +47,9 @@ func (p *preparer) prepareReclaim(ctx context.Context) error {
 		if secretsErr != nil {
 			return nil, secretsErr
 		}
-		return reconcile.OpenKubernetes(p.Clock.Now)(bundle, servers)
+		api, err := reconcile.OpenKubernetes(p.Clock.Now)(bundle, servers)
+		nodeproxy.Bind(ctx, api)
+		return api, err
 	})
 	p.request.Reclaim = draft.Reclaim
 	p.disks = reconcile.OperationPlan{Lost: draft.Lost, Warnings: draft.Warnings, Blockers: draft.Blockers}

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"context"
+
+	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// checkProxyClusters stops an agent at its start if --node-proxy names a cluster that is neither in
+// Git nor in the state. A cluster that a commit removes keeps its state, so that commit cannot keep
+// the agent from restarting. Nor can an outage: the running agent then logs the mistake.
+func (f *agentFlags) checkProxyClusters(ctx context.Context, store statefile.Store, source *gitsource.Source) error {
+	if nodeproxy.Check(ctx, nil) == nil {
+		return nil // No entry names a cluster.
+	}
+	stored, err := statefile.Clusters(ctx, store)
+	if err != nil || nodeproxy.Check(ctx, stored) == nil {
+		return nil
+	}
+	head, err := source.Poll(ctx)
+	if err != nil {
+		return nil
+	}
+	roots := f.git.Paths
+	if len(roots) == 0 {
+		roots = []string{"."}
+	}
+	fleet, _ := schema.Load(head.Tree, roots)
+	return access.CheckProxy(ctx, fleet, stored...)
+}
