@@ -59,6 +59,9 @@ func obstaclesOf(report Report, forgeProblem string, announced []string) map[str
 		if c.Blocked && !commitFailed && announce.IsObstacle(c.Ready.Reason) {
 			add(c.Ready.Reason, c.Ready.Message, c.Name)
 		}
+		if c.historyProblem != "" { // The cluster's own notifications depend on its history.
+			add("StateUnavailable", c.historyProblem)
+		}
 	}
 	if forgeProblem != "" {
 		add("ForgeRefused", forgeProblem)

@@ -54,7 +54,7 @@ func (w *worker) progress() statefile.Progress {
 	forge := w.agent.forgeProblem()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, ForgeProblem: forge}
+	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, ForgeProblem: forge, Starts: w.starts}
 	if p.Current = !w.agent.single && w.failure == "" && (w.agent.clock.Since(w.observedAt) <= passOverdue || w.installing.Load()); !p.Current {
 		p.ObservedAt, p.Once, p.Problem = w.observedAt.UTC(), w.agent.single && !w.observedAt.IsZero(), w.failure
 	}

@@ -79,6 +79,9 @@ func (w *worker) recordHistory(ctx context.Context) {
 			w.history.unstored = err != nil
 		}
 	}
+	w.mu.Lock()
+	w.historyErr = err
+	w.mu.Unlock()
 	if err == nil {
 		delete(w.logKeys, "history")
 		return
@@ -117,10 +120,10 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	}
 	next.Entries = status.AdvanceHistory(next.Entries, &c, applied, now)
 	lastSuccess := status.LastSuccess(next.Entries, c.Commit(state.Revision.Applied), applied.Files)
+	c.History, c.Reverts, c.Sync.LastSuccessful = next.Entries, next.Reverts, lastSuccess
+	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, w.agent.forgeProblem()
+	c.Assess()
 	if w.agent.config.Notify != nil {
-		c.History, c.Reverts, c.Sync.LastSuccessful = next.Entries, next.Reverts, lastSuccess
-		c.Freshness = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}
-		c.Assess()
 		var messages []Notification
 		next.Notices, messages = announce.Cluster(next.Notices, announce.Observation{Status: &c, State: state, Current: w.observed, Now: now})
 		w.agent.notify(messages)
@@ -131,4 +134,5 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.last.History, w.last.Reverts, w.lastSuccess = w.history.Entries, w.history.Reverts, lastSuccess
+	w.starts = status.AdvanceStarts(w.starts, &c, now)
 }

@@ -47,6 +47,9 @@ type ClusterReport struct {
 	// History and Reverts are nil unless this process manages the cluster. They are shared and must
 	// not be modified.
 	History, Reverts []statefile.HistoryEntry
+
+	// historyProblem is why the history is not being kept, or "".
+	historyProblem string
 }
 
 // PassCount counts the reconcile passes of a cluster.

@@ -129,6 +129,9 @@ type worker struct {
 	// details are published with the progress.
 	details     *statefile.Details
 	lastSuccess *statefile.Commit
+	starts      *statefile.Starts
+	// historyErr is why the journal could not be read or written after the last pass.
+	historyErr error
 	// observedAt is the time of the last stored observation, and failure why a later pass stored none.
 	observedAt time.Time
 	failure    string
@@ -257,7 +260,11 @@ func logKey(c statefile.Condition, err error) string {
 func (w *worker) report() ClusterReport {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.last
+	report := w.last
+	if w.historyErr != nil && !report.Blocked {
+		report.historyProblem = w.agent.scrubber.Text(w.historyErr.Error())
+	}
+	return report
 }
 
 // logOnce calls log if text differs from the last text under key.

@@ -27,6 +27,8 @@ type Progress struct {
 	LastSuccess *Commit `json:"lastSuccess,omitempty"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"forgeProblem,omitempty"`
+	// Starts is nil unless the cluster has a problem whose start the state does not record.
+	Starts *Starts `json:"starts,omitempty"`
 }
 
 // ShardProgress is what an agent reports about the clusters of a shard.

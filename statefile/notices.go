@@ -32,3 +32,6 @@ type TrackedProblem struct {
 	Incident    string    `json:"incident,omitempty"`
 	AnnouncedAt time.Time `json:"announcedAt,omitzero"`
 }
+
+// Starts holds when the agent first saw each of some problems, by ID.
+type Starts map[string]time.Time

@@ -57,7 +57,7 @@ func TestTheStatusOfAnUncheckedStateActsOnNoTerminal(t *testing.T) {
 	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Revision: statefile.RevisionState{Applied: "\x1b[31mred", Observed: "\x1b[2Jgone",
 		Refused: &statefile.RefusedRevision{Commit: "\x1b]0;title\a", Findings: []string{"no"}}}}))
 	_, out, errText := b.run("status", "--state", "file://"+b.state)
-	require.Contains(t, out, "so the cluster stays on red:", errText)
+	require.Contains(t, out, "the cluster stays on red\n", errText)
 	require.NotContains(t, out, "\x1b")
 }
 

@@ -21,7 +21,7 @@ import (
 func (a *app) printCluster(c reconcile.ClusterStatus) {
 	fmt.Fprintf(a.out, "cluster %s\n", a.clean(c.Name))
 	a.printHealthAndSync(c)
-	if detail := clusterDetail(c); detail != "" {
+	if detail := c.Detail(); detail != "" && detail != c.Health.Message {
 		fmt.Fprintf(a.out, "  %s\n", a.clean(detail))
 	}
 	if c.Freshness != nil {
@@ -86,15 +86,6 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  last successful commit: %s\n", a.clean(describeCommit(*last)))
 	}
-}
-
-// clusterDetail returns the cluster's message, unless the verdicts or a problem have its content.
-func clusterDetail(c reconcile.ClusterStatus) string {
-	repeated := slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return strings.HasPrefix(c.Message, p.Cause) })
-	if repeated || c.Message == c.Health.Message || c.Reason == "MachinesNotReady" && len(c.Problems) > 0 {
-		return ""
-	}
-	return c.Message
 }
 
 func describeResult(o statefile.CommitOutcome) string {

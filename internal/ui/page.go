@@ -37,7 +37,7 @@ type link struct{ Text, URL string }
 type clusterHeader struct {
 	Name, URL    string
 	Health, Sync badge
-	// Summary is the status message, unless the cluster has a problem, which gets an alert.
+	// Summary is the status message, unless the alert of a problem has it.
 	Summary string
 	// Active counts the operations that have not ended.
 	Active int
@@ -72,9 +72,7 @@ func (s *Site) newPage(r *http.Request, data Data) *page {
 // enter makes p a page of a cluster.
 func (p *page) enter(c *reconcile.ClusterStatus) {
 	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
-	if len(c.Problems) == 0 {
-		p.Cluster.Summary = c.Message
-	}
+	p.Cluster.Summary = c.Detail()
 	if f := c.Freshness; f != nil {
 		p.Cluster.Stale, p.Cluster.StaleBecause = f.Stale, f.Problem
 	}

@@ -93,6 +93,19 @@ func TestNotices_GitOutageIsResolvedAfterARestart(t *testing.T) {
 	})
 }
 
+func TestNotices_UnreadableHistoryIsAnnounced(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		s.notices(time.Minute)
+		s.hosts[0].process.kill("for a restart")
+		const key = "prod/history.json"
+		newer, err := statefile.EncodeRecord(s.cluster.c.keys.Sealer, key, 1, statefile.NewNonce(), []byte(`{"schemaVersion": 99}`))
+		require.NoError(s.t, err)
+		_, err = s.w.store.Put(s.t.Context(), key, newer, statefile.If{})
+		require.NoError(s.t, err)
+		require.Contains(s.t, s.expectNotices(20*time.Minute, `Ichor: .* \(StateUnavailable\)`), key)
+	})
+}
+
 func TestNotices_FailedCommitIsOneIncident(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.notices(time.Minute)

@@ -119,6 +119,16 @@ func TestProblems_MachineThatDiesDuringItsDrainIsDown(t *testing.T) {
 	})
 }
 
+func TestProblems_RefusedCommitAndGitOutage(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		s.pushBad()
+		require.Equal(s.t, "Healthy commit", s.problems())
+		require.NotContains(s.t, s.read().Message, "in sync with Git")
+		s.locked(func() { s.hosts[0].away = "a test" })
+		require.Equal(s.t, "Healthy agent/GitUnavailable commit", s.problems())
+	})
+}
+
 func TestOutcome_PendingCommitNamesItsWait(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.pushReboot()

@@ -45,11 +45,16 @@ func (c *ClusterStatus) problems() []Problem {
 	if !c.stale() {
 		list = slices.Concat(list, c.downMachines(), c.reportedProblems(), c.pausedOperations(), c.backupProblems())
 	}
+	for n, p := range list {
+		if p.Since == "" && c.starts != nil {
+			list[n].Since = OptionalTime((*c.starts)[p.ID])
+		}
+	}
 	slices.SortStableFunc(list, CompareProblems)
-	// Signed operations would be blocked, or wait, until etcd works again.
+	// Signed operations would be blocked, or wait, until etcd works again. So would the endpoint.
 	if len(list) > 0 && list[0].Kind == KindEtcd {
 		for n, p := range list {
-			if p.Kind != KindEtcd && reason.NamesOperation(p.Remedy) {
+			if p.Kind != KindEtcd && (reason.NamesOperation(p.Remedy) || p.Reason == "EndpointDown") {
 				list[n].Remedy = "repair etcd first"
 			}
 		}

@@ -119,6 +119,7 @@ func volumesOf(in *core.Input) map[string][]statefile.VolumeSummary {
 func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	addDetails(c, h.Details)
 	c.Branch, c.Sync.LastSuccessful, c.ForgeProblem = h.Branch, h.LastSuccess, h.ForgeProblem
+	c.starts = h.Starts
 	c.Assess()
 }
 

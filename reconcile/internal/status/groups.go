@@ -51,6 +51,15 @@ func (c ClusterStatus) ConditionGroups() []MessageGroup {
 	return g.groups
 }
 
+// Detail returns the cluster's message, unless the problems have its content.
+func (c ClusterStatus) Detail() string {
+	repeated := slices.ContainsFunc(c.Problems, func(p Problem) bool { return strings.HasPrefix(c.Message, p.Cause) })
+	if repeated || c.Reason == "MachinesNotReady" && len(c.Problems) > 0 {
+		return ""
+	}
+	return c.Message
+}
+
 // Remarks returns the groups of NotReadyGroups and ConditionGroups that no problem covers.
 func (c ClusterStatus) Remarks() []MessageGroup {
 	causes := map[string]bool{}

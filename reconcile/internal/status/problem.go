@@ -3,8 +3,10 @@ package status
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/statefile"
 )
 
 // Problem is one thing that is wrong with a cluster.
@@ -56,4 +58,25 @@ func CompareProblems(a, b Problem) int {
 	}
 	return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(mild(a), mild(b)),
 		cmp.Compare(slices.Index(kindOrder, a.Kind), slices.Index(kindOrder, b.Kind)))
+}
+
+// AdvanceStarts returns when each problem without a start of its own was first seen, or nil if
+// there is none. before may be nil, and is not modified.
+func AdvanceStarts(before *statefile.Starts, c *ClusterStatus, now time.Time) *statefile.Starts {
+	starts := statefile.Starts{}
+	for _, p := range c.Problems {
+		if p.Since != "" {
+			continue
+		}
+		starts[p.ID] = now
+		if before != nil && !(*before)[p.ID].IsZero() {
+			starts[p.ID] = (*before)[p.ID]
+		} else if e := c.entryOf(c.Sync.Attempted.Hash); e != nil && p.ID == RefusedID {
+			starts[p.ID] = e.StartedAt
+		}
+	}
+	if len(starts) == 0 {
+		return nil
+	}
+	return &starts
 }

@@ -70,6 +70,8 @@ type ClusterStatus struct {
 
 	// since is when the cluster got its reason.
 	since time.Time
+	// starts are published by the agent, and may be nil.
+	starts *statefile.Starts
 }
 
 // CAStatus is a certificate authority in a ClusterStatus.
