@@ -47,19 +47,36 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 	if strings.Contains(title, "manual change") && !o.w.editedByHand {
 		o.breach("nobody changed a config by hand, but a notification says %q: %s", title, body)
 	}
-	words := word.FindAllString(strings.ToLower(title+"\n"+body), -1)
+	text := title + "\n" + body
+	if recovery { // Its other lines describe what ended the incident, and may name anything.
+		_, was, _ := strings.Cut(text, "\nWas: ")
+		text, _, _ = strings.Cut(was, "\n")
+	}
+	words := word.FindAllString(strings.ToLower(text), -1)
 	for _, v := range o.clusters {
 		for _, p := range v.parts {
+			named := slices.Contains(words, p.name) && (p.name != partEtcd || strings.Contains(text, "refuses writes"))
 			switch {
-			case !slices.Contains(words, v.c.Name) || !slices.Contains(words, p.name):
+			case !slices.Contains(word.FindAllString(title, -1), v.c.Name) || !named:
 			case recovery:
 				p.alarmed, p.resolvedAt = false, time.Now()
 			// A mention of a part that works does not announce its next fault, unless the agent cannot tell the two apart.
-			case alarm && (p.outage != nil || time.Since(p.lastDown) < steady || !sender.host.reaches(v.c.Cluster)):
+			case alarm && (p.outage != nil || v.downNow(p) || time.Since(p.lastDown) < steady || !sender.host.reaches(v.c.Cluster)):
 				p.alarmed = true
 			}
 		}
 	}
+}
+
+// downNow reports whether a part is down at this instant, which may precede the next sample.
+func (v *clusterReports) downNow(p *part) bool {
+	switch {
+	case p.m != nil:
+		return machineSymptom(p.m).cause != ""
+	case p.name == partQuorum:
+		return v.c.Quorums() == 0
+	}
+	return v.c.ReadOnly()
 }
 
 // checkAnnounced enforces that a lasting fault has been named in an alarm.

@@ -116,15 +116,15 @@ func TestReports_LastingFaultNeedsAlarmAndRecovery(t *testing.T) {
 		f.send("prod: cp-1 is down; see operation reboot-cp-2", true)
 		f.send("edge: cp-2 is down", true)
 		f.send("prod: rebooting cp-2", false)
-		f.send("Resolved: prod: w-1 is back", false)
+		f.send("Resolved: prod: w-1 is back\nWas: w-1 is down", false)
 		f.show("Degraded", announceLimit)
 		f.expect("no alarm names quorum of prod", "no alarm names cp-2 of prod")
 
 		f.power((*model.Machine).PowerOn, "w-1", "cp-1", "cp-2")
 		f.show("Degraded", 5*time.Minute)
-		f.send("Resolved: prod: cp-1 is back", false)
+		f.send("Resolved: prod: cp-1 is back\nWas: cp-1 is down", false)
 		require.Equal(s.t, []string{"no recovery names w-1 of prod after its fault ended"}, f.unresolved())
-		f.send("Resolved: prod: w-1 is back", false)
+		f.send("Resolved: prod: w-1 is back\nWas: w-1 is down", false)
 		require.Empty(s.t, f.unresolved())
 	})
 }

@@ -124,8 +124,10 @@ func TestProblems_RefusedCommitAndGitOutage(t *testing.T) {
 		s.pushBad()
 		require.Equal(s.t, "Healthy commit", s.problems())
 		require.NotContains(s.t, s.read().Message, "in sync with Git")
+		s.push("the revert")
+		require.Equal(s.t, "Healthy", s.problems())
 		s.locked(func() { s.hosts[0].away = "a test" })
-		require.Equal(s.t, "Healthy agent/GitUnavailable commit", s.problems())
+		require.Equal(s.t, "Healthy agent/GitUnavailable", s.problems())
 	})
 }
 

@@ -208,6 +208,14 @@ func TestOperation_PauseEndsWithTheOperation(t *testing.T) {
 	b.expect(time.Hour, "normal Resolved: prod: operation reboot-1 is Completed")
 }
 
+func TestOperation_PauseHidesNoLaterOutage(t *testing.T) {
+	b := newBench(t)
+	b.state.Operations = []*statefile.OperationState{{Name: "reboot-1", Target: "w-1", Phase: statefile.OperationPaused}}
+	b.expect(time.Minute, "high prod: operation reboot-1 is paused (OperationPaused)")
+	b.machine("w-1", "Unreachable")
+	b.expect(time.Hour, "high prod: w-1 is unreachable (Unreachable)")
+}
+
 func TestCA_AnnouncedAtEachStage(t *testing.T) {
 	const day = 24 * time.Hour
 	b := newBench(t)

@@ -74,7 +74,8 @@ func (t *tracker) observe(findings []finding, unknown func(statefile.TrackedProb
 	outage := false
 	for _, f := range findings {
 		switch p := t.of(f); {
-		case p.Incident == "" && t.joinCause(f):
+		case p.Incident == "" && f.Kind == status.KindBackup && t.etcdIncident() != "":
+			t.announce(f, t.etcdIncident())
 		case t.due(f):
 			if p.Incident == "" && p.Episodes >= repeats {
 				f.episodes = p.Episodes
@@ -93,7 +94,7 @@ func (t *tracker) observe(findings []finding, unknown func(statefile.TrackedProb
 	}
 	// Faults that are present together are one outage, and would otherwise follow within minutes.
 	for _, f := range waiting {
-		if t.joinCause(f) || outage && f.Degrades {
+		if outage && f.Degrades || slices.ContainsFunc(opened, func(cause finding) bool { return explains(cause, f) }) {
 			t.announce(f, incident)
 			opened = append(opened, f)
 		}
@@ -145,27 +146,25 @@ func (t *tracker) announce(f finding, incident string) {
 	p.Machines = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Machines, f.Machines))))
 }
 
-// joinCause adds a problem to the incident of an announced one that explains it, if there is one.
-func (t *tracker) joinCause(f finding) bool {
-	if f.Kind != status.KindBackup && f.Kind != status.KindMachine {
-		return false
+// explains reports whether one problem is the likely cause of another.
+func explains(cause, effect finding) bool {
+	switch cause.Kind {
+	case status.KindEtcd:
+		return effect.Kind == status.KindBackup
+	case status.KindChange, status.KindOperation:
+		return effect.Kind == status.KindMachine && slices.Contains(cause.Machines, effect.Machines[0])
 	}
-	since := t.of(f).Since
-	n := slices.IndexFunc(t.problems, func(cause statefile.TrackedProblem) bool {
-		switch kind := status.ProblemKind(cause.Kind); {
-		case cause.Incident == "" || !cause.Ended.IsZero():
-			return false
-		case f.Kind == status.KindBackup:
-			return kind == status.KindEtcd && !f.immediate
-		default: // The message about the failed change has named this machine.
-			return (kind == status.KindChange || kind == status.KindOperation) && slices.Contains(cause.Machines, f.Machines[0]) &&
-				since.Sub(cause.AnnouncedAt) < grace
+	return false
+}
+
+// etcdIncident returns the open incident of a fault that stops etcd, or "".
+func (t *tracker) etcdIncident() string {
+	for _, p := range t.problems {
+		if p.Kind == string(status.KindEtcd) && p.Incident != "" && p.Ended.IsZero() {
+			return p.Incident
 		}
-	})
-	if n >= 0 {
-		t.announce(f, t.problems[n].Incident)
 	}
-	return n >= 0
+	return ""
 }
 
 // incident summarizes the problems that share a message.
@@ -196,7 +195,7 @@ func (t *tracker) resolve(proved func(statefile.TrackedProblem) bool) (resolved 
 		case p.Incident == "" && t.goneFor(p, memory):
 		case p.Incident == "":
 			kept = append(kept, p)
-		case !i.unsettled, i.proved && !open, open && longGone && severityOf(p) >= i.worstOpen:
+		case !i.unsettled, i.proved && !open, proved(p) && !p.Ended.IsZero(), open && longGone && severityOf(p) >= i.worstOpen:
 			resolved = append(resolved, p)
 		default:
 			if longGone {

@@ -59,13 +59,13 @@ func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	if !paused {
 		d.addRunningWork()
 	}
-	members := 0
-	for _, m := range s.Machines {
+	members, interrupted := 0, false
+	for name, m := range s.Machines {
 		if m.MemberID != "" {
-			members++
+			members, interrupted = members+1, interrupted || slices.Contains(d.changing, name)
 		}
 	}
-	d.api = d.api || members <= 2 && d.ControlPlane()
+	d.api = d.api || members <= 2 && interrupted
 	return d
 }
 

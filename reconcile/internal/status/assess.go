@@ -54,7 +54,7 @@ func (c *ClusterStatus) problems() []Problem {
 	// Signed operations would be blocked, or wait, until etcd works again. So would the endpoint.
 	if len(list) > 0 && list[0].Kind == KindEtcd {
 		for n, p := range list {
-			if p.Kind != KindEtcd && (reason.NamesOperation(p.Remedy) || p.Reason == "EndpointDown") {
+			if p.Kind != KindEtcd && p.Kind != KindOperation && (reason.NamesOperation(p.Remedy) || p.Reason == "EndpointDown") {
 				list[n].Remedy = "repair etcd first"
 			}
 		}
