@@ -46,7 +46,7 @@ func (r *run) upgradeWithSpares() bool {
 func (r *run) signValid() bool {
 	r.awaitSettled()
 	c, m := r.aMachine("")
-	commands := []string{"node reboot %s", "node restart-service %s --service kubelet", "etcd defrag %s"}
+	commands := []string{"node reboot %s", "node restart-service %s --service kubelet", "etcd defrag %s --allow-leader"}
 	command := fmt.Sprintf("ichor "+commands[r.lot.IntN(len(commands))]+" --cluster %s", m.Name, c.c.Name)
 	request, err := parseCommand(command)
 	if err != nil || request.Kind == "" {

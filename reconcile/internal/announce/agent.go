@@ -52,7 +52,7 @@ func (a *Agent) finding(why string, o Obstacle) finding {
 	if len(o.Clusters) > 0 {
 		first = o.Clusters[0]
 	}
-	f := finding{Problem: status.AgentProblem(why, o.Cause, first)}
+	f := finding{Problem: status.AgentProblem(why, o.Cause, first), wait: grace}
 	if f.Title = "Ichor: " + f.Title; first != "" {
 		f.context = []string{"Not reconciled: " + plural.List(o.Clusters, maxListed)}
 	}

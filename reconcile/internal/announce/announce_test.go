@@ -178,6 +178,10 @@ func TestOutage_MachineOfAnOldFailureFailsAgain(t *testing.T) {
 func TestBackup_WorseIsAnnouncedAndEtcdExplainsIt(t *testing.T) {
 	b := newBench(t)
 	b.backup("Failed")
+	b.expect(6 * time.Minute)
+	b.backup("Succeeded")
+	b.expect(time.Hour) // The retry worked.
+	b.backup("Failed")
 	b.expect(time.Hour, "high prod: backup daily is failing (Failed)")
 	b.backup("WaitingForEtcd")
 	b.expect(time.Hour)

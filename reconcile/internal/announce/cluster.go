@@ -59,19 +59,21 @@ func findings(o Observation) (list []finding) {
 	c := o.Status
 	etcdFails := slices.ContainsFunc(c.Problems, func(p status.Problem) bool { return p.Kind == status.KindEtcd })
 	for _, p := range c.Problems {
-		f := finding{Problem: p}
+		f := finding{Problem: p, wait: grace}
 		switch {
 		case p.Kind == status.KindAgent, !o.Current && p.ID != status.RefusedID:
 			continue
 		case p.Kind == status.KindChange:
 			blameCommit(&f, c)
 		case p.Kind == status.KindOperation:
-			f.immediate = true
+			f.wait = 0
 			if op := operationOf(p.ID, c); op != nil {
 				f.context = []string{describeOperation(*op)}
 			}
-		default:
-			f.immediate = p.Kind == status.KindCertificate || p.Kind == status.KindBackup && !etcdFails
+		case p.Kind == status.KindBackup && (p.Reason == "Failed" || etcdFails):
+			f.wait = backupGrace
+		case p.Kind == status.KindBackup, p.Kind == status.KindCertificate:
+			f.wait = 0
 		}
 		list = append(list, f)
 	}
@@ -89,7 +91,7 @@ func blameCommit(f *finding, c *status.ClusterStatus) {
 		}
 		commit, f.Occurrence = applied.Commit, applied.Hash
 	}
-	f.immediate, f.Title, f.context = true, fmt.Sprintf("commit %.12s failed", commit.Hash), []string{describeCommit(commit)}
+	f.wait, f.Title, f.context = 0, fmt.Sprintf("commit %.12s failed", commit.Hash), []string{describeCommit(commit)}
 }
 
 // appliedEntry returns the newest commit that changed the cluster's files and was accepted, or nil.

@@ -14,6 +14,9 @@ import (
 const (
 	// grace is how long a symptom must last to be announced.
 	grace = 5 * time.Minute
+	// backupGrace lets a snapshot be retried, which happens after five minutes. The first attempt
+	// may only have met a reboot.
+	backupGrace = 8 * time.Minute
 	// settle is how long a symptom must be gone to count as over, so that flapping is one incident.
 	settle = time.Minute
 	// An outage that is too short to be announced is remembered for memory, and is announced when it
@@ -25,8 +28,9 @@ const (
 // finding is a problem that exists now.
 type finding struct {
 	status.Problem
-	// immediate is set for a result, which unlike a symptom cannot pass by itself.
-	immediate bool
+	// wait is how long it must last to be announced. It is zero for a result, which unlike a symptom
+	// cannot pass by itself.
+	wait time.Duration
 	// context are lines to print before the cause.
 	context []string
 	// episodes is set if the problem is announced because it keeps returning.
@@ -128,7 +132,7 @@ func (t *tracker) record(f finding) {
 func (t *tracker) due(f finding) bool {
 	p := t.of(f)
 	if p.Incident == "" {
-		return f.immediate || t.now.Sub(p.Since) >= grace || f.Degrades && p.Episodes >= repeats
+		return t.now.Sub(p.Since) >= f.wait || f.Degrades && p.Episodes >= repeats
 	}
 	spread := t.now.Sub(p.AnnouncedAt) >= grace && slices.ContainsFunc(f.Machines, func(name string) bool {
 		_, found := slices.BinarySearch(p.Machines, name)

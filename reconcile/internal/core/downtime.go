@@ -132,6 +132,8 @@ func (d Downtime) Starting(name string) bool {
 	switch {
 	case m.ConfigSentTo == "" || !m.LastReconciled.IsZero():
 		return false
+	case m.Managed && !responds(m):
+		return false // It had booted the installed system.
 	case responds(m) && d.state.InitialManifests != nil:
 		return true // Its Node waits for the CNI, which has its own status.
 	case reason.Status.Of(m.Ready.Reason).Is(reason.Down):

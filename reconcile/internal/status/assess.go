@@ -137,9 +137,9 @@ func (m MachineStatus) down() *statefile.Condition {
 	if m.Healthy || m.excused || !m.member() || !info.Is(reason.Down) && (!m.Managed || info.Is(reason.Degrades)) {
 		return nil
 	}
-	derived := &statefile.Condition{Reason: "NotReady", Message: m.Message, Since: m.since()}
+	derived := &statefile.Condition{Reason: "NotReady", Message: m.Message}
 	if info.Is(reason.Down) {
-		derived.Reason = m.Reason
+		derived.Reason, derived.Since = m.Reason, m.since()
 	}
 	return derived
 }

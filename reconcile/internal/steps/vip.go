@@ -56,7 +56,7 @@ func MoveVIP(in *core.Input, next *statefile.State, controlPlanes []string, name
 func CountVIPMove(s *statefile.State, intent statefile.Intent) {
 	if memory := s.Machines[intent.Machine]; memory != nil && intent.Facts[FactVIP] != "" {
 		memory.VIPMoves++
-	} else if memory != nil {
+	} else if memory != nil && intent.Action != string(core.ActStage) { // The count also explains a kubelet that is restarting.
 		memory.VIPMoves = 0
 	}
 }
