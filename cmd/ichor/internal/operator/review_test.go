@@ -211,7 +211,7 @@ func TestPages_StateOutage(t *testing.T) {
 	page := f.get("/clusters/prod")
 	require.Contains(t, page, "The data may be stale")
 	require.Contains(t, page, "connection refused")
-	require.Contains(t, page, "2 of 2 Ready")
+	require.Contains(t, page, "2 of 2 healthy")
 	f.clock.Step(time.Minute)
 	require.Contains(t, f.get("/clusters/prod"), "2, status unknown")
 }
