@@ -88,10 +88,21 @@ func TestForge_PullRequestToNotification(t *testing.T) {
 	// After a restart, the agent repairs a status that was left pending, repeats no message, and sends the recovery.
 	a.stop(syscall.SIGTERM)
 	g.call(http.MethodPost, giteaRepo+"/statuses/"+merged, map[string]any{"context": "ichor/prod", "state": "pending"}, nil)
-	b := w.startAgent("a", flags...)
+	w.writeFile("forge-token", agentToken)
+	b := w.startAgent("a", append(flags, "--forge-token-file", w.path("forge-token"), "--external-url", "https://ichor.example.com")...)
 	g.awaitStatus(merged, "success")
+
+	// A refused token is shown, and its replacement brings the missing status.
+	w.writeFile("forge-token", "a-revoked-token")
 	fixed := w.push()
 	g.push(fixed, "main")
+	await(t, "the refusal in the status", func(context.Context) error {
+		if out := w.statusText().out; !strings.Contains(out, "(ForgeRefused)") {
+			return fmt.Errorf("the status is %s", out)
+		}
+		return nil
+	})
+	w.writeFile("forge-token", agentToken)
 	g.awaitStatus(fixed, "success")
 	resolved := fmt.Sprintf("Resolved: prod: commit %.12s succeeded", fixed)
 	all := receiver.await(resolved)
@@ -103,6 +114,9 @@ func TestForge_PullRequestToNotification(t *testing.T) {
 	require.Equal(t, []string{"Ichor test message", fmt.Sprintf("prod: commit %.12s succeeded", first), fmt.Sprintf("prod: commit %.12s succeeded", merged), failed, resolved}, titles)
 	require.Contains(t, all[3].Message, "Tell ＠everyone ‹!channel›")
 	require.Contains(t, all[3].Message, "typo")
+	require.Equal(t, []int{2, 4}, []int{all[2].Priority, all[3].Priority})
+	require.Equal(t, "https://ichor.example.com/clusters/prod", all[4].Click)
+	require.Contains(t, g.call(http.MethodGet, giteaRepo+"/commits/"+fixed+"/status", nil, nil), "https://ichor.example.com/clusters/prod/history")
 	require.NotEmpty(t, a.saying(0, "delivery dropped"), "the hung receiver is logged")
 	for _, secret := range []string{agentToken, jobToken, topic} {
 		require.NotContains(t, a.log.String()+b.log.String()+w.printed.String()+string(metrics), secret)

@@ -175,7 +175,10 @@ type ntfy struct {
 	topic string
 }
 
-type notification struct{ Title, Message string }
+type notification struct {
+	Title, Message, Click string
+	Priority              int
+}
 
 func (w *world) startNtfy(topic string) *ntfy {
 	tier.Need(w.t, "ntfy")
