@@ -177,7 +177,9 @@ func (v *clusterReports) trackRemovals() {
 func (v *clusterReports) retired(m *model.Machine) bool { return m.Wiped > 0 || v.partOf(m).removed }
 
 func (v *clusterReports) advance(p *part, s symptom, elapsed time.Duration) {
-	p.upFor += elapsed
+	if v.observer != nil && (p.m == nil || v.observer.host.routesTo(p.m)) { // Otherwise it cannot see that the part is back.
+		p.upFor += elapsed
+	}
 	if s.cause != "" {
 		p.upFor = 0
 	}

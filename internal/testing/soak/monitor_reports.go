@@ -3,6 +3,7 @@ package soak
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
@@ -122,12 +123,12 @@ func (w *World) workingAgent(holder string) *process {
 
 // reaches reports whether the host has a working route to every machine of a cluster.
 func (h *host) reaches(c *model.Cluster) bool {
-	for _, m := range c.Machines {
-		if mode := h.link(m.IP).mode; mode == "refused" || mode == "hangs" || h.cutOff(m) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return !h.routesTo(m) })
+}
+
+func (h *host) routesTo(m *model.Machine) bool {
+	mode := h.link(m.IP).mode
+	return mode != "refused" && mode != "hangs" && !h.cutOff(m)
 }
 
 // checkHealth enforces that Healthy is not shown for long during a fault.
