@@ -131,7 +131,7 @@ func (s *uiScenario) approve() {
 	})
 	s.awaitState("the approval applied", readyAt(s.repo.Tip("main")))
 	require.NotZero(s.t, s.accepted("ApplyConfiguration")["w-1"])
-	s.tab.WaitText("#machines h2", "4 of 4 Ready")
+	s.tab.WaitText("#machines h2", "4 of 4 healthy")
 	s.screenshot("cluster")
 }
 
