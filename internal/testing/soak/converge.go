@@ -236,7 +236,25 @@ func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
 	r.resumed[key], r.lastChange = true, time.Now()
 }
 
+// seeToOldEtcdData runs the talosctl command that the status prints for data that Ichor will not wipe.
+func (r *run) seeToOldEtcdData(c *wantedCluster, state *statefile.State) {
+	for _, name := range c.names() {
+		m, said := c.machines[name].m, state.Machines[name]
+		if said == nil || said.Ready.Reason != "MemberRemoved" || !strings.Contains(said.Ready.Message, "--system-labels-to-wipe EPHEMERAL") ||
+			time.Since(said.Ready.Since) < time.Hour || time.Since(m.TouchedAt) < time.Hour {
+			continue
+		}
+		r.w.say("somebody wipes the old etcd data of %s/%s, as the status says", c.c.Name, name)
+		r.locked(func() {
+			m.WipeEtcd()
+			m.PowerCycle()
+			m.TouchedAt, m.DownBy = time.Now(), ""
+		})
+	}
+}
+
 func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
+	r.seeToOldEtcdData(c, state)
 	for _, name := range c.names() {
 		want, said := c.machines[name], state.Machines[name]
 		if said == nil {
