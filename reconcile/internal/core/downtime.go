@@ -36,9 +36,9 @@ type Downtime struct {
 	now   time.Time
 	// changing are the machines that a call is interrupting.
 	changing []string
-	// all is set during a cluster shutdown, controlPlanes during a restore, and api while the
-	// Kubernetes API is interrupted, which can fail the components of any running machine.
-	all, controlPlanes, api bool
+	// controlPlanes is set during a restore, and api while etcd and the Kubernetes API are
+	// interrupted, which can fail the components of any running machine.
+	controlPlanes, api bool
 }
 
 // disruptive are the calls after which a machine may be down.
@@ -49,7 +49,7 @@ var disruptive = []ActionKind{ActReboot, ActShutdown, ActReset, ActResetMachine,
 func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	d := Downtime{state: s, now: now}
 	if op := ShuttingDown(s); op != nil {
-		d.all = op.Step != statefile.ShutdownReturning || now.Sub(op.StepSince) < DefaultTiming().Return
+		d.addShutdown(op)
 	}
 	for _, op := range s.Operations {
 		if op.Phase == statefile.OperationShutDown && op.Kind == string(schema.OperationNode) {
@@ -67,6 +67,19 @@ func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	}
 	d.api = d.api || members <= 2 && interrupted
 	return d
+}
+
+// addShutdown adds the machines that a cluster shutdown has stopped.
+func (d *Downtime) addShutdown(op *statefile.OperationState) {
+	if op.Shutdown == nil || op.Step == statefile.ShutdownReturning && d.now.Sub(op.StepSince) >= DefaultTiming().Return {
+		return
+	}
+	for _, stopped := range op.Shutdown.Machines {
+		// A paused shutdown no longer waits for a machine that runs.
+		if m := d.state.Machines[stopped.Name]; m != nil && stopped.Sent && (op.Phase != statefile.OperationPaused || !responds(m)) {
+			d.changing, d.api = append(d.changing, stopped.Name), d.api || d.isControlPlane(stopped.Name)
+		}
+	}
 }
 
 func (d *Downtime) addRunningWork() {
@@ -94,7 +107,9 @@ func (d *Downtime) addRunningWork() {
 		case op.Kind == string(schema.OperationEtcdRestore):
 			d.controlPlanes, d.api = d.controlPlanes || op.Marked, d.api || op.Marked
 		case op.Kind == string(schema.OperationCARotation):
-			d.api = d.api || s.Rotation != nil
+			if r := s.Rotation; r != nil && s.Machines[r.Machine] != nil {
+				add(r.Machine, (responds(s.Machines[r.Machine]) || Trying(s, r.Machine)) && d.now.Sub(r.Since) < DefaultTiming().ComeBack)
+			}
 		default:
 			add(op.Target, slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }))
 		}
@@ -103,7 +118,7 @@ func (d *Downtime) addRunningWork() {
 
 // ControlPlane reports whether the agent is interrupting a control plane.
 func (d Downtime) ControlPlane() bool {
-	return d.all || d.controlPlanes || slices.ContainsFunc(d.changing, d.isControlPlane)
+	return d.controlPlanes || slices.ContainsFunc(d.changing, d.isControlPlane)
 }
 
 func (d Downtime) isControlPlane(name string) bool {
@@ -112,14 +127,14 @@ func (d Downtime) isControlPlane(name string) bool {
 }
 
 // Etcd reports whether etcd may have no quorum on purpose.
-func (d Downtime) Etcd() bool { return d.all || d.api && d.ControlPlane() }
+func (d Downtime) Etcd() bool { return d.api }
 
 // Explains reports whether the machine may be down on purpose.
 func (d Downtime) Explains(name string) bool {
 	m := d.state.Machines[name]
 	movedVIP := m.VIPMoves > 0 && m.Unhealthy != nil && d.now.Sub(m.Unhealthy.Since) < startup
 	switch {
-	case d.all, slices.Contains(d.changing, name), d.controlPlanes && d.isControlPlane(name):
+	case slices.Contains(d.changing, name), d.controlPlanes && d.isControlPlane(name):
 		return true
 	default:
 		return responds(m) && (d.api || movedVIP)
