@@ -87,5 +87,5 @@ func TestNoSecretStandsOnAnyPage(t *testing.T) {
 	for _, path := range append([]string{pathReady}, everything...) {
 		require.NotContains(t, b.get(path).Body.String(), known, path)
 	}
-	require.Contains(t, b.get("/").Body.String(), "the node said: (hidden) and (hidden)")
+	require.Contains(t, b.get("/clusters/prod").Body.String(), "the node said: (hidden) and (hidden)")
 }

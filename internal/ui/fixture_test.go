@@ -232,6 +232,10 @@ func upgrading(name string) reconcile.ClusterStatus {
 	running := finished("backup-2", "etcd-backup", "", "hourly", 12*time.Second, "snapshot")
 	running.Phase, running.FinishedAt, running.Message, running.Pausable = "Running", "", "taking a snapshot", true
 	c.Operations = append(c.Operations, running)
+	for n := range c.Machines {
+		c.Machines[n].Healthy = true // One that is being drained still works.
+	}
+	c.Assess()
 	return c
 }
 

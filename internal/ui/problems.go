@@ -8,7 +8,7 @@ import (
 )
 
 // problemsPerPage is how many problems a cluster's page shows. The API has all.
-const problemsPerPage = 5
+const problemsPerPage = 20
 
 type problemRow struct {
 	reconcile.Problem
