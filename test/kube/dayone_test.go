@@ -48,9 +48,9 @@ func newObject(t *testing.T, document string) kube.NewObject {
 func TestDayOne(t *testing.T) {
 	t.Parallel()
 	tier.Program(t, "helm")
-	const endpoint = "127.0.75.119"
+	const endpoint = "127.0.75.169"
 	w := withSecrets(t)
-	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: "127.0.75.110", ControlPlanes: 1, Workers: 1, TimeScale: 20, ForeignKubernetes: true})
+	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: "127.0.75.160", ControlPlanes: 1, Workers: 1, TimeScale: 20, ForeignKubernetes: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, farm.Close()) })
 	simulated := harness.StartSimulated(t, farm, w.secrets, endpoint)

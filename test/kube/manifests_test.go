@@ -33,7 +33,7 @@ func configMap(name, value string) string {
 
 func TestManifests(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "127.0.75.61")
+	w := newWorld(t, "127.0.75.170")
 	client, configMaps := w.client(t), w.api.CoreV1().ConfigMaps("default")
 	value := func(name string) string {
 		found, err := configMaps.Get(t.Context(), name, metav1.GetOptions{})

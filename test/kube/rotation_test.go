@@ -75,7 +75,7 @@ func TestRotation_KubernetesCA(t *testing.T) {
 // names and namespaces that Ichor does not know.
 func TestRestartSystemPods(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "127.0.75.210")
+	w := newWorld(t, "127.0.75.220")
 	harness.StartControllers(t, w.secrets, w.server.URL())
 	harness.PublishRootCA(t, w.secrets, w.server.URL(), w.bundle.KubernetesCA())
 	down := w.inPool(t, "net", 1)
