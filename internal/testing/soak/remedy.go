@@ -128,7 +128,7 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	case x.AllowDowngrade:
 		return semver.Compare(c.declared().talos, m.Version) < 0
 	case x.Action == schema.ActionReboot:
-		return m.Hung != "" || m.Active != nil && m.Active.Digest != m.Persistent.Digest
+		return m.Hung != "" || m.Active != nil && m.Persistent != nil && m.Active.Digest != m.Persistent.Digest
 	case x.Action == schema.ActionUpgrade:
 		return m.Hung == "" && state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
 	}
