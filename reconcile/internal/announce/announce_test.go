@@ -154,6 +154,16 @@ func TestOutage_GraceFlappingAndUnknown(t *testing.T) {
 	b.expect(time.Hour, "normal Resolved: prod: w-1 is unreachable")
 }
 
+func TestOutage_BlockedPassesDoNotRestartTheWait(t *testing.T) {
+	b := newBench(t)
+	b.machine("w-1", "Unreachable")
+	b.expect(time.Minute)
+	b.blocked = true
+	b.expect(10 * time.Minute)
+	b.blocked = false
+	b.expect(time.Minute, "high prod: w-1 is unreachable (Unreachable)")
+}
+
 func TestOutage_ClockSetBack(t *testing.T) {
 	b := newBench(t)
 	b.machine("w-1", "Unreachable")

@@ -32,7 +32,7 @@ func Cluster(before *statefile.Notices, o Observation) (*statefile.Notices, []no
 		return after, eventMessages(c.Name, events)
 	}
 	t := newTracker(cmp.Or(before, after).Problems, o.Now)
-	opened := t.observe(findings(o), func(p statefile.TrackedProblem) bool { return !o.Current || mayBeHidden(p, c) })
+	opened := t.observe(findings(o), func(p statefile.TrackedProblem) bool { return !o.Current || p.Incident != "" && mayBeHidden(p, c) })
 	resolved := t.resolve(func(p statefile.TrackedProblem) bool {
 		return slices.ContainsFunc(events, func(e event) bool { return e.ends(p) })
 	})

@@ -61,8 +61,8 @@ func newTracker(before []statefile.TrackedProblem, now time.Time) *tracker {
 
 func (t *tracker) of(f finding) *statefile.TrackedProblem { return &t.problems[t.index[f.ID]] }
 
-// observe records the findings, and returns those that one new message covers, worst first. An
-// announced problem without a finding ends, unless unknown reports that it may only be hidden.
+// observe records the findings, and returns those that one new message covers, worst first. A
+// problem without a finding ends, unless unknown reports that it may only be hidden.
 func (t *tracker) observe(findings []finding, unknown func(statefile.TrackedProblem) bool) []finding {
 	present := map[string]bool{}
 	for _, f := range findings {
@@ -70,7 +70,7 @@ func (t *tracker) observe(findings []finding, unknown func(statefile.TrackedProb
 		t.record(f)
 	}
 	for n := range t.problems {
-		if p := &t.problems[n]; !present[p.ID] && p.Ended.IsZero() && (p.Incident == "" || !unknown(*p)) {
+		if p := &t.problems[n]; !present[p.ID] && p.Ended.IsZero() && !unknown(*p) {
 			p.Ended = t.now
 		}
 	}
