@@ -178,18 +178,7 @@ func TestNotices_AgentKilled(t *testing.T) {
 	for n, killed := 1, true; killed; n++ {
 		play(t, 1, 1, func(s *scenario) {
 			s.notices(time.Minute)
-			first, left := s.hosts[0].process, n
-			var count func(string)
-			count = func(point string) {
-				if strings.HasSuffix(point, "put prod/history.json") {
-					if left--; left == 0 {
-						first.kill(point)
-						return
-					}
-				}
-				first.after(1, count)
-			}
-			first.after(1, count)
+			first := s.killAtHistoryWrite(n)
 			s.power(false, "w-1")
 			s.expectNotices(10*time.Minute, `(prod: w-1 is unreachable \(Unreachable\)\n?){1,2}`)
 			s.power(true, "w-1")

@@ -128,24 +128,30 @@ func TestOutcome_Upgrade(t *testing.T) {
 	})
 }
 
+// killAtHistoryWrite makes the running agent die at its nth point around a write of the history.
+func (s *scenario) killAtHistoryWrite(n int) *process {
+	p := s.hosts[0].process
+	var count func(string)
+	count = func(point string) {
+		if strings.HasSuffix(point, "put prod/history.json") {
+			if n--; n == 0 {
+				p.kill(point)
+				return
+			}
+		}
+		p.after(1, count)
+	}
+	p.after(1, count)
+	return p
+}
+
 func TestOutcome_AgentKilled(t *testing.T) {
 	for n, killed := 1, true; killed; n++ {
 		killed = false
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				s.sleep(time.Minute)
-				first, left := s.hosts[0].process, n
-				var count func(string)
-				count = func(point string) {
-					if strings.HasSuffix(point, "put prod/history.json") {
-						if left--; left == 0 {
-							first.kill(point)
-							return
-						}
-					}
-					first.after(1, count)
-				}
-				first.after(1, count)
+				first := s.killAtHistoryWrite(n)
 				s.pushLive()
 				s.settled(s.w.git.Tip())
 				require.Equal(s.t, "success; success", s.results())
