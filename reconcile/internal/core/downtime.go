@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -36,6 +37,8 @@ type Downtime struct {
 	now   time.Time
 	// changing are the machines that a call is interrupting.
 	changing []string
+	// returned are those of them that have been healthy since their reboot.
+	returned []string
 	// controlPlanes is set during a restore, and api while etcd and the Kubernetes API are
 	// interrupted, which can fail the components of any running machine.
 	controlPlanes, api bool
@@ -89,14 +92,17 @@ func (d *Downtime) addRunningWork() {
 			d.changing = append(d.changing, name)
 		}
 	}
-	if i := s.Intent; i != nil {
-		add(i.Machine, slices.Contains(disruptive, ActionKind(i.Action)))
+	if r := s.Rollout; r != nil && r.Stopped == "" {
+		switch r.Phase {
+		case "drain", "stage", PhaseAgain, PhaseLater:
+		case "reboot", "lift":
+			d.addReboot(r.Machine, r.BootID, r.Since)
+		default:
+			add(r.Machine, true)
+		}
 	}
-	if r := s.Rollout; r != nil {
-		add(r.Machine, r.Stopped == "" && !slices.Contains([]string{"drain", "stage", PhaseAgain, PhaseLater}, r.Phase))
-	}
-	if u := s.Upgrade; u != nil && u.Node != nil {
-		add(u.Node.Machine, u.Node.Stopped == "" && (u.Node.Phase == "reboot" || u.Node.Phase == "uncordon"))
+	if u := s.Upgrade; u != nil && u.Node != nil && u.Node.Stopped == "" && (u.Node.Phase == "reboot" || u.Node.Phase == "uncordon") {
+		d.addReboot(u.Node.Machine, u.Node.BootID, u.Node.Since)
 	}
 	if u := s.Upgrade; u != nil && u.Component != nil {
 		add(u.Component.Machine, u.Component.Stopped == "")
@@ -105,16 +111,40 @@ func (d *Downtime) addRunningWork() {
 		switch {
 		case op.Phase != statefile.OperationRunning:
 		case op.Kind == string(schema.OperationEtcdRestore):
-			d.controlPlanes, d.api = d.controlPlanes || op.Marked, d.api || op.Marked
+			// A restore waits for an hour before it pauses, which is too long to be silent.
+			if op.Marked && d.now.Sub(op.StepSince) < DefaultTiming().Return {
+				d.controlPlanes, d.api = true, true
+			}
 		case op.Kind == string(schema.OperationCARotation):
 			if r := s.Rotation; r != nil && s.Machines[r.Machine] != nil {
 				add(r.Machine, (responds(s.Machines[r.Machine]) || Trying(s, r.Machine)) && d.now.Sub(r.Since) < DefaultTiming().ComeBack)
 			}
-		default:
-			add(op.Target, slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }))
+		case slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }):
+			d.addReboot(op.Target, op.BootID, op.StepSince)
 		}
 	}
+	if i := s.Intent; i != nil && slices.Contains(disruptive, ActionKind(i.Action)) {
+		d.changing = append(d.changing, i.Machine)
+		d.returned = slices.DeleteFunc(d.returned, func(name string) bool { return name == i.Machine })
+	}
 }
+
+// addReboot adds a machine that a call interrupted in the given boot, which may be "". The work can
+// outlast the machine's return, for example while it cannot uncordon the Node.
+func (d *Downtime) addReboot(name, boot string, since time.Time) {
+	if m := d.state.Machines[name]; m != nil {
+		if down := FindCondition(m, ConditionDown); down != nil && down.Since.After(since) {
+			return // It failed again after it had returned.
+		}
+		if boot != "" && m.BootID != boot && m.Unhealthy == nil {
+			d.returned = append(d.returned, name)
+		}
+	}
+	d.changing = append(d.changing, name)
+}
+
+// Returned reports whether the machine is healthy after its reboot, so that its next failure is a fault.
+func (d Downtime) Returned(name string) bool { return slices.Contains(d.returned, name) }
 
 // ControlPlane reports whether the agent is interrupting a control plane.
 func (d Downtime) ControlPlane() bool {
@@ -139,6 +169,13 @@ func (d Downtime) Explains(name string) bool {
 	default:
 		return responds(m) && (d.api || movedVIP)
 	}
+}
+
+// ExplainsFailure is Explains for a machine that was observed. A kubelet stays healthy without the
+// Kubernetes API, so only a restore or a call to its own machine can explain its failure.
+func (d Downtime) ExplainsFailure(name string, seen Seen) bool {
+	interrupted := d.controlPlanes || slices.Contains(d.changing, name)
+	return d.Explains(name) && (interrupted || !Problems(seen).Has(health.Kubelet))
 }
 
 // Starting reports whether a machine is within the normal course of its first install.

@@ -39,6 +39,7 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 		failing := core.Failing(d.Next, name) || !responds
 		rebooted := before.BootID != "" && before.BootID != memory.BootID && before.Unhealthy == nil && !ending.Explains(name)
 		wasHealthy := before.Managed && before.Unhealthy == nil
+		failsAgain := ending.Returned(name) && !core.RunsReady(seen)
 		switch down := core.FindCondition(memory, core.ConditionDown); {
 		case down != nil && failing:
 			v := downVerdict(d, m, seen, responds)
@@ -47,7 +48,7 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 			core.DropCondition(memory, core.ConditionDown)
 		case down != nil:
 			down.Reason, down.Message = "Stabilizing", name+" is recovering: "+core.Unhealthy(d.In, d.Next, name)
-		case planned.Explains(name), planned.Starting(name) && !wasHealthy:
+		case planned.ExplainsFailure(name, seen) && !failsAgain, planned.Starting(name) && !wasHealthy:
 		case failing:
 			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
 		case rebooted:
