@@ -168,7 +168,7 @@ func (r *run) seeToRemedies(c *wantedCluster, state *statefile.State) {
 // checkRemedies judges the remedies that were run, and reports whether an operation is under way.
 func (r *run) checkRemedies(state *statefile.State) (busy bool) {
 	for _, op := range state.Operations {
-		waitsForEtcd := op.Action == schema.ActionRemove && state.Ready.Reason == "EtcdNoSpace"
+		waitsForEtcd := strings.Contains(op.Message, "until Kubernetes accepts writes") || op.Action == schema.ActionRemove && state.Ready.Reason == "EtcdNoSpace"
 		busy = busy || op.Phase == statefile.OperationPending && !waitsForEtcd || op.Phase == statefile.OperationRunning
 		command, is := r.advice.pending[op.Digest]
 		// Slow machines exceed every timeout. Such a pause ends by itself when the machine is back.

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -38,6 +39,23 @@ func (s Situation) disruption(check func(Situation) (refuse, wait string)) steps
 // prevented stays skipped, even if the restart of its kubelet has repaired it since.
 func (s Situation) skipsDrain() bool {
 	return s.Spec.Node.SkipDrain || s.Op.Evacuation != nil && s.Op.Evacuation.Undrained != ""
+}
+
+// awaitWrites returns the wait of an operation whose drain cannot start while etcd refuses writes.
+// It would stall with the lock, which the repair of etcd needs.
+func (s Situation) awaitWrites(m *schema.TalosMachine) string {
+	name := m.Metadata.Name
+	if !s.Etcd.ReadOnly() || s.skipsDrain() || !s.untouched() || core.NeedsRepair(s.In, s.Next, name) {
+		return ""
+	}
+	if core.IsControlPlane(m) && s.Spec.Node.Action != schema.ActionUpgrade || !steps.PodsCanMoveAsDeclared(s.In.Cluster, s.Next, name) {
+		return "" // It goes down without a drain.
+	}
+	return s.writesRefused()
+}
+
+func (s Situation) writesRefused() string {
+	return fmt.Sprintf("waiting until Kubernetes accepts writes: %s; %s", s.Etcd.DescribeAlarms(), core.SeeStatus(s.In))
 }
 
 // prepare returns the move for a stage before the call.

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -16,7 +17,8 @@ func refuseReboot(s Situation) (refuse, wait string) {
 	if refuse != "" {
 		return refuse, ""
 	}
-	return s.CheckSignedReboot(m, s.skipsDrain())
+	refuse, wait = s.CheckSignedReboot(m, s.skipsDrain())
+	return refuse, cmp.Or(wait, s.awaitWrites(m))
 }
 
 // nextReboot drains the machine, reboots it once and waits for it.

@@ -83,7 +83,7 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	}
 	// It would stall with the lock, which the repair of etcd needs. A dead member may be in the way of that.
 	if s.Etcd.ReadOnly() && (!r.controlPlane || !node.Gone) && !s.Op.Left {
-		return "", fmt.Sprintf("waiting until Kubernetes accepts writes: %s; %s", s.Etcd.DescribeAlarms(), core.SeeStatus(s.In))
+		return "", s.writesRefused()
 	}
 	if r.controlPlane {
 		return s.mayLoseControlPlane(r)

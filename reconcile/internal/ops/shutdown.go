@@ -32,7 +32,7 @@ func refuseShutdown(s Situation) (refuse, wait string) {
 	case seen.BootID == "":
 		return fmt.Sprintf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
 	}
-	return s.CheckCapacity(name, schema.ActionShutdown, s.skipsDrain()), ""
+	return s.CheckCapacity(name, schema.ActionShutdown, s.skipsDrain()), s.awaitWrites(m)
 }
 
 // ours requires a managed machine that responds, in any state of health.

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -16,7 +17,8 @@ func checkUpgrade(s Situation) (refuse, wait string) {
 	if refuse != "" {
 		return refuse, ""
 	}
-	return upgrade.CheckSigned(s.Decision, m, upgradeSpec(s))
+	refuse, wait = upgrade.CheckSigned(s.Decision, m, upgradeSpec(s))
+	return refuse, cmp.Or(wait, s.awaitWrites(m))
 }
 
 // upgradeSpec drops bootEntryChecked after a pause, because the default entry may have changed since.
