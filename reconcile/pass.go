@@ -128,7 +128,7 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 
 // plan selects the revision, validating commits against the evidence in latest, and decides.
 func (w *worker) plan(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision, gitProblem string) (Plan, core.Input, error) {
-	if err := w.selectRevision(ctx, state, latest, head); err != nil {
+	if err := w.selectRevision(ctx, state, latest, head, gitProblem); err != nil {
 		return Plan{}, core.Input{}, err
 	}
 	desired, next, err := w.desired(ctx, state, head, gitProblem)

@@ -17,7 +17,7 @@ import (
 
 // selectRevision validates the commits up to head and sets w.good to the newest valid one. Latest is
 // the state with the newest evidence.
-func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision) error {
+func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision, gitProblem string) error {
 	current := w.unstored.apply(state.Revision)
 	if w.good != nil && w.good.Revision.Commit != current.Applied {
 		w.good = nil
@@ -32,10 +32,13 @@ func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.St
 	if w.selectedFor != span || !w.agent.history.Settled(w.selection, now) {
 		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(latest)}
 		selection, err := w.agent.history.Select(ctx, w.name, at, head, w.selection)
-		if errors.Is(err, revisions.ErrRewound) {
+		switch {
+		case errors.Is(err, revisions.ErrRewound) && gitProblem != "" && w.agent.forcePush() == nil:
+			// Another agent has applied a commit that this one could not fetch.
+			return trouble("GitUnavailable", "the agent's copy of the repository lacks the applied commit %.12s: %s", current.Applied, gitProblem)
+		case errors.Is(err, revisions.ErrRewound):
 			return w.refuseRevision(ctx, state, head, []string{ForcePushed}, &problem{Reason: "RevisionRewound", Err: err})
-		}
-		if err != nil {
+		case err != nil:
 			return &problem{Reason: "GitUnavailable", Err: err}
 		}
 		w.selection, w.selectedFor = selection, span
@@ -64,12 +67,17 @@ func (w *worker) refuseRevision(ctx context.Context, state *statefile.State, hea
 	return why
 }
 
+// forcePush returns what the latest poll found about a rewritten branch, or nil.
+func (a *Agent) forcePush() *gitsource.RewoundError {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.rewound
+}
+
 // reportForcePush marks a cluster whose branch was rewritten. The agent keeps managing it at the
 // last revision that it saw, but it no longer follows Git.
 func (w *worker) reportForcePush(state, next *statefile.State) {
-	w.agent.mu.Lock()
-	rewound := w.agent.rewound
-	w.agent.mu.Unlock()
+	rewound := w.agent.forcePush()
 	if rewound == nil {
 		return
 	}

@@ -52,6 +52,7 @@ func (c *clone) Poll(ctx context.Context) (*gitsource.Revision, error) {
 		w.faults["git away"]++
 		return nil, fmt.Errorf("%w: %s", errGitAway, h.away)
 	}
+	c.p.fetched = w.git.Tip()
 	return w.git.Poll(ctx)
 }
 

@@ -1,11 +1,13 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -93,7 +95,7 @@ func (v *clusterReports) read() *reconcile.ClusterStatus {
 // sample applies the rules to the status of this moment.
 func (v *clusterReports) sample(status *reconcile.ClusterStatus) {
 	previous := v.observer
-	v.observer = v.w.workingAgent(status.Lease.Holder)
+	v.observer = v.w.workingAgent(status.Lease.Holder, status.Revision.Applied)
 	v.trackParts()
 	for _, p := range v.parts {
 		v.checkHealth(p, status, v.observer != nil && v.observer == previous)
@@ -104,11 +106,11 @@ func (v *clusterReports) sample(status *reconcile.ClusterStatus) {
 }
 
 // workingAgent returns the holder of the lease if it can observe and report, or else nil. It
-// cannot while it is dead or frozen, has no store, or has never fetched the repository.
-func (w *World) workingAgent(holder string) *process {
+// cannot while it is dead or frozen, has no store, or cannot fetch the applied commit.
+func (w *World) workingAgent(holder, applied string) *process {
 	for _, h := range w.hosts {
 		p := h.process
-		if p == nil || p.id != holder || h.store == "unavailable" || h.store == "hangs" || h.away != "" && h.good == "" {
+		if p == nil || p.id != holder || h.store == "unavailable" || h.store == "hangs" || h.away != "" && !p.hasCommit(applied) {
 			continue
 		}
 		p.mu.Lock()
@@ -119,6 +121,12 @@ func (w *World) workingAgent(holder string) *process {
 		}
 	}
 	return nil
+}
+
+// hasCommit reports whether the agent's copy of the repository has a commit.
+func (p *process) hasCommit(commit string) bool {
+	log := p.w.git.Log(cmp.Or(p.fetched, p.host.good))
+	return slices.ContainsFunc(log, func(r *gitsource.Revision) bool { return r.Commit == commit || commit == "" })
 }
 
 // reaches reports whether the host has a working route to every machine of a cluster.

@@ -73,6 +73,8 @@ type process struct {
 	// started is when it was, on the machine of its host then.
 	started time.Time
 	on      *model.Machine
+	// fetched is the commit of its latest successful poll. The world's lock guards it.
+	fetched string
 
 	mu    sync.Mutex
 	turns map[string]turn
