@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -128,7 +129,7 @@ func (w *worker) selectBundle(state *statefile.State) error {
 	if w.nodes != nil {
 		w.nodes.Close()
 	}
-	w.bundle, w.nodes, w.compare = bundle, w.agent.config.OpenNodes(bundle), nil
+	w.bundle, w.nodes, w.compare = bundle, gate.AdaptNodes(w.agent.config.OpenNodes(bundle)), nil
 	return nil
 }
 

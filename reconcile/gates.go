@@ -21,8 +21,7 @@ func (w *worker) observeGates(ctx context.Context, desired Cluster, next *statef
 	for _, e := range next.Evictions {
 		request.LonghornNamespaces = append(request.LonghornNamespaces, e.Namespace)
 	}
-	client, _ := w.kubernetes(ctx, desired) // Without a client, every gate reports an error.
-	api, _ := client.(healthgate.API)
+	api, _ := w.kubernetes(ctx, desired) // Without a client, every gate reports an error.
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()
 	return healthgate.Observe(ctx, api, request)

@@ -36,16 +36,17 @@ func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (Kuberne
 const kubernetesLook = 20 * time.Second
 
 // openKubernetes creates a client that is bound to the cluster's node proxy.
-func (w *worker) openKubernetes(ctx context.Context, servers []string) (Kubernetes, error) {
+func (w *worker) openKubernetes(ctx context.Context, servers []string) (gate.KubernetesAPI, error) {
 	api, err := w.agent.config.OpenKubernetes(w.bundle, servers)
-	if err == nil {
-		nodeproxy.Bind(ctx, api)
+	if err != nil {
+		return nil, err
 	}
-	return api, err
+	nodeproxy.Bind(ctx, api)
+	return gate.AdaptKubernetes(api), nil
 }
 
 // kubernetes gives the way to the cluster's Kubernetes API, made anew when its addresses changed; nil and why where there is none.
-func (w *worker) kubernetes(ctx context.Context, desired Cluster) (Kubernetes, string) {
+func (w *worker) kubernetes(ctx context.Context, desired Cluster) (gate.KubernetesAPI, string) {
 	if w.agent.config.OpenKubernetes == nil {
 		return nil, gate.ErrNoKubernetes.Error()
 	}
@@ -72,7 +73,7 @@ func (w *worker) lookAtKubernetes(ctx context.Context, desired Cluster, in *core
 }
 
 // readNodes reads the Nodes and matches them to the machines.
-func (w *worker) readNodes(ctx context.Context, api Kubernetes, in *core.Input) *KubernetesView {
+func (w *worker) readNodes(ctx context.Context, api gate.KubernetesAPI, in *core.Input) *KubernetesView {
 	view := &KubernetesView{Nodes: map[string]kube.Node{}}
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()
@@ -84,7 +85,7 @@ func (w *worker) readNodes(ctx context.Context, api Kubernetes, in *core.Input) 
 	core.MatchNodes(view, in, nodes)
 	if s := in.State; s.KubeProxy != nil || s.Intent != nil && s.Intent.Action == string(core.ActDeleteKubeProxy) {
 		view.KubeProxy = &core.KubeProxyView{}
-		if view.KubeProxy.KubeProxy, err = gate.ReadKubeProxy(ctx, api); err != nil {
+		if view.KubeProxy.KubeProxy, err = api.KubeProxy(ctx); err != nil {
 			view.KubeProxy.Problem = w.agent.scrubber.Text(err.Error())
 		}
 	}

@@ -32,7 +32,7 @@ func TestWorkerLabelsAndTaints_ReachNode(t *testing.T) {
 	node := apply("agent-1", spec)
 	require.Subset(t, node.Metadata, []string{"node-role.kubernetes.io/worker=", "rack=a", "dedicated=db:NoSchedule"})
 
-	require.NoError(t, api.(gate.NodeUpdater).UpdateNode(t.Context(), node, []string{"foreign:NoSchedule"}, []string{"dedicated=db:NoSchedule"}))
+	require.NoError(t, gate.AdaptKubernetes(api).UpdateNode(t.Context(), node, []string{"foreign:NoSchedule"}, []string{"dedicated=db:NoSchedule"}))
 	require.ElementsMatch(t, []string{"foreign:NoSchedule", "dedicated=db:NoSchedule"}, apply("agent-2", spec).Taints)
 
 	node = apply("agent-3", "  taints: ['gpu:NoSchedule']\n")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
 )
@@ -20,6 +21,8 @@ type talosNodes struct {
 	talos.Machines[Session]
 	client *talos.Client
 }
+
+var _ gate.TalosNodes = talosNodes{}
 
 // snapshotLimit bounds a whole stream; one that brings nothing is given up long before.
 const snapshotLimit = 6 * time.Hour
@@ -76,7 +79,6 @@ func (s *memberStream) Close() error {
 	return errors.Join(err, s.session.Close())
 }
 
-// ProbeCAs implements gate.CAProber.
 func (n talosNodes) ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (talos.CAStage, error) {
 	return n.client.ProbeCAs(ctx, target, apiPort)
 }

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
@@ -121,7 +122,7 @@ func (w *world) mortal(dies func(string) bool) *mortal {
 		}})
 	m := &mortal{worker: newWorker(agent, "prod"), world: w, tap: p}
 	p.unheard = w.unheard
-	m.declared, m.bundle, m.nodes = w.bundle, w.bundle, tappedNodes{tap: p, inner: nodesOn(w.model.client())}
+	m.declared, m.bundle, m.nodes = w.bundle, w.bundle, gate.AdaptNodes(tappedNodes{tap: p, inner: nodesOn(w.model.client())})
 	m.state = tappedState{tap: p, inner: w.handle(fmt.Sprintf("agent-%d", w.agents))}
 	return m
 }

@@ -24,11 +24,6 @@ const (
 	componentFailed = "component failed"
 )
 
-// logReader is the optional part of [Nodes] that reads the end of a log.
-type logReader interface {
-	lastLines(ctx context.Context, target talos.Target, log health.Log, count int) ([]string, error)
-}
-
 // knownFailure is a failure whose log has been read.
 type knownFailure struct {
 	core.Failure
@@ -40,10 +35,6 @@ type knownFailure struct {
 // explainFailures reads the log of what fails on the machines that are being changed. It must
 // precede the decision: a rollback replaces a static pod, and the kubelet deletes its log.
 func (w *worker) explainFailures(ctx context.Context, in *core.Input) {
-	reader, ok := w.nodes.(logReader)
-	if !ok {
-		return
-	}
 	before := w.failures
 	w.failures = map[string]knownFailure{}
 	for _, name := range core.Changing(in) {
@@ -53,7 +44,7 @@ func (w *worker) explainFailures(ctx context.Context, in *core.Input) {
 			if instance := seen.BootID + seen.ActiveDigest; known.instance != instance {
 				known = knownFailure{instance: instance}
 			}
-			known = w.readFailure(ctx, reader, in, name, known)
+			known = w.readFailure(ctx, in, name, known)
 			in.SetFailure(name, known.Failure)
 		}
 		w.failures[name] = known
@@ -62,7 +53,7 @@ func (w *worker) explainFailures(ctx context.Context, in *core.Input) {
 
 // readFailure logs the last lines of a machine's first failing component, unless it already has.
 // It reads the log again at each exit, because the first may have had another cause.
-func (w *worker) readFailure(ctx context.Context, reader logReader, in *core.Input, name string, known knownFailure) knownFailure {
+func (w *worker) readFailure(ctx context.Context, in *core.Input, name string, known knownFailure) knownFailure {
 	seen, _ := in.Observed(name)
 	problems := core.Problems(seen)
 	m := in.Cluster.Machine(name)
@@ -78,7 +69,10 @@ func (w *worker) readFailure(ctx context.Context, reader logReader, in *core.Inp
 	}
 	ctx, cancel := context.WithTimeout(ctx, failureLogTimeout)
 	defer cancel()
-	lines, err := reader.lastLines(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, log, searchedLines)
+	lines, err := w.nodes.LastLines(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, log, searchedLines)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return known
+	}
 	if err != nil {
 		w.logOnce("failure log", name+known.instance+problem.Key(), func() {
 			w.log.Warn("cannot read the log of a failing component", "machine", name, "log", log.Name, "why", err)
@@ -101,7 +95,7 @@ func (w *worker) readFailure(ctx context.Context, reader logReader, in *core.Inp
 	return known
 }
 
-func (n talosNodes) lastLines(ctx context.Context, target talos.Target, log health.Log, count int) (lines []string, err error) {
+func (n talosNodes) LastLines(ctx context.Context, target talos.Target, log health.Log, count int) (lines []string, err error) {
 	session, err := n.client.Dial(ctx, target, talos.RoleReader)
 	if err != nil {
 		return nil, err

@@ -64,7 +64,7 @@ type nodesWithLog struct {
 	last string
 }
 
-func (n nodesWithLog) lastLines(_ context.Context, _ talos.Target, log health.Log, _ int) (lines []string, err error) {
+func (n nodesWithLog) LastLines(_ context.Context, _ talos.Target, log health.Log, _ int) (lines []string, err error) {
 	if n.last == "" {
 		return nil, errors.New("no log")
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -22,7 +23,7 @@ const (
 type endpointProbe struct {
 	url    string
 	bundle *talos.Bundle
-	api    Kubernetes
+	api    gate.KubernetesAPI
 
 	problem string
 	// answered is set once the endpoint has answered this process.

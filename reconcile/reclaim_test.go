@@ -98,12 +98,12 @@ func (m *scripted) observeOSDs() *healthgate.View {
 }
 
 func (s tappedSession) Disks(ctx context.Context) (disks []talos.Disk, err error) {
-	err = s.tap.Around("Disks "+s.name, func() error { disks, err = s.Session.(gate.DiskWiper).Disks(ctx); return err })
+	err = s.tap.Around("Disks "+s.name, func() error { disks, err = s.Session.(gate.TalosSession).Disks(ctx); return err })
 	return disks, err
 }
 
 func (s tappedSession) WipeDevices(ctx context.Context, devices []talos.DeviceWipe) error {
-	return s.tap.Around("WipeDevices "+s.name, func() error { return s.Session.(gate.DiskWiper).WipeDevices(ctx, devices) })
+	return s.tap.Around("WipeDevices "+s.name, func() error { return s.Session.(gate.TalosSession).WipeDevices(ctx, devices) })
 }
 
 func (k tappedKubernetes) Objects(ctx context.Context, q kube.Query) ([]unstructured.Unstructured, error) {

@@ -179,11 +179,11 @@ func (s tappedSession) ForfeitLeadership(ctx context.Context) error {
 }
 
 func (s tappedSession) AlarmList(ctx context.Context) ([]talos.EtcdAlarm, error) {
-	return s.Session.(gate.AlarmSession).AlarmList(ctx)
+	return s.Session.(gate.TalosSession).AlarmList(ctx)
 }
 
 func (s tappedSession) DisarmAlarms(ctx context.Context) error {
-	return s.tap.Around("DisarmAlarms "+s.name, func() error { return s.Session.(gate.AlarmSession).DisarmAlarms(ctx) })
+	return s.tap.Around("DisarmAlarms "+s.name, func() error { return s.Session.(gate.TalosSession).DisarmAlarms(ctx) })
 }
 
 // tappedKubernetes is the Kubernetes API behind a tap.

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/events"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
@@ -41,7 +42,7 @@ type worker struct {
 	nextErr  error
 	bundle   *talos.Bundle
 	state    StateStore
-	nodes    Nodes
+	nodes    gate.TalosNodes
 	compare  *Comparer
 	// selection is the last result of selecting a revision, for the applied and newest commits in
 	// selectedFor.
@@ -81,7 +82,7 @@ type worker struct {
 
 	// kube holds the cluster's Kubernetes client and the progress of the current drain.
 	kube struct {
-		api      Kubernetes
+		api      gate.KubernetesAPI
 		servers  []string
 		bundle   *talos.Bundle
 		drain    *kube.Drain

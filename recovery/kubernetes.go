@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"ichor.maesh.dev/kube"
@@ -45,6 +46,9 @@ func (r *Run) managerDown(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	renewed, err := api.ControllerManagerRenewed(ctx)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return false, nil
+	}
 	if err != nil {
 		return true, err
 	}

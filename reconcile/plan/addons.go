@@ -9,7 +9,6 @@ import (
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/schema"
 )
 
@@ -68,7 +67,7 @@ func (c *clusterPlan) noteKubeProxy(ctx context.Context) {
 	api, err := c.kubernetes(ctx, c.after.cluster)
 	var view core.KubeProxyView
 	if err == nil {
-		view.KubeProxy, err = gate.ReadKubeProxy(ctx, api)
+		view.KubeProxy, err = api.KubeProxy(ctx)
 	}
 	if err != nil {
 		c.note("cannot tell whether kube-proxy is still needed: %s", c.clean(err.Error()))

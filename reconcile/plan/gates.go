@@ -56,10 +56,9 @@ func (c *clusterPlan) evaluateGates(ctx context.Context, spec schema.RolloutSpec
 	if look == nil || look.Kubernetes == nil {
 		return nil, nil
 	}
-	client, err := c.kubernetes(ctx, c.after.cluster)
+	api, err := c.kubernetes(ctx, c.after.cluster)
 	if err != nil {
 		return nil, fmt.Errorf("evaluating the health gates of %s: %w", c.name, err)
 	}
-	api, _ := client.(healthgate.API)
 	return healthgate.Observe(ctx, api, healthgate.Request{Spec: spec}).Results, nil
 }

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -158,10 +159,11 @@ func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine
 }
 
 // kubernetes creates a client that is bound to the cluster's node proxy.
-func (c *clusterPlan) kubernetes(ctx context.Context, cluster reconcile.Cluster) (reconcile.Kubernetes, error) {
+func (c *clusterPlan) kubernetes(ctx context.Context, cluster reconcile.Cluster) (gate.KubernetesAPI, error) {
 	api, err := c.options.Look.Kubernetes(c.bundle, core.KubernetesServers(cluster))
-	if err == nil {
-		nodeproxy.Bind(ctx, api)
+	if err != nil {
+		return nil, err
 	}
-	return api, err
+	nodeproxy.Bind(ctx, api)
+	return gate.AdaptKubernetes(api), nil
 }

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,10 +17,6 @@ import (
 // manifestReader is the optional part of Nodes that a preview of the manifest sync needs.
 type manifestReader interface {
 	Manifests(ctx context.Context, target talos.Target) ([]talos.Manifest, error)
-}
-
-type manifestPreviewer interface {
-	PreviewManifests(ctx context.Context, manifests kube.Manifests) (kube.ManifestReport, error)
 }
 
 const previewTimeout = time.Minute
@@ -83,9 +78,8 @@ func (c *clusterPlan) previewManifests(ctx context.Context, in reconcile.Input, 
 		return none, errors.ErrUnsupported
 	}
 	api, err := c.kubernetes(ctx, in.Cluster)
-	previewer, ok := api.(manifestPreviewer)
-	if err != nil || !ok {
-		return none, cmp.Or(err, errors.ErrUnsupported)
+	if err != nil {
+		return none, err
 	}
 	for _, target := range reconcile.Targets(in.Cluster, in.State) {
 		if target.ControlPlane && in.Seen[target.Name].Config.Active != "" {
@@ -93,7 +87,7 @@ func (c *clusterPlan) previewManifests(ctx context.Context, in reconcile.Input, 
 			if err != nil {
 				return none, err
 			}
-			return previewer.PreviewManifests(ctx, manifests.Select(all, policy))
+			return api.PreviewManifests(ctx, manifests.Select(all, policy))
 		}
 	}
 	return none, errors.New("no control plane responds")

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
@@ -186,7 +187,6 @@ func (d *ReclaimDraft) osds(ctx context.Context, open func([]string) (reconcile.
 	if !known {
 		node = kube.Node{Name: in.Hostname(name)}
 	}
-	api, _ := client.(healthgate.API)
-	view := healthgate.Observe(ctx, api, healthgate.Request{AllOSDs: true})
+	view := healthgate.Observe(ctx, gate.AdaptKubernetes(client), healthgate.Request{AllOSDs: true})
 	return view.FixedOSDsOn(node), view.OSDProblem
 }

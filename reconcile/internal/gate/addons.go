@@ -11,28 +11,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 )
 
-// ObjectCreator is the optional part of Kubernetes that initial manifests need.
-type ObjectCreator interface {
-	CreateObject(ctx context.Context, o kube.NewObject) (created bool, err error)
-}
-
-// KubeProxyRemover is the optional part of Kubernetes that the removal of kube-proxy needs.
-type KubeProxyRemover interface {
-	KubeProxy(ctx context.Context) (kube.KubeProxy, error)
-	DeleteKubeProxy(ctx context.Context, uid string) error
-}
-
-var (
-	_ ObjectCreator    = (*kube.Client)(nil)
-	_ KubeProxyRemover = (*kube.Client)(nil)
-)
-
 // sendCreateManifests tries every object, so that one mistake does not keep the CNI from starting.
 func sendCreateManifests(ctx context.Context, d delivery) error {
-	api, ok := d.gate.Kubernetes.(ObjectCreator)
-	if !ok {
-		return errors.New("this Kubernetes client cannot create objects")
-	}
 	if err := d.Manifests.Err(); err != nil {
 		return err
 	}
@@ -41,8 +21,11 @@ func sendCreateManifests(ctx context.Context, d delivery) error {
 		if age, held := d.gate.Lease.Age(); !held || age >= FreshLease {
 			return fmt.Errorf("%w: the lease expired", ErrRefused)
 		}
-		created, err := api.CreateObject(ctx, kube.NewObject{Object: o.Unstructured, Namespace: o.DefaultedNamespace(),
+		created, err := d.api.CreateObject(ctx, kube.NewObject{Object: o.Unstructured, Namespace: o.DefaultedNamespace(),
 			FieldManager: o.FieldManager(), Confidential: o.Encrypted})
+		if errors.Is(err, errMissing) {
+			return err
+		}
 		where := initialmanifest.Where(o.At)
 		if created {
 			d.gate.Log.Info("created object", "object", o.String(), "file", where)
@@ -74,18 +57,12 @@ func firstOf(problems []string) error {
 	return errors.New(strings.Join(problems, "; "))
 }
 
-// ReadKubeProxy reads kube-proxy's state through any Kubernetes client.
-func ReadKubeProxy(ctx context.Context, client Kubernetes) (kube.KubeProxy, error) {
-	api, ok := client.(KubeProxyRemover)
-	if !ok {
-		return kube.KubeProxy{}, errors.New("this Kubernetes client cannot check kube-proxy")
-	}
-	return api.KubeProxy(ctx)
-}
-
 // probeKubeProxy checks again that the DaemonSet is the one decided on, and is still replaced.
-func (g *Gate) probeKubeProxy(ctx context.Context, c Call, a Attempt) (Session, Attempt, error) {
-	proxy, err := ReadKubeProxy(ctx, g.Kubernetes)
+func (g *Gate) probeKubeProxy(ctx context.Context, c Call, a Attempt) (TalosSession, Attempt, error) {
+	if g.Kubernetes == nil {
+		return nil, a, fmt.Errorf("cannot delete kube-proxy: %w", ErrNoKubernetes)
+	}
+	proxy, err := AdaptKubernetes(g.Kubernetes).KubeProxy(ctx)
 	if err == nil && proxy.Needed != "" {
 		err = errors.New(proxy.Needed)
 	}
@@ -98,5 +75,5 @@ func (g *Gate) probeKubeProxy(ctx context.Context, c Call, a Attempt) (Session, 
 }
 
 func sendDeleteKubeProxy(ctx context.Context, d delivery) error {
-	return d.gate.Kubernetes.(KubeProxyRemover).DeleteKubeProxy(ctx, d.Action.Facts[core.FactDaemonSet])
+	return d.api.DeleteKubeProxy(ctx, d.Action.Facts[core.FactDaemonSet])
 }

@@ -1,39 +1,10 @@
 package gate
 
 import (
-	"context"
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/talos"
 )
-
-// AlarmSession is the optional part of a Session that reads and disarms etcd's alarms.
-type AlarmSession interface {
-	AlarmList(ctx context.Context) ([]talos.EtcdAlarm, error)
-	DisarmAlarms(ctx context.Context) error
-}
-
-var errNoAlarms = fmt.Errorf("this Talos client cannot read or disarm etcd's alarms: %w", talos.ErrNotSent)
-
-// readAlarms returns the kinds of the active alarms. Talos disarms all of them, so a CORRUPT alarm
-// that appears after the decision must stop the call.
-func readAlarms(ctx context.Context, s Session) (string, error) {
-	session, ok := s.(AlarmSession)
-	if !ok {
-		return "", errNoAlarms
-	}
-	alarms, err := session.AlarmList(ctx)
-	return core.AlarmKinds(alarms), err
-}
-
-func sendDisarm(ctx context.Context, d delivery) error {
-	session, ok := d.session.(AlarmSession)
-	if !ok {
-		return errNoAlarms
-	}
-	return session.DisarmAlarms(ctx)
-}
 
 // refuseDisarm requires the signer's consent to clear any alarm other than NOSPACE.
 func refuseDisarm(a Attempt) string {

@@ -30,7 +30,7 @@ func TestDisarm_ReadsAlarmsAgain(t *testing.T) {
 	a := signed(core.ActDisarm)
 	a.Action.Boot, a.Action.Facts["alarms"] = m.BootID(), core.AlarmNoSpace
 	check := func() error {
-		require.NoError(t, readFacts(t.Context(), model.Client{Cluster: cluster}.Session(m), &a))
+		require.NoError(t, readFacts(t.Context(), adaptSession(model.Client{Cluster: cluster}.Session(m)), &a))
 		return Refuse(a)
 	}
 	require.NoError(t, check())

@@ -51,9 +51,11 @@ type callSpec struct {
 // delivery is a call that has passed the gate.
 type delivery struct {
 	Call
-	spec    callSpec
-	gate    *Gate
-	session Session
+	spec callSpec
+	gate *Gate
+	// session is set for a call to a machine, and api if the agent has a Kubernetes client.
+	session TalosSession
+	api     KubernetesAPI
 	// devices are those of an ActWipeDisks, as named on the session.
 	devices []talos.DeviceWipe
 }
@@ -131,15 +133,15 @@ var CallSpecs = map[core.ActionKind]callSpec{
 	},
 	core.ActDisarm: {
 		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"alarms"}, timeout: callTimeout,
-		send: sendDisarm,
+		send: func(ctx context.Context, d delivery) error { return d.session.DisarmAlarms(ctx) },
 	},
 	core.ActInstall: { // The member stops only at the reboot, but that must be possible.
 		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: core.InstallTimeout,
-		send: withUpgrader(sendInstall),
+		send: sendInstall,
 	},
 	core.ActLegacyUpgrade: {
 		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: legacyUpgradeTimeout,
-		send: withUpgrader(sendLegacyUpgrade),
+		send: sendLegacyUpgrade,
 	},
 	core.ActSetImage: {
 		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
@@ -147,11 +149,11 @@ var CallSpecs = map[core.ActionKind]callSpec{
 	},
 	core.ActPull: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout,
-		onNode: true, send: withUpgrader(sendPull),
+		onNode: true, send: sendPull,
 	},
 	core.ActRefreshImage: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout,
-		onNode: true, send: withUpgrader(sendPull),
+		onNode: true, send: sendPull,
 	},
 	core.ActAwaitFirstInstall: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout,
@@ -159,7 +161,7 @@ var CallSpecs = map[core.ActionKind]callSpec{
 	},
 	core.ActAwaitInstaller: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: callTimeout,
-		onNode: true, send: withUpgrader(sendAwaitInstaller),
+		onNode: true, send: sendAwaitInstaller,
 	},
 	core.ActCheckKubernetes: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,

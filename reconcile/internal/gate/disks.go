@@ -7,25 +7,15 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
-	"ichor.maesh.dev/talos"
 )
-
-// DiskWiper is the optional part of Session that a reclaim needs.
-type DiskWiper interface {
-	Disks(ctx context.Context) ([]talos.Disk, error)
-	WipeDevices(ctx context.Context, devices []talos.DeviceWipe) error
-}
-
-var _ DiskWiper = (*talos.Session)(nil)
 
 // resolveDevices finds the pinned disks on the connection that will send the wipe, because device
 // names can change, and checks again that they are unchanged and unused.
-func resolveDevices(ctx context.Context, s Session, a *Attempt) error {
-	wiper, ok := s.(DiskWiper)
-	if !ok || a.Action.Reclaim == nil {
-		return errors.New("this Talos client cannot wipe disks")
+func resolveDevices(ctx context.Context, s TalosSession, a *Attempt) error {
+	if a.Action.Reclaim == nil {
+		return errors.New("the call names no disks")
 	}
-	disks, err := wiper.Disks(ctx)
+	disks, err := s.Disks(ctx)
 	if err != nil {
 		return err
 	}
@@ -35,7 +25,7 @@ func resolveDevices(ctx context.Context, s Session, a *Attempt) error {
 }
 
 func sendWipeDisks(ctx context.Context, d delivery) error {
-	return d.session.(DiskWiper).WipeDevices(ctx, d.devices) // resolveDevices has checked the type.
+	return d.session.WipeDevices(ctx, d.devices)
 }
 
 // wipeTimeout allows for discarding large disks, which Talos does before it responds.

@@ -107,7 +107,11 @@ func (g *Gate) Do(ctx context.Context, c Call) error {
 		}
 		return fmt.Errorf("%w (%w)", err, ErrUntouched)
 	}
-	return g.send(ctx, delivery{Call: c, spec: spec, gate: g, session: session, devices: a.devices}, a)
+	return g.send(ctx, g.deliver(c, spec, session, a.devices), a)
+}
+
+func (g *Gate) deliver(c Call, spec callSpec, session TalosSession, devices []talos.DeviceWipe) delivery {
+	return delivery{Call: c, spec: spec, gate: g, session: session, api: AdaptKubernetes(g.Kubernetes), devices: devices}
 }
 
 // send runs the intent protocol with the state as its journal.
@@ -146,7 +150,7 @@ func (g *Gate) send(ctx context.Context, d delivery, a Attempt) error {
 }
 
 // probe connects to the node and reads the facts that the action depends on.
-func (g *Gate) probe(ctx context.Context, c Call) (Session, Attempt, error) {
+func (g *Gate) probe(ctx context.Context, c Call) (TalosSession, Attempt, error) {
 	a := Attempt{
 		Action: c.Action, Cluster: c.Cluster, BundleID: g.BundleID, Declared: c.Declared, State: c.Base, Etcd: c.Etcd, Objection: c.Objection,
 		Worker: c.Worker, Mode: CallSpecs[c.Action.Kind].Mode, Partitions: CallSpecs[c.Action.Kind].Partitions, routed: talos.Routed(ctx),
@@ -158,13 +162,7 @@ func (g *Gate) probe(ctx context.Context, c Call) (Session, Attempt, error) {
 	case core.ActDeleteKubeProxy:
 		return g.probeKubeProxy(ctx, c, a)
 	}
-	var session Session
-	var err error
-	if c.Action.Facts["mode"] == string(talos.ModeMaintenance) {
-		session, err = g.Nodes.DialMaintenance(ctx, c.Target, c.Action.Boot)
-	} else {
-		session, err = g.Nodes.Dial(ctx, c.Target)
-	}
+	session, err := g.dial(ctx, c.Target, c.Action)
 	if err != nil {
 		return nil, a, fmt.Errorf("cannot start %s on %s: %w", c.Action.Kind, c.Action.Machine, DialError{err})
 	}
@@ -175,8 +173,23 @@ func (g *Gate) probe(ctx context.Context, c Call) (Session, Attempt, error) {
 	return session, a, nil
 }
 
+// dial connects to a machine in the mode that the action expects.
+func (g *Gate) dial(ctx context.Context, target talos.Target, action core.Action) (TalosSession, error) {
+	var session Session
+	var err error
+	if action.Facts["mode"] == string(talos.ModeMaintenance) {
+		session, err = g.Nodes.DialMaintenance(ctx, target, action.Boot)
+	} else {
+		session, err = g.Nodes.Dial(ctx, target)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return adaptSession(session), nil
+}
+
 // readFacts reads identity, boot and facts over the session.
-func readFacts(ctx context.Context, s Session, a *Attempt) (err error) {
+func readFacts(ctx context.Context, s TalosSession, a *Attempt) (err error) {
 	if a.UUID, err = s.UUID(ctx); err != nil {
 		return err
 	}
@@ -225,9 +238,12 @@ func readFacts(ctx context.Context, s Session, a *Attempt) (err error) {
 			}
 			a.Facts["started"] = core.StartedFact(services, a.Action.Service)
 		case "alarms":
-			if a.Facts["alarms"], err = readAlarms(ctx, s); err != nil {
+			// Talos disarms every alarm, so a CORRUPT alarm that appears after the decision must stop the call.
+			alarms, err := s.AlarmList(ctx)
+			if err != nil {
 				return err
 			}
+			a.Facts["alarms"] = core.AlarmKinds(alarms)
 		case "leads":
 			etcd, err := s.EtcdStatus(ctx)
 			if err != nil {

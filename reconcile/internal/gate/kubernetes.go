@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -26,13 +25,13 @@ func (g *Gate) doIdempotent(ctx context.Context, c Call, spec callSpec) error {
 	ctx, cancel := context.WithTimeout(ctx, spec.timeout(g.Timing))
 	defer cancel()
 	g.Log.Debug("calling the Kubernetes API", "action", c.Action.Kind, "node", c.Action.Node, "why", c.Action.Why)
-	return spec.send(ctx, delivery{Call: c, spec: spec, gate: g})
+	return spec.send(ctx, g.deliver(c, spec, nil, nil))
 }
 
 func (d delivery) node() kube.Node { return kube.Node{Name: d.Action.Node, UID: d.Action.NodeUID} }
 
 func sendCordon(ctx context.Context, d delivery) error {
-	err := d.gate.Kubernetes.Cordon(ctx, d.node(), d.Action.Owner)
+	err := d.api.Cordon(ctx, d.node(), d.Action.Owner)
 	if _, ok := errors.AsType[*kube.CordonedError](err); ok {
 		return nil // Any cordon will do. The next observation shows its owner.
 	}
@@ -40,32 +39,26 @@ func sendCordon(ctx context.Context, d delivery) error {
 }
 
 func sendUncordon(ctx context.Context, d delivery) error {
-	_, err := d.gate.Kubernetes.Uncordon(ctx, d.node(), d.Action.Owner)
+	_, err := d.api.Uncordon(ctx, d.node(), d.Action.Owner)
 	return err
 }
 
 func sendEvict(ctx context.Context, d delivery) error {
-	drain, err := d.gate.Kubernetes.Evict(ctx, d.node(), kube.EvictOptions{Force: d.Action.Force})
+	drain, err := d.api.Evict(ctx, d.node(), kube.EvictOptions{Force: d.Action.Force})
 	if err == nil && d.Drained != nil {
 		d.Drained(d.Action.Drain, drain)
 	}
 	return err
 }
 
+// sendUpdateNode sets the taints and labels that a worker may not set itself. Ownership is recorded
+// in the state and not on the Node, where the worker could forge it to have a taint removed.
 func sendUpdateNode(ctx context.Context, d delivery) error {
-	updater, ok := d.gate.Kubernetes.(NodeUpdater)
-	if !ok {
-		return errors.New("this Kubernetes client cannot set labels and taints")
-	}
-	return updater.UpdateNode(ctx, d.node(), d.Action.Set, d.Action.Remove)
+	return d.api.UpdateNode(ctx, d.node(), d.Action.Set, d.Action.Remove)
 }
 
 func sendPatchStorage(ctx context.Context, d delivery) error {
-	api, ok := d.gate.Kubernetes.(healthgate.API)
-	if !ok {
-		return healthgate.ErrUnsupported
-	}
-	err := api.PatchSpec(ctx, *d.Action.Patch)
+	err := d.api.PatchSpec(ctx, *d.Action.Patch)
 	if errors.Is(err, kube.ErrChanged) {
 		return nil // Longhorn updates its Nodes often. The next pass tries again.
 	}
@@ -73,7 +66,7 @@ func sendPatchStorage(ctx context.Context, d delivery) error {
 }
 
 func sendDeleteNode(ctx context.Context, d delivery) error {
-	return d.gate.Kubernetes.DeleteNode(ctx, d.Action.Node, d.Action.NodeUID)
+	return d.api.DeleteNode(ctx, d.Action.Node, d.Action.NodeUID)
 }
 
 func leaseAge(l Lease) time.Duration { age, _ := l.Age(); return age }
@@ -82,8 +75,8 @@ func held(l Lease) bool { _, held := l.Age(); return held }
 
 // ProbeNode reads the facts for deleting a Node: that it is the Node decided on, and that its
 // machine is no longer running with a config.
-func ProbeNode(g *Gate, ctx context.Context, c Call, a Attempt) (Session, Attempt, error) {
-	failed := func(err error) (Session, Attempt, error) {
+func ProbeNode(g *Gate, ctx context.Context, c Call, a Attempt) (TalosSession, Attempt, error) {
+	failed := func(err error) (TalosSession, Attempt, error) {
 		return nil, a, fmt.Errorf("cannot start %s of %s: %w", c.Action.Kind, c.Action.Machine, err)
 	}
 	if g.Kubernetes == nil {
@@ -111,14 +104,6 @@ func ProbeNode(g *Gate, ctx context.Context, c Call, a Attempt) (Session, Attemp
 }
 
 // nobody is the session for a call that is not sent to a machine.
-type nobody struct{ Session }
+type nobody struct{ TalosSession }
 
 func (nobody) Close() error { return nil }
-
-// A worker may not set its own taints or certain labels, so Ichor sets them. Ownership is recorded
-// in the state and not on the Node, where the worker could forge it to have a taint removed.
-
-// NodeUpdater is the optional part of Kubernetes that does so; *kube.Client implements it.
-type NodeUpdater interface {
-	UpdateNode(ctx context.Context, node kube.Node, set, remove []string) error
-}

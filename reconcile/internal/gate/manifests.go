@@ -2,21 +2,26 @@ package gate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/manifests"
 	"ichor.maesh.dev/talos"
 )
 
 func sendSyncManifests(ctx context.Context, d delivery) error {
-	api, ok := d.gate.Kubernetes.(KubernetesUpgrader)
-	if !ok {
-		*d.Output = "nothing was synced, because this Kubernetes client cannot apply manifests"
-		return nil
+	err := syncManifests(ctx, d)
+	if errors.Is(err, errMissing) { // Upgrades and restores must still finish with such a client.
+		*d.Output, err = "nothing was synced, because this agent's clients cannot apply manifests", nil
 	}
+	return err
+}
+
+func syncManifests(ctx context.Context, d delivery) error {
 	var agreed kube.Manifests
 	for n, target := range d.Action.Reads {
 		all, err := d.gate.readManifests(ctx, target)
@@ -36,7 +41,7 @@ func sendSyncManifests(ctx context.Context, d delivery) error {
 		return fmt.Errorf("%w: the lease expired during the reads", ErrRefused)
 	}
 	agreed.CheckOnly = d.Action.Facts["checkOnly"] != ""
-	report, err := api.SyncManifests(ctx, agreed)
+	report, err := d.api.SyncManifests(ctx, agreed)
 	if d.Cluster.Spec.Network.DisablesKubeProxy() {
 		report.Leftovers = slices.DeleteFunc(report.Leftovers, manifests.KeptForKubeProxy)
 	}
@@ -47,7 +52,7 @@ func sendSyncManifests(ctx context.Context, d delivery) error {
 func (g *Gate) readManifests(ctx context.Context, target talos.Target) ([]talos.Manifest, error) {
 	ctx, cancel := context.WithTimeout(ctx, g.Timing.Observe)
 	defer cancel()
-	reader, err := g.dialReader(ctx, target)
+	reader, err := g.dial(ctx, target, core.Action{})
 	if err != nil {
 		return nil, err
 	}

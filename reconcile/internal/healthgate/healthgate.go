@@ -25,14 +25,13 @@ const (
 	Ceph     = "storage/rook-ceph"
 )
 
-// API is the optional part of a Kubernetes client that gates need. *kube.Client implements it.
+// API is the part of a Kubernetes client that gates need. *kube.Client implements it.
 type API interface {
 	Objects(ctx context.Context, q kube.Query) ([]unstructured.Unstructured, error)
 	PatchSpec(ctx context.Context, p kube.SpecPatch) error
 }
 
-// ErrUnsupported means that a Kubernetes client does not implement API.
-var ErrUnsupported = errors.New("no Kubernetes client that supports health gates is available")
+var errNoAPI = errors.New("no Kubernetes client is available")
 
 // Gate is a declared or built-in gate.
 type Gate struct {

@@ -53,7 +53,7 @@ func (v *View) HoldsData(node kube.Node) bool {
 	return len(v.longhornData[node.Name])+len(v.OSDsOn(node)) > 0
 }
 
-// Observe evaluates every gate once. Without an API, each reports ErrUnsupported.
+// Observe evaluates every gate once. Without an API, each reports an error.
 func Observe(ctx context.Context, api API, r Request) *View {
 	o := observer{api, &View{
 		Results: map[string]Result{}, LonghornNodes: map[string]LonghornNodes{}, OSDs: map[string][]string{},
@@ -95,7 +95,7 @@ func (e notServedError) Error() string {
 
 func (o observer) objects(ctx context.Context, q kube.Query) ([]unstructured.Unstructured, error) {
 	if o.api == nil {
-		return nil, ErrUnsupported
+		return nil, errNoAPI
 	}
 	objects, err := o.api.Objects(ctx, q)
 	if errors.Is(err, kube.ErrNotFound) {

@@ -1,0 +1,115 @@
+package gate
+
+import (
+	"context"
+	"time"
+
+	"github.com/cosi-project/runtime/pkg/state"
+	"k8s.io/client-go/rest"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/talos"
+)
+
+// The released interfaces Session, Nodes and Kubernetes cannot gain methods. The agent uses the
+// wider ones below, and adapt.go converts. Their parts are what a released client may lack.
+
+// TalosSession is everything that the agent needs from a connection to one machine.
+type TalosSession interface {
+	Session
+	alarms
+	installs
+	installWatches
+	disks
+	resources
+}
+
+// TalosNodes is everything that the agent needs from a cluster's machines.
+type TalosNodes interface {
+	Nodes
+	caProbes
+	logs
+}
+
+// KubernetesAPI is everything that the agent needs from Kubernetes.
+type KubernetesAPI interface {
+	Kubernetes
+	healthGates
+	nodeUpdates
+	objects
+	kubeProxy
+	manifestSyncs
+	manifestPreviews
+	podRestarts
+	clientCAs
+	managerLease
+}
+
+var (
+	_ TalosSession  = (*talos.Session)(nil)
+	_ KubernetesAPI = (*kube.Client)(nil)
+)
+
+type (
+	alarms interface {
+		AlarmList(ctx context.Context) ([]talos.EtcdAlarm, error)
+		DisarmAlarms(ctx context.Context) error
+	}
+	installs interface {
+		PullImage(ctx context.Context, store talos.ImageStore, image string) (string, error)
+		Install(ctx context.Context, image string) (talos.InstallResult, error)
+		InstallerRunning(ctx context.Context) (bool, error)
+		LegacyUpgrade(ctx context.Context, image string, mode talos.RebootMode) error
+	}
+	installWatches interface {
+		RefreshImage(ctx context.Context, store talos.ImageStore, image string) (string, error)
+		LegacyUpgradeAndWait(ctx context.Context, image string, mode talos.RebootMode) error
+		AwaitFirstInstall(ctx context.Context) error
+	}
+	disks interface {
+		Disks(ctx context.Context) ([]talos.Disk, error)
+		WipeDevices(ctx context.Context, devices []talos.DeviceWipe) error
+	}
+	resources interface {
+		// State returns nil if the client cannot read resources.
+		State() state.State
+		Manifests(ctx context.Context) ([]talos.Manifest, error)
+	}
+
+	caProbes interface {
+		ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (talos.CAStage, error)
+	}
+	logs interface {
+		LastLines(ctx context.Context, target talos.Target, log health.Log, count int) ([]string, error)
+	}
+
+	healthGates = healthgate.API
+	nodeUpdates interface {
+		UpdateNode(ctx context.Context, node kube.Node, set, remove []string) error
+	}
+	objects interface {
+		CreateObject(ctx context.Context, o kube.NewObject) (created bool, err error)
+	}
+	kubeProxy interface {
+		KubeProxy(ctx context.Context) (kube.KubeProxy, error)
+		DeleteKubeProxy(ctx context.Context, uid string) error
+	}
+	manifestSyncs interface {
+		RESTConfig() *rest.Config
+		SyncManifests(ctx context.Context, manifests kube.Manifests) (kube.ManifestReport, error)
+	}
+	manifestPreviews interface {
+		PreviewManifests(ctx context.Context, manifests kube.Manifests) (kube.ManifestReport, error)
+	}
+	podRestarts interface {
+		RestartSystemPods(ctx context.Context, caFingerprint string) (older []string, err error)
+	}
+	clientCAs interface {
+		PruneClientCAs(ctx context.Context, current, dropped string) error
+	}
+	managerLease interface {
+		ControllerManagerRenewed(ctx context.Context) (time.Time, error)
+	}
+)
