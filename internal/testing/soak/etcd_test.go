@@ -23,6 +23,12 @@ func (s *scenario) fill(percent int64) {
 // raiseQuota commits the quota that the status names, and disarms the alarm when the status says so.
 func (s *scenario) raiseQuota() {
 	s.t.Helper()
+	s.raiseQuotaAndDisarm()
+	s.awaitReady()
+}
+
+func (s *scenario) raiseQuotaAndDisarm() {
+	s.t.Helper()
 	s.seeToQuota(s.cluster, s.state())
 	require.NotEmpty(s.t, s.cluster.quota, s.state().Ready.Message)
 	s.await("the new quota", func(state *statefile.State) bool {
@@ -34,7 +40,6 @@ func (s *scenario) raiseQuota() {
 	require.Empty(s.t, s.calls("disarm-alarms"))
 	s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), schema.ActionEtcdDisarm, ""), false, time.Hour)
 	s.push("disarm")
-	s.awaitReady()
 }
 
 func TestFullEtcd_GetsLargerQuota(t *testing.T) {

@@ -3,10 +3,12 @@ package ops
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // Stored names of the steps that node operations share.
@@ -45,13 +47,29 @@ func (s Situation) skipsDrain() bool {
 // It would stall with the lock, which the repair of etcd needs.
 func (s Situation) awaitWrites(m *schema.TalosMachine) string {
 	name := m.Metadata.Name
-	if !s.Etcd.ReadOnly() || s.skipsDrain() || !s.untouched() || core.NeedsRepair(s.In, s.Next, name) {
+	if s.skipsDrain() || !s.untouched() || core.NeedsRepair(s.In, s.Next, name) {
 		return ""
 	}
 	if core.IsControlPlane(m) && s.Spec.Node.Action != schema.ActionUpgrade || !steps.PodsCanMoveAsDeclared(s.In.Cluster, s.Next, name) {
 		return "" // It goes down without a drain.
 	}
-	return s.writesRefused()
+	switch {
+	case s.Etcd.ReadOnly():
+		return s.writesRefused()
+	case s.recoversFromAlarm():
+		return "waiting for the control planes to recover from etcd's alarm"
+	}
+	return ""
+}
+
+// recoversFromAlarm reports whether a control plane is still unhealthy shortly after a disarm. An API
+// server that started under the alarm runs only after its next restart.
+func (s Situation) recoversFromAlarm() bool {
+	disarmed := slices.ContainsFunc(s.Next.Operations, func(op *statefile.OperationState) bool {
+		return op.Action == schema.ActionEtcdDisarm && op.Phase == statefile.OperationCompleted &&
+			operationTime(s.Decision).Sub(op.FinishedAt) < s.In.Timing.ComeBack
+	})
+	return disarmed && slices.ContainsFunc(s.Wanted, func(name string) bool { return core.Unhealthy(s.In, s.Next, name) != "" })
 }
 
 func (s Situation) writesRefused() string {

@@ -1,0 +1,86 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestProblems_ChangeOfOnlyControlPlaneHidesNoHungKubelet(t *testing.T) {
+	play(t, 1, 1, func(s *scenario) {
+		s.cluster.spoiled = model.FlagStopsAPIServer
+		s.push("a mistyped flag")
+		s.await("the try", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "tried" })
+		s.hang("kubelet", "w-1")
+		s.sleep(30 * time.Second)
+		require.Equal(s.t, "tried", s.state().Rollout.Phase)
+		require.Contains(s.t, s.read().Health.Message, "not healthy: w-1")
+	})
+}
+
+func TestProblems_RebootExcusesNoFailureAfterTheReturn(t *testing.T) {
+	for name, reboot := range map[string]func(*scenario){
+		"rollout":   func(s *scenario) { s.commit(fileWith("valid")) },
+		"operation": func(s *scenario) { s.typed("ichor node reboot w-1 --cluster prod") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				reboot(s)
+				s.awaitCall("reboot", "w-1")
+				s.locked(func() { s.cluster.c.KubernetesDown = "connection refused" }) // It cannot be uncordoned.
+				require.NotContains(s.t, s.problems(), "machine/w-1")
+				require.NotNil(s.t, s.state().Lock)
+				s.power(false, "w-1")
+				require.Contains(s.t, s.problems(), "machine/w-1")
+			})
+		})
+	}
+}
+
+func TestNotices_StalledRestoreIsAnnounced(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.await("the recovery", func(*statefile.State) bool { return len(s.cluster.c.Etcds) > 1 })
+		s.hang("etcd", "cp-1")
+		_, text := s.notices(15 * time.Minute)
+		require.NotContains(s.t, text, "quorum")
+		require.Contains(s.t, s.expectNotices(15*time.Minute, `prod: etcd has lost quorum .*`), "operation op-1 is restoring it")
+	}, withBackups)
+}
+
+func TestProblems_OutdatedCloneIsNotAForcePush(t *testing.T) {
+	play(t, 1, 0, func(s *scenario) {
+		old := s.w.git.Tip()
+		s.commit(kubeletFlag("valid"))
+		s.awaitReady()
+		s.hosts[0].process.kill("for a restart")
+		s.locked(func() { s.hosts[0].away, s.hosts[0].good = "a test", old })
+		s.sleep(3 * time.Minute)
+		c := s.read()
+		require.EqualValues(s.t, "Unknown", c.Health.Status, c.Message)
+		require.Nil(s.t, c.Revision.Refused)
+	})
+}
+
+func TestFullEtcd_DrainWaitsWithoutTheLock(t *testing.T) {
+	for _, command := range []string{"reboot w-1", "shutdown w-1", "upgrade cp-2"} {
+		t.Run(command, func(t *testing.T) {
+			play(t, 3, 2, func(s *scenario) {
+				s.fill(100)
+				name := s.typed("ichor node " + command + " --cluster prod")
+				s.sleep(15 * time.Minute)
+				require.Contains(s.t, s.awaitOperation(name, statefile.OperationPending).Message, "until Kubernetes accepts writes")
+				require.Nil(s.t, s.state().Lock)
+				s.raiseQuotaAndDisarm()
+				s.await("the call", func(state *statefile.State) bool {
+					return state.Operations[0].Sent["reboot"]+state.Operations[0].Sent["shutdown"] > 0
+				})
+			})
+		})
+	}
+}
