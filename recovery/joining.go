@@ -15,7 +15,11 @@ func (d *decision) joining() nextStep {
 	name := d.m.Target
 	etcd := d.Seen[name].Etcd
 	if d.Seen[name].Mode != talos.ModeConfigured || etcd.Members == nil {
-		return wait("the recovered etcd on %s is not responding: %s", name, cmp.Or(d.Seen[name].Problem, etcd.MembersProblem, "no response"))
+		why := cmp.Or(d.Seen[name].Problem, etcd.MembersProblem, "no response")
+		if etcd.Service == "Running" {
+			why += hungRemedy(name)
+		}
+		return wait("the recovered etcd on %s is not responding: %s", name, why)
 	}
 	if !slices.ContainsFunc(etcd.Members, func(m talos.EtcdMember) bool { return hexID(m.ID) == d.m.Recovered.Member }) {
 		return stop("the recovered etcd is gone from %s: member %s is no longer listed", name, d.m.Recovered.Member)

@@ -164,8 +164,15 @@ func (d *decision) restored(begun *Intent) nextStep {
 		return d.broken(etcd.ServiceMessage)
 	case d.Silent > d.Timing.Broken && (etcd.Stopped() || etcd.CrashLooping() || interrupted):
 		return d.broken(fmt.Sprintf("it has data but etcd is not responding: the service is %s (%s)", cmp.Or(etcd.Service, "missing"), etcd.ServiceMessage))
+	case d.Silent > d.Timing.Broken && etcd.Service == "Running":
+		return wait("%s has recovered the data, but its etcd does not respond (%s)%s", name, etcd.ServiceMessage, hungRemedy(name))
 	}
 	return wait("%s has recovered the data; waiting for etcd to respond (%s: %s)", name, cmp.Or(etcd.Service, "no service"), etcd.ServiceMessage)
+}
+
+// hungRemedy is for an etcd that runs without responding. The restore holds the lock, so no operation can reboot it.
+func hungRemedy(name string) string {
+	return fmt.Sprintf("; if 'ichor node logs %[1]s etcd' shows no progress, power-cycle %[1]s, and the restore continues", name)
 }
 
 // broken wipes a target whose recovery came to nothing: what it holds is a part of the snapshot, and keeps every other try out.

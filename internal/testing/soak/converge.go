@@ -137,11 +137,22 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 		resume := op.Pause <= 1 && r.lot.IntN(2) == 0
 		if op.Kind == kindRestore {
 			resume = op.Pause <= 3 && (op.Marked || r.takeIn(c, op))
+			r.powerCycleHung(c, op)
 		}
 		if rotation := state.Rotation; rotation != nil && rotation.Operation == op.Digest && rotation.Phase != statefile.RotationAccept {
 			resume = true // It cannot be cancelled any more.
 		}
 		r.control(c, op, resume, ": "+op.FailureReason)
+	}
+}
+
+// powerCycleHung follows the advice of a restore whose recovered etcd does not respond.
+func (r *run) powerCycleHung(c *wantedCluster, op *statefile.OperationState) {
+	for _, name := range c.names() {
+		if m := c.machines[name].m; m.Hung == "etcd" && strings.Contains(op.FailureReason, "power-cycle "+name+",") {
+			r.w.say("somebody power-cycles %s/%s", c.c.Name, name)
+			r.locked(func() { m.PowerOff(); m.PowerOn(); m.TouchedAt = time.Now() })
+		}
 	}
 }
 

@@ -50,6 +50,10 @@ func TestNotices_StalledRestoreIsAnnounced(t *testing.T) {
 		_, text := s.notices(15 * time.Minute)
 		require.NotContains(s.t, text, "quorum")
 		require.Contains(s.t, s.expectNotices(15*time.Minute, `prod: etcd has lost quorum .*`), "operation op-1 is restoring it")
+		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationRunning).Message, "power-cycle cp-1")
+		s.power(false, "cp-1")
+		s.power(true, "cp-1")
+		s.awaitOperation("op-1", statefile.OperationCompleted)
 	}, withBackups)
 }
 
