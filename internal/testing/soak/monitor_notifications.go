@@ -54,6 +54,7 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 	}
 	words := word.FindAllString(strings.ToLower(text), -1)
 	for _, v := range o.clusters {
+		cutOff := !sender.host.reaches(v.c.Cluster) || time.Since(v.lastCutOff) < steady
 		for _, p := range v.parts {
 			named := slices.Contains(words, p.name) && (p.name != partEtcd || strings.Contains(text, "refuses writes"))
 			switch {
@@ -61,7 +62,7 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 			case recovery:
 				p.alarmed, p.resolvedAt = false, time.Now()
 			// A mention of a part that works does not announce its next fault, unless the agent cannot tell the two apart.
-			case alarm && (p.outage != nil || v.downNow(p) || time.Since(p.lastDown) < steady || !sender.host.reaches(v.c.Cluster)):
+			case alarm && (p.outage != nil || v.downNow(p) || time.Since(p.lastDown) < steady || cutOff):
 				p.alarmed = true
 			}
 		}

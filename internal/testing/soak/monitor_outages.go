@@ -33,6 +33,7 @@ type part struct {
 	name string
 	// inService is set once it has worked, and removed once a signed removal has completed.
 	inService, removed bool
+	firstWorked        time.Time
 	// outage is nil while it works. lastDown is the last sample at which it did not.
 	outage   *outage
 	lastDown time.Time
@@ -186,6 +187,9 @@ func (v *clusterReports) advance(p *part, s symptom, elapsed time.Duration) {
 	v.ageTakedown(p, elapsed)
 	if s.cause == "" || !p.inService {
 		p.inService, p.outage = s.cause == "", nil
+		if p.inService && p.firstWorked.IsZero() {
+			p.firstWorked = time.Now()
+		}
 		return
 	}
 	if p.outage == nil {
@@ -193,13 +197,22 @@ func (v *clusterReports) advance(p *part, s symptom, elapsed time.Duration) {
 	}
 	t := p.takedown
 	p.outage.symptom = s
-	p.outage.planned = t != nil && (s.service || !t.restartsServices()) || p.name == partQuorum && v.quorumTakenDown()
+	p.outage.planned = t != nil && (s.service || !t.restartsServices()) || p.name == partQuorum && v.quorumTakenDown() || v.starting(p)
 	if !s.masked {
 		p.lastDown = time.Now()
 	}
 	if p.faulty() {
 		p.outage.observed += elapsed
 	}
+}
+
+// starting reports whether a new machine is within the time in which it may fail before its first Ready.
+func (v *clusterReports) starting(p *part) bool {
+	if p.m == nil || time.Since(p.firstWorked) >= effectLimit {
+		return false
+	}
+	state := v.w.stateOf(v.c.Name)
+	return state != nil && state.Machines[p.name] != nil && state.Machines[p.name].LastReconciled.IsZero()
 }
 
 // ageTakedown forgets a call once it can no longer explain an outage.

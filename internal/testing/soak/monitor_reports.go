@@ -45,6 +45,8 @@ type clusterReports struct {
 	commits []*declaration
 	// observer is the agent that could observe the cluster at the last sample, or nil.
 	observer *process
+	// lastCutOff is the last sample at which the observer had no route to a machine.
+	lastCutOff time.Time
 }
 
 func newReports(w *World, breach func(string, ...any)) *reports {
@@ -96,6 +98,9 @@ func (v *clusterReports) read() *reconcile.ClusterStatus {
 func (v *clusterReports) sample(status *reconcile.ClusterStatus) {
 	previous := v.observer
 	v.observer = v.w.workingAgent(status.Lease.Holder, status.Revision.Applied)
+	if v.observer != nil && !v.observer.host.reaches(v.c.Cluster) {
+		v.lastCutOff = time.Now()
+	}
 	v.trackParts()
 	for _, p := range v.parts {
 		v.checkHealth(p, status, v.observer != nil && v.observer == previous)
