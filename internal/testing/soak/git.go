@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +58,14 @@ func (c *clone) Poll(ctx context.Context) (*gitsource.Revision, error) {
 }
 
 // Seen implements reconcile.Source: nothing but the last good commit is kept from one process to the next.
-func (c *clone) Seen() (*gitsource.Revision, error) { return c.LastGood() }
+func (c *clone) Seen() (*gitsource.Revision, error) {
+	c.p.w.mu.Lock()
+	defer c.p.w.mu.Unlock()
+	return c.At(c.p.newestCommit())
+}
+
+// newestCommit returns the tip of the agent's copy of the repository.
+func (p *process) newestCommit() string { return cmp.Or(p.fetched, p.host.good) }
 
 // LastGood implements reconcile.Source.
 func (c *clone) LastGood() (*gitsource.Revision, error) {

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -130,7 +129,7 @@ func (w *World) workingAgent(holder, applied string) *process {
 
 // hasCommit reports whether the agent's copy of the repository has a commit.
 func (p *process) hasCommit(commit string) bool {
-	log := p.w.git.Log(cmp.Or(p.fetched, p.host.good))
+	log := p.w.git.Log(p.newestCommit())
 	return slices.ContainsFunc(log, func(r *gitsource.Revision) bool { return r.Commit == commit || commit == "" })
 }
 
