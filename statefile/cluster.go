@@ -71,7 +71,7 @@ type Cluster struct {
 }
 
 type shown struct {
-	content    []byte
+	copyState  func() (*State, error)
 	generation uint64
 	checked    bool
 }
@@ -131,11 +131,11 @@ func (c *Cluster) Known() (*State, uint64) {
 	if shown == nil {
 		return nil, 0
 	}
-	var state State
-	if json.Unmarshal(shown.content, &state) != nil {
+	state, err := shown.copyState()
+	if err != nil {
 		return nil, 0
 	}
-	return &state, shown.generation
+	return state, shown.generation
 }
 
 // Checked reports whether the MAC of the last state read was verified. It is false without a
@@ -217,7 +217,7 @@ func (c *Cluster) forget() {
 // know takes a record as what is known.
 func (c *Cluster) know(record *Record, state *State, content []byte, etag string) {
 	c.etag, c.record, c.state, c.content = etag, record, state, content
-	c.shown.Store(&shown{content: content, generation: record.Generation, checked: record.Checked})
+	c.shown.Store(&shown{copyState: stateCopier(content), generation: record.Generation, checked: record.Checked})
 }
 
 // adopt takes a record that was read as what is known, and finds out whether this process is the writer still.
@@ -237,12 +237,17 @@ func (c *Cluster) adopt(record *Record, state *State, etag string) error {
 	return nil
 }
 
+// copyState returns a copy of the known state.
 func (c *Cluster) copyState() (*State, error) {
-	var state State
-	if err := json.Unmarshal(c.content, &state); err != nil {
+	shown := c.shown.Load()
+	if shown == nil {
+		return nil, fmt.Errorf("copying the state of %s: it has not been read", c.opts.Name)
+	}
+	state, err := shown.copyState()
+	if err != nil {
 		return nil, fmt.Errorf("copying the state of %s: %w", c.opts.Name, err)
 	}
-	return &state, nil
+	return state, nil
 }
 
 // What a state may hold that is read without its seal, which may be anybody's: an empty entry of three bytes becomes a kilobyte in memory. The

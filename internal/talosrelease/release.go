@@ -2,8 +2,8 @@
 package talosrelease
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
@@ -54,13 +54,19 @@ func OfKind(kind string) string {
 
 // Introduced is like OfKind, but also returns releases before [Oldest].
 func Introduced(kind string) string {
+	return cmp.Or(introduced[kind], Newest)
+}
+
+// introduced inverts kinds, because the agent looks up every document of every machine in each pass.
+var introduced = func() map[string]string {
+	releases := map[string]string{}
 	for release, names := range kinds {
-		if slices.Contains(names, kind) {
-			return release
+		for _, name := range names {
+			releases[name] = release
 		}
 	}
-	return Newest
-}
+	return releases
+}()
 
 // Etcd returns the etcd release, such as v3.6, that a Talos version runs by default.
 func Etcd(version string) string {

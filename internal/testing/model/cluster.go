@@ -6,9 +6,6 @@
 package model
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -121,10 +118,4 @@ func (c *Cluster) Tick() {
 	c.electVIP()
 	c.Heartbeats()
 	c.Storage.tick(c)
-}
-
-// Draw returns a number that depends only on its arguments, and not on earlier draws.
-func Draw(seed uint64, parts ...any) uint64 {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %v", seed, parts))
-	return binary.BigEndian.Uint64(sum[:8])
 }
