@@ -18,7 +18,6 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/recovery"
@@ -326,7 +325,7 @@ func (a *Agent) quietLeft() time.Duration {
 // trying says whether a config is being tried somewhere, which somebody must confirm.
 func (a *Agent) trying() bool {
 	for _, c := range a.Report().Clusters {
-		if s := c.State; s != nil && !c.Blocked && s.Rollout != nil && s.Rollout.Stopped == "" && (s.Rollout.Phase == converge.PhaseTry || s.Rollout.Phase == converge.PhaseTried) {
+		if s := c.State; s != nil && !c.Blocked && s.Rollout != nil && s.Rollout.Stopped == "" && (s.Rollout.Phase == core.PhaseTry || s.Rollout.Phase == core.PhaseTried) {
 			return true
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -52,7 +52,7 @@ func TestOnePassSeesATriedConfigThrough(t *testing.T) {
 		report, err := New(l.config("agent-2")).Once(t.Context())
 		require.NoError(t, err)
 		rollout := report.Clusters[0].State.Rollout
-		require.True(t, rollout == nil || rollout.Phase == converge.PhaseConfirm || rollout.Phase == converge.PhaseSettle, "%+v", rollout)
+		require.True(t, rollout == nil || rollout.Phase == core.PhaseConfirm || rollout.Phase == core.PhaseSettle, "%+v", rollout)
 		require.Equal(t, map[string]int{"cp-1": 3}, l.accepted("ApplyConfiguration"), "a first config, one try, one confirmation")
 	})
 }

@@ -93,7 +93,7 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 	}}
 	d.wanted = "config-2"
 	for range 50 {
-		if plan := decide.Decide(d.input()); plan.Next.Rollout != nil && plan.Next.Rollout.Phase == converge.PhaseDrain {
+		if plan := decide.Decide(d.input()); plan.Next.Rollout != nil && plan.Next.Rollout.Phase == core.PhaseDrain {
 			d.state = plan.Next
 			break
 		}
@@ -116,7 +116,7 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	d.overlay = map[string]func(*Seen){"w-1": func(seen *Seen) { *seen = Seen{Observation: talos.Observation{Problem: "no route"}} }}
 	in := d.input()
 	next := core.CloneState(d.state)
-	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: converge.PhaseReboot}
+	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: core.PhaseReboot}
 	intent := statefile.Intent{Action: string(ActReboot), Machine: "w-1", BootID: "boot-2", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
 	converge.ResolveRolledReboot(&in, next, intent)
 	require.Contains(t, next.Rollout.Stopped, "check its console")

@@ -58,9 +58,9 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 			s.Bootstrap = &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At}
 		}
 	case core.ActTry, core.ActStage:
-		phase := PhaseTry
+		phase := core.PhaseTry
 		if a.Kind == core.ActStage {
-			phase = phaseStage
+			phase = core.PhaseStage
 			// The machine may not respond again until this rollout is forgotten.
 			m := s.Machines[a.Machine]
 			m.ConfigDigest, m.PersistentDigest, m.StagedDigest = a.Facts["active"], a.Facts["persistent"], a.Digest
@@ -68,16 +68,16 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 		s.Rollout = newRollout(s, a, phase, intent)
 	case core.ActConfirm:
 		if s.Rollout == nil {
-			s.Rollout = newRollout(s, a, PhaseConfirm, intent)
+			s.Rollout = newRollout(s, a, core.PhaseConfirm, intent)
 		}
-		s.Rollout.Phase, s.Rollout.Since = PhaseConfirm, intent.At
+		s.Rollout.Phase, s.Rollout.Since = core.PhaseConfirm, intent.At
 	case core.ActDeleteKubeProxy:
 		s.KubeProxy = &statefile.KubeProxyRemoval{UID: a.Facts[core.FactDaemonSet], Attempts: a.Attempt}
 	case core.ActDefragment, core.ActForfeit:
 		recordDefragmentation(s, a)
 	case core.ActRemoveMember, core.ActReset, core.ActReboot:
 		if a.Kind == core.ActReboot && a.Lock == core.LockRollout {
-			s.Rollout.Phase, s.Rollout.Since, s.Rollout.BootID = PhaseReboot, intent.At, a.Boot
+			s.Rollout.Phase, s.Rollout.Since, s.Rollout.BootID = core.PhaseReboot, intent.At, a.Boot
 			return
 		}
 		recordRepair(s, a, intent)

@@ -4,12 +4,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/internal/core"
 )
 
 func TestThePhaseOfARolloutIsSaidSoThatASentenceCanHoldIt(t *testing.T) {
 	for phase, words := range map[string]string{
-		PhaseTry: "applying in try mode", PhaseTried: "tried", PhaseConfirm: "confirming", PhaseSettle: "settling",
-		phaseStage: "staging", PhaseAgain: "waiting to retry", "of another version": "of another version",
+		core.PhaseTry: "applying in try mode", core.PhaseTried: "tried", core.PhaseConfirm: "confirming", core.PhaseSettle: "settling",
+		core.PhaseStage: "staging", core.PhaseAgain: "waiting to retry", "of another version": "of another version",
 	} {
 		require.Equal(t, words, DescribePhase(phase))
 	}

@@ -32,7 +32,7 @@ var OwnResolvers = map[core.ActionKind]func(*core.Input, *statefile.State, state
 
 // resolveOwnReboot tells a rolling reboot from one that repairs a join.
 func resolveOwnReboot(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
-	if r := next.Rollout; r != nil && r.Phase == PhaseReboot && r.Machine == intent.Machine && intent.Digest != "" {
+	if r := next.Rollout; r != nil && r.Phase == core.PhaseReboot && r.Machine == intent.Machine && intent.Digest != "" {
 		return ResolveRolledReboot(in, next, intent)
 	}
 	return resolveRepair(in, next, intent, etcd)
@@ -94,12 +94,12 @@ func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Inten
 	kind := core.ActionKind(intent.Action)
 	switch {
 	case answered && kind == core.ActTry && view.Active == intent.Digest:
-		next.Rollout.Phase, next.Rollout.Since = PhaseTried, in.Timestamp()
+		next.Rollout.Phase, next.Rollout.Since = core.PhaseTried, in.Timestamp()
 		core.RestartQuietPeriod(in, intent.Machine, memory)
 		return steps.ResolveDone, "the config is active in try mode"
 	case answered && kind == core.ActConfirm && view.Active == intent.Digest && view.Persistent == intent.Digest:
 		memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest = intent.Digest, intent.Digest, ""
-		next.Rollout.Phase, next.Rollout.Since = PhaseSettle, in.Timestamp()
+		next.Rollout.Phase, next.Rollout.Since = core.PhaseSettle, in.Timestamp()
 		return steps.ResolveDone, "the config is confirmed"
 	case answered && kind == core.ActStage && view.Persistent == intent.Digest:
 		memory.ConfigDigest, memory.PersistentDigest = view.Active, intent.Digest
@@ -108,7 +108,7 @@ func resolveConfig(in *core.Input, next *statefile.State, intent statefile.Inten
 		return refusedConfig(in, next, intent)
 	case answered && steps.NoEffect(in, next, intent, min(in.Timing.TryTimeout, time.Minute)):
 		if r := next.Rollout; kind == core.ActConfirm && intent.Outcome != statefile.OutcomeOK && tries(r, view) && view.Active != memory.ConfigDigest {
-			r.Phase = PhaseTried // The try is still running, and its timeout bounds the retries.
+			r.Phase = core.PhaseTried // The try is still running, and its timeout bounds the retries.
 			return steps.ResolveNoEffect, "the call had no effect"
 		}
 		if kind == core.ActTry && intent.Outcome == statefile.OutcomeOK {
@@ -136,9 +136,9 @@ func refusedConfig(in *core.Input, next *statefile.State, intent statefile.Inten
 		again(in, next, "the machine refused it: "+intent.Message)
 		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
 	case intent.Action == string(core.ActConfirm):
-		r.Phase = PhaseTried // The try reverts unless it is confirmed soon.
+		r.Phase = core.PhaseTried // The try reverts unless it is confirmed soon.
 	case r.Failures > 0:
-		r.Phase, r.Since = PhaseAgain, in.Timestamp()
+		r.Phase, r.Since = core.PhaseAgain, in.Timestamp()
 	default:
 		next.Rollout = nil
 	}

@@ -12,40 +12,20 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The phases of a rollout on one machine.
-const (
-	PhaseTry     = core.PhaseTry     // applying in try mode, which the node reverts by itself
-	PhaseTried   = core.PhaseTried   // active; confirmed once the machine is healthy
-	PhaseConfirm = core.PhaseConfirm // being made permanent
-	PhaseSettle  = "settle"          // permanent; waiting for the machine to be Ready
-	phaseStage   = "stage"           // being staged for the next boot
-	PhaseAgain   = core.PhaseAgain   // had no effect; retried after a delay
-)
+var phaseDescriptions = map[string]string{
+	core.PhaseTry:      "applying in try mode",
+	core.PhaseConfirm:  "confirming",
+	core.PhaseSettle:   "settling",
+	core.PhaseStage:    "staging",
+	core.PhaseAgain:    "waiting to retry",
+	core.PhaseDrain:    "draining",
+	core.PhaseReboot:   "rebooting",
+	core.PhaseUncordon: "uncordoning",
+	core.PhaseLater:    "waiting to retry the drain",
+}
 
 // DescribePhase returns a rollout phase as shown to users.
-func DescribePhase(phase string) string {
-	switch phase {
-	case PhaseDrain:
-		return "draining"
-	case PhaseReboot:
-		return "rebooting"
-	case phaseUncordon:
-		return "uncordoning"
-	case PhaseLater:
-		return "waiting to retry the drain"
-	case PhaseTry:
-		return "applying in try mode"
-	case PhaseConfirm:
-		return "confirming"
-	case PhaseSettle:
-		return "settling"
-	case phaseStage:
-		return "staging"
-	case PhaseAgain:
-		return "waiting to retry"
-	}
-	return phase
-}
+func DescribePhase(phase string) string { return cmp.Or(phaseDescriptions[phase], phase) }
 
 // maxFailures is the number of ineffective attempts on a machine that stops a rollout.
 const maxFailures = 3
@@ -111,7 +91,7 @@ func FollowStaged(memory *statefile.MachineState, view core.ConfigView) {
 // tries reports whether the rollout's config is active but not yet persisted.
 func tries(r *statefile.RolloutState, view core.ConfigView) bool {
 	switch r.Phase {
-	case PhaseTry, PhaseTried, PhaseConfirm:
+	case core.PhaseTry, core.PhaseTried, core.PhaseConfirm:
 		return view.Active == r.Digest && view.Persistent != r.Digest
 	}
 	return false
@@ -224,7 +204,7 @@ func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 		endRollout(next)
 		return nil, true
 	}
-	if r.Stopped == "" && r.Phase == PhaseAgain && compared && state == configForeign {
+	if r.Stopped == "" && r.Phase == core.PhaseAgain && compared && state == configForeign {
 		endRollout(next)
 		return nil, true
 	}
@@ -238,20 +218,20 @@ func rolling(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted [
 	case r.Stopped != "":
 		says[name] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
 		return nil, false
-	case r.Phase == PhaseAgain && compared && !arrived:
+	case r.Phase == core.PhaseAgain && compared && !arrived:
 		return rollAgain(in, next, etcd, wanted, m, state, says), false
-	case r.Phase == PhaseTried && compared && state == configUnstored && !late:
+	case r.Phase == core.PhaseTried && compared && state == configUnstored && !late:
 		return verifyTry(in, next, m, seen, says), false
-	case (r.Phase == PhaseTried || r.Phase == PhaseTry) && compared && state == configChange:
+	case (r.Phase == core.PhaseTried || r.Phase == core.PhaseTry) && compared && state == configChange:
 		revertedTry(in, next, seen, says)
 		return nil, false
-	case r.Phase == PhaseSettle && back, r.Phase == phaseStage && compared && state == configStaged, compared && state == ConfigSame && back:
+	case r.Phase == core.PhaseSettle && back, r.Phase == core.PhaseStage && compared && state == configStaged, compared && state == ConfigSame && back:
 		endRollout(next)
 		return nil, true
 	case late:
 		stop(next, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, in.Timing.ComeBack,
 			cmp.Or(core.Unhealthy(in, next, name), DescribePhase(r.Phase)), stoppedRemedy), says)
-	case r.Phase == PhaseTried && !ok && r.Cause != noNewConnection:
+	case r.Phase == core.PhaseTried && !ok && r.Cause != noNewConnection:
 		r.Cause = noResponse
 	}
 	return nil, false
@@ -292,7 +272,7 @@ func again(in *core.Input, next *statefile.State, why string) {
 		r.Stopped = fmt.Sprintf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
 			r.Failures, why)
 	}
-	r.Phase, r.Since = PhaseAgain, in.Timestamp()
+	r.Phase, r.Since = core.PhaseAgain, in.Timestamp()
 	core.ReleaseLock(next, core.LockRollout)
 }
 
@@ -302,7 +282,7 @@ func again(in *core.Input, next *statefile.State, why string) {
 func revertedTry(in *core.Input, next *statefile.State, seen core.Seen, says map[string]core.Verdict) {
 	r := next.Rollout
 	switch {
-	case r.Epoch != next.Writer.Epoch, r.Phase == PhaseTried && r.Cause == "" && seen.BootID == r.BootID:
+	case r.Epoch != next.Writer.Epoch, r.Phase == core.PhaseTried && r.Cause == "" && seen.BootID == r.BootID:
 		again(in, next, "the agent did not confirm it in time")
 	case r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID:
 		again(in, next, "the machine rebooted while it was trying the change")

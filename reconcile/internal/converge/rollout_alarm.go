@@ -35,7 +35,7 @@ func yieldToAlarm(d *steps.Decision) {
 		seen, _ := d.In.Observed(name)
 		return core.ChangesEtcd(seen)
 	})
-	if r.Stopped == "" && r.Phase != PhaseReboot || r.Stopped != "" && repairDue {
+	if r.Stopped == "" && r.Phase != core.PhaseReboot || r.Stopped != "" && repairDue {
 		endRollout(d.Next)
 	}
 }

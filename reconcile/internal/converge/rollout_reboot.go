@@ -10,18 +10,10 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// The phases of a rolling reboot. The values are stored.
-const (
-	PhaseDrain    = "drain"
-	PhaseReboot   = "reboot"
-	phaseUncordon = "lift"
-	PhaseLater    = core.PhaseLater // The drain failed and is retried after a delay.
-)
-
 // rebooting reports whether a rollout has reached the reboot of its machine.
 func rebooting(r *statefile.RolloutState) bool {
 	switch r.Phase {
-	case PhaseDrain, PhaseReboot, phaseUncordon, PhaseLater:
+	case core.PhaseDrain, core.PhaseReboot, core.PhaseUncordon, core.PhaseLater:
 		return true
 	}
 	return false
@@ -54,7 +46,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
 			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; waiting: " + why}
 			continue
 		}
-		f.Next.Rollout = &statefile.RolloutState{Machine: name, Digest: seen.Config.Wanted, Phase: PhaseDrain, Since: f.In.Timestamp(), BootID: seen.BootID,
+		f.Next.Rollout = &statefile.RolloutState{Machine: name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(), BootID: seen.BootID,
 			From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
 		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 		action, _ := f.reboot(m, configStaged, true)
@@ -104,7 +96,7 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool) (action *core.Action, done bool) {
 	r, name := f.Next.Rollout, m.Metadata.Name
 	seen, ok := f.In.Observed(name)
-	if (r.Stopped != "" || r.Phase == PhaseLater) && r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
+	if (r.Stopped != "" || r.Phase == core.PhaseLater) && r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
 		endRollout(f.Next) // The new settings may let the drain succeed, so start again at once.
 		return nil, true
 	}
@@ -121,16 +113,16 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 	}
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s has a config change that needs a reboot (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	switch r.Phase {
-	case PhaseDrain:
+	case core.PhaseDrain:
 		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
-			f.phase(phaseUncordon) // Git changed, or somebody rebooted it
+			f.phase(core.PhaseUncordon) // Git changed, or somebody rebooted it
 			r.Failures = 0
 			return f.reboot(m, state, compared)
 		}
 		return f.drain(m, seen, ok && compared), false
-	case PhaseReboot:
+	case core.PhaseReboot:
 		return f.awaitReturn(m, state, compared)
-	case PhaseLater:
+	case core.PhaseLater:
 		if f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.ComeBack && (!compared || state == configStaged) {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
 				name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.SkipDrainHint(schema.ActionReboot, name))
@@ -149,7 +141,7 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 		} else if compared && state == configStaged {
 			r.Evacuation, r.Cause, r.DrainSettings = nil, "", ""
 			f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
-			f.phase(PhaseDrain)
+			f.phase(core.PhaseDrain)
 			return f.reboot(m, state, compared)
 		}
 		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
@@ -163,7 +155,7 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 		return step.Act, false
 	}
 	if r.Failures > 0 && compared && state == configStaged {
-		f.phase(PhaseLater)
+		f.phase(core.PhaseLater)
 		core.ReleaseLock(f.Next, core.LockRollout)
 		return nil, false
 	}
@@ -235,7 +227,7 @@ func (f *roller) giveUp(m *schema.TalosMachine, why string) *core.Action {
 			name, r.Failures, why, steps.SkipDrainHint(schema.ActionReboot, name)), f.verdicts)
 		return nil
 	}
-	f.phase(phaseUncordon)
+	f.phase(core.PhaseUncordon)
 	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}
 	return f.disrupt(m, steps.StageUncordon, true).Act
 }
@@ -253,7 +245,7 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, state configState, compared
 	switch {
 	case step.Stage > steps.StageReturn, booted && noWorseAfterReboot(r, seen) && core.NeedsRepair(f.In, f.Next, name):
 		r.Failures = 0
-		f.phase(phaseUncordon)
+		f.phase(core.PhaseUncordon)
 		return f.reboot(m, state, compared)
 	case booted && seen.Config.Wanted != r.Digest && core.NeedsRepair(f.In, f.Next, name):
 		endRollout(f.Next) // It needs the corrected config.
@@ -272,10 +264,10 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, state configState, compared
 func ResolveRolledReboot(in *core.Input, next *statefile.State, intent statefile.Intent) (steps.Resolution, string) {
 	r := next.Rollout
 	if intent.Outcome == statefile.OutcomeRefused {
-		r.Phase = PhaseDrain
+		r.Phase = core.PhaseDrain
 		if failure := steps.RefusedByMachine(intent).Failure; failure != "" {
 			r.Failures++
-			r.Phase, r.Since, r.Cause = phaseUncordon, in.Timestamp(), failure
+			r.Phase, r.Since, r.Cause = core.PhaseUncordon, in.Timestamp(), failure
 			if r.Failures >= maxFailures {
 				r.Stopped = failure + "; the rollout is stopped until Git changes"
 			}

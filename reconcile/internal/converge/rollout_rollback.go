@@ -61,7 +61,7 @@ func endRollback(d *steps.Decision, message string) {
 		endRollout(d.Next)
 	}
 	if d.Next.Rollout == nil {
-		d.Next.Rollout = &statefile.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
+		d.Next.Rollout = &statefile.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: core.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
 	}
 	d.Next.Rollback, d.Next.Rollout.Stopped = nil, message
 	core.ReleaseLock(d.Next, core.LockRollout)

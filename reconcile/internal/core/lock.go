@@ -16,15 +16,6 @@ const (
 	LockDefragment = "defragment"
 )
 
-// The phases of a rollout that affect other work. Package converge describes all of them.
-const (
-	PhaseTry     = "try"
-	PhaseTried   = "tried"
-	PhaseConfirm = "confirm"
-	PhaseAgain   = "again"
-	PhaseLater   = "reboot-later"
-)
-
 // OwnLock reports whether the lock belongs to one of the agent's procedures.
 func OwnLock(l *statefile.Lock) bool {
 	return slices.Contains([]string{LockRollout, LockJoins, LockBootstrap, LockUpgrade, LockDefragment}, l.Holder) || IsOperationLock(l)

@@ -37,7 +37,7 @@ func settleIntent(d *steps.Decision) bool {
 		if converge.BootstrapFailure(d.In, intent) != "" {
 			d.Cluster.Reason = "BootstrapFailed"
 		}
-		if r := d.Next.Rollout; r != nil && r.Machine == intent.Machine && r.Phase == converge.PhaseReboot && r.Stopped == "" && intent.Operation == "" {
+		if r := d.Next.Rollout; r != nil && r.Machine == intent.Machine && r.Phase == core.PhaseReboot && r.Stopped == "" && intent.Operation == "" {
 			d.Verdicts[intent.Machine] = core.Verdictf("RollingOut", "%s is rebooting for a config change", intent.Machine)
 		}
 		if op := core.OperationOf(d.Next, intent.Operation); op != nil {
@@ -91,7 +91,7 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.R
 	}
 	if result != steps.ResolveWait {
 		next.Intent = nil
-		if r := next.Rollout; r == nil || r.Stopped != "" || r.Phase == converge.PhaseAgain {
+		if r := next.Rollout; r == nil || r.Stopped != "" || r.Phase == core.PhaseAgain {
 			core.ReleaseLock(next, core.LockRollout)
 		}
 		core.ReleaseLock(next, core.LockJoins)

@@ -25,12 +25,12 @@ func RecordIntent(s *statefile.State, intent statefile.Intent) {
 			s.Machines[n.Machine].DefaultEntry = entryOf(n)
 		}
 		n.Installs++
-		n.Phase, n.Since, n.BootID = phaseInstalling, intent.At, intent.BootID
+		n.Phase, n.Since, n.BootID = core.UpgradeInstalling, intent.At, intent.BootID
 		if kind == core.ActLegacyUpgrade {
-			n.Phase = phaseReboot
+			n.Phase = core.UpgradeReboot
 		}
 	case core.ActReboot:
-		n.Phase, n.Since = phaseReboot, intent.At
+		n.Phase, n.Since = core.UpgradeReboot, intent.At
 	}
 }
 
@@ -60,7 +60,7 @@ func Resolve(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 // ReportIntent keeps the upgrade's progress in the status while its intent is pending.
 func ReportIntent(d *steps.Decision, intent statefile.Intent) {
 	r := working("waiting for the %s call to %s", intent.Action, intent.Machine)
-	if n := NodeOf(d.Next); n != nil && n.Phase == phaseReboot {
+	if n := NodeOf(d.Next); n != nil && n.Phase == core.UpgradeReboot {
 		r = working("rebooting %s", intent.Machine)
 		if note := steps.WaitNote(d.In, intent.Machine, intent.At); note != "" {
 			r.Message += ": it is unreachable" + note
@@ -89,9 +89,9 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	case core.ActInstall, core.ActLegacyUpgrade:
 		d.Next.Machines[n.Machine].InstalledOn, d.Next.Machines[n.Machine].DefaultEntry = "", nil
 		n.Installs--
-		n.setPhase(phaseInstall)
+		n.setPhase(core.UpgradeInstall)
 	case core.ActReboot:
-		n.setPhase(phaseInstalled)
+		n.setPhase(core.UpgradeInstalled)
 	default:
 		return outcome // The upgrade succeeds without the other calls.
 	}
@@ -118,7 +118,7 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	switch intent.Outcome {
 	case statefile.OutcomeOK:
 		n.Confirmed = true
-		n.setPhase(phaseInstalled)
+		n.setPhase(core.UpgradeInstalled)
 		return steps.Outcome{Result: steps.ResolveDone, Message: "the installer exited with code 0"}
 	case statefile.OutcomeFailed:
 		return n.installFailed(intent)

@@ -14,16 +14,6 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The phases of one machine's Talos upgrade. The values are stored.
-const (
-	phaseDrain      = "drain"
-	phaseInstall    = "install"    // Drained. Nothing is installed yet.
-	phaseInstalling = "installing" // The install was sent, and its end is not known.
-	phaseInstalled  = "installed"  // The installer has ended.
-	phaseReboot     = "reboot"
-	phaseUncordon   = "uncordon"
-)
-
 // cordonOwner is the same for signed upgrades, so that a retry inherits the cordon.
 const cordonOwner = "upgrade"
 
@@ -49,7 +39,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string) node {
 	target := seen.Config.Installer
 	d.Next.Upgrade.Node = &statefile.NodeUpgrade{
 		Machine: m.Metadata.Name, Image: target.Image, Version: target.Version, Schematic: target.Schematic,
-		Reinstall: shows(seen, target), Phase: phaseDrain, Since: d.In.Timestamp(),
+		Reinstall: shows(seen, target), Phase: core.UpgradeDrain, Since: d.In.Timestamp(),
 		AddsKernelArgs: shows(seen, target) && lacksKernelArgs(seen),
 	}
 	if pulled != target.Image {
@@ -68,11 +58,11 @@ func (n node) advance() Result {
 		return n.watchStopped()
 	}
 	switch n.Phase {
-	case phaseDrain, phaseInstall:
+	case core.UpgradeDrain, core.UpgradeInstall:
 		return n.prepare()
-	case phaseInstalling, phaseInstalled:
+	case core.UpgradeInstalling, core.UpgradeInstalled:
 		return n.reboot()
-	case phaseReboot:
+	case core.UpgradeReboot:
 		return n.verify()
 	}
 	return n.finish()
@@ -149,7 +139,7 @@ func (n node) prepare() Result {
 	case checking && !n.after(n.In.Cluster.Object.Spec.Rollout.Drain.Limit()):
 		return working("waiting: %s", why)
 	case checking, step.Stuck != "":
-		n.Phase = phaseDrain
+		n.Phase = core.UpgradeDrain
 		n.Failures++
 		n.DrainSettings = steps.DrainSettings(n.In)
 		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.SkipDrainHint(schema.ActionUpgrade, n.Machine)))
@@ -158,8 +148,8 @@ func (n node) prepare() Result {
 			step.Wait = k.Drain.Sentence()
 		}
 		return stepResult(step, "draining "+n.Machine)
-	case n.Phase != phaseInstall:
-		n.setPhase(phaseInstall)
+	case n.Phase != core.UpgradeInstall:
+		n.setPhase(core.UpgradeInstall)
 	}
 	return n.install()
 }
@@ -195,7 +185,7 @@ func (n node) install() Result {
 			n.Next.Machines[n.Machine].DefaultEntry = nil // That call reboots if it has any effect.
 		}
 		n.BootID = seen.BootID
-		return n.enter(phaseInstalled)
+		return n.enter(core.UpgradeInstalled)
 	}
 	install := n.call(core.ActInstall, "installing Talos %s on %s", withDigest(n.Version, name), n.Machine)
 	if seen.NeedsLegacyUpgrade() {
@@ -208,9 +198,9 @@ func (n node) install() Result {
 // reboot ends the boot on which an install was sent. From here on, a revert does not stop the machine.
 func (n node) reboot() Result {
 	if boot := n.seen().BootID; boot != "" && boot != n.BootID {
-		return n.enter(phaseReboot)
+		return n.enter(core.UpgradeReboot)
 	}
-	if n.Phase == phaseInstalling {
+	if n.Phase == core.UpgradeInstalling {
 		// The installer outlives its stream, and the request may arrive until its deadline.
 		expired := n.In.ElapsedAtLeast(core.UpgradeMoment(n.Machine), n.Since) >= core.InstallTimeout(n.In.Timing)
 		if !expired || !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
@@ -218,7 +208,7 @@ func (n node) reboot() Result {
 			r.Active = !expired || !n.after(core.InstallTimeout(n.In.Timing)+n.In.Timing.ComeBack)
 			return r
 		}
-		n.setPhase(phaseInstalled)
+		n.setPhase(core.UpgradeInstalled)
 	}
 	if why := cmp.Or(checkMachine(n.Decision, n.In.Cluster.Machine(n.Machine), n.signed)); why != "" {
 		r := working("waiting to reboot %s: %s", n.Machine, why)
@@ -259,14 +249,14 @@ func (n node) verify() Result {
 		return n.stop(core.Verdictf("NeedsApproval", "%s came back from its upgrade in maintenance mode; check its console and boot media, then %s", n.Machine,
 			steps.ReapproveRemedy(n.In.Cluster.Name(), n.Machine)))
 	case returned && n.arrived():
-		return n.enter(phaseUncordon)
+		return n.enter(core.UpgradeUncordon)
 	case n.rolledBack():
 		return n.stopRolledBack()
 	case booted && !n.arrived() && n.Installs >= maxInstalls:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "the results of %d installs on %s were lost, and it cannot report which custom image it runs; "+
 			"make sure that the agent runs on another machine", n.Installs, n.Machine))
 	case booted && !n.arrived() && (returned || n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)):
-		return n.enter(phaseDrain)
+		return n.enter(core.UpgradeDrain)
 	case n.after(n.In.Timing.Return) && !step.NeedKubernetes && n.arrived():
 		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine)))
 	case n.after(n.In.Timing.Return) && !step.NeedKubernetes:

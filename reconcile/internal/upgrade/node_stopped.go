@@ -34,7 +34,7 @@ func goBack(machine string) string {
 
 // giveUp ends a stopped upgrade whose target has changed. The machine may run the failed image.
 func (n node) giveUp() Result {
-	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && n.Phase == phaseReboot && n.Reason != reasonRolledBack && n.Reason != reasonInstallFailed {
+	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && n.Phase == core.UpgradeReboot && n.Reason != reasonRolledBack && n.Reason != reasonInstallFailed {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
 	}
 	return n.end()
@@ -55,18 +55,18 @@ func (n node) watchStopped() Result {
 			return stopped
 		}
 		n.Reason, n.Stopped = "", ""
-		return n.enter(phaseUncordon)
-	case n.Reason == "UpgradeStopped" && n.Phase == phaseReboot && n.rolledBack():
+		return n.enter(core.UpgradeUncordon)
+	case n.Reason == "UpgradeStopped" && n.Phase == core.UpgradeReboot && n.rolledBack():
 		return n.stopRolledBack()
 	case healthy && n.Reinstall && n.Next.Machines[n.Machine].Upgrade == nil:
 		return n.end() // A signed reinstall failed, and the machine matches Git.
-	case n.Phase == phaseDrain && n.DrainSettings != steps.DrainSettings(n.In):
+	case n.Phase == core.UpgradeDrain && n.DrainSettings != steps.DrainSettings(n.In):
 		return n.end()
-	case n.Phase == phaseDrain && n.Failures < maxFailures && n.after(n.In.Timing.ComeBack):
+	case n.Phase == core.UpgradeDrain && n.Failures < maxFailures && n.after(n.In.Timing.ComeBack):
 		return n.retryDrain()
 	}
 	// A reboot that has not happened may still happen.
-	if pending := n.Phase == phaseReboot && n.seen().BootID == n.BootID; healthy && !pending {
+	if pending := n.Phase == core.UpgradeReboot && n.seen().BootID == n.BootID; healthy && !pending {
 		steps.ReleaseCordon(n.Next, n.Machine, n.Evacuation)
 		n.Evacuation = nil
 	}

@@ -51,7 +51,7 @@ func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Oper
 	}
 	n := node{Decision: d, NodeUpgrade: u.Node, signed: spec}
 	r := n.advance()
-	if r.None() && n.Phase != phaseUncordon {
+	if r.None() && n.Phase != core.UpgradeUncordon {
 		return waiting(cmp.Or(cmp.Or(CheckSigned(d, m, spec)), "the upgrade was interrupted"))
 	}
 	return r
@@ -60,7 +60,7 @@ func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Oper
 // Installing reports whether an operation has sent the install that its machine is still working on.
 func Installing(s *statefile.State, operation string) bool {
 	n := NodeOf(s)
-	return n != nil && n.Operation == operation && n.Phase != phaseDrain && n.Phase != phaseInstall
+	return n != nil && n.Operation == operation && n.Phase != core.UpgradeDrain && n.Phase != core.UpgradeInstall
 }
 
 // Arrived reports whether the machine has completed an operation's install while that was paused.

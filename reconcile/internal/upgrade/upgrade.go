@@ -147,9 +147,9 @@ func Interrupt(d *steps.Decision, name, why string) {
 	case u.Node == nil:
 		u.Component.Stopped = cmp.Or(u.Component.Stopped, why+"; repair the machine, or revert the commit")
 	case n.Stopped != "":
-	case n.Phase == phaseDrain || n.Phase == phaseInstall:
+	case n.Phase == core.UpgradeDrain || n.Phase == core.UpgradeInstall:
 		n.end()
-	case n.Phase == phaseReboot || !responds: // Otherwise its installer may still be running.
+	case n.Phase == core.UpgradeReboot || !responds: // Otherwise its installer may still be running.
 		n.stopForRetry(core.Verdict{Reason: "UpgradeStopped", Message: why})
 	default:
 		return
