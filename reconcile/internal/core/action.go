@@ -101,6 +101,9 @@ func Idempotent(k ActionKind) bool {
 		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods || k == ActPruneClientCAs
 }
 
+// EndsBoot lists the calls that take a machine down.
+var EndsBoot = []ActionKind{ActReboot, ActShutdown, ActReset, ActResetMachine, ActLegacyUpgrade}
+
 // Installs reports whether a call runs the Talos installer.
 func Installs(k ActionKind) bool { return k == ActInstall || k == ActLegacyUpgrade }
 

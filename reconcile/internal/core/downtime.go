@@ -45,7 +45,7 @@ type Downtime struct {
 }
 
 // disruptive are the calls after which a machine may be down.
-var disruptive = []ActionKind{ActReboot, ActShutdown, ActReset, ActResetMachine, ActRestartService, ActDefragment, ActRemoveMember, ActLegacyUpgrade}
+var disruptive = append([]ActionKind{ActRestartService, ActDefragment, ActRemoveMember}, EndsBoot...)
 
 // PlannedDowntime derives the downtime from the calls that were sent. Work that has not sent one,
 // has stopped or is paused explains nothing.
@@ -94,14 +94,14 @@ func (d *Downtime) addRunningWork() {
 	}
 	if r := s.Rollout; r != nil && r.Stopped == "" {
 		switch r.Phase {
-		case "drain", "stage", PhaseAgain, PhaseLater:
-		case "reboot", "lift":
+		case PhaseDrain, PhaseStage, PhaseAgain, PhaseLater:
+		case PhaseReboot, PhaseUncordon:
 			d.addReboot(r.Machine, r.BootID, r.Since)
 		default:
 			add(r.Machine, true)
 		}
 	}
-	if u := s.Upgrade; u != nil && u.Node != nil && u.Node.Stopped == "" && (u.Node.Phase == "reboot" || u.Node.Phase == "uncordon") {
+	if u := s.Upgrade; u != nil && u.Node != nil && u.Node.Stopped == "" && (u.Node.Phase == UpgradeReboot || u.Node.Phase == UpgradeUncordon) {
 		d.addReboot(u.Node.Machine, u.Node.BootID, u.Node.Since)
 	}
 	if u := s.Upgrade; u != nil && u.Component != nil {

@@ -144,7 +144,7 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 // GoesOn resumes a paused operation. Its drain and drain timeout restart, as pods may be back.
 func GoesOn(op *statefile.OperationState, now time.Time) {
 	op.Phase, op.FailureReason, op.StepSince, op.Unchanged = statefile.OperationRunning, "", now, false
-	if e := op.Evacuation; e != nil && op.Sent[string(core.ActReboot)]+op.Sent[string(core.ActShutdown)]+op.Sent[string(core.ActResetMachine)] == 0 {
+	if e := op.Evacuation; e != nil && !endedBoot(op) {
 		e.Since, e.Drained, e.Undrained, e.Skipped = now, false, "", ""
 	}
 }

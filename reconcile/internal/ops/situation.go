@@ -2,6 +2,7 @@ package ops
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,11 @@ import (
 
 // sent counts the operation's calls of a kind, excluding those that were refused.
 func (s Situation) sent(kind core.ActionKind) int { return s.Op.Sent[string(kind)] }
+
+// endedBoot reports whether an operation has sent the call that its drain prepared.
+func endedBoot(op *statefile.OperationState) bool {
+	return slices.ContainsFunc(core.EndsBoot, func(kind core.ActionKind) bool { return op.Sent[string(kind)] > 0 })
+}
 
 // enoughRequests is the number of attempts before a repeatable call backs off and may time out.
 const enoughRequests = 3
@@ -96,7 +102,7 @@ func (s Situation) failing(machine string) move {
 		delete(s.Op.Sent, string(kind)) // A resume may repeat these calls.
 	}
 	s.Op.Answer = ""
-	if e != nil && s.sent(core.ActReboot)+s.sent(core.ActShutdown)+s.sent(core.ActReset)+s.sent(core.ActResetMachine) == 0 {
+	if e != nil && !endedBoot(s.Op) {
 		s.Op.Evacuation = nil // A resume starts a new drain.
 	}
 	return move{Step: step, Pause: s.Op.FailureReason}

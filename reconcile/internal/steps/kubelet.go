@@ -19,9 +19,6 @@ import (
 // FactHung marks the intent of such a restart.
 const FactHung = "hung"
 
-// awaitsKubelet lists the calls whose Talos sequence has that wait.
-var awaitsKubelet = []core.ActionKind{core.ActReboot, core.ActShutdown, core.ActReset, core.ActResetMachine, core.ActLegacyUpgrade}
-
 // RestartHungKubelet postpones the planned calls that would wait for a hung kubelet, and restarts
 // the first such kubelet once no other call is left. The owner of a postponed call plans it again
 // with all its guards. A restart that was sent is not repeated, whatever its result.
@@ -30,7 +27,7 @@ func RestartHungKubelet(d *Decision) {
 	d.Plan.Actions = slices.DeleteFunc(d.Plan.Actions, func(a core.Action) bool {
 		seen, _ := d.In.Observed(a.Machine)
 		kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
-		if !slices.Contains(awaitsKubelet, a.Kind) || kubelet.State != "Running" || kubelet.Healthy != talos.No || d.Next.Machines[a.Machine].KubeletRestarted {
+		if !slices.Contains(core.EndsBoot, a.Kind) || kubelet.State != "Running" || kubelet.Healthy != talos.No || d.Next.Machines[a.Machine].KubeletRestarted {
 			return false
 		}
 		restart = append(restart, core.Action{
