@@ -9,7 +9,7 @@
 //	activity   the table of what may run together
 //	steps      checks and sequences that rollouts and operations share
 //	upgrade    Talos and Kubernetes upgrades
-//	converge   what the agent does on its own to match Git
+//	converge   the table of what the agent does on its own to match Git
 //	ops        signed operations, one file per kind
 //	events     what changed between two states, for the audit and the log
 //	status     the status that commands and the web API show

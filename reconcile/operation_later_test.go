@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -118,7 +119,7 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	next := core.CloneState(d.state)
 	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: core.PhaseReboot}
 	intent := statefile.Intent{Action: string(ActReboot), Machine: "w-1", BootID: "boot-2", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
-	converge.ResolveRolledReboot(&in, next, intent)
+	converge.ResolveRolledReboot(&steps.Decision{In: &in, Next: next}, intent)
 	require.Contains(t, next.Rollout.Stopped, "check its console")
 	require.NotContains(t, next.Rollout.Stopped, "ichor node reboot", "no call reaches it")
 }

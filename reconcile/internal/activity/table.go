@@ -30,7 +30,7 @@ type Conflict struct {
 	// Operation is the one that must end first, if any.
 	Operation *statefile.OperationState
 	// holder is the holder of the cluster lock, if that is the conflict.
-	holder Work
+	holder string
 }
 
 // row is an activity in one condition. find returns the zero Conflict unless the cluster is in it.
@@ -48,27 +48,39 @@ var (
 	nodeUpgrade = Of(schema.OperationNode, schema.ActionUpgrade)
 	// duringRotation repairs what stopped a rotation, or continues it. None of it sends a config. A
 	// shutdown is safe in every phase, because the stored configs of any two machines trust each other.
-	duringRotation = []Work{Join, caRotation, Of(schema.OperationEtcdRestore, ""), Of(schema.OperationShutdown, ""),
+	duringRotation = []Work{Bootstrap, Join, Upkeep, caRotation, Of(schema.OperationEtcdRestore, ""), Of(schema.OperationShutdown, ""),
 		Of(schema.OperationNode, schema.ActionReboot), Of(schema.OperationNode, schema.ActionRemove), Of(schema.OperationNode, schema.ActionRestartService),
 		Of(schema.OperationNode, schema.ActionEtcdDefrag), Of(schema.OperationNode, schema.ActionEtcdDisarm), Of(schema.OperationNode, schema.ActionEtcdRejoin)}
 )
 
 // table is searched in order. testdata/table.txt shows the result for every pair.
 var table = []row{
-	{activity: "the cluster shutdown", find: stoppingMachines, admits: func(Work) bool { return false }},
-	{activity: "the cluster shutdown", find: shuttingDown, admits: func(w Work) bool { return w == Backup }},
+	{activity: "the cluster shutdown", find: stoppingMachines, admits: only()},
+	{activity: "the cluster shutdown", find: shuttingDown, admits: only(Backup)},
 	// A backup stops on its own while its destination has a restore marker.
-	{activity: "the restore", find: restoring, admits: func(w Work) bool { return w == Backup }},
+	{activity: "the restore", find: restoring, admits: only(Backup)},
 	{activity: "the CA rotation", find: rotating, admits: func(w Work) bool { return slices.Contains(duringRotation, w) || !w.NeedsLock() && w != FirstConfig }},
 	{activity: "the paused operation", find: pausedHalfway, admits: func(w Work) bool { return !w.signed() || !w.NeedsLock() }, onlyPending: true},
 
 	{activity: "the lock's holder", find: locked, admits: func(w Work) bool { return !w.NeedsLock() }, effect: Queues},
-	{activity: "the rollout", find: changingMachine, admits: func(w Work) bool { return !w.NeedsLock() || w == Join || w == Rollout }, effect: Queues},
+	{activity: "the rollout", find: changingMachine, admits: func(w Work) bool { return !w.NeedsLock() || only(Bootstrap, Join, Rollout, Upkeep)(w) }, effect: Queues},
 	// A tried config reverts unless it is confirmed soon.
-	{activity: "the rollout", find: tryingConfig, admits: func(w Work) bool { return w != FirstConfig }, effect: Queues},
+	{activity: "the rollout", find: tryingConfig, admits: allBut(FirstConfig), effect: Queues},
+	{activity: "the rollout", find: anyRollout, admits: allBut(KubeProxy, Defragment), effect: Queues},
+	{activity: "the operation", find: anyOperation, admits: allBut(Defragment), effect: Queues},
+	// A defragmentation would block until a snapshot of the same member has finished.
+	{activity: "the backup", find: takingSnapshot, admits: allBut(Defragment), effect: Queues},
 
-	{activity: "the upgrade", find: upgrading, admits: func(w Work) bool { return w != caRotation }, effect: Stops},
-	{activity: "the rollout", find: rolloutLeft, admits: func(w Work) bool { return w != caRotation }, effect: Stops},
+	{activity: "the upgrade", find: upgrading, admits: allBut(caRotation), effect: Stops},
+	{activity: "the rollout", find: rolloutLeft, admits: allBut(caRotation), effect: Stops},
+}
+
+func only(works ...Work) func(Work) bool {
+	return func(w Work) bool { return slices.Contains(works, w) }
+}
+
+func allBut(works ...Work) func(Work) bool {
+	return func(w Work) bool { return !slices.Contains(works, w) }
 }
 
 // Check returns the first activity that has the effect on the work. self is the operation that
@@ -78,7 +90,7 @@ func Check(s *statefile.State, effect Effect, w Work, self *statefile.OperationS
 		if r.effect != effect || r.admits(w) || r.onlyPending && self != nil && self.Phase != statefile.OperationPending {
 			continue
 		}
-		if c := r.find(s); c.Why != "" && (self == nil || c.Operation != self) && c.holder != w {
+		if c := r.find(s); c.Why != "" && (self == nil || c.Operation != self) && c.holder != w.Holder() {
 			c.Activity = r.activity
 			return c
 		}
@@ -155,7 +167,7 @@ func locked(s *statefile.State) Conflict {
 		holder = "operation " + op.Name
 	}
 	c := conflict(op, "waiting for the cluster lock, which is held by %s (%s)", holder, s.Lock.Reason)
-	c.holder = Work(s.Lock.Holder)
+	c.holder = s.Lock.Holder
 	return c
 }
 
@@ -171,6 +183,32 @@ func tryingConfig(s *statefile.State) Conflict {
 		return Conflict{}
 	}
 	return changingMachine(s)
+}
+
+// anyRollout includes one that is stopped or waits to retry.
+func anyRollout(s *statefile.State) Conflict {
+	if s.Rollout == nil && s.Rollback == nil {
+		return Conflict{}
+	}
+	return conflict(nil, "a config change is rolling out")
+}
+
+func anyOperation(s *statefile.State) Conflict {
+	for _, op := range s.Operations {
+		if !op.Phase.Over() {
+			return conflict(op, "operation %s has not finished", op.Name)
+		}
+	}
+	return Conflict{}
+}
+
+func takingSnapshot(s *statefile.State) Conflict {
+	for _, b := range s.Backups {
+		if b.Attempt != nil {
+			return conflict(nil, "a backup is taking a snapshot")
+		}
+	}
+	return Conflict{}
 }
 
 // upgrading and rolloutLeft keep a rotation from starting, but not from being continued.

@@ -30,7 +30,7 @@ func conditions(t *testing.T) (list []condition) {
 }
 
 func TestTable_Golden(t *testing.T) {
-	works := []Work{FirstConfig, Join, Rollout, Upgrade, Backup}
+	works := slices.Clone(Own)
 	for _, typ := range schema.OperationTypes() {
 		if typ.Target != schema.TargetOperation {
 			works = append(works, Of(typ.Kind, typ.Action))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -25,45 +26,59 @@ func LostStateRemedy(controlPlanes ...string) string {
 
 // bootstrap plans the cluster's only Bootstrap call, on the earliest approved control plane. Every
 // guard must hold in this pass's observations; anything unknown blocks it.
-func bootstrap(in *core.Input, next *statefile.State, wanted []string, eligible func(string) bool,
-	says map[string]core.Verdict) (action *core.Action, waiting core.Verdict, needBackups bool) {
+func bootstrap(d *steps.Decision) steps.Result {
+	var target string
+	target, d.Cluster = bootstrapTarget(d)
+	if bootstrapAwaitsRepair(d) {
+		core.ReleaseLock(d.Next, core.LockBootstrap)
+		return steps.Result{}
+	}
+	if target == "" || d.Queued(activity.Bootstrap) != "" {
+		return steps.Result{}
+	}
+	seen, _ := d.In.Observed(target)
+	return steps.Result{Action: &core.Action{
+		Kind: core.ActBootstrap, Machine: target, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1, Service: EtcdServiceID(seen),
+		Facts: map[string]string{"data": "absent"},
+		Why:   fmt.Sprintf("all desired control planes (%d) are configured, booted and have no etcd data; %s was approved first", len(d.Wanted), target),
+	}}
+}
+
+// bootstrapTarget returns the machine to bootstrap, or "", and the cluster's status.
+func bootstrapTarget(d *steps.Decision) (string, core.Verdict) {
+	in, next, wanted := d.In, d.Next, d.Wanted
 	if next.Bootstrap != nil && !next.Bootstrap.Done.IsZero() {
-		return nil, core.Verdict{}, false
+		return "", core.Verdict{}
 	}
 	if next.Origin != statefile.OriginNew {
-		return nil, core.Verdict{Reason: "NotBootstrapped",
-			Message: "no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically; " + LostStateRemedy(wanted...)}, false
+		return "", core.Verdict{Reason: "NotBootstrapped",
+			Message: "no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically; " + LostStateRemedy(wanted...)}
 	}
-	if why := CannotBootstrap(in, next, wanted, says); why != "" {
-		return nil, core.Verdict{Reason: "WaitingForBootstrap", Message: why}, false
+	if why := CannotBootstrap(in, next, wanted, d.Verdicts); why != "" {
+		return "", core.Verdict{Reason: "WaitingForBootstrap", Message: why}
 	}
 	past, why, need := speaksOfPast(in)
 	switch {
 	case need:
-		return nil, core.Verdict{Reason: "WaitingForBootstrap", Message: "the backup destinations have not been listed yet"}, true
+		d.Plan.NeedBackups = true
+		return "", core.Verdict{Reason: "WaitingForBootstrap", Message: "the backup destinations have not been listed yet"}
 	case past:
-		return nil, core.Verdict{Reason: "BootstrapRefused", Message: why + "; " + LostStateRemedy(wanted...)}, false
+		return "", core.Verdict{Reason: "BootstrapRefused", Message: why + "; " + LostStateRemedy(wanted...)}
 	case why != "":
-		return nil, core.Verdict{Reason: "BootstrapRefused", Message: why}, false
+		return "", core.Verdict{Reason: "BootstrapRefused", Message: why}
 	}
 	target := oldestApproved(in, wanted)
 	if next.Bootstrap != nil && next.Bootstrap.Machine != target {
 		target = next.Bootstrap.Machine
 		if !slices.Contains(wanted, target) {
-			return nil, core.Verdictf("BootstrapRefused", "a bootstrap of %s was started, but it is no longer a desired control plane; "+
-				"bootstrapping another machine could create a second cluster, so add %s back", target, target), false
+			return "", core.Verdictf("BootstrapRefused", "a bootstrap of %s was started, but it is no longer a desired control plane; "+
+				"bootstrapping another machine could create a second cluster, so add %s back", target, target)
 		}
 	}
-	if !eligible(target) {
-		return nil, core.Verdictf("WaitingForBootstrap", "etcd must be bootstrapped on %s, which Ichor cannot change at the moment", target), false
+	if !d.Eligible(target) {
+		return "", core.Verdictf("WaitingForBootstrap", "etcd must be bootstrapped on %s, which Ichor cannot change at the moment", target)
 	}
-	seen, _ := in.Observed(target)
-	return &core.Action{
-		Kind: core.ActBootstrap, Machine: target, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1, Service: EtcdServiceID(seen),
-		Facts: map[string]string{"data": "absent"},
-		Why: fmt.Sprintf("all desired control planes (%d) are configured, booted and have no etcd data; %s was approved first",
-			len(wanted), target),
-	}, core.Verdictf("Bootstrapping", "bootstrapping etcd on %s", target), false
+	return target, core.Verdictf("Bootstrapping", "bootstrapping etcd on %s", target)
 }
 
 // BootstrapObjection rechecks the guards against the state that will hold the intent. A signed

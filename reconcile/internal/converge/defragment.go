@@ -5,70 +5,59 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 )
 
-// Defragment plans the next call of a scheduled defragmentation. Each call takes the cluster lock
+// defragment plans the next call of a scheduled defragmentation. Each call takes the cluster lock
 // separately, so other work can go between two members.
-func Defragment(d *steps.Decision) {
+func defragment(d *steps.Decision) (r steps.Result) {
 	spec := d.In.Cluster.Object.Spec.Defragment()
 	if spec == nil {
 		d.Next.Defragmentation = nil
 		dropDefragmentFailures(d.Next)
-		return
+		return r
 	}
 	run := d.Next.Defragmentation
 	if run == nil {
 		d.Next.Defragmentation = &statefile.Defragmentation{After: d.In.Timestamp()}
-		return
+		return r
 	}
 	schedule, err := backup.ParseSchedule(spec.Schedule)
 	if err != nil {
-		return // Decoding refuses such a schedule.
+		return r // Decoding refuses such a schedule.
 	}
-	if due := schedule.Next(run.After); due.IsZero() || due.After(d.In.Now) || !readyAndIdle(d) {
-		return
+	if due := schedule.Next(run.After); due.IsZero() || due.After(d.In.Now) || d.Queued(activity.Defragment) != "" || !stillReady(d) {
+		return r
 	}
 	dropDefragmentFailures(d.Next)
 	name := nextToDefragment(d, spec.MinUnusedBytes())
 	seen, _ := d.In.Observed(name)
-	var action *core.Action
 	switch {
 	case name == "":
 		endDefragmentation(d.In, d.Next)
-		return
+		return r
 	case !seen.Leads() || len(d.Etcd.Members) == 1:
-		action = steps.DefragmentAction(name, seen, "on schedule")
+		r.Action = steps.DefragmentAction(name, seen, "on schedule")
 	case run.Forfeits >= steps.MostForfeits:
 		failDefragmentation(d.In, d.Next, name, fmt.Sprintf("%s is the etcd leader after %d requests to forfeit leadership", name, run.Forfeits))
-		return
+		return r
 	default:
-		action = steps.ForfeitAction(name, seen, "before its scheduled defragmentation")
-		action.Attempt = run.Forfeits + 1
+		r.Action = steps.ForfeitAction(name, seen, "before its scheduled defragmentation")
+		r.Action.Attempt = run.Forfeits + 1
 	}
-	action.Lock = core.LockDefragment
-	d.Plan.Actions, d.Plan.Busy = []core.Action{*action}, true
+	r.Action.Lock = core.LockDefragment
+	return r
 }
 
-// readyAndIdle reports whether the cluster was Ready in the last pass and still is, with no work in
-// progress. A defragmentation would block until a snapshot of the same member has finished.
-func readyAndIdle(d *steps.Decision) bool {
-	s := d.Next
+// stillReady reports whether the cluster was Ready in the last pass and still is.
+func stillReady(d *steps.Decision) bool {
 	healthy, _ := d.Etcd.Healthy(d.Wanted)
-	if !healthy || len(d.Plan.Actions) > 0 || !s.Ready.Status || !d.Cluster.None() || !d.Upgrade.None() || s.Lock != nil || s.Rollout != nil || s.Rollback != nil || s.Rotation != nil {
-		return false
-	}
-	for _, b := range s.Backups {
-		if b.Attempt != nil {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool { return !op.Phase.Over() }) &&
-		!slices.ContainsFunc(d.Wanted, func(name string) bool {
-			return !d.Eligible(name) || !d.Verdicts[name].None() || core.Unhealthy(d.In, s, name) != ""
-		})
+	return healthy && d.Next.Ready.Status && d.Cluster.None() && d.Upgrade.None() && !slices.ContainsFunc(d.Wanted, func(name string) bool {
+		return !d.Eligible(name) || !d.Verdicts[name].None() || core.Unhealthy(d.In, d.Next, name) != ""
+	})
 }
 
 // nextToDefragment returns a member that this run has not reached and that has enough unused
@@ -87,7 +76,7 @@ func nextToDefragment(d *steps.Decision, minUnused int64) (leader string) {
 }
 
 // recordDefragmentation counts a call in the same write as its intent, so that a run never repeats it.
-func recordDefragmentation(s *statefile.State, a core.Action) {
+func recordDefragmentation(s *statefile.State, a core.Action, _ statefile.Intent) {
 	if a.Kind == core.ActForfeit {
 		s.Defragmentation.Forfeits++
 		return
@@ -96,9 +85,9 @@ func recordDefragmentation(s *statefile.State, a core.Action) {
 }
 
 // resolveDefragmentation resolves a call of the scheduled run, and ends the run if it failed.
-func resolveDefragmentation(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (steps.Resolution, string) {
+func resolveDefragmentation(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	var outcome steps.Outcome
-	switch run, forfeit := next.Defragmentation, intent.Action == string(core.ActForfeit); {
+	switch run, forfeit := d.Next.Defragmentation, intent.Action == string(core.ActForfeit); {
 	case intent.Outcome == statefile.OutcomeRefused:
 		if outcome = steps.RefusedByMachine(intent); run != nil && forfeit {
 			run.Forfeits--
@@ -106,14 +95,14 @@ func resolveDefragmentation(in *core.Input, next *statefile.State, intent statef
 			run.Sent = slices.DeleteFunc(run.Sent, func(name string) bool { return name == intent.Machine })
 		}
 	case forfeit:
-		outcome = steps.ResolveForfeit(in, intent, "")
+		outcome = steps.ResolveForfeit(d.In, intent, "")
 	default:
-		outcome = steps.ResolveDefragment(in, intent, "")
+		outcome = steps.ResolveDefragment(d.In, intent, "")
 	}
 	if outcome.Failure != "" {
-		failDefragmentation(in, next, intent.Machine, outcome.Failure)
+		failDefragmentation(d.In, d.Next, intent.Machine, outcome.Failure)
 	}
-	return outcome.Result, outcome.Message
+	return outcome
 }
 
 func failDefragmentation(in *core.Input, next *statefile.State, name, why string) {

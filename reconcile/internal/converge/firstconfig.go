@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -20,6 +22,21 @@ const conditionRefused = "ConfigRefused"
 // approvalKey identifies a machine's approval in the state.
 func approvalKey(in *core.Input, m *schema.TalosMachine) string {
 	return steps.ApprovedAt(in, m).UTC().Format(time.RFC3339)
+}
+
+// sendFirstConfigs plans the first configs of the machines that EnrollMachines found ready.
+func sendFirstConfigs(d *steps.Decision) steps.Result {
+	// A removal of a machine in maintenance mode completes without a call.
+	due := slices.DeleteFunc(d.FirstConfigs, func(a core.Action) bool { return !d.Excluded(d.In.Cluster.Machine(a.Machine)).None() })
+	if c := activity.Check(d.Next, activity.Holds, activity.FirstConfig, nil); c.Why != "" {
+		for _, held := range due {
+			d.Verdicts[held.Machine] = core.Verdictf("Waiting", "%s is configured after %s", held.Machine, c.Activity)
+		}
+	}
+	if d.Queued(activity.FirstConfig) != "" {
+		return steps.Result{}
+	}
+	return steps.Calls(due)
 }
 
 // firstConfig plans the config for a machine in maintenance mode. That mode is unauthenticated and
@@ -110,4 +127,51 @@ func Trusted(m *schema.TalosMachine, fingerprint string, networks []netip.Prefix
 		return false
 	}
 	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(address.Unmap()) })
+}
+
+func recordFirstConfig(s *statefile.State, a core.Action, _ statefile.Intent) {
+	m := s.Machines[a.Machine]
+	if m.ConfigDigest != a.Digest { // A refusal stays in the status while the same config is retried.
+		core.DropCondition(m, conditionRefused)
+	}
+	m.ConfigSentFor, m.ConfigSentTo, m.ConfigDigest, m.PersistentDigest = a.Approval, a.Boot, a.Digest, a.Digest
+	m.TalosVersion, m.DefaultEntry = "", nil // They describe the system that is replaced.
+	core.DropCondition(m, conditionInstallFailed)
+}
+
+func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome steps.Outcome) {
+	memory := d.Next.Machines[intent.Machine]
+	defer func() {
+		// An earlier refusal ends once a retry may have been accepted.
+		if memory != nil && (outcome.Result == steps.ResolveDone || outcome.Result == steps.ResolveTimedOut) {
+			core.DropCondition(memory, conditionRefused)
+		}
+	}()
+	seen, ok := d.In.Observed(intent.Machine)
+	switch {
+	case memory == nil:
+		return steps.TimedOut("the machine is no longer in the state")
+	case intent.Outcome == statefile.OutcomeOK:
+		return steps.Done("the machine accepted its config")
+	case ok && seen.Mode == talos.ModeConfigured:
+		return steps.Done("the machine is configured")
+	case ok && seen.Mode == talos.ModeMaintenance && seen.Fingerprint != intent.BootID && intent.Outcome != statefile.OutcomeRefused:
+		// An unchanged fingerprint proves the same boot. A new one proves nothing.
+		return steps.TimedOut("the machine is in maintenance mode with a new certificate, so it may have accepted the config and lost it")
+	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.WriterQuiet):
+		memory.ConfigSentFor, memory.ConfigSentTo = "", ""
+		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
+			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
+			core.SetCondition(memory, statefile.Condition{Type: conditionRefused, Status: true, Reason: conditionRefused, Since: d.In.Timestamp(),
+				Message: fmt.Sprintf("%s refused its config: %s; %s", intent.Machine, intent.Message, upgrade.FirstConfigRemedy(seen))})
+			return steps.Ineffective("the machine refused it: " + intent.Message)
+		}
+		if intent.Withdrawn() { // Otherwise a slow machine may still boot with it, and must then be adopted.
+			memory.ConfigDigest = ""
+		}
+		return steps.Ineffective("the machine is still in maintenance mode and has not rebooted, so the config did not arrive")
+	case d.In.IntentAge(intent) > d.In.Timing.ComeBack:
+		return steps.TimedOut(fmt.Sprintf("the machine has been unreachable for %s; its config is treated as sent", d.In.Timing.ComeBack))
+	}
+	return steps.Waiting("waiting for the machine to confirm its config")
 }

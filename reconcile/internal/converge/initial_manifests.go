@@ -20,28 +20,28 @@ func ExpectInitialManifests(d *steps.Decision) {
 	}
 }
 
-// CreateInitialManifests advances the creation. It holds up nothing, and does not wait for Ready
+// createInitialManifests advances the creation. It holds up nothing, and does not wait for Ready
 // Nodes, which need the CNI among the objects.
-func CreateInitialManifests(d *steps.Decision) core.Verdict {
+func createInitialManifests(d *steps.Decision) steps.Result {
 	record, bootstrap, cluster := d.Next.InitialManifests, d.Next.Bootstrap, d.In.Cluster
 	empty := len(cluster.Object.Spec.InitialManifests) == 0
 	switch outside := d.In.Outside(); {
 	case record == nil, bootstrap == nil:
-		return core.Verdict{}
+		return steps.Result{}
 	case bootstrap.Adopted, d.Next.LastRestore != nil, empty && anyNodeReady(d.In):
 		d.Next.InitialManifests = nil
-		return core.Verdict{}
+		return steps.Result{}
 	case bootstrap.Done.IsZero(), empty && (outside == nil || outside.Nodes.Problem != "" || len(outside.Nodes.Nodes) == 0):
-		return core.Verdict{}
+		return steps.Result{}
 	case empty:
-		return core.Verdictf("WaitingForCNI", "no Node is Ready, and spec.initialManifests is empty; install a CNI, "+
+		return steps.Resultf("WaitingForCNI", "no Node is Ready, and spec.initialManifests is empty; install a CNI, "+
 			"or pipe its manifests to 'ichor manifests add cni --cluster %s' and push them", cluster.Name())
 	case outside != nil && outside.Nodes.Problem != "":
 		why := outside.Nodes.Problem
 		if slices.ContainsFunc(d.Wanted, func(name string) bool { return d.In.Seen[name].APIServer.Blocked }) {
 			why = "the agent cannot connect to port 6443 of the control planes; allow it through the firewall"
 		}
-		return core.Verdictf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", why)
+		return steps.Resultf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", why)
 	}
 	if record.Commit != cluster.Commit || record.Since.IsZero() {
 		record.Commit, record.Since = cluster.Commit, d.In.Timestamp()
@@ -50,13 +50,13 @@ func CreateInitialManifests(d *steps.Decision) core.Verdict {
 	switch {
 	case result.Done:
 		d.Next.InitialManifests = nil
-		return core.Verdict{}
+		return steps.Result{}
 	case result.Failure == "":
-		return core.Verdictf("ApplyingInitialManifests", "creating the objects of the initial manifests")
+		return steps.Resultf("ApplyingInitialManifests", "creating the objects of the initial manifests")
 	case result.Output == core.JobWaiting && d.In.Elapsed(core.InitialManifestsMoment, record.Since) < d.In.Timing.ComeBack:
-		return core.Verdictf("ApplyingInitialManifests", "waiting to create %s", result.Failure)
+		return steps.Resultf("ApplyingInitialManifests", "waiting to create %s", result.Failure)
 	}
-	return core.Verdictf("InitialManifestFailed", "%s; Ichor retries with the newest commit, so correct the file or remove it from spec.initialManifests", result.Failure)
+	return steps.Resultf("InitialManifestFailed", "%s; Ichor retries with the newest commit, so correct the file or remove it from spec.initialManifests", result.Failure)
 }
 
 func anyNodeReady(in *core.Input) bool {

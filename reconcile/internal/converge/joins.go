@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -26,22 +27,22 @@ const (
 // joins tracks control planes that are joining etcd and repairs what Talos does not: Talos promotes
 // a learner only in the boot that added it, and does not retry a failed etcd start. It plans one
 // action at a time, and never two in the same boot of a machine.
-func joins(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, mendable func(string) bool) (*core.Action, map[string]core.Verdict) {
-	says := map[string]core.Verdict{}
-	if !etcd.Known || etcd.Split != "" || next.Bootstrap == nil || next.Bootstrap.Done.IsZero() {
-		return nil, says
+func joins(d *steps.Decision) steps.Result {
+	if !d.Etcd.Known || d.Etcd.Split != "" || d.Next.Bootstrap == nil || d.Next.Bootstrap.Done.IsZero() {
+		return steps.Result{}
 	}
-	watch(in, next, etcd, wanted)
-	candidates := []func(*core.Input, *statefile.State, core.EtcdView, map[string]core.Verdict, func(string) bool) *core.Action{
+	watch(d.In, d.Next, d.Etcd, d.Wanted)
+	var action *core.Action
+	says, free := map[string]core.Verdict{}, d.Queued(activity.Join) == ""
+	// Every repair reports its machines, but only the first that is possible gets the call.
+	mendable := func(name string) bool { return free && action == nil && d.Eligible(name) }
+	for _, repair := range []func(*core.Input, *statefile.State, core.EtcdView, map[string]core.Verdict, func(string) bool) *core.Action{
 		RepairMembers, repairByReset, repairStaleName, repairDeadService,
+	} {
+		action = cmp.Or(action, repair(d.In, d.Next, d.Etcd, says, mendable))
 	}
-	var first *core.Action
-	for _, candidate := range candidates {
-		if action := candidate(in, next, etcd, says, mendable); action != nil && first == nil {
-			first = action
-		}
-	}
-	return first, says
+	d.Report(says)
+	return steps.Result{Action: action}
 }
 
 // watch records when each unjoined member was first seen, and drops finished entries.

@@ -91,34 +91,33 @@ func heldForKubeProxy(d *steps.Decision, name string) core.Verdict {
 	return kubeProxyNeeded(d.In)
 }
 
-// RemoveKubeProxy advances a removal, and plans the deletion if the plan has no other action.
-func RemoveKubeProxy(d *steps.Decision) core.Verdict {
+// removeKubeProxy deletes the DaemonSet once no control plane would create it again.
+func removeKubeProxy(d *steps.Decision) steps.Result {
 	removal := d.Next.KubeProxy
 	if removal == nil || d.Next.Bootstrap == nil || len(d.Wanted) == 0 {
-		return core.Verdict{}
+		return steps.Result{}
 	}
 	if v := kubeProxyNeeded(d.In); !v.None() {
-		return v
+		return steps.Result{Verdict: v}
 	}
 	if why := kubeProxyWait(d); why != "" {
-		return core.Verdictf("RemovingKubeProxy", "waiting to delete the kube-proxy DaemonSet: %s", why)
+		return steps.Resultf("RemovingKubeProxy", "waiting to delete the kube-proxy DaemonSet: %s", why)
 	}
 	switch proxy, _ := observedKubeProxy(d.In); {
 	case proxy.UID == "":
 		endKubeProxyRemoval(d)
-		return core.Verdict{}
+		return steps.Result{}
 	case removal.UID != "" && removal.UID != proxy.UID:
-		return core.Verdictf("KubeProxyNotRemoved", "the kube-proxy DaemonSet was created again, and Ichor deletes it only once; %s", deleteKubeProxyByHand)
+		return steps.Resultf("KubeProxyNotRemoved", "the kube-proxy DaemonSet was created again, and Ichor deletes it only once; %s", deleteKubeProxyByHand)
 	case removal.Attempts >= mostKubeProxyDeletions:
-		return core.Verdictf("KubeProxyNotRemoved", "the kube-proxy DaemonSet remains after %d attempts to delete it; %s", removal.Attempts, deleteKubeProxyByHand)
+		return steps.Resultf("KubeProxyNotRemoved", "the kube-proxy DaemonSet remains after %d attempts to delete it; %s", removal.Attempts, deleteKubeProxyByHand)
 	default:
 		seen, _ := d.In.Observed(d.Wanted[0])
-		d.Plan.Busy, d.Plan.Actions = true, []core.Action{{
+		return steps.Result{Verdict: core.Verdictf("RemovingKubeProxy", "deleting the kube-proxy DaemonSet"), Action: &core.Action{
 			Kind: core.ActDeleteKubeProxy, Machine: d.Wanted[0], UUID: seen.UUID, Boot: seen.BootID, Attempt: removal.Attempts + 1,
 			Facts: map[string]string{core.FactDaemonSet: proxy.UID},
 			Why:   "Cilium replaces kube-proxy on every Node, and no control plane enables it",
 		}}
-		return core.Verdictf("RemovingKubeProxy", "deleting the kube-proxy DaemonSet")
 	}
 }
 
@@ -136,16 +135,14 @@ func kubeProxyWait(d *steps.Decision) string {
 	switch s := d.Next; {
 	case anyEnablesKubeProxy(d.In):
 		return "a control plane that is being replaced still enables it"
-	case s.Rollout != nil || s.Rollback != nil:
-		return "a config change is rolling out"
 	case s.Revision.Problem != "":
 		return "Git cannot be read, so a revert would go unnoticed"
 	case s.Revision.Refused != nil:
 		return "the newest commit is refused, and it may be a revert"
-	case s.Lock != nil || len(d.Plan.Actions) > 0 || d.In.QueuedOperation() != "" || activity.Held(s, activity.Rollout):
-		return "other work goes first"
+	case d.In.QueuedOperation() != "":
+		return fmt.Sprintf("operation %s runs first", d.In.QueuedOperation())
 	}
-	return ""
+	return d.Queued(activity.KubeProxy)
 }
 
 func endKubeProxyRemoval(d *steps.Decision) {
@@ -158,14 +155,18 @@ func endKubeProxyRemoval(d *steps.Decision) {
 	}
 }
 
+func recordKubeProxy(s *statefile.State, a core.Action, _ statefile.Intent) {
+	s.KubeProxy = &statefile.KubeProxyRemoval{UID: a.Facts[core.FactDaemonSet], Attempts: a.Attempt}
+}
+
 // resolveKubeProxy waits until the DaemonSet is gone, or the call can no longer arrive.
-func resolveKubeProxy(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (steps.Resolution, string) {
-	proxy, unknown := observedKubeProxy(in)
+func resolveKubeProxy(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	proxy, unknown := observedKubeProxy(d.In)
 	switch {
 	case unknown == "" && proxy.UID != intent.Facts[core.FactDaemonSet]:
-		return steps.ResolveDone, "the kube-proxy DaemonSet is deleted"
-	case in.Kubernetes == nil || !steps.Elapsed(in, next, intent, in.Timing.WriterQuiet+in.Timing.Call):
-		return steps.ResolveWait, "waiting for the kube-proxy DaemonSet to be deleted"
+		return steps.Done("the kube-proxy DaemonSet is deleted")
+	case d.In.Kubernetes == nil || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet+d.In.Timing.Call):
+		return steps.Waiting("waiting for the kube-proxy DaemonSet to be deleted")
 	}
-	return steps.ResolveTimedOut, fmt.Sprintf("the kube-proxy DaemonSet may still exist: %s", cmp.Or(unknown, intent.Message, "no response"))
+	return steps.TimedOut(fmt.Sprintf("the kube-proxy DaemonSet may still exist: %s", cmp.Or(unknown, intent.Message, "no response")))
 }

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/noderestriction"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -17,12 +18,13 @@ import (
 // mostNodeUpdates bounds the length of one pass.
 const mostNodeUpdates = 100
 
-// UpdateNodes plans an update for each worker whose Node differs from Git. It runs only when
+// updateNodes plans an update for each worker whose Node differs from Git. It runs only when
 // nothing else is due, so a controller that reverts the updates cannot starve a rollout.
-func UpdateNodes(d *steps.Decision) {
-	if d.Next.Lock != nil {
-		return
+func updateNodes(d *steps.Decision) steps.Result {
+	if d.Queued(activity.Upkeep) != "" {
+		return steps.Result{}
 	}
+	var updates []core.Action
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		memory, want := d.Next.Machines[name], noderestriction.Forbidden(&m.Spec)
@@ -30,17 +32,18 @@ func UpdateNodes(d *steps.Decision) {
 			continue
 		}
 		view := d.In.Kubernetes
-		if d.In.RequestKubernetes(); view == nil || view.Problem != "" || len(d.Plan.Actions) == mostNodeUpdates {
-			return
+		if d.In.RequestKubernetes(); view == nil || view.Problem != "" || len(updates) == mostNodeUpdates {
+			break
 		}
 		node, registered := view.Nodes[name]
 		if !registered {
 			continue
 		}
 		if action := updateNode(name, memory, node, want); action != nil && d.In.Deferred[name] == "" {
-			d.Plan.Actions, d.Plan.Busy = append(d.Plan.Actions, *action), true
+			updates = append(updates, *action)
 		}
 	}
+	return steps.Calls(updates)
 }
 
 // updateNode records what Ichor owns on the Node, and returns the update that it needs, if any.

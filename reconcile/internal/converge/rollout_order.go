@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -67,42 +68,42 @@ func outOfTurn(in *core.Input, s *statefile.State, controlPlanes []string, first
 }
 
 // mayNotRoll returns why a machine must not be changed now, or "".
-func mayNotRoll(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string, m *schema.TalosMachine) string {
+func (f *roller) mayNotRoll(m *schema.TalosMachine) string {
 	name := m.Metadata.Name
-	seen, _ := in.Observed(name)
-	switch {
-	case next.Rollback != nil && next.Rollback.Machine != name:
-		return fmt.Sprintf("the change failed on %s; %s", next.Rollback.Machine, fixTheCommit)
-	case next.Lock != nil && next.Lock.Holder != core.LockRollout:
-		return fmt.Sprintf("the cluster lock is held by %s (%s)", next.Lock.Holder, next.Lock.Reason)
-	case in.QueuedOperation() != "":
-		return fmt.Sprintf("operation %s runs first", in.QueuedOperation())
-	case upgrade.EtcdImageObjection(in, next, name) != "":
-		return upgrade.EtcdImageObjection(in, next, name)
+	seen, _ := f.In.Observed(name)
+	switch queued := f.Queued(activity.Rollout); {
+	case f.Next.Rollback != nil && f.Next.Rollback.Machine != name:
+		return fmt.Sprintf("the change failed on %s; %s", f.Next.Rollback.Machine, fixTheCommit)
+	case queued != "":
+		return queued
+	case f.In.QueuedOperation() != "":
+		return fmt.Sprintf("operation %s runs first", f.In.QueuedOperation())
+	case upgrade.EtcdImageObjection(f.In, f.Next, name) != "":
+		return upgrade.EtcdImageObjection(f.In, f.Next, name)
 	case upgrade.TooOldForConfig(seen):
 		return fmt.Sprintf("the config has documents that need Talos %s, and %s runs %s", seen.Config.NeedsTalos, name, seen.TalosVersion)
 	case seen.Stage != "running" && seen.Stage != "booting":
 		return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	case !core.IsControlPlane(m):
-		return steps.TooManyWorkersDown(in, next, name, false)
-	case next.Bootstrap == nil:
+		return steps.TooManyWorkersDown(f.In, f.Next, name, false)
+	case f.Next.Bootstrap == nil:
 		return ""
-	case core.NeedsRepair(in, next, name) && seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil:
+	case core.NeedsRepair(f.In, f.Next, name) && seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil:
 		return "" // It is not part of a quorum, and its config may be the reason.
-	case next.Bootstrap.Done.IsZero():
+	case f.Next.Bootstrap.Done.IsZero():
 		return "etcd is being bootstrapped"
 	}
-	if ok, why := etcd.Intact(wanted); !ok {
-		return "control planes are changed only while etcd is healthy, but " + why + core.DeadMemberHint(in, etcd) + surplusHint(in, etcd, wanted)
+	if ok, why := f.Etcd.Intact(f.Wanted); !ok {
+		return "control planes are changed only while etcd is healthy, but " + why + core.DeadMemberHint(f.In, f.Etcd) + surplusHint(f.In, f.Etcd, f.Wanted)
 	}
-	if seen.FoundAt != "" && etcd.Voters() == 2 {
+	if seen.FoundAt != "" && f.Etcd.Voters() == 2 {
 		return "changing its address could cost a two-member etcd its quorum; add a third control plane first"
 	}
 	// During an alarm, the removal of a surplus member waits for this change.
-	if count := in.Cluster.Object.Spec.ControlPlane.Count; len(etcd.Members) > count && !etcd.ReadOnly() && !core.NeedsRepair(in, next, name) {
-		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(etcd.Members), count, core.FinishReplacement)
+	if count := f.In.Cluster.Object.Spec.ControlPlane.Count; len(f.Etcd.Members) > count && !f.Etcd.ReadOnly() && !core.NeedsRepair(f.In, f.Next, name) {
+		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(f.Etcd.Members), count, core.FinishReplacement)
 	}
-	return core.OtherAPIServerDown(in, next, wanted, name)
+	return core.OtherAPIServerDown(f.In, f.Next, f.Wanted, name)
 }
 
 // surplusHint returns the remedy for a member that is not desired while etcd refuses the writes

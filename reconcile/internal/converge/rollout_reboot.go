@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -21,12 +22,6 @@ func rebooting(r *statefile.RolloutState) bool {
 
 // CordonForRollout owns the cordons of rolling reboots.
 const CordonForRollout = "rollout"
-
-// roller reboots machines that have a staged config, one at a time.
-type roller struct {
-	*steps.Decision
-	verdicts map[string]core.Verdict
-}
 
 // beginReboot starts with the first machine that may reboot now.
 func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
@@ -49,7 +44,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
 		f.Next.Rollout = &statefile.RolloutState{Machine: name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(), BootID: seen.BootID,
 			From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
 		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
-		action, _ := f.reboot(m, configStaged, true)
+		action, _ := f.reboot(m)
 		return action
 	}
 	return nil
@@ -78,7 +73,7 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 			return fmt.Sprintf("it reboots in a maintenance window (%s), or when you run 'ichor node reboot %s'", next, name)
 		}
 	}
-	if why := mayNotRoll(f.In, f.Next, f.Etcd, f.Wanted, m); why != "" {
+	if why := f.mayNotRoll(m); why != "" {
 		return "waiting: " + why
 	}
 	if why, wait := f.CheckReboot(m, false); why != "" || wait != "" {
@@ -92,23 +87,22 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	return ""
 }
 
-// reboot continues with the current machine, even outside a window. done lets the next one start.
-func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool) (action *core.Action, done bool) {
+// reboot continues with the current machine, even outside a window. done ends the rollout there.
+func (f *roller) reboot(m *schema.TalosMachine) (action *core.Action, done bool) {
 	r, name := f.Next.Rollout, m.Metadata.Name
-	seen, ok := f.In.Observed(name)
+	state, compared := f.states[name]
+	seen, _ := f.In.Observed(name)
 	if (r.Stopped != "" || r.Phase == core.PhaseLater) && r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
-		endRollout(f.Next) // The new settings may let the drain succeed, so start again at once.
-		return nil, true
+		return nil, true // The new settings may let the drain succeed, so start again at once.
 	}
 	if r.Stopped != "" {
-		if act := f.disrupt(m, steps.StageUncordon, compared).Act; act != nil && !f.Etcd.ReadOnly() {
+		if act := f.disrupt(m, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
 			return act, false
 		}
 		f.verdicts[name] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
 		if !compared || seen.Config.Wanted == r.Digest && (state != ConfigSame || core.Unhealthy(f.In, f.Next, name) != "") {
 			return nil, false
 		}
-		endRollout(f.Next)
 		return nil, true
 	}
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s has a config change that needs a reboot (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
@@ -117,11 +111,11 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
 			f.phase(core.PhaseUncordon) // Git changed, or somebody rebooted it
 			r.Failures = 0
-			return f.reboot(m, state, compared)
+			return f.reboot(m)
 		}
-		return f.drain(m, seen, ok && compared), false
+		return f.drain(m, seen), false
 	case core.PhaseReboot:
-		return f.awaitReturn(m, state, compared)
+		return f.awaitReturn(m)
 	case core.PhaseLater:
 		if f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.ComeBack && (!compared || state == configStaged) {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
@@ -133,8 +127,7 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 			why = f.awaitGates(name)
 		}
 		if why != "" && otherNeedsRepair(f.Decision, name) {
-			endRollout(f.Next) // It may be waiting for that machine, whose repair is queued behind it.
-			return nil, true
+			return nil, true // It may be waiting for that machine, whose repair is queued behind it.
 		}
 		if why != "" {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s has a config change that needs a reboot; %s", name, why)
@@ -142,16 +135,15 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 			r.Evacuation, r.Cause, r.DrainSettings = nil, "", ""
 			f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 			f.phase(core.PhaseDrain)
-			return f.reboot(m, state, compared)
+			return f.reboot(m)
 		}
 		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
 			delete(f.verdicts, name)
-			endRollout(f.Next)
 			return nil, true
 		}
 		return nil, false
 	}
-	if step := f.disrupt(m, steps.StageUncordon, compared); !step.Done() && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.Patience {
+	if step := f.disrupt(m, steps.StageUncordon); !step.Done() && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.Patience {
 		return step.Act, false
 	}
 	if r.Failures > 0 && compared && state == configStaged {
@@ -159,7 +151,6 @@ func (f *roller) reboot(m *schema.TalosMachine, state configState, compared bool
 		core.ReleaseLock(f.Next, core.LockRollout)
 		return nil, false
 	}
-	endRollout(f.Next)
 	return nil, true
 }
 
@@ -168,10 +159,11 @@ func (f *roller) phase(phase string) {
 }
 
 // disrupt continues the reboot of m from a stage.
-func (f *roller) disrupt(m *schema.TalosMachine, from steps.Stage, compared bool) steps.Step {
+func (f *roller) disrupt(m *schema.TalosMachine, from steps.Stage) steps.Step {
 	r, name := f.Next.Rollout, m.Metadata.Name
 	seen, _ := f.In.Observed(name)
-	x := steps.Disruption{Machine: name, Owner: CordonForRollout, Record: &r.Evacuation, Boot: r.BootID, Drain: steps.Drain}
+	_, compared := f.states[name]
+	x := steps.Disruption{Machine: name, Owner: CordonForRollout, Record: &r.Evacuation, Boot: r.BootID, Drain: steps.Drain, Queued: f.Queued(activity.Rollout)}
 	x.Check = func() (refuse, wait string) {
 		if refuse, wait = f.CheckReboot(m, false); !compared {
 			refuse = cmp.Or(refuse, wait, name+" is unreachable")
@@ -189,9 +181,9 @@ func (f *roller) disrupt(m *schema.TalosMachine, from steps.Stage, compared bool
 }
 
 // drain drains the machine and then reboots it.
-func (f *roller) drain(m *schema.TalosMachine, seen core.Seen, compared bool) *core.Action {
+func (f *roller) drain(m *schema.TalosMachine, seen core.Seen) *core.Action {
 	r, name := f.Next.Rollout, m.Metadata.Name
-	step := f.disrupt(m, steps.StageCheck, compared)
+	step := f.disrupt(m, steps.StageCheck)
 	steps.ReclaimCordon(f.Next, r.Evacuation)
 	switch why, checking := cmp.Or(step.Stuck, step.Wait), step.Stage == steps.StageCheck; {
 	case checking && step.Stuck == "" && r.Evacuation == nil, step.Stage == steps.StageGates:
@@ -211,7 +203,6 @@ func (f *roller) drain(m *schema.TalosMachine, seen core.Seen, compared bool) *c
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}
 		return step.Act
 	}
-	// The digest tells it from the reboot that repairs a join.
 	action := steps.RebootAction(name, seen, fmt.Sprintf("a staged config change needs a reboot (%s)", cmp.Or(seen.Config.Why, "it cannot be applied live")))
 	action.Lock, action.Digest = core.LockRollout, r.Digest
 	return action
@@ -223,64 +214,39 @@ func (f *roller) giveUp(m *schema.TalosMachine, why string) *core.Action {
 	r.Failures++
 	r.Cause, r.DrainSettings = why, steps.DrainSettings(f.In)
 	if r.Failures >= maxFailures {
-		stop(f.Next, fmt.Sprintf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes; %s",
-			name, r.Failures, why, steps.SkipDrainHint(schema.ActionReboot, name)), f.verdicts)
+		f.stop(fmt.Sprintf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes; %s",
+			name, r.Failures, why, steps.SkipDrainHint(schema.ActionReboot, name)))
 		return nil
 	}
 	f.phase(core.PhaseUncordon)
 	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}
-	return f.disrupt(m, steps.StageUncordon, true).Act
+	return f.disrupt(m, steps.StageUncordon).Act
 }
 
 // awaitReturn waits for a rebooted machine.
-func (f *roller) awaitReturn(m *schema.TalosMachine, state configState, compared bool) (*core.Action, bool) {
+func (f *roller) awaitReturn(m *schema.TalosMachine) (*core.Action, bool) {
 	r, name := f.Next.Rollout, m.Metadata.Name
-	step := f.disrupt(m, steps.StageReturn, compared)
+	step := f.disrupt(m, steps.StageReturn)
 	if step.NeedKubernetes {
 		return nil, false
 	}
 	missing := step.Wait
 	seen, _ := f.In.Observed(name)
+	_, compared := f.states[name]
 	booted := compared && seen.BootID != "" && seen.BootID != r.BootID
 	switch {
 	case step.Stage > steps.StageReturn, booted && noWorseAfterReboot(r, seen) && core.NeedsRepair(f.In, f.Next, name):
 		r.Failures = 0
 		f.phase(core.PhaseUncordon)
-		return f.reboot(m, state, compared)
+		return f.reboot(m)
 	case booted && seen.Config.Wanted != r.Digest && core.NeedsRepair(f.In, f.Next, name):
-		endRollout(f.Next) // It needs the corrected config.
-		return nil, true
+		return nil, true // It needs the corrected config.
 	case booted && core.FailingFor(f.In, f.Next, name, f.In.Timing.ComeBack) && startRollback(f.Next, core.Unhealthy(f.In, f.Next, name)):
 	case f.In.Elapsed(core.RolloutMoment(r), r.Since) >= f.In.Timing.Return:
-		stop(f.Next, fmt.Sprintf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and %s",
-			name, f.In.Timing.Return, missing, stoppedRemedy), f.verdicts)
+		f.stop(fmt.Sprintf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and %s",
+			name, f.In.Timing.Return, missing, stoppedRemedy))
 		return nil, false
 	}
 	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: missing + steps.WaitNote(f.In, name, r.Since)}
 	return nil, false
-}
-
-// ResolveRolledReboot waits for a new boot ID. The call is never repeated.
-func ResolveRolledReboot(in *core.Input, next *statefile.State, intent statefile.Intent) (steps.Resolution, string) {
-	r := next.Rollout
-	if intent.Outcome == statefile.OutcomeRefused {
-		r.Phase = core.PhaseDrain
-		if failure := steps.RefusedByMachine(intent).Failure; failure != "" {
-			r.Failures++
-			r.Phase, r.Since, r.Cause = core.PhaseUncordon, in.Timestamp(), failure
-			if r.Failures >= maxFailures {
-				r.Stopped = failure + "; the rollout is stopped until Git changes"
-			}
-		}
-		return steps.ResolveNoEffect, intent.Message
-	}
-	e := steps.ResolveReboot(in, intent)
-	if e.Failure != "" {
-		way := "the request is not repeated; run 'ichor node reboot " + intent.Machine + "', or change the config in Git"
-		if _, answers := in.Observed(intent.Machine); !answers {
-			way = "the request is not repeated; check its console, because the change may have made it unreachable; " + stoppedRemedy
-		}
-		r.Stopped = fmt.Sprintf("%s did not reboot for a config change within %s (%s%s); %s", intent.Machine, in.Timing.Return, steps.DescribeBoot(in, intent), steps.ResponseNote(in, intent), way)
-	}
-	return e.Result, e.Message
 }

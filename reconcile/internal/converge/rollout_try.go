@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -13,15 +14,18 @@ import (
 
 // verifyTry confirms a tried config once the machine is healthy with it. Talos rolls back a config
 // that is not confirmed in time.
-func verifyTry(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen, says map[string]core.Verdict) *core.Action {
-	r, name := next.Rollout, m.Metadata.Name
-	why, caused := core.Unhealthy(in, next, name), newProblems(r, seen)
-	limit := core.TryTimeout(in.Timing, core.IsControlPlane(m))
+func (f *roller) verifyTry(m *schema.TalosMachine, seen core.Seen) *core.Action {
+	r, name := f.Next.Rollout, m.Metadata.Name
+	why, caused := core.Unhealthy(f.In, f.Next, name), newProblems(r, seen)
+	limit := core.TryTimeout(f.In.Timing, core.IsControlPlane(m))
 	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
-	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && in.Elapsed(core.RolloutMoment(r), r.Since) >= limit/2
-	lost, blame := core.LostCheck(in, r)
+	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && f.In.Elapsed(core.RolloutMoment(r), r.Since) >= limit/2
+	lost, blame := core.LostCheck(f.In, r)
 	if lost == "" && (why == "" || noWorse) {
-		return configAction(in, next, core.ActConfirm, name, seen)
+		if f.Queued(activity.Rollout) != "" {
+			return nil
+		}
+		return configAction(f.In, core.ActConfirm, name, seen)
 	}
 	why = cmp.Or(why, lost)
 	switch {
@@ -34,10 +38,10 @@ func verifyTry(in *core.Input, next *statefile.State, m *schema.TalosMachine, se
 		r.Cause = "" // The try is repeated, with the checks that pass then.
 	}
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
-	if apiServerCrashes(r, seen) && r.From == next.Machines[name].ConfigDigest && startRollback(next, r.Cause) {
+	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r.Cause) {
 		return nil
 	}
-	says[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)
+	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)
 	return nil
 }
 

@@ -2,7 +2,6 @@ package decide
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -58,39 +57,9 @@ func decide(d *steps.Decision) {
 		ops.RunExclusive(d, op)
 		return
 	}
-	d.InitialManifests = converge.CreateInitialManifests(d)
-	first := converge.EnrollMachines(d)
-	act := ops.Run(d)
-	// A removal of a machine in maintenance mode completes without a call.
-	first = slices.DeleteFunc(first, func(a core.Action) bool { return !d.Excluded(d.In.Cluster.Machine(a.Machine)).None() })
-	if c := activity.Check(d.Next, activity.Holds, activity.FirstConfig, nil); c.Why != "" {
-		for _, held := range first {
-			d.Verdicts[held.Machine] = core.Verdictf("Waiting", "%s is configured after %s", held.Machine, c.Activity)
-		}
-		first = nil
-	}
-	switch {
-	case len(first) > 0 && activity.Check(d.Next, activity.Queues, activity.FirstConfig, nil).Why == "":
-		d.Plan.Actions = first
-		d.Plan.Busy = true
-		return
-	case act != nil:
-		d.Plan.Actions = []core.Action{*act}
-		d.Plan.Busy = true
-	}
-	converge.NextAction(d)
-	if d.Etcd.ReadOnly() {
-		return // Kubernetes would refuse the rest.
-	}
-	if len(d.Plan.Actions) == 0 {
-		converge.UncordonLeftovers(d)
-	}
-	if len(d.Plan.Actions) == 0 {
-		converge.UpdateNodes(d)
-	}
-	d.KubeProxy = converge.RemoveKubeProxy(d)
-	steps.SyncEvictions(d)
-	converge.Defragment(d)
+	converge.EnrollMachines(d)
+	ops.Run(d)
+	converge.Advance(d)
 }
 
 // foreignLock blocks all actions while a manual restore or a newer version holds the cluster lock.

@@ -29,18 +29,8 @@ func settleIntent(d *steps.Decision) bool {
 			interrupt(d, repair)
 			return true
 		}
-		if upgrade.Owns(intent) && d.Next.Upgrade != nil {
-			upgrade.ReportIntent(d, intent)
-			return false
-		}
-		d.Cluster = core.Verdict{Reason: "InProgress", Message: say}
-		if converge.BootstrapFailure(d.In, intent) != "" {
-			d.Cluster.Reason = "BootstrapFailed"
-		}
-		if r := d.Next.Rollout; r != nil && r.Machine == intent.Machine && r.Phase == core.PhaseReboot && r.Stopped == "" && intent.Operation == "" {
-			d.Verdicts[intent.Machine] = core.Verdictf("RollingOut", "%s is rebooting for a config change", intent.Machine)
-		}
-		if op := core.OperationOf(d.Next, intent.Operation); op != nil {
+		d.Cluster = converge.ReportPending(d, intent, say)
+		if op := core.OperationOf(d.Next, intent.Operation); op != nil && !d.Cluster.None() {
 			d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Message)
 		}
 		return false
@@ -76,29 +66,15 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.R
 	if intent.Writer.Epoch != next.Writer.Epoch && in.TimeAsWriter(next) < in.Timing.WriterQuiet {
 		return steps.ResolveWait, fmt.Sprintf("another writer started %s; waiting %s before continuing", what, in.Timing.WriterQuiet)
 	}
-	var result steps.Resolution
-	var say string
-	switch kind := core.ActionKind(intent.Action); {
-	case upgrade.Owns(intent):
-		outcome := upgrade.Resolve(&steps.Decision{In: in, Next: next, Etcd: etcd}, intent)
-		result, say = outcome.Result, outcome.Message
-	case intent.Operation != "" && kind != core.ActBootstrap:
-		result, say = ops.ResolveOperation(in, next, intent, etcd)
-	case converge.OwnResolvers[kind] == nil:
+	resolve := converge.Resolver(intent)
+	if resolve == nil && intent.Operation == "" {
 		return steps.ResolveWait, fmt.Sprintf("another version of Ichor started %s and must finish it", what)
-	default:
-		result, say = converge.OwnResolvers[kind](in, next, intent, etcd)
+	} else if resolve == nil {
+		resolve = ops.ResolveOperation
 	}
-	if result != steps.ResolveWait {
-		next.Intent = nil
-		if r := next.Rollout; r == nil || r.Stopped != "" || r.Phase == core.PhaseAgain {
-			core.ReleaseLock(next, core.LockRollout)
-		}
-		core.ReleaseLock(next, core.LockJoins)
-		core.ReleaseLock(next, core.LockDefragment)
-		if result != steps.ResolveNoEffect || intent.Action != string(core.ActBootstrap) {
-			core.ReleaseLock(next, core.LockBootstrap)
-		}
+	outcome := resolve(&steps.Decision{In: in, Next: next, Etcd: etcd}, intent)
+	if outcome.Result != steps.ResolveWait {
+		converge.EndIntent(next, outcome)
 	}
-	return result, fmt.Sprintf("%s: %s", what, say)
+	return outcome.Result, fmt.Sprintf("%s: %s", what, outcome.Message)
 }

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
@@ -104,7 +105,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	sort.Strings(notReady)
 	transition := describeTransition(d)
-	gates := steps.GateVerdict(d.Next)
+	gates, initial, kubeProxy := steps.GateVerdict(d.Next), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
 	switch {
 	case !d.Cluster.None():
 		return d.Cluster
@@ -116,18 +117,18 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 		return ops.RotationVerdict(d)
 	case !gates.None():
 		return gates
-	case d.InitialManifests.Reason == "InitialManifestFailed":
-		return d.InitialManifests
+	case initial.Reason == "InitialManifestFailed":
+		return initial
 	case transition != "" && ready < total:
 		return core.Verdictf("Transitioning", "%s; not Ready: %s%s", transition, strings.Join(notReady, ", "), statusSuffix(d))
 	case transition != "":
 		return core.Verdict{Reason: "Transitioning", Message: transition + statusSuffix(d)}
 	case !d.Upgrade.None():
 		return core.Verdict{Reason: d.Upgrade.Reason, Message: d.Upgrade.Message + statusSuffix(d)}
-	case !d.InitialManifests.None():
-		return d.InitialManifests
-	case d.KubeProxy.Reason == "KubeProxyNeeded":
-		return d.KubeProxy
+	case !initial.None():
+		return initial
+	case kubeProxy.Reason == "KubeProxyNeeded":
+		return kubeProxy
 	case !quorum.None():
 		return core.Verdict{Reason: "EtcdUnhealthy", Message: quorum.Message + statusSuffix(d)}
 	case ready < total && rollingOut(d):
@@ -148,7 +149,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	if why := ops.ClockSkew(d); why != "" {
 		return core.Verdict{Reason: "ClockSkew", Message: why}
 	}
-	if v := cmp.Or(d.KubeProxy, d.Manifests); !v.None() {
+	if v := cmp.Or(kubeProxy, d.Results[activity.Manifests].Verdict); !v.None() {
 		return v
 	}
 	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + caveats(d.Next.Machines) + statusSuffix(d)}

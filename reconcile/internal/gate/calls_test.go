@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/statefile"
 )
 
 func TestCallSpecs_DeclareEveryKind(t *testing.T) {
@@ -22,7 +23,7 @@ func TestCallSpecs_DeclareEveryKind(t *testing.T) {
 		spec := CallSpecs[core.ActionKind(kind[1])]
 		require.Empty(t, spec.missing(), "%s", kind[1])
 		k := core.ActionKind(kind[1])
-		require.True(t, core.Idempotent(k) || converge.OwnResolvers[k] != nil || ops.SignedResolvers[k] != nil || upgrade.Resolvers[k] != nil, "%s has no resolver", k)
+		require.True(t, core.Idempotent(k) || converge.Resolver(statefile.Intent{Action: string(k)}) != nil || ops.SignedResolvers[k] != nil || upgrade.Resolvers[k] != nil, "%s has no resolver", k)
 		require.Subset(t, readableFacts, spec.facts, "%s", kind[1])
 	}
 }

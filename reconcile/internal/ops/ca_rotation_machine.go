@@ -158,7 +158,7 @@ func (s Situation) kubeletUnproved(r *statefile.CARotation, name string, seen co
 func resolveCAs(s Situation, intent statefile.Intent) steps.Outcome {
 	r, memory := s.Next.Rotation, s.Next.Machines[intent.Machine]
 	if r == nil || memory == nil {
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its rotation has ended"}
+		return steps.TimedOut("its rotation has ended")
 	}
 	seen, _ := s.In.Observed(intent.Machine)
 	at, known := bundles.RotationOf(r).StageOf(seen.Active)
@@ -168,9 +168,9 @@ func resolveCAs(s Situation, intent statefile.Intent) steps.Outcome {
 		if memory.ConfigDigest = seen.Config.Active; stored {
 			memory.PersistentDigest = seen.Config.Active
 		}
-		return steps.Outcome{Result: steps.ResolveDone, Message: "its config has the CAs"}
+		return steps.Done("its config has the CAs")
 	case steps.Elapsed(s.In, s.Next, intent, s.In.Timing.Call):
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its config does not show the CAs"}
+		return steps.TimedOut("its config does not show the CAs")
 	}
 	return steps.Waiting(s.Op.Message)
 }

@@ -232,7 +232,7 @@ func resolveClusterShutdown(in *core.Input, next *statefile.State, intent statef
 		return steps.Waiting(fmt.Sprintf("%s has not acknowledged the shutdown request", intent.Machine))
 	}
 	ShutdownSent(next, intent)
-	return steps.Outcome{Result: steps.ResolveDone, Message: cmp.Or(intent.Message, "it counts as sent, and is not repeated")}
+	return steps.Done(cmp.Or(intent.Message, "it counts as sent, and is not repeated"))
 }
 
 // ShutdownSent records a cluster shutdown's call. Once the agent's own machine has accepted it, the

@@ -70,7 +70,7 @@ func resolveDisarm(s Situation, intent statefile.Intent) steps.Outcome {
 	seen, _ := s.In.Observed(intent.Machine)
 	switch {
 	case noAlarms(seen):
-		return steps.Outcome{Result: steps.ResolveDone, Message: "etcd has no alarms"}
+		return steps.Done("etcd has no alarms")
 	case len(seen.Etcd.Alarms) > 0 && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.Call+s.In.Timing.WriterQuiet):
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "an alarm is active", Failure: alarmRemains(s)}
 	case s.In.IntentAge(intent) >= s.In.Timing.Patience && s.In.WatchedFor(0):

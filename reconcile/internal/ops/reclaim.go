@@ -215,10 +215,10 @@ func resolveWipeDisks(s Situation, intent statefile.Intent) steps.Outcome {
 	}
 	switch {
 	case why == "":
-		return steps.Outcome{Result: steps.ResolveDone, Message: "the data is erased"}
+		return steps.Done("the data is erased")
 	case steps.Elapsed(s.In, s.Next, intent, limit):
 		s.Op.Answer = intent.Message
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: why}
+		return steps.TimedOut(why)
 	}
 	return steps.Waiting(fmt.Sprintf("wiping %s on %s: %s", intent.Facts["devices"], intent.Machine, why))
 }

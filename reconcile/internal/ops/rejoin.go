@@ -75,11 +75,10 @@ func (s Situation) rejoined(name string) string {
 
 // resolveRejoin uses the evidence of the automatic repair, and pauses where that would wait.
 func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
-	result, message := converge.OwnResolvers[core.ActReset](s.In, s.Next, intent, s.Etcd)
-	outcome := steps.Outcome{Result: result, Message: message}
-	if seen, _ := s.In.Observed(intent.Machine); result != steps.ResolveWait && result != steps.ResolveDone && seen.Etcd.Data != talos.No {
+	outcome := converge.ResolveRepair(s.Decision, intent)
+	if seen, _ := s.In.Observed(intent.Machine); outcome.Result != steps.ResolveWait && outcome.Result != steps.ResolveDone && seen.Etcd.Data != talos.No {
 		outcome.Failure = fmt.Sprintf("the wipe of %s is not confirmed: %s; this operation does not wipe it again; "+
-			"it completes if the machine joins, or cancel it and sign a new one", intent.Machine, message)
+			"it completes if the machine joins, or cancel it and sign a new one", intent.Machine, outcome.Message)
 	}
 	return outcome
 }

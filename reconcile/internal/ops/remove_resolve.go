@@ -18,10 +18,10 @@ func resolveLeave(s Situation, intent statefile.Intent) steps.Outcome {
 	switch {
 	case s.Etcd.Known && !s.Etcd.Has(id):
 		s.Op.Left = true
-		return steps.Outcome{Result: steps.ResolveDone, Message: fmt.Sprintf("member %s is no longer in etcd", intent.Member)}
+		return steps.Done(fmt.Sprintf("member %s is no longer in etcd", intent.Member))
 	case s.Etcd.Known && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no response"))}
+		return steps.TimedOut(fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no response")))
 	}
 	if !s.Etcd.Known {
 		return steps.Waiting(fmt.Sprintf("removing %s from etcd (member %s); etcd has not returned a member list since the request%s",
@@ -37,21 +37,21 @@ func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
 	age := s.In.IntentAge(intent)
 	switch {
 	case ok && seen.Mode == talos.ModeMaintenance:
-		return steps.Outcome{Result: steps.ResolveDone, Message: "it is wiped and in maintenance mode"}
+		return steps.Done("it is wiped and in maintenance mode")
 	case ok && seen.BootID != "" && seen.BootID != intent.BootID && s.Op.Action == schema.ActionReclaim:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and is still configured"} // afterReclaimReset has the remedy.
+		return steps.TimedOut("it rebooted and is still configured") // afterReclaimReset has the remedy.
 	case ok && seen.BootID != "" && seen.BootID != intent.BootID:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and is still configured", Failure: stillConfigured(name)}
 	case ok:
 		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
 		if !steps.GoingDown(seen.Stage) && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.Return/2) {
-			return steps.Outcome{Result: steps.ResolveNoEffect, Message: "it has not rebooted"}
+			return steps.Ineffective("it has not rebooted")
 		}
 		return steps.Waiting(fmt.Sprintf("waiting for the wipe of %s, requested at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
 	}
 	off, say := GoneSilent(s.In, s.Op, name, s.In.Timing.Wiped)
 	if off && intent.Facts["then"] == "powers off" {
-		return steps.Outcome{Result: steps.ResolveDone, Message: say}
+		return steps.Done(say)
 	}
 	if age >= s.In.Timing.Wiped+s.In.Timing.Return && s.In.WatchedFor(s.In.Timing.Wiped) {
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say,
@@ -72,12 +72,12 @@ func resolveDeleteNode(s Situation, intent statefile.Intent) steps.Outcome {
 	case s.In.Kubernetes.Problem != "" && s.In.IntentAge(intent) < s.In.Timing.ComeBack:
 		return steps.Waiting(fmt.Sprintf("waiting for the Node of %s to be deleted: the Kubernetes API is unavailable: %s", intent.Machine, s.In.Kubernetes.Problem))
 	case s.In.Kubernetes.Problem != "":
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "the Kubernetes API is unavailable"}
+		return steps.TimedOut("the Kubernetes API is unavailable")
 	case !known || node.UID != intent.Facts["node"]:
-		return steps.Outcome{Result: steps.ResolveDone, Message: "the Node is deleted"}
+		return steps.Done("the Node is deleted")
 	case steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "the Node still exists: " + cmp.Or(intent.Message, "no response")}
+		return steps.TimedOut("the Node still exists: " + cmp.Or(intent.Message, "no response"))
 	}
 	return steps.Waiting("waiting for the Node of " + intent.Machine + " to be deleted")
 }

@@ -7,23 +7,23 @@ import (
 )
 
 // ResolveOperation determines the outcome of a signed operation's call.
-func ResolveOperation(in *core.Input, next *statefile.State, intent statefile.Intent, etcd core.EtcdView) (steps.Resolution, string) {
-	op := core.OperationOf(next, intent.Operation)
+func ResolveOperation(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	op := core.OperationOf(d.Next, intent.Operation)
 	var e steps.Outcome
 	switch resolver := SignedResolvers[core.ActionKind(intent.Action)]; {
 	case intent.Outcome == statefile.OutcomeRefused:
 		e = steps.RefusedByMachine(intent)
 	case op == nil:
-		return steps.ResolveWait, "the operation that requested it is not in the state"
-	case core.StopsCluster(next, core.ActionKind(intent.Action), intent.Operation):
-		e = resolveClusterShutdown(in, next, intent)
+		e = steps.Waiting("the operation that requested it is not in the state")
+	case core.StopsCluster(d.Next, core.ActionKind(intent.Action), intent.Operation):
+		e = resolveClusterShutdown(d.In, d.Next, intent)
 	case resolver == nil:
 		e = steps.Waiting("another version of Ichor started it and must finish it")
 	default:
-		e = resolver(Situation{Decision: &steps.Decision{In: in, Next: next, Etcd: etcd}, Op: op}, intent)
+		e = resolver(Situation{Decision: d, Op: op}, intent)
 	}
 	if op == nil {
-		return e.Result, e.Message
+		return e
 	}
 	switch {
 	case e.Result == steps.ResolveWait:
@@ -34,5 +34,5 @@ func ResolveOperation(in *core.Input, next *statefile.State, intent statefile.In
 	if e.Failure != "" {
 		op.FailureReason = e.Failure
 	}
-	return e.Result, e.Message
+	return e
 }

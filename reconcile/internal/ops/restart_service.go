@@ -91,7 +91,7 @@ func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
 	age := s.In.IntentAge(intent)
 	switch {
 	case again && service.Healthy != talos.No:
-		return steps.Outcome{Result: steps.ResolveDone, Message: id + " restarted"}
+		return steps.Done(id + " restarted")
 	case slices.Contains([]string{"Stopping", "Starting", "Waiting", "Preparing"}, service.State) && age < s.In.Timing.ComeBack:
 		// The restart can outlast its call.
 	case !again && intent.Outcome == statefile.OutcomeUnknown && intent.Message != "" && age >= s.In.Timing.ServiceQuiet:

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -42,7 +43,7 @@ func runRestore(d *steps.Decision, op *statefile.OperationState) {
 	}
 	d.Plan.Busy = true
 	if core.Restoring(d.Next) == nil {
-		d.Manifests = upgrade.SyncManifests(d)
+		d.Results[activity.Manifests] = upgrade.SyncManifests(d)
 		return
 	}
 	d.Cluster = core.Verdictf("Restoring", "%s is restoring etcd (%s): %s; all other changes are suspended", op.Name, cmp.Or(op.Step, "starting"), op.Message)

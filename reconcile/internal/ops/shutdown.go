@@ -131,7 +131,7 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 			Failure: fmt.Sprintf("%s rebooted and was never observed to be off, and the shutdown request may not have reached it (%s); "+
 				"cancel this operation, and sign a new one to shut it down", name, cmp.Or(intent.Message, "the agent stopped before it recorded a response"))}
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
-		return steps.Outcome{Result: steps.ResolveDone, Message: "it has a new boot ID"}
+		return steps.Done("it has a new boot ID")
 	case ok && late:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still running",
 			Failure: fmt.Sprintf("%s did not shut down within %s (%s%s); the request is not repeated, so check its console, "+
@@ -144,7 +144,7 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	off, say := GoneSilent(s.In, s.Op, name, s.In.Timing.Silent)
 	switch {
 	case off:
-		return steps.Outcome{Result: steps.ResolveDone, Message: say}
+		return steps.Done(say)
 	case late && s.In.WatchedFor(s.In.Timing.Silent):
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say,
 			Failure: fmt.Sprintf("cannot confirm that %s is off after the shutdown request: %s; "+

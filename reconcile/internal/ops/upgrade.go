@@ -50,7 +50,7 @@ func nextUpgrade(s Situation) move {
 	switch n := upgrade.NodeOf(s.Next); {
 	case r.None():
 		return move{Done: fmt.Sprintf("%s runs %s and is Ready", name, image)}
-	case r.Failed():
+	case upgrade.Failed(r):
 		return move{Pause: r.Message}
 	case r.AtGates:
 		return move{Step: stepGates, Wait: r.Message}

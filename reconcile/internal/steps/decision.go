@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -11,7 +12,7 @@ import (
 
 // NewDecision copies the state and derives the views that all steps share.
 func NewDecision(in *core.Input) *Decision {
-	d := &Decision{In: in, Next: core.CloneState(in.State), Verdicts: map[string]core.Verdict{}}
+	d := &Decision{In: in, Next: core.CloneState(in.State), Verdicts: map[string]core.Verdict{}, Results: map[activity.Work]Result{}}
 	d.prepare()
 	d.Etcd = core.ViewEtcd(d.In)
 	d.Held = Hold(d.In, d.Etcd)
@@ -31,10 +32,10 @@ type Decision struct {
 	Verdicts       map[string]core.Verdict
 	Cluster        core.Verdict
 	Plan           core.Plan
-	// Manifests reports a manifest sync that is not done.
-	Manifests core.Verdict
-	// InitialManifests and KubeProxy report a creation and a removal that are not done.
-	InitialManifests, KubeProxy core.Verdict
+	// Results holds the result of each kind of the agent's own work that had its turn.
+	Results map[activity.Work]Result
+	// FirstConfigs are the calls for the machines that are ready for their first config.
+	FirstConfigs []core.Action
 	// OperationAct is an operation's next call. Verifications counts the files verified.
 	OperationAct  *core.Action
 	Verifications int

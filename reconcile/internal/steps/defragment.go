@@ -31,7 +31,7 @@ func ResolveDefragment(in *core.Input, intent statefile.Intent, retry string) Ou
 	age := in.IntentAge(intent)
 	switch {
 	case answers && len(seen.Etcd.Errors) <= len(seen.Etcd.Alarms) && intent.Outcome == statefile.OutcomeOK:
-		return Outcome{Result: ResolveDone, Message: "it finished, and etcd responds"}
+		return Done("it finished, and etcd responds")
 	case answers && intent.Outcome == statefile.OutcomeUnknown, answers && intent.Outcome == "" && age >= in.Timing.Patience:
 		return Outcome{Result: ResolveTimedOut, Message: "etcd responds again, but the result of the defragmentation is unknown",
 			Failure: fmt.Sprintf("the result of the defragmentation on %s is unknown (%s); etcd responds again (%s)%s", name,
@@ -60,7 +60,7 @@ func ResolveForfeit(in *core.Input, intent statefile.Intent, retry string) Outco
 	age := in.IntentAge(intent)
 	switch {
 	case ok && seen.Etcd.Leader != 0 && seen.Etcd.MemberID != 0 && !seen.Leads():
-		return Outcome{Result: ResolveDone, Message: "another member is the leader"}
+		return Done("another member is the leader")
 	case ok && seen.Leads() && age >= in.Timing.ServiceQuiet && intent.Outcome != "" || age >= in.Timing.Patience:
 		e := Outcome{Result: ResolveTimedOut, Message: "it is still the leader"}
 		switch {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -65,7 +66,7 @@ func cannotDrain(in *core.Input, m *schema.TalosMachine, seen core.Seen) string 
 
 // ReleaseCordon leaves a cordon that is still in place to be removed later.
 func ReleaseCordon(s *statefile.State, machine string, e *statefile.Evacuation) {
-	if e != nil && e.Cordoned && !e.Lifted {
+	if drain.CordonPending(e) {
 		s.Cordons = append(s.Cordons, statefile.LeftCordon{Machine: machine, Evacuation: *e})
 	}
 }
@@ -94,6 +95,8 @@ type Disruption struct {
 	Boot string
 	// IgnoreNode lets the machine return without a Ready Node.
 	IgnoreNode bool
+	// Queued is why the caller must not plan a call now. The stages that need one wait.
+	Queued string
 }
 
 // Step is the first stage that is not complete, and what it needs.
@@ -114,13 +117,15 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 				p = AwaitGates(d, x.Machine, x.Owner, x.Gates)
 			}
 		case StageDrain:
-			if x.Drain != nil {
+			if p.Wait = x.Queued; p.Done() && x.Drain != nil {
 				p = x.Drain(d.In, x.Machine, x.Owner, x.Record)
 			}
 		case StageReturn:
 			p = x.awaitReturn(d)
 		case StageUncordon:
-			p = Uncordon(d.In, x.Machine, *x.Record)
+			if p.Wait = x.Queued; p.Done() || !drain.CordonPending(*x.Record) {
+				p = Uncordon(d.In, x.Machine, *x.Record)
+			}
 		case StageCall, StageDone:
 			return Step{Stage: stage}
 		}
@@ -146,6 +151,6 @@ func (x Disruption) awaitReturn(d *Decision) Progress {
 
 // DrainSettings identifies the settings that a drain failed with. New ones permit another attempt.
 func DrainSettings(in *core.Input) string {
-	drain := in.Cluster.Object.Spec.Rollout.Drain
-	return fmt.Sprintf("timeout=%s force=%t", drain.Limit(), drain.Force)
+	spec := in.Cluster.Object.Spec.Rollout.Drain
+	return fmt.Sprintf("timeout=%s force=%t", spec.Limit(), spec.Force)
 }

@@ -50,19 +50,19 @@ func RecordKubeletRestart(s *statefile.State, intent statefile.Intent) {
 }
 
 // ResolveKubeletRestart waits until the hung process is gone. The new one need not become healthy.
-func ResolveKubeletRestart(in *core.Input, next *statefile.State, intent statefile.Intent) (Resolution, string) {
-	seen, _ := in.Observed(intent.Machine)
+func ResolveKubeletRestart(d *Decision, intent statefile.Intent) Outcome {
+	seen, _ := d.In.Observed(intent.Machine)
 	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
 	switch {
 	case !kubelet.Started.IsZero() && core.StartedFact(seen.Services, health.Kubelet) != intent.Facts["started"]:
-		return ResolveDone, "the kubelet restarted"
-	case intent.Withdrawn(), intent.Outcome == "" && Elapsed(in, next, intent, in.Timing.Patience/2):
-		if memory := next.Machines[intent.Machine]; memory != nil {
+		return Done("the kubelet restarted")
+	case intent.Withdrawn(), intent.Outcome == "" && Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
+		if memory := d.Next.Machines[intent.Machine]; memory != nil {
 			memory.KubeletRestarted = false
 		}
-		return ResolveNoEffect, "the call was not sent"
-	case intent.Outcome == statefile.OutcomeRefused, Elapsed(in, next, intent, in.Timing.Patience/2):
-		return ResolveTimedOut, fmt.Sprintf("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, "no error"))
+		return Ineffective("the call was not sent")
+	case intent.Outcome == statefile.OutcomeRefused, Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
+		return TimedOut(fmt.Sprintf("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, "no error")))
 	}
-	return ResolveWait, "waiting for the unhealthy kubelet to restart before the machine goes down"
+	return Waiting("waiting for the unhealthy kubelet to restart before the machine goes down")
 }

@@ -82,7 +82,7 @@ func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	left := in.IntentAge(intent)
 	switch {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
-		return Outcome{Result: ResolveDone, Message: "it has a new boot ID"}
+		return Done("it has a new boot ID")
 	case left >= in.Timing.Return:
 		return Outcome{Result: ResolveTimedOut, Message: fmt.Sprintf("it did not reboot within %s; the request is not repeated", in.Timing.Return),
 			Failure: fmt.Sprintf("%s did not reboot within %s (%s%s); the request is not repeated, because it may still take effect; "+

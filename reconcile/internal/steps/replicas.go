@@ -3,6 +3,7 @@ package steps
 import (
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
@@ -42,21 +43,22 @@ func (w gateWait) evict(storage schema.StorageSpec, others []statefile.GateStatu
 
 // SyncEvictions requests the Longhorn evictions that a wait needs and undoes the others. It works
 // from the state alone, so it cleans up however the disruption has ended.
-func SyncEvictions(d *Decision) {
+func SyncEvictions(d *Decision) (r Result) {
 	if d.Next.Lock != nil || d.In.Gates.AssumeOpen {
-		return
+		return r
 	}
 	var kept []statefile.ReplicaEviction
 	for _, e := range d.Next.Evictions {
-		if !syncEviction(d, e) {
+		if !syncEviction(d, e, &r) {
 			kept = append(kept, e)
 		}
 	}
 	d.Next.Evictions = kept
+	return r
 }
 
-// syncEviction plans the next patch, and reports whether the record can be dropped.
-func syncEviction(d *Decision, e statefile.ReplicaEviction) (finished bool) {
+// syncEviction plans the next patch unless r has one, and reports whether the record can be dropped.
+func syncEviction(d *Decision, e statefile.ReplicaEviction, r *Result) (finished bool) {
 	if m := d.Next.Machines[e.Machine]; m != nil && m.Removed {
 		return true // Its disks are gone, so nothing may be scheduled there.
 	}
@@ -73,8 +75,8 @@ func syncEviction(d *Decision, e statefile.ReplicaEviction) (finished bool) {
 	if needed {
 		patch, why = node.Patch(false, true), "moving Longhorn's replicas off "
 	}
-	if patch != nil && len(d.Plan.Actions) == 0 {
-		d.Plan.Actions, d.Plan.Busy = []core.Action{{Kind: core.ActPatchStorage, Machine: e.Machine, Node: e.Node, Patch: patch, Why: why + e.Machine}}, true
+	if patch != nil && r.Action == nil && d.Queued(activity.Upkeep) == "" {
+		r.Action = &core.Action{Kind: core.ActPatchStorage, Machine: e.Machine, Node: e.Node, Patch: patch, Why: why + e.Machine}
 	}
 	return patch == nil && !needed
 }

@@ -44,20 +44,24 @@ func LostEtcdRemedy(in *core.Input, intent statefile.Intent) string {
 		"which discards this call"
 }
 
-// Outcome is the resolution of an operation's intent.
+// Outcome is what a resolver has found out about a pending intent.
 type Outcome struct {
 	Result  Resolution
 	Message string
-	// Failure pauses the operation.
+	// Failure pauses an operation, or stops the agent's own work.
 	Failure string
 }
 
-func Waiting(say string) Outcome { return Outcome{Result: ResolveWait, Message: say} }
+// Waiting, Done, Ineffective and TimedOut return an outcome for each Resolution.
+func Waiting(message string) Outcome     { return Outcome{Result: ResolveWait, Message: message} }
+func Done(message string) Outcome        { return Outcome{Result: ResolveDone, Message: message} }
+func Ineffective(message string) Outcome { return Outcome{Result: ResolveNoEffect, Message: message} }
+func TimedOut(message string) Outcome    { return Outcome{Result: ResolveTimedOut, Message: message} }
 
 // RefusedByMachine returns the outcome of a call that was rejected or never sent.
 func RefusedByMachine(intent statefile.Intent) Outcome {
 	if intent.Withdrawn() {
-		return Outcome{Result: ResolveNoEffect, Message: intent.Message}
+		return Ineffective(intent.Message)
 	}
 	return Outcome{Result: ResolveNoEffect, Message: "the machine refused it: " + intent.Message,
 		Failure: fmt.Sprintf("%s refused the %s call: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, "no reason given"))}

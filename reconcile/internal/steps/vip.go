@@ -62,15 +62,15 @@ func CountVIPMove(s *statefile.State, intent statefile.Intent) {
 }
 
 // ResolveVIPMove waits until another machine holds the address.
-func ResolveVIPMove(in *core.Input, next *statefile.State, intent statefile.Intent, _ core.EtcdView) (Resolution, string) {
+func ResolveVIPMove(d *Decision, intent statefile.Intent) Outcome {
 	vip := intent.Facts[FactVIP]
-	for _, name := range core.ControlPlaneNames(in) {
-		if seen, _ := in.Observed(name); name != intent.Machine && slices.Contains(seen.Addresses, vip) {
-			return ResolveDone, fmt.Sprintf("%s holds the virtual IP %s", name, vip)
+	for _, name := range core.ControlPlaneNames(d.In) {
+		if seen, _ := d.In.Observed(name); name != intent.Machine && slices.Contains(seen.Addresses, vip) {
+			return Done(fmt.Sprintf("%s holds the virtual IP %s", name, vip))
 		}
 	}
-	if Elapsed(in, next, intent, in.Timing.Patience/2) {
-		return ResolveTimedOut, fmt.Sprintf("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip)
+	if Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2) {
+		return TimedOut(fmt.Sprintf("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip))
 	}
-	return ResolveWait, fmt.Sprintf("waiting for another control plane to take the virtual IP %s", vip)
+	return Waiting(fmt.Sprintf("waiting for another control plane to take the virtual IP %s", vip))
 }

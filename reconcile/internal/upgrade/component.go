@@ -9,6 +9,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -31,11 +32,11 @@ func imageChanges(c *statefile.ComponentUpgrade) []imageChange {
 
 // advanceComponent sets the images and waits for their effect. It does not use try mode, whose
 // expiry would be an unplanned downgrade. It returns the zero Result once the step has ended.
-func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) Result {
+func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Result {
 	u := d.Next.Upgrade
 	if m := d.In.Cluster.Machine(c.Machine); m == nil || !d.Excluded(m).None() {
 		u.Component = nil
-		return Result{}
+		return steps.Result{}
 	}
 	seen, _ := d.In.Observed(c.Machine)
 	missing := awaitComponent(d, c, seen)
@@ -47,27 +48,27 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) Result {
 			}
 		}
 		u.Component = nil
-		return Result{}
+		return steps.Result{}
 	}
 	revertIfSuperseded(d, c, seen)
-	activity := fmt.Sprintf("upgrading %s on %s to %s", c.Component, c.Machine, talos.ReleaseOf(c.To))
+	doing := fmt.Sprintf("upgrading %s on %s to %s", c.Component, c.Machine, talos.ReleaseOf(c.To))
 	if c.To == c.From {
-		activity = fmt.Sprintf("reverting %s on %s to %s", c.Component, c.Machine, talos.ReleaseOf(c.To))
+		doing = fmt.Sprintf("reverting %s on %s to %s", c.Component, c.Machine, talos.ReleaseOf(c.To))
 	}
 	unset := slices.ContainsFunc(imageChanges(c), func(i imageChange) bool { return seen.Config.Images.Of(i.component) != i.to })
 	late := d.In.Elapsed(core.UpgradeMoment(c.Machine), c.Since) >= d.In.Timing.ComeBack
 	if d.Eligible(c.Machine) && unset && unsettled(c.Machine, seen) == "" && (c.Failures < maxFailures || late) {
 		set := withConfig(action(d, core.ActSetImage, c.Machine, talos.Component(c.Component), c.To), seen)
-		set.Scheduler, set.Why = c.SchedulerTo, activity
-		return sending(set)
+		set.Scheduler, set.Why = c.SchedulerTo, doing
+		return sending(d.Queued(activity.Upgrade), set)
 	}
 	if c.Stopped == "" && late {
-		c.Stopped = fmt.Sprintf("%s did not finish within %s: %s; repair the machine, or revert the commit", activity, d.In.Timing.ComeBack, missing)
+		c.Stopped = fmt.Sprintf("%s did not finish within %s: %s; repair the machine, or revert the commit", doing, d.In.Timing.ComeBack, missing)
 	}
 	if c.Stopped != "" {
-		return Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Stopped}}
+		return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Stopped}}
 	}
-	return working("%s (%s)", activity, missing)
+	return working("%s (%s)", doing, missing)
 }
 
 // revertIfSuperseded turns an unfinished step back if Git lowers its target. After a failure, any

@@ -95,8 +95,8 @@ func etcdImageRises(d *steps.Decision) bool {
 	})
 }
 
-// SnapshotForEtcdImage takes the snapshot that EtcdImageObjection waits for.
-func SnapshotForEtcdImage(d *steps.Decision) {
+// snapshotForEtcdImage takes the snapshot that EtcdImageObjection waits for.
+func snapshotForEtcdImage(d *steps.Decision) {
 	if !etcdImageRises(d) || core.IsOperationLock(d.Next.Lock) {
 		return
 	}

@@ -10,11 +10,14 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Owns reports whether an intent belongs to an upgrade, signed or not.
-func Owns(intent statefile.Intent) bool { return intent.Facts["image"] != "" }
+// FactImage holds the image of a call, and marks its intent as an upgrade's, signed or not.
+const FactImage = "image"
+
+// KeepsLock is true because an upgrade releases the lock itself, when it is no longer Active.
+func KeepsLock(*statefile.State, statefile.Intent, steps.Outcome) bool { return true }
 
 // RecordIntent makes the changes that are stored together with an upgrade's intent.
-func RecordIntent(s *statefile.State, intent statefile.Intent) {
+func RecordIntent(s *statefile.State, _ core.Action, intent statefile.Intent) {
 	n := NodeOf(s)
 	switch kind := core.ActionKind(intent.Action); kind {
 	case core.ActForfeit:
@@ -50,7 +53,7 @@ func Resolve(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	case resolver == nil:
 		return steps.Waiting("another version of Ichor must finish it")
 	case d.Next.Upgrade == nil || machineOf(d.Next.Upgrade) != intent.Machine || d.Next.Machines[intent.Machine] == nil:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its upgrade has ended"}
+		return steps.TimedOut("its upgrade has ended")
 	case intent.Outcome == statefile.OutcomeRefused:
 		return resolveRefusal(d, intent)
 	}
@@ -58,7 +61,10 @@ func Resolve(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 }
 
 // ReportIntent keeps the upgrade's progress in the status while its intent is pending.
-func ReportIntent(d *steps.Decision, intent statefile.Intent) {
+func ReportIntent(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {
+	if d.Next.Upgrade == nil {
+		return progress
+	}
 	r := working("waiting for the %s call to %s", intent.Action, intent.Machine)
 	if n := NodeOf(d.Next); n != nil && n.Phase == core.UpgradeReboot {
 		r = working("rebooting %s", intent.Machine)
@@ -67,6 +73,7 @@ func ReportIntent(d *steps.Decision, intent statefile.Intent) {
 		}
 	}
 	Report(d, r)
+	return core.Verdict{}
 }
 
 // resolveRefusal returns to the phase before a call that provably did not begin.
@@ -106,9 +113,9 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 func resolveForfeit(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	switch seen, _ := d.In.Observed(intent.Machine); {
 	case seen.Etcd.Leader != 0 && !seen.Leads():
-		return steps.Outcome{Result: steps.ResolveDone, Message: "another member leads"}
+		return steps.Done("another member leads")
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "no other member leads; etcd elects one at the reboot"}
+		return steps.TimedOut("no other member leads; etcd elects one at the reboot")
 	}
 	return steps.Waiting("moving etcd leadership away from " + intent.Machine)
 }
@@ -119,11 +126,11 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	case statefile.OutcomeOK:
 		n.Confirmed = true
 		n.setPhase(core.UpgradeInstalled)
-		return steps.Outcome{Result: steps.ResolveDone, Message: "the installer exited with code 0"}
+		return steps.Done("the installer exited with code 0")
 	case statefile.OutcomeFailed:
 		return n.installFailed(intent)
 	}
-	return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its result is unknown; it is not repeated before the next boot"}
+	return steps.TimedOut("its result is unknown; it is not repeated before the next boot")
 }
 
 // installFailed stops the upgrade. Unless the installer failed early, the default entry is unknown.
@@ -139,7 +146,7 @@ func (n node) installFailed(intent statefile.Intent) steps.Outcome {
 		v.Message += "; it may have changed the default boot entry, so even if you revert the commit, " + bootEntryHint(n.In, n.Machine)
 		n.stop(v)
 	}
-	return steps.Outcome{Result: steps.ResolveDone, Message: intent.Message}
+	return steps.Done(intent.Message)
 }
 
 // resolveLegacyUpgrade waits for the reboot, which follows even a failed install.
@@ -155,7 +162,7 @@ func resolveLegacyUpgrade(d *steps.Decision, intent statefile.Intent) steps.Outc
 
 func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	if seen, _ := d.In.Observed(intent.Machine); seen.Mode == talos.ModeMaintenance {
-		return steps.Outcome{Result: steps.ResolveDone, Message: "it is in maintenance mode"}
+		return steps.Done("it is in maintenance mode")
 	}
 	if outcome := steps.ResolveReboot(d.In, intent); outcome.Result != steps.ResolveWait {
 		return outcome
@@ -169,7 +176,7 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		component = talos.Component(c.Component)
 	}
 	switch seen, _ := d.In.Observed(intent.Machine); {
-	case seen.Config.Images.Of(component) == intent.Facts["image"] && unsettled(intent.Machine, seen) == "":
+	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && unsettled(intent.Machine, seen) == "":
 		memory := d.Next.Machines[intent.Machine]
 		memory.ConfigDigest, memory.PersistentDigest = seen.Config.Active, seen.Config.Active
 		if component != talos.Talos && component != talos.Proxy { // Neither restarts anything.
@@ -178,7 +185,7 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		if c != nil && c.Failures > 0 {
 			c.Failures, c.Stopped, c.Since = 0, "", d.In.Timestamp()
 		}
-		return steps.Outcome{Result: steps.ResolveDone, Message: "its config has the image"}
+		return steps.Done("its config has the image")
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		if c != nil && intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
 			if c.Failures++; c.Failures >= maxFailures {
@@ -186,7 +193,7 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), core.FormatDuration(d.In.Timing.ComeBack))
 			}
 		}
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its config does not show the image"}
+		return steps.TimedOut("its config does not show the image")
 	}
 	return steps.Waiting(fmt.Sprintf("setting the %s image on %s", component, intent.Machine))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -78,12 +79,12 @@ func kubernetesObjection(d *steps.Decision, queue []change) core.Verdict {
 	return skewObjection(d, queue[0])
 }
 
-func startKubernetes(d *steps.Decision, queue []change) Result {
+func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 	if v := kubernetesObjection(d, queue); !v.None() {
-		return Result{Verdict: v}
+		return steps.Result{Verdict: v}
 	}
 	if postponed(d, false) != "" {
-		return Result{}
+		return steps.Result{}
 	}
 	u, next := d.Next.Upgrade, queue[0]
 	scheduler, together := schedulerWith(d, queue)
@@ -91,10 +92,10 @@ func startKubernetes(d *steps.Decision, queue []change) Result {
 	if together && pulled.None() {
 		_, pulled = pull(d, scheduler, 0)
 	}
-	if pulled.Failed() {
+	if Failed(pulled) {
 		return failUnlessChanging(d, pulled.Verdict)
 	}
-	if why := cmp.Or(clusterBusy(d), checkComponent(d, next)); why != "" {
+	if why := cmp.Or(clusterBusy(d, activity.Upgrade), checkComponent(d, next)); why != "" {
 		return waiting(why)
 	}
 	if !pulled.None() {
@@ -115,7 +116,7 @@ func startKubernetes(d *steps.Decision, queue []change) Result {
 	}
 	if next.component == talos.APIServer || next.component == talos.Scheduler { // Both restart the API server.
 		if move := steps.MoveVIP(d.In, d.Next, d.Wanted, next.machine); move.Act != nil {
-			return sending(move.Act)
+			return sending(d.Queued(activity.Upgrade), move.Act)
 		}
 	}
 	seen, _ := d.In.Observed(next.machine)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -20,8 +21,12 @@ func requestSync(d *steps.Decision) {
 	d.Next.Manifests = &statefile.ManifestSync{Requested: d.In.Timestamp()}
 }
 
-// SyncManifests advances a pending sync. It holds up nothing, so that a fix can always roll out.
-func SyncManifests(d *steps.Decision) core.Verdict {
+// SyncManifests advances a pending sync once no upgrade is due. It holds up nothing, so that a fix
+// can always roll out.
+func SyncManifests(d *steps.Decision) steps.Result {
+	if u := d.Results[activity.Upgrade]; !u.None() && !u.Stalled {
+		return steps.Result{}
+	}
 	cluster := d.In.Cluster.Object
 	policy, acknowledged := cluster.Spec.Rollout.ManifestPolicy(), cluster.Metadata.Annotations[schema.AnnotationAcknowledged]
 	if policy == schema.ManifestsNone || !d.Next.Manifests.Pending() && Unsynced(d) == "" {
@@ -33,20 +38,20 @@ func SyncManifests(d *steps.Decision) core.Verdict {
 	// A change to manifests that the policy does not select is checked for missing objects and leftovers.
 	checkOnly := !d.Next.Manifests.Pending()
 	if checkOnly && !slices.ContainsFunc(d.Wanted, func(name string) bool { return renderedChanged(d, name, userManifests) }) {
-		return core.Verdict{}
+		return steps.Result{}
 	}
 	if d.Next.KubeProxy != nil {
-		return core.Verdict{} // The sync would report the DaemonSet as a leftover.
+		return steps.Result{} // The sync would report the DaemonSet as a leftover.
 	}
 	if len(d.Wanted) == 0 || mixedVersions(d) || d.Next.Upgrade != nil && d.Next.Revision.Refused != nil {
-		return core.Verdict{}
+		return steps.Result{}
 	}
-	if why := cmp.Or(clusterBusy(d), manifestsUnsettled(d, checkOnly || policy == schema.ManifestsAll)); why != "" {
-		return core.Verdictf("SyncingManifests", "waiting to sync the bootstrap manifests: %s", why)
+	if why := cmp.Or(clusterBusy(d, activity.Manifests), manifestsUnsettled(d, checkOnly || policy == schema.ManifestsAll)); why != "" {
+		return steps.Resultf("SyncingManifests", "waiting to sync the bootstrap manifests: %s", why)
 	}
 	result := syncJob(d, policy, checkOnly)
 	if result.Failure != "" {
-		return core.Verdictf("ManifestSyncFailed", "cannot sync the bootstrap manifests: %s; Ichor retries, unless you set spec.rollout.manifests to none", result.Failure)
+		return steps.Resultf("ManifestSyncFailed", "cannot sync the bootstrap manifests: %s; Ichor retries, unless you set spec.rollout.manifests to none", result.Failure)
 	}
 	if result.Done {
 		if d.Next.Manifests = nil; result.Output != "" {
@@ -64,7 +69,7 @@ func SyncManifests(d *steps.Decision) core.Verdict {
 	}
 	// After a success, the next decision updates the machines' conditions and reports Ready.
 	d.Plan.Busy = true
-	return core.Verdictf("SyncingManifests", "syncing the bootstrap manifests and waiting for their workloads")
+	return steps.Resultf("SyncingManifests", "syncing the bootstrap manifests and waiting for their workloads")
 }
 
 func syncJob(d *steps.Decision, policy string, checkOnly bool) core.JobResult {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -49,7 +50,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string) node {
 }
 
 // advance returns the next step, or the zero Result once the machine is finished or abandoned.
-func (n node) advance() Result {
+func (n node) advance() steps.Result {
 	m := n.In.Cluster.Machine(n.Machine)
 	switch {
 	case m == nil || !n.Excluded(m).None():
@@ -75,13 +76,21 @@ func (n node) seen() core.Seen {
 
 func (n node) setPhase(phase string) { n.Phase, n.Since = phase, n.In.Timestamp() }
 
-func (n node) enter(phase string) Result {
+func (n node) enter(phase string) steps.Result {
 	n.setPhase(phase)
 	return n.advance()
 }
 
 func (n node) after(limit time.Duration) bool {
 	return n.In.Elapsed(core.UpgradeMoment(n.Machine), n.Since) >= limit
+}
+
+// queued returns why the upgrade must not plan a call, or "". An operation already has its turn.
+func (n node) queued() string {
+	if n.signed != nil {
+		return ""
+	}
+	return n.Queued(activity.Upgrade)
 }
 
 func (n node) call(kind core.ActionKind, format string, args ...any) *core.Action {
@@ -95,7 +104,7 @@ func (n node) disrupt(from steps.Stage) steps.Step {
 	x := steps.Disruption{
 		Machine: n.Machine, Owner: cordonOwner, Record: &n.Evacuation, Boot: n.BootID, Drain: steps.DrainIfPossible(m, n.seen()),
 		Gates: steps.GateRequest{Operation: n.Operation, Skip: n.signed != nil && n.signed.SkipGates, SkipDrain: n.signed != nil && n.signed.SkipDrain},
-		Check: func() (string, string) { return checkMachine(n.Decision, m, n.signed) },
+		Check: func() (string, string) { return checkMachine(n.Decision, m, n.signed) }, Queued: n.queued(),
 	}
 	if n.signed != nil && n.signed.SkipDrain {
 		x.Drain = steps.WithoutDrain("the operation sets skipDrain")
@@ -127,7 +136,7 @@ func (n node) wanted() bool {
 
 // prepare drains the machine. That precedes the install, so that a stuck drain leaves the next
 // boot unchanged.
-func (n node) prepare() Result {
+func (n node) prepare() steps.Result {
 	if !n.wanted() {
 		return n.end()
 	}
@@ -154,19 +163,19 @@ func (n node) prepare() Result {
 	return n.install()
 }
 
-func stepResult(step steps.Step, activity string) Result {
-	r := working("%s", activity)
+func stepResult(step steps.Step, doing string) steps.Result {
+	r := working("%s", doing)
 	if r.Action = step.Act; step.Wait != "" {
 		r.Message += " (" + step.Wait + ")"
 	}
 	return r
 }
 
-func (n node) install() Result {
+func (n node) install() steps.Result {
 	seen := n.seen()
 	name, pulled := pull(n.Decision, change{n.Machine, talos.Talos, cmp.Or(n.Pulled, n.Image)}, n.Failures)
 	switch {
-	case pulled.Failed():
+	case Failed(pulled):
 		return n.stopForRetry(pulled.Verdict)
 	case n.after(n.In.Timing.Return):
 		return n.stopForRetry(core.Verdictf(reasonInstallFailed, "the install on %s did not start within %s; the agent's log has the cause", n.Machine, n.In.Timing.Return))
@@ -175,7 +184,7 @@ func (n node) install() Result {
 	case seen.Leads() && len(n.Etcd.Members) > 1 && !n.Forfeited:
 		forfeit := n.call(core.ActForfeit, "moving etcd leadership away from %s", n.Machine)
 		forfeit.Facts["leads"] = "yes"
-		return sending(forfeit)
+		return sending(n.queued(), forfeit)
 	case n.Next.Machines[n.Machine].InstalledOn == seen.BootID:
 		// A second install on one boot can destroy the boot entry of the running version.
 		if !seen.NeedsLegacyUpgrade() && !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
@@ -192,11 +201,11 @@ func (n node) install() Result {
 		install.Kind, install.Why = core.ActLegacyUpgrade, install.Why+" and rebooting it"
 	}
 	install.Pulled = name
-	return sending(withConfig(install, seen))
+	return sending(n.queued(), withConfig(install, seen))
 }
 
 // reboot ends the boot on which an install was sent. From here on, a revert does not stop the machine.
-func (n node) reboot() Result {
+func (n node) reboot() steps.Result {
 	if boot := n.seen().BootID; boot != "" && boot != n.BootID {
 		return n.enter(core.UpgradeReboot)
 	}
@@ -215,7 +224,7 @@ func (n node) reboot() Result {
 		r.Active = !n.after(n.In.Timing.Patience)
 		return r
 	}
-	return sending(n.call(core.ActReboot, "rebooting %s", n.Machine))
+	return sending(n.queued(), n.call(core.ActReboot, "rebooting %s", n.Machine))
 }
 
 // arrived reports whether the machine runs the new installation.
@@ -241,7 +250,7 @@ func (n node) rolledBack() bool {
 }
 
 // verify waits for the machine and reads what it has booted.
-func (n node) verify() Result {
+func (n node) verify() steps.Result {
 	seen, step := n.seen(), n.disrupt(steps.StageReturn)
 	booted := n.booted()
 	switch returned := step.Stage > steps.StageReturn; {
@@ -267,13 +276,13 @@ func (n node) verify() Result {
 
 // finish uncordons the machine and updates install.image. If either takes too long, the removal of
 // leftover cordons and the config rollout do it later.
-func (n node) finish() Result {
+func (n node) finish() steps.Result {
 	if seen := n.seen(); !n.after(n.In.Timing.Patience) {
 		if step := n.disrupt(steps.StageUncordon); !step.Done() {
 			return stepResult(step, "uncordoning "+n.Machine)
 		}
 		if image := seen.Config.Images.Installer; image != "" && image != n.Image && !n.retargeted() && unsettled(n.Machine, seen) == "" {
-			return sending(withConfig(n.call(core.ActSetImage, "updating install.image on %s", n.Machine), seen))
+			return sending(n.queued(), withConfig(n.call(core.ActSetImage, "updating install.image on %s", n.Machine), seen))
 		}
 	}
 	memory := n.Next.Machines[n.Machine]
@@ -296,8 +305,8 @@ func (n node) finish() Result {
 	return n.end()
 }
 
-func (n node) end() Result {
+func (n node) end() steps.Result {
 	steps.ReleaseCordon(n.Next, n.Machine, n.Evacuation)
 	n.Next.Upgrade.Node = nil
-	return Result{}
+	return steps.Result{}
 }

@@ -10,17 +10,17 @@ import (
 )
 
 // stop ends the rollout at this machine.
-func (n node) stop(v core.Verdict) Result {
+func (n node) stop(v core.Verdict) steps.Result {
 	n.Reason, n.Stopped, n.Since = v.Reason, v.Message, n.In.Timestamp()
-	return Result{Verdict: v}
+	return steps.Result{Verdict: v}
 }
 
-func (n node) stopForRetry(v core.Verdict) Result {
+func (n node) stopForRetry(v core.Verdict) steps.Result {
 	v.Message += fmt.Sprintf("; revert or correct the commit, or retry with 'ichor node upgrade %s'", n.Machine)
 	return n.stop(v)
 }
 
-func (n node) stopRolledBack() Result {
+func (n node) stopRolledBack() steps.Result {
 	memory := n.Next.Machines[n.Machine]
 	memory.DefaultEntry = cmp.Or(memory.DefaultEntry, entryOf(n.NodeUpgrade))
 	return n.stop(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s; detach any boot media; "+
@@ -33,7 +33,7 @@ func goBack(machine string) string {
 }
 
 // giveUp ends a stopped upgrade whose target has changed. The machine may run the failed image.
-func (n node) giveUp() Result {
+func (n node) giveUp() steps.Result {
 	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && n.Phase == core.UpgradeReboot && n.Reason != reasonRolledBack && n.Reason != reasonInstallFailed {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
 	}
@@ -42,8 +42,8 @@ func (n node) giveUp() Result {
 
 // watchStopped waits for the machine to reach its target or for the target to change. It uncordons
 // a machine that is healthy on its previous installation.
-func (n node) watchStopped() Result {
-	stopped := Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
+func (n node) watchStopped() steps.Result {
+	stopped := steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
 	healthy := core.Unhealthy(n.In, n.Next, n.Machine) == ""
 	switch {
 	case n.signed != nil:
@@ -74,7 +74,7 @@ func (n node) watchStopped() Result {
 }
 
 // retryDrain starts over under the usual preconditions, and keeps the count of failures.
-func (n node) retryDrain() Result {
+func (n node) retryDrain() steps.Result {
 	n.end()
 	n.Evacuation = nil
 	r := start(n.Decision)
@@ -83,7 +83,7 @@ func (n node) retryDrain() Result {
 		next.Failures = n.Failures
 	case n.Next.Upgrade != nil && n.Next.Upgrade.Component == nil:
 		n.Next.Upgrade.Node = n.NodeUpgrade
-		r = Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
+		r = steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
 	}
 	return r
 }

@@ -9,7 +9,7 @@ import (
 
 // failUnlessChanging returns a job's failure, or a wait while a config change has yet to reach a
 // machine. The job ran with the old config, so it must not fail a commit that may be its fix.
-func failUnlessChanging(d *steps.Decision, failure core.Verdict) Result {
+func failUnlessChanging(d *steps.Decision, failure core.Verdict) steps.Result {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		seen, _ := d.In.Observed(name)
@@ -17,5 +17,5 @@ func failUnlessChanging(d *steps.Decision, failure core.Verdict) Result {
 			return waiting(fmt.Sprintf("%s does not have the config in Git yet; until then, %s", name, failure.Message))
 		}
 	}
-	return Result{Verdict: failure}
+	return steps.Result{Verdict: failure}
 }

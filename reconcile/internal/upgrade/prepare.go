@@ -3,6 +3,7 @@ package upgrade
 import (
 	"fmt"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -32,15 +33,8 @@ func postponed(d *steps.Decision, reboots bool) string {
 	return ""
 }
 
-func lockHeldByOther(d *steps.Decision) string {
-	if l := d.Next.Lock; l != nil && l.Holder != core.LockUpgrade {
-		return fmt.Sprintf("the cluster lock is held by %s (%s)", l.Holder, l.Reason)
-	}
-	return ""
-}
-
-// clusterBusy returns why the cluster is not ready for the next step, or "".
-func clusterBusy(d *steps.Decision) string {
+// clusterBusy returns why the cluster is not ready for the next step of the work, or "".
+func clusterBusy(d *steps.Decision, w activity.Work) string {
 	healthy, why := d.Etcd.Healthy(d.Wanted)
 	switch r := d.Next.Rollout; {
 	case d.Next.Revision.Problem != "":
@@ -52,21 +46,21 @@ func clusterBusy(d *steps.Decision) string {
 	case !healthy:
 		return "etcd is not healthy: " + why + core.DeadMemberHint(d.In, d.Etcd)
 	}
-	return lockHeldByOther(d)
+	return d.Queued(w)
 }
 
 // awaitGates returns the zero Result once the health gates have passed. Config changes go ahead
 // only if that takes long.
-func awaitGates(d *steps.Decision, name string, request steps.GateRequest) Result {
+func awaitGates(d *steps.Decision, name string, request steps.GateRequest) steps.Result {
 	switch p := steps.AwaitGates(d, name, cordonOwner, request); {
 	case p.Stuck != "":
-		return Result{Verdict: core.Verdict{Reason: "GateBlocked", Message: p.Stuck}}
+		return steps.Result{Verdict: core.Verdict{Reason: "GateBlocked", Message: p.Stuck}}
 	case p.Wait != "":
 		r := waiting(p.Wait)
 		r.AtGates, r.Active = true, !steps.GatesDelayed(d)
 		return r
 	}
-	return Result{}
+	return steps.Result{}
 }
 
 // unsettled returns a message if the machine would boot with a config other than its active one.
@@ -77,12 +71,12 @@ func unsettled(name string, seen core.Seen) string {
 	return ""
 }
 
-// action returns a call to the observed boot of a machine. The image fact marks it as an upgrade's.
+// action returns a call to the observed boot of a machine.
 func action(d *steps.Decision, kind core.ActionKind, name string, c talos.Component, image string) *core.Action {
 	seen, _ := d.In.Observed(name)
 	return &core.Action{
 		Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
-		Component: c, Image: image, Facts: map[string]string{"image": image},
+		Component: c, Image: image, Facts: map[string]string{FactImage: image},
 	}
 }
 
@@ -101,7 +95,7 @@ type change struct {
 
 // pullImages pulls ahead. It waits for the first step's pull and, before the stage has changed
 // anything, for one pull of each other image, so that a missing one stops nothing halfway.
-func pullImages(d *steps.Decision, queue []change) (r Result) {
+func pullImages(d *steps.Decision, queue []change) (r steps.Result) {
 	images := map[string]bool{"": true}
 	for n, c := range queue {
 		required := n == 0 || !images[c.image] && d.Next.Upgrade.Done == 0
@@ -109,7 +103,7 @@ func pullImages(d *steps.Decision, queue []change) (r Result) {
 		if c.image == "" || !required && n >= pullAhead {
 			continue
 		}
-		if _, one := pull(d, c, 0); required && (r.None() || one.Failed() && !r.Failed()) {
+		if _, one := pull(d, c, 0); required && (r.None() || Failed(one) && !Failed(r)) {
 			r = one
 		}
 	}
@@ -118,13 +112,13 @@ func pullImages(d *steps.Decision, queue []change) (r Result) {
 
 // pull returns the stored name and the zero Result once the machine has the image. Each retry is a new
 // job, because Talos may have deleted the image meanwhile.
-func pull(d *steps.Decision, c change, retry int) (string, Result) {
+func pull(d *steps.Decision, c change, retry int) (string, steps.Result) {
 	job := action(d, core.ActPull, c.machine, c.component, c.image)
 	job.Attempt += retry
 	return awaitPull(d, job)
 }
 
-func awaitPull(d *steps.Decision, job *core.Action) (string, Result) {
+func awaitPull(d *steps.Decision, job *core.Action) (string, steps.Result) {
 	// A pulled image outlasts a config change, but a failure does not, because the change may add a
 	// mirror or credentials. Each config therefore has its own job for the retries.
 	retry := *job
@@ -134,28 +128,28 @@ func awaitPull(d *steps.Decision, job *core.Action) (string, Result) {
 	}
 	switch result := d.In.Job(*job); {
 	case result.Done:
-		return result.Output, Result{}
+		return result.Output, steps.Result{}
 	case result.Failure != "":
-		return "", Result{Verdict: core.Verdictf("ImagePullFailed", "%s cannot pull %s: %s; check the version and the registry", job.Machine, job.Image, result.Failure)}
+		return "", steps.Resultf("ImagePullFailed", "%s cannot pull %s: %s; check the version and the registry", job.Machine, job.Image, result.Failure)
 	}
 	return "", working("pulling %s on %s", job.Image, job.Machine)
 }
 
 // snapshot returns the zero Result once a snapshot is stored for the occasion, or if the cluster
 // has no backup.
-func snapshot(d *steps.Decision, occasion string) Result {
+func snapshot(d *steps.Decision, occasion string) steps.Result {
 	u, b := d.Next.Upgrade, steps.ActiveBackup(d.In.Cluster)
 	key := fmt.Sprintf("%s%d:%s", statefile.UpgradeSnapshotPrefix, u.Since.UnixMilli(), occasion)
 	if b == nil || u.Snapshot == key {
-		return Result{}
+		return steps.Result{}
 	}
 	switch p := steps.AwaitSnapshot(d, b.Metadata.Name, key); {
 	case p.Stuck != "":
-		return Result{Verdict: core.Verdictf("SnapshotFailed", "backup %s cannot take the snapshot before the upgrade: %s; repair the backup, or suspend it",
+		return steps.Result{Verdict: core.Verdictf("SnapshotFailed", "backup %s cannot take the snapshot before the upgrade: %s; repair the backup, or suspend it",
 			b.Metadata.Name, p.Stuck)}
 	case p.Wait != "":
 		return working("%s", p.Wait)
 	}
 	u.Snapshot = key
-	return Result{}
+	return steps.Result{}
 }

@@ -17,7 +17,7 @@ const sandbox talos.Component = "pause"
 // pullForInstall pulls what a machine needs from its drain until it is back. It returns the zero
 // Result and the installer's name, by digest if Talos reports one. The registry is asked for the
 // installer again for each occasion, because a repaired image may have the same tag.
-func pullForInstall(d *steps.Decision, m *schema.TalosMachine, occasion string) (installer string, r Result) {
+func pullForInstall(d *steps.Decision, m *schema.TalosMachine, occasion string) (installer string, r steps.Result) {
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
 	refresh := action(d, core.ActRefreshImage, name, talos.Talos, seen.Config.Installer.Image)
@@ -26,7 +26,7 @@ func pullForInstall(d *steps.Decision, m *schema.TalosMachine, occasion string) 
 	images, exact := bootImages(m, seen)
 	for _, c := range images {
 		// A registry need not have an image that is only a guess.
-		if _, one := pull(d, c, 0); one.Failed() && exact && !r.Failed() || !one.Failed() && r.None() {
+		if _, one := pull(d, c, 0); Failed(one) && exact && !Failed(r) || !Failed(one) && r.None() {
 			r = one
 		}
 	}

@@ -12,11 +12,11 @@ import (
 
 // checkRemovals returns the zero Result unless the step moves an API server to a minor version that
 // may lack something in use. A failure is not Active, so that the fix can roll out.
-func checkRemovals(d *steps.Decision, next change) Result {
+func checkRemovals(d *steps.Decision, next change) steps.Result {
 	seen, _ := d.In.Observed(next.machine)
 	from, to := talos.ReleaseOf(seen.Config.Images.APIServer), talos.ReleaseOf(next.image)
 	if next.component != talos.APIServer || minor(from) == minor(to) {
-		return Result{}
+		return steps.Result{}
 	}
 	var names []string
 	for _, m := range d.In.Cluster.Machines {
@@ -28,7 +28,7 @@ func checkRemovals(d *steps.Decision, next change) Result {
 	job.Facts = map[string]string{"from": from, "to": to}
 	switch result := d.In.Job(job); {
 	case result.Done:
-		return Result{}
+		return steps.Result{}
 	case result.Failure != "":
 		return failUnlessChanging(d, core.Verdictf("UpgradeCheckFailed", "cannot move to Kubernetes %s: %s", to, result.Failure))
 	}

@@ -42,7 +42,7 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 
 // AdvanceSigned takes the next step of a signed upgrade, which holds the cluster lock. It returns
 // the zero Result once the machine runs the new installation.
-func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) Result {
+func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) steps.Result {
 	u := current(d)
 	if u.Node == nil || u.Node.Operation != op.Digest {
 		if r := startSigned(d, m, op, spec); !r.None() || u.Node == nil || u.Node.Operation != op.Digest {
@@ -78,10 +78,10 @@ func Describe(s *statefile.State, op *statefile.OperationState, spec *schema.Nod
 	return spec.Image
 }
 
-func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) Result {
+func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) steps.Result {
 	u, name := d.Next.Upgrade, m.Metadata.Name
 	if Arrived(d, name, op, spec) {
-		return Result{}
+		return steps.Result{}
 	}
 	enterStage(u, stageTalos, max(1, len(talosQueue(d))))
 	if why := cmp.Or(CheckSigned(d, m, spec)); why != "" {
@@ -92,7 +92,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 			return waiting(fmt.Sprintf("%s is still being upgraded to %s", name, n.Image))
 		}
 		n.Operation = op.Digest
-		return Result{}
+		return steps.Result{}
 	}
 	installer, pulled := pullForInstall(d, m, fmt.Sprint(op.Digest, op.Pause))
 	if !pulled.None() {
@@ -114,5 +114,5 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	}
 	n := newNode(d, m, installer)
 	n.Operation, op.Reinstall = op.Digest, n.Reinstall
-	return Result{}
+	return steps.Result{}
 }

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -69,18 +70,18 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 }
 
 // startTalos starts the upgrade of the first machine. An objection to any machine holds them all.
-func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
+func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 	var pulls []change
 	for _, m := range queue {
 		if seen, _ := d.In.Observed(m.Metadata.Name); compared(seen) && d.Eligible(m.Metadata.Name) {
 			if v := cmp.Or(objection(d, m, seen), bootEntryObjection(d, m.Metadata.Name, seen)); !v.None() {
-				return Result{Verdict: v}
+				return steps.Result{Verdict: v}
 			}
 			pulls = append(pulls, change{m.Metadata.Name, talos.Talos, seen.Config.Installer.Image})
 		}
 	}
 	if postponed(d, true) != "" {
-		return Result{}
+		return steps.Result{}
 	}
 	m := queue[0]
 	if _, responds := d.In.Observed(m.Metadata.Name); !responds && !core.IsControlPlane(m) {
@@ -94,10 +95,10 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) Result {
 	if u := d.Next.Upgrade; pulled.None() && len(pulls) > 0 && pulls[0].machine == m.Metadata.Name {
 		installer, pulled = pullForInstall(d, m, fmt.Sprint(u.Since.UnixMilli(), u.Done))
 	}
-	if pulled.Failed() {
+	if Failed(pulled) {
 		return failUnlessChanging(d, pulled.Verdict)
 	}
-	if why := cmp.Or(clusterBusy(d), cmp.Or(checkMachine(d, m, nil))); why != "" {
+	if why := cmp.Or(clusterBusy(d, activity.Upgrade), cmp.Or(checkMachine(d, m, nil))); why != "" {
 		return waiting(why)
 	}
 	if !pulled.None() {

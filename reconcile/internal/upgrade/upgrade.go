@@ -19,44 +19,44 @@ const (
 // maxFailures limits failed drains and refused calls on one machine.
 const maxFailures = 3
 
-// Result is what an upgrade does in one decision. The zero value means that nothing is due.
-type Result struct {
-	core.Verdict
-	Action *core.Action
-	// Active is set while the upgrade advances. Config changes roll out only while it does not.
-	Active bool
-	// AtGates is set while it waits for the health gates.
-	AtGates bool
-	// Stalled is set if all that is left is workers that are down.
-	Stalled bool
-}
-
 // Failed reports whether the upgrade needs an operator's attention.
-func (r Result) Failed() bool { return !r.None() && r.Reason != "Upgrading" }
+func Failed(r steps.Result) bool { return !r.None() && r.Reason != "Upgrading" }
 
-func waiting(why string) Result {
-	return Result{Verdict: core.Verdictf("Upgrading", "waiting: %s", why)}
+func waiting(why string) steps.Result {
+	return steps.Resultf("Upgrading", "waiting: %s", why)
 }
 
-func working(format string, args ...any) Result {
-	return Result{Verdict: core.Verdictf("Upgrading", format, args...), Active: true}
+func working(format string, args ...any) steps.Result {
+	return steps.Result{Verdict: core.Verdictf("Upgrading", format, args...), Active: true}
 }
 
-func sending(action *core.Action) Result {
+// sending plans a call, unless the upgrade is queued.
+func sending(queued string, action *core.Action) steps.Result {
+	if queued != "" {
+		return working("waiting: %s", queued)
+	}
 	r := working("%s", action.Why)
 	r.Action = action
 	return r
 }
 
 // Next advances the upgrades that Git has requested.
-func Next(d *steps.Decision) Result {
+func Next(d *steps.Decision) steps.Result {
+	r := advanceRequests(d)
+	if r.None() || r.Stalled {
+		snapshotForEtcdImage(d)
+	}
+	return r
+}
+
+func advanceRequests(d *steps.Decision) steps.Result {
 	u := d.Next.Upgrade
 	if u == nil {
-		return Result{}
+		return steps.Result{}
 	}
 	if n := u.Node; n != nil && n.Operation != "" {
 		if op := core.OperationOf(d.Next, n.Operation); op != nil && op.Phase == statefile.OperationRunning {
-			return Result{}
+			return steps.Result{}
 		}
 		n.Operation = ""
 	}
@@ -70,8 +70,6 @@ func Next(d *steps.Decision) Result {
 	switch {
 	case !r.Active:
 		core.ReleaseLock(d.Next, core.LockUpgrade)
-	case r.Action != nil && lockHeldByOther(d) != "":
-		r = waiting(lockHeldByOther(d))
 	case r.Action != nil:
 		r.Action.Lock = core.LockUpgrade
 		if d.Next.Lock == nil {
@@ -83,18 +81,18 @@ func Next(d *steps.Decision) Result {
 }
 
 // resume continues with the current machine, even outside a window.
-func resume(d *steps.Decision) Result {
+func resume(d *steps.Decision) steps.Result {
 	switch u := d.Next.Upgrade; {
 	case u.Node != nil:
 		return node{Decision: d, NodeUpgrade: u.Node}.advance()
 	case u.Component != nil:
 		return advanceComponent(d, u.Component)
 	}
-	return Result{}
+	return steps.Result{}
 }
 
 // start selects the next machine. Talos goes first, unless it needs the newer Kubernetes.
-func start(d *steps.Decision) Result {
+func start(d *steps.Decision) steps.Result {
 	u, machines := d.Next.Upgrade, talosQueue(d)
 	var changes []change
 	if u.Kubernetes {
@@ -127,7 +125,7 @@ func start(d *steps.Decision) Result {
 	if !u.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) && !etcdImageRises(d) {
 		d.Next.Upgrade = nil
 	}
-	return Result{}
+	return steps.Result{}
 }
 
 // workerDown reports whether a machine is a worker that is unreachable or needs repair.
@@ -175,7 +173,7 @@ func recount(d *steps.Decision) {
 }
 
 // Report puts a result into the status of the cluster and of the current machine.
-func Report(d *steps.Decision, r Result) {
+func Report(d *steps.Decision, r steps.Result) {
 	u := d.Next.Upgrade
 	if r.None() || u == nil {
 		return

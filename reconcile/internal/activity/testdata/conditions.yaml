@@ -105,3 +105,6 @@
 - name: other operation, paused and of a later version
   state:
     operations: [{<<: *op, kind: node, action: unknown, phase: Paused}]
+- name: scheduled backup, taking a snapshot
+  state:
+    backups: {hourly: {attempt: {}}}

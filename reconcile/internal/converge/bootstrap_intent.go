@@ -3,6 +3,7 @@ package converge
 import (
 	"cmp"
 	"fmt"
+	"maps"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -24,53 +25,71 @@ func EtcdServiceID(seen core.Seen) string {
 	return ""
 }
 
+func recordBootstrap(s *statefile.State, a core.Action, intent statefile.Intent) {
+	s.Intent.Facts = map[string]string{factEtcdService: a.Service}
+	maps.Copy(s.Intent.Facts, a.Facts)
+	s.Bootstrap = cmp.Or(s.Bootstrap, &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At})
+}
+
+// bootstrapKeepsLock keeps other work from starting before the next attempt.
+func bootstrapKeepsLock(_ *statefile.State, intent statefile.Intent, outcome steps.Outcome) bool {
+	return intent.Action == string(core.ActBootstrap) && outcome.Result == steps.ResolveNoEffect
+}
+
+func reportBootstrap(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {
+	if bootstrapFailure(d.In, intent) != "" {
+		progress.Reason = "BootstrapFailed"
+	}
+	return progress
+}
+
 // resolveBootstrap permits another bootstrap on the same boot only if the service has failed, or
 // shows that the call never arrived. Time alone proves nothing.
-func resolveBootstrap(in *core.Input, next *statefile.State, intent statefile.Intent, view core.EtcdView) (steps.Resolution, string) {
-	if view.Known {
+func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	if d.Etcd.Known {
 		// A member list from any machine proves that the cluster is bootstrapped.
-		next.Bootstrap.Done = in.Timestamp()
-		return steps.ResolveDone, fmt.Sprintf("etcd is running on %s (members: %d)", view.Source, len(view.Members))
+		d.Next.Bootstrap.Done = d.In.Timestamp()
+		return steps.Done(fmt.Sprintf("etcd is running on %s (members: %d)", d.Etcd.Source, len(d.Etcd.Members)))
 	}
-	seen, ok := in.Observed(intent.Machine)
+	seen, ok := d.In.Observed(intent.Machine)
 	if !ok || seen.Mode != talos.ModeConfigured {
-		return steps.ResolveWait, "the machine is unreachable; it may return with a running etcd, so no other machine is bootstrapped; " +
-			"start it, or see docs/operations/bootstrap.md if it is permanently down"
+		return steps.Waiting("the machine is unreachable; it may return with a running etcd, so no other machine is bootstrapped; " +
+			"start it, or see docs/operations/bootstrap.md if it is permanently down")
 	}
 	etcd := seen.Etcd
 	untouched := EtcdServiceID(seen) != "" && EtcdServiceID(seen) == intent.Facts[factEtcdService]
-	switch failure := BootstrapFailure(in, intent); {
+	switch failure := bootstrapFailure(d.In, intent); {
 	case etcd.Data == talos.Yes:
-		return steps.ResolveWait, cmp.Or(failure, "it has etcd data, but etcd has not responded yet")
+		return steps.Waiting(cmp.Or(failure, "it has etcd data, but etcd has not responded yet"))
 	case etcd.Data == talos.Unknown || seen.BootID == "":
-		return steps.ResolveWait, "cannot tell whether it has etcd data"
+		return steps.Waiting("cannot tell whether it has etcd data")
 	case intent.BootID != seen.BootID:
-		return steps.ResolveNoEffect, "it rebooted without etcd data, so the bootstrap had no effect"
-	case intent.Outcome == statefile.OutcomeRefused && in.IntentAge(intent) >= in.Timing.Retry:
-		return steps.ResolveNoEffect, "the machine refused it: " + intent.Message
-	case !steps.Elapsed(in, next, intent, in.Timing.BootstrapQuiet):
-	case etcd.Stopped(), etcd.CrashLooping() && bootstrapAwaitsRepair(&steps.Decision{In: in, Next: next}):
-		return steps.ResolveNoEffect, "it has no etcd data, and its etcd service is " + describeService(etcd)
+		return steps.Ineffective("it rebooted without etcd data, so the bootstrap had no effect")
+	case intent.Outcome == statefile.OutcomeRefused && d.In.IntentAge(intent) >= d.In.Timing.Retry:
+		return steps.Ineffective("the machine refused it: " + intent.Message)
+	case !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.BootstrapQuiet):
+	case etcd.Stopped(), etcd.CrashLooping() && bootstrapAwaitsRepair(d):
+		return steps.Ineffective("it has no etcd data, and its etcd service is " + describeService(etcd))
 	case untouched && intent.Outcome != statefile.OutcomeOK:
-		return steps.ResolveNoEffect, "its etcd service has not restarted, so the call did not arrive"
+		return steps.Ineffective("its etcd service has not restarted, so the call did not arrive")
 	case failure != "":
-		return steps.ResolveWait, failure
+		return steps.Waiting(failure)
 	}
 	// Talos does not report the pull, but nothing else takes long in a service that a bootstrap has replaced.
 	if etcd.Service == "Preparing" && !untouched && intent.Outcome != statefile.OutcomeRefused {
-		return steps.ResolveWait, "it is pulling the etcd image, and etcd starts once the pull completes"
+		return steps.Waiting("it is pulling the etcd image, and etcd starts once the pull completes")
 	}
-	return steps.ResolveWait, "it has no etcd data yet, and its etcd service is " + describeService(etcd)
+	return steps.Waiting("it has no etcd data yet, and its etcd service is " + describeService(etcd))
 }
 
-// BootstrapFailure returns the cause and the remedy if the pending intent is a bootstrap whose etcd
-// does not start, or "". The intent stays, so that a late etcd still completes it.
-func BootstrapFailure(in *core.Input, intent statefile.Intent) string {
+// bootstrapFailure returns the cause and the remedy if the etcd of a pending bootstrap does not
+// start, or "". The intent stays, so that a late etcd still completes it.
+func bootstrapFailure(in *core.Input, intent statefile.Intent) string {
 	seen, _ := in.Observed(intent.Machine)
 	etcd, talosctl := seen.Etcd, "talosctl -n "+core.Host(in.Endpoint(intent.Machine))
 	age, logs := in.IntentAge(intent), core.LogsCommand(in, intent.Machine, "etcd")
 	switch {
-	case intent.Action != string(core.ActBootstrap) || age < in.Timing.BootstrapQuiet:
+	case age < in.Timing.BootstrapQuiet:
 	case etcd.Data == talos.Yes && (etcd.Stopped() || etcd.CrashLooping() || etcd.Service == "Running" && age >= in.Timing.Return):
 		return fmt.Sprintf("it has etcd data, but etcd does not respond, and its service is %s; see %s, and run '%s reboot'; "+
 			"if etcd still does not respond and the cluster was never used, erase the data with "+

@@ -1,0 +1,59 @@
+package converge
+
+import (
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/talos"
+)
+
+// EnrollMachines adopts configured machines and finds those that are ready for their first config.
+func EnrollMachines(d *steps.Decision) {
+	for _, m := range d.InOrder() {
+		name := m.Metadata.Name
+		if v := d.Excluded(m); !v.None() {
+			d.Verdicts[name] = v
+			continue
+		}
+		seen, ok := d.In.Observed(name)
+		if !ok {
+			d.Verdicts[name] = d.Unobserved(m)
+			continue
+		}
+		if memory := d.Next.Machines[name]; seen.Mode == talos.ModeConfigured && memory.ConfigSentFor == "" {
+			// A machine that later appears here in maintenance mode needs a new approval.
+			memory.ConfigSentFor = approvalKey(d.In, m)
+		}
+		if why := d.In.Deferred[name]; seen.Mode == talos.ModeMaintenance && why != "" {
+			d.Verdicts[name] = core.Verdictf("NotConfigured", "could not configure %s, and will retry: %s", name, why)
+			continue
+		}
+		if seen.Mode == talos.ModeMaintenance {
+			action, v := firstConfig(d.In, d.Next, m, seen)
+			if action != nil {
+				if objection := upgrade.CheckJoin(d, m, seen); !objection.None() {
+					action, v = nil, objection
+				}
+			}
+			d.Verdicts[name] = v
+			if action != nil {
+				d.FirstConfigs = append(d.FirstConfigs, *action)
+			}
+			continue
+		}
+		if seen.Installing() {
+			d.Verdicts[name] = followInstall(d, name, seen)
+			continue
+		}
+		memory := d.Next.Machines[name]
+		if seen.EphemeralMounted == talos.Yes {
+			core.DropCondition(memory, conditionInstallFailed)
+		}
+		installed := !memory.Managed && memory.ConfigSentTo != ""
+		if v := Adopt(d.In, d.Next, m, seen); !v.None() {
+			d.Verdicts[name] = v
+		} else if installed {
+			upgrade.RequestTalos(d, name) // It may have joined with an older version.
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package steps
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/core"
+)
+
+// Result is what one kind of the agent's own work does in a decision. The zero value means that
+// nothing is due.
+type Result struct {
+	core.Verdict
+	// Action is its next call, and More may follow that without a new observation.
+	Action *core.Action
+	More   []core.Action
+	// Active is set while it advances, so that the work that yields to it does not start.
+	Active bool
+	// AtGates is set while it waits for the health gates, and Stalled if all that is left is
+	// workers that are down.
+	AtGates, Stalled bool
+}
+
+// Resultf returns a result that only reports a status.
+func Resultf(reason, format string, args ...any) Result {
+	return Result{Verdict: core.Verdictf(reason, format, args...)}
+}
+
+// Calls returns the result that plans the actions, if there are any.
+func Calls(actions []core.Action) Result {
+	if len(actions) == 0 {
+		return Result{}
+	}
+	return Result{Action: &actions[0], More: actions[1:]}
+}
+
+// Queued returns why the agent's own work must not plan a call in this decision, or "". The empty
+// Work is an operation that has passed the activity table.
+func (d *Decision) Queued(w activity.Work) string {
+	switch l := d.Next.Lock; {
+	case w != "" && l != nil && w.NeedsLock() && !w.HasLock(d.Next):
+		return fmt.Sprintf("the cluster lock is held by %s (%s)", l.Holder, l.Reason)
+	case len(d.Plan.Actions) > 0:
+		return "other work goes first"
+	case w == "", w.HasLock(d.Next): // The holder must be able to finish.
+		return ""
+	}
+	return cmp.Or(activity.Check(d.Next, activity.Holds, w, nil).Why, activity.Check(d.Next, activity.Queues, w, nil).Why)
+}
