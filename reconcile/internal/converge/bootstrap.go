@@ -37,11 +37,8 @@ func bootstrap(d *steps.Decision) steps.Result {
 		return steps.Result{}
 	}
 	seen, _ := d.In.Observed(target)
-	return steps.Result{Action: &core.Action{
-		Kind: core.ActBootstrap, Machine: target, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1, Service: EtcdServiceID(seen),
-		Facts: map[string]string{"data": "absent"},
-		Why:   fmt.Sprintf("all desired control planes (%d) are configured, booted and have no etcd data; %s was approved first", len(d.Wanted), target),
-	}}
+	return steps.Result{Action: BootstrapAction(target, seen,
+		fmt.Sprintf("all desired control planes (%d) are configured, booted and have no etcd data; %s was approved first", len(d.Wanted), target))}
 }
 
 // bootstrapTarget returns the machine to bootstrap, or "", and the cluster's status.

@@ -17,8 +17,14 @@ import (
 // factEtcdService is the intent's fact that identifies the service that the bootstrap replaces.
 const factEtcdService = "service"
 
-// EtcdServiceID identifies a machine's current etcd service. It is empty if that is not listed.
-func EtcdServiceID(seen core.Seen) string {
+// BootstrapAction returns the call that starts etcd on a machine without data.
+func BootstrapAction(name string, seen core.Seen, why string) *core.Action {
+	return &core.Action{Kind: core.ActBootstrap, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1,
+		Service: etcdServiceID(seen), Facts: map[string]string{"data": "absent"}, Why: why}
+}
+
+// etcdServiceID identifies a machine's current etcd service. It is empty if that is not listed.
+func etcdServiceID(seen core.Seen) string {
 	if service, _ := talos.ServiceNamed(seen.Services, "etcd"); !service.Loaded.IsZero() {
 		return fmt.Sprint(service.Loaded.UnixNano())
 	}
@@ -57,7 +63,7 @@ func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 			"start it, or see docs/operations/bootstrap.md if it is permanently down")
 	}
 	etcd := seen.Etcd
-	untouched := EtcdServiceID(seen) != "" && EtcdServiceID(seen) == intent.Facts[factEtcdService]
+	untouched := etcdServiceID(seen) != "" && etcdServiceID(seen) == intent.Facts[factEtcdService]
 	switch failure := bootstrapFailure(d.In, intent); {
 	case etcd.Data == talos.Yes:
 		return steps.Waiting(cmp.Or(failure, "it has etcd data, but etcd has not responded yet"))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -217,10 +216,7 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 		if _, listed := etcd.Member[name]; listed {
 			continue
 		}
-		join := next.Joins[core.MachineKey(name)]
-		if join == nil {
-			join = &statefile.JoinState{}
-		}
+		join := cmp.Or(next.Joins[core.MachineKey(name)], &statefile.JoinState{})
 		if stuck, wait := repaired(in, join, seen); wait {
 			says[name] = stuck
 			continue
@@ -228,11 +224,8 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 		says[name] = core.Verdictf("JoinStuck", "the etcd service on %s is %s and has no data (%s); "+
 			"rebooting the machine, because Talos restarts etcd only at boot", name, seen.Etcd.Service, cmp.Or(seen.Etcd.ServiceMessage, "no message"))
 		if first == nil && mendable(name) {
-			first = &core.Action{
-				Kind: core.ActReboot, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockJoins,
-				Facts: map[string]string{"data": "absent", "service": seen.Etcd.Service}, Attempt: join.Acts + 1,
-				Why: fmt.Sprintf("%s has no etcd data and its etcd service is %s", name, seen.Etcd.Service),
-			}
+			first = steps.RebootAction(name, seen, fmt.Sprintf("%s has no etcd data and its etcd service is %s", name, seen.Etcd.Service))
+			first.Lock, first.Attempt, first.Facts = core.LockJoins, join.Acts+1, map[string]string{"data": "absent", "service": seen.Etcd.Service}
 		}
 	}
 	return first
@@ -256,24 +249,13 @@ func repaired(in *core.Input, join *statefile.JoinState, seen core.Seen) (core.V
 		"the request is not repeated, so power-cycle the machine", join.Machine, join.Step, join.ActAt.Format(time.RFC3339), in.Timing.MendCap), true
 }
 
-// removal returns the action that removes a member through another joined, eligible machine.
+// removal returns the action that removes a member for a repair, or nil.
 func removal(in *core.Input, etcd core.EtcdView, mendable func(string) bool, name string, member talos.EtcdMember, attempt int, why string) *core.Action {
-	carriers := make([]string, 0, len(etcd.Joined))
-	for carrier, joined := range etcd.Joined {
-		if joined && carrier != name && mendable(carrier) {
-			carriers = append(carriers, carrier)
-		}
+	action := steps.RemoveMemberAction(in, etcd, mendable, name, member, why)
+	if action != nil {
+		action.Lock, action.Attempt = core.LockJoins, attempt
 	}
-	if len(carriers) == 0 {
-		return nil
-	}
-	sort.Strings(carriers)
-	carrier := carriers[0]
-	seen, _ := in.Observed(carrier)
-	return &core.Action{
-		Kind: core.ActRemoveMember, Machine: name, Via: carrier, UUID: seen.UUID, Boot: seen.BootID, Member: member.ID, Lock: core.LockJoins,
-		Facts: map[string]string{"member": core.DescribeMember(member)}, Attempt: attempt, Why: why,
-	}
+	return action
 }
 
 // joinKeys returns the keys of s.Joins, oldest first.

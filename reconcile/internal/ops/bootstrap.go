@@ -32,10 +32,7 @@ func refuseSignedBootstrap(s Situation) (refuse, wait string) {
 	case !slices.Contains(s.Wanted, name):
 		return fmt.Sprintf("%s is not a desired control plane in Git", name), ""
 	}
-	if why := converge.CannotBootstrap(s.In, s.Next, s.Wanted, s.Verdicts); why != "" {
-		return why, ""
-	}
-	return "", ""
+	return converge.CannotBootstrap(s.In, s.Next, s.Wanted, s.Verdicts), ""
 }
 
 func nextSignedBootstrap(s Situation) move {
@@ -43,19 +40,14 @@ func nextSignedBootstrap(s Situation) move {
 	if record := s.Next.Bootstrap; record != nil && record.Machine == name && !record.Done.IsZero() && s.sent(core.ActBootstrap) > 0 {
 		return move{Step: stepBootstrap, Done: fmt.Sprintf("etcd was bootstrapped on %s", name)}
 	}
-	if refuse, wait := refuseSignedBootstrap(s); refuse != "" {
+	if refuse, _ := refuseSignedBootstrap(s); refuse != "" {
 		if s.Op.Step == stepBootstrap && s.Since() >= s.In.Timing.Patience {
 			return move{Step: stepBootstrap, Pause: refuse}
 		}
 		return move{Step: stepBootstrap, Wait: refuse}
-	} else if wait != "" {
-		return move{Step: stepBootstrap, Wait: wait}
 	}
 	seen, _ := s.In.Observed(name)
-	return move{Step: stepBootstrap, act: &core.Action{Kind: core.ActBootstrap, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: s.sent(core.ActBootstrap) + 1,
-		Service: converge.EtcdServiceID(seen),
-		Facts:   map[string]string{"data": seen.Etcd.Data.Presence()},
-		Why:     fmt.Sprintf("operation %s permits a bootstrap even if the cluster ran before", s.Op.Name)}}
+	return move{Step: stepBootstrap, act: converge.BootstrapAction(name, seen, fmt.Sprintf("operation %s permits a bootstrap even if the cluster ran before", s.Op.Name))}
 }
 
 func describeBootstrap(d *description) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -308,15 +307,13 @@ func (s Situation) leave(r removed) (move, bool) {
 			core.HexID(r.member.ID), r.name, asked,
 			cmp.Or(s.Op.Answer, "no response"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}, false
 	}
-	carrier := s.carrier(r.name)
-	if carrier == "" {
+	act := steps.RemoveMemberAction(s.In, s.Etcd, s.Eligible, r.name, r.member,
+		fmt.Sprintf("removing %s from etcd (member %s) for operation %s", r.name, core.HexID(r.member.ID), s.Op.Name))
+	if act == nil {
 		return move{Step: stepLeave, Wait: fmt.Sprintf("no other control plane is available to remove %s from etcd", r.name)}, false
 	}
-	seen, _ := s.In.Observed(carrier)
-	s.Op.Member = core.HexID(r.member.ID)
-	return move{Step: stepLeave, act: &core.Action{Kind: core.ActRemoveMember, Machine: r.name, Via: carrier, UUID: seen.UUID, Boot: seen.BootID, Member: r.member.ID,
-		Facts: map[string]string{"member": core.DescribeMember(r.member)}, Attempt: asked + 1,
-		Why: fmt.Sprintf("removing %s from etcd (member %s) for operation %s", r.name, core.HexID(r.member.ID), s.Op.Name)}}, false
+	s.Op.Member, act.Attempt = core.HexID(r.member.ID), asked+1
+	return move{Step: stepLeave, act: act}, false
 }
 
 // identity returns why the listed member may not be the machine's, or "".
@@ -338,21 +335,6 @@ func (s Situation) identity(r removed) string {
 	}
 	return fmt.Sprintf("cannot confirm that member %s (%s) belongs to %s (recorded member: %s); remove it manually with 'talosctl etcd remove-member %s'", id,
 		cmp.Or(r.member.Name, "unnamed"), r.name, cmp.Or(memory.MemberID, "none"), id)
-}
-
-// carrier returns another joined, eligible control plane to receive the removal, or "".
-func (s Situation) carrier(name string) string {
-	var carriers []string
-	for other, joined := range s.Etcd.Joined {
-		if joined && other != name && s.Eligible(other) {
-			carriers = append(carriers, other)
-		}
-	}
-	sort.Strings(carriers)
-	if len(carriers) == 0 {
-		return ""
-	}
-	return carriers[0]
 }
 
 // off reports whether the machine was already found to be off after its wipe.

@@ -32,14 +32,10 @@ func refuseRestartService(s Situation) (refuse, wait string) {
 	if refuse != "" {
 		return refuse, ""
 	}
-	if _, is := serviceOf(seen, id); !is {
+	if _, is := talos.ServiceNamed(seen.Services, id); !is {
 		return fmt.Sprintf("there is no service %s on %s", id, m.Metadata.Name), ""
 	}
 	return "", ""
-}
-
-func serviceOf(seen core.Seen, id string) (talos.Service, bool) {
-	return talos.ServiceNamed(seen.Services, id)
 }
 
 // nextRestartService restarts the service once, and waits until the machine is Ready again.
@@ -56,13 +52,12 @@ func nextRestartService(s Situation) move {
 		return held
 	}
 	seen, _ := s.In.Observed(name)
-	return move{Step: stepRestart, act: &core.Action{Kind: core.ActRestartService, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Service: id,
-		Facts: map[string]string{"started": core.StartedFact(seen.Services, id), "service": id}, Why: fmt.Sprintf("restarting %s on %s for operation %s", id, name, s.Op.Name)}}
+	return move{Step: stepRestart, act: steps.RestartAction(name, seen, id, fmt.Sprintf("restarting %s on %s for operation %s", id, name, s.Op.Name))}
 }
 
 func (s Situation) readyAgain(name, id string) move {
 	seen, ok := s.In.Observed(name)
-	service, _ := serviceOf(seen, id)
+	service, _ := talos.ServiceNamed(seen.Services, id)
 	missing := ""
 	switch why := core.Unhealthy(s.In, s.Next, name); {
 	case s.In.ElapsedAtLeast(core.StepMoment(s.Op), s.Op.StepSince) < s.In.Timing.ServiceQuiet:
@@ -86,7 +81,7 @@ func (s Situation) readyAgain(name, id string) move {
 func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
 	id, name := intent.Facts["service"], intent.Machine
 	seen, ok := s.In.Observed(name)
-	service, _ := serviceOf(seen, id)
+	service, _ := talos.ServiceNamed(seen.Services, id)
 	again := ok && service.State == "Running" && !service.Started.IsZero() && core.StartedFact(seen.Services, id) != intent.Facts["started"]
 	age := s.In.IntentAge(intent)
 	switch {

@@ -30,11 +30,10 @@ func RestartHungKubelet(d *Decision) {
 		if !slices.Contains(core.EndsBoot, a.Kind) || kubelet.State != "Running" || kubelet.Healthy != talos.No || d.Next.Machines[a.Machine].KubeletRestarted {
 			return false
 		}
-		restart = append(restart, core.Action{
-			Kind: core.ActRestartService, Machine: a.Machine, UUID: a.UUID, Boot: a.Boot, Lock: a.Lock, Attempt: 1, Service: health.Kubelet,
-			Facts: map[string]string{"started": core.StartedFact(seen.Services, health.Kubelet), "service": health.Kubelet, FactHung: "yes"},
-			Why:   fmt.Sprintf("restarting the unhealthy kubelet on %s before the machine goes down, because Talos may wait 20 minutes for it", a.Machine),
-		})
+		call := RestartAction(a.Machine, seen, health.Kubelet,
+			fmt.Sprintf("restarting the unhealthy kubelet on %s before the machine goes down, because Talos may wait 20 minutes for it", a.Machine))
+		call.Lock, call.Facts[FactHung] = a.Lock, "yes"
+		restart = append(restart, *call)
 		return true
 	})
 	if len(restart) > 0 && len(d.Plan.Actions) == 0 {

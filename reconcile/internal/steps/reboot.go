@@ -25,11 +25,6 @@ func AgentNodeNote(next *statefile.State, act core.Action) string {
 	return ""
 }
 
-// RebootAction returns the call that ends the observed boot.
-func RebootAction(name string, seen core.Seen, why string) *core.Action {
-	return &core.Action{Kind: core.ActReboot, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Facts: map[string]string{"boot": seen.BootID}, Why: why}
-}
-
 // awaitMachine returns why a machine is not yet healthy in a boot other than left, or "".
 func awaitMachine(d *Decision, name, left string) string {
 	seen, ok := d.In.Observed(name)

@@ -41,11 +41,8 @@ func MoveVIP(in *core.Input, next *statefile.State, controlPlanes []string, name
 	if !hasSuccessor || !hasStatus || moves >= maxVIPMoves {
 		return Progress{}
 	}
-	action := &core.Action{
-		Kind: core.ActRestartService, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: moves + 1, Service: health.Kubelet,
-		Facts: map[string]string{"started": core.StartedFact(seen.Services, health.Kubelet), "service": health.Kubelet, FactVIP: vip},
-		Why:   fmt.Sprintf("moving the virtual IP %s off %s before its API server restarts, by restarting its kubelet", vip, name),
-	}
+	action := RestartAction(name, seen, health.Kubelet, fmt.Sprintf("moving the virtual IP %s off %s before its API server restarts, by restarting its kubelet", vip, name))
+	action.Attempt, action.Facts[FactVIP] = moves+1, vip
 	if next.Lock != nil {
 		action.Lock = next.Lock.Holder
 	}
