@@ -2,7 +2,6 @@ package converge
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -13,57 +12,43 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// originVerdict is the result of decideOrigin.
-type originVerdict struct {
-	origin statefile.Origin // empty: not known yet
-	why    string
-	// needBackups asks for a listing before the verdict.
-	needBackups bool
-}
-
 // decideOrigin distinguishes a new cluster from one whose state was lost. A cluster is new only if
 // every wanted control plane is in maintenance mode and no backup exists. Any configured control
 // plane proves an earlier cluster. A missing state alone proves nothing.
-func decideOrigin(in *core.Input, wanted []string) originVerdict {
-	if in.State.Origin != "" {
-		return originVerdict{origin: in.State.Origin}
-	}
+func decideOrigin(d *steps.Decision) (origin statefile.Origin, unknown string) {
+	in, wanted := d.In, d.Wanted
 	if len(wanted) == 0 {
-		return originVerdict{why: "no control plane is approved; " + steps.ApproveAllRemedy(in.Cluster.Name())}
+		return "", "no control plane is approved; " + steps.ApproveAllRemedy(in.Cluster.Name())
 	}
 	var waiting []string
 	for _, name := range wanted {
 		seen, ok := in.Observed(name)
 		switch {
 		case ok && seen.Mode == talos.ModeConfigured:
-			return originVerdict{origin: statefile.OriginLost,
-				why: fmt.Sprintf("%s is already configured, so the cluster existed before this state", name)}
+			return statefile.OriginLost, ""
 		case !ok || seen.Mode != talos.ModeMaintenance:
 			waiting = append(waiting, fmt.Sprintf("%s (%s)", name, in.Endpoint(name)))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(in.Seen)) {
-		if in.Seen[name].Mode == talos.ModeConfigured && mayHoldEtcd(in, name) {
-			return originVerdict{origin: statefile.OriginLost,
-				why: fmt.Sprintf("the machine at %s (%s) is already configured, so the cluster existed before this state",
-					in.Endpoint(name), name)}
+	for name, seen := range in.Seen {
+		if seen.Mode == talos.ModeConfigured && mayHoldEtcd(in, name) {
+			return statefile.OriginLost, ""
 		}
 	}
 	if len(waiting) > 0 {
-		return originVerdict{why: fmt.Sprintf("cannot tell whether the cluster is new until all desired control planes (%d) respond; waiting for %s",
-			len(wanted), strings.Join(waiting, ", "))}
+		return "", fmt.Sprintf("cannot tell whether the cluster is new until all desired control planes (%d) respond; waiting for %s",
+			len(wanted), strings.Join(waiting, ", "))
 	}
-	past, why, need := speaksOfPast(in)
-	switch {
+	switch past, why, need := speaksOfPast(in); {
 	case need:
-		return originVerdict{needBackups: true, why: "the backup destinations have not been listed yet"}
+		d.Plan.NeedBackups = true
+		return "", "the backup destinations have not been listed yet"
 	case past:
-		return originVerdict{origin: statefile.OriginLost, why: why}
+		return statefile.OriginLost, ""
 	case why != "":
-		return originVerdict{why: why}
+		return "", why
 	}
-	return originVerdict{origin: statefile.OriginNew,
-		why: fmt.Sprintf("all desired control planes (%d) are in maintenance mode, and there is no sign of an earlier cluster", len(wanted))}
+	return statefile.OriginNew, ""
 }
 
 // speaksOfPast reports whether a backup destination holds a snapshot or a marker. If one could not
@@ -99,15 +84,12 @@ func SettleOrigin(d *steps.Decision) bool {
 	if d.Next.Origin != "" {
 		return true
 	}
-	v := decideOrigin(d.In, d.Wanted)
-	d.Plan.NeedBackups = v.needBackups
-	if v.origin == "" {
-		d.Cluster = core.Verdict{Reason: "OriginUnknown", Message: v.why}
-		d.Plan.Busy = true
+	var unknown string
+	switch d.Next.Origin, unknown = decideOrigin(d); d.Next.Origin {
+	case "":
+		d.Cluster, d.Plan.Busy = core.Verdict{Reason: "OriginUnknown", Message: unknown}, true
 		return false
-	}
-	d.Next.Origin = v.origin
-	if v.origin == statefile.OriginLost {
+	case statefile.OriginLost:
 		spendApprovals(d.In, d.Next)
 	}
 	return true
