@@ -194,10 +194,8 @@ func anyRollout(s *statefile.State) Conflict {
 }
 
 func anyOperation(s *statefile.State) Conflict {
-	for _, op := range s.Operations {
-		if !op.Phase.Over() {
-			return conflict(op, "operation %s has not finished", op.Name)
-		}
+	if op := core.FindOperation(s, func(op *statefile.OperationState) bool { return !op.Phase.Over() }); op != nil {
+		return conflict(op, "operation %s has not finished", op.Name)
 	}
 	return Conflict{}
 }

@@ -36,7 +36,7 @@ var table = []row{
 	{work: activity.FirstConfig, next: sendFirstConfigs, alone: true,
 		owns: []call{{kind: core.ActFirstConfig}}, record: recordFirstConfig, resolve: resolveFirstConfig},
 	// Signed operations have their own table, and consult the activity table themselves.
-	{next: func(d *steps.Decision) steps.Result { return steps.Result{Action: d.OperationAct} }},
+	{next: func(d *steps.Decision) steps.Result { return d.Signed }},
 	{work: activity.Bootstrap, next: bootstrap, keepsLock: bootstrapKeepsLock,
 		owns: []call{{kind: core.ActBootstrap}}, record: recordBootstrap, resolve: resolveBootstrap, report: reportBootstrap},
 	{work: activity.Join, next: joins,
@@ -103,11 +103,8 @@ func Advance(d *steps.Decision) {
 			continue // Queued work only reports, and must not hold up the work that it waits for.
 		}
 		active = active || result.Active
-		if result.Action != nil {
-			d.Plan.Actions, d.Plan.Busy = append([]core.Action{*result.Action}, result.More...), true
-			if r.alone {
-				return
-			}
+		if d.PlanCalls(result); r.alone && result.Action != nil {
+			return
 		}
 	}
 	reportRemovedMembers(d)

@@ -30,10 +30,7 @@ func ReleaseLock(next *statefile.State, holder string) {
 
 // LockOwner returns the operation that holds the cluster lock, or nil.
 func LockOwner(s *statefile.State) *statefile.OperationState {
-	for _, op := range s.Operations {
-		if s.Lock != nil && !op.AcceptedAt.IsZero() && OperationLock(op.Digest) == s.Lock.Holder {
-			return op
-		}
-	}
-	return nil
+	return FindOperation(s, func(op *statefile.OperationState) bool {
+		return s.Lock != nil && !op.AcceptedAt.IsZero() && OperationLock(op.Digest) == s.Lock.Holder
+	})
 }

@@ -97,22 +97,16 @@ func IsOperationLock(l *statefile.Lock) bool {
 // AcceptedOperation returns the accepted operation with the digest, or nil. Copies of its file
 // under other names are never accepted.
 func AcceptedOperation(s *statefile.State, digest string) *statefile.OperationState {
-	for _, op := range s.Operations {
-		if op.Digest == digest && !op.AcceptedAt.IsZero() {
-			return op
-		}
-	}
-	return nil
+	return FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Digest == digest && !op.AcceptedAt.IsZero()
+	})
 }
 
 // RecordOfFile returns the state's record of a file, or nil.
 func RecordOfFile(s *statefile.State, f Submitted) *statefile.OperationState {
-	for _, op := range s.Operations {
-		if op.Digest == f.Digest && BaseOf(op.File) == FileBase(f) {
-			return op
-		}
-	}
-	return nil
+	return FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Digest == f.Digest && BaseOf(op.File) == FileBase(f)
+	})
 }
 
 // cloneOperations returns a deep copy of the records.
@@ -141,52 +135,44 @@ func OperatedOn(s *statefile.State, name string) bool {
 
 // Removing returns the active removal that took a machine out of etcd or started its wipe, or nil.
 func Removing(s *statefile.State, name string) *statefile.OperationState {
-	for _, op := range s.Operations {
-		if op.Target == name && op.Action == schema.ActionRemove && !op.Phase.Over() && (op.Left || op.Sent[string(ActResetMachine)] > 0) {
-			return op
-		}
-	}
-	return nil
+	return FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Target == name && op.Action == schema.ActionRemove && !op.Phase.Over() && (op.Left || op.Sent[string(ActResetMachine)] > 0)
+	})
 }
 
 // Rejoining returns the unfinished operation that lets a machine rejoin etcd, or nil.
 func Rejoining(s *statefile.State, name string) *statefile.OperationState {
-	for _, op := range s.Operations {
-		if op.Target == name && op.Action == schema.ActionEtcdRejoin && !op.Phase.Over() {
-			return op
-		}
-	}
-	return nil
+	return FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Target == name && op.Action == schema.ActionEtcdRejoin && !op.Phase.Over()
+	})
 }
 
 // RepairingEtcd returns a running operation that is the remedy of an etcd alarm, or nil.
 func RepairingEtcd(s *statefile.State) *statefile.OperationState {
-	for _, op := range s.Operations {
-		if op.Phase == statefile.OperationRunning && (op.Action == schema.ActionEtcdDefrag || op.Action == schema.ActionEtcdDisarm || op.Action == schema.ActionEtcdRejoin) {
-			return op
-		}
-	}
-	return nil
+	return FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Phase == statefile.OperationRunning && (op.Action == schema.ActionEtcdDefrag || op.Action == schema.ActionEtcdDisarm || op.Action == schema.ActionEtcdRejoin)
+	})
 }
 
 // Restoring returns the restore that is running, or paused after writing its marker, or nil.
 func Restoring(s *statefile.State) *statefile.OperationState {
-	for _, op := range s.Operations {
+	return FindOperation(s, func(op *statefile.OperationState) bool {
 		begun := op.Phase == statefile.OperationRunning && op.Once || op.Marked && op.Phase == statefile.OperationPaused
-		if op.Kind == string(schema.OperationEtcdRestore) && begun {
-			return op
-		}
-	}
-	return nil
+		return op.Kind == string(schema.OperationEtcdRestore) && begun
+	})
 }
 
 // OperationOf finds an operation in a state by its digest.
 func OperationOf(s *statefile.State, digest string) *statefile.OperationState {
-	n := slices.IndexFunc(s.Operations, func(o *statefile.OperationState) bool { return o.Digest == digest })
-	if n < 0 {
-		return nil
+	return FindOperation(s, func(op *statefile.OperationState) bool { return op.Digest == digest })
+}
+
+// FindOperation returns the first operation that matches, or nil.
+func FindOperation(s *statefile.State, matches func(*statefile.OperationState) bool) *statefile.OperationState {
+	if n := slices.IndexFunc(s.Operations, matches); n >= 0 {
+		return s.Operations[n]
 	}
-	return s.Operations[n]
+	return nil
 }
 
 // OperationArgs returns the arguments that identify an operation to resume and cancel. The

@@ -11,15 +11,10 @@ import (
 // ShuttingDown returns the cluster shutdown that suspends all other work, or nil. A paused one does
 // so once it has stopped a machine.
 func ShuttingDown(s *statefile.State) *statefile.OperationState {
-	for _, op := range s.Operations {
-		if op.Kind != string(schema.OperationShutdown) {
-			continue
-		}
-		if op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationShutDown || op.Phase == statefile.OperationPaused && !op.Unchanged {
-			return op
-		}
-	}
-	return nil
+	return FindOperation(s, func(op *statefile.OperationState) bool {
+		begun := op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationShutDown || op.Phase == statefile.OperationPaused && !op.Unchanged
+		return op.Kind == string(schema.OperationShutdown) && begun
+	})
 }
 
 // StopsCluster reports whether a call is part of a cluster shutdown.

@@ -366,11 +366,10 @@ func SpecOf(op *statefile.OperationState) (schema.OperationSpec, *operation.Refu
 // each start, resume and takeover. The signer must have been authorized at the given time.
 func verify(d *steps.Decision, op *statefile.OperationState, at time.Time) (schema.OperationSpec, *operation.Refusal) {
 	ops := d.In.Operations
-	read, refusal := operation.Read(op.Name+".yaml", []byte(op.Data))
+	spec, refusal := SpecOf(op)
 	if refusal != nil {
-		return schema.OperationSpec{}, refusal
+		return spec, refusal
 	}
-	spec := read.Spec
 	if digest := operation.Digest([]byte(op.Data)); digest != op.Digest {
 		return spec, &operation.Refusal{Reason: operation.BytesChanged,
 			Message: fmt.Sprintf("the operation in the state (digest %.12s) was modified after it was accepted (digest %.12s); create a new operation",

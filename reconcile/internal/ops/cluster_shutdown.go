@@ -76,9 +76,8 @@ func otherMachines(signed schema.ShutdownOperation, machines map[string]string) 
 
 // runClusterShutdown advances a cluster shutdown. No other reconciliation runs meanwhile.
 func runClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
-	if act := Run(d); act != nil {
-		d.Plan.Actions, d.Plan.Busy = append([]core.Action{*act}, d.MoreActs...), true
-	}
+	Run(d)
+	d.PlanCalls(d.Signed)
 	if core.ShuttingDown(d.Next) != op {
 		d.Plan.Busy = true
 		return

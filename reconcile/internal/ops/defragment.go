@@ -53,10 +53,7 @@ func refuseDefragment(s Situation) (refuse, wait string) {
 func nextDefragment(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
 	seen, _ := s.In.Observed(name)
-	switch {
-	case s.Op.FailureReason != "":
-		return s.failing(name)
-	case s.sent(core.ActDefragment) > 0:
+	if s.sent(core.ActDefragment) > 0 {
 		core.DropCondition(s.Next.Machines[name], core.ConditionDefragmentFailed)
 		return move{Step: stepDefragment, Done: fmt.Sprintf("defragmented etcd on %s (%s)%s", name, steps.DatabaseSize(seen), s.alarmNote())}
 	}

@@ -35,8 +35,6 @@ func nextDisarm(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
 	seen, _ := s.In.Observed(name)
 	switch {
-	case s.Op.FailureReason != "":
-		return s.failing(name)
 	case noAlarms(seen) && s.sent(core.ActDisarm) > 0:
 		return move{Step: stepDisarm, Done: "disarmed the alarms; etcd accepts writes again"}
 	case noAlarms(seen):

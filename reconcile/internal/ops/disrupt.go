@@ -109,11 +109,4 @@ func (s Situation) held(machine, why, wait string) (move, bool) {
 }
 
 // untouched reports whether the operation has changed no machine and no Node.
-func (s Situation) untouched() bool {
-	for kind, calls := range s.Op.Sent {
-		if calls > 0 && !core.Idempotent(core.ActionKind(kind)) {
-			return false
-		}
-	}
-	return s.Op.Evacuation == nil
-}
+func (s Situation) untouched() bool { return !sentCalls(s.Op) && s.Op.Evacuation == nil }

@@ -29,10 +29,7 @@ func refuseForfeit(s Situation) (refuse, wait string) {
 func nextForfeit(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
 	seen, ok := s.In.Observed(name)
-	switch {
-	case s.Op.FailureReason != "":
-		return s.failing(name)
-	case s.sent(core.ActForfeit) > 0 && ok && seen.Etcd.Leader != 0 && !seen.Leads():
+	if s.sent(core.ActForfeit) > 0 && ok && seen.Etcd.Leader != 0 && !seen.Leads() {
 		return move{Step: stepForfeit, Done: fmt.Sprintf("%s is now the etcd leader instead of %s", cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], core.HexID(seen.Etcd.Leader)), name)}
 	}
 	refuse, wait := refuseForfeit(s)

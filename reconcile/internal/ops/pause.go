@@ -3,6 +3,7 @@ package ops
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -10,10 +11,7 @@ import (
 // changedNothing reports whether an operation has left every machine as it found it. Snapshots do
 // not count, and neither does a drain whose cordon was removed again.
 func changedNothing(op *statefile.OperationState) bool {
-	if e := op.Evacuation; op.Marked || e != nil && e.Cordoned && !e.Lifted {
-		return false
-	}
-	if sentCalls(op) {
+	if op.Marked || drain.CordonPending(op.Evacuation) || sentCalls(op) {
 		return false
 	}
 	// The calls of these steps may be repeated after a resume, so Sent forgets them at a pause.

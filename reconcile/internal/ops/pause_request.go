@@ -57,10 +57,13 @@ func pauseRequest(d *steps.Decision, op *statefile.OperationState) *statefile.Op
 	return nil
 }
 
-// nextUnlessPaused returns the procedure's next move, or the one that honours a signed pause.
+// nextUnlessPaused returns the procedure's next move, or one that leads to a pause: a signed
+// one, or that of a node operation that has failed.
 func (s Situation) nextUnlessPaused(proc Procedure) move {
 	request := pauseRequest(s.Decision, s.Op)
 	switch {
+	case s.Op.FailureReason != "" && s.Spec.Node != nil:
+		return s.failing(s.Spec.Node.MachineRef.Name)
 	case request == nil || s.Op.FailureReason != "":
 		return proc.next(s)
 	case proc.pausable != nil && !proc.pausable(s):

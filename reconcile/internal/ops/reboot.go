@@ -24,10 +24,7 @@ func refuseReboot(s Situation) (refuse, wait string) {
 // nextReboot drains the machine, reboots it once and waits for it.
 func nextReboot(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
-	switch {
-	case s.Op.FailureReason != "":
-		return s.failing(name)
-	case s.sent(core.ActReboot) > 0:
+	if s.sent(core.ActReboot) > 0 {
 		return s.finishReboot(name)
 	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseReboot), steps.StageCheck)

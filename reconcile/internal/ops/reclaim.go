@@ -108,8 +108,6 @@ func nextReclaim(s Situation) move {
 	name, r := s.Spec.Node.MachineRef.Name, s.Spec.Node.Reclaim
 	seen, ok := s.In.Observed(name)
 	switch {
-	case s.Op.FailureReason != "":
-		return s.failing(name)
 	case s.sent(core.ActWipeDisks) > 0:
 		return s.afterDiskWipe(name, *r)
 	case s.sent(core.ActResetMachine) > 0, r.Mode == schema.ReclaimRemoved && ok && seen.Mode == talos.ModeMaintenance && s.In.Record(name).Removed:

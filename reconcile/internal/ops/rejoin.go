@@ -26,10 +26,7 @@ func refuseRejoin(s Situation) (refuse, wait string) {
 // waits for the new member. Talos joins by itself when it finds no data.
 func nextRejoin(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
-	switch {
-	case s.Op.FailureReason != "":
-		return s.failing(name)
-	case s.sent(core.ActReset) > 0:
+	if s.sent(core.ActReset) > 0 {
 		return s.finishRejoin(name)
 	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseRejoin), steps.StageCheck)

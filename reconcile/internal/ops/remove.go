@@ -200,9 +200,6 @@ func (s Situation) lastWorker(name string) string {
 // keeps it from rejoining etcd after a power cycle, and its kubelet from recreating the Node.
 func NextRemove(s Situation) move {
 	r := s.removed()
-	if s.Op.FailureReason != "" {
-		return s.failing(r.name)
-	}
 	s.report(r.name, "Removing", fmt.Sprintf("removing %s (operation %s)", r.name, s.Op.Name))
 	wiped := r.answers && r.seen.Mode == talos.ModeMaintenance || s.Spec.Node.Gone
 	if r.answers {

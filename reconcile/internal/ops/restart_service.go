@@ -41,10 +41,7 @@ func refuseRestartService(s Situation) (refuse, wait string) {
 // nextRestartService restarts the service once, and waits until the machine is Ready again.
 func nextRestartService(s Situation) move {
 	name, id := s.Spec.Node.MachineRef.Name, s.Spec.Node.Service
-	switch {
-	case s.Op.FailureReason != "":
-		return s.failing(name)
-	case s.sent(core.ActRestartService) > 0:
+	if s.sent(core.ActRestartService) > 0 {
 		return s.readyAgain(name, id)
 	}
 	refuse, wait := refuseRestartService(s)

@@ -17,10 +17,10 @@ import (
 // maxSteps limits an operation's step history in the state.
 const maxSteps = 32
 
-// Run advances started operations, then pending ones, oldest first. It returns any call due.
-func Run(d *steps.Decision) *core.Action {
+// Run advances started operations, then pending ones, oldest first. Any call due is in d.Signed.
+func Run(d *steps.Decision) {
 	if d.In.Operations == nil || d.Next.Origin == "" {
-		return nil
+		return
 	}
 	for _, op := range d.Next.Operations {
 		switch op.Phase {
@@ -40,7 +40,6 @@ func Run(d *steps.Decision) *core.Action {
 			d.Plan.Busy = true
 		}
 	}
-	return d.OperationAct
 }
 
 // RunExclusive advances an operation during which no other reconciliation runs.
@@ -315,8 +314,8 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 			act.Attempt = max(act.Attempt, op.Sent[string(act.Kind)]+1)
 		}
 		op.Message = act.Why + steps.AgentNodeNote(d.Next, act)
-		if d.OperationAct == nil {
-			d.OperationAct, d.MoreActs = &act, m.more
+		if d.Signed.Action == nil {
+			d.Signed = steps.Result{Action: &act, More: m.more}
 		}
 	case m.Done != "":
 		phase := statefile.OperationCompleted

@@ -56,10 +56,7 @@ func (s Situation) ours(m *schema.TalosMachine) (core.Seen, string) {
 // nextShutdown drains the machine, shuts it down once, rests while it is off, and is complete when it is back.
 func nextShutdown(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
-	switch {
-	case s.Op.FailureReason != "":
-		return s.failing(name)
-	case s.sent(core.ActShutdown) > 0:
+	if s.sent(core.ActShutdown) > 0 {
 		return s.resting(name)
 	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseShutdown), steps.StageCheck)
@@ -92,7 +89,7 @@ func (s Situation) resting(name string) move {
 			"cancel this operation, and sign a new one to shut it down", name))
 	}
 	if returned {
-		// Whoever holds the lock may rely on the cordon. Then, or without an API, UncordonLeftovers does it later.
+		// Whoever holds the lock may rely on the cordon. Then, or without an API, the removal of leftover cordons does it later.
 		if l := s.Next.Lock; l == nil || l.Holder == core.OperationLock(s.Op.Digest) {
 			if step.NeedKubernetes || step.Act != nil {
 				return move{Step: stepShutdown, act: step.Act}

@@ -36,11 +36,9 @@ type Decision struct {
 	Results map[activity.Work]Result
 	// FirstConfigs are the calls for the machines that are ready for their first config.
 	FirstConfigs []core.Action
-	// OperationAct is an operation's next call. Verifications counts the files verified.
-	OperationAct  *core.Action
+	// Signed has the next call of an operation. Verifications counts the files verified.
+	Signed        Result
 	Verifications int
-	// MoreActs may follow OperationAct without a new observation.
-	MoreActs []core.Action
 	// awaited holds the waits for health gates that this decision has continued.
 	awaited []*statefile.GateWait
 	// Upgrade is the cluster's status while an upgrade is due.

@@ -35,6 +35,13 @@ func Calls(actions []core.Action) Result {
 	return Result{Action: &actions[0], More: actions[1:]}
 }
 
+// PlanCalls makes the calls of a result, if it has any, those of this decision.
+func (d *Decision) PlanCalls(r Result) {
+	if r.Action != nil {
+		d.Plan.Actions, d.Plan.Busy = append([]core.Action{*r.Action}, r.More...), true
+	}
+}
+
 // Queued returns why the agent's own work must not plan a call in this decision, or "". The empty
 // Work is an operation that has passed the activity table.
 func (d *Decision) Queued(w activity.Work) string {
