@@ -1,4 +1,3 @@
-// Package tier separates integration tests from the unit tier, which `go test -short` selects.
 package tier
 
 import "testing"

@@ -1,0 +1,27 @@
+// Package tier defines which tests each Make target runs. Plain `go test` runs all of them.
+//
+// # Unit tier
+//
+// `make test-unit` runs `go test -short -tags unit` with Go's test cache. A test file that imports
+// the simulator or another server starts with
+//
+//	//go:build !unit
+//
+// so that the unit tier does not link the server. The package's other test files must compile
+// without it. A test that starts a server or needs real time, but adds nothing large to the binary,
+// calls [Integration] instead, directly or through a helper.
+//
+// # Long tier
+//
+// A test is long if its top-level name matches
+//
+//	AgentKilled|Histories|^TestLong_
+//
+// Crash samples contain AgentKilled, and seeded histories contain Histories. Any other test joins
+// the tier through the prefix TestLong_. `make test-long` passes the pattern to -run, and links only
+// the packages that declare such a test. `make test` and `make test-unit` pass it to -skip, so every
+// feature needs an end-to-end test that is not long.
+//
+// `make crash` selects tests with -run Killed, so a test that uses package crashmatrix keeps that
+// word in its name.
+package tier
