@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -75,7 +76,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 
 		adopted := func(machine string) *statefile.OperationState {
 			l.push("adopt-"+machine, "ichor-operation@prod", adoptBody(machine, l.uuid(machine)))
-			op := operationNamed(l.run(l.config("adopts-"+machine), inPhase("adopt-"+machine, statefile.OperationCompleted)).Clusters[0].State, "adopt-"+machine)
+			op := decidetest.OperationNamed(l.run(l.config("adopts-"+machine), inPhase("adopt-"+machine, statefile.OperationCompleted)).Clusters[0].State, "adopt-"+machine)
 			require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
 			return op // the rollout that follows may have the lock already
 		}
@@ -160,7 +161,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 		l.push("ordinary", "ichor-operation@prod", bootstrapBody("cp-2", l.uuid("cp-2"), "prod"))
 		l.push("other-uuid", "ichor-override@prod", bootstrapBody("cp-2", l.uuid("cp-3"), "prod"))
 		l.push("other-name", "ichor-override@prod", bootstrapBody("cp-2", l.uuid("cp-2"), "staging"))
-		l.fleet.write("operations/unsigned.yaml", operationText("unsigned", l.id(), l.clock.Now().Add(-time.Minute), time.Hour, bootstrapBody("cp-2", l.uuid("cp-2"), "prod")))
+		l.fleet.write("operations/unsigned.yaml", decidetest.OperationText("unsigned", l.id(), l.clock.Now().Add(-time.Minute), time.Hour, bootstrapBody("cp-2", l.uuid("cp-2"), "prod")))
 		l.source.Push(l.fleet.files)
 		report = l.run(l.config("agent-2"), func(r Report) bool { return len(refusedOperations(r)) == 4 })
 		require.Equal(t, map[string]string{"ordinary": "NamespaceWrong", "other-name": "Malformed", "other-uuid": "TargetDiffers", "unsigned": "SignatureMissing"}, refusedOperations(report))
@@ -175,7 +176,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 
 		l.push("again", "ichor-override@prod", bootstrapBody("cp-3", l.uuid("cp-3"), "prod"))
 		report = l.run(l.config("agent-4"), inPhase("again", statefile.OperationPaused))
-		require.Contains(t, operationNamed(report.Clusters[0].State, "again").FailureReason, "etcd was already bootstrapped at ")
+		require.Contains(t, decidetest.OperationNamed(report.Clusters[0].State, "again").FailureReason, "etcd was already bootstrapped at ")
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -83,7 +84,7 @@ func TestFailover_RunsEachOperationOnce(t *testing.T) {
 		either(allReady)
 		// Both agents see each file. The store fails during the second reboot, and the third kills its agent.
 		for _, name := range []string{"w-1", "w-2", "w-3"} {
-			l.push(name, "ichor-operation@prod", nodeBody(name, l.uuid(name), "reboot"))
+			l.push(name, "ichor-operation@prod", fleettest.NodeAction(name, l.uuid(name), "reboot"))
 			l.await(func() bool { return l.accepted("Reboot")[name] > 0 })
 			if name == "w-2" {
 				store.fail(statefile.ErrUnavailable)
@@ -107,7 +108,9 @@ func TestAFrozenAgentThawedSendsNothingIntoALaterBoot(t *testing.T) {
 		l.fleet.write(file, string(l.fleet.files[file].Data)+"  patches: {all: [{inline: {machine: {sysctls: {vm.swappiness: '7'}}}}]}\n")
 		l.source.Push(l.fleet.files)
 	}
-	reboot := func(l *lab) { l.push("reboot", "ichor-operation@prod", nodeBody("cp-2", l.uuid("cp-2"), "reboot")) }
+	reboot := func(l *lab) {
+		l.push("reboot", "ichor-operation@prod", fleettest.NodeAction("cp-2", l.uuid("cp-2"), "reboot"))
+	}
 	for _, test := range []struct {
 		point string
 		// work is requested of a Ready cluster. Without it the agent freezes during the bring-up.

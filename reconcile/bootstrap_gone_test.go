@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -39,7 +40,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 
 		l.push("begin", "ichor-override@prod", bootstrapBody("cp-2", l.uuid("cp-2"), "prod"))
 		report = l.run(l.config("agent-3"), inPhase("begin", statefile.OperationPaused))
-		op := operationNamed(report.Clusters[0].State, "begin")
+		op := decidetest.OperationNamed(report.Clusters[0].State, "begin")
 		require.Contains(t, op.FailureReason, "wait 30 minutes for its discovery entry to expire")
 		l.run(l.config("agent-4"), func(Report) bool {
 			for _, name := range []string{"cp-2", "cp-3"} {
@@ -54,9 +55,9 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		patient := l.config("agent-5")
 		patient.Timing.Patience = ample
 		report = l.run(patient, func(r Report) bool {
-			return inPhase("begin", statefile.OperationCompleted)(r) || inPhase("begin", statefile.OperationPaused)(r) && op.Pause < operationNamed(stateOf(r), "begin").Pause
+			return inPhase("begin", statefile.OperationCompleted)(r) || inPhase("begin", statefile.OperationPaused)(r) && op.Pause < decidetest.OperationNamed(stateOf(r), "begin").Pause
 		})
-		op = operationNamed(report.Clusters[0].State, "begin")
+		op = decidetest.OperationNamed(report.Clusters[0].State, "begin")
 		require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})

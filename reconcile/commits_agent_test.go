@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -21,41 +22,40 @@ import (
 // signedBench is a bench whose repository is a real one, of signed commits.
 type signedBench struct {
 	*bench
-	branch *signedBranch
+	branch *decidetest.SignedBranch
 }
 
 func newSignedBench(t *testing.T, clusters ...string) *signedBench {
-	b := &signedBench{bench: newBench(t, clusters...), branch: &signedBranch{t: t, repo: gittest.New(t), alice: newSigner(t)}}
-	b.branch.allow(b.branch.alice.line("alice@example.com", `namespaces="git,ichor-*"`))
+	b := &signedBench{bench: newBench(t, clusters...), branch: decidetest.NewSignedBranch(t, `namespaces="git,ichor-*"`)}
 	return b
 }
 
 // commit makes a commit of the files as they are, on top of main, and leaves main where it is.
 func (b *signedBench) commit(parents ...string) string {
 	b.t.Helper()
-	if tip := b.branch.repo.Tip("main"); len(parents) == 0 && tip != "" {
+	if tip := b.branch.Repo.Tip("main"); len(parents) == 0 && tip != "" {
 		parents = []string{tip}
 	}
 	files := gittest.Files{}
 	for name, file := range b.files {
 		files[name] = string(file.Data)
 	}
-	return b.branch.repo.Write(gittest.Commit{Branch: "work", Parents: parents, Root: len(parents) == 0, Files: files})
+	return b.branch.Repo.Write(gittest.Commit{Branch: "work", Parents: parents, Root: len(parents) == 0, Files: files})
 }
 
 func (b *signedBench) signed(commit string) string {
-	return b.branch.push(b.branch.signedBy(b.branch.alice, commit))
+	return b.branch.Push(b.branch.SignedBy(b.branch.Alice, commit))
 }
 
 // start runs an agent that has never seen the repository.
 func (b *signedBench) start() {
 	b.t.Helper()
-	source, err := gitsource.Open(gitsource.Config{URL: b.branch.repo.URL(), Branch: "main", Cache: b.t.TempDir()}, clock.RealClock{})
+	source, err := gitsource.Open(gitsource.Config{URL: b.branch.Repo.URL(), Branch: "main", Cache: b.t.TempDir()}, clock.RealClock{})
 	require.NoError(b.t, err)
 	b.t.Cleanup(func() { source.Close() })
 	b.run(func(config *Config) {
-		config.Source, config.CommitSigners = source, b.branch.who
-		config.Signers = func() (*operation.AllowedSigners, error) { return b.branch.signers.SSH, nil }
+		config.Source, config.CommitSigners = source, b.branch.Who
+		config.Signers = func() (*operation.AllowedSigners, error) { return b.branch.Signers.SSH, nil }
 	})
 }
 
@@ -88,15 +88,15 @@ func TestAnAgentActsUponSignedCommitsAlone(t *testing.T) {
 
 	// Somebody who can push and may not sign: another bundle, a further machine, a further cluster; and an operation that alice signed.
 	created := time.Now().UTC().Truncate(time.Second)
-	text := operationText("20261129-backup", schema.ClusterID(b.bundle("prod").ClusterID()), created, time.Hour,
+	text := decidetest.OperationText("20261129-backup", schema.ClusterID(b.bundle("prod").ClusterID()), created, time.Hour,
 		"  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: hourly\n")
 	wholesome := string(b.files["clusters/prod/secrets.age"].Data)
 	b.write("operations/20261129-backup.yaml", text)
-	b.write("operations/20261129-backup.yaml.sig", string(b.branch.alice.sign(text, operation.Namespace("prod"))))
+	b.write("operations/20261129-backup.yaml.sig", string(b.branch.Alice.Sign(text, operation.Namespace("prod"))))
 	b.write("clusters/prod/secrets.age", b.key.EncryptBundle(fleettest.Bundle()))
 	b.machine("prod", 0, "prod-w1", "worker", true)
 	b.addCluster("evil", 7)
-	second := b.branch.push(b.commit())
+	second := b.branch.Push(b.commit())
 	b.agent.Poke()
 	prod := b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Refused != nil })
 	require.Equal(t, first, prod.State.Revision.Applied)
@@ -106,8 +106,10 @@ func TestAnAgentActsUponSignedCommitsAlone(t *testing.T) {
 	require.Empty(t, b.cluster("evil").Name, "no cluster is worked for because an unsigned commit says so")
 	require.Contains(t, strings.Join(b.agent.Report().Problems(), "\n"), "it is not signed")
 	// The operation's own signature is its authority.
-	prod = b.until("prod", func(c ClusterReport) bool { return c.State != nil && operationNamed(c.State, "20261129-backup") != nil })
-	require.False(t, operationNamed(prod.State, "20261129-backup").AcceptedAt.IsZero(), "%+v", operationNamed(prod.State, "20261129-backup"))
+	prod = b.until("prod", func(c ClusterReport) bool {
+		return c.State != nil && decidetest.OperationNamed(c.State, "20261129-backup") != nil
+	})
+	require.False(t, decidetest.OperationNamed(prod.State, "20261129-backup").AcceptedAt.IsZero(), "%+v", decidetest.OperationNamed(prod.State, "20261129-backup"))
 
 	// An agent that starts anew, with nothing in its cache, goes on with what the state says, and doesn't open that bundle.
 	b.start()
@@ -137,7 +139,7 @@ func TestAnAgentActsUponSignedCommitsAlone(t *testing.T) {
 
 func TestAFirstStartOnAnUnsignedCommitDoesNothingAndSaysSo(t *testing.T) {
 	b := newSignedBench(t, "prod")
-	b.branch.push(b.commit())
+	b.branch.Push(b.commit())
 	b.start()
 	require.Eventually(t, func() bool { return strings.Contains(b.agent.Report().Git, "it is not signed") }, ample, 5*time.Millisecond)
 	require.Empty(t, b.agent.Report().Clusters)
@@ -146,9 +148,9 @@ func TestAFirstStartOnAnUnsignedCommitDoesNothingAndSaysSo(t *testing.T) {
 
 	// Nor where an earlier one is signed: nobody knows that the cluster was ever on it.
 	b.machine("prod", 0, "prod-w1", "worker", true)
-	earlier := b.branch.signedBy(b.branch.alice, b.commit())
+	earlier := b.branch.SignedBy(b.branch.Alice, b.commit())
 	b.machine("prod", 0, "prod-w2", "worker", true)
-	b.branch.push(b.commit(earlier))
+	b.branch.Push(b.commit(earlier))
 	c := b.until("prod", reason("RevisionRefused"))
 	require.Contains(t, c.Ready.Message, "it is not signed")
 	require.NoError(t, b.store.List(context.Background(), "prod/", "", func(object statefile.ObjectInfo) error {
@@ -163,10 +165,10 @@ func TestAFirstStartOnAnUnsignedCommitDoesNothingAndSaysSo(t *testing.T) {
 func TestASignerThatIsAddedLaterMakesACommitGoodWithoutAnother(t *testing.T) {
 	b := newSignedBench(t, "prod")
 	first := b.signed(b.commit())
-	bob := newSigner(t)
-	both := signersOf(t, b.branch.alice.line("alice@example.com", ""), bob.line("bob@example.com", ""))
-	allowed := b.branch.signers.SSH
-	source, err := gitsource.Open(gitsource.Config{URL: b.branch.repo.URL(), Branch: "main", Cache: t.TempDir()}, clock.RealClock{})
+	bob := decidetest.NewSigner(t)
+	both := decidetest.SignersOf(t, b.branch.Alice.Line("alice@example.com", ""), bob.Line("bob@example.com", ""))
+	allowed := b.branch.Signers.SSH
+	source, err := gitsource.Open(gitsource.Config{URL: b.branch.Repo.URL(), Branch: "main", Cache: t.TempDir()}, clock.RealClock{})
 	require.NoError(t, err)
 	t.Cleanup(func() { source.Close() })
 	b.run(func(config *Config) {
@@ -179,7 +181,7 @@ func TestASignerThatIsAddedLaterMakesACommitGoodWithoutAnother(t *testing.T) {
 	})
 	b.until("prod", applied(first))
 	b.machine("prod", 0, "prod-w1", "worker", true)
-	second := b.branch.push(b.branch.signedBy(bob, b.commit()))
+	second := b.branch.Push(b.branch.SignedBy(bob, b.commit()))
 	b.until("prod", func(c ClusterReport) bool {
 		return c.State != nil && c.State.Revision.Refused != nil && strings.Contains(c.State.Revision.Refused.Findings[0], "which is not in the allowed signers")
 	})

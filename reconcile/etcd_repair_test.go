@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -22,7 +23,7 @@ func TestEtcdRepairs_OnRealEtcd(t *testing.T) {
 	text, _, _ := strings.Cut(string(l.fleet.files[file].Data), "  patches:")
 	l.fleet.write(file, text+"  patches: {controlPlane: [{inline: {cluster: {etcd: {extraArgs: {quota-backend-bytes: '16000000'}}}}}]}\n")
 	l.run(l.config("bring-up"), everywhere(l.source.Push(l.fleet.files)))
-	node := func(machine, action string) string { return nodeBody(machine, l.uuid(machine), action) }
+	node := func(machine, action string) string { return fleettest.NodeAction(machine, l.uuid(machine), action) }
 	reports := func(writer, message string) {
 		l.run(l.config(writer), func(r Report) bool {
 			return len(r.Clusters) == 1 && strings.Contains(strings.Join(r.Problems(), "\n"), message)

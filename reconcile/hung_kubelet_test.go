@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -19,7 +20,7 @@ func TestHungKubelet_OnRealConnections(t *testing.T) {
 	})
 
 	// lab.does would lengthen the time for which the machine must have failed.
-	l.push("reboot", "ichor-override@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+	l.push("reboot", "ichor-override@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 	l.run(l.config("agent"), inPhase("reboot", statefile.OperationCompleted))
 	require.Equal(t, map[string]int{"w-1": 1}, l.accepted("ServiceRestart"))
 	require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))

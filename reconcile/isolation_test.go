@@ -20,7 +20,6 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -257,11 +256,6 @@ func TestAClusterTakenOutOfGitIsLeftAloneAndSaysSo(t *testing.T) {
 	require.Contains(t, gone.State.Machines, "staging-cp", "what is known of its machines stays")
 	require.NotContains(t, strings.Join(b.agent.Report().Problems(), "\n"), "staging")
 	require.Eventually(t, func() bool { return b.source.Good() == third }, ample, 5*time.Millisecond)
-}
-
-func TestTextsThatDifferEachTimeAreMadeStable(t *testing.T) {
-	require.Equal(t, "read tcp 127.0.41.1:50000: connection reset", decide.Stable("read tcp 127.0.0.1:45482->127.0.41.1:50000: connection reset"))
-	require.Equal(t, "read tcp [::2]:50000: connection reset", decide.Stable("read tcp [::1]:45482->[::2]:50000: connection reset"))
 }
 
 func TestAFileThatBelongsToNoClusterStopsAll(t *testing.T) {

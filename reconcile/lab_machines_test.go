@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -78,7 +79,7 @@ func newModelLab(t testing.TB, controlPlanes, workers int) *lab {
 		if n >= controlPlanes {
 			name = fmt.Sprint("w-", n+1-controlPlanes)
 		}
-		machines = append(machines, modelNode{c.Add(name, fleettest.Role(name), ip, uuidAt(ip))})
+		machines = append(machines, modelNode{c.Add(name, fleettest.Role(name), ip, decidetest.UUIDAt(ip))})
 	}
 	l := newLab(t, machines, controlPlanes)
 	l.model, l.poll, l.limit = c, time.Second+time.Microsecond, 4*time.Hour

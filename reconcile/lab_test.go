@@ -27,6 +27,7 @@ import (
 	"ichor.maesh.dev/internal/testing/talossim/safety"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
@@ -50,7 +51,7 @@ type lab struct {
 	source   *memorySource
 	store    statefile.Store
 	vault    *vault
-	alice    *signer
+	alice    *decidetest.Signer
 	clock    aheadClock
 	log      *syncBuffer
 	scrubber *scrub.Scrubber
@@ -105,7 +106,7 @@ func (f *labFleet) write(name, text string) {
 // newLab pushes a fleet that wants all the machines.
 func newLab(t testing.TB, machines farm, controlPlanes int) *lab {
 	f := &labFleet{key: fleettest.NewKey(), bundle: fleettest.Bundle(), files: fstest.MapFS{}}
-	l := &lab{t: t, farm: machines, fleet: f, source: &memorySource{}, store: storetest.NewMemory(), alice: newSigner(t),
+	l := &lab{t: t, farm: machines, fleet: f, source: &memorySource{}, store: storetest.NewMemory(), alice: decidetest.NewSigner(t),
 		clock: aheadClock{ahead: &atomic.Int64{}}, log: &syncBuffer{}, scrubber: scrub.New()}
 	f.write("clusters/prod/secrets.age", f.key.EncryptBundle(f.bundle))
 	f.write("clusters/prod/cluster.yaml", fleettest.Cluster("prod", l.id(), machines[0].Address(), controlPlanes))
@@ -132,7 +133,7 @@ var validator = sync.OnceValues(func() (*validate.Engine, error) { return valida
 func (l *lab) config(writer string) Config {
 	engine, err := validator()
 	require.NoError(l.t, err)
-	signers := signersOf(l.t, l.alice.line("alice", `namespaces="ichor-operation@prod,ichor-override@prod"`))
+	signers := decidetest.SignersOf(l.t, l.alice.Line("alice", `namespaces="ichor-operation@prod,ichor-override@prod"`))
 	c := Config{
 		Source: l.source, Validator: engine, Leases: []ShardLease{&heldLease{token: 1}}, Mark: statefile.LocationHash(l.store),
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, Clock: l.clock, Clocks: aheadClocks{l.clock, time.Now()},

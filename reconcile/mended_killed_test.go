@@ -31,8 +31,8 @@ type unasked struct {
 // all says whether all machines run and store a config.
 func all(config string) func(w *world) bool {
 	return func(w *world) bool {
-		return !slices.ContainsFunc(w.model.names(), func(name string) bool {
-			node := w.model.nodes[name]
+		return !slices.ContainsFunc(w.model.Names(), func(name string) bool {
+			node := w.model.Nodes[name]
 			return node.Observe().ActiveDigest != config || node.Observe().PersistentDigest != config || node.BeforeTry != nil
 		})
 	}
@@ -44,8 +44,8 @@ func joinedAll(w *world) bool {
 		return false
 	}
 	etcd, joined := w.model.Etcds[0], 0
-	for _, name := range w.model.names() {
-		node := w.model.nodes[name]
+	for _, name := range w.model.Names() {
+		node := w.model.Nodes[name]
 		if node.Role == schema.RoleWorker {
 			continue
 		}
@@ -70,7 +70,7 @@ func everyMending() []unasked {
 				"config-confirm cp-1": 2, "config-confirm cp-2": 2, "config-confirm cp-3": 2, "config-confirm w-1": 2}},
 		{name: "changed config, stored for the next boot", script: "machines 1 1\nrun\nmachine w-1 reboot-because=machine.files\nmachine cp-1 active=config-2 persistent=config-2\ngit config config-2",
 			ended: func(w *world) bool {
-				return w.model.nodes["w-1"].Observe().PersistentDigest == "config-2" && w.model.nodes["w-1"].Observe().ActiveDigest == "config-1"
+				return w.model.Nodes["w-1"].Observe().PersistentDigest == "config-2" && w.model.Nodes["w-1"].Observe().ActiveDigest == "config-1"
 			},
 			met: []string{"config-stage w-1"}, calls: map[string]int{"config-stage w-1": 2}},
 		{name: "join mending: a learner that nobody promotes", script: "machines 3 0\nrun until=bootstrap\ntick 2s\nmachine cp-2 power=cycle\nrun", ended: joinedAll,
@@ -82,7 +82,7 @@ func everyMending() []unasked {
 		{name: "join mending: an etcd that gave up joining", script: "machines 3 0\nrun\nmachine cp-3 data=lost service=Failed", ended: joinedAll,
 			met: []string{"reboot cp-3"}, calls: map[string]int{"reboot cp-3": 1}, once: []ActionKind{ActReboot}},
 		{name: "scheduled defragmentation", script: ledByFirst + "git defragment @daily minUnused=1MiB\npass\nwait 24h",
-			ended: func(w *world) bool { return w.state().Defragmentation.After.Day() == w.model.now.Day() },
+			ended: func(w *world) bool { return w.state().Defragmentation.After.Day() == w.model.Now.Day() },
 			met:   []string{"defragment cp-2", "defragment cp-3", "forfeit-leadership cp-1", "defragment cp-1"},
 			calls: map[string]int{"defragment cp-1": 1, "defragment cp-2": 1, "defragment cp-3": 1, "forfeit-leadership cp-1": 1}},
 	}
@@ -100,7 +100,7 @@ func TestAnAgentKilledAnywhereInWhatItDoesByItself(t *testing.T) {
 			w := u.begin(t, m)
 			w.live(func(point string) bool { points = append(points, point); return false }, u.over(w))
 			for _, call := range u.met {
-				require.Equal(t, 1, w.model.accepted[call], "%s: %v", call, w.model.accepted)
+				require.Equal(t, 1, w.model.Accepted[call], "%s: %v", call, w.model.Accepted)
 			}
 			var must []int
 			for n, point := range points {
@@ -147,7 +147,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) {
 	require.True(t, died)
 	require.Equal(t, point, at)
 	unsent := false
-	if intent := w.state().Intent; intent != nil && intent.Outcome == "" && w.model.accepted[intent.Action+" "+intent.Machine] == 0 {
+	if intent := w.state().Intent; intent != nil && intent.Outcome == "" && w.model.Accepted[intent.Action+" "+intent.Machine] == 0 {
 		unsent = slices.Contains(u.once, ActionKind(intent.Action))
 	}
 	w.live(nil, u.over(w))
@@ -156,7 +156,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) {
 		require.Contains(t, stuck, "the request is not repeated, so power-cycle the machine")
 		for name, m := range w.state().Machines {
 			if m.Ready.Reason == "MendFailed" {
-				w.model.nodes[name].PowerCycle()
+				w.model.Nodes[name].PowerCycle()
 			}
 		}
 		w.live(nil, func(s *statefile.State) bool { return w.quiet(s) && u.ended(w) && len(s.Joins) == 0 })
@@ -164,7 +164,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) {
 		require.Empty(t, stuck)
 	}
 	require.True(t, u.ended(w))
-	for call, count := range w.model.accepted {
-		require.LessOrEqual(t, count, u.calls[call], "%s: %v", call, w.model.accepted)
+	for call, count := range w.model.Accepted {
+		require.LessOrEqual(t, count, u.calls[call], "%s: %v", call, w.model.Accepted)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -24,7 +26,7 @@ func (l *lab) behindProxy(name string, phase statefile.OperationPhase) (op *stat
 		if !inPhase(name, phase)(report) {
 			return false
 		}
-		op = operationNamed(report.Clusters[0].State, name)
+		op = decidetest.OperationNamed(report.Clusters[0].State, name)
 		return op.Message != ""
 	})
 	return op
@@ -35,7 +37,7 @@ func TestNodeProxy_SilenceNeedsAWitness(t *testing.T) {
 	const override = "ichor-override@prod"
 	onModel(t, 1, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
-		l.push("worker", override, nodeBody("w-1", l.uuid("w-1"), "shutdown"))
+		l.push("worker", override, fleettest.NodeAction("w-1", l.uuid("w-1"), "shutdown"))
 		l.behindProxy("worker", statefile.OperationShutDown) // cp-1 responds.
 		l.farm.Node("w-1").PowerOn()
 		l.comes("worker", statefile.OperationCompleted)
@@ -48,7 +50,7 @@ func TestNodeProxy_SilenceNeedsAWitness(t *testing.T) {
 		l.run(l.config("bring-up"), allReady)
 		require.NoError(t, l.farm.Node("w-1").PowerOff())
 		require.NoError(t, l.farm.Node("cp-1").PowerOff())
-		l.push("gone", override, nodeBody("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    gone: true\n")
+		l.push("gone", override, fleettest.NodeAction("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    gone: true\n")
 		require.Contains(t, l.behindProxy("gone", statefile.OperationPending).Message, "its silence proves nothing")
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -34,7 +36,7 @@ func TestAnAgentKilledAtEveryPointOfAnOperation(t *testing.T) {
 			require.Less(t, rounds, 12, "it never ends: %v", met)
 			before = len(met)
 			name := fmt.Sprintf("reboot-%d", rounds)
-			l.push(name, "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+			l.push(name, "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 			if l.crashAtNewPoints(name, dies) {
 				reboots++
 			}
@@ -103,7 +105,7 @@ func anyName(dies func(string) bool, name string) func(string) bool {
 func (l *lab) cancel(name string, dies func(string) bool) {
 	l.t.Helper()
 	report := l.run(l.config("cancels-"+name), inPhase(name, statefile.OperationPaused))
-	op := operationNamed(report.Clusters[0].State, name)
+	op := decidetest.OperationNamed(report.Clusters[0].State, name)
 	require.Equal(l.t, statefile.OperationPaused, op.Phase)
 	require.Nil(l.t, report.Clusters[0].State.Lock)
 	l.push("cancel-"+name, "ichor-operation@prod", fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: %s\n    digest: %s\n", name, op.Digest))
@@ -121,7 +123,7 @@ func (l *lab) cancel(name string, dies func(string) bool) {
 // over says whether an operation has ended.
 func over(r Report, name string) bool {
 	for _, c := range r.Clusters {
-		if op := operationNamed(c.State, name); op != nil && op.Phase.Over() {
+		if op := decidetest.OperationNamed(c.State, name); op != nil && op.Phase.Over() {
 			return true
 		}
 	}

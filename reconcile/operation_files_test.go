@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 )
@@ -24,18 +26,18 @@ func TestTheOperationFilesOfACluster(t *testing.T) {
 			"  talosVersion: v1.13.6\n  kubernetesVersion: v1.36.2\n  contract: v1.13\n  controlPlane: {count: 1}\n  secrets: {file: secrets.age}\n  install: {disk: /dev/sda}\n", name, id)
 	}
 	const prod, staging = "1f3a9c0d2b4e6f78", "2f3a9c0d2b4e6f78"
-	uuid := uuidAt("10.0.0.51")
+	uuid := decidetest.UUIDAt("10.0.0.51")
 	write("clusters/prod/cluster.yaml", cluster("prod", prod))
 	write("clusters/staging/cluster.yaml", cluster("staging", staging))
-	good := operationText("good", prod, now, time.Hour, nodeBody("w-1", uuid, "reboot"))
+	good := decidetest.OperationText("good", prod, now, time.Hour, fleettest.NodeAction("w-1", uuid, "reboot"))
 	write("operations/good.yaml", good)
 	write("operations/good.yaml.sig", "a signature")
 	write("operations/commented.yaml", "# comment\n"+good)
-	write("operations/renamed.yaml", strings.Replace(operationText("renamed", prod, now, time.Hour, nodeBody("w-1", uuid, "reboot")), "    name: prod\n", "    name: production\n", 1))
-	write("operations/theirs.yaml", strings.Replace(operationText("theirs", staging, now, time.Hour, nodeBody("w-1", uuid, "reboot")), "    name: prod\n", "    name: staging\n", 1))
-	write("operations/claimed.yaml", operationText("claimed", staging, now, time.Hour, nodeBody("w-1", uuid, "reboot")))
+	write("operations/renamed.yaml", strings.Replace(decidetest.OperationText("renamed", prod, now, time.Hour, fleettest.NodeAction("w-1", uuid, "reboot")), "    name: prod\n", "    name: production\n", 1))
+	write("operations/theirs.yaml", strings.Replace(decidetest.OperationText("theirs", staging, now, time.Hour, fleettest.NodeAction("w-1", uuid, "reboot")), "    name: prod\n", "    name: staging\n", 1))
+	write("operations/claimed.yaml", decidetest.OperationText("claimed", staging, now, time.Hour, fleettest.NodeAction("w-1", uuid, "reboot")))
 	write("clusters/prod/beside.yaml", strings.ReplaceAll(good, "action: reboot", "action: explode"))
-	write("operations/restore.yaml", operationText("restore", prod, now, time.Hour, "  kind: etcd-restore\n  etcdRestore:\n    backupRef:\n      name: hourly\n    snapshot:\n"+
+	write("operations/restore.yaml", decidetest.OperationText("restore", prod, now, time.Hour, "  kind: etcd-restore\n  etcdRestore:\n    backupRef:\n      name: hourly\n    snapshot:\n"+
 		"      name: etcd-20261129T100000Z.snapshot.age\n      sha256: "+strings.Repeat("ab", 32)+"\n    confirm: prod\n    controlPlanes:\n      cp-1: "+uuid+"\n"))
 	fleet, problems := schema.Load(files, []string{"."})
 	f := revisions.NewContents(&gitsource.Revision{Commit: "c1", Tree: files}, fleet, problems)

@@ -9,8 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -34,7 +35,7 @@ type killed struct {
 
 func aboutNode(machine, action string, more ...string) func(*world) string {
 	return func(w *world) string {
-		body := nodeBody(machine, w.model.nodes[machine].UUID, action)
+		body := fleettest.NodeAction(machine, w.model.Nodes[machine].UUID, action)
 		for _, line := range more {
 			body += "    " + line + "\n"
 		}
@@ -44,13 +45,8 @@ func aboutNode(machine, action string, more ...string) func(*world) string {
 
 func aboutMachine(kind, machine, more string) func(*world) string {
 	return func(w *world) string {
-		return fmt.Sprintf("  kind: %s\n  %s:\n    machineRef:\n      name: %s\n      uuid: %s\n%s", kind, kind, machine, w.model.nodes[machine].UUID, more)
+		return fmt.Sprintf("  kind: %s\n  %s:\n    machineRef:\n      name: %s\n      uuid: %s\n%s", kind, kind, machine, w.model.Nodes[machine].UUID, more)
 	}
-}
-
-func adoptClusterBody(machines []*schema.TalosMachine) string {
-	body := schema.AdoptionOf(machines)
-	return fmt.Sprintf("  kind: adopt-cluster\n  adoptCluster:\n    machines: %d\n    digest: %q\n", body.Machines, body.Digest)
 }
 
 const (
@@ -94,13 +90,13 @@ func everyOperation() []killed {
 		{name: "reclaim of a removed machine", script: removedAndBack, prepare: forgetOperations, body: reclaims("cp-3"), calls: []string{"reset-machine cp-3", "delete-node cp-3"},
 			pauses: []ActionKind{ActResetMachine}},
 		{name: "adopt", script: takenByOther, body: aboutMachine("adopt", "w-1", "")},
-		{name: "adopt-cluster", script: takenByOther, body: func(w *world) string { return adoptClusterBody(w.story.drive.cluster.Machines) }},
+		{name: "adopt-cluster", script: takenByOther, body: func(w *world) string { return decidetest.AdoptClusterBody(w.story.Drive.Cluster.Machines) }},
 		{name: "bootstrap", script: lostPast, body: aboutMachine("bootstrap", "cp-1", "    confirm: prod\n"), calls: []string{"bootstrap cp-1"}},
 		{name: "etcd-backup", script: "machines 1 0\nrun\ngit backup hourly", body: func(*world) string {
 			return "  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: hourly\n"
 		}, again: true},
 		{name: "resume", script: threeMachines + "machine w-1 drops=yes", prepare: dropsAReboot, body: func(w *world) string {
-			op := operationNamed(w.state(), "reboot-w-1")
+			op := decidetest.OperationNamed(w.state(), "reboot-w-1")
 			return fmt.Sprintf("  kind: resume\n  resume:\n    operation: %s\n    digest: %s\n    pause: %d\n", op.Name, op.Digest, op.Pause)
 		}, calls: []string{}},
 	}
@@ -108,8 +104,8 @@ func everyOperation() []killed {
 
 func powerOn(name string) func(*world) {
 	return func(w *world) {
-		if op := operationNamed(w.state(), "asked"); op != nil && op.Phase == statefile.OperationShutDown && !w.model.nodes[name].Powered {
-			w.model.nodes[name].BootUp()
+		if op := decidetest.OperationNamed(w.state(), "asked"); op != nil && op.Phase == statefile.OperationShutDown && !w.model.Nodes[name].Powered {
+			w.model.Nodes[name].BootUp()
 		}
 	}
 }
@@ -118,13 +114,13 @@ func powerOn(name string) func(*world) {
 func dropsAReboot(w *world) {
 	w.sign("reboot-w-1", aboutNode("w-1", "reboot")(w))
 	w.live(nil, func(s *statefile.State) bool {
-		op := operationNamed(s, "reboot-w-1")
+		op := decidetest.OperationNamed(s, "reboot-w-1")
 		return op != nil && op.Phase == statefile.OperationPaused && w.quiet(s)
 	})
-	w.model.nodes["w-1"].ClearFaults()
-	w.model.nodes["w-1"].BootUp()
-	w.model.tick(aTurn)
-	clear(w.model.accepted)
+	w.model.Nodes["w-1"].ClearFaults()
+	w.model.Nodes["w-1"].BootUp()
+	w.model.Advance(aTurn)
+	clear(w.model.Accepted)
 }
 
 // begin makes the world of an operation, up to its file in Git.
@@ -191,7 +187,7 @@ func (k killed) undisturbed(t *testing.T, m *mortals) []string {
 	w.live(func(point string) bool { points = append(points, point); return false }, k.settled(w))
 	k.completed(t, w)
 	for _, call := range k.calls {
-		require.Equal(t, 1, w.model.accepted[call], "%s: %v", call, w.model.accepted)
+		require.Equal(t, 1, w.model.Accepted[call], "%s: %v", call, w.model.Accepted)
 	}
 	for _, must := range []string{"before begin asked", "after begin asked", "after state OperationAccepted", "OperationCompleted"} {
 		require.Contains(t, strings.Join(points, "\n"), must)
@@ -213,7 +209,7 @@ func (k killed) kill(t *testing.T, m *mortals, deaths []int) {
 		}
 	}
 	w.live(nil, k.settled(w))
-	op := operationNamed(w.state(), "asked")
+	op := decidetest.OperationNamed(w.state(), "asked")
 	if !paused {
 		require.Equal(t, statefile.OperationCompleted, op.Phase, "killed %s: %s", where, op.Message)
 	} else {
@@ -238,7 +234,7 @@ func (k killed) doubts(w *world) bool {
 		return false
 	}
 	kind := ActionKind(s.Intent.Action)
-	if w.model.accepted[s.Intent.Action+" "+s.Intent.Machine] == 0 {
+	if w.model.Accepted[s.Intent.Action+" "+s.Intent.Machine] == 0 {
 		return slices.Contains(k.pauses, kind)
 	}
 	return slices.Contains(k.unsure, kind)
@@ -264,10 +260,10 @@ func (k killed) completed(t *testing.T, w *world) {
 		if op.Name == "go-on" {
 			resumed = 1
 		}
-		require.True(t, op.Phase == statefile.OperationCompleted || op.Phase == statefile.OperationCancelled && operationNamed(state, "away-with-it") != nil,
+		require.True(t, op.Phase == statefile.OperationCompleted || op.Phase == statefile.OperationCancelled && decidetest.OperationNamed(state, "away-with-it") != nil,
 			"%s is %s: %s", op.Name, op.Phase, op.Message)
 	}
-	for call, count := range w.model.accepted {
+	for call, count := range w.model.Accepted {
 		kind := ActionKind(strings.Fields(call)[0])
 		switch {
 		case core.Idempotent(kind): // is made again as often as need be
@@ -301,7 +297,7 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 	m := newMortals(t)
 	over := func(w *world) func(*statefile.State) bool {
 		return func(s *statefile.State) bool {
-			ended := s.Rollout == nil && w.model.nodes["w-1"].Observe().ActiveDigest == "config-2"
+			ended := s.Rollout == nil && w.model.Nodes["w-1"].Observe().ActiveDigest == "config-2"
 			return w.quiet(s) && (ended || s.Rollout != nil && s.Rollout.Stopped != "")
 		}
 	}
@@ -317,16 +313,16 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 		require.True(t, died)
 		require.Equal(t, points[n], at)
 		s := w.state()
-		unsent := s.Intent != nil && s.Intent.Outcome == "" && w.model.accepted["reboot w-1"] == 0
+		unsent := s.Intent != nil && s.Intent.Outcome == "" && w.model.Accepted["reboot w-1"] == 0
 		w.live(nil, over(w))
 		if unsent {
 			require.Contains(t, w.state().Rollout.Stopped, "the request is not repeated", "killed %s", at)
-			require.Zero(t, w.model.accepted["reboot w-1"], "killed %s", at)
-			w.model.nodes["w-1"].BootUp()
+			require.Zero(t, w.model.Accepted["reboot w-1"], "killed %s", at)
+			w.model.Nodes["w-1"].BootUp()
 			w.live(nil, func(s *statefile.State) bool { return s.Rollout == nil })
 			return
 		}
 		require.Nil(t, w.state().Rollout, "killed %s", at)
-		require.Equal(t, 1, w.model.accepted["reboot w-1"], "killed %s", at)
+		require.Equal(t, 1, w.model.Accepted["reboot w-1"], "killed %s", at)
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -29,15 +30,15 @@ import (
 type mortals struct {
 	bundle  *talos.Bundle
 	sealer  *statefile.Sealer
-	alice   *signer
+	alice   *decidetest.Signer
 	signers *operation.AllowedSigners
 }
 
 func newMortals(t *testing.T) *mortals {
 	t.Helper()
-	m := &mortals{bundle: fleettest.Bundle(), alice: newSigner(t)}
+	m := &mortals{bundle: fleettest.Bundle(), alice: decidetest.NewSigner(t)}
 	m.sealer = fleettest.Sealer(m.bundle)
-	m.signers = signersOf(t, m.alice.line("alice", `namespaces="ichor-operation@prod,ichor-override@prod"`))
+	m.signers = decidetest.SignersOf(t, m.alice.Line("alice", `namespaces="ichor-operation@prod,ichor-override@prod"`))
 	return m
 }
 
@@ -45,8 +46,8 @@ func newMortals(t *testing.T) *mortals {
 type world struct {
 	*mortals
 	t     *testing.T
-	story *story
-	model *scripted
+	story *decidetest.Story
+	model *decidetest.Scripted
 	store *storetest.Memory
 	files []Submitted
 	// agents counts those that were started, snapshots what the keeper of the backups stored.
@@ -60,15 +61,15 @@ type world struct {
 // newWorld lets a script of the transcripts make the machines; the state that it leads to is put into a new store.
 func (m *mortals) newWorld(t *testing.T, script string) *world {
 	t.Helper()
-	s := &story{t: t}
+	s := &decidetest.Story{T: t}
 	for _, line := range strings.Split(strings.TrimSpace(script), "\n") {
-		s.do(strings.TrimSpace(line))
+		s.Do(strings.TrimSpace(line))
 	}
-	w := &world{mortals: m, t: t, story: s, model: s.drive.model, store: storetest.NewMemory()}
-	s.drive.overlay, s.drive.operations, s.drive.begun = s.overlay, nil, nil
-	s.drive.cluster.Object.Spec.ID = schema.ClusterID(m.bundle.ClusterID())
-	clear(w.model.accepted)
-	state := core.CloneState(s.drive.state)
+	w := &world{mortals: m, t: t, story: s, model: s.Drive.Model, store: storetest.NewMemory()}
+	s.Drive.Overlay, s.Drive.Operations, s.Drive.Begun = s.Overlay, nil, nil
+	s.Drive.Cluster.Object.Spec.ID = schema.ClusterID(m.bundle.ClusterID())
+	clear(w.model.Accepted)
+	state := core.CloneState(s.Drive.State)
 	require.Nil(t, state.Intent)
 	state.OperationsFrom = "c0"
 	require.NoError(t, w.handle("nobody").Create(t.Context(), state))
@@ -91,16 +92,16 @@ func (w *world) state() *statefile.State {
 // sign puts a signed file into Git.
 func (w *world) sign(name, body string) {
 	w.t.Helper()
-	text := operationText(name, schema.ClusterID(w.bundle.ClusterID()), w.model.now, 4*time.Hour, body)
+	text := decidetest.OperationText(name, schema.ClusterID(w.bundle.ClusterID()), w.model.Now, 4*time.Hour, body)
 	read, refusal := operation.Read(name+".yaml", []byte(text))
 	require.Nil(w.t, refusal, "%s: %+v", text, refusal)
 	override := false
 	if controlled, _ := read.Spec.Controlled(); controlled != "" {
-		op := operationNamed(w.state(), controlled)
+		op := decidetest.OperationNamed(w.state(), controlled)
 		override = op != nil && op.Override
 	}
 	w.files = append(w.files, Submitted{Source: core.SourceGit, File: "operations/" + name + ".yaml", Data: []byte(text), Digest: operation.Digest([]byte(text)),
-		Kind: read.Spec.Kind, ExpiresAt: read.Spec.ExpiresAt, Signature: w.alice.sign(text, operation.Namespaces(read.Spec, override)[0])})
+		Kind: read.Spec.Kind, ExpiresAt: read.Spec.ExpiresAt, Signature: w.alice.Sign(text, operation.Namespaces(read.Spec, override)[0])})
 }
 
 // mortal is one agent's process, which dies where its tap says so.
@@ -118,11 +119,11 @@ func (w *world) mortal(dies func(string) bool) *mortal {
 	agent := New(Config{Leases: []ShardLease{&heldLease{token: uint64(w.agents)}}, Mark: "mark", Timing: core.DefaultTiming(), Clock: modelClock{model: w.model},
 		Clocks: modelClocks{w.model}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 		OpenKubernetes: func(*talos.Bundle, []string) (Kubernetes, error) {
-			return tappedKubernetes{tap: p, inner: model.Kubernetes{Client: w.model.client()}}, nil
+			return tappedKubernetes{tap: p, inner: model.Kubernetes{Client: w.model.Client()}}, nil
 		}})
 	m := &mortal{worker: newWorker(agent, "prod"), world: w, tap: p}
 	p.unheard = w.unheard
-	m.declared, m.bundle, m.nodes = w.bundle, w.bundle, gate.AdaptNodes(tappedNodes{tap: p, inner: nodesOn(w.model.client())})
+	m.declared, m.bundle, m.nodes = w.bundle, w.bundle, gate.AdaptNodes(tappedNodes{tap: p, inner: nodesOn(w.model.Client())})
 	m.state = tappedState{tap: p, inner: w.handle(fmt.Sprintf("agent-%d", w.agents))}
 	return m
 }
@@ -134,7 +135,7 @@ func (m *mortal) once(ctx context.Context) error {
 		return err
 	}
 	age := m.writerAge()
-	in := m.world.story.drive.input()
+	in := m.world.story.Drive.Input()
 	in.State, in.WriterAge = core.CloneState(state), &age
 	m.settleUnsent(in.State)
 	in.Operations = &Operations{Commit: "c1", Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{}, Signers: m.world.signers,
@@ -149,7 +150,7 @@ func (m *mortal) once(ctx context.Context) error {
 		plan = decide.Decide(in)
 	}
 	if plan.NeedBackups {
-		in.Backups = m.world.story.drive.listing
+		in.Backups = m.world.story.Drive.Listing
 		plan = decide.Decide(in)
 	}
 	if err := m.store(ctx, state, plan); err != nil {
@@ -173,9 +174,9 @@ func (m *mortal) once(ctx context.Context) error {
 
 // rendered knows the config that each machine should run, which is its own digest.
 func (w *world) rendered() *Comparer {
-	c := NewComparer(nil, w.story.drive.cluster.Object, w.bundle, nil, "mark")
-	for _, name := range w.model.names() {
-		config := &talos.Rendered{Bytes: []byte(w.story.drive.wanted), Digest: w.story.drive.wanted}
+	c := NewComparer(nil, w.story.Drive.Cluster.Object, w.bundle, nil, "mark")
+	for _, name := range w.model.Names() {
+		config := &talos.Rendered{Bytes: []byte(w.story.Drive.Wanted), Digest: w.story.Drive.Wanted}
 		c.rendered[renderKey{machine: name, marked: true}] = renderResult{config: config}
 	}
 	return c
@@ -192,7 +193,7 @@ func (m *mortal) keep(ctx context.Context) error {
 		change := func(what string, f func(*statefile.BackupRequest)) error {
 			return m.state.Swap(ctx, func(s *statefile.State) error { f(s.Backups[name].Request); return nil }, statefile.Event{Action: what})
 		}
-		at := core.Stamp(m.world.model.now)
+		at := core.Stamp(m.world.model.Now)
 		switch {
 		case r.Started.IsZero():
 			m.snapshot = true
@@ -227,7 +228,7 @@ func (w *world) live(dies func(string) bool, done func(*statefile.State) bool) (
 		if turn = min(2*turn, time.Minute); points > before {
 			turn = aTurn
 		}
-		w.model.tick(turn)
+		w.model.Advance(turn)
 		if state, _ := m.state.Known(); state != nil && done(state) {
 			return false, ""
 		}
@@ -247,8 +248,8 @@ func (w *world) quiet(s *statefile.State) bool {
 
 func (w *world) cordoned() []string {
 	var names []string
-	for _, name := range w.model.names() {
-		if k := w.model.nodes[name].Node; k != nil && k.Unschedulable {
+	for _, name := range w.model.Names() {
+		if k := w.model.Nodes[name].Node; k != nil && k.Unschedulable {
 			names = append(names, name)
 		}
 	}
@@ -258,17 +259,17 @@ func (w *world) cordoned() []string {
 // modelClock is the model's time.
 type modelClock struct {
 	clock.RealClock
-	model *scripted
+	model *decidetest.Scripted
 }
 
-func (c modelClock) Now() time.Time                       { return c.model.now }
-func (c modelClock) Since(then time.Time) time.Duration   { return c.model.now.Sub(then) }
+func (c modelClock) Now() time.Time                       { return c.model.Now }
+func (c modelClock) Since(then time.Time) time.Duration   { return c.model.Now.Sub(then) }
 func (c modelClock) NewTimer(d time.Duration) clock.Timer { panic("nobody waits in a model") }
 
 // modelClocks are three clocks that agree.
-type modelClocks struct{ model *scripted }
+type modelClocks struct{ model *decidetest.Scripted }
 
 func (c modelClocks) Now() statefile.Instant {
-	since := c.model.now.Sub(time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC))
-	return statefile.Instant{Monotonic: since, Boot: since, Wall: c.model.now}
+	since := c.model.Now.Sub(time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC))
+	return statefile.Instant{Monotonic: since, Boot: since, Wall: c.model.Now}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/ops"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -20,17 +20,17 @@ func (w *world) planOf() OperationPlan {
 	file := w.files[len(w.files)-1]
 	op, refusal := operation.Read(file.File, file.Data)
 	require.Nil(w.t, refusal)
-	return ops.DescribeOperation(w.story.drive.cluster, w.state(), op)
+	return ops.DescribeOperation(w.story.Drive.Cluster, w.state(), op)
 }
 
 // reach runs an agent until an operation is in a phase.
 func (w *world) reach(name string, phase statefile.OperationPhase) *statefile.OperationState {
 	w.t.Helper()
 	w.live(nil, func(s *statefile.State) bool {
-		op := operationNamed(s, name)
+		op := decidetest.OperationNamed(s, name)
 		return op != nil && op.Phase == phase
 	})
-	return operationNamed(w.state(), name)
+	return decidetest.OperationNamed(w.state(), name)
 }
 
 func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
@@ -41,16 +41,16 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 
 	passes := 0
 	w.live(nil, func(*statefile.State) bool { passes++; return passes == 20 })
-	op := operationNamed(w.state(), "remove")
+	op := decidetest.OperationNamed(w.state(), "remove")
 	require.Equal(t, statefile.OperationPending, op.Phase, op.Message)
 	require.Contains(t, op.Message, "cp-4")
 	require.Contains(t, op.Message, "ichor operation cancel remove")
-	require.Empty(t, w.model.accepted)
+	require.Empty(t, w.model.Accepted)
 	require.Nil(t, w.state().Lock)
 	require.Contains(t, steps, "replacement (cp-4)")
 	require.Contains(t, steps, "afterwards etcd has 3 members")
 
-	w.story.do("machine cp-4 config=config-1 power=on")
+	w.story.Do("machine cp-4 config=config-1 power=on")
 	w.live(nil, func(s *statefile.State) bool {
 		voters := 0
 		for _, member := range w.model.Etcds[0].Members {
@@ -59,13 +59,13 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 			}
 		}
 		require.GreaterOrEqual(t, voters, 3)
-		return operationNamed(s, "remove").Phase == statefile.OperationCompleted
+		return decidetest.OperationNamed(s, "remove").Phase == statefile.OperationCompleted
 	})
 }
 
 func TestPlan_NamesClusterEndpoint(t *testing.T) {
 	w := newMortals(t).newWorld(t, "machines 4 0\nrun\nkubernetes\ncount 3")
-	w.story.drive.cluster.Object.Spec.Endpoint = "https://" + w.model.nodes["cp-2"].IP + ":6443"
+	w.story.Drive.Cluster.Object.Spec.Endpoint = "https://" + w.model.Nodes["cp-2"].IP + ":6443"
 	for machine, want := range map[string]bool{"cp-1": false, "cp-2": true} {
 		for _, action := range [][]string{{"reboot"}, {"shutdown"}, {"remove", "confirm: " + machine}} {
 			w.sign("op", aboutNode(machine, action[0], action[1:]...)(w))
@@ -81,15 +81,15 @@ func TestShutdown_DrainsFirst(t *testing.T) {
 	op := w.reach("blocked", statefile.OperationPaused)
 	require.Contains(t, op.Message, "is held by a budget")
 	require.Contains(t, op.Message, "ichor node shutdown w-1 --skip-drain")
-	require.True(t, w.model.nodes["w-1"].Powered)
+	require.True(t, w.model.Nodes["w-1"].Powered)
 	require.Empty(t, w.cordoned())
 
-	w.story.do("machine w-1 held=no")
+	w.story.Do("machine w-1 held=no")
 	w.sign("stop", aboutNode("w-1", "shutdown")(w))
 	w.reach("stop", statefile.OperationShutDown)
-	require.Zero(t, w.model.nodes["w-1"].Node.Pods)
+	require.Zero(t, w.model.Nodes["w-1"].Node.Pods)
 	require.Equal(t, []string{"w-1"}, w.cordoned())
-	w.story.do("machine w-1 power=cycle")
+	w.story.Do("machine w-1 power=cycle")
 	w.reach("stop", statefile.OperationCompleted)
 	require.Empty(t, w.cordoned())
 }
@@ -112,11 +112,11 @@ func TestReboot_DrainsOnlyIfPodsCanMove(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := m.newWorld(t, test.script)
 			for _, machine := range test.tainted {
-				w.model.nodes[machine].Node.Taints = []string{"gpu=true:NoSchedule"}
+				w.model.Nodes[machine].Node.Taints = []string{"gpu=true:NoSchedule"}
 			}
 			w.sign("reboot", aboutNode("cp-1", "reboot")(w))
 			op := w.reach("reboot", statefile.OperationCompleted)
-			require.Equal(t, test.drains, w.model.nodes["cp-1"].Node.Pods == 0)
+			require.Equal(t, test.drains, w.model.Nodes["cp-1"].Node.Pods == 0)
 			require.Equal(t, !test.drains, strings.Contains(op.Message, "not drained"), op.Message)
 		})
 	}
@@ -128,7 +128,7 @@ func TestPause_BlocksNothingIfNothingChanged(t *testing.T) {
 		"reboot": aboutNode("w-1", "reboot"),
 		"remove": aboutNode("w-1", "remove", "confirm: w-1"),
 		"backup": func(w *world) string {
-			w.story.drive.cluster.Backups[0].Spec.Suspend = true
+			w.story.Drive.Cluster.Backups[0].Spec.Suspend = true
 			return "  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: hourly\n"
 		},
 	} {
@@ -202,16 +202,7 @@ func TestPlan_MatchesCalls(t *testing.T) {
 				}
 				return false
 			}, k.settled(w))
-			require.Equal(t, plannedCalls(plan, operationNamed(w.state(), "asked").Target), slices.Compact(made))
+			require.Equal(t, plannedCalls(plan, decidetest.OperationNamed(w.state(), "asked").Target), slices.Compact(made))
 		})
 	}
-}
-
-func TestRestorePlan_AvoidsLastTarget(t *testing.T) {
-	s := restorable()
-	s.Next.LastRestore = &statefile.RestoreRecord{Target: "cp-1"}
-	plan := ops.DescribeRestore(s.In.Cluster, s.Next, &schema.TalosOperation{Spec: s.Spec}, RestoreKnown{Seen: s.In.Seen})
-	steps := strings.Join(plan.Steps, "\n")
-	require.Contains(t, steps, "cp-3 recovers etcd from the snapshot")
-	require.Contains(t, steps, "cp-1 is rebooted")
 }

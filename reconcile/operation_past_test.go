@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -47,7 +48,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 	onModel(t, 1, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("agent-1"), allReady)
 		yesterday := l.object("prod/state.json")
-		l.push("today", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+		l.push("today", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 		reboots := 0
 		config := l.config("agent-2")
 		l.runUntilKilled(config, func(Report) bool { return false }, func(point string) bool { return point == "after Reboot w-1" })
@@ -63,7 +64,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			_, err := l.handle("person").Accept(context.Background(), "alice", "a test")
 			require.NoError(t, err)
 			report = l.run(l.config("agent-5"), inPhase("today", statefile.OperationRefused))
-			op := operationNamed(report.Clusters[0].State, "today")
+			op := decidetest.OperationNamed(report.Clusters[0].State, "today")
 			require.Equal(t, "AlreadyRan", op.Refusal, "%s: %s", op.Phase, op.Message)
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
@@ -72,7 +73,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			_, err := l.handle("person").Accept(context.Background(), "alice", "a test")
 			require.NoError(t, err)
 			report := l.run(l.config("agent-6"), inPhase("today", statefile.OperationPaused))
-			op := operationNamed(report.Clusters[0].State, "today")
+			op := decidetest.OperationNamed(report.Clusters[0].State, "today")
 			require.Equal(t, statefile.OperationPaused, op.Phase)
 			require.Contains(t, op.FailureReason, "the state was rolled back")
 			require.Nil(t, report.Clusters[0].State.Lock)
@@ -90,14 +91,14 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			config := l.config("agent-8")
 			config.RunExisting = []string{"today"}
 			report := l.run(config, inPhase("today", statefile.OperationRefused))
-			require.Equal(t, "AlreadyRan", operationNamed(report.Clusters[0].State, "today").Refusal)
+			require.Equal(t, "AlreadyRan", decidetest.OperationNamed(report.Clusters[0].State, "today").Refusal)
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
 		step(t, "a file of the inbox is as good as one of Git", func(t *testing.T) {
-			text := operationText("by-inbox", l.id(), l.clock.Now().Add(-time.Minute), time.Hour, nodeBody("w-1", l.uuid("w-1"), "reboot"))
-			require.NoError(t, statefile.PutInbox(context.Background(), l.store, "prod", "by-inbox", []byte(text), l.alice.sign(text, "ichor-operation@prod")))
+			text := decidetest.OperationText("by-inbox", l.id(), l.clock.Now().Add(-time.Minute), time.Hour, fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
+			require.NoError(t, statefile.PutInbox(context.Background(), l.store, "prod", "by-inbox", []byte(text), l.alice.Sign(text, "ichor-operation@prod")))
 			require.NoError(t, statefile.PutInbox(context.Background(), l.store, "prod", "forged", []byte(strings.ReplaceAll(text, "by-inbox", "forged")),
-				newSigner(t).sign(text, "ichor-operation@prod")))
+				decidetest.NewSigner(t).Sign(text, "ichor-operation@prod")))
 			config := l.config("agent-9")
 			config.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
 				return statefile.ReadInbox(ctx, l.store, cluster)
@@ -106,13 +107,13 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 				return inPhase("by-inbox", statefile.OperationCompleted)(r) && inPhase("forged", statefile.OperationRefused)(r)
 			})
 			require.Equal(t, statefile.OperationCompleted, l.phaseOf(report, "by-inbox"))
-			require.Equal(t, "SignatureWrong", operationNamed(report.Clusters[0].State, "forged").Refusal)
+			require.Equal(t, "SignatureWrong", decidetest.OperationNamed(report.Clusters[0].State, "forged").Refusal)
 			reboots++
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
 		step(t, "two agents that both believe to hold the lease reboot it once", func(t *testing.T) {
 			l.run(l.config("between"), allReady)
-			l.push("both", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+			l.push("both", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 			var group sync.WaitGroup
 			for _, writer := range []string{"agent-10", "agent-11"} {
 				config := l.config(writer)
@@ -128,14 +129,14 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 		})
 		step(t, "a refusal while the signers are unreadable survives their repair and a restart", func(t *testing.T) {
 			l.run(l.config("between-again"), allReady)
-			l.push("waits", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+			l.push("waits", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 			config := l.config("agent-13")
 			config.Signers = func() (*operation.AllowedSigners, error) { return nil, errors.New("allowed_signers:3: nonsense") }
 			report := l.run(config, inPhase("waits", statefile.OperationRefused))
-			op := operationNamed(report.Clusters[0].State, "waits")
+			op := decidetest.OperationNamed(report.Clusters[0].State, "waits")
 			require.Equal(t, "SignersUnreadable", op.Refusal)
 			require.Contains(t, op.Message, "allowed_signers:3: nonsense")
-			l.push("second-try", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+			l.push("second-try", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 			report = l.run(l.config("agent-14"), inPhase("second-try", statefile.OperationCompleted))
 			require.Equal(t, statefile.OperationRefused, l.phaseOf(report, "waits"))
 			require.Equal(t, reboots+1, l.accepted("Reboot")["w-1"])
@@ -146,7 +147,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 func (l *lab) phaseOf(r Report, name string) statefile.OperationPhase {
 	l.t.Helper()
 	for _, c := range r.Clusters {
-		if op := operationNamed(c.State, name); op != nil {
+		if op := decidetest.OperationNamed(c.State, name); op != nil {
 			return op.Phase
 		}
 	}

@@ -29,13 +29,13 @@ func TestAnAgentThatWasOustedByOneWithoutALeaseComesBack(t *testing.T) {
 	}
 	require.Equal(t, "OtherWriter", reason())
 	for range 3 { // the other one is not idle
-		w.model.tick(10 * time.Second)
+		w.model.Advance(10 * time.Second)
 		require.NoError(t, frozen.state.Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }))
 		require.Equal(t, "OtherWriter", reason())
 	}
-	w.model.tick(statefile.LeaseTTL - time.Second)
+	w.model.Advance(statefile.LeaseTTL - time.Second)
 	require.Equal(t, "OtherWriter", reason())
-	w.model.tick(time.Second)
+	w.model.Advance(time.Second)
 	require.Empty(t, reason())
 	require.ErrorIs(t, frozen.state.Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
 }
@@ -56,14 +56,14 @@ func TestAnAgentThatARecoveryOustedWaitsForTheLock(t *testing.T) {
 	_, err = holder.own(t.Context())
 	require.ErrorIs(t, err, statefile.ErrOtherWriter)
 	for range 5 {
-		w.model.tick(time.Minute)
+		w.model.Advance(time.Minute)
 		_, err = holder.own(t.Context())
 		require.ErrorContains(t, err, "recover:1")
 	}
 	lock(nil)
 	_, err = holder.own(t.Context())
 	require.Error(t, err)
-	w.model.tick(statefile.LeaseTTL)
+	w.model.Advance(statefile.LeaseTTL)
 	_, err = holder.own(t.Context())
 	require.NoError(t, err, "and goes on by itself once it is given back")
 }
@@ -87,7 +87,7 @@ func TestAnAgentThatComesBackToARestoreBeginsWithItsMarker(t *testing.T) {
 	require.ErrorIs(t, err, statefile.ErrOtherWriter)
 	_, err = holder.own(t.Context())
 	require.Error(t, err)
-	w.model.tick(statefile.LeaseTTL)
+	w.model.Advance(statefile.LeaseTTL)
 	_, err = holder.own(t.Context())
 	require.NoError(t, err)
 	require.Nil(t, holder.restoreView())

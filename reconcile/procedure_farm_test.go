@@ -9,7 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -28,7 +30,7 @@ func (l *lab) comes(name string, phase statefile.OperationPhase) *statefile.Oper
 		config.Timing.Patience, config.Timing.Return = 4*ample, 4*ample
 	}
 	report := l.run(config, inPhase(name, phase))
-	op := operationNamed(report.Clusters[0].State, name)
+	op := decidetest.OperationNamed(report.Clusters[0].State, name)
 	require.NotNil(l.t, op, name)
 	require.Equal(l.t, phase, op.Phase, "%s at %s: %s", name, op.Step, op.Message)
 	require.Nil(l.t, report.Clusters[0].State.Lock, name)
@@ -56,7 +58,9 @@ func TestEveryNodeAction(t *testing.T) {
 	t.Parallel()
 	onBoth(t, 3, 2, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
-		node := func(machine, action, more string) string { return nodeBody(machine, l.uuid(machine), action) + more }
+		node := func(machine, action, more string) string {
+			return fleettest.NodeAction(machine, l.uuid(machine), action) + more
+		}
 
 		l.does("kubelet", node("w-1", "restart-service", "    service: kubelet\n"), statefile.OperationCompleted)
 		require.Equal(t, 1, l.accepted("ServiceRestart")["w-1"])
@@ -138,7 +142,7 @@ func TestAnAgentKilledAtEveryPointOfARemoval(t *testing.T) {
 	onModel(t, 3, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
 		lowerCount(l, 1)
-		l.push("remove-cp-3", "ichor-override@prod", nodeBody("cp-3", l.uuid("cp-3"), "remove")+"    confirm: cp-3\n    then: reboot\n")
+		l.push("remove-cp-3", "ichor-override@prod", fleettest.NodeAction("cp-3", l.uuid("cp-3"), "remove")+"    confirm: cp-3\n    then: reboot\n")
 		l.killedAtEachPoint("remove", "remove-cp-3", statefile.OperationCompleted, []string{"after state Intent remove-member cp-3", "after state Intent reset-machine cp-3", "before Reset cp-3"},
 			"after RemoveMember cp-1", "after Reset cp-3", "after DeleteNode cp-3", "after Cordon cp-3")
 		require.Equal(t, 1, l.accepted("Reset")["cp-3"])
@@ -151,7 +155,7 @@ func TestAnAgentKilledAtEveryPointOfAShutdown(t *testing.T) {
 	t.Parallel()
 	onModel(t, 1, 2, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
-		l.push("stop", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "shutdown"))
+		l.push("stop", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "shutdown"))
 		l.killedAtEachPoint("shutdown", "stop", statefile.OperationShutDown, []string{"after state Intent shutdown w-1", "before Shutdown w-1"}, "after Shutdown w-1",
 			"before state Resolved shutdown w-1")
 		l.await(func() bool { return !l.farm.Node("w-1").Powered() })
@@ -232,18 +236,18 @@ func TestAStuckDrainPausesAndAResumeGoesOn(t *testing.T) {
 		l.run(l.config("bring-up"), allReady)
 		w1 := l.farm.Node("w-1").(modelNode)
 		w1.locked(func() { w1.m.Node.Pods, w1.m.Node.Held = 2, "is held by the budget shop/web" })
-		l.push("reboot", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+		l.push("reboot", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 		turned := false
 		report := l.run(l.config("agent-1"), func(r Report) bool {
 			if state := stateOf(r); state != nil && !turned {
-				if op := operationNamed(state, "reboot"); op != nil && strings.Contains(op.Message, "is held by the budget") {
+				if op := decidetest.OperationNamed(state, "reboot"); op != nil && strings.Contains(op.Message, "is held by the budget") {
 					turned = true
 					l.turn(limit)
 				}
 			}
 			return inPhase("reboot", statefile.OperationPaused)(r)
 		})
-		op := operationNamed(report.Clusters[0].State, "reboot")
+		op := decidetest.OperationNamed(report.Clusters[0].State, "reboot")
 		require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 		require.Contains(t, op.FailureReason, "shop/web-0 is held by the budget shop/web")
 		require.Empty(t, l.cordonedNodes())
@@ -264,7 +268,7 @@ func TestARequestThatTalosDropsPausesAndIsNotMadeTwice(t *testing.T) {
 		l.run(l.config("bring-up"), allReady)
 		remove := l.farm.Node("w-1").Inject(talossim.Fault{Method: "Reboot", Kind: talossim.DropEffect})
 		defer remove()
-		l.push("reboot", "ichor-operation@prod", nodeBody("w-1", l.uuid("w-1"), "reboot"))
+		l.push("reboot", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 		config, turned := l.config("agent-1"), false
 		report := l.run(config, func(r Report) bool {
 			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Outcome == statefile.OutcomeOK && !turned {
@@ -273,7 +277,7 @@ func TestARequestThatTalosDropsPausesAndIsNotMadeTwice(t *testing.T) {
 			}
 			return inPhase("reboot", statefile.OperationPaused)(r)
 		})
-		op := operationNamed(report.Clusters[0].State, "reboot")
+		op := decidetest.OperationNamed(report.Clusters[0].State, "reboot")
 		require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 		require.Contains(t, op.FailureReason, "w-1 did not reboot within "+config.Timing.Return.String())
 		require.Empty(t, l.cordonedNodes())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -117,7 +118,7 @@ func TestRebootsForAChangeWaitForAWindowOrForSomebodyWhoSigns(t *testing.T) {
 		require.True(t, says(waits)(report), "%+v", report.Problems())
 		require.Empty(t, l.accepted("Reboot"))
 
-		l.does("reboot-w-1", nodeBody("w-1", l.uuid("w-1"), "reboot"), statefile.OperationCompleted)
+		l.does("reboot-w-1", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"), statefile.OperationCompleted)
 		report = l.run(l.config("agent-3"), says(map[string]string{"cp-1": "RebootRequired", "w-1": "Ready", "w-2": "RebootRequired"}))
 		require.True(t, saysOf(report, "w-1").Status, "%+v", saysOf(report, "w-1"))
 		require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))

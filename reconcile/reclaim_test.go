@@ -2,11 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,11 +10,9 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
-	"ichor.maesh.dev/reconcile/internal/ops"
-	"ichor.maesh.dev/reconcile/internal/reclaim"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -28,22 +21,6 @@ const (
 	oldInstallation = threeMachines + "git add w-2 role=worker ip=10.0.0.60 at=2026-11-29T09:30:00Z\ngit machine w-2 approved=no\ndisks w-2 installation=old\npass"
 	removedAndBack  = threeMachines + "machine cp-3 power=off\ntick 2m\noperation gone remove cp-3 confirm=cp-3 gone=true\nrun\ndisks cp-3 back=yes\nrun"
 )
-
-// reclaimBody pins what the machine has now, as the command does.
-func (d *drive) reclaimBody(t testing.TB, machine string, paths ...string) string {
-	t.Helper()
-	node := d.model.nodes[machine]
-	seen := node.Observe()
-	r := schema.Reclaim{Mode: ops.ReclaimMode(seen.Mode, d.state.Machines[machine] != nil && d.state.Machines[machine].Removed), Fingerprint: seen.Fingerprint}
-	for _, disk := range seen.Disks {
-		if pin := reclaim.Pin(r.Mode, disk, slices.Contains(paths, disk.Path)); len(pin.Erase) > 0 {
-			r.Disks = append(r.Disks, pin)
-		}
-	}
-	pins, err := json.Marshal(r)
-	require.NoError(t, err)
-	return nodeBody(machine, node.UUID, "reclaim") + fmt.Sprintf("    confirm: %s\n    reclaim: %s\n", machine, pins)
-}
 
 // forgetOperations drops those of the world's script, which have no files.
 func forgetOperations(w *world) {
@@ -54,47 +31,7 @@ func forgetOperations(w *world) {
 }
 
 func reclaims(machine string, paths ...string) func(*world) string {
-	return func(w *world) string { return w.story.drive.reclaimBody(w.t, machine, paths...) }
-}
-
-// disks changes a machine's disks, or prints them if there are no options.
-func (s *story) disks(name string, options map[string]string) {
-	node := s.drive.model.nodes[name]
-	for _, key := range slices.Sorted(maps.Keys(options)) {
-		switch value := options[key]; key {
-		case "installation":
-			node.LeaveInstallation()
-		case "add": // The new disk comes first, so the others change their names.
-			node.DataDisks = append([]model.DataDisk{model.UsedDisk(value, value, "ext4")}, node.DataDisks...)
-		case "user": // of the first disk
-			node.DataDisks[0].Partitions[0].UsedBy = strings.TrimPrefix(strings.ReplaceAll(value, "_", " "), "none")
-		case "format":
-			node.DataDisks[0].Partitions[0].Format = value
-		case "osd":
-			s.drive.model.Storage.Objects = map[string]string{}
-			if value != "none" {
-				s.drive.model.Storage.Objects["Pod"] = fmt.Sprintf("{metadata: {labels: {ceph-osd-id: '%s'}}, spec: {nodeName: %s}}", value, name)
-			}
-		case "wiped": // by a call that took its time
-			node.DataDisks[0] = model.DataDisk{Serial: node.DataDisks[0].Serial}
-		case "drops":
-			node.Inject(model.Fault{Method: value, Kind: model.DropEffect, Times: 1})
-		case "back": // A removed machine starts, and its kubelet registers.
-			node.BootUp()
-			node.Register()
-		default:
-			s.t.Fatalf("unknown option %s", key)
-		}
-	}
-	if len(options) == 0 {
-		for _, disk := range node.Observe().Disks {
-			fmt.Fprintf(&s.out, "%s %s: %v\n", disk.Path, disk.Serial, disk.Contents)
-		}
-	}
-}
-
-func (m *scripted) observeOSDs() *healthgate.View {
-	return healthgate.Observe(context.Background(), model.Kubernetes{Client: m.client()}, healthgate.Request{AllOSDs: true})
+	return func(w *world) string { return w.story.Drive.ReclaimBody(w.t, machine, paths...) }
 }
 
 func (s tappedSession) Disks(ctx context.Context) (disks []talos.Disk, err error) {
@@ -131,15 +68,15 @@ func TestReclaim_GateResolvesDisksAgain(t *testing.T) {
 			w.live(func(point string) bool {
 				if point == "before Disks w-1" && !changed {
 					changed = true
-					w.story.do("disks w-1 " + change)
+					w.story.Do("disks w-1 " + change)
 				}
 				return false
 			}, killed{}.settled(w))
 			require.True(t, changed)
-			require.Equal(t, want, operationNamed(w.state(), "asked").Phase)
-			disks := w.model.nodes["w-1"].DataDisks
+			require.Equal(t, want, decidetest.OperationNamed(w.state(), "asked").Phase)
+			disks := w.model.Nodes["w-1"].DataDisks
 			require.NotEmpty(t, disks[0].Partitions, "/dev/sdb is no longer what was signed")
-			if calls := w.model.accepted[string(core.ActWipeDisks)+" w-1"]; want == statefile.OperationCompleted {
+			if calls := w.model.Accepted[string(core.ActWipeDisks)+" w-1"]; want == statefile.OperationCompleted {
 				require.Equal(t, 1, calls)
 				require.Equal(t, model.DataDisk{Serial: "data"}, disks[1])
 			} else {

@@ -85,7 +85,7 @@ func testContract114(t *testing.T) {
 	m := l.moment()
 	l.restores("restore", m, accepting)
 	l.cameBack(l.agent(whole("restore")), "restore", m)
-	l.push("remove", "ichor-override@prod", nodeBody("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    then: reboot\n")
+	l.push("remove", "ichor-override@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    then: reboot\n")
 	require.Equal(t, statefile.OperationCompleted, l.operation(l.agent(stands("remove")), "remove").Phase)
 	require.Len(t, l.accepted("Reset"), 2, "the last member of the old etcd, and the worker")
 	for name := range l.accepted("Reset") {

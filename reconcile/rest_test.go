@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
@@ -162,8 +163,8 @@ func (s withoutOnce) Put(ctx context.Context, key string, data []byte, cond stat
 // barred is an agent's worker for which a signed reboot is pending, and whose store answers the object with which it would begin with why.
 func barred(t *testing.T, why error) *worker {
 	t.Helper()
-	ctx, alice := t.Context(), newSigner(t)
-	signers := signersOf(t, alice.line("alice", `namespaces="ichor-operation@c-0"`))
+	ctx, alice := t.Context(), decidetest.NewSigner(t)
+	signers := decidetest.SignersOf(t, alice.Line("alice", `namespaces="ichor-operation@c-0"`))
 	var store statefile.Store = withoutOnce{storetest.NewMemory(), why}
 	now := clocktesting.NewFakeClock(time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC))
 	world := newSettledWorld(t, 1, 4, statefile.LocationHash(store))
@@ -175,9 +176,9 @@ func barred(t *testing.T, why error) *worker {
 	f.settle(t, ctx)
 	f.passes(ctx) // what is there by then is skipped, for nobody knows this cluster's past
 	bundle := world.bundles["c-0"]
-	text := operationText("reboot-w-3", schema.ClusterID(bundle.ClusterID()), now.Now(), time.Hour, nodeBody("w-3", world.nodes[bundle.ClusterID()].seen["w-3"].UUID, "reboot"))
+	text := decidetest.OperationText("reboot-w-3", schema.ClusterID(bundle.ClusterID()), now.Now(), time.Hour, fleettest.NodeAction("w-3", world.nodes[bundle.ClusterID()].seen["w-3"].UUID, "reboot"))
 	text = strings.Replace(text, "name: prod", "name: c-0", 1)
-	require.NoError(t, statefile.PutInbox(ctx, store, "c-0", "reboot-w-3", []byte(text), alice.sign(text, "ichor-operation@c-0")))
+	require.NoError(t, statefile.PutInbox(ctx, store, "c-0", "reboot-w-3", []byte(text), alice.Sign(text, "ichor-operation@c-0")))
 	now.Step(time.Hour - time.Minute)
 	return f.agent.current()[0]
 }
@@ -193,7 +194,7 @@ func TestWhatCanNotBeginIsTriedAgainAfterAPause(t *testing.T) {
 		}
 	}
 	state, _ := w.state.Known()
-	require.Fail(t, "it begins", "%+v", operationNamed(state, "reboot-w-3"))
+	require.Fail(t, "it begins", "%+v", decidetest.OperationNamed(state, "reboot-w-3"))
 }
 
 func TestWhatMayNotBeginIsPausedAndKeepsNothingElseWaiting(t *testing.T) {
@@ -203,7 +204,7 @@ func TestWhatMayNotBeginIsPausedAndKeepsNothingElseWaiting(t *testing.T) {
 		require.NoError(t, err)
 	}
 	state, _ := w.state.Known()
-	op := operationNamed(state, "reboot-w-3")
+	op := decidetest.OperationNamed(state, "reboot-w-3")
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "nothing was done")
 	require.Contains(t, op.FailureReason, statefile.ErrPermission.Error())

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -123,7 +124,7 @@ func (l *restoreLab) untilWhole(name string) func(Report) bool {
 	said, since := "", time.Now()
 	return func(r Report) bool {
 		for _, c := range r.Clusters {
-			op := operationNamed(c.State, name)
+			op := decidetest.OperationNamed(c.State, name)
 			switch {
 			case op == nil:
 			case op.Message != said:

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -70,7 +71,7 @@ func (l *restoreLab) turning(name, says string, by time.Duration, stop func(Repo
 	turned := false
 	return func(r Report) bool {
 		for _, c := range r.Clusters {
-			if op := operationNamed(c.State, name); op != nil && !turned && strings.Contains(op.Message, says) {
+			if op := decidetest.OperationNamed(c.State, name); op != nil && !turned && strings.Contains(op.Message, says) {
 				turned = true
 				l.turn(by)
 			}
@@ -83,7 +84,7 @@ func (l *restoreLab) turning(name, says string, by time.Duration, stop func(Repo
 func resumed(before *statefile.OperationState) func(Report) bool {
 	return func(r Report) bool {
 		for _, c := range r.Clusters {
-			if op := operationNamed(c.State, before.Name); op != nil && op.Phase == statefile.OperationPaused {
+			if op := decidetest.OperationNamed(c.State, before.Name); op != nil && op.Phase == statefile.OperationPaused {
 				return op.Pause > before.Pause
 			}
 		}

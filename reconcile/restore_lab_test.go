@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -215,7 +216,7 @@ func (l *restoreLab) restores(name string, m kept, more string, without ...strin
 func (l *restoreLab) operation(report Report, name string) *statefile.OperationState {
 	l.t.Helper()
 	require.NotEmpty(l.t, report.Clusters)
-	op := operationNamed(report.Clusters[0].State, name)
+	op := decidetest.OperationNamed(report.Clusters[0].State, name)
 	require.NotNil(l.t, op, "%s: %v", name, report.Problems())
 	return op
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
@@ -68,7 +69,7 @@ func finishedByHand(l *restoreLab) {
 		l.restores(name, kept{snapshot: l.contents().Snapshots[0]}, "")
 		op := l.paused(name)
 		l.editState(func(s *statefile.State) {
-			operationNamed(s, name).Marked, s.Lock = true, &statefile.Lock{Holder: core.OperationLock(op.Digest)}
+			decidetest.OperationNamed(s, name).Marked, s.Lock = true, &statefile.Lock{Holder: core.OperationLock(op.Digest)}
 		})
 		marker, file := l.marker(), l.bucket.Marker()
 		marker.Operation, marker.Began = op.Digest, op.StartedAt.Add(time.Second)

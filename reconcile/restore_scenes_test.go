@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -198,7 +199,7 @@ func away(l *restoreLab) {
 		if len(r.Clusters) == 0 {
 			return false
 		}
-		op := operationNamed(r.Clusters[0].State, "away")
+		op := decidetest.OperationNamed(r.Clusters[0].State, "away")
 		if op == nil || op.Phase == statefile.OperationPaused {
 			return op != nil
 		}
@@ -269,7 +270,7 @@ func twoAsked(l *restoreLab) {
 	l.restores("second-of-two", m, accepting)
 	report := l.agent(func(r Report) bool {
 		if len(r.Clusters) > 0 && r.Clusters[0].State != nil {
-			one, two := operationNamed(r.Clusters[0].State, "first-of-two"), operationNamed(r.Clusters[0].State, "second-of-two")
+			one, two := decidetest.OperationNamed(r.Clusters[0].State, "first-of-two"), decidetest.OperationNamed(r.Clusters[0].State, "second-of-two")
 			require.False(l.t, one != nil && two != nil && one.Phase == statefile.OperationRunning && two.Phase == statefile.OperationRunning)
 		}
 		return whole("second-of-two")(r)

@@ -10,6 +10,8 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -78,3 +80,10 @@ func (s *memorySource) revisions() []*gitsource.Revision {
 	slices.Reverse(log)
 	return log
 }
+
+// modelNodes implements Nodes on the model.
+type modelNodes struct{ model.Nodes[Session] }
+
+func nodesOn(c model.Client) Nodes { return modelNodes{model.Nodes[Session]{Client: c}} }
+
+func (n modelNodes) Recovery() recovery.Nodes { return model.Nodes[recovery.Session]{Client: n.Client} }

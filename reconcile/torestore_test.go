@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -16,7 +17,7 @@ func TestASnapshotIsNamedForAsLongAsItsRestoreMayBegin(t *testing.T) {
 		body := "  kind: etcd-restore\n  etcdRestore:\n    backupRef:\n      name: hourly\n    snapshot:\n      name: " + snapshot + "\n      sha256: " +
 			"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\n    confirm: prod\n    controlPlanes:\n      cp-1: 4c4c4544-0000-4000-8000-00000000000b\n"
 		one := &statefile.OperationState{Name: name, Kind: string(schema.OperationEtcdRestore), Phase: statefile.OperationPending, AcceptedAt: now,
-			Data: operationText(name, "1f3a9c0d2b4e6f78", now, time.Hour, body)}
+			Data: decidetest.OperationText(name, "1f3a9c0d2b4e6f78", now, time.Hour, body)}
 		change(one)
 		return one
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -37,11 +38,11 @@ func TestAnIntentOfWhichOnlyTheAcknowledgementIsLostIsTakenBack(t *testing.T) {
 				}
 				w.live(nil, k.settled(w))
 				require.NotEmpty(t, where)
-				op := operationNamed(w.state(), "asked")
+				op := decidetest.OperationNamed(w.state(), "asked")
 				require.Equal(t, statefile.OperationCompleted, op.Phase, "%s: %s %s", where, op.Message, op.FailureReason)
 				k.completed(t, w)
 				for _, call := range k.calls {
-					require.Equal(t, 1, w.model.accepted[call], "%s: %v", where, w.model.accepted)
+					require.Equal(t, 1, w.model.Accepted[call], "%s: %v", where, w.model.Accepted)
 				}
 			}
 		})
@@ -55,11 +56,11 @@ func TestAShutdownThatNobodySawIsNoSuccess(t *testing.T) {
 	w := k.begin(t, m)
 	died, _ := w.live(func(point string) bool { return strings.HasPrefix(point, "after state Intent shutdown") }, k.settled(w))
 	require.True(t, died)
-	w.model.nodes["w-1"].BootUp()
-	w.model.tick(aTurn)
+	w.model.Nodes["w-1"].BootUp()
+	w.model.Advance(aTurn)
 	w.live(nil, k.settled(w))
-	op := operationNamed(w.state(), "asked")
+	op := decidetest.OperationNamed(w.state(), "asked")
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "the shutdown request may not have reached it")
-	require.Zero(t, w.model.accepted["shutdown w-1"])
+	require.Zero(t, w.model.Accepted["shutdown w-1"])
 }

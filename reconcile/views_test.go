@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -105,7 +106,7 @@ func TestTheMarkOfAnotherIchorIsReadOnEveryMachine(t *testing.T) {
 	unapproved.Spec.Approved = false
 	for name, in := range map[string]*schema.TalosMachine{"not in Git": nil, "not approved": &unapproved} {
 		t.Run(name, func(t *testing.T) {
-			s := restorable()
+			s := decidetest.Restorable()
 			s.In.Mark = "mine"
 			o := s.In.Seen["cp-3"].Observation
 			o.Active = rendered.Config

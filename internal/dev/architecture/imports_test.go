@@ -28,7 +28,7 @@ var allowed = map[string][]string{
 }
 
 // development lists the directories that must stay out of the ichor binary.
-var development = []string{"internal/testing", "internal/dev", "cmd/talossim", "test"}
+var development = []string{"internal/testing", "internal/dev", "cmd/talossim", "test", "reconcile/internal/decidetest"}
 
 func TestImports(t *testing.T) {
 	out, err := exec.Command("go", "list", "-e", "-f", `{{.ImportPath}} {{join .Deps " "}}`, module+"...").Output()

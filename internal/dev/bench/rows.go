@@ -28,6 +28,7 @@ const (
 const (
 	here         = "ichor.maesh.dev/internal/dev/bench"
 	reconcilePkg = "ichor.maesh.dev/reconcile"
+	forecastPkg  = reconcilePkg + "/internal/forecast"
 
 	oneAgent   = "Load/1000_clusters_of_10_machines"
 	fourAgents = oneAgent + "_4_agents"
@@ -49,7 +50,7 @@ var rows = []row{
 	{title: "That commit on four shards together", jobs: once(reconcilePkg, oneAgent, fourAgents),
 		time: figure{fourAgents, "cpu-s-commit"}, memory: "kept-MiB",
 		peer: figure{oneAgent, "cpu-s-idle"}, peerTitle: "An idle pass", target: 2},
-	{title: "Plan for 1,000 machines", jobs: []job{{reconcilePkg, "^BenchmarkForecast$/^live_change_of_1000?_machines$", "5x"}},
+	{title: "Plan for 1,000 machines", jobs: []job{{forecastPkg, "^BenchmarkForecast$/^live_change_of_1000?_machines$", "5x"}},
 		time: figure{"Forecast/live_change_of_1000_machines", cpu},
 		peer: figure{"Forecast/live_change_of_100_machines", cpu}, peerTitle: "100 machines", target: 12},
 	{title: "Validate 10,000 machines", jobs: once(here, "ValidateCommand"),

@@ -1,4 +1,4 @@
-package reconcile
+package ops_test
 
 import (
 	"strings"
@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -21,7 +21,7 @@ import (
 func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
 	deaf := func(s ops.Situation) {
 		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-			change(s, name, func(seen *Seen) { seen.Etcd.Members = nil })
+			decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd.Members = nil })
 		}
 	}
 	for name, test := range map[string]struct {
@@ -35,7 +35,7 @@ func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
 		"the agent runs on cp-3":   {func(ops.Situation, *schema.RestoreOperation) {}, "cp-3", "cp-3", "cp-2", "", []string{"cp-2"}, ""},
 		"etcd gives no answer":     {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "", "cp-1", "", "no control plane returned a member list", []string{"cp-1", "cp-2", "cp-3"}, ""},
 		"the agent would be wiped": {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "cp-1", "cp-2", "", "no control plane returned", []string{"cp-1", "cp-2", "cp-3"}, "ichor restore --recover-cluster"},
-		"one gives no answer":      {func(s ops.Situation, _ *schema.RestoreOperation) { silenceMachine(s, "cp-3") }, "", "", "", "", nil, "sign a restore with --without if it is permanently down"},
+		"one gives no answer":      {func(s ops.Situation, _ *schema.RestoreOperation) { decidetest.SilenceMachine(s, "cp-3") }, "", "", "", "", nil, "sign a restore with --without if it is permanently down"},
 		"one is another machine":   {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.ControlPlanes["cp-3"] = "other" }, "", "", "", "", nil, "cp-3 with UUID other"},
 		"local data is asked elsewhere": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Schedulable = nil
@@ -43,7 +43,7 @@ func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
 			[]string{"cp-2"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := restorable()
+			s := decidetest.Restorable()
 			test.change(s, s.Spec.EtcdRestore)
 			in := *s.In
 			in.State, in.NodeName = s.Next, test.on
@@ -60,7 +60,7 @@ func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
 }
 
 func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
-	s := restorable()
+	s := decidetest.Restorable()
 	cluster := s.In.Cluster
 	takes := true
 	cluster.Object.Spec.ControlPlane.Schedulable = &takes
@@ -70,7 +70,7 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 	taken := time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 	listed := &backup.Snapshot{Name: "etcd-20261129T100000Z.snapshot.age", Time: taken, Size: 5 << 20, Revision: 4711, Member: "cp-3",
 		Drill: &backup.DrillResult{At: taken.Add(time.Hour), Passed: true, Keys: 12}}
-	known := RestoreKnown{Now: taken.Add(26 * time.Hour), Snapshot: listed, Newer: 2, Seen: s.In.Seen, RecoverFlags: "--fleet . --state s3://ichor/prod",
+	known := ops.RestoreKnown{Now: taken.Add(26 * time.Hour), Snapshot: listed, Newer: 2, Seen: s.In.Seen, RecoverFlags: "--fleet . --state s3://ichor/prod",
 		Opened: &keyspace.Counts{Revision: 4711, Keys: 12, Resources: map[string]int64{"nodes": 4, "pods": 3}, Nodes: []string{"cp-1", "cp-2", "cp-3", "w-1"}},
 		Inside: []string{"the state is kept inside"}}
 	op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: s.Spec}
@@ -91,7 +91,7 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 	op.Spec.EtcdRestore.LocalDataLoss = "accepted"
 	require.Empty(t, ops.DescribeRestore(cluster, s.Next, op, known).Blockers)
 	s.Next.AgentOn = "cp-1"
-	deaf := map[string]Seen{}
+	deaf := map[string]core.Seen{}
 	for name, seen := range s.In.Seen {
 		seen.Etcd.Members = nil
 		deaf[name] = seen
@@ -115,20 +115,20 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 func TestThePlanOfARestoreNamesTheControlPlanesThatDidNotTellAll(t *testing.T) {
 	const silent, partly = "made without a response from cp-3", "made from an incomplete response from cp-3 (reading its services: no answer in time)"
 	for name, test := range map[string]struct {
-		change    func(*Seen)
+		change    func(*core.Seen)
 		want, not string
 	}{
-		"all told all":          {func(*Seen) {}, "", "this plan was made"},
-		"one gave no answer":    {func(seen *Seen) { *seen = Seen{Observation: talos.Observation{Problem: "no answer in time"}} }, silent + " (no answer in time)", "incomplete"},
-		"one gave no reason":    {func(seen *Seen) { *seen = Seen{} }, silent + " (no response)", "incomplete"},
-		"one gave a part of it": {func(seen *Seen) { seen.Problem = "reading its services: no answer in time" }, partly, "without a response"},
+		"all told all":          {func(*core.Seen) {}, "", "this plan was made"},
+		"one gave no answer":    {func(seen *core.Seen) { *seen = core.Seen{Observation: talos.Observation{Problem: "no answer in time"}} }, silent + " (no answer in time)", "incomplete"},
+		"one gave no reason":    {func(seen *core.Seen) { *seen = core.Seen{} }, silent + " (no response)", "incomplete"},
+		"one gave a part of it": {func(seen *core.Seen) { seen.Problem = "reading its services: no answer in time" }, partly, "without a response"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := restorable()
-			change(s, "cp-3", test.change)
+			s := decidetest.Restorable()
+			decidetest.ChangeSeen(s, "cp-3", test.change)
 			op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: s.Spec}
 			op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
-			warnings := strings.Join(ops.DescribeRestore(s.In.Cluster, s.Next, op, RestoreKnown{Now: s.In.Now, Seen: s.In.Seen}).Warnings, "\n")
+			warnings := strings.Join(ops.DescribeRestore(s.In.Cluster, s.Next, op, ops.RestoreKnown{Now: s.In.Now, Seen: s.In.Seen}).Warnings, "\n")
 			require.Contains(t, warnings, test.want)
 			require.NotContains(t, warnings, test.not)
 		})
@@ -142,7 +142,7 @@ func TestAMachinesOwnWordDoesNotHideTheOneThatTheAgentRunsOn(t *testing.T) {
 		worker := *m
 		worker.Metadata.Name, worker.Spec.Role, worker.Spec.Endpoint, worker.Spec.UUID, worker.Spec.Hostname = "a-worker", schema.RoleWorker, "10.0.0.99", "uuid-of-the-worker", ""
 		s.In.Cluster.Machines = append([]*schema.TalosMachine{&worker}, s.In.Cluster.Machines...)
-		seen := Seen{Observation: talos.Observation{UUID: worker.Spec.UUID, Mode: talos.ModeConfigured}}
+		seen := core.Seen{Observation: talos.Observation{UUID: worker.Spec.UUID, Mode: talos.ModeConfigured}}
 		say(&seen.Observation)
 		s.In.Seen["a-worker"] = seen
 	}
@@ -159,7 +159,7 @@ func TestAMachinesOwnWordDoesNotHideTheOneThatTheAgentRunsOn(t *testing.T) {
 		"it is the one":                            {"talos-z", nil, func(o *talos.Observation) { o.Hostname = "talos-z" }, "a-worker"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := restorable()
+			s := decidetest.Restorable()
 			cp3 := s.In.Seen["cp-3"]
 			cp3.Hostname = "talos-x"
 			s.In.Seen["cp-3"] = cp3
@@ -170,13 +170,71 @@ func TestAMachinesOwnWordDoesNotHideTheOneThatTheAgentRunsOn(t *testing.T) {
 	}
 }
 
-func TestTheMachineThatTheAgentRunsOnIsRememberedWhileItIsAway(t *testing.T) {
-	s := restorable()
-	s.In.NodeName = "cp-2"
-	require.Equal(t, "cp-2", decide.Decide(*s.In).Next.AgentOn)
-	in := *s.In
-	in.NodeName, in.State = "", &statefile.State{AgentOn: "cp-2"}
-	require.Empty(t, decide.Decide(in).Next.AgentOn, "it answers, and the agent that looks now runs elsewhere")
-	in.Seen = map[string]Seen{"cp-2": {Observation: talos.Observation{Problem: "connection refused"}}}
-	require.Equal(t, "cp-2", decide.Decide(in).Next.AgentOn)
+func TestForecastRestore_MixedEtcd(t *testing.T) {
+	for name, test := range map[string]struct {
+		agent          string
+		unhealthy      bool
+		holder, refuse string
+	}{
+		"agent outside":                  {holder: "cp-2"},
+		"agent on a newer member":        {agent: "cp-2", holder: "cp-1"},
+		"agent on the oldest":            {agent: "cp-3", holder: "cp-2"},
+		"all wiped":                      {unhealthy: true},
+		"all wiped, agent on the oldest": {agent: "cp-3", unhealthy: true, refuse: "only cp-3 has the oldest etcd"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := decidetest.Restorable()
+			for machine, version := range map[string]string{"cp-1": "v1.14.1", "cp-2": "v1.14.1", "cp-3": "v1.13.6"} {
+				decidetest.ChangeSeen(s, machine, func(seen *core.Seen) {
+					if seen.TalosVersion = version; test.unhealthy {
+						seen.Etcd.Members = nil
+					}
+				})
+			}
+			in := *s.In
+			in.State, in.NodeName = s.Next, test.agent
+			forecast := ops.ForecastRestore(in, *s.Spec.EtcdRestore, nil)
+			require.Equal(t, []string{"cp-3", test.holder}, []string{forecast.Target, forecast.Holder})
+			require.Equal(t, test.refuse == "", forecast.Refuse == "", forecast.Refuse)
+			require.Contains(t, forecast.Refuse, test.refuse)
+		})
+	}
+}
+
+func TestDescribeRestore_NewerStorageVersion(t *testing.T) {
+	s := decidetest.Restorable()
+	decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.TalosVersion = "v1.13.6" })
+	op := &schema.TalosOperation{Spec: s.Spec}
+	op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
+	plan := ops.DescribeRestore(s.In.Cluster, s.Next, op, ops.RestoreKnown{Seen: s.In.Seen, StorageVersion: "3.7.0"})
+	require.Contains(t, strings.Join(plan.Blockers, "\n"), "storage version v3.7")
+}
+
+func TestDescribeRestore_EarlierCAs(t *testing.T) {
+	s := decidetest.Restorable()
+	op := &schema.TalosOperation{Spec: s.Spec}
+	op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
+	known := ops.RestoreKnown{Snapshot: &backup.Snapshot{Name: "listed", CAs: statefile.SnapshotCAs{Talos: "a"}}}
+	const rotation = "before a rotation of the Talos CA"
+	blockers := func(state *statefile.State) string {
+		return strings.Join(ops.DescribeRestore(s.In.Cluster, state, op, known).Blockers, "\n")
+	}
+
+	known.Authorities = statefile.Authorities{"os": {SHA256: "b"}}
+	require.Contains(t, blockers(nil), rotation)
+	s.Next.Authorities = statefile.Authorities{"os": {SHA256: "a"}}
+	require.NotContains(t, blockers(s.Next), rotation, "the state has the CAs in use")
+
+	op.Spec.EtcdRestore.AcceptOlder = true
+	require.NotContains(t, blockers(nil), rotation)
+	require.Contains(t, strings.Join(ops.DescribeRestore(s.In.Cluster, nil, op, known).Warnings, "\n"), rotation)
+}
+
+func TestRestorePlan_AvoidsLastTarget(t *testing.T) {
+	s := decidetest.Restorable()
+	s.Next.LastRestore = &statefile.RestoreRecord{Target: "cp-1"}
+	plan := ops.DescribeRestore(s.In.Cluster, s.Next, &schema.TalosOperation{Spec: s.Spec}, ops.RestoreKnown{Seen: s.In.Seen})
+	steps := strings.Join(plan.Steps, "\n")
+	require.Contains(t, steps, "cp-3 recovers etcd from the snapshot")
+	require.Contains(t, steps, "cp-1 is rebooted")
 }

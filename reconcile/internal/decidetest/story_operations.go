@@ -1,4 +1,4 @@
-package reconcile
+package decidetest
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -21,10 +22,10 @@ import (
 
 // storyOperations are the operation files of a transcript, who may sign, and the store's audit/once objects.
 type storyOperations struct {
-	s       *story
+	S       *Story
 	lines   []string
 	revoked []string
-	files   map[string]Submitted
+	files   map[string]core.Submitted
 	commit  int
 	once    map[string]string // by digest, the nonce
 	skew    time.Duration
@@ -41,12 +42,12 @@ type storyOperations struct {
 	said map[string]bool
 }
 
-func (s *story) ops() *storyOperations {
-	if s.drive.operations == nil {
-		s.drive.operations = &storyOperations{s: s, files: map[string]Submitted{}, once: map[string]string{}, existing: map[string]bool{},
+func (s *Story) ops() *storyOperations {
+	if s.Drive.Operations == nil {
+		s.Drive.Operations = &storyOperations{S: s, files: map[string]core.Submitted{}, once: map[string]string{}, existing: map[string]bool{},
 			judged: map[string]bool{}, begun: map[string]string{}, taken: map[string]string{}}
 	}
-	return s.drive.operations
+	return s.Drive.Operations
 }
 
 // forget is the end of a process: what it knew beside the state is gone.
@@ -56,24 +57,24 @@ func (o *storyOperations) forget() {
 	}
 }
 
-func (o *storyOperations) input(d *drive) *Operations {
+func (o *storyOperations) input(d *Drive) *core.Operations {
 	if o == nil {
 		return nil
 	}
-	in := &Operations{Commit: fmt.Sprintf("o%d", o.commit), Stale: o.stale, Nonce: fmt.Sprintf("nonce-%d-%d", o.commit, len(d.log)), Skew: o.skew,
+	in := &core.Operations{Commit: fmt.Sprintf("o%d", o.commit), Stale: o.stale, Nonce: fmt.Sprintf("nonce-%d-%d", o.commit, len(d.Log)), Skew: o.skew,
 		RunExisting: o.existing, Begun: o.begun, Taken: o.taken, Judged: o.judged, Gone: map[string]bool{}}
 	if o.flagless {
 		in.Problem = "nobody said who may sign"
 	} else {
 		signers, err := operation.ParseAllowedSigners("allowed_signers", []byte(strings.Join(o.lines, "\n")))
-		require.NoError(o.s.t, err)
-		require.NoError(o.s.t, signers.Revoke("revoked", []byte(strings.Join(o.revoked, "\n"))))
+		require.NoError(o.S.T, err)
+		require.NoError(o.S.T, signers.Revoke("revoked", []byte(strings.Join(o.revoked, "\n"))))
 		in.Signers = signers
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.files)) {
 		in.Files = append(in.Files, o.files[name])
 	}
-	for _, op := range d.state.Operations {
+	for _, op := range d.State.Operations {
 		if _, is := o.files[op.File]; !is {
 			in.Gone[core.FileLocation(op.Source, op.File)] = true
 		}
@@ -82,7 +83,7 @@ func (o *storyOperations) input(d *drive) *Operations {
 }
 
 // begin makes the audit/once objects that a plan asks for, and places the snapshots that it asks for.
-func (o *storyOperations) begin(plan Plan) bool {
+func (o *storyOperations) begin(plan core.Plan) bool {
 	if o == nil {
 		return false
 	}
@@ -90,7 +91,7 @@ func (o *storyOperations) begin(plan Plan) bool {
 		o.judged[digest] = true
 	}
 	for _, order := range plan.Backups {
-		require.NoError(o.s.t, core.RecordBackupOrder(order, o.s.drive.state))
+		require.NoError(o.S.T, core.RecordBackupOrder(order, o.S.Drive.State))
 	}
 	for _, b := range plan.Begin {
 		if had, is := o.once[b.Digest]; is && had != b.Nonce {
@@ -112,8 +113,8 @@ func keyOf(name string) ssh.Signer {
 	return key
 }
 
-// doOperation is one command of a transcript about operations; false for one that isn't.
-func (s *story) doOperation(command string, arguments []string, options map[string]string) bool {
+// DoOperation is one command of a transcript about operations; false for one that isn't.
+func (s *Story) DoOperation(command string, arguments []string, options map[string]string) bool {
 	switch command {
 	case "signer": // signer alice namespaces=ichor-operation@prod [valid-before=20261130]
 		var limits []string
@@ -150,9 +151,9 @@ func (s *story) doOperation(command string, arguments []string, options map[stri
 		f.Digest = operation.Digest(f.Data)
 		s.ops().files[name] = f
 	case "forge": // forge reboot-1 phase=Running from=w-1 to=w-2: somebody who can seal writes into the state
-		s.forge(arguments[0], options)
+		s.Forge(arguments[0], options)
 	case "skew":
-		s.ops().skew = length(s.t, arguments[0])
+		s.ops().skew = length(s.T, arguments[0])
 	case "repository": // repository stale|read
 		s.ops().stale = ""
 		if arguments[0] == "stale" {
@@ -161,23 +162,23 @@ func (s *story) doOperation(command string, arguments []string, options map[stri
 	case "run-existing":
 		s.ops().existing[arguments[0]] = true
 	case "remember-state":
-		s.kept = core.CloneState(s.drive.state)
+		s.kept = core.CloneState(s.Drive.State)
 	case "put-back-state": // and accepted, since it is refused otherwise; by the process that ran meanwhile: put-back-state alive
-		s.drive.state = core.CloneState(s.kept)
+		s.Drive.State = core.CloneState(s.kept)
 		if len(arguments) == 0 {
-			s.drive.state.Writer.Epoch += 10
-			s.drive.operations.forget()
+			s.Drive.State.Writer.Epoch += 10
+			s.Drive.Operations.forget()
 		}
 	case "accept": // a person accepts the state, and with it the time of this machine
-		s.drive.state = core.CloneState(s.drive.state)
-		s.drive.state.Latest = core.Stamp(s.drive.model.now)
+		s.Drive.State = core.CloneState(s.Drive.State)
+		s.Drive.State.Latest = core.Stamp(s.Drive.Model.Now)
 	case "own-node": // the agent runs on it
 		s.ops().own = arguments[0]
 	case "clock": // the agent's clock is set
-		s.drive.model.now = s.drive.model.now.Add(length(s.t, arguments[0]))
+		s.Drive.Model.Now = s.Drive.Model.Now.Add(length(s.T, arguments[0]))
 	case "backup": // backup hourly stored etcd-... | failed because: what the keeper of the backups says
-		request := s.drive.state.Backups[arguments[0]].Request
-		request.Started, request.Done, request.Outcome = s.drive.model.now, s.drive.model.now, strings.Join(arguments[1:], " ")
+		request := s.Drive.State.Backups[arguments[0]].Request
+		request.Started, request.Done, request.Outcome = s.Drive.Model.Now, s.Drive.Model.Now, strings.Join(arguments[1:], " ")
 	case "operations":
 		s.showOperations()
 	default:
@@ -186,10 +187,10 @@ func (s *story) doOperation(command string, arguments []string, options map[stri
 	return true
 }
 
-func (s *story) fileNamed(name string) string { return "operations/" + name + ".yaml" }
+func (s *Story) fileNamed(name string) string { return "operations/" + name + ".yaml" }
 
 // file puts a signed operation into the repository, or into the inbox.
-func (s *story) file(arguments []string, options map[string]string) {
+func (s *Story) file(arguments []string, options map[string]string) {
 	name, body := arguments[0], ""
 	switch kind := arguments[1]; kind {
 	case "resume", "cancel":
@@ -206,23 +207,23 @@ func (s *story) file(arguments []string, options map[string]string) {
 		body = fmt.Sprintf("  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: %s\n", arguments[2])
 	default: // reboot w-1
 		uuid := options["uuid"]
-		if node := s.drive.model.nodes[arguments[2]]; node != nil && uuid == "" {
+		if node := s.Drive.Model.Nodes[arguments[2]]; node != nil && uuid == "" {
 			uuid = node.UUID
 		}
-		body = nodeBody(arguments[2], uuid, kind)
+		body = fleettest.NodeAction(arguments[2], uuid, kind)
 	}
-	created, life := s.drive.model.now, time.Hour
+	created, life := s.Drive.Model.Now, time.Hour
 	if ahead := options["ahead"]; ahead != "" {
-		created = created.Add(length(s.t, ahead))
+		created = created.Add(length(s.T, ahead))
 	}
 	if options["life"] != "" {
-		life = length(s.t, options["life"])
+		life = length(s.T, options["life"])
 	}
-	text := operationText(name, cmp.Or(options["id"], "1f3a9c0d2b4e6f78"), created, life, body)
+	text := OperationText(name, cmp.Or(options["id"], "1f3a9c0d2b4e6f78"), created, life, body)
 	if cluster := options["cluster"]; cluster != "" {
 		text = strings.Replace(text, "    name: prod\n", "    name: "+cluster+"\n", 1)
 	}
-	f := Submitted{Source: cmp.Or(options["source"], core.SourceGit), File: s.fileNamed(cmp.Or(options["as"], name)), Data: []byte(text),
+	f := core.Submitted{Source: cmp.Or(options["source"], core.SourceGit), File: s.fileNamed(cmp.Or(options["as"], name)), Data: []byte(text),
 		Digest: operation.Digest([]byte(text)), ExpiresAt: created.Add(life)}
 	if arguments[1] == "resume" || arguments[1] == "cancel" {
 		f.Kind = schema.OperationKind(arguments[1])
@@ -232,33 +233,33 @@ func (s *story) file(arguments []string, options map[string]string) {
 	s.ops().commit++
 }
 
-func (s *story) signature(text string, options map[string]string) []byte {
+func (s *Story) signature(text string, options map[string]string) []byte {
 	by := options["by"]
 	if by == "" {
 		return nil
 	}
 	signature, err := operation.Sign([]byte(text), cmp.Or(options["namespace"], "ichor-operation@prod"), keyOf(by))
-	require.NoError(s.t, err)
+	require.NoError(s.T, err)
 	return signature
 }
 
-// forge changes an operation in the state as somebody could who holds the cluster's secrets.
-func (s *story) forge(name string, options map[string]string) {
-	s.drive.state = core.CloneState(s.drive.state)
-	op := operationNamed(s.drive.state, name)
+// Forge changes an operation in the state as somebody could who holds the cluster's secrets.
+func (s *Story) Forge(name string, options map[string]string) {
+	s.Drive.State = core.CloneState(s.Drive.State)
+	op := OperationNamed(s.Drive.State, name)
 	if op != nil && op.AcceptedAt.IsZero() {
-		s.drive.state.Operations = slices.DeleteFunc(s.drive.state.Operations, func(o *statefile.OperationState) bool { return o == op })
+		s.Drive.State.Operations = slices.DeleteFunc(s.Drive.State.Operations, func(o *statefile.OperationState) bool { return o == op })
 		op = nil
 	}
 	if op == nil { // it was never accepted: its file is put there as if it had been
 		f := s.ops().files[s.fileNamed(name)]
 		op = &statefile.OperationState{Name: name, Digest: f.Digest, Source: core.SourceGit, File: f.File, Data: string(f.Data), Signature: string(f.Signature),
-			AcceptedAt: s.drive.model.now, JudgedAt: s.drive.model.now, FirstSeen: s.drive.model.now, ExpiresAt: f.ExpiresAt}
-		s.drive.state.Operations = append(s.drive.state.Operations, op)
+			AcceptedAt: s.Drive.Model.Now, JudgedAt: s.Drive.Model.Now, FirstSeen: s.Drive.Model.Now, ExpiresAt: f.ExpiresAt}
+		s.Drive.State.Operations = append(s.Drive.State.Operations, op)
 	}
 	op.Phase, op.Once, op.OnceNonce = statefile.OperationPhase(options["phase"]), true, "forged"
 	if options["judged"] == "now" { // as if the writer that is at work had verified it
-		op.JudgedEpoch = s.drive.state.Writer.Epoch
+		op.JudgedEpoch = s.Drive.State.Writer.Epoch
 	}
 	if options["from"] != "" {
 		op.Data = strings.ReplaceAll(op.Data, options["from"], options["to"])
@@ -266,13 +267,13 @@ func (s *story) forge(name string, options map[string]string) {
 	if options["digest"] == "new" {
 		op.Digest = operation.Digest([]byte(op.Data))
 	}
-	s.drive.state.Lock = &statefile.Lock{Holder: core.OperationLock(op.Digest), Reason: "forged", Since: core.Stamp(s.drive.model.now)}
+	s.Drive.State.Lock = &statefile.Lock{Holder: core.OperationLock(op.Digest), Reason: "forged", Since: core.Stamp(s.Drive.Model.Now)}
 }
 
 // showOperations prints the operations of which there is news, and who has the lock.
-func (s *story) showOperations() {
+func (s *Story) showOperations() {
 	said := map[string]bool{}
-	for _, op := range s.drive.state.Operations {
+	for _, op := range s.Drive.State.Operations {
 		line := fmt.Sprintf("%s %s", op.Name, op.Phase)
 		if op.Step != "" {
 			line += " at " + op.Step
@@ -285,20 +286,20 @@ func (s *story) showOperations() {
 		}
 		line += ": " + op.Message
 		if said[line] = true; !s.ops().said[line] {
-			fmt.Fprintln(&s.out, line)
+			fmt.Fprintln(&s.Out, line)
 		}
 	}
 	s.ops().said = said
-	if l := s.drive.state.Lock; l != nil {
-		fmt.Fprintf(&s.out, "locked by %s: %s\n", s.holderOf(l), l.Reason)
+	if l := s.Drive.State.Lock; l != nil {
+		fmt.Fprintf(&s.Out, "locked by %s: %s\n", s.holderOf(l), l.Reason)
 	}
-	if n := s.drive.state.RefusedMore; n > 0 {
-		fmt.Fprintf(&s.out, "%d more are refused\n", n)
+	if n := s.Drive.State.RefusedMore; n > 0 {
+		fmt.Fprintf(&s.Out, "%d more are refused\n", n)
 	}
 }
 
-func (s *story) holderOf(l *statefile.Lock) string {
-	for _, op := range s.drive.state.Operations {
+func (s *Story) holderOf(l *statefile.Lock) string {
+	for _, op := range s.Drive.State.Operations {
 		if core.OperationLock(op.Digest) == l.Holder {
 			return op.Name
 		}

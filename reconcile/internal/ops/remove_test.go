@@ -1,4 +1,4 @@
-package reconcile
+package ops_test
 
 import (
 	"testing"
@@ -6,18 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
-
-// TestMaintenanceModeShowsThatAllWasWiped: Talos wipes one partition after the other and ends at the first that it can't, and a machine without
-// STATE is in maintenance mode whatever else it holds.
-func TestMaintenanceModeShowsThatAllWasWiped(t *testing.T) {
-	require.Equal(t, []string{"EPHEMERAL", "STATE"}, gate.PartitionLabels(gate.CallSpecs[ActResetMachine].Partitions))
-}
 
 // TestOnlyAWipeOfItsOwnIsCalledOne: a machine that was in maintenance mode before its removal may hold everything but its config.
 func TestOnlyAWipeOfItsOwnIsCalledOne(t *testing.T) {
@@ -30,13 +25,13 @@ func TestOnlyAWipeOfItsOwnIsCalledOne(t *testing.T) {
 		{1, "partition ETCD xfs", "the ETCD partition on /dev/vda was not wiped and may still hold etcd data"},
 		{0, "partition ETCD xfs", "it was already in maintenance mode and could not be wiped"},
 	} {
-		s := restorable()
-		s.Op.Left, s.Op.Sent = true, map[string]int{string(ActResetMachine): test.wiped}
+		s := decidetest.Restorable()
+		s.Op.Left, s.Op.Sent = true, map[string]int{string(core.ActResetMachine): test.wiped}
 		s.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3", Then: "reboot"}}
-		s.In.Kubernetes, s.Next.Machines["cp-3"] = &KubernetesView{Nodes: map[string]kube.Node{}}, &statefile.MachineState{Managed: true}
-		change(s, "cp-1", func(seen *Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
-		change(s, "cp-2", func(seen *Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
-		change(s, "cp-3", func(seen *Seen) {
+		s.In.Kubernetes, s.Next.Machines["cp-3"] = &core.KubernetesView{Nodes: map[string]kube.Node{}}, &statefile.MachineState{Managed: true}
+		decidetest.ChangeSeen(s, "cp-1", func(seen *core.Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
+		decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
+		decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) {
 			seen.Mode, seen.BootID, seen.Etcd = talos.ModeMaintenance, "", talos.EtcdObservation{}
 			seen.Disks = []talos.Disk{{Path: "/dev/vda", Contents: []string{test.holds}}}
 		})

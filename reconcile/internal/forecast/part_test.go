@@ -1,4 +1,4 @@
-package reconcile
+package forecast_test
 
 import (
 	"fmt"
@@ -10,8 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/forecast"
 )
 
@@ -29,7 +31,7 @@ func TestAForecastInPartsIsTheOneThatLooksAtAllMachines(t *testing.T) {
 			if partsCost*3 < wholeCost*2 {
 				fewer++
 			}
-			for _, f := range []*Forecast{&parts, &whole} {
+			for _, f := range []*forecast.Forecast{&parts, &whole} {
 				for _, memory := range f.End.Next.Machines {
 					memory.Ready.Since = time.Time{}
 				}
@@ -44,29 +46,29 @@ func TestAForecastInPartsIsTheOneThatLooksAtAllMachines(t *testing.T) {
 
 // changedAtRandom is a cluster in which some machines are in trouble, and all have a change before them.
 func changedAtRandom(t *testing.T, random *rand.Rand) core.Input {
-	s := &story{t: t}
-	s.do(fmt.Sprintf("machines %d %d", 1+2*random.IntN(2), 20+random.IntN(40)))
-	s.do("kubernetes pods=0")
-	s.do("run")
-	require.Equal(t, "Ready", s.drive.state.Ready.Reason)
-	s.do("git reboots " + []string{"automatic", "manual", "window schedule=0_10_*_*_* duration=2m", "window schedule=0_2_*_*_* duration=4h"}[random.IntN(4)])
-	s.do("git max-unavailable-workers " + []string{"1", "2", "20%"}[random.IntN(3)])
-	s.do("git config config-2")
+	s := &decidetest.Story{T: t}
+	s.Do(fmt.Sprintf("machines %d %d", 1+2*random.IntN(2), 20+random.IntN(40)))
+	s.Do("kubernetes pods=0")
+	s.Do("run")
+	require.Equal(t, "Ready", s.Drive.State.Ready.Reason)
+	s.Do("git reboots " + []string{"automatic", "manual", "window schedule=0_10_*_*_* duration=2m", "window schedule=0_2_*_*_* duration=4h"}[random.IntN(4)])
+	s.Do("git max-unavailable-workers " + []string{"1", "2", "20%"}[random.IntN(3)])
+	s.Do("git config config-2")
 	reboots, troubles := random.IntN(3), random.IntN(4)
-	for _, name := range s.drive.model.names() {
+	for _, name := range s.Drive.Model.Names() {
 		if reboots > 0 && random.IntN(reboots) == 0 {
-			s.do("machine " + name + " reboot-because=machine.files")
+			s.Do("machine " + name + " reboot-because=machine.files")
 		}
 		if name[0] == 'w' && random.IntN(6) < troubles {
-			s.do(fmt.Sprintf([]string{"machine %s power=off", "machine %s cordoned=yes", "machine %s maintenance=yes", "machine %s owner=other", "machine %s persistent=config-9",
+			s.Do(fmt.Sprintf([]string{"machine %s power=off", "machine %s cordoned=yes", "machine %s maintenance=yes", "machine %s owner=other", "machine %s persistent=config-9",
 				"git machine %s approved=no", "git machine %s pause=mending", "git delete %s", "machine %s ready=no", "machine %s active=config-2"}[random.IntN(10)], name))
 		}
 	}
 	for range random.IntN(3) {
-		s.do("pass")
+		s.Do("pass")
 	}
-	s.drive.overlay = s.overlay
-	return s.drive.input()
+	s.Drive.Overlay = s.Overlay
+	return s.Drive.Input()
 }
 
 // TestForecast_CostIsLinear counts how many machines the decisions examine, for a change to each of them.
@@ -95,12 +97,12 @@ func TestAMachineThatWasBroughtUpInThoughtRebootsIntoAnotherBoot(t *testing.T) {
 
 // changedCluster has three control planes and workers that stand as they should, and a change to each.
 func changedCluster(machines int, reboots bool) core.Input {
-	m := newModel(3, machines-3)
-	in := newDrive(m, 3).input()
+	m := decidetest.NewScripted(3, machines-3)
+	in := decidetest.NewDrive(m, 3).Input()
 	in.TrustedNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/16")}
-	wanted := map[string]ConfigView{}
+	wanted := map[string]core.ConfigView{}
 	for _, machine := range in.Cluster.Machines {
-		wanted[machine.Metadata.Name] = ConfigView{Wanted: "config-1"}
+		wanted[machine.Metadata.Name] = core.ConfigView{Wanted: "config-1"}
 	}
 	settled := forecast.Settled(in, wanted)
 	for name, seen := range settled.Seen {
@@ -108,4 +110,29 @@ func changedCluster(machines int, reboots bool) core.Input {
 		settled.Seen[name] = seen
 	}
 	return settled
+}
+
+// BenchmarkForecast is what ichor plan does for one cluster after both sides were rendered: the cluster is brought up in thought, and a change to
+// each machine is followed to its end.
+func BenchmarkForecast(b *testing.B) {
+	for _, change := range []struct {
+		name    string
+		reboots bool
+	}{{"live", false}, {"reboot", true}} {
+		for _, machines := range []int{100, 300, 1000} {
+			b.Run(fmt.Sprintf("%s change of %d machines", change.name, machines), func(b *testing.B) {
+				var f forecast.Forecast
+				var cost int
+				defer cputime.Of(b)()
+				for b.Loop() {
+					f, cost = forecast.Run(changedCluster(machines, change.reboots), true)
+				}
+				if f.Unfinished {
+					b.Fatal("the forecast did not come to its end")
+				}
+				b.ReportMetric(float64(len(f.Steps)), "steps")
+				b.ReportMetric(float64(cost)/float64(len(f.Steps)), "looks/step")
+			})
+		}
+	}
 }

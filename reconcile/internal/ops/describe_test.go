@@ -1,6 +1,7 @@
-package reconcile
+package ops_test
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -16,6 +17,8 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
+var update = flag.Bool("update", false, "rewrite testdata/plans.txt")
+
 // planned is a story of one plan.
 type planned struct {
 	story string
@@ -23,12 +26,12 @@ type planned struct {
 	controlPlanes, workers, count int
 	spec                          schema.OperationSpec
 	state                         *statefile.State
-	change                        func(*Cluster)
+	change                        func(*core.Cluster)
 	objections                    []string
 }
 
-func plannedCluster(p planned) Cluster {
-	c := Cluster{Object: &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}}}
+func plannedCluster(p planned) core.Cluster {
+	c := core.Cluster{Object: &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}}}
 	if c.Object.Spec.ControlPlane.Count = p.count; p.count == 0 {
 		c.Object.Spec.ControlPlane.Count = p.controlPlanes
 	}
@@ -113,8 +116,8 @@ func plans() []planned {
 	resume := schema.OperationSpec{Kind: schema.OperationResume, Resume: &schema.ResumeOperation{Operation: named.Name, Digest: "d1", Pause: 2}}
 	cancel := schema.OperationSpec{Kind: schema.OperationCancel, Cancel: &schema.CancelOperation{Operation: named.Name, Digest: "d1"}}
 	backup := schema.OperationSpec{Kind: schema.OperationEtcdBackup, EtcdBackup: &schema.EtcdBackupOperation{BackupRef: schema.NameRef{Name: "hourly"}}}
-	withBackup := func(suspend bool) func(*Cluster) {
-		return func(c *Cluster) {
+	withBackup := func(suspend bool) func(*core.Cluster) {
+		return func(c *core.Cluster) {
 			b := &schema.TalosEtcdBackup{Metadata: schema.ObjectMeta{Name: "hourly"}}
 			b.Spec.Suspend, b.Source.File = suspend, "backup.yaml"
 			b.Spec.Destination.S3 = &schema.S3Destination{Bucket: "etcd", Prefix: "prod"}
@@ -144,7 +147,7 @@ func plans() []planned {
 		{story: "a control plane is rebooted while a fourth one replaces another", controlPlanes: 4, count: 3, spec: nodeSpec("reboot", "cp-1"),
 			state: remembered("cp-1", "cp-2", "cp-3", "cp-4")},
 		{story: "pods without a controller may go", controlPlanes: 1, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered("cp-1", "w-1"),
-			change: func(c *Cluster) {
+			change: func(c *core.Cluster) {
 				c.Object.Spec.Rollout.Drain = schema.DrainSpec{Timeout: schema.Duration(time.Hour), Force: true}
 			}},
 		{story: "a machine that isn't Ichor's is rebooted", controlPlanes: 1, workers: 2, spec: nodeSpec("reboot", "w-2"), state: remembered("cp-1", "w-1"),
@@ -253,9 +256,9 @@ func TestPlans(t *testing.T) {
 // TestADrainSaysThatItTakesTheAgentItself: of the machine that the agent runs on and of no other, and of no call that leaves its pod where it is.
 func TestADrainSaysThatItTakesTheAgentItself(t *testing.T) {
 	s := &statefile.State{AgentOn: "w-1"}
-	for _, kind := range []ActionKind{ActCordon, ActEvict} {
-		require.Contains(t, steps.AgentNodeNote(s, Action{Kind: kind, Machine: "w-1", Node: "node-1"}), "kubectl uncordon node-1")
-		require.Empty(t, steps.AgentNodeNote(s, Action{Kind: kind, Machine: "w-2", Node: "node-2"}))
+	for _, kind := range []core.ActionKind{core.ActCordon, core.ActEvict} {
+		require.Contains(t, steps.AgentNodeNote(s, core.Action{Kind: kind, Machine: "w-1", Node: "node-1"}), "kubectl uncordon node-1")
+		require.Empty(t, steps.AgentNodeNote(s, core.Action{Kind: kind, Machine: "w-2", Node: "node-2"}))
 	}
-	require.Empty(t, steps.AgentNodeNote(s, Action{Kind: ActUncordon, Machine: "w-1", Node: "node-1"}))
+	require.Empty(t, steps.AgentNodeNote(s, core.Action{Kind: core.ActUncordon, Machine: "w-1", Node: "node-1"}))
 }
