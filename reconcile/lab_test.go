@@ -1,3 +1,5 @@
+//go:build !unit
+
 package reconcile
 
 import (
@@ -7,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/fstest"
@@ -17,11 +18,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/talossim/safety"
@@ -32,8 +36,15 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/validate"
 )
+
+// TestMain lets a test start this program again as an S3 server, and the agents in it as a drill.
+func TestMain(m *testing.M) {
+	drill.RunIfChild()
+	revision.RunIfChild()
+	s3gateway.RunIfChild()
+	os.Exit(m.Run())
+}
 
 var simulate = flag.Bool("simulate", false, "run every scenario on the simulator instead of the model")
 
@@ -56,9 +67,6 @@ type lab struct {
 	log      *syncBuffer
 	scrubber *scrub.Scrubber
 }
-
-// ample only ends a test that hangs in real time.
-const ample = 5 * time.Minute
 
 // onModel runs a scenario on the model, or with -simulate on the simulator.
 func onModel(t *testing.T, controlPlanes, workers int, scenario func(*testing.T, *lab)) {
@@ -127,8 +135,6 @@ func (l *lab) amend() {
 	l.source.Reset("")
 	l.source.Push(l.fleet.files)
 }
-
-var validator = sync.OnceValues(func() (*validate.Engine, error) { return validate.New() })
 
 func (l *lab) config(writer string) Config {
 	engine, err := validator()
@@ -242,20 +248,6 @@ func (l *lab) accepted(method string) map[string]int {
 		}
 	}
 	return counts
-}
-
-// start runs an agent in the background and gives it with what stops it.
-func start(config Config) (agent *Agent, stop func()) { return startIn(context.Background(), config) }
-
-func startIn(ctx context.Context, config Config) (agent *Agent, stop func()) {
-	agent = New(config)
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = agent.Run(ctx)
-	}()
-	return agent, func() { cancel(); <-done }
 }
 
 // mutating counts the calls that would change something and that machines accepted.

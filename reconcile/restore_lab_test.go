@@ -1,365 +1,289 @@
+//go:build !unit
+
 package reconcile
 
 import (
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
+	"strings"
+	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/s3quirks"
+	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decidetest"
-	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/reconcile/internal/forecast"
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
-// restoreLab is a cluster with a bucket, whose agents restore.
-type restoreLab struct {
-	*lab
-	// bucket is the vault as somebody with the bundle sees it.
-	bucket *backup.Destination
-	// nodeName is the Node that agents run on; empty: they run elsewhere.
-	nodeName string
-	// generations counts what was written into etcd, agents those that ran.
-	generations, agents int
-	// patient: a restore may take as long as it likes, since a test turns the clock as often as it has to.
-	patient bool
-	// era counts restores: an etcd of one may be there again after the next.
-	era atomic.Int64
+// TestRestores checks that each control plane ends with exactly the keys from before the snapshot, that every call had an
+// intent, and that two etcd clusters never answer at one time.
+func TestRestores(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name                   string
+		on                     func(*testing.T, int, int, func(*testing.T, *lab))
+		controlPlanes, workers int
+		play                   func(*restoreLab)
+	}{
+		{"the agent outside: the leader alone is wiped, and another agent goes on", onBoth, 3, 1, gentleWithTwoAgents},
+		{"a member that is in Git no more is refused", onModel, 3, 1, refusedForAnUnmanaged},
+		{"one that is off for good and answers is refused", onModel, 3, 1, refusedForOneThatAnswers},
+		{"the agent on a worker", onModel, 3, 1, hosted("on-a-worker", func(*restoreLab) string { return "w-1" })},
+		{"the agent on a follower", onModel, 3, 1, hosted("on-a-follower", (*restoreLab).follower)},
+		{"the agent on the leader", onModel, 3, 1, hosted("on-the-leader", func(l *restoreLab) string { return l.leader() })},
+		{"a reset that is answered OK and dropped", onModel, 3, 1, resetsOf("dropped", talossim.Fault{Method: "Reset", Kind: talossim.DropEffect, Times: 1}, 1)},
+		{"a reset that is refused for a moment", onModel, 3, 1, resetsOf("refused", refusedOnce(), 1)},
+		{"a reset whose wipe fails", onModel, 3, 1, resetsOf("failed", failed(), 2)},
+		{"a reset in the middle of which the power goes", onModel, 3, 1, goesDark},
+		{"a machine that takes long to go down", onModel, 3, 1, slowToGo},
+		{"a target that dies with the snapshot", onModel, 3, 1, targetDies},
+		{"an upload that is cut short and answered OK", onModel, 3, 1, uploadsOf("torn", talossim.EndEarly)},
+		{"an upload that is damaged", onModel, 3, 1, uploadsOf("damaged", talossim.Damage)},
+		{"a restore that always fails on the target", onModel, 3, 1, neverRestores},
+		{"a snapshot that is pruned meanwhile", onModel, 3, 1, pruned},
+		{"a bucket that is away for ten minutes", onModel, 3, 1, away},
+		{"the agent's node reboots in the middle", onModel, 3, 1, nodeRebooted},
+		{"an agent that is frozen in the wipe", onModel, 3, 1, frozen},
+		{"two restores at once", onModel, 3, 1, twoAsked},
+		{"a learner that nobody promotes", onModel, 3, 1, stuckLearner},
+		{"a control plane that never comes back", onModel, 3, 1, neverBack},
+		{"two of three have lost their data", onBoth, 3, 0, fullAfterLoss},
+		{"the agent on the one that has its data, which comes last", onModel, 3, 0, fullUnderTheAgent},
+		{"one stays away, and comes back with the old etcd", onModel, 3, 0, oneStaysAway},
+		{"one joins the old etcd again after its wipe", onModel, 3, 0, straggler},
+		{"a second restore beside what is left of the first", onModel, 3, 0, stragglersOfTheFirst},
+		{"etcd healthy, the agent on a follower", onModel, 5, 0, hosted("gentle", (*restoreLab).follower)},
+		{"three of five have lost their data", onModel, 5, 0, fullOfFive},
+		{"one control plane: wiped, restored without a revision bump, finished by hand", onModel, 1, 0, func(l *restoreLab) {
+			singleIsWiped(l)
+			singleKeepsItsRevision(l)
+			finishedByHand(l)
+		}},
+		{"the agent on the only control plane is told the command", onModel, 1, 0, singleWithTheAgentIsRefused},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			test.on(t, test.controlPlanes, test.workers, func(_ *testing.T, l *lab) { test.play(newRestoreLab(l)) })
+		})
+	}
 }
 
-// newRestoreLab adds backups and brings the cluster up.
-func newRestoreLab(inner *lab) *restoreLab {
-	l := &restoreLab{lab: inner}
-	l.withBackups(l.t, fmt.Sprintf("  schedule: %q\n", inHalfADay()))
-	l.bucket = l.destination()
-	l.t.Cleanup(l.promisesKept)
-	if l.model == nil { // The model checks this at every tick.
-		l.watchEtcds()
+// gentleWithTwoAgents has the first agent die once a control plane left; another one ends it.
+func gentleWithTwoAgents(l *restoreLab) {
+	m := l.moment()
+	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover", "ServiceRestart")
+	asPlanned := l.requirePlanned(l.editState(func(s *statefile.State) { s.LastRestore = &statefile.RestoreRecord{Target: "cp-1"} }))
+	l.restores("gentle", m, accepting)
+	l.agent(func(Report) bool { return since()["EtcdLeaveCluster"]["cp-1"] > 0 })
+	report := l.agent(whole("gentle"))
+	l.cameBack(report, "gentle", m)
+	took := since()
+	require.Len(l.t, took["Reset"], 1)
+	require.Len(l.t, took["EtcdLeaveCluster"], 2)
+	for name, times := range took["Reset"] {
+		require.Equal(l.t, 1, times, name)
+		require.Zero(l.t, took["EtcdLeaveCluster"][name], "the one that is wiped did not leave")
 	}
-	l.agent(func(r Report) bool { return allReady(r) && backupIn(r, "hourly").Ready.Reason == "Succeeded" })
-	return l
+	asPlanned()
+	require.NotEqual(l.t, "cp-1", l.target(), "the last restore's target is avoided")
+	require.Equal(l.t, map[string]int{l.target(): 1}, took["Bootstrap"])
+	require.Equal(l.t, map[string]int{l.target(): 1, "w-1": 1}, took["ServiceRestart"], "the kubelets that lived through it")
+	after, before := l.contents().Snapshots[0], l.contents().Snapshots[1]
+	require.Greater(l.t, before.Revision, m.snapshot.Revision, "a snapshot of what was lost is kept")
+	require.True(l.t, before.PreRestore)
+	require.False(l.t, after.PreRestore)
+	require.GreaterOrEqual(l.t, after.Revision, l.marker().Snapshot.Raised, "the newest snapshot is of the restored etcd")
+	require.Equal(l.t, l.marker().Snapshot.Raised, report.Clusters[0].State.RaisedRevision)
 }
 
-func (l *restoreLab) config(writer string) Config {
-	config := l.lab.config(writer)
-	if l.model == nil {
-		config.Timing.Patience = 10 * time.Second
-	}
-	if l.patient {
-		config.RecoveryTiming.Recover, config.RecoveryTiming.All = 20*time.Hour, 20*time.Hour
-	}
-	config.RecoverFlags = "--state " + l.store.Location()
-	config.NodeName = l.nodeName
-	return config
+func singleIsWiped(l *restoreLab) {
+	m := l.moment()
+	l.restores("unaccepted", m, "")
+	op := l.paused("unaccepted")
+	require.Contains(l.t, op.FailureReason, "nothing was changed: the control planes of prod are schedulable")
+	require.Empty(l.t, l.accepted("Reset"))
+	l.cancelled(op)
+	l.editState(func(s *statefile.State) { s.RaisedRevision = 5_000_000_000 }) // by a restore from elsewhere
+	l.restores("single", m, accepting)
+	l.killed("after state BackupStored")  // the pre-restore snapshot
+	l.killed("before state BackupStored") // the snapshot after the restore
+	report := l.agent(whole("single"))
+	l.cameBack(report, "single", m)
+	require.Contains(l.t, l.operation(report, "single").Message, "a snapshot of the restored etcd is stored")
+	require.EqualValues(l.t, 6_000_000_000, l.marker().Snapshot.Raised)
+	require.Equal(l.t, map[string]int{"cp-1": 1}, l.accepted("Reset"))
+	require.Empty(l.t, l.accepted("EtcdLeaveCluster"))
 }
 
-// later turns the clock by a little: two snapshots of one second would have one name.
-func (l *restoreLab) later() { l.turn(2 * time.Second) }
+// singleKeepsItsRevision leaves etcd's revision as the snapshot has it, after a restore that raised it.
+func singleKeepsItsRevision(l *restoreLab) {
+	before := l.marker().Snapshot.Raised
+	require.Positive(l.t, before)
+	m := l.moment()
+	l.restores("plain", m, accepting+"    revisionBump: false\n")
+	report := l.agent(whole("plain"))
+	l.cameBack(report, "plain", m)
+	snapshot := l.marker().Snapshot
+	require.Zero(l.t, snapshot.Raised)
+	require.Equal(l.t, before, snapshot.Highest(), "the next one that raises it knows")
+	require.Contains(l.t, l.operation(report, "plain").Message, "the revision was not raised, as requested, so restart controllers and pods")
+}
 
-// agent runs one until stop says so.
-func (l *restoreLab) agent(stop func(Report) bool) Report {
+func singleWithTheAgentIsRefused(l *restoreLab) {
+	l.nodeName = "cp-1"
+	defer func() { l.nodeName = "" }()
+	m := l.moment()
+	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover")
+	l.restores("hosted", m, accepting)
+	op := l.paused("hosted")
+	require.Contains(l.t, op.FailureReason, ops.NothingChanged)
+	require.Contains(l.t, op.FailureReason, fmt.Sprintf("ichor restore --recover-cluster --cluster prod --backup hourly --snapshot %s --wipe cp-1 --state %s", m.snapshot.Name, l.store.Location()))
+	l.tookNothing(since)
+	l.cancelled(op)
+}
+
+func (l *restoreLab) tookNothing(since func() map[string]map[string]int) {
 	l.t.Helper()
-	l.agents++
-	return l.run(l.config(fmt.Sprintf("agent-%d", l.agents)), stop)
+	for method, machines := range since() {
+		require.Empty(l.t, machines, method)
+	}
 }
 
-// etcd makes a client of one machine's etcd.
-func (l *restoreLab) etcd(name string, use func(ctx context.Context, client *clientv3.Client)) {
-	l.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), ample)
-	defer cancel()
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + l.farm.Node(name).Address() + ":2379"}, Logger: zap.NewNop()})
+// refusedForAnUnmanaged takes the YAML of a control plane away: its member would keep the old etcd alive.
+func refusedForAnUnmanaged(l *restoreLab) {
+	m := l.moment()
+	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover")
+	const file = "clusters/prod/machines/cp-3.yaml"
+	kept := l.fleet.files[file]
+	l.fleet.write(file, replaceOnce(l.t, string(kept.Data), "metadata: {name: cp-3}", "metadata: {name: cp-3, annotations: {ichor.maesh.dev/allow-delete: cp-3}}"))
+	l.source.Push(l.fleet.files)
+	delete(l.fleet.files, file)
+	l.source.Push(l.fleet.files)
+	l.restores("unmanaged", m, accepting)
+	op := l.paused("unmanaged")
+	require.Contains(l.t, op.FailureReason, ops.NothingChanged)
+	require.Contains(l.t, op.FailureReason, "cp-3")
+	l.tookNothing(since)
+	l.cancelled(op)
+	l.fleet.files[file] = kept
+	l.source.Push(l.fleet.files)
+	report := l.agent(allReady)
+	require.True(l.t, allReady(report), "%v", report.Problems())
+}
+
+func refusedForOneThatAnswers(l *restoreLab) {
+	m := l.moment()
+	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover")
+	l.restores("without", m, accepting, "cp-3")
+	op := l.paused("without")
+	require.Contains(l.t, op.FailureReason, ops.NothingChanged+"the operation declares cp-3 permanently down, but it responds")
+	l.tookNothing(since)
+	l.cancelled(op)
+}
+
+// target is who recovers in the restore that the marker is of.
+func (l *restoreLab) target() string { return l.marker().Target }
+
+// editState changes the state while no agent runs, and returns it.
+func (l *restoreLab) editState(change func(*statefile.State)) *statefile.State {
+	handle := l.handle(statefile.NewNonce())
+	_, err := handle.TakeOver(l.t.Context())
 	require.NoError(l.t, err)
-	defer func() { _ = client.Close() }()
-	use(ctx, client)
+	require.NoError(l.t, handle.Swap(l.t.Context(), func(s *statefile.State) error { change(s); return nil }))
+	state, _ := handle.Known()
+	return state
 }
 
-// someEtcd is a control plane that is on.
-func (l *restoreLab) someEtcd() string {
+// requirePlanned observes a healthy cluster before a restore. The function that it returns compares the
+// plan for that observation with the calls that the machines have accepted since.
+func (l *restoreLab) requirePlanned(state *statefile.State) func() {
+	fleet, _ := schema.Load(l.fleet.files, []string{"."})
+	cluster := forecast.ClusterOf(fleet, "prod", "")
+	spec := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: "hourly"}, ControlPlanes: map[string]string{}}
+	observed := map[string]talos.Observation{}
 	for _, name := range l.controlPlanes() {
-		if l.farm.Node(name).Powered() {
-			return name
+		spec.ControlPlanes[name] = l.uuid(name)
+		l.await(func() bool {
+			o := l.observe(name)
+			observed[name] = o
+			return o.Problem == "" && o.Etcd.Members != nil && o.Etcd.ServiceHealthy == talos.Yes
+		})
+	}
+	since := l.tally(mutations()...)
+	return func() {
+		// A busy host causes elections, of which the plan warns. Plan for the leader that the agent found.
+		for name, o := range observed {
+			o.Etcd.Leader = observed[l.marker().Holder].Etcd.MemberID
+			observed[name] = o
+		}
+		plan := ops.DescribeRestore(cluster, state, &schema.TalosOperation{Spec: schema.OperationSpec{EtcdRestore: spec}},
+			RestoreKnown{Seen: ops.SeenForRestore(observed), Mark: statefile.LocationHash(l.store)})
+		steps := strings.Join(plan.Steps, "\n")
+		for method, phrase := range map[string]string{"EtcdLeaveCluster": " leave etcd", "Reset": " is reset", "Bootstrap": " recovers etcd from the snapshot", "Reboot": " is rebooted"} {
+			machines := slices.Sorted(maps.Keys(since()[method]))
+			require.NotEmpty(l.t, machines, method)
+			require.Contains(l.t, steps, strings.Join(machines, ", ")+phrase)
 		}
 	}
-	l.t.Fatal("all control planes are off")
-	return ""
 }
 
-// testKeys are below registryData, where no component of Kubernetes looks.
-const registryData = "/registry/of-the-test/"
-
-// write writes a new generation of keys: most get its value, some go, some come.
-func (l *restoreLab) write() {
-	l.t.Helper()
-	l.generations++
-	keys := map[string]string{fmt.Sprint(registryData, "only-", l.generations): "x"}
-	for n := range 40 {
-		if (n+l.generations)%7 != 0 {
-			keys[fmt.Sprint(registryData, "k-", n)] = fmt.Sprint("generation ", l.generations)
+// finishedByHand leaves a restore paused and its marker done, as 'restore --recover-cluster' does.
+func finishedByHand(l *restoreLab) {
+	since := l.tally(mutations()...)
+	for _, want := range []statefile.OperationPhase{statefile.OperationCompleted, statefile.OperationCancelled} {
+		name := "by-hand-" + strings.ToLower(string(want))
+		l.restores(name, kept{snapshot: l.contents().Snapshots[0]}, "")
+		op := l.paused(name)
+		l.editState(func(s *statefile.State) {
+			decidetest.OperationNamed(s, name).Marked, s.Lock = true, &statefile.Lock{Holder: core.OperationLock(op.Digest)}
+		})
+		marker, file := l.marker(), l.bucket.Marker()
+		marker.Operation, marker.Began = op.Digest, op.StartedAt.Add(time.Second)
+		if want == statefile.OperationCancelled {
+			marker.Operation = "" // --start-over
 		}
-	}
-	if node, modelled := l.farm.Node(l.someEtcd()).(modelNode); modelled {
-		node.locked(func() { node.m.Etcd.Write(keys) })
-		return
-	}
-	l.etcd(l.someEtcd(), func(ctx context.Context, client *clientv3.Client) {
-		_, err := client.Delete(ctx, registryData, clientv3.WithPrefix())
+		content, err := json.Marshal(marker)
 		require.NoError(l.t, err)
-		for key, value := range keys {
-			_, err := client.Put(ctx, key, value)
-			require.NoError(l.t, err)
-		}
+		_, err = file.Read(l.t.Context())
+		require.NoError(l.t, err)
+		require.NoError(l.t, file.Swap(l.t.Context(), content))
+
+		report := l.run(l.config("after-"+name), inPhase(name, want))
+		require.Equal(l.t, want, l.operation(report, name).Phase)
+		require.Nil(l.t, report.Clusters[0].State.Lock)
+	}
+	l.tookNothing(since)
+}
+
+// unconditionalObjects is a bucket that ignores conditions.
+type unconditionalObjects struct{ fleettest.Bucket }
+
+func (unconditionalObjects) ProbeConditions(context.Context, string) error {
+	return statefile.ErrNoConditions
+}
+
+func TestLiveRestore_BucketWithoutConditions(t *testing.T) {
+	onModel(t, 3, 1, func(t *testing.T, inner *lab) {
+		l := newRestoreLab(inner)
+		bucket := l.vault.objects.(fleettest.Bucket)
+		bucket.Store = s3quirks.Unconditional{Store: bucket.Store}
+		l.vault.objects = unconditionalObjects{bucket}
+		gentleWithTwoAgents(l)
+		frozen(l)
+		pointer, err := bucket.Get(t.Context(), backup.MarkerKey, "")
+		require.NoError(t, err)
+		require.Contains(t, string(pointer.Data), `{"kind":"log"}`)
 	})
-}
-
-// held is what a control plane's etcd holds of the tests' keys.
-func (l *restoreLab) held(name string) map[string]string {
-	l.t.Helper()
-	if l.model != nil {
-		l.model.Lock()
-		defer l.model.Unlock()
-		held, err := l.model.Machine(name).Etcd.Read(registryData)
-		require.NoError(l.t, err)
-		return held
-	}
-	held := map[string]string{}
-	l.etcd(name, func(ctx context.Context, client *clientv3.Client) {
-		resp, err := client.Get(ctx, registryData, clientv3.WithPrefix())
-		require.NoError(l.t, err)
-		for _, kv := range resp.Kvs {
-			held[string(kv.Key)] = string(kv.Value)
-		}
-	})
-	return held
-}
-
-// kept is a snapshot, and what etcd held then.
-type kept struct {
-	snapshot backup.Snapshot
-	held     map[string]string
-}
-
-// moment writes, takes a snapshot, and writes what is to be lost again.
-func (l *restoreLab) moment() kept {
-	l.t.Helper()
-	l.write()
-	m := kept{held: l.held(l.someEtcd())}
-	m.snapshot = l.snapshot()
-	l.write()
-	return m
-}
-
-// snapshot asks for a snapshot and gives it.
-func (l *restoreLab) snapshot() backup.Snapshot {
-	l.t.Helper()
-	l.later()
-	defer l.later()
-	name := fmt.Sprintf("snapshot-%d", l.generations)
-	l.push(name, "ichor-operation@prod", "  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: hourly\n")
-	report := l.agent(stands(name))
-	require.True(l.t, inPhase(name, statefile.OperationCompleted)(report), "%v", report.Problems())
-	return l.contents().Snapshots[0]
-}
-
-func (l *restoreLab) contents() backup.Contents {
-	l.t.Helper()
-	contents, err := l.bucket.Contents(l.t.Context())
-	require.NoError(l.t, err)
-	return contents
-}
-
-// stands waits until an operation is complete, or waits for a person.
-func stands(name string) func(Report) bool {
-	return func(r Report) bool {
-		return inPhase(name, statefile.OperationCompleted)(r) || inPhase(name, statefile.OperationPaused)(r)
-	}
-}
-
-// whole waits until an operation is complete and the cluster Ready, or until it waits for a person.
-func whole(name string) func(Report) bool {
-	return func(r Report) bool {
-		return inPhase(name, statefile.OperationCompleted)(r) && allReady(r) || inPhase(name, statefile.OperationPaused)(r)
-	}
-}
-
-// accepting is the line with which pods' local data is given up.
-const accepting = "    localDataLoss: accepted\n"
-
-// restores pushes an operation that restores a moment on all control planes but those that are gone for good.
-func (l *restoreLab) restores(name string, m kept, more string, without ...string) {
-	l.era.Add(1)
-	body := fmt.Sprintf("  kind: etcd-restore\n  etcdRestore:\n    backupRef:\n      name: hourly\n    snapshot:\n      name: %s\n      sha256: %s\n    confirm: prod\n    controlPlanes:\n",
-		m.snapshot.Name, m.snapshot.SHA256)
-	gone := ""
-	for _, cp := range l.controlPlanes() {
-		line := fmt.Sprintf("      %s: %s\n", cp, l.uuid(cp))
-		if slices.Contains(without, cp) {
-			gone += line
-		} else {
-			body += line
-		}
-	}
-	if gone != "" {
-		body += "    without:\n" + gone
-	}
-	l.push(name, "ichor-override@prod", body+more)
-}
-
-// operation is one as a report shows it.
-func (l *restoreLab) operation(report Report, name string) *statefile.OperationState {
-	l.t.Helper()
-	require.NotEmpty(l.t, report.Clusters)
-	op := decidetest.OperationNamed(report.Clusters[0].State, name)
-	require.NotNil(l.t, op, "%s: %v", name, report.Problems())
-	return op
-}
-
-// paused runs an agent until an operation is paused, and gives it.
-func (l *restoreLab) paused(name string) *statefile.OperationState {
-	l.t.Helper()
-	op := l.operation(l.agent(stands(name)), name)
-	require.Equal(l.t, statefile.OperationPaused, op.Phase, "%s: %s", op.Step, op.Message)
-	return op
-}
-
-// cancel ends a paused operation.
-func (l *restoreLab) cancelled(op *statefile.OperationState) {
-	l.t.Helper()
-	l.push("cancel-"+op.Name, "ichor-override@prod", fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: %s\n    digest: %s\n", op.Name, op.Digest))
-	report := l.agent(func(r Report) bool { return over(r, op.Name) })
-	require.Equal(l.t, statefile.OperationCancelled, l.operation(report, op.Name).Phase)
-}
-
-// cameBack wants a restore to be complete, and in one etcd of these control planes what was there at the moment, key by key.
-func (l *restoreLab) cameBack(report Report, name string, m kept, members ...string) {
-	l.t.Helper()
-	op := l.operation(report, name)
-	require.Equal(l.t, statefile.OperationCompleted, op.Phase, "%s %s %s", op.Step, op.Message, op.FailureReason)
-	require.Nil(l.t, report.Clusters[0].State.Lock)
-	if len(members) == 0 {
-		members = l.controlPlanes()
-	}
-	l.oneEtcdOf(members...)
-	for _, member := range members {
-		require.Equal(l.t, m.held, l.held(member), member)
-	}
-	marker := l.marker()
-	require.Equal(l.t, recovery.PhaseDone, marker.Phase)
-	require.Equal(l.t, op.Digest, marker.Operation)
-}
-
-// marker is the restore's, as it stands.
-func (l *restoreLab) marker() *recovery.Marker {
-	l.t.Helper()
-	marker, err := l.readMarker(context.Background())
-	require.NoError(l.t, err)
-	return marker
-}
-
-// readMarker is marker for goroutines that may not end the test. The destination that it reads is open for as long as the lab is.
-func (l *restoreLab) readMarker(ctx context.Context) (*recovery.Marker, error) {
-	content, err := l.bucket.Marker().Read(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if content == nil {
-		return nil, errors.New("there is no marker")
-	}
-	return recovery.DecodeMarker(content)
-}
-
-// tally counts calls, so that one restore's can be told from an earlier one's.
-func (l *restoreLab) tally(methods ...string) (since func() map[string]map[string]int) {
-	count := func() map[string]map[string]int {
-		counts := map[string]map[string]int{}
-		for _, method := range methods {
-			counts[method] = l.accepted(method)
-		}
-		return counts
-	}
-	before := count()
-	return func() map[string]map[string]int {
-		now := count()
-		for method, machines := range now {
-			for machine, n := range before[method] {
-				if machines[machine] -= n; machines[machine] == 0 {
-					delete(machines, machine)
-				}
-			}
-		}
-		return now
-	}
-}
-
-// watchEtcds fails the test as soon as two etcds have answered that lived at one time: a cluster is one etcd, also while it is restored.
-func (l *restoreLab) watchEtcds() {
-	ctx, cancel := context.WithCancel(context.Background())
-	done, t, names := make(chan struct{}), l.t, l.controlPlanes()
-	go func() {
-		defer close(done)
-		if broken := l.twoEtcds(ctx, names); broken != "" {
-			t.Errorf("a promise is broken: %s", broken)
-		}
-	}()
-	t.Cleanup(func() { cancel(); <-done })
-}
-
-// alive is when an etcd answered for certain: at the latest by first, and still after last.
-type alive struct{ first, last time.Time }
-
-func (l *restoreLab) twoEtcds(ctx context.Context, names []string) string {
-	clients := map[string]*clientv3.Client{}
-	for _, name := range names {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + l.farm.Node(name).Address() + ":2379"}, Logger: zap.NewNop()})
-		if err != nil {
-			return err.Error()
-		}
-		defer func() { _ = client.Close() }()
-		clients[name] = client
-	}
-	seen, era := map[uint64]alive{}, int64(0)
-	for {
-		if now := l.era.Load(); now != era {
-			era = now
-			newest := time.Time{}
-			for _, was := range seen {
-				if was.last.After(newest) {
-					newest = was.last
-				}
-			}
-			maps.DeleteFunc(seen, func(_ uint64, was alive) bool { return was.last.Before(newest) })
-		}
-		for _, name := range slices.Sorted(maps.Keys(clients)) {
-			began := time.Now()
-			reading, cancel := context.WithTimeout(ctx, time.Second)
-			resp, err := clients[name].Get(reading, "health") // only what has a quorum answers
-			cancel()
-			if err != nil {
-				continue
-			}
-			now := seen[resp.Header.ClusterId]
-			if ended := time.Now(); now.first.IsZero() || ended.Before(now.first) {
-				now.first = ended
-			}
-			now.last = began
-			seen[resp.Header.ClusterId] = now
-			for other, was := range seen {
-				if other != resp.Header.ClusterId && was.first.Before(now.last) && now.first.Before(was.last) {
-					return fmt.Sprintf("two etcds lived at one time: %x from %s to %s and %x from %s to %s", other, was.first, was.last, resp.Header.ClusterId, now.first, now.last)
-				}
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return ""
-		case <-time.After(500 * time.Millisecond):
-		}
-	}
 }

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -260,4 +263,24 @@ func tapped(config Config, p *tap) Config {
 		config.Backups = &backups
 	}
 	return config
+}
+
+func (s tappedSession) Disks(ctx context.Context) (disks []talos.Disk, err error) {
+	err = s.tap.Around("Disks "+s.name, func() error { disks, err = s.Session.(gate.TalosSession).Disks(ctx); return err })
+	return disks, err
+}
+
+func (s tappedSession) WipeDevices(ctx context.Context, devices []talos.DeviceWipe) error {
+	return s.tap.Around("WipeDevices "+s.name, func() error { return s.Session.(gate.TalosSession).WipeDevices(ctx, devices) })
+}
+
+func (k tappedKubernetes) Objects(ctx context.Context, q kube.Query) ([]unstructured.Unstructured, error) {
+	if err := k.tap.Err(); err != nil {
+		return nil, err
+	}
+	return k.inner.(healthgate.API).Objects(ctx, q)
+}
+
+func (k tappedKubernetes) PatchSpec(ctx context.Context, p kube.SpecPatch) error {
+	return k.tap.Around("PatchSpec "+p.Object.Name, func() error { return k.inner.(healthgate.API).PatchSpec(ctx, p) })
 }
