@@ -157,9 +157,9 @@ func TestAFreshClusterWithASnapshotInItsBucketIsNotBootstrapped(t *testing.T) {
 	})
 }
 
-// TestEveryTroubleOfABackupNamesItsPartAndPasses makes trouble in one part after the other: the status names the part, the cause and what to
+// TestLong_EveryTroubleOfABackupNamesItsPartAndPasses makes trouble in one part after the other: the status names the part, the cause and what to
 // do, nothing half done is left, and the next attempt succeeds once the trouble is over.
-func TestEveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
+func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 	t.Parallel()
 	onBoth(t, 1, 0, func(t *testing.T, l *lab) {
 		k := newKeeping(t, l)

@@ -283,10 +283,10 @@ func (k *keeping) settled() bool {
 	return !m.LastSuccess.Before(hour) && m.Drill != nil && !m.Drill.At.Before(hour) && m.Attempt == nil && m.Drilling == "" && !m.LastPrune.Before(m.LastSuccess)
 }
 
-// TestABackupKilledAtEveryPointEndsRight kills process after process, each at the first write of the state, call of the store, call of the
+// TestLong_ABackupKilledAtEveryPointEndsRight kills process after process, each at the first write of the state, call of the store, call of the
 // control plane or piece of its stream at which none was killed before, before its effect or after it. The next goes on. At the end of
 // each hour the snapshot of that hour is stored, listed and drilled, whatever happened. In an ordinary run one in three dies, until what matters was met.
-func TestABackupKilledAtEveryPointEndsRight(t *testing.T) {
+func TestLong_ABackupKilledAtEveryPointEndsRight(t *testing.T) {
 	t.Parallel()
 	onModel(t, 1, 0, func(t *testing.T, l *lab) {
 		k := newKeeping(t, l)

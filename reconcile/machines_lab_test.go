@@ -95,7 +95,7 @@ func TestAddress_DHCPToStatic(t *testing.T) {
 	})
 }
 
-func TestAddress_ChangeSurvivesCrashes(t *testing.T) {
+func TestLong_Address_ChangeSurvivesCrashes(t *testing.T) {
 	for point, killed := int32(1), true; killed && !t.Failed(); point++ {
 		withModelLab(t, 3, 0, func(t *testing.T, l *lab) {
 			l.pushUntil("cp-2", "Ready")

@@ -310,7 +310,7 @@ func TestClusterShutdown(t *testing.T) {
 	})
 }
 
-func TestHungKubelet_OnRealConnections(t *testing.T) {
+func TestLong_HungKubelet_OnRealConnections(t *testing.T) {
 	t.Parallel()
 	l := newSimulatedLab(t, 1, 1)
 	l.run(l.config("bring-up"), allReady)

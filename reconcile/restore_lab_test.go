@@ -33,51 +33,63 @@ func TestRestores(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name                   string
-		on                     func(*testing.T, int, int, func(*testing.T, *lab))
 		controlPlanes, workers int
 		play                   func(*restoreLab)
 	}{
-		{"the agent outside: the leader alone is wiped, and another agent goes on", onBoth, 3, 1, gentleWithTwoAgents},
-		{"a member that is in Git no more is refused", onModel, 3, 1, refusedForAnUnmanaged},
-		{"one that is off for good and answers is refused", onModel, 3, 1, refusedForOneThatAnswers},
-		{"the agent on a worker", onModel, 3, 1, hosted("on-a-worker", func(*restoreLab) string { return "w-1" })},
-		{"the agent on a follower", onModel, 3, 1, hosted("on-a-follower", (*restoreLab).follower)},
-		{"the agent on the leader", onModel, 3, 1, hosted("on-the-leader", func(l *restoreLab) string { return l.leader() })},
-		{"a reset that is answered OK and dropped", onModel, 3, 1, resetsOf("dropped", talossim.Fault{Method: "Reset", Kind: talossim.DropEffect, Times: 1}, 1)},
-		{"a reset that is refused for a moment", onModel, 3, 1, resetsOf("refused", refusedOnce(), 1)},
-		{"a reset whose wipe fails", onModel, 3, 1, resetsOf("failed", failed(), 2)},
-		{"a reset in the middle of which the power goes", onModel, 3, 1, goesDark},
-		{"a machine that takes long to go down", onModel, 3, 1, slowToGo},
-		{"a target that dies with the snapshot", onModel, 3, 1, targetDies},
-		{"an upload that is cut short and answered OK", onModel, 3, 1, uploadsOf("torn", talossim.EndEarly)},
-		{"an upload that is damaged", onModel, 3, 1, uploadsOf("damaged", talossim.Damage)},
-		{"a restore that always fails on the target", onModel, 3, 1, neverRestores},
-		{"a snapshot that is pruned meanwhile", onModel, 3, 1, pruned},
-		{"a bucket that is away for ten minutes", onModel, 3, 1, away},
-		{"the agent's node reboots in the middle", onModel, 3, 1, nodeRebooted},
-		{"an agent that is frozen in the wipe", onModel, 3, 1, frozen},
-		{"two restores at once", onModel, 3, 1, twoAsked},
-		{"a learner that nobody promotes", onModel, 3, 1, stuckLearner},
-		{"a control plane that never comes back", onModel, 3, 1, neverBack},
-		{"two of three have lost their data", onBoth, 3, 0, fullAfterLoss},
-		{"the agent on the one that has its data, which comes last", onModel, 3, 0, fullUnderTheAgent},
-		{"one stays away, and comes back with the old etcd", onModel, 3, 0, oneStaysAway},
-		{"one joins the old etcd again after its wipe", onModel, 3, 0, straggler},
-		{"a second restore beside what is left of the first", onModel, 3, 0, stragglersOfTheFirst},
-		{"etcd healthy, the agent on a follower", onModel, 5, 0, hosted("gentle", (*restoreLab).follower)},
-		{"three of five have lost their data", onModel, 5, 0, fullOfFive},
-		{"one control plane: wiped, restored without a revision bump, finished by hand", onModel, 1, 0, func(l *restoreLab) {
+		{"the agent outside: the leader alone is wiped, and another agent goes on", 3, 1, gentleWithTwoAgents},
+		{"a member that is in Git no more is refused", 3, 1, refusedForAnUnmanaged},
+		{"one that is off for good and answers is refused", 3, 1, refusedForOneThatAnswers},
+		{"the agent on a worker", 3, 1, hosted("on-a-worker", func(*restoreLab) string { return "w-1" })},
+		{"the agent on a follower", 3, 1, hosted("on-a-follower", (*restoreLab).follower)},
+		{"the agent on the leader", 3, 1, hosted("on-the-leader", func(l *restoreLab) string { return l.leader() })},
+		{"a reset that is answered OK and dropped", 3, 1, resetsOf("dropped", talossim.Fault{Method: "Reset", Kind: talossim.DropEffect, Times: 1}, 1)},
+		{"a reset that is refused for a moment", 3, 1, resetsOf("refused", refusedOnce(), 1)},
+		{"a reset whose wipe fails", 3, 1, resetsOf("failed", failed(), 2)},
+		{"a reset in the middle of which the power goes", 3, 1, goesDark},
+		{"a machine that takes long to go down", 3, 1, slowToGo},
+		{"a target that dies with the snapshot", 3, 1, targetDies},
+		{"an upload that is cut short and answered OK", 3, 1, uploadsOf("torn", talossim.EndEarly)},
+		{"an upload that is damaged", 3, 1, uploadsOf("damaged", talossim.Damage)},
+		{"a restore that always fails on the target", 3, 1, neverRestores},
+		{"a snapshot that is pruned meanwhile", 3, 1, pruned},
+		{"a bucket that is away for ten minutes", 3, 1, away},
+		{"the agent's node reboots in the middle", 3, 1, nodeRebooted},
+		{"an agent that is frozen in the wipe", 3, 1, frozen},
+		{"two restores at once", 3, 1, twoAsked},
+		{"a learner that nobody promotes", 3, 1, stuckLearner},
+		{"a control plane that never comes back", 3, 1, neverBack},
+		{"two of three have lost their data", 3, 0, fullAfterLoss},
+		{"the agent on the one that has its data, which comes last", 3, 0, fullUnderTheAgent},
+		{"one stays away, and comes back with the old etcd", 3, 0, oneStaysAway},
+		{"one joins the old etcd again after its wipe", 3, 0, straggler},
+		{"a second restore beside what is left of the first", 3, 0, stragglersOfTheFirst},
+		{"etcd healthy, the agent on a follower", 5, 0, hosted("gentle", (*restoreLab).follower)},
+		{"three of five have lost their data", 5, 0, fullOfFive},
+		{"one control plane: wiped, restored without a revision bump, finished by hand", 1, 0, func(l *restoreLab) {
 			singleIsWiped(l)
 			singleKeepsItsRevision(l)
 			finishedByHand(l)
 		}},
-		{"the agent on the only control plane is told the command", onModel, 1, 0, singleWithTheAgentIsRefused},
+		{"the agent on the only control plane is told the command", 1, 0, singleWithTheAgentIsRefused},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			test.on(t, test.controlPlanes, test.workers, func(_ *testing.T, l *lab) { test.play(newRestoreLab(l)) })
+			onModel(t, test.controlPlanes, test.workers, func(_ *testing.T, l *lab) { test.play(newRestoreLab(l)) })
 		})
 	}
+}
+
+// TestLong_RestoresOnSimulator repeats one restore of each kind with real etcd members.
+func TestLong_RestoresOnSimulator(t *testing.T) {
+	t.Parallel()
+	t.Run("etcd is healthy", func(t *testing.T) {
+		t.Parallel()
+		gentleWithTwoAgents(newRestoreLab(newSimulatedLab(t, 3, 1)))
+	})
+	t.Run("two of three have lost their data", func(t *testing.T) {
+		t.Parallel()
+		fullAfterLoss(newRestoreLab(newSimulatedLab(t, 3, 0)))
+	})
 }
 
 // gentleWithTwoAgents has the first agent die once a control plane left; another one ends it.

@@ -28,9 +28,9 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// TestALiveChangeReachesEveryMachine changes a setting in Git on machines that booted from their disks, as installed
+// TestLong_ALiveChangeReachesEveryMachine changes a setting in Git on machines that booted from their disks, as installed
 // machines do: each is tried once and confirmed once, and keeps the change over a power cycle.
-func TestALiveChangeReachesEveryMachine(t *testing.T) {
+func TestLong_ALiveChangeReachesEveryMachine(t *testing.T) {
 	t.Parallel()
 	onBoth(t, 1, 1, func(t *testing.T, l *lab) {
 		t.Cleanup(l.promisesKept)
@@ -356,7 +356,7 @@ func TestRollout_KeepsTwoAPIServersReady(t *testing.T) {
 }
 
 // The old API server keeps serving, so only the pod's definition reveals the failure.
-func TestRollout_RejectsFlagThatTalosReserves(t *testing.T) {
+func TestLong_Rollout_RejectsFlagThatTalosReserves(t *testing.T) {
 	t.Parallel()
 	l := newSimulatedLab(t, 1, 0)
 	config := l.config("agent-1")
@@ -397,7 +397,7 @@ func requireNotStored(t *testing.T, s *statefile.State, text string) {
 	require.NotContains(t, string(stored), text)
 }
 
-func TestRollout_ReportsUnknownFlagAfterRollback(t *testing.T) {
+func TestLong_Rollout_ReportsUnknownFlagAfterRollback(t *testing.T) {
 	t.Parallel()
 	l := newSimulatedLab(t, 1, 0)
 	config := l.config("agent-1")

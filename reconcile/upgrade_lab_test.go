@@ -146,7 +146,7 @@ func newReleaseLab(t *testing.T, version string, controlPlanes, workers int, mor
 	return l
 }
 
-func TestTalosReleases(t *testing.T) {
+func TestLong_TalosReleases(t *testing.T) {
 	t.Parallel()
 	t.Run("v1.14 with dedicated partitions", testContract114)
 	for _, version := range []string{"v1.11.6", "v1.12.11"} {

@@ -17,10 +17,10 @@ import (
 	"ichor.maesh.dev/reconcile/internal/forecast"
 )
 
-// TestAForecastInPartsIsTheOneThatLooksAtAllMachines foretells what comes of random clusters and changes twice: with a part of the machines at a time,
+// TestLong_AForecastInPartsIsTheOneThatLooksAtAllMachines foretells what comes of random clusters and changes twice: with a part of the machines at a time,
 // and with all of them at every step. All is equal but since when something is said of a machine: in some passes little is decided, and then
 // less is said of those that are looked at.
-func TestAForecastInPartsIsTheOneThatLooksAtAllMachines(t *testing.T) {
+func TestLong_AForecastInPartsIsTheOneThatLooksAtAllMachines(t *testing.T) {
 	tier.Integration(t)
 	fewer := 0
 	for seed := range uint64(60) {
