@@ -18,7 +18,6 @@ import (
 
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/statefile"
@@ -221,7 +220,7 @@ func TestOnePassSeesATriedConfigThrough(t *testing.T) {
 		report, err := New(l.config("agent-2")).Once(t.Context())
 		require.NoError(t, err)
 		rollout := report.Clusters[0].State.Rollout
-		require.True(t, rollout == nil || rollout.Phase == converge.PhaseConfirm || rollout.Phase == converge.PhaseSettle, "%+v", rollout)
+		require.True(t, rollout == nil || rollout.Phase == core.PhaseConfirm || rollout.Phase == core.PhaseSettle, "%+v", rollout)
 		require.Equal(t, map[string]int{"cp-1": 3}, l.accepted("ApplyConfiguration"), "a first config, one try, one confirmation")
 	})
 }

@@ -153,7 +153,7 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 	}}
 	d.Wanted = "config-2"
 	for range 50 {
-		if plan := decide.Decide(d.Input()); plan.Next.Rollout != nil && plan.Next.Rollout.Phase == converge.PhaseDrain {
+		if plan := decide.Decide(d.Input()); plan.Next.Rollout != nil && plan.Next.Rollout.Phase == core.PhaseDrain {
 			d.State = plan.Next
 			break
 		}
@@ -176,9 +176,9 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	d.Overlay = map[string]func(*core.Seen){"w-1": func(seen *core.Seen) { *seen = core.Seen{Observation: talos.Observation{Problem: "no route"}} }}
 	in := d.Input()
 	next := core.CloneState(d.State)
-	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: converge.PhaseReboot}
+	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: core.PhaseReboot}
 	intent := statefile.Intent{Action: string(core.ActReboot), Machine: "w-1", BootID: "boot-2", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
-	converge.ResolveRolledReboot(&in, next, intent)
+	converge.ResolveRolledReboot(&steps.Decision{In: &in, Next: next}, intent)
 	require.Contains(t, next.Rollout.Stopped, "check its console")
 	require.NotContains(t, next.Rollout.Stopped, "ichor node reboot", "no call reaches it")
 }
