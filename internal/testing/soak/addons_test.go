@@ -81,6 +81,7 @@ func killEverywhere(t *testing.T, run func(t *testing.T, kill func(*scenario))) 
 }
 
 func TestInitialManifests_AgentKilled(t *testing.T) {
+	t.Parallel()
 	killEverywhere(t, func(t *testing.T, kill func(*scenario)) {
 		play(t, 1, 0, func(s *scenario) {
 			s.await("the first config", func(state *statefile.State) bool { return state.Origin != "" })
@@ -94,6 +95,7 @@ func TestInitialManifests_AgentKilled(t *testing.T) {
 }
 
 func TestInitialManifests_RejectedThenCorrected(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.awaitCluster(`^InitialManifestFailed: clusters/prod/cni.yaml:7: the API rejected ConfigMap extra: soakRejected`)
 		require.Equal(s.t, allCreated, s.addons().Created, "the other objects do not wait")
@@ -111,6 +113,7 @@ func TestInitialManifests_RejectedThenCorrected(t *testing.T) {
 }
 
 func TestInitialManifests_AddedAfterBootstrap(t *testing.T) {
+	t.Parallel()
 	for name, byHand := range map[string]bool{"still no CNI": false, "CNI installed by hand": true} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
@@ -131,6 +134,7 @@ func TestInitialManifests_AddedAfterBootstrap(t *testing.T) {
 }
 
 func TestInitialManifests_WaitForTheirKind(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.awaitCluster(`^ApplyingInitialManifests: waiting to create clusters/prod/cni.yaml:3: Pool main`)
 		began := time.Now()
@@ -143,6 +147,7 @@ func TestInitialManifests_WaitForTheirKind(t *testing.T) {
 }
 
 func TestInitialManifests_OnlyAfterOwnBootstrap(t *testing.T) {
+	t.Parallel()
 	for name, event := range map[string]func(*scenario){
 		"lost state": func(s *scenario) { s.loseState() },
 		"restore": func(s *scenario) {
@@ -173,6 +178,7 @@ func TestInitialManifests_OnlyAfterOwnBootstrap(t *testing.T) {
 }
 
 func TestKubeProxy_RemovedAndRestored(t *testing.T) {
+	t.Parallel()
 	for contract, version := range map[string]string{"v1.13": "v1.13.6", "v1.14": "v1.14.1"} {
 		t.Run(contract, func(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
@@ -208,6 +214,7 @@ func TestKubeProxy_RemovedAndRestored(t *testing.T) {
 }
 
 func TestKubeProxy_ReplacementFailsDuringRollout(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.setSpec(withoutKubeProxy)
 		s.awaitStatus("cp-3", "^RollingOut")
@@ -222,6 +229,7 @@ func TestKubeProxy_ReplacementFailsDuringRollout(t *testing.T) {
 }
 
 func TestKubeProxy_DeletionFails(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.Addons.DeleteFails = true })
 		s.setSpec(withoutKubeProxy)
@@ -235,6 +243,7 @@ func TestKubeProxy_DeletionFails(t *testing.T) {
 }
 
 func TestKubeProxy_AgentKilled(t *testing.T) {
+	t.Parallel()
 	killEverywhere(t, func(t *testing.T, kill func(*scenario)) {
 		play(t, 1, 0, func(s *scenario) {
 			kill(s)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestRegistryCredentials_RebootBeforeTalos114(t *testing.T) {
+	t.Parallel()
 	const credentials = "machine: {registries: {config: {example.com: {auth: {username: ci}}}}}"
 	for version, reboots := range map[string]int{"v1.13.6": 1, "v1.14.1": 0} {
 		t.Run(version, func(t *testing.T) {
@@ -32,6 +33,7 @@ func TestRegistryCredentials_RebootBeforeTalos114(t *testing.T) {
 const withoutProxyImage = "cluster: {proxy: {$patch: delete}}"
 
 func TestDeletedImage_IsNotApplied(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.commit(withoutProxyImage)
 		time.Sleep(5 * time.Minute)
@@ -41,6 +43,7 @@ func TestDeletedImage_IsNotApplied(t *testing.T) {
 }
 
 func TestDeletedImage_ExistingFleetKeepsWorking(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.cluster.live++
 		s.push("a live change")

@@ -11,6 +11,7 @@ import (
 )
 
 func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		pushed := time.Now()
 		s.commitFile("worker.yaml", fleettest.FirewallPatch("10.0.1.0/24"))

@@ -51,6 +51,7 @@ func (s *scenario) requireStill() {
 }
 
 func TestGates_HoldRollouts(t *testing.T) {
+	t.Parallel()
 	for call, start := range map[string]func(*scenario){
 		"reboot":    func(s *scenario) { s.commit(fileWith("valid")) },
 		"install":   func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
@@ -87,6 +88,7 @@ func TestGates_HoldRollouts(t *testing.T) {
 }
 
 func TestGates_HoldOperations(t *testing.T) {
+	t.Parallel()
 	for action, end := range map[string]statefile.OperationPhase{
 		"reboot": statefile.OperationCompleted, "upgrade": statefile.OperationCompleted,
 		"remove": statefile.OperationCompleted, "shutdown": statefile.OperationShutDown,
@@ -123,6 +125,7 @@ func TestGates_HoldOperations(t *testing.T) {
 
 // An operator's new version drops a status field. The upgrade must not wait unnoticed.
 func TestGates_ReportDroppedField(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.setDatabase("phase: Running")
 		s.declare(databaseGate)
@@ -138,6 +141,7 @@ func TestGates_ReportDroppedField(t *testing.T) {
 }
 
 func TestGates_FlappingTimesOutDespiteClockJumps(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.declare(databaseGate)
 		s.commit(fileWith("valid"))
@@ -153,6 +157,7 @@ func TestGates_FlappingTimesOutDespiteClockJumps(t *testing.T) {
 }
 
 func TestGates_RevertEndsWait(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.declare(databaseGate)
 		s.bump("v1.13.7", "v1.36.2")
@@ -164,6 +169,7 @@ func TestGates_RevertEndsWait(t *testing.T) {
 }
 
 func TestGates_PermitRollback(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.setDatabase("ready: true")
 		s.declare(databaseGate)
@@ -174,6 +180,7 @@ func TestGates_PermitRollback(t *testing.T) {
 }
 
 func TestGates_PermitRepairAndRemovalOfGoneMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
 		s.declare(databaseGate)
 		s.locked(func() { s.patchByHand(s.machine("w-1"), kubeletFlag(model.FlagStopsKubelet)) })
@@ -193,6 +200,7 @@ func TestGates_PermitRepairAndRemovalOfGoneMachine(t *testing.T) {
 }
 
 func TestGates_DelayRepairOfWorkerThatRunsPods(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.declare(databaseGate)
 		s.locked(func() { s.machine("w-1").Unmet = "services: ext-iscsid is not healthy" })
@@ -207,6 +215,7 @@ func TestGates_DelayRepairOfWorkerThatRunsPods(t *testing.T) {
 }
 
 func TestGates_PassInSingleRun(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.declare(databaseGate)
 		s.commit(fileWith("valid"))

@@ -18,6 +18,7 @@ func (s *scenario) hangKubelet(name string) {
 }
 
 func TestHungKubelet_DoesNotDelayOperation(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		command, machine, call string
 		phase                  statefile.OperationPhase
@@ -44,6 +45,7 @@ func TestHungKubelet_DoesNotDelayOperation(t *testing.T) {
 }
 
 func TestHungKubelet_DoesNotDelayClusterShutdown(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.hangKubelet("w-1")
 		signed := time.Now()
@@ -55,6 +57,7 @@ func TestHungKubelet_DoesNotDelayClusterShutdown(t *testing.T) {
 }
 
 func TestHungKubelet_RebootGoesAheadIfRestartFails(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Inject(model.Fault{Method: "ServiceRestart", Kind: model.DropEffect}) })
 		s.hangKubelet("w-1")
@@ -71,6 +74,7 @@ func TestHungKubelet_RebootGoesAheadIfRestartFails(t *testing.T) {
 // The agent dies after each of its writes and calls, from the signature to the reboot. The worker
 // is the last one, and its recovery in between must not bring back the guard of the skipped drain.
 func TestHungKubelet_AgentKilled(t *testing.T) {
+	t.Parallel()
 	for n, beforeReboot := 1, true; beforeReboot; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			beforeReboot = false

@@ -20,6 +20,7 @@ func images(etcd, coreDNS string) string {
 func etcdImageOf(m *model.Machine) string { return talos.TagOf(m.Active.Images.Etcd) }
 
 func TestImages_FollowPatches(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commit(images("v3.6.12", "v1.14.1"))
 		s.awaitSynced(1, "coredns:v1.14.1")
@@ -44,6 +45,7 @@ func TestImages_FollowPatches(t *testing.T) {
 }
 
 func TestImages_FailingEtcdIsRolledBack(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commit(images("v3.6.12", "v1.14.1"))
 		s.awaitReady()
@@ -55,6 +57,7 @@ func TestImages_FailingEtcdIsRolledBack(t *testing.T) {
 }
 
 func TestImages_EarlierDifferenceIsHeld(t *testing.T) {
+	t.Parallel()
 	for want, release := range map[string]func(*scenario){
 		"v3.6.14": func(s *scenario) { s.commit(images("v3.6.14", "v1.14.4")) },
 		"v3.6.13": func(s *scenario) {

@@ -8,6 +8,7 @@ import (
 )
 
 func TestKubeProxy_KeptWhileARevertIsRefused(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.setSpec(withoutKubeProxy)
 		s.awaitStatus("cp-3", "^RollingOut")

@@ -33,6 +33,7 @@ func (s *scenario) syncPolicy(policy string) {
 }
 
 func TestManifests_SyncedOncePerEvent(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.commit("machine: {sysctls: {vm.swappiness: '1'}}")
 		s.awaitSynced(0, "")
@@ -51,6 +52,7 @@ func TestManifests_SyncedOncePerEvent(t *testing.T) {
 }
 
 func TestManifests_PolicyAndLeftovers(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.commit("cluster: {inlineManifests: [{name: a, contents: 'kind: One'}]}")
 		s.awaitReady()
@@ -71,6 +73,7 @@ func TestManifests_PolicyAndLeftovers(t *testing.T) {
 }
 
 func TestManifests_FollowWhatTalosRenders(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		for n, c := range []struct{ patch, synced string }{
 			{"machine: {features: {kubePrism: {port: 7446}}}", "127.0.0.1:7446"},
@@ -90,6 +93,7 @@ func TestManifests_FollowWhatTalosRenders(t *testing.T) {
 }
 
 func TestManifests_RestoredAfterCleanup(t *testing.T) {
+	t.Parallel()
 	cleanUp := func(s *scenario, name string) {
 		s.awaitReady()
 		s.locked(func() {
@@ -117,6 +121,7 @@ func TestManifests_RestoredAfterCleanup(t *testing.T) {
 }
 
 func TestManifests_ChangeDuringSync(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.commit("machine: {features: {kubePrism: {port: 7446}}}")
 		s.await("the sync", func(*statefile.State) bool { return s.cluster.c.Syncs > 0 })
@@ -126,6 +131,7 @@ func TestManifests_ChangeDuringSync(t *testing.T) {
 }
 
 func TestManifests_CanaryPostponesSyncVisibly(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.locked(func() { s.machine("cp-3").Version = "v1.13.7" })
 		s.commit("machine: {features: {kubePrism: {port: 7446}}}")
@@ -135,6 +141,7 @@ func TestManifests_CanaryPostponesSyncVisibly(t *testing.T) {
 }
 
 func TestManifests_FailedSync(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		for _, remedy := range []func(){func() { s.commit("") }, func() { s.syncPolicy("none") }} {
 			objects, _ := s.synced()
@@ -149,6 +156,7 @@ func TestManifests_FailedSync(t *testing.T) {
 }
 
 func TestManifests_WaitForControlPlanesToAgree(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		for n, name := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -161,6 +169,7 @@ func TestManifests_WaitForControlPlanesToAgree(t *testing.T) {
 
 // TestUpgrade_AgentKilled covers the sync after an upgrade.
 func TestManifests_AgentKilled(t *testing.T) {
+	t.Parallel()
 	for n, killed := 1, true; killed; n++ {
 		killed = false
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
@@ -179,6 +188,7 @@ func TestManifests_AgentKilled(t *testing.T) {
 }
 
 func TestUpgrade_RemovedFeaturesBlockUntilFixed(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.commit("cluster: {apiServer: {extraArgs: {feature-gates: SizeMemoryBackedVolumes=true}}}")
 		s.awaitReady()

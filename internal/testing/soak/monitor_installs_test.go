@@ -10,6 +10,7 @@ import (
 )
 
 func TestMonitor_RepeatedBootstrap(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		between func(*model.Machine)
 		broken  bool
@@ -30,6 +31,7 @@ func TestMonitor_RepeatedBootstrap(t *testing.T) {
 }
 
 func TestMonitor_InstallOverRunningSystem(t *testing.T) {
+	t.Parallel()
 	w := newWorld(1, sharedKeys(t))
 	m := w.addMachine(w.addCluster("prod", 1, w.keys.Clusters[0]), "cp-1", schema.RoleControlPlane)
 	install := taken{Call: model.Call{Machine: m, Action: "install"}}

@@ -18,6 +18,7 @@ import (
 var faultFreeSeeds = flag.Int("soak.faultfree", 3, "how many histories without faults are run")
 
 func TestFaultFreeHistories(t *testing.T) {
+	t.Parallel()
 	tier.Integration(t)
 	sum := newSummary()
 	for n := range uint64(*faultFreeSeeds) {
@@ -81,6 +82,7 @@ func (f *forged) expect(texts ...string) {
 }
 
 func TestReports_HealthyDuringFault(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
 		f := forge(s)
 		f.power((*model.Machine).PowerOff, "w-1")
@@ -103,6 +105,7 @@ func TestReports_HealthyDuringFault(t *testing.T) {
 }
 
 func TestReports_LastingFaultNeedsAlarmAndRecovery(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		f := forge(s)
 		f.power((*model.Machine).PowerOff, "w-1")
@@ -130,6 +133,7 @@ func TestReports_LastingFaultNeedsAlarmAndRecovery(t *testing.T) {
 }
 
 func TestReports_HistoryWithoutFaults(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		f := forge(s)
 		f.faultFree = true
@@ -143,6 +147,7 @@ func TestReports_HistoryWithoutFaults(t *testing.T) {
 }
 
 func TestReports_OutcomeMatchesMachines(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		f := forge(s)
 		s.pushLive()

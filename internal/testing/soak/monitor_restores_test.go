@@ -52,6 +52,7 @@ func taking(w *World, p *process, name string, action recovery.ActionKind) {
 
 // TestTheMonitorSeesBrokenPromisesOfRestores shows that each promise about backups and restores can be found broken.
 func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
+	t.Parallel()
 	keys := sharedKeys(t)
 	// recovered lets cp-1 have recovered, all others being empty.
 	recovered := func(t *testing.T, w *World, p *process) {

@@ -51,6 +51,7 @@ func put(t *testing.T, w *World, p *process, s *statefile.State) {
 
 // TestTheMonitorSeesBrokenPromises shows that each promise can be found broken.
 func TestTheMonitorSeesBrokenPromises(t *testing.T) {
+	t.Parallel()
 	keys := sharedKeys(t)
 	mine := statefile.Writer{ID: "agent-1.1", Epoch: 1}
 	lock := &statefile.Lock{Holder: "operation:1", Reason: "a test"}

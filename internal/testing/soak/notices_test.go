@@ -45,6 +45,7 @@ func (s *scenario) power(on bool, names ...string) {
 }
 
 func TestNotices_SecondFaultAndRecoveriesAcrossRestarts(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.expectNotices(time.Minute, `prod: commit \w+ succeeded`)
 		s.power(false, "w-1")
@@ -63,6 +64,7 @@ func TestNotices_SecondFaultAndRecoveriesAcrossRestarts(t *testing.T) {
 }
 
 func TestNotices_MachineThatKeepsCrashing(t *testing.T) {
+	t.Parallel()
 	for _, period := range []time.Duration{100 * time.Second, 12 * time.Minute} {
 		play(t, 1, 1, func(s *scenario) {
 			s.notices(time.Minute)
@@ -79,6 +81,7 @@ func TestNotices_MachineThatKeepsCrashing(t *testing.T) {
 }
 
 func TestNotices_GitOutageIsResolvedAfterARestart(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.notices(time.Minute)
 		s.locked(func() { s.hosts[0].away = "a test" })
@@ -94,6 +97,7 @@ func TestNotices_GitOutageIsResolvedAfterARestart(t *testing.T) {
 }
 
 func TestNotices_UnreadableHistoryIsAnnounced(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.notices(time.Minute)
 		s.hosts[0].process.kill("for a restart")
@@ -107,6 +111,7 @@ func TestNotices_UnreadableHistoryIsAnnounced(t *testing.T) {
 }
 
 func TestNotices_FailedCommitIsOneIncident(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.notices(time.Minute)
 		s.cluster.spoiled = model.FlagStopsAPIServer
@@ -120,6 +125,7 @@ func TestNotices_FailedCommitIsOneIncident(t *testing.T) {
 }
 
 func TestNotices_OperationsAndUpgrades(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.notices(time.Minute)
 		s.signAction("reboot", "w-1", "")
@@ -137,6 +143,7 @@ func TestNotices_OperationsAndUpgrades(t *testing.T) {
 }
 
 func TestNotices_UndoneManualChange(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.notices(time.Minute)
 		s.locked(func() {
@@ -160,6 +167,7 @@ func TestNotices_UndoneManualChange(t *testing.T) {
 }
 
 func TestNotices_FaultAfterASuccessfulCommit(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.notices(time.Minute)
 		// No commit causes this rollout, which fails.
@@ -175,6 +183,7 @@ func TestNotices_FaultAfterASuccessfulCommit(t *testing.T) {
 // TestNotices_AgentKilled kills the agent around each write of the journal during an outage. A
 // message may be repeated, but none is lost.
 func TestNotices_AgentKilled(t *testing.T) {
+	t.Parallel()
 	for n, killed := 1, true; killed; n++ {
 		play(t, 1, 1, func(s *scenario) {
 			s.notices(time.Minute)

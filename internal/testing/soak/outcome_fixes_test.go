@@ -29,6 +29,7 @@ func (s *scenario) requireSuccess(hooks ...func()) {
 }
 
 func TestOutcome_FixOfUpgradeCheckIsNotFailed(t *testing.T) {
+	t.Parallel()
 	for name, patch := range map[string]string{
 		"API server": "cluster: {apiServer: {extraArgs: {feature-gates: SizeMemoryBackedVolumes=true}}}",
 		"kubelet":    "machine: {kubelet: {extraArgs: {pod-infra-container-image: pause}}}",
@@ -47,6 +48,7 @@ func TestOutcome_FixOfUpgradeCheckIsNotFailed(t *testing.T) {
 }
 
 func TestOutcome_FixOfImagePullIsNotFailed(t *testing.T) {
+	t.Parallel()
 	for name, to := range map[string]versions{"Talos": {"v1.13.7", "v1.36.2"}, "Kubernetes": {"v1.13.6", "v1.36.3"}} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
@@ -70,6 +72,7 @@ func TestOutcome_FixOfImagePullIsNotFailed(t *testing.T) {
 }
 
 func TestOutcome_FixOfManifestIsNotFailed(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commit("cluster: {proxy: {extraArgs: {" + model.SettingStopsWorkload + ": a}}}")
 		s.awaitCluster("^ManifestSyncFailed")
@@ -79,6 +82,7 @@ func TestOutcome_FixOfManifestIsNotFailed(t *testing.T) {
 }
 
 func TestOutcome_FixOfRolloutIsNotFailed(t *testing.T) {
+	t.Parallel()
 	for _, spoiled := range []string{model.FlagStopsAPIServer, model.SettingRefused, model.SettingLocksOut} {
 		t.Run(spoiled, func(t *testing.T) {
 			play(t, 3, 0, func(s *scenario) {
@@ -95,6 +99,7 @@ func TestOutcome_FixOfRolloutIsNotFailed(t *testing.T) {
 }
 
 func TestOutcome_FixOfGateIsNotFailed(t *testing.T) {
+	t.Parallel()
 	for name, fix := range map[string]func(*scenario){
 		"corrected": func(s *scenario) {
 			s.declare(`gates: [{name: db, resource: {apiVersion: apps/v1, kind: StatefulSet}, expr: "self.status.healthy"}]`)

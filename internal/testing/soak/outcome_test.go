@@ -46,6 +46,7 @@ func (s *scenario) results() string {
 }
 
 func TestOutcome_RolloutIsHealthyAndSucceedsOnTheNodes(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
 		s.pushReboot()
 		outcome, unhealthy := s.settled(s.w.git.Tip())
@@ -62,6 +63,7 @@ func TestOutcome_RolloutIsHealthyAndSucceedsOnTheNodes(t *testing.T) {
 }
 
 func TestOutcome_RolledBackCommitFails(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		good := s.w.git.Tip()
 		s.cluster.spoiled = model.FlagStopsAPIServer
@@ -83,6 +85,7 @@ func TestOutcome_RolledBackCommitFails(t *testing.T) {
 }
 
 func TestOutcome_RefusedSupersededAndUnrelatedCommits(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.pushBad()
 		outcome, _ := s.settled(s.w.git.Tip())
@@ -109,6 +112,7 @@ func TestOutcome_RefusedSupersededAndUnrelatedCommits(t *testing.T) {
 }
 
 func TestOutcome_Upgrade(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.breakImage(":v1.13.8", model.ImageMissing)
 		s.bump("v1.13.8", "v1.36.2")
@@ -146,6 +150,7 @@ func (s *scenario) killAtHistoryWrite(n int) *process {
 }
 
 func TestOutcome_AgentKilled(t *testing.T) {
+	t.Parallel()
 	for n, killed := 1, true; killed; n++ {
 		killed = false
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -33,6 +33,7 @@ func (s *scenario) requirePauses(op *statefile.OperationState, whilePaused func(
 }
 
 func TestPause_DuringADrain(t *testing.T) {
+	t.Parallel()
 	for action, call := range map[string]string{"reboot": "reboot", "remove": "reset-machine", "upgrade": "install"} {
 		t.Run(action, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
@@ -60,6 +61,7 @@ func TestPause_DuringADrain(t *testing.T) {
 }
 
 func TestPause_AtTheHealthGates(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.setDatabase("ready: false")
 		s.declare(databaseGate)
@@ -70,6 +72,7 @@ func TestPause_AtTheHealthGates(t *testing.T) {
 }
 
 func TestPause_BetweenTheCallsOfARemoval(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		name := s.signAction("remove", "w-1", "")
 		s.requirePauses(s.awaitStep(name, "wipe"), func() {
@@ -81,6 +84,7 @@ func TestPause_BetweenTheCallsOfARemoval(t *testing.T) {
 }
 
 func TestPause_LetsARebootFinish(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		var unhang func()
 		s.locked(func() { unhang = s.machine("w-1").Inject(model.Fault{Method: model.BeforeGoingDown, Kind: model.Hang}) })
@@ -94,6 +98,7 @@ func TestPause_LetsARebootFinish(t *testing.T) {
 }
 
 func TestPause_ClusterShutdown(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		name := s.signClusterShutdown(s.cluster)
 		op := s.awaitStep(name, "workers")
@@ -109,6 +114,7 @@ func TestPause_ClusterShutdown(t *testing.T) {
 }
 
 func TestPause_Restore(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.signBackup()
 		s.awaitOperation("op-1", statefile.OperationCompleted)
@@ -125,6 +131,7 @@ func TestPause_Restore(t *testing.T) {
 }
 
 func TestPause_AgentKilled(t *testing.T) {
+	t.Parallel()
 	for n, killed := 1, true; killed; n++ {
 		killed = false
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -33,6 +33,7 @@ func (s *scenario) pauseCluster() {
 }
 
 func TestProblems_LostQuorumLeadsAndNamesARestoreThatRuns(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
 		s.die("cp-2")
@@ -65,6 +66,7 @@ func TestProblems_LostQuorumLeadsAndNamesARestoreThatRuns(t *testing.T) {
 }
 
 func TestProblems_PauseHidesNoFault(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.pauseCluster()
 		require.Equal(s.t, "Healthy", s.problems())
@@ -79,6 +81,7 @@ func TestProblems_PauseHidesNoFault(t *testing.T) {
 }
 
 func TestProblems_ClusterThatAwaitsAdoption(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		// Another state finds machines that differ from Git, and one that is dead.
 		s.hosts[0].process.kill("to lose the state")
@@ -95,6 +98,7 @@ func TestProblems_ClusterThatAwaitsAdoption(t *testing.T) {
 }
 
 func TestProblems_RepairDoesNotHideTheFault(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.hang("kubelet", "w-1")
 		require.Equal(s.t, "Degraded machine/w-1", s.problems())
@@ -109,6 +113,7 @@ func TestProblems_RepairDoesNotHideTheFault(t *testing.T) {
 }
 
 func TestProblems_MachineThatDiesDuringItsDrainIsDown(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.holdDrain("w-1")
 		s.signAction("reboot", "w-1", "")
@@ -120,6 +125,7 @@ func TestProblems_MachineThatDiesDuringItsDrainIsDown(t *testing.T) {
 }
 
 func TestProblems_RefusedCommitAndGitOutage(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.pushBad()
 		require.Equal(s.t, "Healthy commit", s.problems())
@@ -132,6 +138,7 @@ func TestProblems_RefusedCommitAndGitOutage(t *testing.T) {
 }
 
 func TestOutcome_PendingCommitNamesItsWait(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.pushReboot()
 		s.awaitStatus("cp-1", "^RebootRequired")

@@ -10,6 +10,7 @@ import (
 )
 
 func TestReclaim_DataDiskOfARunningMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		m := s.machine("w-1")
 		s.locked(func() {

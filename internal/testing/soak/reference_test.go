@@ -56,6 +56,7 @@ func (s *scenario) holder() (name string) {
 const longestGap = 5 * time.Second
 
 func TestEndpoint_StaysUpDuringValidFlag(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		holder, gap := s.holder(), s.pollEndpoint()
 		s.commitFile("controlplane.yaml", apiServerDocument("valid: '1'"))
@@ -69,6 +70,7 @@ func TestEndpoint_StaysUpDuringValidFlag(t *testing.T) {
 }
 
 func TestEndpoint_StaysUpDuringMistypedFlag(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		holder, gap := s.holder(), s.pollEndpoint()
 		s.commitFile("controlplane.yaml", apiServerDocument(model.FlagStopsAPIServer+": x"))
@@ -80,6 +82,7 @@ func TestEndpoint_StaysUpDuringMistypedFlag(t *testing.T) {
 }
 
 func TestEndpoint_StaysUpDuringKubernetesUpgrade(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		holder, gap := s.holder(), s.pollEndpoint()
 		s.cluster.versions = upgradePath[2]
@@ -94,6 +97,7 @@ func TestEndpoint_StaysUpDuringKubernetesUpgrade(t *testing.T) {
 }
 
 func TestEndpoint_VIPStaysWithoutNeed(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		controlPlanes int
 		file, patch   string
@@ -113,6 +117,7 @@ func TestEndpoint_VIPStaysWithoutNeed(t *testing.T) {
 }
 
 func TestEndpoint_NoKubeletRestartWithoutPodStatus(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commitFile("controlplane.yaml", apiServerDocument("valid: '1'"))
 		s.awaitReady()
@@ -122,6 +127,7 @@ func TestEndpoint_NoKubeletRestartWithoutPodStatus(t *testing.T) {
 }
 
 func TestEndpoint_ChangeGoesAheadIfVIPCannotMove(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.VIPHolder().Inject(model.Fault{Method: "ServiceRestart", Kind: model.DropEffect}) })
 		s.commitFile("controlplane.yaml", apiServerDocument("valid: '1'"))
@@ -132,6 +138,7 @@ func TestEndpoint_ChangeGoesAheadIfVIPCannotMove(t *testing.T) {
 }
 
 func TestEndpoint_RemovingTheVIPIsRolledBack(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commitFile("reference-controlplane.yaml", fleettest.NoFlannelPatch)
 		stopped := s.awaitRollback()
@@ -141,6 +148,7 @@ func TestEndpoint_RemovingTheVIPIsRolledBack(t *testing.T) {
 }
 
 func TestEndpoint_Status(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
 		s.await("EndpointDown", func(state *statefile.State) bool { return state.Ready.Reason == "EndpointDown" })
@@ -159,6 +167,7 @@ func TestEndpoint_Status(t *testing.T) {
 }
 
 func TestHealth_IsolatingRouteStopsAtFirstWorker(t *testing.T) {
+	t.Parallel()
 	for name, withoutCNI := range map[string]bool{"with a CNI": false, "before the CNI": true} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 3, func(s *scenario) {
@@ -183,6 +192,7 @@ func TestHealth_IsolatingRouteStopsAtFirstWorker(t *testing.T) {
 }
 
 func TestHealth_CutOffWorkerIsNotReady(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Partitioned = true })
 		s.awaitStatus("w-1", `^NodeNotReady: .*its Kubernetes Node is not Ready \(NodeStatusUnknown`)
@@ -194,6 +204,7 @@ func TestHealth_CutOffWorkerIsNotReady(t *testing.T) {
 }
 
 func TestHealth_ChangeGetsThroughWithoutTheAPI(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.commit("machine: {sysctls: {valid: '1'}}")
 		s.await("the worker's try", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Machine == "w-1" })
@@ -206,6 +217,7 @@ func TestHealth_ChangeGetsThroughWithoutTheAPI(t *testing.T) {
 }
 
 func TestHealth_NewVolumeMustBecomeReady(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.cluster.spoiled = spoilsVolume
 		s.push(spoilsVolume)
@@ -215,6 +227,7 @@ func TestHealth_NewVolumeMustBecomeReady(t *testing.T) {
 }
 
 func TestHealth_VolumeOfFirstConfigMustBecomeReady(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() {
 			s.want(s.cluster, "w-1", "worker", true)
@@ -229,6 +242,7 @@ func TestHealth_VolumeOfFirstConfigMustBecomeReady(t *testing.T) {
 }
 
 func TestHealth_EarlierVolumeFailureStopsNothing(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").DataDiskDead = true })
 		s.await("the condition", func(state *statefile.State) bool { return hasCondition(state, "w-1", "VolumeNotReady") })
@@ -246,6 +260,7 @@ func TestHealth_EarlierVolumeFailureStopsNothing(t *testing.T) {
 
 // The agent dies after each of its writes and calls, from the start of the change to its end.
 func TestEndpoint_AgentKilled(t *testing.T) {
+	t.Parallel()
 	stride := 2
 	if testing.Short() {
 		stride = 7

@@ -28,6 +28,7 @@ import (
 
 // TestUpgradeFromRelease starts the current agent at each checkpoint of each release.
 func TestUpgradeFromRelease(t *testing.T) {
+	t.Parallel()
 	releases, err := filepath.Glob("../../../test/compat/testdata/*")
 	require.NoError(t, err)
 	require.NotEmpty(t, releases)

@@ -84,6 +84,7 @@ func unschedulableControlPlanes(s *scenario) {
 }
 
 func TestRepair_RebootsSickMachine(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		controlPlanes    int
 		service, machine string
@@ -100,6 +101,7 @@ func TestRepair_RebootsSickMachine(t *testing.T) {
 }
 
 func TestRepair_KeepsQuorum(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.die("cp-3")
 		s.hang("kubelet", "cp-2")
@@ -112,6 +114,7 @@ func TestRepair_KeepsQuorum(t *testing.T) {
 }
 
 func TestRepair_OrdersRemedies(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.pushReboot()
 		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
@@ -123,6 +126,7 @@ func TestRepair_OrdersRemedies(t *testing.T) {
 }
 
 func TestRepair_RebootsMembersWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.hang("etcd", "cp-1", "cp-2", "cp-3")
 		first := s.follow("node reboot cp-1")
@@ -136,6 +140,7 @@ func TestRepair_RebootsMembersWithoutQuorum(t *testing.T) {
 }
 
 func TestRepair_RemovesTwoDeadMembers(t *testing.T) {
+	t.Parallel()
 	play(t, 5, 0, func(s *scenario) {
 		s.die("cp-4")
 		s.die("cp-5")
@@ -149,6 +154,7 @@ func TestRepair_RemovesTwoDeadMembers(t *testing.T) {
 }
 
 func TestRepair_RemovesLastWorkerIfDead(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.die("w-1")
 		s.sleep(3 * time.Minute)
@@ -160,6 +166,7 @@ func TestRepair_RemovesLastWorkerIfDead(t *testing.T) {
 }
 
 func TestRepair_GoneReplacesPausedRemoval(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() {
 			s.machine("w-1").Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect, Times: 2})
@@ -181,6 +188,7 @@ var waitsForDeadMachine = map[string]func(*scenario){
 }
 
 func TestRepair_RemovalEndsWait(t *testing.T) {
+	t.Parallel()
 	for name, start := range waitsForDeadMachine {
 		t.Run(name, func(t *testing.T) {
 			play(t, 3, 0, func(s *scenario) {
@@ -197,6 +205,7 @@ func TestRepair_RemovalEndsWait(t *testing.T) {
 }
 
 func TestRepair_AgentKilled(t *testing.T) {
+	t.Parallel()
 	stride := 1
 	if testing.Short() {
 		stride = 4
@@ -222,6 +231,7 @@ func TestRepair_AgentKilled(t *testing.T) {
 }
 
 func TestRepair_DowngradeEndsWait(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("1 of 3")
@@ -234,6 +244,7 @@ func TestRepair_DowngradeEndsWait(t *testing.T) {
 }
 
 func TestRepair_QueuedRebootAwaitsSlowBoot(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("draining w-1")
@@ -247,6 +258,7 @@ func TestRepair_QueuedRebootAwaitsSlowBoot(t *testing.T) {
 }
 
 func TestUpgrade_LeavesDeadWorkerBehind(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(s.machine("w-2").PowerOff)
 		s.bump("v1.14.1", "v1.37.0")
@@ -266,6 +278,7 @@ func TestUpgrade_LeavesDeadWorkerBehind(t *testing.T) {
 }
 
 func TestUpgrade_LoneWorker(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").Node.Taints = []string{"node-role.kubernetes.io/control-plane:NoSchedule"} })
 		require.Contains(s.t, s.blockers("ichor node upgrade w-1"), "spec.rollout.drain.skipLoneWorker")
@@ -283,6 +296,7 @@ func TestUpgrade_LoneWorker(t *testing.T) {
 }
 
 func TestUpgrade_StopsIfCallsTimeOut(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() {
 			s.machine("w-1").Inject(model.Fault{Method: "ApplyConfiguration", Kind: model.DropEffect, Times: 100})
@@ -296,6 +310,7 @@ func TestUpgrade_StopsIfCallsTimeOut(t *testing.T) {
 }
 
 func TestUpgrade_LateWorkerIsToldItsOwnVersion(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(s.machine("w-1").PowerOff)
 		for _, version := range []string{"v1.13.6", "v1.14.1"} {
@@ -309,6 +324,7 @@ func TestUpgrade_LateWorkerIsToldItsOwnVersion(t *testing.T) {
 
 // A try can expire between the gate's read of the configs and the call that stages the next one.
 func TestRollout_OwnStagedConfigIsNeverForeign(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.pushReboot()
 		s.awaitStatus("cp-1", "^RebootRequired")
@@ -320,6 +336,7 @@ func TestRollout_OwnStagedConfigIsNeverForeign(t *testing.T) {
 }
 
 func TestRemove_SendsNoConfigToARemovedMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.want(s.cluster, "w-2", schema.RoleWorker, false)
 		s.locked(func() { s.hosts[0].link(s.machine("w-2").IP).mode = "refused" })
@@ -335,6 +352,7 @@ func TestRemove_SendsNoConfigToARemovedMachine(t *testing.T) {
 }
 
 func TestAgent_EmptyCacheAndUndecodableCluster(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.fleet.bad["clusters/prod/cluster.yaml"] = "kind: ["
 		s.hosts[0].process.kill("and loses its cache")

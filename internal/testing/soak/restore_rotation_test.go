@@ -14,6 +14,7 @@ import (
 )
 
 func TestRestore_GuardsAgainstEarlierCAs(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.signBackup()
 		s.awaitOperation("op-1", statefile.OperationCompleted)

@@ -20,6 +20,7 @@ func (s *scenario) restoreFrom(data []byte) {
 }
 
 func TestRestore_RefusesIncompatibleSnapshot(t *testing.T) {
+	t.Parallel()
 	etcd37, err := os.ReadFile("../../../backup/revision/testdata/etcd-3.7.snapshot")
 	require.NoError(t, err)
 	kubernetes := func(versions ...string) []byte {

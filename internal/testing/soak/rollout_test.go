@@ -64,6 +64,7 @@ func (s *scenario) awaitRollback() *statefile.RolloutState {
 }
 
 func TestRollout_RestartsOneAPIServerAtATime(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commit(apiServerFlag("valid"))
 		s.awaitReady()
@@ -73,6 +74,7 @@ func TestRollout_RestartsOneAPIServerAtATime(t *testing.T) {
 }
 
 func TestRollout_RollsBackBadChange(t *testing.T) {
+	t.Parallel()
 	eachBadChange(t, func(s *scenario, bad badChange) {
 		s.commit(bad.patch(bad.setting))
 		stopped := s.awaitRollback()
@@ -88,6 +90,7 @@ func TestRollout_RollsBackBadChange(t *testing.T) {
 }
 
 func TestRollout_CorrectionOvertakesRollback(t *testing.T) {
+	t.Parallel()
 	eachBadChange(t, func(s *scenario, bad badChange) {
 		s.commit(bad.patch(bad.setting))
 		s.await("the bad config", func(state *statefile.State) bool {
@@ -101,6 +104,7 @@ func TestRollout_CorrectionOvertakesRollback(t *testing.T) {
 }
 
 func TestRollout_RepairsClusterThatIsDown(t *testing.T) {
+	t.Parallel()
 	eachBadChange(t, func(s *scenario, bad badChange) {
 		s.locked(func() {
 			for _, m := range s.cluster.c.Machines {
@@ -117,6 +121,7 @@ func TestRollout_RepairsClusterThatIsDown(t *testing.T) {
 }
 
 func TestRollout_MachinesThatWereAlreadyFailing(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
 		s.locked(func() {
 			for _, m := range s.cluster.c.Machines {
@@ -137,6 +142,7 @@ func TestRollout_MachinesThatWereAlreadyFailing(t *testing.T) {
 }
 
 func TestRollout_RollsBackCrashingAPIServerEarly(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.commit(fileWith("valid"))
 		s.awaitReady()
@@ -148,6 +154,7 @@ func TestRollout_RollsBackCrashingAPIServerEarly(t *testing.T) {
 }
 
 func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")
 		s.cluster.reboots = "manual"
@@ -165,6 +172,7 @@ func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
 
 // TestRollback_AgentKilled kills the agent after each state write of a failing change in turn.
 func TestRollback_AgentKilled(t *testing.T) {
+	t.Parallel()
 	stride := 1
 	if testing.Short() {
 		stride = 4
@@ -213,6 +221,7 @@ func killAfterWrites(p *process, writes int) {
 }
 
 func TestRollout_RebootOrder(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 3, func(s *scenario) {
 		s.locked(func() {
 			require.Equal(s.t, s.machine("cp-1").Member, s.machine("cp-1").Etcd.Leader)
@@ -229,6 +238,7 @@ func TestRollout_RebootOrder(t *testing.T) {
 }
 
 func TestRollout_RetriesWhenDrainSettingsChange(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		node := s.machine("cp-2").Node
 		s.locked(func() { node.Pods, node.Held = 1, "is held by the budget shop/web" })
@@ -245,6 +255,7 @@ func TestRollout_RetriesWhenDrainSettingsChange(t *testing.T) {
 }
 
 func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")
 		s.locked(func() {
@@ -267,6 +278,7 @@ func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
 
 // After a cold start, one control plane may be staged before another is known to be broken.
 func TestRollout_DeferredRebootYieldsToARepair(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		release := s.holdDrain("cp-2")
 		s.commit(fileWith("valid"))

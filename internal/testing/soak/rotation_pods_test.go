@@ -55,6 +55,7 @@ func (s *scenario) editState(change func(*statefile.State)) {
 }
 
 func TestRotation_SignedKubeletCertificates(t *testing.T) {
+	t.Parallel()
 	for _, controlPlanes := range []int{1, 3} {
 		play(t, controlPlanes, 1, func(s *scenario) {
 			s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityKubernetes))
@@ -65,6 +66,7 @@ func TestRotation_SignedKubeletCertificates(t *testing.T) {
 }
 
 func TestRotation_UnapprovedCertificateStopsAtFirstMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.cluster.c.ApproverDown = true })
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
@@ -82,6 +84,7 @@ func TestRotation_UnapprovedCertificateStopsAtFirstMachine(t *testing.T) {
 }
 
 func TestRotation_SignedPauseWaitsForPods(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-1")
@@ -96,6 +99,7 @@ func TestRotation_SignedPauseWaitsForPods(t *testing.T) {
 }
 
 func TestRotation_FailedMachineDoesNotCutOffPods(t *testing.T) {
+	t.Parallel()
 	for _, victim := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
 		t.Run(victim, func(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
@@ -118,6 +122,7 @@ func TestRotation_FailedMachineDoesNotCutOffPods(t *testing.T) {
 }
 
 func TestRotation_RemovalWhileSwitching(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-2")
@@ -132,6 +137,7 @@ func TestRotation_RemovalWhileSwitching(t *testing.T) {
 }
 
 func TestRotation_RefusedSwitchIsRetried(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-1")
@@ -145,6 +151,7 @@ func TestRotation_RefusedSwitchIsRetried(t *testing.T) {
 }
 
 func TestRotation_StuckRestartIsRetried(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.RolloutStuck = "kube-proxy" })
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
@@ -158,6 +165,7 @@ func TestRotation_StuckRestartIsRetried(t *testing.T) {
 
 // A phase of a large cluster outlasts the limit for sending one call.
 func TestRotation_LongPhaseDoesNotPause(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
 		s.locked(func() {
 			for _, m := range s.cluster.c.Machines[1:] {
@@ -172,6 +180,7 @@ func TestRotation_LongPhaseDoesNotPause(t *testing.T) {
 
 // Earlier releases paused in issue, after the API server had switched.
 func TestRotation_PausedInIssueByEarlierRelease(t *testing.T) {
+	t.Parallel()
 	for _, controlPlanes := range []int{1, 3} {
 		play(t, controlPlanes, 1, func(s *scenario) {
 			name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
@@ -196,6 +205,7 @@ func TestRotation_PausedInIssueByEarlierRelease(t *testing.T) {
 }
 
 func TestRotation_LostStateInLastTurn(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationDrop, "cp-1")
@@ -208,6 +218,7 @@ func TestRotation_LostStateInLastTurn(t *testing.T) {
 }
 
 func TestRotation_RestoreBringsBackNoOldCA(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityKubernetes))
 		_, snapshots := s.listed(s.cluster.c)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestRotation_PausedAdmitsShutdown(t *testing.T) {
+	t.Parallel()
 	for _, authority := range authorities {
 		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
 			t.Run(fmt.Sprint(authority, "/", phase), func(t *testing.T) {
@@ -45,6 +46,7 @@ func TestRotation_PausedAdmitsShutdown(t *testing.T) {
 }
 
 func TestRotation_RunningPrecedesShutdown(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationAccept, "cp-1")
@@ -57,6 +59,7 @@ func TestRotation_RunningPrecedesShutdown(t *testing.T) {
 
 // A rotation cannot pause while the API servers switch, so a dead control plane leaves it running.
 func TestRotation_StalledAdmitsShutdown(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-2")
@@ -74,6 +77,7 @@ func TestRotation_StalledAdmitsShutdown(t *testing.T) {
 }
 
 func TestRotation_WithoutOperationAdmitsShutdown(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-2")
@@ -92,6 +96,7 @@ func TestRotation_WithoutOperationAdmitsShutdown(t *testing.T) {
 // The agent dies after each write and each call in turn, from the shutdown's start to its end.
 // Without ICHOR_CRASH_FULL, the points are sampled.
 func TestRotation_AgentKilledInShutdown(t *testing.T) {
+	t.Parallel()
 	stride := 5
 	if os.Getenv("ICHOR_CRASH_FULL") != "" {
 		stride = 1

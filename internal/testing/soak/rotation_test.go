@@ -92,6 +92,7 @@ func (s *scenario) restartAgent() {
 func bootOf(m *model.Machine) string { return m.BootID() }
 
 func TestRotation_BothCAsInTurn(t *testing.T) {
+	t.Parallel()
 	for _, contract := range []string{"v1.13", "v1.14"} {
 		play(t, 3, 2, func(s *scenario) {
 			boots := s.each(bootOf)
@@ -133,6 +134,7 @@ func TestRotation_BothCAsInTurn(t *testing.T) {
 }
 
 func TestRotation_NextBundleAloneChangesNothing(t *testing.T) {
+	t.Parallel()
 	for _, broken := range []bool{false, true} {
 		play(t, 1, 1, func(s *scenario) {
 			s.fleet.bad[nextFile] = s.cluster.c.keys.rotations[talos.AuthorityTalos][0].encrypted
@@ -149,6 +151,7 @@ func TestRotation_NextBundleAloneChangesNothing(t *testing.T) {
 }
 
 func TestRotation_StopsBeforeAnyChange(t *testing.T) {
+	t.Parallel()
 	for want, prepare := range map[string]func(*scenario){
 		"w-1 .*every machine must take part": func(s *scenario) { s.locked(s.machine("w-1").PowerOff) },
 		"has a different cluster ID":         func(s *scenario) { s.fleet.bad[nextFile] = s.keys.Clusters[1].Sealed },
@@ -182,6 +185,7 @@ func TestRotation_StopsBeforeAnyChange(t *testing.T) {
 }
 
 func TestRotation_NeedsOverrideAndName(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		next := s.cluster.c.keys.rotations[talos.AuthorityTalos][0]
 		s.fleet.bad[nextFile] = next.encrypted
@@ -195,6 +199,7 @@ func TestRotation_NeedsOverrideAndName(t *testing.T) {
 }
 
 func TestRotation_PausedHoldsChangesAndAllowsRepairs(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityTalos)
 		op := s.stopAt(name, statefile.RotationIssue, "w-2")
@@ -220,6 +225,7 @@ func TestRotation_PausedHoldsChangesAndAllowsRepairs(t *testing.T) {
 }
 
 func TestRotation_CancelDuringAccept(t *testing.T) {
+	t.Parallel()
 	for _, authority := range authorities {
 		play(t, 3, 2, func(s *scenario) {
 			digestOf := func(m *model.Machine) string { return m.Persistent.Digest }
@@ -239,6 +245,7 @@ func TestRotation_CancelDuringAccept(t *testing.T) {
 }
 
 func TestRotation_RefusesCommitsThatLoseACA(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		next := s.cluster.c.keys.rotations[talos.AuthorityTalos][0]
 		s.fleet.bad["clusters/prod/secrets.age"] = next.encrypted
@@ -277,6 +284,7 @@ func (s *scenario) loseState() {
 }
 
 func TestRotation_ContinuesAfterLostState(t *testing.T) {
+	t.Parallel()
 	for _, authority := range authorities {
 		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
 			t.Run(fmt.Sprint(authority, "/", phase), func(t *testing.T) {
@@ -298,6 +306,7 @@ func TestRotation_ContinuesAfterLostState(t *testing.T) {
 }
 
 func TestRotation_LostStateBeforeFinish(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityTalos), statefile.OperationCompleted)
 		applied := s.journalOfConfigs()
@@ -308,6 +317,7 @@ func TestRotation_LostStateBeforeFinish(t *testing.T) {
 }
 
 func TestRotation_NewOperationTakesOver(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		first := s.signRotation(s.cluster, talos.AuthorityTalos)
 		s.stopAt(first, statefile.RotationDrop, "w-1")
@@ -319,6 +329,7 @@ func TestRotation_NewOperationTakesOver(t *testing.T) {
 
 // A worker takes its CAs from a control plane, so its config alone proves nothing.
 func TestRotation_WaitsForEvidence(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityTalos)
 		s.awaitTurn(statefile.RotationDrop, "cp-1")
@@ -333,6 +344,7 @@ func TestRotation_WaitsForEvidence(t *testing.T) {
 }
 
 func TestRotation_PowerCycleInEachPhase(t *testing.T) {
+	t.Parallel()
 	for _, authority := range authorities {
 		for _, victim := range []string{"cp-2", "w-1"} {
 			// The cycle hits the machine in its own turn, or in another's, before or after the call.
@@ -357,6 +369,7 @@ func TestRotation_PowerCycleInEachPhase(t *testing.T) {
 
 // ICHOR_CRASH_FULL uses three control planes.
 func TestRotation_AgentKilled(t *testing.T) {
+	t.Parallel()
 	controlPlanes, stride := 1, 1
 	if os.Getenv("ICHOR_CRASH_FULL") != "" {
 		controlPlanes = 3
@@ -384,6 +397,7 @@ func TestRotation_AgentKilled(t *testing.T) {
 }
 
 func TestRotation_PausedDoesNotBlockRestore(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		op := s.stopAt(name, statefile.RotationDrop, "w-1")
@@ -396,6 +410,7 @@ func TestRotation_PausedDoesNotBlockRestore(t *testing.T) {
 }
 
 func TestRotation_RestoreOfEarlierSnapshot(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityKubernetes))
 		_, snapshots := s.listed(s.cluster.c)
@@ -410,6 +425,7 @@ func TestRotation_RestoreOfEarlierSnapshot(t *testing.T) {
 }
 
 func TestRotation_SignedPauseFinishesTheMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
 		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationAccept, "cp-1")

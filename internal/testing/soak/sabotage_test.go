@@ -35,9 +35,10 @@ func (r *run) idle() bool {
 // sabotagedSeeds is how many seeds are tried until a history reports what is broken: not every one has the machines for it.
 const sabotagedSeeds = 6
 
-// TestAHistoryReportsWhatIsBroken runs histories with a product that is broken on purpose, at the edges between it and the world: each has to say
+// TestHistories_ReportSabotage runs histories with a product that is broken on purpose, at the edges between it and the world: each has to say
 // by name what was broken. Whoever judges nothing would pass every other test of this package.
-func TestAHistoryReportsWhatIsBroken(t *testing.T) {
+func TestHistories_ReportSabotage(t *testing.T) {
+	t.Parallel()
 	tier.Integration(t) // It checks the harness, not the product, and is slow.
 	keys := sharedKeys(t)
 	var all []faulty
@@ -45,6 +46,7 @@ func TestAHistoryReportsWhatIsBroken(t *testing.T) {
 	all = append(all, brokenBackups()...)
 	for _, b := range all {
 		t.Run(b.name, func(t *testing.T) {
+			t.Parallel()
 			var said []string
 			for seed := range uint64(sabotagedSeeds) {
 				result := history(t, max(b.from, 100)+seed, keys, b.whole())
@@ -59,8 +61,9 @@ func TestAHistoryReportsWhatIsBroken(t *testing.T) {
 	}
 }
 
-// TestASabotagedHistoryIsReducedToTheEventsThatItTakes shrinks a history of the usual events. Seed 16 is the first of which the sabotage is reported.
-func TestASabotagedHistoryIsReducedToTheEventsThatItTakes(t *testing.T) {
+// TestHistories_ShrinkSabotage shrinks a history of the usual events. Seed 16 is the first of which the sabotage is reported.
+func TestHistories_ShrinkSabotage(t *testing.T) {
+	t.Parallel()
 	tier.Integration(t) // It checks the harness, not the product, and is slow.
 	keys := sharedKeys(t)
 	b := brokenLooks()[0]

@@ -8,6 +8,7 @@ import (
 )
 
 func TestAHistoryThatFailsIsReducedToTheEventsThatItTakes(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name  string
 		takes []int

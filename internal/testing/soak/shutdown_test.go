@@ -51,6 +51,7 @@ func (s *scenario) hostAgent() string {
 }
 
 func TestShutdown_OrderAndRest(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 3, func(s *scenario) {
 		s.storage(func(st *model.Storage) {
 			st.Nodes = map[string]*model.StorageNode{"w-1": {HasReplica: true}, "w-2": {}}
@@ -94,6 +95,7 @@ func TestShutdown_OrderAndRest(t *testing.T) {
 }
 
 func TestShutdown_ReturnsInAnyOrder(t *testing.T) {
+	t.Parallel()
 	names := []string{"cp-1", "cp-2", "cp-3", "w-1"}
 	var orders [][]string
 	var permute func(done, left []string)
@@ -127,6 +129,7 @@ func TestShutdown_ReturnsInAnyOrder(t *testing.T) {
 }
 
 func TestShutdown_AgentsMachineIsLast(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		own := s.hostAgent()
 		name := s.signClusterShutdown(s.cluster)
@@ -145,6 +148,7 @@ func TestShutdown_AgentsMachineIsLast(t *testing.T) {
 
 // Each of these pauses the operation while every control plane still runs.
 func TestShutdown_Pauses(t *testing.T) {
+	t.Parallel()
 	fault := func(f model.Fault) func(*scenario) {
 		return func(s *scenario) { s.locked(func() { s.machine("w-2").Inject(f) }) }
 	}
@@ -176,6 +180,7 @@ func TestShutdown_Pauses(t *testing.T) {
 }
 
 func TestShutdown_ResumesWithoutASecondCall(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect}) })
 		name := s.signClusterShutdown(s.cluster)
@@ -188,6 +193,7 @@ func TestShutdown_ResumesWithoutASecondCall(t *testing.T) {
 }
 
 func TestShutdown_StopsWhenThePowerHasReturned(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		name := s.signClusterShutdown(s.cluster)
 		s.await("w-1 to be off", func(*statefile.State) bool { return !s.machine("w-1").Powered })
@@ -202,6 +208,7 @@ func TestShutdown_StopsWhenThePowerHasReturned(t *testing.T) {
 }
 
 func TestShutdown_DoesNotWaitForAClusterThatIsOff(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").PowerOff(); s.machine("cp-1").TouchedAt = time.Now() })
 		require.Contains(s.t, s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationPaused).FailureReason, "no configured machine responds")
@@ -212,6 +219,7 @@ func TestShutdown_DoesNotWaitForAClusterThatIsOff(t *testing.T) {
 }
 
 func TestMonitor_ReportsBrokenShutdowns(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		op := &statefile.OperationState{Digest: "d", Kind: kindShutdown, Phase: statefile.OperationRunning, Shutdown: &statefile.ClusterShutdown{
 			Prepared: true, Machines: []statefile.ShutdownMachine{{Name: "w-1", BootID: s.machine("w-1").BootID(), Sent: true}}}}
@@ -230,6 +238,7 @@ func TestMonitor_ReportsBrokenShutdowns(t *testing.T) {
 }
 
 func TestShutdown_DegradedCluster(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.locked(func() { s.machine("cp-2").PowerOff(); s.machine("cp-2").TouchedAt = time.Now() })
 		name := s.signClusterShutdown(s.cluster)
@@ -251,6 +260,7 @@ func TestShutdown_DegradedCluster(t *testing.T) {
 }
 
 func TestShutdown_NeedsTheOverrideSignature(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		name := s.sign(s.cluster.c, "  kind: shutdown\n  shutdown:\n    confirm: prod\n    machines:\n      cp-1: "+s.machine("cp-1").UUID+"\n", false, time.Hour)
 		s.push(name)
@@ -261,6 +271,7 @@ func TestShutdown_NeedsTheOverrideSignature(t *testing.T) {
 // The agent dies after each state write and each call in turn. Without ICHOR_CRASH_FULL, the
 // points are sampled.
 func TestShutdown_AgentKilled(t *testing.T) {
+	t.Parallel()
 	stride := 3
 	if os.Getenv("ICHOR_CRASH_FULL") != "" {
 		stride = 1

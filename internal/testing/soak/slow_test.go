@@ -14,6 +14,7 @@ import (
 func slowMachines(s *scenario) { s.cluster.c.Slowdown = slowdown }
 
 func TestRandomHistoriesOfSlowMachines(t *testing.T) {
+	t.Parallel()
 	options := Options{Slow: true}
 	for _, seed := range []uint64{1, 2} {
 		result := history(t, seed, sharedKeys(t), options)
@@ -25,6 +26,7 @@ func TestRandomHistoriesOfSlowMachines(t *testing.T) {
 }
 
 func TestSlow_BootstrapIsSentOnce(t *testing.T) {
+	t.Parallel()
 	for name, interfere := range map[string]func(*scenario){
 		"accepted":    func(*scenario) {},
 		"answer lost": func(s *scenario) { s.hosts[0].link(s.machine("cp-1").IP).lose = 2 },
@@ -37,6 +39,7 @@ func TestSlow_BootstrapIsSentOnce(t *testing.T) {
 
 // No step of these procedures may wait for a person, although each exceeds Ichor's timeouts.
 func TestSlow_LateMachineNeedsNoOperator(t *testing.T) {
+	t.Parallel()
 	for name, start := range map[string]func(*scenario) string{
 		"reboot": func(s *scenario) string {
 			defer s.push("a reboot")
@@ -64,6 +67,7 @@ func TestSlow_LateMachineNeedsNoOperator(t *testing.T) {
 }
 
 func TestSlow_Upgrade(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Delays[model.DelayPull] = 15 * time.Minute })
 		s.bump("v1.14.1", "v1.36.3")
@@ -75,6 +79,7 @@ func TestSlow_Upgrade(t *testing.T) {
 }
 
 func TestBootstrap_WaitsForLiveCorrectionOfFailedPull(t *testing.T) {
+	t.Parallel()
 	const etcdImage = "etcd:v3.6.12"
 	play(t, 1, 0, func(s *scenario) { require.Equal(s.t, []string{"cp-1"}, s.calls("config-confirm")) }, func(s *scenario) {
 		s.cluster.c.Images[etcdImage] = model.ImageMissing
@@ -89,6 +94,7 @@ func TestBootstrap_WaitsForLiveCorrectionOfFailedPull(t *testing.T) {
 }
 
 func TestResume_DoesNotWaitForWholeRollout(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
 		s.locked(func() { s.hosts[0].link(s.machine("w-3").IP).mode = "refused" })
 		op := s.sign(s.cluster.c, nodeBody(s.machine("w-3"), schema.ActionReboot, ""), false, 2*time.Hour)

@@ -92,8 +92,9 @@ func command(seed uint64, options Options) string {
 	return text
 }
 
-// TestOneSeedGivesOneHistory runs one seed twice: a failure must be there again when it is looked at.
-func TestOneSeedGivesOneHistory(t *testing.T) {
+// TestHistories_AreDeterministic runs one seed twice: a failure must be there again when it is looked at.
+func TestHistories_AreDeterministic(t *testing.T) {
+	t.Parallel()
 	keys := sharedKeys(t)
 	const seed = 32 // agents that die and freeze, a flaky store
 	once := happened(t, history(t, seed, keys, Options{}))
@@ -124,6 +125,7 @@ func happened(t *testing.T, r *Result) (list []happening) {
 
 // TestRandomHistories runs clusters of modelled machines through random histories.
 func TestRandomHistories(t *testing.T) {
+	t.Parallel()
 	keys := sharedKeys(t)
 	began, sum, options := time.Now(), newSummary(), asked(t)
 	if testing.Short() {

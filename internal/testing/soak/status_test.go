@@ -32,6 +32,7 @@ func (s *scenario) conditions() (text string) {
 }
 
 func TestStatus_RestartBeginsQuietPeriod(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		for range 12 {
 			s.locked(func() { s.machine("w-1").KubeletStarted = time.Now().Add(-5 * time.Second) })
@@ -43,6 +44,7 @@ func TestStatus_RestartBeginsQuietPeriod(t *testing.T) {
 }
 
 func TestStatus_ReplacementIsTransitioning(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.locked(func() {
 			s.want(s.cluster, "cp-4", schema.RoleControlPlane, true)
@@ -56,6 +58,7 @@ func TestStatus_ReplacementIsTransitioning(t *testing.T) {
 }
 
 func TestStatus_TalosVersionComesFromNode(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")
 		s.editCluster("v1.13.6", "v1.13.7")
@@ -76,6 +79,7 @@ func TestStatus_TalosVersionComesFromNode(t *testing.T) {
 }
 
 func TestStatus_SchematicNeedsUpgrade(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		id := strings.Repeat("ab", 32)
 		s.editCluster("install: {", "install: {image: factory.example.com/installer/"+id+", ")
@@ -87,6 +91,7 @@ func TestStatus_SchematicNeedsUpgrade(t *testing.T) {
 }
 
 func TestStatus_RemovedManifestIsNotInEffect(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		for _, undo := range []func(){
 			func() { s.commit("") },
@@ -107,6 +112,7 @@ func TestStatus_RemovedManifestIsNotInEffect(t *testing.T) {
 }
 
 func TestMonitor_ReportsFalseReady(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() {
 			healthy := *s.machine("cp-1")

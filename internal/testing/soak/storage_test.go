@@ -48,6 +48,7 @@ func (s *scenario) awaitRestored(unschedulable ...string) {
 }
 
 func TestStorage_KeepsReplicas(t *testing.T) {
+	t.Parallel()
 	for spec, degraded := range map[string]int{"undeclared": 2, "longhorn: {}": 1, "rookCeph: {}": 1, "longhorn: {evict: always}": 0} {
 		for _, change := range []string{"reboot", "upgrade"} {
 			t.Run(spec+"/"+change, func(t *testing.T) {
@@ -77,6 +78,7 @@ func TestStorage_KeepsReplicas(t *testing.T) {
 }
 
 func TestStorage_StaleCephHealth(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.installStorage("rookCeph: {}")
 		s.commit(fileWith("valid"))
@@ -92,6 +94,7 @@ func TestStorage_StaleCephHealth(t *testing.T) {
 }
 
 func TestStorage_Removal(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
 		s.installStorage("longhorn: {}, rookCeph: {}")
 		s.setObject("Pod", "{metadata: {labels: {ceph-osd-id: '3'}}, spec: {nodeName: w-1}}")
@@ -107,6 +110,7 @@ func TestStorage_Removal(t *testing.T) {
 }
 
 func TestStorage_ShutdownKeepsEvictionUntilReturn(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
 		s.installStorage("longhorn: {evict: always}")
 		s.storage(func(st *model.Storage) { st.Nodes["w-1"].AllowScheduling = false })
@@ -120,6 +124,7 @@ func TestStorage_ShutdownKeepsEvictionUntilReturn(t *testing.T) {
 }
 
 func TestStorage_ImpossibleEvictionInRollout(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.installStorage("longhorn: {evict: always}")
 		s.commit(fileWith("valid"))
@@ -136,6 +141,7 @@ func TestStorage_ImpossibleEvictionInRollout(t *testing.T) {
 }
 
 func TestStorage_AgentKilled(t *testing.T) {
+	t.Parallel()
 	stride := 1
 	if testing.Short() {
 		stride = 5
@@ -178,6 +184,7 @@ func TestStorage_AgentKilled(t *testing.T) {
 }
 
 func TestStorage_PortableOSDMovesWithTheDrain(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.installStorage("rookCeph: {}")
 		s.setObject("Pod", "{metadata: {labels: {ceph-osd-id: '3', portable: 'true'}}, spec: {nodeName: w-1}}")
@@ -186,6 +193,7 @@ func TestStorage_PortableOSDMovesWithTheDrain(t *testing.T) {
 }
 
 func TestStorage_LastReplicaStopsBeforeTheCordon(t *testing.T) {
+	t.Parallel()
 	const replica = "{metadata: {name: db-r}, spec: {volumeName: db, nodeID: w-1, healthyAt: '2026-01-01T00:00:00Z'}}"
 	play(t, 1, 2, func(s *scenario) {
 		s.installStorage("longhorn: {}")

@@ -30,6 +30,7 @@ func killAtEffect(p *process, n int) {
 
 // Each case has every kind of step once. ICHOR_CRASH_FULL adds a whole cluster.
 func TestUpgrade_AgentKilled(t *testing.T) {
+	t.Parallel()
 	type size struct{ controlPlanes, workers int }
 	type crashCase struct {
 		size

@@ -18,6 +18,7 @@ func (s *scenario) runsDefault(name string) (is bool) {
 
 // Each case leaves cp-1 running its old version, while the new one is still the default boot entry.
 func TestUpgrade_KeepsTheWayBack(t *testing.T) {
+	t.Parallel()
 	failedUpgrade := func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageUnbootable)
 		s.bump("v1.13.7", "v1.36.2")
@@ -75,6 +76,7 @@ func TestUpgrade_KeepsTheWayBack(t *testing.T) {
 }
 
 func TestUpgrade_BootEntryCheckCoversOneInstall(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageUnbootable)
 		s.bump("v1.13.7", "v1.36.2")
@@ -87,6 +89,7 @@ func TestUpgrade_BootEntryCheckCoversOneInstall(t *testing.T) {
 }
 
 func TestUpgrade_InstallsWhatTheRegistryHasNow(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageFailsInstall)
 		s.bump("v1.13.7", "v1.36.2")
@@ -100,6 +103,7 @@ func TestUpgrade_InstallsWhatTheRegistryHasNow(t *testing.T) {
 }
 
 func TestUpgrade_PullsBootImagesBeforeTheDrain(t *testing.T) {
+	t.Parallel()
 	for _, image := range []string{"etcd:3.7.1", "pause:3.10.2"} {
 		t.Run(image, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
@@ -124,6 +128,7 @@ func TestUpgrade_PullsBootImagesBeforeTheDrain(t *testing.T) {
 const kernelArgsPatch = "machine: {install: {extraKernelArgs: [quiet], grubUseUKICmdline: false}}"
 
 func TestUpgrade_OneCallNeedsTheInstallersResult(t *testing.T) {
+	t.Parallel()
 	for want, fault := range map[string]model.ImageFault{"exit code 1": model.ImageFailsInstall, "previous installation": model.ImageFallsBack} {
 		t.Run(want, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
@@ -149,6 +154,7 @@ func TestUpgrade_OneCallNeedsTheInstallersResult(t *testing.T) {
 }
 
 func TestUpgrade_KernelArgsOnSystemdBoot(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.commit(kernelArgsPatch)
 		s.awaitReady()
@@ -162,6 +168,7 @@ func TestUpgrade_KernelArgsOnSystemdBoot(t *testing.T) {
 }
 
 func TestFirstInstall_ShowsItsError(t *testing.T) {
+	t.Parallel()
 	for version, status := range map[string]string{"v1.13.6": "NeedsApproval", "v1.14.1": "InstallFailed"} {
 		t.Run(version, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {

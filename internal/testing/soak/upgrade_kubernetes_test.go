@@ -22,6 +22,7 @@ func releasesOf(components ...talos.Component) func(*model.Machine) string {
 }
 
 func TestKubernetesUpgrade_APIServerRestarts(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		controlPlanes int
 		to, restarts  string
@@ -40,6 +41,7 @@ func TestKubernetesUpgrade_APIServerRestarts(t *testing.T) {
 }
 
 func TestKubernetesUpgrade_RevertRestoresSchedulerAndCount(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.bump("v1.13.6", "v1.36.3")
 		s.awaitCluster("upgrading kube-apiserver.* on cp-2 .*\\(")
@@ -54,6 +56,7 @@ func TestKubernetesUpgrade_RevertRestoresSchedulerAndCount(t *testing.T) {
 
 // Earlier releases raised every API server before the first scheduler.
 func TestKubernetesUpgrade_FinishesWithSchedulerLeftBehind(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {scheduler: {image: 'registry.k8s.io/kube-scheduler:v1.35.2'}}"
 		s.bump("v1.13.6", "v1.36.2")
@@ -67,6 +70,7 @@ func TestKubernetesUpgrade_FinishesWithSchedulerLeftBehind(t *testing.T) {
 }
 
 func TestKubernetesUpgrade_PinnedComponentHoldsAPIServers(t *testing.T) {
+	t.Parallel()
 	for component, c := range map[string]struct{ patch, pinned string }{
 		"kube-controller-manager": {"cluster: {controllerManager: {image: 'registry.k8s.io/kube-controller-manager:%s'}}", "v1.34.1"},
 		"kube-scheduler":          {"cluster: {scheduler: {image: 'registry.k8s.io/kube-scheduler:%s'}}", "v1.34.1"},
@@ -92,6 +96,7 @@ func TestKubernetesUpgrade_PinnedComponentHoldsAPIServers(t *testing.T) {
 }
 
 func TestKubernetesUpgrade_RevertKeepsAPIServerThatServed(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.breakImage("kube-scheduler:v1.36.2", model.ImageNeverReady)
 		s.bump("v1.13.6", "v1.36.2")

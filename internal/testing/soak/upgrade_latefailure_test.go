@@ -12,6 +12,7 @@ import (
 
 // Each case leaves cp-1 on its old version, with a half-installed system as the default boot entry.
 func TestUpgrade_LateFailureKeepsTheWayBack(t *testing.T) {
+	t.Parallel()
 	fail := func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageFailsLate)
 		s.bump("v1.13.7", "v1.36.2")

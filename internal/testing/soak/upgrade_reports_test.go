@@ -14,6 +14,7 @@ import (
 
 // A machine that comes back late has upgraded, and must not stay marked as failed.
 func TestUpgrade_ContinuesAfterLateMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.stopAtWorker(":v1.13.7")
@@ -27,6 +28,7 @@ func TestUpgrade_ContinuesAfterLateMachine(t *testing.T) {
 // A control plane that is lost during its reboot must not take a second one with it, and the agent
 // must neither remove its member nor revert the others.
 func TestUpgrade_LostControlPlaneStopsTheRest(t *testing.T) {
+	t.Parallel()
 	for name, lose := range map[string]func(*model.Machine){
 		"it does not boot":      (*model.Machine).PowerOff,
 		"its peers are cut off": func(m *model.Machine) { m.Partitioned = true },
@@ -56,6 +58,7 @@ func TestUpgrade_LostControlPlaneStopsTheRest(t *testing.T) {
 
 // An agent inside the cluster goes down with the machine that it upgrades.
 func TestUpgrade_AgentInsideTheCluster(t *testing.T) {
+	t.Parallel()
 	for name, controlPlanes := range map[string]int{"single node": 1, "three control planes": 3} {
 		t.Run(name, func(t *testing.T) {
 			play(t, controlPlanes, 0, func(s *scenario) {
@@ -72,6 +75,7 @@ func TestUpgrade_AgentInsideTheCluster(t *testing.T) {
 
 // On GRUB, the install call of Talos 1.13 drops extraKernelArgs and still reports success.
 func TestUpgrade_KeepsKernelArguments(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitUpgraded()

@@ -12,6 +12,7 @@ import (
 )
 
 func TestUpgrade_PausedOperationBlocksNoOther(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageFallsBack)
 		s.bump("v1.13.7", "v1.36.2")
@@ -29,6 +30,7 @@ func (s *scenario) stopAtWorker(image string) {
 }
 
 func TestUpgrade_RetryKeepsLastWorkingBootEntry(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.stopAtWorker(":v1.13.7")
@@ -38,6 +40,7 @@ func TestUpgrade_RetryKeepsLastWorkingBootEntry(t *testing.T) {
 }
 
 func TestUpgrade_RevertEndsStopAtUnreachableMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.stopAtWorker(":v1.13.7")
@@ -48,6 +51,7 @@ func TestUpgrade_RevertEndsStopAtUnreachableMachine(t *testing.T) {
 }
 
 func TestUpgrade_RevertRemembersFailedCustomImage(t *testing.T) {
+	t.Parallel()
 	const file = "clusters/prod/cluster.yaml"
 	play(t, 1, 2, func(s *scenario) {
 		good := s.fleet.bad[file]
@@ -66,6 +70,7 @@ func TestUpgrade_RevertRemembersFailedCustomImage(t *testing.T) {
 }
 
 func TestUpgrade_PrecedesChangeThatNeedsReboot(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.cluster.reboot++
 		s.bump("v1.13.7", "v1.36.2")
@@ -76,6 +81,7 @@ func TestUpgrade_PrecedesChangeThatNeedsReboot(t *testing.T) {
 }
 
 func TestUpgrade_DrainSurvivesBriefOutage(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Node.Pods = 60 })
 		s.bump("v1.13.7", "v1.36.2")
@@ -90,6 +96,7 @@ func TestUpgrade_DrainSurvivesBriefOutage(t *testing.T) {
 }
 
 func TestUpgrade_DiskImageWithExtensionsRequestsNothing(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		require.Contains(s.t, s.conditions(), "UpgradePending")
 		require.Nil(s.t, s.state().Upgrade)

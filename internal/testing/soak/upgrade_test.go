@@ -92,6 +92,7 @@ func (s *scenario) journal(actions ...string) (calls []string) {
 }
 
 func TestUpgrade_ByCommitsAlone(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
 		s.bump("v1.13.6", "v1.35.2")
 		s.awaitCluster("^Upgrading: Talos: 3 of 5 upgraded; (draining|rebooting) w-1")
@@ -117,6 +118,7 @@ func TestUpgrade_ByCommitsAlone(t *testing.T) {
 }
 
 func TestUpgrade_FinishesEachWorkerFirstAndKeepsOthersCordons(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
 		s.locked(func() {
 			s.w.spoil = func(_ *process, c *reconcile.Config) { c.NodeName = "w-1" }
@@ -133,6 +135,7 @@ func TestUpgrade_FinishesEachWorkerFirstAndKeepsOthersCordons(t *testing.T) {
 }
 
 func TestUpgrade_StopsAtFirstMachine(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		status           string
 		fault            model.ImageFault
@@ -167,6 +170,7 @@ func TestUpgrade_StopsAtFirstMachine(t *testing.T) {
 }
 
 func TestUpgrade_SignedRetryRebootsBeforeSecondInstall(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageFailsInstall)
 		s.bump("v1.13.7", "v1.36.2")
@@ -181,6 +185,7 @@ func TestUpgrade_SignedRetryRebootsBeforeSecondInstall(t *testing.T) {
 }
 
 func TestUpgrade_SignedUpgradeRepairsUnreadyMachine(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.stopAtWorker(":v1.13.7")
@@ -191,6 +196,7 @@ func TestUpgrade_SignedUpgradeRepairsUnreadyMachine(t *testing.T) {
 }
 
 func TestUpgrade_BlockedDrainInstallsNothing(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Node.Held, s.machine("w-1").Node.Pods = "is held by the budget shop/web", 1 })
 		s.bump("v1.13.7", "v1.36.2")
@@ -204,6 +210,7 @@ func TestUpgrade_BlockedDrainInstallsNothing(t *testing.T) {
 }
 
 func TestUpgrade_WaitsForEtcdWithoutBlockingRemoval(t *testing.T) {
+	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.locked(func() { s.machine("cp-3").PowerOff() })
 		s.bump("v1.13.7", "v1.36.2")
@@ -217,6 +224,7 @@ func TestUpgrade_WaitsForEtcdWithoutBlockingRemoval(t *testing.T) {
 }
 
 func TestUpgrade_Revert(t *testing.T) {
+	t.Parallel()
 	for at, want := range map[string]string{"draining w-1": "v1.14.1 v1.13.6 v1.13.6", "installing .* w-1": "v1.14.1 v1.14.1 v1.13.6"} {
 		t.Run(at, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
@@ -234,6 +242,7 @@ func TestUpgrade_Revert(t *testing.T) {
 }
 
 func TestUpgrade_DowngradeNeedsSignatureAndReadableEtcd(t *testing.T) {
+	t.Parallel()
 	const allow = "    allowDowngrade: true\n"
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.14.1", "v1.36.2")
@@ -247,6 +256,7 @@ func TestUpgrade_DowngradeNeedsSignatureAndReadableEtcd(t *testing.T) {
 }
 
 func TestUpgrade_Guards(t *testing.T) {
+	t.Parallel()
 	for status, prepare := range map[string]func(*scenario, *model.Machine){
 		"WouldLoseExtensions":           func(_ *scenario, m *model.Machine) { m.Schematic = strings.Repeat("ab", 32) },
 		"WouldLoseSecureBoot":           func(_ *scenario, m *model.Machine) { m.SecureBoot = true },
@@ -274,6 +284,7 @@ func TestUpgrade_Guards(t *testing.T) {
 }
 
 func TestUpgrade_ImageChanges(t *testing.T) {
+	t.Parallel()
 	factory := "factory.example.com/installer/" + strings.Repeat("ab", 32)
 	play(t, 1, 0, func(s *scenario) {
 		for n, image := range []string{factory, "registry.example.com/own", "registry.example.com/other"} {
@@ -290,6 +301,7 @@ func TestUpgrade_ImageChanges(t *testing.T) {
 }
 
 func TestUpgrade_Canary(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		const file = "clusters/prod/machines/w-2.yaml"
 		s.fleet.bad[file] = s.fleet.files()[file] + "  talosVersion: v1.14.1\n"
@@ -300,6 +312,7 @@ func TestUpgrade_Canary(t *testing.T) {
 }
 
 func TestUpgrade_ExistingDifferenceWaitsForAdopt(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")
 		// The new agent finds a machine that is behind, no condition that says so, and a new commit.
@@ -319,6 +332,7 @@ func TestUpgrade_ExistingDifferenceWaitsForAdopt(t *testing.T) {
 }
 
 func TestUpgrade_Policies(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.cluster.live++
 		s.bump("v1.13.7", "v1.36.2")
@@ -342,6 +356,7 @@ func TestUpgrade_Policies(t *testing.T) {
 }
 
 func TestUpgrade_PullsAhead(t *testing.T) {
+	t.Parallel()
 	const pull = 8 * time.Minute
 	play(t, 3, 0, func(s *scenario) {
 		s.each(func(m *model.Machine) string { m.Delays[model.DelayPull] = pull; return "" })
@@ -353,6 +368,7 @@ func TestUpgrade_PullsAhead(t *testing.T) {
 }
 
 func TestUpgrade_JoiningMachineGetsRunningVersions(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.bump("v1.14.1", "v1.37.0")
 		s.locked(func() {
@@ -371,6 +387,7 @@ func TestUpgrade_JoiningMachineGetsRunningVersions(t *testing.T) {
 }
 
 func TestUpgrade_KubernetesGoesFirstIfTalosNeedsIt(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.bump("v1.14.1", "v1.32.9")
 		s.awaitCluster("Kubernetes: 4 of 5 components")
@@ -380,6 +397,7 @@ func TestUpgrade_KubernetesGoesFirstIfTalosNeedsIt(t *testing.T) {
 }
 
 func TestUpgrade_RevertUndoesOnlyTheFailedComponent(t *testing.T) {
+	t.Parallel()
 	for image, want := range map[string]string{"kube-apiserver": "v1.36.2 v1.36.2", "kubelet": "v1.36.3 v1.36.2"} {
 		t.Run(image, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
@@ -398,6 +416,7 @@ func TestUpgrade_RevertUndoesOnlyTheFailedComponent(t *testing.T) {
 }
 
 func TestUpgrade_StartsNoMachineWithoutCurrentGit(t *testing.T) {
+	t.Parallel()
 	for name, interrupt := range map[string]func(s *scenario, before string){
 		"force-push":  func(s *scenario, before string) { s.w.git.Reset(before) },
 		"unreachable": func(s *scenario, _ string) { s.gitAway() },

@@ -21,6 +21,7 @@ func conditionMessage(state *statefile.State, machine, kind string) string {
 }
 
 func TestFullEtcd_ExplainsLostVIP(t *testing.T) {
+	t.Parallel()
 	for _, leader := range []string{"cp-1", "cp-3"} {
 		t.Run(leader+" leads", func(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
@@ -50,6 +51,7 @@ func TestFullEtcd_ExplainsLostVIP(t *testing.T) {
 }
 
 func TestEndpoint_DownWhileMachinesAreNotReady(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.hang("kubelet", "cp-1", "w-1")
 		s.awaitStatus("cp-1", "NotReady")
