@@ -148,11 +148,9 @@ func TestAMachineThatNeverAnswersCostsTheLimit(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.40.4:0")
 	require.NoError(t, err)
 	defer listener.Close()
-	client := testClient(t)
+	client := untimedClient(t)
 	client.limits.dial, client.limits.all = 150*time.Millisecond, 400*time.Millisecond
-	begun := time.Now()
 	o := client.Observe(context.Background(), Target{Name: "w-1", Endpoint: listener.Addr().String()})
-	require.Less(t, time.Since(begun), soonLimit)
 	require.Equal(t, "cannot reach w-1 at "+listener.Addr().String()+": timed out", o.Problem)
 	require.LessOrEqual(t, defaultLimits.all, 15*time.Second)
 	require.LessOrEqual(t, defaultLimits.etcd, 10*time.Second)
@@ -212,9 +210,16 @@ func TestALookThatIsStoppedEndsAtOnce(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { <-stopped; cancel() }()
-	begun := time.Now()
-	testClient(t).Observe(ctx, n.target)
-	require.Less(t, time.Since(begun), soonLimit, "it waits for no limit")
+	untimedClient(t).Observe(ctx, n.target)
+	require.Error(t, ctx.Err(), "the observation ended before it was cancelled")
+}
+
+// untimedClient has no timeout that a test run can reach. A call that waits for one hangs the test.
+func untimedClient(t *testing.T) *Client {
+	const never = 1000 * time.Hour
+	client := testClient(t)
+	client.limits = limits{dial: never, read: never, etcd: never, all: never}
+	return client
 }
 
 func TestWhatIsReadAcrossTwoBootsIsNotPutTogether(t *testing.T) {

@@ -53,6 +53,8 @@ func TestWhatIsNoProperRequestIsRefused(t *testing.T) {
 
 func TestItStopsWhileConnectionsAreOpen(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.HookSecretFile = writeFile(t, secret) })
+	// Without timeouts, a server that waits for its clients never stops.
+	b.http.ReadHeaderTimeout, b.http.ReadTimeout, b.http.WriteTimeout, b.http.IdleTimeout = 0, 0, 0, 0
 	stop := b.serve()
 	line, _ := b.raw("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n") // stays open for the next request
 	require.Equal(t, "HTTP/1.1 200 OK", line)
@@ -66,10 +68,7 @@ func TestItStopsWhileConnectionsAreOpen(t *testing.T) {
 	_, err = fmt.Fprintf(half, "POST %s HTTP/1.1\r\nHost: localhost\r\nX-Gitea-Signature: %s\r\nContent-Length: 1000\r\n\r\nhalf", pathHook,
 		strings.Repeat("00", 32))
 	require.NoError(t, err)
-	began := time.Now()
 	stop()
-	t.Logf("stopped after %s", time.Since(began))
-	require.Less(t, time.Since(began), readTimeout, "it did not wait for those who hold on")
 	_, err = net.Dial("tcp", b.listener.Addr().String())
 	require.Error(t, err)
 }
