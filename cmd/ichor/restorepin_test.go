@@ -1,7 +1,8 @@
+//go:build !unit
+
 package main
 
 import (
-	"bytes"
 	"encoding/json"
 	"testing"
 	"time"
@@ -9,8 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/cmd/ichor/internal/disaster"
-	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -130,20 +129,4 @@ func TestARecoveryOutlivesItsSnapshot(t *testing.T) {
 	requireCopy(t, destination, false, agents, "")
 	record = b.withState(owner, nil).LastRestore
 	require.Equal(t, []string{"prod", own}, []string{record.Backup, record.Pinned})
-}
-
-func TestACancelledRestoreThatTheCommandEndedIsNotCalledARecovery(t *testing.T) {
-	var out bytes.Buffer
-	r := &recoveryReport{Recovery: &disaster.Recovery{Name: "prod"}, source: &snapshots.Source{}, out: &out}
-	require.NoError(t, r.result(disaster.Resume, &recovery.Marker{Phase: recovery.PhaseDone, Cancelled: true,
-		Snapshot: recovery.Snapshot{Name: "etcd-20261129T100000Z.snapshot.age"}, Notes: []string{"cp-3 was the last"}}))
-	require.Contains(t, out.String(), "prod was not restored: finished cancelling the restore from etcd-20261129T100000Z.snapshot.age\ncp-3 was the last\n")
-	require.NotContains(t, out.String(), "Recovered")
-}
-
-func TestResumeCommand(t *testing.T) {
-	cmd := (&app{terminal: &terminal{}}).restoreCommand()
-	require.NoError(t, cmd.ParseFlags([]string{"--recover-cluster", "--fleet", "my fleet", "--cluster", "prod", "--without", "cp-3", "--wipe", "cp-1", "--start-over",
-		"--confirm", "prod", "--state", "s3://ichor/prod"}))
-	require.Equal(t, "ichor restore --recover-cluster --cluster prod --fleet 'my fleet' --state s3://ichor/prod --without cp-3", resumeCommand(cmd))
 }

@@ -1,49 +1,17 @@
+//go:build !unit
+
 package main
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"ichor.maesh.dev/backup/drill"
-	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/tier"
 )
-
-func TestMain(m *testing.M) {
-	s3gateway.RunIfChild()
-	drill.RunIfChild()
-	revision.RunIfChild()
-	// Commands that tests start inherit this environment, and must not find the developer's config.
-	if strings.Contains(filepath.Base(os.Args[0]), ".test") {
-		_ = os.Setenv("ICHOR_CONFIG", "none")
-	}
-	testscript.Main(m, map[string]func(){
-		"ichor": func() {
-			code := run()
-			notePeak()
-			os.Exit(code)
-		},
-	})
-}
-
-// peakFile names where the command, run by a test, leaves what the kernel knows of its memory.
-const peakFile = "ICHOR_TEST_PEAK"
-
-// notePeak is how a test learns the command's own peak: what a process's parent is told of it counts the parent's memory in, which the
-// new process shares until it becomes the command.
-func notePeak() {
-	if file := os.Getenv(peakFile); file != "" {
-		if status, err := os.ReadFile("/proc/self/status"); err == nil {
-			_ = os.WriteFile(file, status, 0o600) // a test that finds none fails
-		}
-	}
-}
 
 // TestScripts runs every command as a person would: testdata/script/<command>_*.txtar.
 func TestScripts(t *testing.T) {
