@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // required are the programs that the README lists, Ichor itself, and the shell with its utilities.
@@ -47,6 +49,11 @@ func TestOptionalProgramsAreDeclared(t *testing.T) {
 		return err
 	}))
 	require.NotEmpty(t, runs)
+	for scope, programs := range needs {
+		for _, program := range programs {
+			require.NotEmpty(t, tier.InstallCommand(program), "%s needs %s: add it to internal/testing/tier/install.go", scope, program)
+		}
+	}
 	for scope, programs := range runs {
 		slices.Sort(programs)
 		for _, program := range slices.Compact(programs) {

@@ -1,5 +1,5 @@
-// Command skipped names the tests that were skipped because an optional program is missing. It reads
-// the output of `go test -json` from the file that its argument names.
+// Command skipped names the tests that were skipped because an optional program is missing, and
+// how to install it. It reads the output of `go test -json` from the file that its argument names.
 package main
 
 import (
@@ -49,7 +49,8 @@ func report(out io.Writer, events io.Reader) error {
 	}
 	for _, program := range slices.Sorted(maps.Keys(skipped)) {
 		slices.Sort(skipped[program])
-		fmt.Fprintf(out, "SKIPPED because %s is not installed:\n    %s\n", program, strings.Join(skipped[program], "\n    "))
+		fmt.Fprintf(out, "SKIPPED because %s is not installed (%s):\n    %s\n",
+			program, tier.InstallCommand(program), strings.Join(skipped[program], "\n    "))
 	}
 	return nil
 }

@@ -19,5 +19,6 @@ func TestReport(t *testing.T) {
 {"Action":"skip","Package":"ichor.maesh.dev/a","Test":"TestLong"}
 {"Action":"pass","Package":"ichor.maesh.dev/a","Test":"TestRan"}
 `)))
-	require.Equal(t, "SKIPPED because helm is not installed:\n    a TestChart/sub\n    b TestChart\n", out.String())
+	require.Equal(t, "SKIPPED because helm is not installed (micromamba install -c conda-forge kubernetes-helm):\n"+
+		"    a TestChart/sub\n    b TestChart\n", out.String())
 }
