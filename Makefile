@@ -16,12 +16,24 @@ KUBERNETES := v1.36.3
 
 # Tests allocate heavily and keep little, so fewer collections save CPU.
 GOTEST := GOGC=400 $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
+# These flags of gotestsum keep the log in bin/TARGET.json, and name the tests that lacked a program.
+REPORT = --jsonfile bin/$@.json --post-run-command "go run ./internal/dev/skipped bin/$@.json"
 # lint runs vet, and tests need no debug information.
-TESTFLAGS := -count=1 -vet=off -ldflags=-s
+BUILDFLAGS := -vet=off -ldflags=-s
+TESTFLAGS := -count=1 $(BUILDFLAGS)
+
+# internal/testing/tier/doc.go defines the tiers.
+packages-matching = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=bin $(1) .)))
 # These packages have only integration tests or whole histories, or test the simulator. The unit tier does not link them.
-UNIT = $$(go list ./... | grep -vE '/test/|/soak$$|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest')
+NOT_UNIT := /test/|/soak$$|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest
+UNIT = $$(go list ./... | grep -vE '$(NOT_UNIT)')
+# The unit tier builds only these packages differently.
+TAGGED = $(call packages-matching,'^//go:build .*!unit')
+LONG := AgentKilled|Histories|^TestLong_
+LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # The slowest packages start first.
-SLOWEST := ./cmd/ichor ./test/e2e ./reconcile ./internal/testing/soak ./internal/testing/talossim/... ./test/kube
+SLOWEST := ./test/kube ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/talossim/... ./internal/testing/soak
+SLOWEST_LONG := ./internal/testing/soak ./reconcile
 
 BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(firstword $(subst :, ,$(shell go env GOPATH)))/bin))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
@@ -33,7 +45,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION)"
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist
-.PHONY: build test test-unit test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
+.PHONY: build test test-unit test-unit-tagged test-long test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -60,16 +72,27 @@ test-dist: dist bin/crane ## run the binaries from the archive, the image and a 
 	go test -C deploy/packager -count=1 .
 	go test $(TESTFLAGS) -v -timeout 40m -run '^TestDist' ./test/e2e -dist $(VERSION)
 
-test-unit: ## the unit tier: no servers, no network
-	GOGC=400 go test -short $(TESTFLAGS) $(UNIT)
+test-unit: ## tests without servers or network; unchanged packages come from Go's test cache
+	GOGC=400 go test -short -tags unit -skip '$(LONG)' $(BUILDFLAGS) $(UNIT)
 
-test-race: ## the unit tier and a sample of the soak tests under the race detector, which needs a C compiler
-	CGO_ENABLED=1 go test -short -race -timeout 60m $(TESTFLAGS) $(UNIT) ./internal/testing/soak
+test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
+	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
 # Integration tests mostly wait, so more of them run than there are cores.
-test: lint cross kube-servers ## lint, the unit tier and the integration tier
-	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) --jsonfile bin/test.json --post-run-command "go run ./internal/dev/skipped bin/test.json" \
-	  -- $(TESTFLAGS) -p 3 -parallel 3 -timeout 30m $(SLOWEST) ./...
+test: test-programs ## lint, and every test that is not long
+	$(MAKE) --no-print-directory -j3 lint cross kube-servers
+	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs $(GOTEST) $(REPORT) \
+	  -- $(TESTFLAGS) -skip '$(LONG)' -p 3 -parallel 3 -timeout 30m $(SLOWEST) ./...
+
+test-programs:
+	go build -ldflags=-s -o bin/test-programs/ ./cmd/...
+
+test-long: ## seeded histories and crash samples
+	@mkdir -p bin
+	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -run '$(LONG)' -timeout 30m $(SLOWEST_LONG) $(LONG_PACKAGES)
+
+test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)
+	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) $(SLOWEST_LONG) $(UNIT)
 
 test-kube: kube-servers ## only the tests against Kubernetes's own servers
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
@@ -132,7 +155,7 @@ demo: build ## a cluster comes up from a Git repository (STATE=s3 keeps the stat
 
 crash: ## kill the agent at every point of every procedure, on the model (SIMULATE=1: on the simulator, without restores)
 	@mkdir -p bin; rm -f bin/crash.jsonl
-	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/crash.jsonl go test -count=1 -p 1 -parallel 3 -timeout 180m -ldflags=-w \
+	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/crash.jsonl GOGC=400 go test $(TESTFLAGS) -p 1 -parallel 3 -timeout 180m \
 	  -run Killed $(if $(SIMULATE),-skip OfARestore ./reconcile -simulate,./recovery ./reconcile ./internal/testing/soak) || failed=1; \
 	go run ./internal/testing/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
 
@@ -145,7 +168,7 @@ SEEDS ?= 100
 FIRST ?= 1
 
 soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [ONLY=events])
-	GOGC=400 go test ./internal/testing/soak -run '^TestRandomHistories$$' -count=1 -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
+	GOGC=400 go test ./internal/testing/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
 	  $(if $(RESTORES),-soak.restores) $(if $(FROZEN),-soak.frozen) $(if $(HOSTED),-soak.hosted) $(if $(SLOW),-soak.slow) \
 	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(ONLY),-soak.only $(ONLY))
 

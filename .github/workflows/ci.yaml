@@ -14,6 +14,10 @@ defaults:
     shell: bash
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [test, long]
     runs-on: ubuntu-latest
     # .ci/run installs Debian 12 packages, as root.
     container: golang:1.26-bookworm
@@ -26,10 +30,10 @@ jobs:
     - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       with:
         init-shell: none
-    - name: Run the tests and the demo
+    - name: Run the tests
       run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
-        .ci/run
+        .ci/run ${{ matrix.part }}
 
   race:
     runs-on: ubuntu-latest

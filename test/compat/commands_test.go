@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 var record = flag.String("record", "", "build this Git revision and write its commands.txt")
@@ -18,7 +20,10 @@ func TestCommands(t *testing.T) {
 	t.Setenv("ICHOR_HELP_ALL", "true")
 	// Read the sources: the test cache cannot see what 'go build' reads.
 	newSource(t, os.DirFS(root), dependencies(t)).public()
-	bin := buildPrograms(t, root)
+	bin := tier.BuiltPrograms()
+	if bin == "" {
+		bin = buildPrograms(t, root)
+	}
 	current := describePrograms(t, bin)
 	forEachRelease(t, func(t *testing.T, release string) {
 		text, err := os.ReadFile(filepath.Join("testdata", release, "commands.txt"))

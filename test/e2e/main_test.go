@@ -9,9 +9,10 @@ import (
 	"testing"
 
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
-// program is the built ichor, made once by TestMain.
+// program is the path of the ichor binary. TestMain builds it unless Make has.
 var program string
 
 func TestMain(m *testing.M) {
@@ -28,6 +29,10 @@ func buildAndRun(m *testing.M) int {
 		return 2
 	}
 	if flag.Parse(); testing.Short() {
+		return m.Run()
+	}
+	if dir := tier.BuiltPrograms(); dir != "" {
+		program = filepath.Join(dir, "ichor")
 		return m.Run()
 	}
 	dir, err := os.MkdirTemp("", "ichor-e2e-")

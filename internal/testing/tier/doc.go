@@ -3,13 +3,13 @@
 // # Unit tier
 //
 // `make test-unit` runs `go test -short -tags unit` with Go's test cache. A test file that imports
-// the simulator or another server starts with
+// the simulator starts with
 //
 //	//go:build !unit
 //
-// so that the unit tier does not link the server. The package's other test files must compile
-// without it. A test that starts a server or needs real time, but adds nothing large to the binary,
-// calls [Integration] instead, directly or through a helper.
+// so that the unit tier does not link it. The package's other test files must compile without
+// that file. A test that starts any server or needs real time calls [Integration], directly or
+// through a helper. Packages that have no unit tests are listed in the Makefile's NOT_UNIT.
 //
 // # Long tier
 //
