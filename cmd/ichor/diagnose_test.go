@@ -43,6 +43,7 @@ type diagnosisBench struct {
 
 func newDiagnosisBench(t *testing.T) *diagnosisBench {
 	tier.Integration(t)
+	t.Parallel()
 	farm, err := talossim.Start(t.Context(), talossim.Options{Dir: t.TempDir(), First: "127.0.63.1", ControlPlanes: 1, TimeScale: 40,
 		Nodes: []talossim.NodeSpec{{Name: "w-1"}, {Name: "w-2", TalosVersion: "v1.12.11"}, {Name: "w-3"}}})
 	require.NoError(t, err)

@@ -205,6 +205,7 @@ func (b *planBench) ready() bool {
 // TestThePlanIsWhatTheAgentDoesToMachines plans on simulated machines, from Git alone and from a look at them, lets an agent go, and
 // compares what it began with the plan, call by call.
 func TestThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
+	t.Parallel() // Other tests of a planBench must stay serial, because they use the same addresses.
 	volume := filepath.Join(t.TempDir(), "volume.yaml")
 	require.NoError(t, os.WriteFile(volume, []byte(fleettest.SmallEphemeralPatch+"---\n"+fleettest.VolumePatch("data", "system_disk")), 0o600))
 	b := newPlanBench(t, 3, 2, "--patch", volume)

@@ -40,6 +40,7 @@ type restoreBench struct {
 func newRestoreBench(t *testing.T, first string, controlPlanes int) *restoreBench {
 	t.Helper()
 	tier.Integration(t)
+	t.Parallel()
 	dir := t.TempDir()
 	b := &restoreBench{planBench: &planBench{t: t, dir: dir, fleet: filepath.Join(dir, "fleet"), state: filepath.Join(dir, "state"), keys: filepath.Join(dir, "age.key")},
 		network: first[:strings.LastIndex(first, ".")] + ".0/24"}
@@ -73,8 +74,7 @@ func (b *restoreBench) bucket(at time.Time, keys int) {
 		server, err := s3gateway.StartChild(context.Background(), s3gateway.Options{Dir: b.t.TempDir(), Access: canaryAccess, Secret: canarySecret, Buckets: []string{"backups"}, Domain: "s3.test"})
 		require.NoError(b.t, err)
 		b.t.Cleanup(server.Stop)
-		b.t.Setenv("AWS_ACCESS_KEY_ID", canaryAccess)
-		b.t.Setenv("AWS_SECRET_ACCESS_KEY", canarySecret)
+		exportBucketKeys(b.t)
 		b.s3 = server.Endpoint
 	}
 	text, err := b.bundle.Marshal()

@@ -16,6 +16,7 @@ import (
 // TestScripts runs every command as a person would: testdata/script/<command>_*.txtar.
 func TestScripts(t *testing.T) {
 	tier.Integration(t)
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
