@@ -154,7 +154,8 @@ func GenerateBundle(contract string) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := secrets.NewBundle(secrets.NewClock(), version)
+	// The RSA key can take minutes on a busy machine. A CA dated after it would look like a rotation.
+	made, err := secrets.NewBundle(secrets.NewFixedClock(time.Now()), version)
 	if err != nil {
 		return nil, fmt.Errorf("generating secrets: %w", err)
 	}
