@@ -20,7 +20,6 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 )
 
 // initFlags are the command line of init.
@@ -350,7 +349,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	if err != nil {
 		return nil, err
 	}
-	bundle, err := talos.GenerateBundle(contract)
+	bundle, err := generateBundle(contract)
 	if err != nil {
 		return nil, cannot(fmt.Errorf("generating the Talos secrets: %w", err), "set --talos-version to a supported version")
 	}

@@ -11,6 +11,8 @@ import (
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
 )
 
 func TestMain(m *testing.M) {
@@ -21,6 +23,7 @@ func TestMain(m *testing.M) {
 	if strings.Contains(filepath.Base(os.Args[0]), ".test") {
 		_ = os.Setenv("ICHOR_CONFIG", "none")
 	}
+	generateBundle = generateQuickBundle
 	testscript.Main(m, map[string]func(){
 		"ichor": func() {
 			code := run()
@@ -28,6 +31,15 @@ func TestMain(m *testing.M) {
 			os.Exit(code)
 		},
 	})
+}
+
+// generateQuickBundle gives the newest contracts an ECDSA service account key. An RSA key takes
+// seconds, and the tests create about a hundred clusters. Package talos tests the RSA key.
+func generateQuickBundle(contract string) (*talos.Bundle, error) {
+	if contract == "v1.13" || contract == "v1.14" {
+		contract = validate.StandInContract
+	}
+	return talos.GenerateBundle(contract)
 }
 
 // peakFile names where the command, run by a test, leaves what the kernel knows of its memory.

@@ -19,6 +19,9 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+// generateBundle is a variable so that tests can avoid the slow RSA key.
+var generateBundle = talos.GenerateBundle
+
 // maxSecretFile bounds what is sealed or imported.
 const maxSecretFile = rekey.MaxFileSize
 
@@ -63,7 +66,7 @@ bundle, because backups can be decrypted only with the original.`,
 			if err := checkOutput(f.output, "text", "json"); err != nil {
 				return err
 			}
-			bundle, err := talos.GenerateBundle(contract)
+			bundle, err := generateBundle(contract)
 			if err != nil {
 				return cannot(err, "")
 			}
