@@ -362,3 +362,18 @@ func TestAgent_EmptyCacheAndUndecodableCluster(t *testing.T) {
 		require.Equal(s.t, s.hosts[0].process.id, s.state().Writer.ID)
 	})
 }
+
+func TestRepair_PrecedesRemovalOfSurplusMembers(t *testing.T) {
+	t.Parallel()
+	play(t, 5, 0, func(s *scenario) {
+		s.cluster.count = 3
+		s.remove(s.cluster, s.machine("cp-5"))
+		s.remove(s.cluster, s.machine("cp-4"))
+		s.locked(func() { s.patchByHand(s.machine("cp-2"), apiServerFlag(model.FlagStopsAPIServer)) })
+		s.push("two removals")
+		s.await("the removals", func(state *statefile.State) bool {
+			return state.Machines["cp-4"].Removed && state.Machines["cp-5"].Removed
+		})
+		require.Empty(s.t, s.having(model.FlagStopsAPIServer))
+	})
+}

@@ -3,6 +3,7 @@ package converge
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -93,7 +94,12 @@ func (f *roller) mayNotRoll(m *schema.TalosMachine) string {
 	case f.Next.Bootstrap.Done.IsZero():
 		return "etcd is being bootstrapped"
 	}
-	if ok, why := f.Etcd.Intact(f.Wanted); !ok {
+	members := f.Wanted
+	if core.NeedsRepair(f.In, f.Next, name) {
+		// The removal of a surplus member waits for this machine's API server, so it cannot go first.
+		members = slices.Concat(members, slices.Sorted(maps.Values(f.Etcd.Machine)))
+	}
+	if ok, why := f.Etcd.Intact(members); !ok {
 		return "control planes are changed only while etcd is healthy, but " + why + core.DeadMemberHint(f.In, f.Etcd) + surplusHint(f.In, f.Etcd, f.Wanted)
 	}
 	if seen.FoundAt != "" && f.Etcd.Voters() == 2 {
