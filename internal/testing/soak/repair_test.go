@@ -125,6 +125,17 @@ func TestRepair_OrdersRemedies(t *testing.T) {
 	}, manualReboots)
 }
 
+func TestRepair_OrdersRebootAfterRejoin(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.pushReboot()
+		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
+		s.locked(func() { m := s.machine("cp-3"); m.Etcd.Remove(m.Member); m.TouchedAt = time.Now() })
+		s.sleep(5 * time.Minute)
+		s.awaitStatus("cp-1", `reboot cp-1[^']*' \(once etcd on cp-3 is healthy\)$`)
+	}, manualReboots)
+}
+
 func TestRepair_RebootsMembersWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {

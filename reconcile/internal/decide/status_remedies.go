@@ -2,6 +2,7 @@ package decide
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -23,6 +24,9 @@ func orderRemedies(d *steps.Decision, message string) string {
 			return command
 		}
 		other := d.Etcd.Unavailable(m.Metadata.Name)
+		if n := slices.IndexFunc(d.Wanted, func(name string) bool { return name != m.Metadata.Name && !d.Etcd.Joined[name] }); other == "" && n >= 0 && d.Etcd.Known {
+			other = d.Wanted[n] // It is not a member at all.
+		}
 		if refuse, _ := d.CheckSignedReboot(m, false); other == "" || refuse == "" {
 			return command
 		}
