@@ -283,8 +283,9 @@ func machineSymptom(m *model.Machine) symptom {
 	case m.ControlPlane() && m.API.Crashes:
 		return symptom{cause: "has an API server that crashes", service: true}
 	case m.Node == nil || m.Node.Ready != kube.Yes:
-		// Only a working Kubernetes API has current Nodes.
-		return symptom{cause: "has no Ready Node", service: true, masked: !c.Served() || c.ReadOnly()}
+		// Only a working Kubernetes API has current Nodes, and the agent must be able to reach it.
+		readable := slices.ContainsFunc(c.Machines, func(cp *model.Machine) bool { return cp.Serves() && !cp.LockedOut() })
+		return symptom{cause: "has no Ready Node", service: true, masked: !c.Served() || c.ReadOnly() || !readable}
 	}
 	return symptom{}
 }

@@ -80,9 +80,14 @@ func (o *reports) accepted(t taken) {
 	}
 }
 
+// serverStore has a clock of its own, like S3, so that a reader can correct for the clock of an agent.
+type serverStore struct{ statefile.Store }
+
+func (serverStore) Skew() time.Duration { return 0 }
+
 // read returns the status as 'ichor status' reads it.
 func (v *clusterReports) read() *reconcile.ClusterStatus {
-	reader := reconcile.StatusReader{Store: v.w.store, History: true, Sealer: func(string) (*statefile.Sealer, error) { return v.c.keys.Sealer, nil }}
+	reader := reconcile.StatusReader{Store: serverStore{v.w.store}, History: true, Sealer: func(string) (*statefile.Sealer, error) { return v.c.keys.Sealer, nil }}
 	status, err := reader.Read(context.Background(), []string{v.c.Name})
 	if err != nil {
 		if !errors.Is(err, statefile.ErrNotFound) { // There is no state before the first pass.
