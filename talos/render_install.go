@@ -2,14 +2,13 @@ package talos
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
+	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/schema"
 )
 
@@ -69,11 +68,7 @@ func diskExpression(install *v1alpha1.InstallConfig) (*cel.Expression, error) {
 	if install.InstallDisk == "" {
 		return install.DiskMatchExpression()
 	}
-	text := fmt.Sprintf("disk.dev_path == %q", install.InstallDisk)
-	if strings.HasPrefix(install.InstallDisk, "/dev/disk/") {
-		text = fmt.Sprintf("%q in disk.symlinks", install.InstallDisk)
-	}
-	match, err := cel.ParseBooleanExpression(text, celenv.DiskLocator())
+	match, err := cel.ParseBooleanExpression(meaning.DiskMatch(install.InstallDisk), celenv.DiskLocator())
 	return &match, err
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/talos"
 )
@@ -47,6 +48,7 @@ func Classify(active, desired config.Provider, talosVersion string) (Change, err
 	for _, f := range fields {
 		switch {
 		case f.liveFrom != "" && talosrelease.AtLeast(talosVersion, f.liveFrom), !f.changed(active, desired):
+		case f.settings != nil && !slices.ContainsFunc(meaning.Compare(active, desired), f.covers):
 		case f.when == AtReboot:
 			change.Reboot = append(change.Reboot, f.name)
 		default:
@@ -55,6 +57,10 @@ func Classify(active, desired config.Provider, talosVersion string) (Change, err
 	}
 	slices.Sort(change.Reboot)
 	return change, nil
+}
+
+func (f field) covers(c meaning.Change) bool {
+	return slices.ContainsFunc(f.settings, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
 }
 
 func (f field) changed(active, desired config.Provider) bool {

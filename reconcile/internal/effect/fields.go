@@ -42,6 +42,9 @@ type field struct {
 	// addIsLive is set if Talos acts on a new item, and removeIsLive if also on a removed one.
 	addIsLive, removeIsLive bool
 	read                    func(config.Provider) values
+	// settings is set if read depends on the form of the config. The field then changes only if a
+	// setting with one of these prefixes does. Stored hashes keep read from being corrected instead.
+	settings []string
 }
 
 var fields = []field{
@@ -54,9 +57,10 @@ var fields = []field{
 	{name: "registries.auth", when: AtReboot, liveFrom: "v1.14", read: registryCredentials},
 
 	{name: InstallImage, when: AtUpgrade, remedy: byUpgrade, read: installImage},
-	{name: "machine.install", when: AtUpgrade, remedy: byUpgrade, read: installOptions},
+	{name: "machine.install", when: AtUpgrade, remedy: byUpgrade, read: installOptions, settings: []string{"machine.install."}},
 
-	{name: "machine.install.disk", when: Never, remedy: byReinstall, read: installDisk},
+	{name: "machine.install.disk", when: Never, remedy: byReinstall, read: installDisk,
+		settings: []string{"UnattendedInstallConfig.provisioning.diskSelector"}},
 	{name: "volumes.provisioning", when: Never, remedy: byReinstall, addIsLive: true, removeIsLive: true, read: provisioning},
 
 	// Talos creates the missing objects of a manifest, and never updates or deletes any.
@@ -65,7 +69,8 @@ var fields = []field{
 	{name: "cluster.extraManifests", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: extraManifests},
 	{name: Proxy, when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: proxy},
 	{name: "cluster.coreDNS", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: coreDNS},
-	{name: "cluster.network.cni", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: cni},
+	{name: "cluster.network.cni", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: cni,
+		settings: []string{"KubeFlannelCNIConfig", "KubeExternalManifestConfig"}},
 }
 
 func fieldNamed(name string) field {
