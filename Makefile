@@ -78,11 +78,11 @@ test-unit: ## tests without servers or network; unchanged packages come from Go'
 test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
 	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
-# Integration tests mostly wait, so more of them run than there are cores.
+# Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
 test: test-programs ## lint, and every test that is not long
 	$(MAKE) --no-print-directory -j3 lint cross kube-servers
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs $(GOTEST) $(REPORT) \
-	  -- $(TESTFLAGS) -skip '$(LONG)' -p 3 -parallel 3 -timeout 30m $(SLOWEST) ./...
+	  -- $(TESTFLAGS) -skip '$(LONG)' -p 2 -parallel 3 -timeout 30m $(SLOWEST) ./...
 
 test-programs:
 	go build -ldflags=-s -o bin/test-programs/ ./cmd/...

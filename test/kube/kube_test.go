@@ -61,7 +61,7 @@ func credentials(t *testing.T, w *world) {
 	_, err := client.Nodes(within(t))
 	require.NoError(t, err)
 
-	other, err := talos.GenerateBundle("v1.13")
+	other, err := talos.GenerateBundle("v1.6")
 	require.NoError(t, err)
 	_, err = clientOf(t, other, w.bundle.KubernetesCA(), time.Now, w.server.Address()).Nodes(within(t))
 	require.ErrorContains(t, err, "the API server rejected Ichor's client certificate")

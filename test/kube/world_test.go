@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -40,11 +41,14 @@ type world struct {
 	api kubernetes.Interface
 }
 
+// sharedBundle is generated once, because its RSA key takes seconds.
+var sharedBundle = sync.OnceValues(func() (*talos.Bundle, error) { return talos.GenerateBundle("v1.13") })
+
 // withSecrets is a world with secrets and nothing else.
 func withSecrets(t *testing.T) *world {
 	t.Helper()
 	harness.Servers(t)
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := sharedBundle()
 	require.NoError(t, err)
 	text, err := bundle.Marshal()
 	require.NoError(t, err)

@@ -74,33 +74,33 @@ func accessPolicy(st state.State) state.FilteringRule {
 
 // put makes a resource be there with the given content. What is there already and equal stays untouched, as Talos's
 // controllers leave it, unless bump asks for a new version all the same.
-func put[T resource.Resource](ctx context.Context, st state.State, r T, bump bool) error {
+func put[T resource.Resource](ctx context.Context, st state.State, r T, bump bool) (changed bool, err error) {
 	old, err := st.Get(ctx, r.Metadata())
 	if state.IsNotFoundError(err) {
 		if err := st.Create(ctx, r); err != nil {
-			return fmt.Errorf("creating %s: %w", r.Metadata(), err)
+			return false, fmt.Errorf("creating %s: %w", r.Metadata(), err)
 		}
-		return nil
+		return true, nil
 	}
 	if err != nil {
-		return fmt.Errorf("reading %s: %w", r.Metadata(), err)
+		return false, fmt.Errorf("reading %s: %w", r.Metadata(), err)
 	}
 	if !bump && reflect.DeepEqual(old.Spec(), r.Spec()) {
-		return nil
+		return false, nil
 	}
 	r.Metadata().SetVersion(old.Metadata().Version())
 	if err := st.Update(ctx, r, state.WithUpdateOwner(old.Metadata().Owner())); err != nil {
-		return fmt.Errorf("updating %s: %w", r.Metadata(), err)
+		return false, fmt.Errorf("updating %s: %w", r.Metadata(), err)
 	}
-	return nil
+	return true, nil
 }
 
 // drop makes a resource not be there.
-func drop(ctx context.Context, st state.State, r resource.Resource) error {
-	if err := st.Destroy(ctx, r.Metadata()); err != nil && !state.IsNotFoundError(err) {
-		return fmt.Errorf("destroying %s: %w", r.Metadata(), err)
+func drop(ctx context.Context, st state.State, r resource.Resource) (changed bool, err error) {
+	if err = st.Destroy(ctx, r.Metadata()); err != nil && !state.IsNotFoundError(err) {
+		return false, fmt.Errorf("destroying %s: %w", r.Metadata(), err)
 	}
-	return nil
+	return err == nil, nil
 }
 
 // get returns the content of a resource, nil when it isn't there.

@@ -3,6 +3,7 @@ package machined
 import (
 	"context"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -17,6 +18,7 @@ const discoveryLag = 3 * time.Second
 
 // discover tells the discovery service about the machine and shows what it tells about the others.
 func (m *Machine) discover(ctx context.Context) {
+	var shown []cluster.AffiliateSpec
 	for m.pace.Sleep(ctx, discoveryLag) == nil {
 		if p := m.conf.current(); p == nil || len(p.DiscoveryServiceConfigs()) == 0 {
 			continue
@@ -28,7 +30,10 @@ func (m *Machine) discover(ctx context.Context) {
 		if own := m.affiliate(); own.NodeID != "" && own.Nodename != "" && !m.status.leaving() {
 			m.cfg.World.Discovery.Publish(id, own)
 		}
-		m.showAffiliates(m.cfg.World.Discovery.List(id))
+		if listed := m.cfg.World.Discovery.List(id); len(shown) == 0 || !reflect.DeepEqual(listed, shown) {
+			m.showAffiliates(listed)
+			shown = listed
+		}
 	}
 }
 

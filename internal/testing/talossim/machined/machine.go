@@ -296,17 +296,23 @@ func (m *Machine) failed(name string, err error) {
 func (m *Machine) put(r resource.Resource) { m.publish(r, false) }
 
 func (m *Machine) publish(r resource.Resource, bump bool) {
-	if err := put(m.ctx, m.st, r, bump); err != nil && m.ctx.Err() == nil {
+	changed, err := put(m.ctx, m.st, r, bump)
+	if err != nil && m.ctx.Err() == nil {
 		m.log.Error("publishing a resource", "resource", r.Metadata().String(), "err", err)
 	}
-	m.status.poke()
+	if changed {
+		m.status.poke()
+	}
 }
 
 func (m *Machine) drop(r resource.Resource) {
-	if err := drop(m.ctx, m.st, r); err != nil && m.ctx.Err() == nil {
+	changed, err := drop(m.ctx, m.st, r)
+	if err != nil && m.ctx.Err() == nil {
 		m.log.Error("removing a resource", "resource", r.Metadata().String(), "err", err)
 	}
-	m.status.poke()
+	if changed {
+		m.status.poke()
+	}
 }
 
 func (m *Machine) String() string { return fmt.Sprintf("%s (%s)", m.cfg.Name, m.cfg.Address) }

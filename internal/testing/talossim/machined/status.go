@@ -149,7 +149,7 @@ func (s *statusControl) show(ctx context.Context) {
 	if old, ok := get(ctx, s.m.st, runtime.NewMachineStatus()); ok && sameStatus(old.TypedSpec(), r.TypedSpec()) {
 		return
 	}
-	if err := put(ctx, s.m.st, r, false); err != nil {
+	if _, err := put(ctx, s.m.st, r, false); err != nil {
 		return // the boot has ended
 	}
 	status := &machine.MachineStatusEvent_MachineStatus{Ready: len(unmet) == 0}
