@@ -66,6 +66,18 @@ type Change struct {
 	Keys []string
 }
 
+// inherent are the settings that contract v1.14 changes on a control plane, and that no patch can keep.
+var inherent = []string{
+	"KubeAPIServerConfig.extraVolumes/ca-roots.", "KubeAPIServerConfig.startupProbesEnabled", "KubeAPIServerConfig.useAuthenticationConfig",
+	"KubeAuthenticationConfig.configuration.anonymous.", "KubeEtcdEncryptionConfig.config.resources[0].providers[1].identity",
+	"KubeProxyConfig.useConfigFile",
+}
+
+// Inherent reports whether the change comes with the typed documents themselves.
+func (c Change) Inherent() bool {
+	return slices.ContainsFunc(inherent, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
+}
+
 // Compare returns the settings that differ between two configs, sorted by name.
 func Compare(before, after config.Provider) []Change { return Of(before).Changes(Of(after)) }
 

@@ -38,7 +38,7 @@ func (p path) key(separator, key string) path {
 
 // yamlNames are the accessors that are named differently from their field.
 var yamlNames = map[string]string{
-	"PodCIDRs": "podSubnets", "ServiceCIDRs": "serviceSubnets", "ExtraConfig": "config", "APIPort": "port",
+	"PodCIDRs": "podSubnets", "ServiceCIDRs": "serviceSubnets", "ExtraConfig": "config",
 	"ClusterEndpoint": "endpoint", "PCRs": "pcrs",
 }
 

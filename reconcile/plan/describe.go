@@ -118,7 +118,8 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		}
 	}
 	if seen.Mode == talos.ModeConfigured && view.Active != "" && view.Active != view.Wanted && view.Problem == "" && declared.Spec.Approved {
-		m.Diff, m.RebootBecause = c.diff(declared, seen), c.clean(view.Why)
+		m.Diff, m.Settings = c.diff(declared, seen)
+		m.RebootBecause = c.clean(view.Why)
 	}
 	for _, condition := range memory.Conditions {
 		if m.Reason == "Ready" && m.Upgrade != "" && (condition.Type == "UpgradePending" || condition.Type == "Ahead") {
@@ -149,10 +150,10 @@ func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigVie
 }
 
 // diff is how the config of a machine changes, with what came from a sealed patch of either side hidden.
-func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) string {
+func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text string, settings []string) {
 	wanted, err := c.after.compare.Desired(m, seen.Observation)
 	if err != nil {
-		return ""
+		return "", nil
 	}
 	var before *talos.Rendered
 	if c.hasBase {
@@ -162,11 +163,11 @@ func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) string {
 			}
 		}
 	}
-	text, err := talos.DiffSince(seen.Active, wanted, before)
-	if err != nil {
-		return ""
+	if text, err = talos.DiffSince(seen.Active, wanted, before); err != nil {
+		return "", nil
 	}
-	return c.cleanLines(text)
+	text = c.cleanLines(text)
+	return text, c.settings(seen.Active, wanted, before, text)
 }
 
 func (c *clusterPlan) count(m Machine) {

@@ -64,6 +64,12 @@ func (c *Cluster) writeMarkdown(m *markdown, r *Report) {
 	for _, refused := range c.refusals(r) {
 		m.add("- refused: " + escape(refused) + "\n")
 	}
+	for _, g := range c.settingGroups() {
+		m.add("\nSettings of " + escape(list(g.machines)) + ":\n\n")
+		for _, line := range g.parts {
+			m.add("- " + escape(line) + "\n")
+		}
+	}
 	for n, line := range c.stepLines() {
 		if n == 0 {
 			m.add("\n")

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/printable"
 )
 
-// WriteText writes the plan as text: the summary, the steps in order, then the config diffs.
+// WriteText writes the plan as text: the summary, the changed settings, the steps in order, then the config diffs.
 func (r *Report) WriteText(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", r.Summary)
@@ -36,6 +36,9 @@ func (c *Cluster) writeText(b *strings.Builder, r *Report) {
 	fmt.Fprintf(b, "\ncluster %s: %s\n", c.Name, c.headline())
 	for _, refused := range c.refusals(r) {
 		fmt.Fprintf(b, "  refused: %s\n", refused)
+	}
+	for _, g := range c.settingGroups() {
+		fmt.Fprintf(b, "  settings of %s:\n    %s\n", list(g.machines), strings.Join(g.parts, "\n    "))
 	}
 	for n, line := range c.stepLines() {
 		fmt.Fprintf(b, "  %d. %s\n", n+1, line)
@@ -191,28 +194,6 @@ func (c *Cluster) notInEffect() []string {
 		lines = append(lines, list(who[text])+" "+text)
 	}
 	return lines
-}
-
-// configDiff is a diff and whose it is.
-type configDiff struct{ who, text string }
-
-// diffs gives each different diff once.
-func (c *Cluster) diffs() []configDiff {
-	var found []configDiff
-	names := map[string][]string{}
-	for _, m := range c.Machines {
-		if m.Diff == "" {
-			continue
-		}
-		if names[m.Diff] == nil {
-			found = append(found, configDiff{text: m.Diff})
-		}
-		names[m.Diff] = append(names[m.Diff], m.Name)
-	}
-	for n := range found {
-		found[n].who = list(names[found[n].text])
-	}
-	return found
 }
 
 // WriteJSON writes the plan as indented JSON.

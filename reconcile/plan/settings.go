@@ -1,0 +1,133 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/talos"
+)
+
+const (
+	// maxSettings bounds the settings that are listed for a group of machines. The diff has all.
+	maxSettings = 25
+	maxValue    = 80
+)
+
+// settings describes the changes of a machine's effective settings, and notes their dangers if
+// validation has no base to find them with. diff is the redacted diff of the same configs.
+func (c *clusterPlan) settings(active config.Provider, wanted, before *talos.Rendered, diff string) (lines []string) {
+	from, to := meaning.Of(active), meaning.Of(wanted.Config)
+	for _, danger := range transition.Find(from, to) {
+		if !c.hasBase && !danger.Irreversible && !danger.AllowedBy(c.after.cluster.Object) {
+			c.note("%s", danger.Message)
+		}
+	}
+	whole, _ := talos.DiffSince(nil, wanted, before) // Without it, more names are hidden.
+	for _, change := range from.Changes(to) {
+		lines = append(lines, c.clean(describeSetting(change, diff, whole)))
+	}
+	return lines
+}
+
+// describeSetting shows only what the redacted texts show: values from the changed lines of diff,
+// and names from either.
+func describeSetting(change meaning.Change, diff, whole string) string {
+	name := change.Setting
+	for _, key := range change.Keys {
+		if !change.Inherent() && !strings.Contains(diff, key) && !strings.Contains(whole, key) {
+			name = strings.ReplaceAll(name, key, "(hidden)")
+		}
+	}
+	show := func(value, sign string) (string, bool) {
+		for _, item := range meaning.Items(value) {
+			line := regexp.MustCompile(`(?m)^\` + sign + `(.*: | *- )["']?` + regexp.QuoteMeta(strings.ToValidUTF8(printable.Truncate(item, maxValue), "")) + `["']?$`)
+			if item != "true" && item != "false" && !line.MatchString(diff) {
+				return "", false
+			}
+		}
+		return cmp.Or(value, "unset"), len(value) <= maxValue
+	}
+	was, showsWas := show(change.Before, "-")
+	is, showsIs := show(change.After, "+")
+	switch {
+	case was == is && showsWas && showsIs, !showsIs && change.Before != "":
+		return name + " changes"
+	case !showsIs:
+		return name + " is set"
+	case !showsWas || change.Before == "":
+		return fmt.Sprintf("%s: %s", name, is)
+	}
+	return fmt.Sprintf("%s: %s (was %s)", name, is, was)
+}
+
+// shared groups the parts of each machine by the machines that have them.
+func (c *Cluster) shared(parts func(Machine) []string, key func(string) string) (groups []sharedParts) {
+	var order []string
+	who := map[string][]string{}
+	for _, m := range c.Machines {
+		count := map[string]int{}
+		for _, part := range parts(m) {
+			count[key(part)]++
+			id := fmt.Sprint(count[key(part)], " ", key(part)) // A machine can have the same part twice.
+			if who[id] == nil {
+				order = append(order, id, part)
+			}
+			who[id] = append(who[id], m.Name)
+		}
+	}
+	for pair := range slices.Chunk(order, 2) {
+		n := slices.IndexFunc(groups, func(g sharedParts) bool { return slices.Equal(g.machines, who[pair[0]]) })
+		if n < 0 {
+			n, groups = len(groups), append(groups, sharedParts{machines: who[pair[0]]})
+		}
+		groups[n].parts = append(groups[n].parts, pair[1])
+	}
+	slices.SortStableFunc(groups, func(a, b sharedParts) int { return len(b.machines) - len(a.machines) })
+	return groups
+}
+
+type sharedParts struct{ machines, parts []string }
+
+// settingGroups returns the changed settings, each once.
+func (c *Cluster) settingGroups() []sharedParts {
+	groups := c.shared(func(m Machine) []string { return m.Settings }, func(line string) string { return line })
+	for n, g := range groups {
+		if len(g.parts) > maxSettings {
+			groups[n].parts = append(g.parts[:maxSettings], fmt.Sprintf("and %d more", len(g.parts)-maxSettings))
+		}
+	}
+	return groups
+}
+
+// configDiff is a part of a diff and the machines that have it.
+type configDiff struct{ who, text string }
+
+// hiddenNumber differs between the diffs of two machines for the same secret.
+var hiddenNumber = regexp.MustCompile(`\(hidden \d+\)`)
+
+// diffs returns each hunk once, with the line numbers and the context of the first machine that has it.
+func (c *Cluster) diffs() (found []configDiff) {
+	const separator = "\n@@ "
+	header := ""
+	hunks := func(m Machine) []string {
+		parts := strings.Split(strings.TrimSuffix(m.Diff, "\n"), separator)
+		header = cmp.Or(header, parts[0])
+		return parts[1:]
+	}
+	changedLines := func(hunk string) string {
+		lines := slices.DeleteFunc(strings.Split(hunk, "\n")[1:], func(line string) bool { return strings.HasPrefix(line, " ") })
+		return hiddenNumber.ReplaceAllString(strings.Join(lines, "\n"), "")
+	}
+	for _, g := range c.shared(hunks, changedLines) {
+		found = append(found, configDiff{list(g.machines), header + separator + strings.Join(g.parts, separator) + "\n"})
+	}
+	return found
+}
