@@ -13,9 +13,11 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/revisions"
@@ -242,7 +244,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 }
 
 func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
-	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config))
+	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), transition.Refusal(c.cluster, meaning.Of(o.Active), meaning.Of(wanted.Config)))
 	var err error
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {
 		v.Problem = err.Error()

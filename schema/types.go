@@ -28,6 +28,8 @@ const (
 	// AnnotationNetworksOverlap, on a cluster, makes overlapping pod and service networks a warning.
 	// Its value is the reason.
 	AnnotationNetworksOverlap = "ichor.maesh.dev/networks-overlap"
+	// AnnotationAllowChange, on a cluster, lists the dangerous config changes that may be applied.
+	AnnotationAllowChange = "ichor.maesh.dev/allow-change"
 	// AnnotationDomain is where only the annotations named here are known: a misspelt one is refused, since a pause that
 	// doesn't pause is worse than none.
 	AnnotationDomain = "ichor.maesh.dev/"

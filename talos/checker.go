@@ -109,6 +109,8 @@ func (c *Checker) rendering(known map[string]*checked, key string, machine, stan
 			if err == nil {
 				found.inspection = r.inspect(rendered.Config)
 				found.inspection.Settings = r.settings(rendered)
+			} else if c.options.OmitEncrypted {
+				err = r.reconsider(err)
 			}
 			return rendered, err
 		})

@@ -7,6 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/schema"
 )
 
@@ -24,6 +25,8 @@ type Settings struct {
 	TalosVersion               string
 	Images                     Images
 	Tokens                     TokenIssuer
+	// Meaning has all effective settings, including secrets, if RenderOptions.KeepMeaning is set.
+	Meaning meaning.Settings
 	// Patched holds the position of each hostname, endpoint, subnet and image that a patch sets.
 	Patched map[string]schema.Position
 	// Warnings are from Talos's validator.
@@ -46,6 +49,9 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	provider := rendered.Config
 	s := &Settings{TalosVersion: rendered.Installer.Version, Images: rendered.Desired, Patched: map[string]schema.Position{}, hidden: r.hidden}
 	s.Tokens = TokenIssuerOf(provider)
+	if r.options.KeepMeaning {
+		s.Meaning = meaning.Of(provider)
+	}
 	if r.machine.Spec.Hostname == "" {
 		s.Hostname = rendered.hostname
 	}

@@ -62,7 +62,9 @@ func (h *hiddenPaths) walk(node *yaml.Node, path string, budget *int) {
 		}
 	case yaml.ScalarNode:
 		h.paths[path] = true
-		if sealed.IsPublic(node.Value) {
+		// Diffs show a document's apiVersion and kind too, and their words occur in most of the validator's messages.
+		_, field, _ := strings.Cut(path, pathSeparator)
+		if sealed.IsPublic(node.Value) || field == "apiVersion" || field == "kind" {
 			return
 		}
 		h.all = append(h.all, strings.ToLower(node.Value))

@@ -94,6 +94,9 @@ func (r *renderer) patches() ([]*loadedPatch, error) {
 		}
 		all = append(all, loaded)
 	}
+	if r.shared != nil && r.options.OmitEncrypted {
+		return all, nil
+	}
 	return all, closed
 }
 
@@ -236,7 +239,8 @@ func (p *loadedPatch) words(err error, instead string) error {
 	return err
 }
 
-func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.Provider, error) {
+// decode returns the documents of a patch, or nil if it has none. No other patch affects its errors.
+func (r *renderer) decode(provider config.Provider, patch *loadedPatch) (config.Provider, error) {
 	for _, document := range patch.nodes {
 		if root := content(document); root != nil && root.Kind == yaml.SequenceNode {
 			return nil, patch.problem(spotOf(root), listProblem(provider, patch, root))
@@ -245,7 +249,7 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 	// Read anew for each rendering: merging may keep parts of the patch in its result.
 	loaded, err := configloader.NewFromBytes(patch.text, configloader.WithAllowPatchDelete())
 	if errors.Is(err, configloader.ErrNoConfig) {
-		return provider, nil // an empty file, or comments only
+		return nil, nil // an empty file, or comments only
 	}
 	if err != nil {
 		if escaped := patch.find(func(keys []string, _ string) bool { return slices.Contains(keys, "$$patch") }); escaped != nil {
@@ -255,8 +259,13 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 		return nil, patch.problem(where, patch.words(fmt.Errorf("the patch is not a valid Talos config: %s", said),
 			"the patch is not a valid Talos config: it has an unknown field or a value of the wrong type"))
 	}
-	if err := r.checkKinds(loaded, patch); err != nil {
-		return nil, err
+	return loaded, r.checkKinds(loaded, patch)
+}
+
+func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.Provider, error) {
+	loaded, err := r.decode(provider, patch)
+	if err != nil || loaded == nil {
+		return provider, err
 	}
 	if err := r.nothingToDelete(provider, loaded, patch); err != nil {
 		return nil, err

@@ -49,6 +49,10 @@ type RenderOptions struct {
 	Platform string
 	// LargePatches allows patches as large as a whole config, which takes up to 1 GiB of memory.
 	LargePatches bool
+	// OmitEncrypted omits the patches that Identities cannot decrypt, for validation. Only a [Checker] uses it.
+	OmitEncrypted bool
+	// KeepMeaning makes a [Checker] fill in Settings.Meaning.
+	KeepMeaning bool
 }
 
 // Rendered is a machine's full config.
@@ -206,9 +210,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	if err != nil {
 		return nil, r.blame(err, base, patches, mode)
 	}
-	for n, warning := range warnings {
-		warnings[n] = r.hidden.words(warning)
-	}
+	warnings = r.redact(warnings, base, mode)
 	return &Rendered{
 		Config: loaded, Bytes: text, Warnings: warnings, Pending: pending, Desired: desired,
 		Installer: installer, hidden: r.hidden, hostname: hostnameOf(patched),

@@ -63,7 +63,7 @@ func (r *renderer) checkKinds(loaded config.Provider, patch *loadedPatch) error 
 // blame finds the patch that makes the config invalid: the first with which what the validator says comes up.
 func (r *renderer) blame(invalid error, base config.Provider, patches []*loadedPatch, mode validation.RuntimeMode) error {
 	said := sentences(invalid)
-	message := fmt.Errorf("the rendered config is not valid: %s", r.hidden.words(strings.Join(said, "; ")))
+	message := fmt.Errorf("the rendered config is not valid: %s", strings.Join(r.redact(said, base, mode), "; "))
 	if slices.ContainsFunc(said, func(s string) bool { return strings.Contains(s, "hostname is already set") }) {
 		message = fmt.Errorf("%w; a patch sets the hostname in a different field than the generated config; remove "+
 			"it, and set spec.hostname of the TalosMachine", message)

@@ -64,6 +64,10 @@ var rulesInWords = []struct{ name, text string }{
 		"not a CEL rule: it checks the rendered configs.\n"},
 	{ruleIssuer, "# The API servers keep accepting the service account tokens of running pods.\n# This is not a CEL " +
 		"rule: it compares the rendered configs with those of the base.\n"},
+	{ruleDangerousChange, "# No change harms an installed machine, unless the annotation ichor.maesh.dev/allow-change lists it.\n" +
+		"# This is not a CEL rule: it compares the rendered configs with those of the base.\n"},
+	{ruleContractChange, "# A new spec.contract changes no setting of an installed machine.\n# This is not a CEL " +
+		"rule: it compares the rendered configs with those of the base.\n"},
 	{ruleCredentials, "# The credentials of each backup parse.\n# This is not a CEL rule: it decrypts them with " +
 		"--age-identity.\n"},
 	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n# This " +

@@ -20,34 +20,39 @@ const (
 	RuleVolumeEncryption = "volume-encryption"
 )
 
-// RenderChange is RenderConfigs for a change; old may be nil. It also checks RuleVolumeEncryption,
-// and reports findings that old already has as warnings, except those of RuleConfig.
+// RenderChange is RenderConfigs for a change; old may be nil. It also compares the configs of installed
+// machines, and reports findings that old already has as warnings, except those of RuleConfig.
 func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, history History) (Rendering, error) {
-	after, err := renderConfigs(proposed, identities)
+	deep := depth{partial: true}
+	if old == nil {
+		old = &schema.Fleet{}
+	} else {
+		deep.compared = ChangedClusters(old, proposed)
+	}
+	after, err := renderConfigs(proposed, identities, deep)
 	if err != nil {
 		return Rendering{}, err
 	}
 	result := after.rendering()
-	if old == nil {
-		return result, nil
-	}
-	changed := ChangedClusters(old, proposed)
+	bases := map[string]*configs{}
 	for _, cluster := range old.Clusters {
 		name := cluster.Metadata.Name
 		before := after
-		if changed[name] {
-			if before, err = renderConfigs(onlyCluster(old, name), identities); err != nil {
+		if deep.compared[name] {
+			if before, err = renderConfigs(onlyCluster(old, name), identities, deep); err != nil {
 				return Rendering{}, err
 			}
-			result.Findings = append(result.Findings, encryptionChanges(name, before, after, history)...)
-			result.Findings = append(result.Findings, issuerChanges(name, before, after)...)
+			result.Findings = slices.Concat(result.Findings, encryptionChanges(name, before, after, history),
+				issuerChanges(name, before, after), transitions(name, before, after, history))
 		}
+		bases[name] = before
 		for n, f := range result.Findings {
 			if f.Cluster == name && f.Rule != RuleConfig && before.reports(f) {
 				result.Findings[n].Severity = Warning
 			}
 		}
 	}
+	result.Findings = resolveDoubts(result.Findings, proposed, bases)
 	return result, nil
 }
 
@@ -67,15 +72,19 @@ func ChangedClusters(old, proposed *schema.Fleet) map[string]bool {
 // NewConfigFindings returns the errors of RenderConfigs for one cluster whose cause old does not
 // have. If old is nil, nothing shows what the machines already run, so only RuleConfig is reported.
 func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *sealed.Identities) ([]Finding, error) {
-	after, err := RenderConfigs(onlyCluster(proposed, cluster), identities)
-	after.Findings = slices.DeleteFunc(after.Findings, func(f Finding) bool { return f.Severity == Warning })
-	if err != nil || len(after.Findings) == 0 {
+	rendered, err := renderConfigs(onlyCluster(proposed, cluster), identities, depth{})
+	if err != nil {
 		return nil, err
+	}
+	after := rendered.rendering()
+	after.Findings = slices.DeleteFunc(after.Findings, func(f Finding) bool { return f.Severity == Warning })
+	if len(after.Findings) == 0 {
+		return nil, nil
 	}
 	if old == nil {
 		return slices.DeleteFunc(after.Findings, func(f Finding) bool { return f.Rule != RuleConfig }), nil
 	}
-	before, err := renderConfigs(onlyCluster(old, cluster), identities)
+	before, err := renderConfigs(onlyCluster(old, cluster), identities, depth{})
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +134,7 @@ func encryptionChanges(cluster string, before, after *configs, history History) 
 		return nil
 	}
 	reverted := map[string]bool{}
-	for earlier := range history.configs(cluster, before.identities) {
+	for earlier := range history.configs(cluster, before.identities, depth{}) {
 		for id, providers := range earlier.encryption() {
 			reverted[id] = reverted[id] || maps.Equal(providers, is[id])
 		}

@@ -29,7 +29,7 @@ type Rendering struct {
 	// Rendered counts the configs checked, and Distinct the renders needed. Similar machines share
 	// one.
 	Rendered, Distinct int
-	// Sealed counts the configs that were skipped because a patch could not be decrypted.
+	// Sealed counts the configs that were checked without a patch that could not be decrypted.
 	Sealed int
 	// Opened lists the clusters whose real secrets were used. The others used placeholders.
 	Opened []string
@@ -45,12 +45,20 @@ func RenderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (Renderin
 // standInBundle is generated once, because the agent renders for every commit.
 var standInBundle = sync.OnceValues(func() (*talos.Bundle, error) { return talos.GenerateBundle(StandInContract) })
 
-func renderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (*configs, error) {
+// depth selects the optional work of renderConfigs.
+type depth struct {
+	// partial renders a config without the patches that cannot be decrypted.
+	partial bool
+	// compared lists the clusters whose settings are kept for a comparison.
+	compared map[string]bool
+}
+
+func renderConfigs(fleet *schema.Fleet, identities *sealed.Identities, depth depth) (*configs, error) {
 	standIn, err := standInBundle()
 	if err != nil {
 		return nil, fmt.Errorf("cannot generate temporary secrets for rendering: %w", err)
 	}
-	c := &configs{fleet: fleet, identities: identities, standIn: standIn, tries: make([]renderTry, len(fleet.Machines))}
+	c := &configs{fleet: fleet, identities: identities, depth: depth, standIn: standIn, tries: make([]renderTry, len(fleet.Machines))}
 	c.renderAll()
 	return c, nil
 }
@@ -71,6 +79,7 @@ func (c *configs) rendering() Rendering {
 type configs struct {
 	fleet      *schema.Fleet
 	identities *sealed.Identities
+	depth      depth
 	standIn    *talos.Bundle
 	tries      []renderTry
 	clusters   []*clusterConfigs
@@ -82,8 +91,10 @@ type configs struct {
 type clusterConfigs struct {
 	spec *schema.TalosCluster
 
-	once     sync.Once
-	checker  *talos.Checker
+	once    sync.Once
+	checker *talos.Checker
+	// readable is checker without the patches that cannot be decrypted.
+	readable *talos.Checker
 	opened   bool
 	findings []Finding
 
@@ -96,7 +107,9 @@ type clusterConfigs struct {
 // renderTry is how one rendering ended; with neither field set, the rules say why it could not begin.
 type renderTry struct {
 	rendered bool
-	failed   *talos.RenderError
+	// partial is set if the other fields omit patches that cannot be decrypted.
+	partial bool
+	failed  *talos.RenderError
 	talos.Inspection
 	lint    talos.Lint
 	cluster *schema.TalosCluster
@@ -150,10 +163,18 @@ func (c *configs) try(cluster *clusterConfigs, machine *schema.TalosMachine) ren
 	cluster.once.Do(func() { cluster.open(c) })
 	inspection, err := cluster.checker.Inspect(machine)
 	try := renderTry{rendered: err == nil, Inspection: inspection, lint: cluster.checker.Lint(machine), cluster: cluster.spec}
+	if isEncrypted(err) && c.depth.partial {
+		try.partial = true
+		try.Inspection, err = cluster.readable.Inspect(machine)
+	}
 	if !errors.Is(err, errUnread) {
 		try.failed, _ = errors.AsType[*talos.RenderError](err)
 	}
 	return try
+}
+
+func isEncrypted(err error) bool {
+	return errors.Is(err, sealed.ErrNoIdentity) || errors.Is(err, sealed.ErrOtherRecipients)
 }
 
 // open takes the cluster's own secrets if they can be opened, and begins.
@@ -175,8 +196,9 @@ func (k *clusterConfigs) open(c *configs) {
 			})
 		}
 	}
-	k.checker = talos.NewChecker(k.spec, bundle, talos.RenderOptions{
-		Identities: c.identities,
+	options := talos.RenderOptions{
+		KeepMeaning: c.depth.compared[k.spec.Metadata.Name],
+		Identities:  c.identities,
 		Read: func(from string, ref schema.FileRef) (string, []byte, error) {
 			name, data, err := c.fleet.ReadRef(from, ref)
 			if err != nil {
@@ -184,7 +206,10 @@ func (k *clusterConfigs) open(c *configs) {
 			}
 			return name, data, nil
 		},
-	})
+	}
+	k.checker = talos.NewChecker(k.spec, bundle, options)
+	options.OmitEncrypted = true
+	k.readable = talos.NewChecker(k.spec, bundle, options)
 }
 
 // ownBundle gives the cluster's own secrets; none where nothing opens them. An error is of what was opened and is no bundle of
@@ -221,7 +246,7 @@ func (k *clusterConfigs) done() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.left--; k.left == 0 {
-		k.rendered, k.checker = k.checker.Distinct(), nil
+		k.rendered, k.checker, k.readable = k.checker.Distinct(), nil, nil
 	}
 }
 
@@ -252,22 +277,29 @@ func (c *configs) gather() Rendering {
 		add(ruleUnfilledVariable, try.lint.Variables...)
 		add(ruleDocumentVersion, try.lint.Kinds...)
 		add(RuleSecret, try.lint.Secrets...)
-		switch {
-		case try.rendered:
+		if try.partial || try.failed != nil && isEncrypted(try.failed) {
+			result.Sealed++
+		} else if try.rendered || try.failed != nil {
 			result.Rendered++
+		}
+		switch {
+		case try.rendered, try.partial && try.failed == nil && try.Settings != nil:
+			if try.partial {
+				groups.doubt = mayOverride
+			}
 			add(RuleMachineFiles, try.Files...)
 			add(ruleComponentImage, try.Defaulted...)
 			add(RuleNodeRestriction, try.Restricted...)
 			machine := renderedMachine{try.Settings, try.cluster, c.fleet.Machines[n], &groups}
 			machine.check()
-			rendered = append(rendered, machine)
-		case try.failed == nil:
-		case errors.Is(try.failed, sealed.ErrNoIdentity), errors.Is(try.failed, sealed.ErrOtherRecipients):
-			result.Sealed++
-		default:
-			result.Rendered++
+			if !try.partial { // An encrypted patch often sets the hostname.
+				rendered = append(rendered, machine)
+			}
+		case try.failed != nil && !isEncrypted(try.failed):
+			groups.doubt = doubtOf(try.failed)
 			add(RuleConfig, try.failed)
 		}
+		groups.doubt = noDoubt
 	}
 	checkNodeNames(rendered)
 	result.Findings = groups.findings()
@@ -278,10 +310,12 @@ func (c *configs) gather() Rendering {
 type findingGroups struct {
 	order    []Finding
 	machines map[Finding][]string
+	// doubt applies to the findings that are added next.
+	doubt doubt
 }
 
 func (g *findingGroups) add(m *schema.TalosMachine, rule string, severity Severity, at schema.Position, cause string) {
-	f := Finding{Rule: rule, Severity: severity, Position: at, Kind: schema.KindMachine, Cluster: m.Spec.ClusterRef.Name, cause: cause}
+	f := Finding{Rule: rule, Severity: severity, Position: at, Kind: schema.KindMachine, Cluster: m.Spec.ClusterRef.Name, cause: cause, doubt: g.doubt}
 	if g.machines == nil {
 		g.machines = map[Finding][]string{}
 	}

@@ -102,10 +102,10 @@ func TestEachRuleHasItsSection(t *testing.T) {
 	for _, name := range withoutCEL() {
 		severities[name] = map[Severity]bool{Error: true}
 	}
-	for _, name := range []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, ruleUnquotedValue, ruleUnfilledVariable, ruleDocumentVersion, ruleComponentImage} {
+	for _, name := range []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, ruleUnquotedValue, ruleUnfilledVariable, ruleDocumentVersion, ruleComponentImage, ruleDangerousChange} {
 		severities[name] = map[Severity]bool{Error: true, Warning: true}
 	}
-	for _, name := range []string{ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleIssuer} {
+	for _, name := range []string{ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleIssuer, ruleContractChange} {
 		severities[name] = map[Severity]bool{Warning: true}
 	}
 	for name, of := range severities {

@@ -49,6 +49,7 @@ type Finding struct {
 	failed bool
 	// cause is the message of a finding about configs without the machine names.
 	cause string
+	doubt doubt
 }
 
 // MarshalJSON includes empty fields, so that consumers can rely on every key being present.

@@ -20,7 +20,7 @@ func (h History) fleets(files ...string) iter.Seq[*schema.Fleet] {
 }
 
 // configs yields the rendered configs of a cluster at each earlier commit that changed them.
-func (h History) configs(cluster string, identities *sealed.Identities) iter.Seq[*configs] {
+func (h History) configs(cluster string, identities *sealed.Identities, depth depth) iter.Seq[*configs] {
 	return func(yield func(*configs) bool) {
 		last := ""
 		for fleet := range h.fleets() {
@@ -30,7 +30,7 @@ func (h History) configs(cluster string, identities *sealed.Identities) iter.Seq
 				continue
 			}
 			last = inputs
-			if rendered, err := renderConfigs(fleet, identities); err != nil || !yield(rendered) {
+			if rendered, err := renderConfigs(fleet, identities, depth); err != nil || !yield(rendered) {
 				return
 			}
 		}

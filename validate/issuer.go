@@ -16,7 +16,10 @@ func (c *configs) controlPlaneSettings(cluster string) map[string]*talos.Setting
 	found := map[string]*talos.Settings{}
 	for n, m := range c.fleet.Machines {
 		if m.Spec.ClusterRef.Name == cluster && m.Spec.Approved && m.Spec.Role == schema.RoleControlPlane {
-			found[installation(m)] = c.tries[n].Settings
+			found[installation(m)] = nil
+			if c.tries[n].rendered {
+				found[installation(m)] = c.tries[n].Settings
+			}
 		}
 	}
 	return found

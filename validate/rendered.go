@@ -93,6 +93,8 @@ func (r renderedMachine) checkVersions() {
 		}
 		if skew := minorVersion(version) - minorVersion(spec.TalosVersion); max(skew, -skew) > 1 {
 			r.report("talos-skew", Error, installer, "the patch installs Talos %s, more than one minor version from talosVersion"+advice, version)
+		} else {
+			r.report(rulePinnedImage, Warning, installer, "the patch pins the installer at %s, so talosVersion %s has no effect"+advice, version, spec.Target(r.machine.Spec).Version)
 		}
 	}
 	for _, component := range []talos.Component{talos.Kubelet, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy} {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"slices"
 
 	"ichor.maesh.dev/schema"
@@ -70,20 +71,30 @@ func specsDigest(fleet *schema.Fleet) string {
 
 func filesDigest(fleet *schema.Fleet) string {
 	sum := sha256.New()
-	add := func(from string, files []schema.Patch) {
-		for _, file := range files {
-			if file.File != "" {
-				_, data, _ := fleet.ReadRef(from, schema.FileRef{File: file.File}) // file-exists reports errors
-				fmt.Fprintf(sum, "%d:%s", len(data), data)
-			}
-		}
-	}
-	for _, c := range fleet.Clusters {
-		p := c.Spec.Patches
-		add(c.Source.File, slices.Concat(p.All, p.ControlPlane, p.Worker, []schema.Patch{{File: c.Spec.Secrets.File}, {File: c.Spec.NextSecrets().File}}))
-	}
-	for _, m := range fleet.Machines {
-		add(m.Source.File, m.Spec.Patches)
+	for data := range renderedFiles(fleet) {
+		fmt.Fprintf(sum, "%d:%s", len(data), data)
 	}
 	return string(sum.Sum(nil))
+}
+
+// renderedFiles yields the content of each patch and secrets bundle that a fleet names.
+func renderedFiles(fleet *schema.Fleet) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		more := true
+		add := func(from string, files []schema.Patch) {
+			for _, file := range files {
+				if file.File != "" && more {
+					_, data, _ := fleet.ReadRef(from, schema.FileRef{File: file.File}) // file-exists reports errors
+					more = yield(data)
+				}
+			}
+		}
+		for _, c := range fleet.Clusters {
+			p := c.Spec.Patches
+			add(c.Source.File, slices.Concat(p.All, p.ControlPlane, p.Worker, []schema.Patch{{File: c.Spec.Secrets.File}, {File: c.Spec.NextSecrets().File}}))
+		}
+		for _, m := range fleet.Machines {
+			add(m.Source.File, m.Spec.Patches)
+		}
+	}
 }

@@ -1,106 +1,129 @@
-package validate
+package validate_test
 
 import (
 	"fmt"
-	"os"
+	"iter"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
 
-// TestTransitions reads testdata/transitions.txt, which says what each change of a fleet comes to.
-func TestTransitions(t *testing.T) {
-	engine, err := New()
+// version is a fleet with one installed control plane. Its encrypted patch, if any, comes last.
+type version struct{ patch, encrypted, spec, allowed, talos string }
+
+func (v version) fleet(t *testing.T) *schema.Fleet {
+	t.Helper()
+	cluster := strings.Replace(configsCluster, "{name: prod}", fmt.Sprintf("{name: prod, annotations: {ichor.maesh.dev/allow-change: %q}}", v.allowed), 1)
+	if v.talos != "" {
+		cluster = strings.Replace(cluster, "v1.13.6", v.talos, 1)
+	}
+	if v.encrypted != "" {
+		cluster += "    - file: secret.age\n"
+	}
+	fleet, problems := schema.Load(fstest.MapFS{
+		"c/cluster.yaml": {Data: []byte(cluster + "  " + v.spec)}, "c/secrets.age": {Data: []byte("x")},
+		"c/patch.yaml": {Data: []byte(v.patch)}, "c/secret.age": {Data: []byte(v.encrypted)},
+		"c/cp-1.yaml": {Data: []byte(strings.NewReplacer("NAME", "cp-1", "ROLE", "controlplane").Replace(configsMachine) + "  approved: true\n")},
+	}, []string{"."})
+	require.Empty(t, problems)
+	return fleet
+}
+
+// findingsOf validates the last version against the others, oldest first, and returns one line for each finding.
+func findingsOf(t *testing.T, identities *sealed.Identities, versions ...version) string {
+	t.Helper()
+	var fleets []*schema.Fleet
+	for _, v := range slices.Backward(versions) {
+		fleets = append(fleets, v.fleet(t))
+	}
+	var base *schema.Fleet
+	if len(fleets) > 1 {
+		base = fleets[1]
+	}
+	history := func(...string) iter.Seq[*schema.Fleet] { return slices.Values(fleets[min(2, len(fleets)):]) }
+	rendering, err := validate.RenderChange(base, fleets[0], identities, history)
 	require.NoError(t, err)
-	text, err := os.ReadFile("testdata/transitions.txt")
-	require.NoError(t, err)
-	tables := strings.Split(string(text), "\n== ")[1:]
-	require.Greater(t, len(tables), 10)
-	for _, table := range tables {
-		title, rest, _ := strings.Cut(table, "\n")
-		fleet, lines, found := strings.Cut(rest, "\n\n")
-		require.True(t, found, title)
-		for _, line := range strings.Split(strings.TrimSpace(lines), "\n") {
-			edits, want, found := strings.Cut(line, ": ")
-			require.True(t, found, line)
-			t.Run(title+": "+edits, func(t *testing.T) {
-				proposed := fleetOf(t, fleet)
-				for _, edit := range strings.Split(edits, ", ") {
-					apply(t, proposed, edit)
-				}
-				var got []string
-				for _, f := range engine.Check(fleetOf(t, fleet), proposed, Without(RuleNotYet)) {
-					require.NotContains(t, f.Message, "could not be evaluated")
-					got = append(got, f.Rule+" "+f.Name)
-				}
-				if got == nil {
-					got = []string{"passes"}
-				}
-				require.ElementsMatch(t, strings.Split(want, ", "), got)
-			})
-		}
+	var lines []string
+	for _, f := range rendering.Findings {
+		lines = append(lines, fmt.Sprintf("%s %s: %s", f.Severity, f.Rule, f.Message))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func keys(list string) string {
+	return "{apiVersion: v1alpha1, kind: VolumeConfig, name: EPHEMERAL, encryption: {provider: luks2, keys: [" + list + "]}}"
+}
+
+func TestRenderChange_Transitions(t *testing.T) {
+	const nodeID, tpm = "{slot: 0, nodeID: {}}", "{slot: 1, tpm: {}}"
+	moved := version{spec: "network: {podSubnets: [10.200.0.0/16]}"}
+	allowed := version{spec: moved.spec, allowed: "pod-network"}
+	const pinned = "machine: {install: {image: 'example.com/installer:v1.13.6'}}"
+	for name, tt := range map[string]struct {
+		versions []version
+		want     string
+	}{
+		"every key replaced": {[]version{{patch: keys(nodeID)}, {patch: keys(tpm)}}, `error dangerous-change: cp-1: every encryption key of VolumeConfig/EPHEMERAL .*`},
+		"a key added":        {[]version{{patch: keys(nodeID)}, {patch: keys(nodeID + ", " + tpm)}}, ``},
+		"new pod network":    {[]version{{}, moved}, `error dangerous-change: .*podSubnets changes.*allow-change: pod-network'`},
+		"allowed":            {[]version{{}, allowed}, ``},
+		"allowed long ago":   {[]version{{allowed: "pod-network"}, allowed}, `warning dangerous-change: .* of an earlier commit allows this: .*`},
+		"already made":       {[]version{moved, {spec: moved.spec, patch: "machine: {sysctls: {a: b}}"}}, ``},
+		"reverted":           {[]version{{}, moved, {}}, `warning dangerous-change: .*reverts an earlier change.*`},
+		"a new cluster":      {[]version{moved}, ``},
+		"pinned installer":   {[]version{{patch: pinned}, {patch: pinned, talos: "v1.13.7"}}, `warning pinned-image: .*installer at v1.13.6, so talosVersion v1.13.7 has no effect.*`},
+		"raised contract": {[]version{{talos: "v1.14.1", spec: "contract: v1.13"}, {talos: "v1.14.1", spec: "contract: v1.14"}},
+			`warning dangerous-change: .*workloadIsolation is turned on.*\nwarning dangerous-change: .*EPHEMERAL is now mounted.*\n` +
+				`warning contract-change: .* of FilesystemTrimConfig, SecurityProfileConfig,? (and )?VolumeConfig; .*'ichor migrate prod --contract v1.14'`},
+	} {
+		t.Run(name, func(t *testing.T) { require.Regexp(t, "^"+tt.want+"$", findingsOf(t, nil, tt.versions...)) })
 	}
 }
 
-// apply makes one edit of the cluster prod.
-func apply(t *testing.T, f *schema.Fleet, edit string) {
-	t.Helper()
-	verb, name, _ := strings.Cut(edit, " ")
-	is := func(m *schema.TalosMachine) bool { return m.Metadata.Name == name && m.Spec.ClusterRef.Name == "prod" }
-	machine := func() *schema.TalosMachine {
-		at := slices.IndexFunc(f.Machines, is)
-		require.GreaterOrEqual(t, at, 0, edit)
-		return f.Machines[at]
+func TestRenderChange_WithoutTheIdentity(t *testing.T) {
+	const (
+		oldForm    = "cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}"
+		wrongValue = "machine: {network: {interfaces: [{interface: eth0, addresses: [10.0.0.300/24]}]}}"
+		noKey     = "{apiVersion: v1alpha1, kind: WireguardConfig, name: wg0, listenPort: 51820}"
+	)
+	_, secret := sealedFor(t, []byte("unread"))
+	_, other := sealedFor(t, []byte("unread"))
+	with := func(patch string) version { return version{patch: patch, encrypted: secret} }
+	newForm := func(patch string) version {
+		return version{patch: patch, encrypted: secret, talos: "v1.14.1", spec: "contract: v1.14"}
 	}
-	prod := f.Cluster("prod")
-	switch verb {
-	case "approve":
-		machine().Spec.Approved = true
-	case "unapprove":
-		machine().Spec.Approved = false
-	case "renew":
-		machine().Spec.ApprovalDecision = &schema.ApprovalDecision{At: morning.AddDate(0, 0, 1)}
-	case "re-role":
-		m := machine()
-		m.Spec.Role = map[schema.Role]schema.Role{schema.RoleWorker: schema.RoleControlPlane, schema.RoleControlPlane: schema.RoleWorker}[m.Spec.Role]
-	case "move":
-		machine().Spec.ClusterRef.Name = "test"
-	case "rename-file":
-		machine().Source.File = "elsewhere/" + name + ".yaml"
-	case "twice":
-		second := *machine()
-		second.Source.File = "clusters/prod/copy.yaml"
-		f.Machines = append(f.Machines, &second)
-	case "add":
-		role := "controlplane"
-		if strings.HasPrefix(name, "w") {
-			role = "worker"
-		}
-		f.Machines = append(f.Machines, fleetOf(t, "machine prod/"+name+" "+role).Machines...)
-	case "delete":
-		machine()
-		f.Machines = slices.DeleteFunc(f.Machines, is)
-	case "remove":
-		f.Operations = append(f.Operations, fleetOf(t, "remove prod/"+name).Operations...)
-	case "remove-gone":
-		f.Operations = append(f.Operations, fleetOf(t, "remove prod/"+name+" gone").Operations...)
-	case "delete-remove":
-		f.Operations = slices.DeleteFunc(f.Operations, func(o *schema.TalosOperation) bool { return o.Metadata.Name == "remove-"+name })
-	case "count":
-		require.NotNil(t, prod, edit)
-		_, err := fmt.Sscan(name, &prod.Spec.ControlPlane.Count)
-		require.NoError(t, err)
-	case "schedulable", "unschedulable":
-		require.NotNil(t, prod, edit)
-		is := verb == "schedulable"
-		prod.Spec.ControlPlane.Schedulable = &is
-	case "delete-cluster":
-		f.Clusters = slices.DeleteFunc(f.Clusters, func(c *schema.TalosCluster) bool { return c == prod })
-	default:
-		t.Fatalf("what is %q?", edit)
+	for name, tt := range map[string]struct {
+		versions []version
+		want     string
+	}{
+		"unknown field":            {[]version{with("machine: {sysctlz: {}}")}, `error config: .*unknown field machine.sysctlz.*`},
+		"both forms":               {[]version{newForm(oldForm)}, `error config: .*kube-apiserver config is already set in v1alpha1 config.*`},
+		"both forms in the base":   {[]version{newForm(oldForm), newForm(oldForm)}, `warning config: .*`},
+		"new wrong value":          {[]version{with(""), with(wrongValue)}, `error config: .*10.0.0.300/24.*`},
+		"wrong value, no base":     {[]version{with(wrongValue)}, `warning config: .*unless an encrypted patch corrects this\)`},
+		"wrong value in the base":  {[]version{with(wrongValue), with(wrongValue)}, ``},
+		"with another secret":      {[]version{with(""), {patch: wrongValue, encrypted: other}}, `warning config: .*`},
+		"missing value":            {[]version{with(noKey)}, ``},
+		"new missing value":        {[]version{with(""), with(noKey)}, `warning config: .*`},
+		"deletes what is unknown":  {[]version{with("machine: {sysctls: {a: {$patch: delete}}}")}, ``},
+		"new file outside /var":    {[]version{with(""), with("machine: {files: [{op: create, path: /etc/a}]}")}, `error machine-files: .*`},
+		"new pod network":          {[]version{with(""), with("cluster: {network: {podSubnets: [10.200.0.0/16]}}")}, `error dangerous-change: .*`},
+		"a key may be encrypted":   {[]version{with(keys("{slot: 0, nodeID: {}}")), with(keys("{slot: 0, tpm: {}}"))}, `warning dangerous-change: .*unless an encrypted patch keeps a key.*`},
+		"a value becomes a secret": {[]version{{patch: "cluster: {network: {podSubnets: [10.200.0.0/16]}}"}, with("")}, ``},
+	} {
+		t.Run(name, func(t *testing.T) { require.Regexp(t, "^"+tt.want+"$", findingsOf(t, nil, tt.versions...)) })
 	}
+}
+
+func TestRenderChange_EncryptedPatchGarblesNoOtherError(t *testing.T) {
+	identities, secret := sealedFor(t, []byte("{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: r.example, username: kube-robot, password: already-config}"))
+	require.Contains(t, findingsOf(t, identities, version{patch: "cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}", encrypted: secret, talos: "v1.14.1", spec: "contract: v1.14"}),
+		"kube-apiserver config is already set in v1alpha1 config")
 }

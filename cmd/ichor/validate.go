@@ -138,7 +138,7 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change) (validate.Render
 	configs.Findings = append(configs.Findings, validate.CheckCredentials(fleet, identities)...)
 	configs.Findings = append(configs.Findings, validate.CheckEncryptedManifests(fleet, identities)...)
 	if configs.Sealed > 0 {
-		fmt.Fprintf(a.err, "%s not rendered because of encrypted patches; set --age-identity FILE to decrypt them\n", plural.Count(configs.Sealed, "config"))
+		fmt.Fprintf(a.err, "%s checked without encrypted patches; set --age-identity FILE to decrypt them\n", plural.Count(configs.Sealed, "config"))
 	}
 	if made := len(fleet.Clusters) - len(configs.Opened); made > 0 && identities.Len() > 0 {
 		fmt.Fprintf(a.err, "%s rendered with placeholder secrets, because no identity decrypts the real ones\n", plural.Count(made, "cluster"))

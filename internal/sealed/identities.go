@@ -33,6 +33,13 @@ var ErrNoIdentity = errors.New("no age identity was given (--age-identity FILE)"
 var ErrOtherRecipients = errors.New("it is encrypted to other recipients; use one of their identities, or have one " +
 	"of them add your key to recipients.txt and re-encrypt it")
 
+// These errors mark a failure that a file which cannot be decrypted could resolve.
+var (
+	ErrMayDelete   = errors.New("an encrypted patch may delete the conflicting document")
+	ErrMayOverride = errors.New("an encrypted patch may replace the value")
+	ErrMayComplete = errors.New("an encrypted patch may supply what is missing")
+)
+
 const intro = "age-encryption.org/"
 
 // IsSealed says whether data is an age file, binary or armored.

@@ -1,0 +1,59 @@
+// Package transition finds config changes that are valid, but harm a machine that is already installed.
+package transition
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/schema"
+)
+
+// Danger is a harmful transition that a change contains.
+type Danger struct {
+	// Name is what schema.AnnotationAllowChange lists to allow it.
+	Name string
+	// Irreversible is set if a revert does not repair the harm.
+	Irreversible bool
+	// Message has the consequence and the safe procedure, and no value of the config.
+	Message string
+}
+
+// Find returns the dangers of changing a machine from before to after. Either may be nil.
+func Find(before, after meaning.Settings) (found []Danger) {
+	if before == nil || after == nil {
+		return nil
+	}
+	for _, row := range table {
+		subjects := row.find(before, after)
+		if len(subjects) == 0 {
+			continue
+		}
+		slices.Sort(subjects)
+		message := fmt.Sprintf(row.consequence, printable.Text(plural.List(subjects, 3))) + "; " + row.procedure
+		if row.irreversible {
+			message += fmt.Sprintf("; to apply it anyway, annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, row.name)
+		}
+		found = append(found, Danger{row.name, row.irreversible, message})
+	}
+	return found
+}
+
+// AllowedBy reports whether the cluster's annotation lists the danger.
+func (d Danger) AllowedBy(cluster *schema.TalosCluster) bool {
+	names := strings.ReplaceAll(cluster.Metadata.Annotations[schema.AnnotationAllowChange], ",", " ")
+	return slices.Contains(strings.Fields(names), d.Name)
+}
+
+// Refusal returns why a machine must not get the change, or "".
+func Refusal(cluster *schema.TalosCluster, before, after meaning.Settings) string {
+	for _, danger := range Find(before, after) {
+		if danger.Irreversible && !danger.AllowedBy(cluster) {
+			return danger.Message
+		}
+	}
+	return ""
+}

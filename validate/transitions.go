@@ -1,0 +1,131 @@
+package validate
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+const (
+	ruleDangerousChange = "dangerous-change"
+	ruleContractChange  = "contract-change"
+)
+
+// installed returns the renderings of the approved machines that have settings, by installation.
+func (c *configs) installed() map[string]*renderTry {
+	found := map[string]*renderTry{}
+	for n, m := range c.fleet.Machines {
+		if m.Spec.Approved && c.tries[n].Settings != nil {
+			found[installation(m)] = &c.tries[n]
+		}
+	}
+	return found
+}
+
+// transitions reports the harm that a change would do to the installed machines of a cluster.
+func transitions(name string, before, after *configs, history History) []Finding {
+	old, proposed := before.fleet.Cluster(name), after.fleet.Cluster(name)
+	was, is := before.installed(), after.installed()
+	sameEncrypted := sameEncryptedFiles(before.fleet, onlyCluster(after.fleet, name))
+	reverts := reversions{history: history, name: name, base: before}
+	known := map[[2]*talos.Settings][]transition.Danger{} // Most machines share their renderings.
+	var groups findingGroups
+	for _, m := range after.fleet.MachinesOf(name) {
+		from, to := was[installation(m)], is[installation(m)]
+		if from == nil || to == nil || (from.partial || to.partial) && !sameEncrypted {
+			continue
+		}
+		pair := [2]*talos.Settings{from.Settings, to.Settings}
+		if _, has := known[pair]; !has {
+			known[pair] = transition.Find(from.Settings.Meaning, to.Settings.Meaning)
+			if old.Spec.ContractVersion() != proposed.Spec.ContractVersion() {
+				known[pair] = append(known[pair], contractChange(proposed, from.Settings.Meaning, to.Settings.Meaning)...)
+			}
+		}
+		for _, danger := range known[pair] {
+			rule, severity, message := ruleDangerousChange, Warning, danger.Message
+			switch {
+			case danger.AllowedBy(proposed) && !danger.AllowedBy(old):
+				continue
+			case danger.AllowedBy(proposed):
+				message = fmt.Sprintf("the annotation %s of an earlier commit allows this: %s", schema.AnnotationAllowChange, message)
+			case danger.Name == ruleContractChange:
+				rule = ruleContractChange
+			case !danger.Irreversible:
+			case to.partial && danger.Name == transition.EncryptionKeys:
+				message = "unless an encrypted patch keeps a key, " + message
+			case reverts.undoes(m, danger.Name, to.Settings.Meaning):
+				message = "this reverts an earlier change, and is applied only if it matches the node: " + message
+			default:
+				severity = Error
+			}
+			groups.add(m, rule, severity, causeOf(danger, old, proposed), message)
+		}
+	}
+	return groups.findings()
+}
+
+// causeOf returns the field of the cluster that most likely makes a transition.
+func causeOf(danger transition.Danger, old, proposed *schema.TalosCluster) schema.Position {
+	switch {
+	case strings.Contains(danger.Message, "KubeNetworkConfig") && !reflect.DeepEqual(old.Spec.Network, proposed.Spec.Network):
+		return place(&proposed.Source, "spec.network")
+	case old.Spec.ContractVersion() != proposed.Spec.ContractVersion():
+		return place(&proposed.Source, "spec.contract")
+	}
+	return place(&proposed.Source, "spec.patches")
+}
+
+// contractChange names the sections of the config that differ under another contract.
+func contractChange(cluster *schema.TalosCluster, before, after meaning.Settings) []transition.Danger {
+	var names []string
+	for _, change := range before.Changes(after) {
+		if !change.Inherent() {
+			names = append(names, strings.FieldsFunc(change.Setting, func(r rune) bool { return r == '.' || r == '/' })[0])
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	advice := "review them with 'ichor plan'"
+	if cluster.Spec.ContractVersion() == "v1.14" {
+		advice = fmt.Sprintf("to keep them, revert spec.contract and run 'ichor migrate %s --contract v1.14'", cluster.Metadata.Name)
+	}
+	return []transition.Danger{{Name: ruleContractChange,
+		Message: fmt.Sprintf("the new contract changes settings of %s; %s", plural.List(slices.Compact(names), 8), advice)}}
+}
+
+// reversions recognizes the revert of a change that the agent may have refused.
+type reversions struct {
+	history History
+	name    string
+	base    *configs
+	// earlier is filled on first use, because it renders the history.
+	earlier []map[string]*renderTry
+}
+
+// maxReversions bounds the earlier versions of a cluster's configs that are rendered.
+const maxReversions = 10
+
+// undoes reports whether the machine had an earlier config from which to is not that danger.
+func (r *reversions) undoes(m *schema.TalosMachine, name string, to meaning.Settings) bool {
+	if r.earlier == nil {
+		r.earlier = []map[string]*renderTry{}
+		for earlier := range r.history.configs(r.name, r.base.identities, r.base.depth) {
+			if r.earlier = append(r.earlier, earlier.installed()); len(r.earlier) == maxReversions {
+				break
+			}
+		}
+	}
+	return slices.ContainsFunc(r.earlier, func(earlier map[string]*renderTry) bool {
+		from := earlier[installation(m)]
+		return from != nil && !slices.ContainsFunc(transition.Find(from.Settings.Meaning, to), func(d transition.Danger) bool { return d.Name == name })
+	})
+}
