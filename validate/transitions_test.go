@@ -91,7 +91,7 @@ func TestRenderChange_WithoutTheIdentity(t *testing.T) {
 	const (
 		oldForm    = "cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}"
 		wrongValue = "machine: {network: {interfaces: [{interface: eth0, addresses: [10.0.0.300/24]}]}}"
-		noKey     = "{apiVersion: v1alpha1, kind: WireguardConfig, name: wg0, listenPort: 51820}"
+		noKey      = "{apiVersion: v1alpha1, kind: WireguardConfig, name: wg0, listenPort: 51820}"
 	)
 	_, secret := sealedFor(t, []byte("unread"))
 	_, other := sealedFor(t, []byte("unread"))

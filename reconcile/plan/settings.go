@@ -110,24 +110,24 @@ func (c *Cluster) settingGroups() []sharedParts {
 // configDiff is a part of a diff and the machines that have it.
 type configDiff struct{ who, text string }
 
-// hiddenNumber differs between the diffs of two machines for the same secret.
-var hiddenNumber = regexp.MustCompile(`\(hidden \d+\)`)
+// unshared matches what differs between two machines' hunks for one change: the position, the
+// context, and the numbers of secrets.
+var unshared = regexp.MustCompile(`(?m)^(@@ -| ).*\n|\(hidden \d+\)`)
 
 // diffs returns each hunk once, with the line numbers and the context of the first machine that has it.
 func (c *Cluster) diffs() (found []configDiff) {
-	const separator = "\n@@ "
-	header := ""
-	hunks := func(m Machine) []string {
-		parts := strings.Split(strings.TrimSuffix(m.Diff, "\n"), separator)
-		header = cmp.Or(header, parts[0])
-		return parts[1:]
+	const header = "--- active\n+++ wanted\n"
+	hunks := func(m Machine) (parts []string) {
+		text := strings.TrimPrefix(m.Diff, header)
+		for text != "" {
+			end := cmp.Or(strings.Index(text, "\n@@ ")+1, len(text))
+			parts, text = append(parts, text[:end]), text[end:]
+		}
+		return parts
 	}
-	changedLines := func(hunk string) string {
-		lines := slices.DeleteFunc(strings.Split(hunk, "\n")[1:], func(line string) bool { return strings.HasPrefix(line, " ") })
-		return hiddenNumber.ReplaceAllString(strings.Join(lines, "\n"), "")
-	}
+	changedLines := func(hunk string) string { return unshared.ReplaceAllString(hunk, "") }
 	for _, g := range c.shared(hunks, changedLines) {
-		found = append(found, configDiff{list(g.machines), header + separator + strings.Join(g.parts, separator) + "\n"})
+		found = append(found, configDiff{list(g.machines), header + strings.Join(g.parts, "")})
 	}
 	return found
 }

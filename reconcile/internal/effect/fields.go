@@ -70,7 +70,7 @@ var fields = []field{
 	{name: Proxy, when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: proxy},
 	{name: "cluster.coreDNS", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: coreDNS},
 	{name: "cluster.network.cni", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: cni,
-		settings: []string{"KubeFlannelCNIConfig", "KubeExternalManifestConfig"}},
+		settings: []string{"KubeNetworkConfig", "KubeFlannelCNIConfig", "KubeExternalManifestConfig"}},
 }
 
 func fieldNamed(name string) field {
