@@ -267,6 +267,19 @@ func TestEncryption_IsFixedUntilAWipe(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(n.Dir(), "EPHEMERAL")))
 	n.PowerOn()
 	awaitVolume(block.VolumePhaseReady, block.EncryptionProviderLUKS2)
+
+	// Talos enrolls a new key only after an old one has opened the volume.
+	const volume = "apiVersion: v1alpha1\nkind: VolumeConfig\nname: EPHEMERAL\n"
+	rebootWith := func(keys string) {
+		b.apply(n, live, volume+"encryption: {provider: luks2, keys: ["+keys+"]}")
+		b.reboot(n)
+	}
+	for _, keys := range []string{"{slot: 0, nodeID: {}}, {slot: 1, static: {passphrase: one}}", "{slot: 1, static: {passphrase: one}}"} {
+		rebootWith(keys)
+		require.True(t, poll(patience, n.KubeletUp), keys)
+	}
+	rebootWith("{slot: 1, static: {passphrase: two}}")
+	require.False(t, poll(time.Second, n.KubeletUp), "no key opens the volume")
 }
 
 func TestNodeRestriction_AppliesToWorkers(t *testing.T) {

@@ -99,6 +99,8 @@ type diskState struct {
 	Wiped      []string `json:"wiped,omitempty"`
 	Encrypted  []string `json:"encrypted,omitempty"`
 	Ever       bool     `json:"everInstalled,omitempty"`
+	// Keys holds the digests of the keys that open each encrypted volume.
+	Keys map[string][]string `json:"keys,omitempty"`
 	// EphemeralSize is set when Talos creates that partition.
 	EphemeralSize uint64 `json:"ephemeralSize,omitempty"`
 	// Tables holds the partition tables that have changed, by disk.
