@@ -273,7 +273,7 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 	patched, err := configpatcher.StrategicMerge(provider, configpatcher.NewStrategicMergePatch(loaded))
 	if err != nil {
 		where, said := mergeProblem(patch, err)
-		return nil, patch.problem(where, patch.words(errors.New(said), "cannot apply the patch"))
+		return nil, cmp.Or(r.oldDeletion(patch, err), patch.problem(where, patch.words(errors.New(said), "cannot apply the patch")))
 	}
 	if patch.sealed {
 		for _, document := range patch.nodes {

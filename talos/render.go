@@ -183,6 +183,9 @@ func (r *renderer) settle() (*Rendered, error) {
 	if err := r.checkOwned(base, patched); err != nil {
 		return nil, err
 	}
+	if patched, err = r.keepSections(patched); err != nil {
+		return nil, err
+	}
 	if err := r.checkKubeProxy(patched); err != nil {
 		return nil, err
 	}
@@ -208,6 +211,9 @@ func (r *renderer) settle() (*Rendered, error) {
 	}
 	warnings, err := r.validate(loaded, mode)
 	if err != nil {
+		if moved := r.oldStyle(patches, r.conflicts(loaded)); moved != nil {
+			return nil, moved
+		}
 		return nil, r.blame(err, base, patches, mode)
 	}
 	warnings = r.redact(warnings, base, mode)
