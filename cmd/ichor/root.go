@@ -164,6 +164,7 @@ func (a *app) commands() []*cobra.Command {
 		a.initCommand(),
 		a.kubeconfigCommand(),
 		a.manifestsCommand(),
+		a.migrateCommand(),
 		a.nodeCommand(),
 		hidden("machine", a.nodeCommand()),
 		hidden("op", a.opCommand()),

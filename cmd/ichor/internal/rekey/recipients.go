@@ -15,9 +15,9 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 )
 
-// recipientsFor parses the nearest recipients.txt in or above a file's directory.
-func (p *Plan) recipientsFor(name string) (string, []sealed.Recipient, error) {
-	list, text, err := nearestRecipients(p.repo.Tree, name)
+// RecipientsFor parses the nearest recipients.txt in or above a file's directory.
+func RecipientsFor(tree fs.FS, name string) (string, []sealed.Recipient, error) {
+	list, text, err := nearestRecipients(tree, name)
 	if err != nil {
 		return "", nil, failure.New(fmt.Errorf("cannot read the recipients for %s: %w", name, err), "add one age public key per line to "+
 			"recipients.txt in the same directory")

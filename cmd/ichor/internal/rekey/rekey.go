@@ -125,7 +125,7 @@ func (p *Plan) decrypt(name string) (*File, error) {
 	if file.plain, _, err = p.identities.Open(name, file.old); err != nil {
 		return nil, failure.New(err, "nothing was changed; rekey must be able to decrypt every file")
 	}
-	if file.RecipientsFile, file.Recipients, err = p.recipientsFor(name); err != nil {
+	if file.RecipientsFile, file.Recipients, err = RecipientsFor(p.repo.Tree, name); err != nil {
 		return nil, err
 	}
 	return file, nil

@@ -1,0 +1,152 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing/fstest"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/moves"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+const byHand = "nothing was changed; remove that setting, migrate, and add it back in the new form before you commit"
+
+// unavoidable lists the differences that come with the new documents: the start of a setting's name,
+// its new value, and a description. A difference without a description has no effect.
+var unavoidable = []struct{ setting, after, text string }{
+	{"KubeAPIServerConfig.useAuthenticationConfig", "true", "the API server gets an authentication config file, which allows nothing new"},
+	{"KubeAuthenticationConfig.configuration.anonymous.enabled", "false", ""},
+	{"KubeAPIServerConfig.extraVolumes/ca-roots.", "*", "the API server mounts the machine's trusted CA certificates"},
+	{"KubeEtcdEncryptionConfig.config.resources[0].providers[1].identity", "", "the API server no longer reads Secrets that etcd holds unencrypted; Talos writes none"},
+	{"KubeProxyConfig.useConfigFile", "true", "kube-proxy's manifest has a config file instead of flags"},
+}
+
+// renderAll returns the valid configs of a cluster by machine, and the first error. Without the
+// secrets bundle, it returns nil.
+func renderAll(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (map[string]config.Provider, error) {
+	bundle, first := bundles.Open(fleet, cluster, identities)
+	if first != nil {
+		return nil, first
+	}
+	configs := map[string]config.Provider{}
+	for _, m := range fleet.MachinesOf(cluster.Metadata.Name) {
+		rendered, err := talos.Render(cluster, m, bundle, talos.RenderOptions{Read: fleet.ReadRef, Identities: identities})
+		if first = cmp.Or(first, err); err == nil {
+			configs[m.Metadata.Name] = rendered.Config
+		}
+	}
+	return configs, first
+}
+
+// migrated loads the cluster's files as the plan would leave them.
+func (e *editor) migrated() (*schema.Fleet, error) {
+	tree := fstest.MapFS{}
+	for name := range e.sources {
+		for _, name := range append(e.fleet.References(name), name) {
+			if data, err := fs.ReadFile(e.fleet.Tree, name); err == nil {
+				tree[name] = &fstest.MapFile{Data: data}
+			}
+		}
+	}
+	for _, file := range e.Files {
+		tree[file.Name] = &fstest.MapFile{Data: file.Data}
+	}
+	fleet, problems := schema.Load(tree, []string{"."})
+	if len(fleet.Broken) > 0 {
+		return nil, failure.Refuse(fmt.Errorf("the edited fleet is not valid: %s", problems[0].Message), "nothing was changed; move the inline patches to files")
+	}
+	return fleet, nil
+}
+
+// verify refuses the plan unless all configs are valid, and those in before keep their meaning.
+func (e *editor) verify(before map[string]config.Provider) error {
+	fleet, err := e.migrated()
+	if err != nil {
+		return err
+	}
+	name := e.cluster.Metadata.Name
+	after, err := renderAll(fleet, fleet.Cluster(name), e.identities)
+	if err != nil {
+		return failure.Refuse(fmt.Errorf("after the conversion: %w", err), byHand)
+	}
+	var refused []Note
+	for _, m := range fleet.MachinesOf(name) {
+		machine := m.Metadata.Name
+		if err := e.noteKept(machine, after[machine]); err != nil {
+			return err
+		}
+		if before[machine] == nil {
+			continue
+		}
+		for _, change := range meaning.Compare(before[machine], after[machine]) {
+			if text, ok := explain(change, after[machine]); !ok {
+				note(&refused, change.Setting, machine)
+			} else if text != "" {
+				note(&e.Differences, text, machine)
+			}
+		}
+		if reboots, fields, _ := talos.NeedsReboot(before[machine], after[machine]); reboots {
+			note(&e.Differences, "the machine reboots for "+plural.Join(fields, "and"), machine)
+		}
+	}
+	if len(refused) == 0 {
+		return nil
+	}
+	var settings []string
+	for _, n := range refused {
+		settings = append(settings, fmt.Sprintf("%s (%s)", n.Text, plural.List(n.Machines, 3)))
+	}
+	// Values are left out, but a setting's name can also come from an encrypted patch.
+	text := scrub.New(e.identities.Values()...).Text(plural.List(settings, 10))
+	return failure.Refuse(fmt.Errorf("the conversion would change %s", text), byHand)
+}
+
+// explain describes a difference, if it is one that the migration accepts.
+func explain(change meaning.Change, after config.Provider) (string, bool) {
+	switch {
+	case change.Setting == "HostnameConfig.autoHostname":
+		return "", after.NetworkHostnameConfig().Hostname() != "" // A static hostname wins.
+	case change.Setting == "KubeClusterConfig.clusterName":
+		return "", change.Before == "" // Before contract v1.8, workers did not have it.
+	}
+	for _, row := range unavoidable {
+		if strings.HasPrefix(change.Setting, row.setting) && (row.after == "*" || row.after == change.After) {
+			return row.text, true
+		}
+	}
+	return "", false
+}
+
+func (e *editor) noteKept(machine string, after config.Provider) error {
+	tree, err := configdiff.Parse(after)
+	for _, section := range moves.Sections {
+		ignored := !after.Machine().Type().IsControlPlane() && controlPlaneOnly(section.Kinds[0])
+		if tree.Find(section.Path) != nil && !ignored {
+			note(&e.Kept, section.Path, machine)
+		}
+	}
+	return err
+}
+
+func note(notes *[]Note, text, machine string) {
+	n := slices.IndexFunc(*notes, func(n Note) bool { return n.Text == text })
+	if n < 0 {
+		n, *notes = len(*notes), append(*notes, Note{Text: text})
+	}
+	if machines := &(*notes)[n].Machines; !slices.Contains(*machines, machine) {
+		*machines = append(*machines, machine)
+	}
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/migrate"
+	"ichor.maesh.dev/internal/moves"
+	"ichor.maesh.dev/internal/plural"
+)
+
+type migrateFlags struct {
+	fleet, contract string
+	identities      []string
+	dryRun          bool
+}
+
+func (a *app) migrateCommand() *cobra.Command {
+	f := &migrateFlags{}
+	cmd := &cobra.Command{
+		Use:   "migrate CLUSTER",
+		Short: "Convert a cluster's patches to the documents of contract v1.14",
+		Long: `Rewrites the patches of a cluster for contract v1.14, sets spec.contract, and adds patches that turn
+off the new defaults. It writes nothing unless each machine's config means the same as before, apart
+from the differences that it lists. It edits files and contacts no machine.
+
+If the cluster already has that contract, it converts the patches that use the old form.`,
+		Example: `  ichor migrate prod --contract v1.14 --age-identity key.txt
+  ichor migrate prod --age-identity key.txt`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error { return a.runMigrate(f, args[0]) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
+	flags.StringVar(&f.contract, "contract", "", "the new contract, which must be v1.14 (default: the cluster's)")
+	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "list the files and differences, but write nothing")
+	return cmd
+}
+
+func (a *app) runMigrate(f *migrateFlags, name string) error {
+	fleet, cluster, err := a.clusterOfCheckout(f.fleet, name)
+	if err != nil {
+		return err
+	}
+	if current := cluster.Spec.ContractVersion(); f.contract == "" && current != moves.Contract {
+		return usageError(fmt.Errorf("%s has contract %s", name, current), "pass --contract "+moves.Contract+" to raise it")
+	}
+	if f.contract != "" && f.contract != moves.Contract {
+		return usageError(fmt.Errorf("cannot migrate to contract %q", f.contract), "pass --contract "+moves.Contract)
+	}
+	identities, err := access.LoadIdentities(f.identities)
+	if err != nil {
+		return err
+	}
+	plan, err := migrate.Prepare(fleet, cluster, identities)
+	if err != nil {
+		return err
+	}
+	if len(plan.Files) == 0 {
+		fmt.Fprintf(a.out, "%s has contract %s, and no patch needs to be converted.\n", name, plan.From)
+		return nil
+	}
+	if !f.dryRun {
+		if err := plan.Write(f.fleet); err != nil {
+			return err
+		}
+	}
+	a.printMigration(plan, f.dryRun)
+	return nil
+}
+
+func (a *app) printMigration(plan *migrate.Plan, dryRun bool) {
+	edited, created, next := "Edited", "Created", "Review the changes with 'git diff' and 'ichor plan --base HEAD', then commit them."
+	if dryRun {
+		edited, created, next = "Would edit", "Would create", "Nothing was written."
+	}
+	for _, file := range plan.Files {
+		fmt.Fprintln(a.out, map[bool]string{true: created, false: edited}[file.Old == nil], a.clean(file.Name))
+	}
+	if plan.Defaults == "" {
+		fmt.Fprintln(a.out, "\nEvery config is valid after the conversion. The defaults of contract "+plan.From+" stay on.\n"+
+			"If you have just raised spec.contract by hand, set it back, restore these files, and use --contract.")
+	} else {
+		fmt.Fprintln(a.out, "\nEvery config keeps its meaning"+map[bool]string{true: ", except that:", false: "."}[len(plan.Differences) > 0])
+	}
+	a.printNotes(plan.Differences)
+	if len(plan.Kept) > 0 {
+		fmt.Fprintln(a.out, "\nThese sections keep the old form, which Talos still accepts:")
+		a.printNotes(plan.Kept)
+	}
+	if plan.Defaults != "" {
+		fmt.Fprintln(a.out, "\nEvery machine must run Talos 1.14 before you merge this. Older versions cannot read the new configs,\nso a machine that has one cannot be downgraded.")
+	}
+	fmt.Fprintln(a.out, "\n"+next)
+}
+
+func (a *app) printNotes(notes []migrate.Note) {
+	for _, note := range notes {
+		fmt.Fprintf(a.out, "  - %s (%s)\n", note.Text, plural.List(note.Machines, 3))
+	}
+}
