@@ -31,6 +31,9 @@ type Settings struct {
 	Patched map[string]schema.Position
 	// Warnings are from Talos's validator.
 	Warnings []*RenderError
+	// Removed are the flags, feature gates and admission plugins that Kubernetes no longer accepts.
+	// Unchecked are the components for whose version those are not known.
+	Removed, Unchecked []*RenderError
 
 	hidden hiddenPaths
 }
@@ -52,6 +55,7 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	if r.options.KeepMeaning {
 		s.Meaning = meaning.Of(provider)
 	}
+	s.Removed, s.Unchecked = r.removals(rendered)
 	if r.machine.Spec.Hostname == "" {
 		s.Hostname = rendered.hostname
 	}

@@ -60,6 +60,8 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n# This " +
 		"is not a CEL rule: it checks the rendered configs.\n"},
 	{ruleComponentImage, "# The installer and each enabled Kubernetes component have an image.\n# This is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleRemoval, "# No patch sets a flag, feature gate or admission plugin that the Kubernetes version has removed.\n# This is " +
+		"not a CEL rule: it checks the rendered configs.\n"},
 	{rulePinnedImage, "# No patch holds a Kubernetes component at another version than kubernetesVersion.\n# This is " +
 		"not a CEL rule: it checks the rendered configs.\n"},
 	{ruleIssuer, "# The API servers keep accepting the service account tokens of running pods.\n# This is not a CEL " +

@@ -105,6 +105,7 @@ func TestEachRuleHasItsSection(t *testing.T) {
 	for _, name := range []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, ruleUnquotedValue, ruleUnfilledVariable, ruleDocumentVersion, ruleComponentImage, ruleDangerousChange} {
 		severities[name] = map[Severity]bool{Error: true, Warning: true}
 	}
+	severities[ruleRemoval] = map[Severity]bool{Error: true, Warning: true}
 	for _, name := range []string{ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleIssuer, ruleContractChange} {
 		severities[name] = map[Severity]bool{Warning: true}
 	}

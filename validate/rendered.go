@@ -21,6 +21,7 @@ const (
 	ruleEndpointPort     = "endpoint-port"
 	ruleComponentImage   = "component-image"
 	rulePinnedImage      = "pinned-image"
+	ruleRemoval          = "kubernetes-removal"
 )
 
 // renderedMachine applies the rules to what patches make of a spec. The CEL rules of the same
@@ -35,6 +36,12 @@ type renderedMachine struct {
 func (r renderedMachine) check() {
 	for _, warning := range r.Warnings {
 		r.groups.add(r.machine, ruleTalosWarning, Warning, warning.Position, warning.Message)
+	}
+	for _, removed := range r.Removed {
+		r.groups.add(r.machine, ruleRemoval, Error, removed.Position, removed.Message)
+	}
+	for _, unchecked := range r.Unchecked {
+		r.groups.add(r.machine, ruleRemoval, Warning, unchecked.Position, unchecked.Message)
 	}
 	r.checkEndpointPort()
 	if len(r.Patched) > 0 {

@@ -9,9 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/cosi-project/runtime/pkg/resource"
-	"github.com/cosi-project/runtime/pkg/state"
-	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 
@@ -110,33 +107,3 @@ func (k Kubernetes) SyncManifests(ctx context.Context, manifests kube.Manifests)
 
 // RESTConfig returns nil: the model has no objects of removed APIs.
 func (Kubernetes) RESTConfig() *rest.Config { return nil }
-
-// State serves the definitions of the API server and the kubelet.
-func (s *Session) State() state.State { return definitions{session: s} }
-
-type definitions struct {
-	state.State
-	session *Session
-}
-
-func (d definitions) Get(ctx context.Context, p resource.Pointer, _ ...state.GetOption) (resource.Resource, error) {
-	flags := func(args map[string][]string) (list []string) {
-		for name, values := range args {
-			list = append(list, "--"+name+"="+strings.Join(values, ","))
-		}
-		return list
-	}
-	return read(ctx, d.session, "Get", func(m *Machine) resource.Resource {
-		if p.Type() == k8s.KubeletSpecType {
-			kubelet := k8s.NewKubeletSpec(p.Namespace(), p.ID())
-			kubelet.TypedSpec().Args = flags(m.Active.Provider.K8sKubeletConfig().ExtraArgs())
-			return kubelet
-		}
-		pod, container := k8s.NewStaticPod(p.Namespace(), p.ID()), map[string]any{}
-		if p.ID() == k8s.APIServerID {
-			container["command"] = flags(m.Active.Provider.K8sAPIServerConfig().ExtraArgs())
-		}
-		pod.TypedSpec().Pod = map[string]any{"spec": map[string]any{"containers": []any{container}}}
-		return pod
-	})
-}

@@ -186,18 +186,3 @@ func TestManifests_AgentKilled(t *testing.T) {
 		})
 	}
 }
-
-func TestUpgrade_RemovedFeaturesBlockUntilFixed(t *testing.T) {
-	t.Parallel()
-	play(t, 3, 1, func(s *scenario) {
-		s.commit("cluster: {apiServer: {extraArgs: {feature-gates: SizeMemoryBackedVolumes=true}}}")
-		s.awaitReady()
-		s.bump("v1.13.6", "v1.35.2")
-		s.awaitCluster(`^UpgradeCheckFailed: .*kube-apiserver feature gate SizeMemoryBackedVolumes \(cp-1, cp-2, cp-3\)`)
-		s.commit("machine: {kubelet: {extraArgs: {pod-infra-container-image: pause}}}")
-		s.awaitCluster(`^UpgradeCheckFailed: .*removes the kubelet flag --pod-infra-container-image \(cp-1, cp-2, cp-3, 1 more\)`)
-		require.Empty(s.t, s.calls("set-image"))
-		s.commit("")
-		s.awaitUpgraded()
-	}, startingAt("v1.13.6", "v1.34.2"))
-}

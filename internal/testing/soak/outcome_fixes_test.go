@@ -30,19 +30,14 @@ func (s *scenario) requireSuccess(hooks ...func()) {
 
 func TestOutcome_FixOfUpgradeCheckIsNotFailed(t *testing.T) {
 	t.Parallel()
-	for name, patch := range map[string]string{
-		"API server": "cluster: {apiServer: {extraArgs: {feature-gates: SizeMemoryBackedVolumes=true}}}",
-		"kubelet":    "machine: {kubelet: {extraArgs: {pod-infra-container-image: pause}}}",
-	} {
+	for name, patch := range map[string]string{"API server": removedGate, "kubelet": removedFlag} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 1, func(s *scenario) {
-				s.commit(patch)
-				s.awaitReady()
-				s.bump("v1.13.6", "v1.35.2")
+				s.upgradeFrom134()
 				s.awaitCluster("^UpgradeCheckFailed")
 				s.commit("")
 				s.requireSuccess()
-			}, startingAt("v1.13.6", "v1.34.2"))
+			}, acceptedAt135(patch))
 		})
 	}
 }

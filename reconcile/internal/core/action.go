@@ -72,7 +72,7 @@ const (
 	ActAwaitFirstInstall ActionKind = "await-first-install"
 	// ActAwaitInstaller is a job that succeeds once no installer runs.
 	ActAwaitInstaller ActionKind = "await-installer"
-	// ActCheckKubernetes is a job that succeeds if the next Kubernetes version removes nothing in use.
+	// ActCheckKubernetes is a job that succeeds if the next Kubernetes version removes no API in use.
 	ActCheckKubernetes ActionKind = "check-kubernetes"
 	// ActSyncManifests is a job that applies the bootstrap manifests.
 	ActSyncManifests ActionKind = "sync-manifests"

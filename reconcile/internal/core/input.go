@@ -88,6 +88,8 @@ type ConfigView struct {
 	OnlyInstaller bool
 	// NeedsTalos is the oldest release that has every document kind of the desired config.
 	NeedsTalos string
+	// Forecast is set once a forecast has applied a config. The observed config is then outdated.
+	Forecast bool
 }
 
 // FieldHostname is in ConfigView.Why if the change renames the Kubernetes Node.

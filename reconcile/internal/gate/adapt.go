@@ -8,7 +8,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/cosi-project/runtime/pkg/state"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 
@@ -100,7 +99,6 @@ func (missing) InstallerRunning(context.Context) (bool, error)                  
 func (missing) LegacyUpgrade(context.Context, string, talos.RebootMode) error   { return errMissing }
 func (missing) Disks(context.Context) ([]talos.Disk, error)                     { return nil, errMissing }
 func (missing) WipeDevices(context.Context, []talos.DeviceWipe) error           { return errMissing }
-func (missing) State() state.State                                              { return nil }
 func (missing) Manifests(context.Context) ([]talos.Manifest, error)             { return nil, errMissing }
 func (missing) PatchSpec(context.Context, kube.SpecPatch) error                 { return errMissing }
 func (missing) UpdateNode(context.Context, kube.Node, []string, []string) error { return errMissing }

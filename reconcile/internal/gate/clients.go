@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/cosi-project/runtime/pkg/state"
 	"k8s.io/client-go/rest"
 
 	"ichor.maesh.dev/internal/health"
@@ -73,8 +72,6 @@ type (
 		WipeDevices(ctx context.Context, devices []talos.DeviceWipe) error
 	}
 	resources interface {
-		// State returns nil if the client cannot read resources.
-		State() state.State
 		Manifests(ctx context.Context) ([]talos.Manifest, error)
 	}
 

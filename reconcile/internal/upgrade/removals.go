@@ -1,28 +1,46 @@
 package upgrade
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
+	"ichor.maesh.dev/internal/kuberelease"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/talos"
 )
 
-// checkRemovals returns the zero Result unless the step moves an API server to a minor version that
+// checkRemovals returns the zero Result unless the step moves a component to a minor version that
 // may lack something in use. A failure is not Active, so that the fix can roll out.
 func checkRemovals(d *steps.Decision, next change) steps.Result {
 	seen, _ := d.In.Observed(next.machine)
-	from, to := talos.ReleaseOf(seen.Config.Images.APIServer), talos.ReleaseOf(next.image)
-	if next.component != talos.APIServer || minor(from) == minor(to) {
+	from, to := talos.ReleaseOf(seen.Config.Images.Of(next.component)), talos.ReleaseOf(next.image)
+	if minor(from) == minor(to) {
 		return steps.Result{}
 	}
+	// The API servers go first, so their steps check the whole cluster. Later steps check their own
+	// machine, which may have been paused or unreachable then.
 	var names []string
 	for _, m := range d.In.Cluster.Machines {
-		if seen, _ := d.In.Observed(m.Metadata.Name); seen.Config.Active != "" && d.Eligible(m.Metadata.Name) {
-			names = append(names, m.Metadata.Name)
+		name := m.Metadata.Name
+		if seen, _ := d.In.Observed(name); (next.component == talos.APIServer || name == next.machine) && seen.Config.Active != "" && d.Eligible(name) {
+			names = append(names, name)
 		}
+	}
+	failed := func(why string) steps.Result {
+		return failUnlessChanging(d, core.Verdictf("UpgradeCheckFailed", "cannot move to Kubernetes %s: %s", to, why))
+	}
+	if why := removedSettings(d.In, names, to); why != "" {
+		return failed(why)
+	}
+	if next.component != talos.APIServer {
+		return steps.Result{}
 	}
 	job := clusterJob(d, core.ActCheckKubernetes, names, fmt.Sprint(to, d.Next.Upgrade.Since.UnixMilli()))
 	job.Facts = map[string]string{"from": from, "to": to}
@@ -30,9 +48,41 @@ func checkRemovals(d *steps.Decision, next change) steps.Result {
 	case result.Done:
 		return steps.Result{}
 	case result.Failure != "":
-		return failUnlessChanging(d, core.Verdictf("UpgradeCheckFailed", "cannot move to Kubernetes %s: %s", to, result.Failure))
+		return failed(result.Failure)
 	}
 	return working("checking for APIs, flags and feature gates that %s removes", to)
+}
+
+// removedSettings returns why the active configs of the machines do not work with a Kubernetes
+// version, or "". Validation checks only Git, which may be ahead of the machines.
+func removedSettings(in *core.Input, names []string, to string) string {
+	if !kuberelease.Known(to) {
+		return "this Ichor does not know which flags and feature gates it removes; use a newer Ichor, or 'talosctl upgrade-k8s'"
+	}
+	machines := map[string][]string{}
+	for _, name := range names {
+		seen, _ := in.Observed(name)
+		if seen.Config.Forecast {
+			continue
+		}
+		for _, c := range kuberelease.Components(seen.Active) {
+			running, target := seen.Config.Images.Of(talos.Component(c.Name)), seen.Config.Targets.Of(talos.Component(c.Name))
+			for _, removal := range c.Removals(cmp.Or(talos.ReleaseOf(target), to)) {
+				if minor(removal.Since) > minor(talos.ReleaseOf(running)) {
+					setting := c.Name + " " + removal.Setting
+					machines[setting] = append(machines[setting], name)
+				}
+			}
+		}
+	}
+	if len(machines) == 0 {
+		return ""
+	}
+	var parts []string
+	for _, setting := range slices.Sorted(maps.Keys(machines)) {
+		parts = append(parts, fmt.Sprintf("the %s (%s)", setting, plural.List(machines[setting], 3)))
+	}
+	return fmt.Sprintf("it removes %s; delete them from the patches", strings.Join(parts, ", "))
 }
 
 // clusterJob returns a job that reads one or more machines. Its result is valid only for the
