@@ -28,8 +28,10 @@ func TestRenovate(t *testing.T) {
 	}
 	var config struct {
 		CustomManagers []struct{ ManagerFilePatterns, MatchStrings []string }
+		PackageRules   []struct{ SeparateMinorPatch bool }
 	}
 	require.NoError(t, json.Unmarshal(scaffold.Renovate, &config))
+	require.True(t, config.PackageRules[0].SeparateMinorPatch, "a refused minor version must not hide patch releases")
 	manager := config.CustomManagers[0]
 	require.Regexp(t, strings.Trim(manager.ManagerFilePatterns[0], "/"), "fleet/clusters/prod/cluster.yaml")
 	var found []string
@@ -42,6 +44,8 @@ func TestRenovate(t *testing.T) {
 		require.ElementsMatch(t, []string{
 			"renovate/prod-talos-and-kubernetes v1.12.6 v1.13.9", "renovate/prod-talos-and-kubernetes v1.35.2 v1.36.3",
 			"renovate/staging-talos-and-kubernetes v1.13.6 v1.14.1", "renovate/staging-talos-and-kubernetes v1.35.2 v1.36.3",
+			"renovate/prod-patch-talos-and-kubernetes v1.12.6 v1.12.11", "renovate/prod-patch-talos-and-kubernetes v1.35.2 v1.35.4",
+			"renovate/staging-patch-talos-and-kubernetes v1.13.6 v1.13.9", "renovate/staging-patch-talos-and-kubernetes v1.35.2 v1.35.4",
 		}, proposedUpdates(t, program, files))
 	}
 }
