@@ -35,7 +35,9 @@ func (s *scenario) upgradeFrom134() {
 		for _, m := range s.cluster.c.Machines {
 			s.patchByHand(m, "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.34.2'}}")
 			if m.Active.Provider.Machine().Type().IsControlPlane() {
-				s.patchByHand(m, "cluster: {apiServer: {image: 'registry.k8s.io/kube-apiserver:v1.34.2'}}")
+				for section, name := range map[string]string{"apiServer": "apiserver", "controllerManager": "controller-manager", "scheduler": "scheduler", "proxy": "proxy"} {
+					s.patchByHand(m, fmt.Sprintf("cluster: {%s: {image: 'registry.k8s.io/kube-%s:v1.34.2'}}", section, name))
+				}
 			}
 		}
 	})
@@ -77,7 +79,7 @@ func TestUpgrade_LateKubeletLosesRemovedFlagFirst(t *testing.T) {
 		s.awaitReady()
 		const file = "clusters/prod/machines/w-1.yaml"
 		clear(s.fleet.bad)
-		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "metadata:\n", "metadata:\n  annotations: {ichor.maesh.dev/paused: later}\n", 1)
+		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "metadata: {", "metadata: {annotations: {ichor.maesh.dev/paused: later}, ", 1)
 		s.bump("v1.13.6", "v1.35.2")
 		s.sleep(30 * time.Minute)
 		require.NotEmpty(s.t, s.calls("set-image"))
