@@ -78,7 +78,7 @@ func newBundle(loaded *secrets.Bundle) (*Bundle, error) {
 
 // validateBundle is the machinery's check, with its words kept only where they can't quote a value.
 func validateBundle(loaded *secrets.Bundle) error {
-	if err := loaded.Validate(config.TalosVersion1_14); err != nil {
+	if err := loaded.Validate(newestContract); err != nil {
 		return errors.New(bundleProblem(loaded))
 	}
 	for name, pair := range authorities(loaded) {
@@ -171,8 +171,8 @@ func parseContract(contract string) (*config.VersionContract, error) {
 	if err != nil {
 		return nil, fmt.Errorf("contract %q is not a Talos version; use a value such as v1.13", contract)
 	}
-	if version.Greater(config.TalosVersion1_14) {
-		return nil, fmt.Errorf("contract %s is not supported; the newest supported contract is v1.14", version)
+	if version.Greater(newestContract) {
+		return nil, fmt.Errorf("contract %s is not supported; the newest supported contract is %s", version, newestContract)
 	}
 	return version, nil
 }
@@ -211,7 +211,7 @@ func ImportBundle(data []byte) (*Bundle, error) {
 		return bundle, err
 	}
 	// A rendered config with other keys or key names could not decrypt the cluster's Secrets.
-	generated, err := generatedLike(provider, bundle, config.TalosVersion1_14)
+	generated, err := generatedLike(provider, bundle, newestContract)
 	if err != nil {
 		return nil, err
 	}

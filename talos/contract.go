@@ -14,11 +14,11 @@ import (
 	"ichor.maesh.dev/internal/talosrelease"
 )
 
-// The contracts that configs can be generated for, newest first.
-const (
-	newestContract = 14
-	oldestContract = 1
-)
+// oldestContract is the minor version of the oldest contract that configs can be generated for.
+const oldestContract = 1
+
+// newestContract is the contract of the newest supported release.
+var newestContract, _ = config.ParseContractFromVersion(talosrelease.Newest)
 
 // ContractOf estimates the version contract with which a config was generated: the one whose output
 // is closest line by line, preferring the newest. An existing cluster needs this value in
@@ -38,7 +38,7 @@ func ContractOf(data []byte) string {
 		return ""
 	}
 	best, fewest := "", math.MaxInt
-	for minor := newestContract; minor >= oldestContract; minor-- {
+	for minor := newestContract.Minor; minor >= oldestContract; minor-- {
 		contract := &config.VersionContract{Major: 1, Minor: minor}
 		if imported.secrets.Secrets.SecretboxEncryptionSecret != "" && !contract.SecretboxEncryptionSupported() {
 			break // Patches that delete defaults make a config look older, but this one would lose the key.

@@ -10,7 +10,7 @@ import (
 )
 
 func TestRender_NetworkOnEveryContract(t *testing.T) {
-	for minor := 3; minor <= newestContract; minor++ { // Older contracts need a bundle with an AES-CBC key.
+	for minor := 3; minor <= newestContract.Minor; minor++ { // Older contracts need a bundle with an AES-CBC key.
 		t.Run(fmt.Sprint(minor), func(t *testing.T) {
 			cluster, controlPlane, worker := clusterOn114(fmt.Sprintf("v1.%d", minor)), testMachine("cp-1"), testMachine("w-1")
 			worker.Spec.Role = schema.RoleWorker

@@ -18,10 +18,7 @@ import (
 )
 
 // defaultTalosVersion is the version of a new cluster.
-const defaultTalosVersion = "v1.14.1"
-
-// defaultKubernetesVersions has the Kubernetes version of a new cluster for each Talos release.
-var defaultKubernetesVersions = map[string]string{"v1.11": "v1.34.1", "v1.12": "v1.35.0", "v1.13": "v1.36.2", "v1.14": "v1.37.0"}
+var defaultTalosVersion = talosrelease.Latest
 
 // preset is a starting point for cluster.yaml. No cluster refers to it afterwards.
 type preset struct {
@@ -84,8 +81,7 @@ func (a *app) chooseVersions(f *initFlags, machines []initMachine) {
 			fmt.Fprintf(a.err, "Using Talos %s, which %s booted. For %s, boot every machine from that version.\n", a.clean(f.talosVersion), a.clean(oldest), defaultTalosVersion)
 		}
 	}
-	release := semver.MajorMinor("v" + strings.TrimPrefix(f.talosVersion, "v"))
-	f.kubernetesVersion = cmp.Or(f.kubernetesVersion, defaultKubernetesVersions[release], defaultKubernetesVersions[talosrelease.Newest])
+	f.kubernetesVersion = cmp.Or(f.kubernetesVersion, talosrelease.DefaultKubernetes("v"+strings.TrimPrefix(f.talosVersion, "v")))
 }
 
 var patchName = regexp.MustCompile(`^\w[\w.-]*$`)

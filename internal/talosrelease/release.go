@@ -4,44 +4,53 @@ package talosrelease
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 	"golang.org/x/mod/semver"
 )
 
-// The oldest and the newest supported release.
-const (
-	Oldest = "v1.11"
-	Newest = "v1.14"
+// Oldest is the oldest supported release.
+const Oldest = "v1.11"
+
+var (
+	// Newest is the newest supported release, and Latest the newest known version of it.
+	Newest, Latest = releases[len(releases)-1].name, releases[len(releases)-1].latest
+	// Untested is the release after Newest, which an annotation can allow.
+	Untested = Offset(Newest, 1)
 )
+
+// Offset returns the release that is n minor versions after that of a version.
+func Offset(version string, n int) string {
+	var major, minor int
+	_, _ = fmt.Sscanf(version, "v%d.%d", &major, &minor)
+	return fmt.Sprintf("v%d.%d", major, minor+n)
+}
+
+// IsUntested reports whether a version is newer than every supported release.
+func IsUntested(version string) bool { return AtLeast(version, Untested) }
+
+// find returns the last row that is not newer than a version, or the zero row.
+func find(version string) release {
+	for _, r := range slices.Backward(releases) {
+		if AtLeast(version, r.name) {
+			return r
+		}
+	}
+	return release{}
+}
+
+// DefaultKubernetes returns the Kubernetes version of a new cluster.
+func DefaultKubernetes(version string) string {
+	return cmp.Or(find(version).kubernetes, find(Newest).kubernetes)
+}
 
 // AtLeast reports whether a version, such as v1.14.0-rc.1, belongs to a release, such as v1.14, or
 // to a later one. It is false for an invalid version.
 func AtLeast(version, release string) bool {
 	return semver.Compare(semver.MajorMinor(version), release) >= 0
-}
-
-// kinds lists the config document kinds by the first release that has them.
-var kinds = map[string][]string{
-	"v1.0":  {"v1alpha1"},
-	"v1.5":  {"EventSinkConfig", "KmsgLogConfig", "SideroLinkConfig"},
-	"v1.6":  {"NetworkDefaultActionConfig", "NetworkRuleConfig"},
-	"v1.7":  {"ExtensionServiceConfig", "WatchdogTimerConfig"},
-	"v1.8":  {"KubeSpanEndpointsConfig", "TrustedRootsConfig", "VolumeConfig"},
-	"v1.10": {"EthernetConfig", "PCIDriverRebindConfig", "UserVolumeConfig"},
-	"v1.11": {"ExistingVolumeConfig", "RawVolumeConfig", "SwapVolumeConfig", "ZswapConfig"},
-	"v1.12": {
-		"BondConfig", "BridgeConfig", "DHCPv4Config", "DHCPv6Config", "DummyLinkConfig",
-		"HCloudVIPConfig", "HostnameConfig", "Layer2VIPConfig", "LinkAliasConfig", "LinkConfig",
-		"OOMConfig", "RegistryAuthConfig", "RegistryMirrorConfig", "RegistryTLSConfig",
-		"ResolverConfig", "StaticHostConfig", "TimeSyncConfig", "VLANConfig", "WireguardConfig",
-	},
-	"v1.13": {
-		"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig",
-		"ImageVerificationConfig", "KubeSpanConfig", "RoutingRuleConfig", "TCPProbeConfig",
-		"VRFConfig",
-	},
 }
 
 // OfKind returns the first supported release that accepts a document kind of the machinery.
@@ -52,31 +61,32 @@ func OfKind(kind string) string {
 	return Oldest
 }
 
-// Introduced is like OfKind, but also returns releases before [Oldest].
-func Introduced(kind string) string {
-	return cmp.Or(introduced[kind], Newest)
-}
+// Introduced is like OfKind, but also returns releases before [Oldest], and "" for an unknown kind.
+func Introduced(kind string) string { return introduced[kind] }
 
-// introduced inverts kinds, because the agent looks up every document of every machine in each pass.
+// introduced indexes the kinds, because the agent looks up every document of every machine in each pass.
 var introduced = func() map[string]string {
-	releases := map[string]string{}
-	for release, names := range kinds {
-		for _, name := range names {
-			releases[name] = release
+	index := map[string]string{}
+	for _, r := range releases {
+		for _, kind := range r.kinds {
+			index[kind] = r.name
 		}
 	}
-	return releases
+	return index
 }()
 
-// Etcd returns the etcd release, such as v3.6, that a Talos version runs by default.
+// Etcd returns the etcd release, such as v3.6, that a Talos version runs by default. It assumes that
+// an untested version has the next one, so that the precautions for a new etcd apply.
 func Etcd(version string) string {
-	switch {
-	case AtLeast(version, "v1.14"):
-		return "v3.7"
-	case AtLeast(version, "v1.11"):
-		return "v3.6"
+	if IsUntested(version) {
+		return Offset(Etcd(Latest), 1)
 	}
-	return "v3.5"
+	images, _ := DefaultImages(version)
+	_, tag, found := strings.Cut(images.Etcd, ":")
+	if !found {
+		return "v3.5"
+	}
+	return semver.MajorMinor("v" + strings.TrimPrefix(tag, "v"))
 }
 
 // ValidatesKubernetes reports whether a Talos version refuses a config whose Kubernetes version it
@@ -84,7 +94,12 @@ func Etcd(version string) string {
 func ValidatesKubernetes(version string) bool { return AtLeast(version, "v1.11") }
 
 // CheckKubernetes returns an error unless a Talos version supports a Kubernetes version.
+// [Untested] gets the range of [Newest] without its oldest version, because each release drops one.
 func CheckKubernetes(talos, kubernetes string) error {
+	if semver.MajorMinor(talos) == Untested {
+		previous := Offset("v"+strings.TrimPrefix(kubernetes, "v"), -1) + ".0"
+		return cmp.Or(CheckKubernetes(Latest, kubernetes), CheckKubernetes(Latest, previous))
+	}
 	host, err := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: talos})
 	if err != nil {
 		return fmt.Errorf("invalid Talos version %q: %w", talos, err)
