@@ -30,6 +30,9 @@ const (
 	AnnotationNetworksOverlap = "ichor.maesh.dev/networks-overlap"
 	// AnnotationAllowChange, on a cluster, lists the dangerous config changes that may be applied.
 	AnnotationAllowChange = "ichor.maesh.dev/allow-change"
+	// AnnotationAllowUntested, on a cluster, allows the Talos minor version after the newest supported
+	// one. Its value is that version, such as v1.15.
+	AnnotationAllowUntested = "ichor.maesh.dev/allow-untested"
 	// AnnotationDomain is where only the annotations named here are known: a misspelt one is refused, since a pause that
 	// doesn't pause is worse than none.
 	AnnotationDomain = "ichor.maesh.dev/"

@@ -48,6 +48,7 @@ func examples() map[string]struct{ old, proposed string } {
 			`cluster prod talos=v1.13.6 kubernetes=v1.34.1 contract=v1.11`},
 		"kubernetes-upgrade": {`cluster prod kubernetes=v1.36.2`, `cluster prod kubernetes=v1.36.1`},
 		"talos-skew":         {"-", "cluster prod kubernetes=v1.34.1 contract=v1.11\nmachine prod/w-1 talos=v1.11.5"},
+		"talos-untested":     {"-", "cluster prod talos=v1.15.0 allow-untested=v1.15"},
 		"talos-too-old":      {"-", "cluster prod talos=v1.10.5"},
 		"installer-image":    {"-", "cluster prod talos=v1.14.1 image=ghcr.io/siderolabs/installer"},
 		"upgrade-image":      {"cluster prod", "cluster prod\nmachine prod/w-1\nremove prod/w-1 name=upgrade-w-1 action=upgrade image=ghcr.io/siderolabs/installer:v1.13.7"},

@@ -77,6 +77,9 @@ func meta(settings map[string]string, name string) schema.ObjectMeta {
 	if other := take(settings, "allow-delete-of", ""); other != "" {
 		m.Annotations = map[string]string{schema.AnnotationAllowDelete: other}
 	}
+	if release := take(settings, "allow-untested", ""); release != "" {
+		m.Annotations = map[string]string{schema.AnnotationAllowUntested: release}
+	}
 	return m
 }
 

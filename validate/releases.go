@@ -8,6 +8,8 @@ import (
 	"github.com/google/cel-go/common/types/ref"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
+
+	"ichor.maesh.dev/internal/talosrelease"
 )
 
 // releases are the releases of Talos that this program knows, oldest first, and the releases of Kubernetes that each takes.
@@ -38,7 +40,7 @@ func knownReleases() (releases, error) {
 		}
 		taken := kubernetesTakenBy(target, minors)
 		switch {
-		case len(taken) > 0:
+		case len(taken) > 0 && !talosrelease.IsUntested(name): // The machinery may know the next release.
 			known.talos = append(known.talos, name)
 			known.kubernetes[name] = taken
 		case len(known.talos) > 0:
@@ -116,8 +118,13 @@ func releaseFunctions(known releases) []cel.EnvOption {
 				if err != nil {
 					return types.WrapErr(err)
 				}
+				if release == talosrelease.Untested { // This is the range of talosrelease.CheckKubernetes.
+					return list(known.kubernetes[talosrelease.Newest][1:])
+				}
 				return list(known.kubernetes[release])
 			}))),
+		cel.Function("untestedRelease", cel.Overload("release_untested", []*cel.Type{}, text,
+			cel.FunctionBinding(func(...ref.Val) ref.Val { return types.String(talosrelease.Untested) }))),
 		cel.Function("upgradeProblem", cel.Overload("upgrade_problem_string_string", []*cel.Type{text, text}, text,
 			cel.BinaryBinding(func(from, to ref.Val) ref.Val {
 				old, ok := from.(types.String)

@@ -169,13 +169,18 @@ spec:
       "%s cannot remove %s: %s would have no approved control plane; approve another one first"
       .format([self.metadata.name, self.spec.node.machineRef.name, cluster.metadata.name])
 
-  # The Talos version must be known to the Talos library that ichor is built with.
+  # The Talos version must be one that ichor supports. An annotation allows the next minor version.
   - name: talos-version
     scope: cluster
     field: spec.talosVersion
-    expr: release(self.spec.talosVersion) in talosReleases()
+    expr: >-
+      release(self.spec.talosVersion) in talosReleases() || release(self.spec.talosVersion) == untestedRelease()
+      && self.metadata.annotations[?'ichor.maesh.dev/allow-untested'].orValue('') == untestedRelease()
     message: >-
-      semver(self.spec.talosVersion).isGreaterThan(semver(talosReleases()[talosReleases().size() - 1] + '.0'))
+      release(self.spec.talosVersion) == untestedRelease()
+      ? "%s cannot run Talos %s: this ichor supports %s to %s; use a newer ichor, or accept the risk with the annotation ichor.maesh.dev/allow-untested: %s"
+        .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1], untestedRelease()])
+      : semver(self.spec.talosVersion).isGreaterThan(semver(talosReleases()[talosReleases().size() - 1] + '.0'))
       ? "%s cannot run Talos %s: this ichor supports %s to %s; use a newer ichor, or a %s version"
         .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1],
           talosReleases()[talosReleases().size() - 1]])
@@ -186,13 +191,14 @@ spec:
   - name: kubernetes-version
     scope: cluster
     field: spec.kubernetesVersion
-    when: release(self.spec.talosVersion) in talosReleases()
+    when: kubernetesReleases(self.spec.talosVersion).size() > 0
     expr: release(self.spec.kubernetesVersion) in kubernetesReleases(self.spec.talosVersion)
     message: >-
       cel.bind(taken, kubernetesReleases(self.spec.talosVersion),
         "%s cannot run Kubernetes %s on Talos %s, which supports %s to %s; set spec.kubernetesVersion to one of those%s"
         .format([self.metadata.name, self.spec.kubernetesVersion, self.spec.talosVersion, taken[0], taken[taken.size() - 1],
-          semver(self.spec.kubernetesVersion).isGreaterThan(semver(taken[taken.size() - 1] + '.0')) ? ', or upgrade Talos first' : '']))
+          semver(self.spec.kubernetesVersion).isGreaterThan(semver(taken[taken.size() - 1] + '.0'))
+          ? (release(self.spec.talosVersion) == untestedRelease() ? ', or use a newer ichor' : ', or upgrade Talos first') : '']))
 
   # The contract must not be newer than the Talos version. An older Talos may reject or ignore newer fields.
   - name: contract-version
@@ -219,15 +225,33 @@ spec:
     scope: machine
     field: spec.talosVersion
     when: has(self.spec.talosVersion)
-    expr: release(self.spec.talosVersion) in talosReleases()
+    expr: >-
+      release(self.spec.talosVersion) in talosReleases() || release(self.spec.talosVersion) == untestedRelease()
+      && cluster.metadata.annotations[?'ichor.maesh.dev/allow-untested'].orValue('') == untestedRelease()
     message: >-
-      "%s cannot run Talos %s: this ichor supports %s to %s; use one of those, or a newer ichor"
-      .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1]])
+      "%s cannot run Talos %s: this ichor supports %s to %s; use one of those, or a newer ichor%s"
+      .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1],
+        release(self.spec.talosVersion) != untestedRelease() ? ''
+        : ', or accept the risk with the annotation ichor.maesh.dev/allow-untested: %s in %s'.format([untestedRelease(), file(cluster)])])
+
+  # The warning stays for as long as the cluster or one of its machines uses the untested version.
+  - name: talos-untested
+    scope: cluster
+    severity: warning
+    field: spec.talosVersion
+    when: self.metadata.annotations[?'ichor.maesh.dev/allow-untested'].orValue('') == untestedRelease()
+    expr: >-
+      release(self.spec.talosVersion) != untestedRelease()
+      && machines.all(m, !has(m.spec.talosVersion) || release(m.spec.talosVersion) != untestedRelease())
+    message: >-
+      "%s uses Talos %s, which this ichor was not tested with; %s"
+      .format([self.metadata.name, untestedRelease(), backups.exists(b, !b.spec.suspend)
+        ? 'the agent takes a snapshot before it upgrades to it' : 'the agent upgrades to it only once the cluster has an active TalosEtcdBackup'])
 
   - name: kubernetes-version
     scope: machine
     field: spec.talosVersion
-    when: has(self.spec.talosVersion) && release(self.spec.talosVersion) in talosReleases()
+    when: has(self.spec.talosVersion) && kubernetesReleases(self.spec.talosVersion).size() > 0
     expr: release(cluster.spec.kubernetesVersion) in kubernetesReleases(self.spec.talosVersion)
     message: >-
       cel.bind(supported, kubernetesReleases(self.spec.talosVersion),
@@ -328,11 +352,13 @@ spec:
     field: spec.talosVersion
     when: >-
       oldSelf.hasValue() && semver(oldSelf.value().spec.talosVersion).isLessThan(semver(self.spec.talosVersion))
-      && release(self.spec.talosVersion) in talosReleases()
+      && (release(self.spec.talosVersion) in talosReleases()
+        || self.metadata.annotations[?'ichor.maesh.dev/allow-untested'].orValue('') == release(self.spec.talosVersion))
     expr: >-
       cel.bind(was, semver(oldSelf.value().spec.talosVersion), cel.bind(is, semver(self.spec.talosVersion),
         was.major() == is.major() && is.minor() - was.minor() <= 1
-        && upgradeProblem(oldSelf.value().spec.talosVersion, self.spec.talosVersion) == ''))
+        && (!(release(self.spec.talosVersion) in talosReleases())
+          || upgradeProblem(oldSelf.value().spec.talosVersion, self.spec.talosVersion) == '')))
     message: >-
       cel.bind(was, semver(oldSelf.value().spec.talosVersion), cel.bind(is, semver(self.spec.talosVersion),
         was.major() == is.major() && is.minor() - was.minor() <= 1

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -194,11 +195,17 @@ func readySummary(d *steps.Decision, total int) string {
 	return fmt.Sprintf("%s in sync with Git, and %s", machines, etcd)
 }
 
-// statusSuffix lists unmanaged etcd members and paused operations.
+// statusSuffix lists unmanaged etcd members, an untested Talos version and paused operations.
 func statusSuffix(d *steps.Decision) string {
 	also := ""
 	if len(d.UnknownMembers) > 0 {
 		also = fmt.Sprintf("; unmanaged etcd members: %s", strings.Join(d.UnknownMembers, ", "))
+	}
+	for _, m := range d.In.Cluster.Machines {
+		if memory := d.Next.Machines[m.Metadata.Name]; memory != nil && memory.Managed && talosrelease.IsUntested(memory.TalosVersion) {
+			also += fmt.Sprintf("; this Ichor was not tested with Talos %s, which %s runs", memory.TalosVersion, m.Metadata.Name)
+			break
+		}
 	}
 	if reminder := ops.RotationReminder(d); reminder != "" {
 		also += "; " + reminder

@@ -29,6 +29,9 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 	case distance > 1 || distance < -1:
 		return core.Verdictf("VersionGap", "%s runs Talos %s and Git declares %s; set %s to a v1.%d release first",
 			name, from, target.Version, versionField(d, m, from), minor(from)+cmp.Compare(distance, 0))
+	case entersUntested(seen) && steps.ActiveBackup(d.In.Cluster) == nil:
+		return core.Verdictf("UpgradeRefused", "this Ichor was not tested with Talos %s, so it takes a snapshot before it upgrades %s; add a TalosEtcdBackup, or resume one",
+			target.Version, name)
 	case kubernetes != "":
 		return core.Verdictf("VersionGap", "%s runs Kubernetes %s, which Talos %s does not support; first move to a Kubernetes version that both Talos versions support",
 			name, kubernetes, target.Version)
@@ -46,6 +49,11 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 		}
 	}
 	return core.Verdict{}
+}
+
+// entersUntested reports whether a machine moves from a supported Talos version to an untested one.
+func entersUntested(seen core.Seen) bool {
+	return talosrelease.IsUntested(seen.Config.Installer.Version) && !talosrelease.IsUntested(seen.TalosVersion)
 }
 
 // versionField names the machine's own version if other machines run another minor version, which

@@ -2,6 +2,8 @@ package upgrade
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -145,8 +147,11 @@ func snapshot(d *steps.Decision, occasion string) steps.Result {
 	}
 	switch p := steps.AwaitSnapshot(d, b.Metadata.Name, key); {
 	case p.Stuck != "":
-		return steps.Result{Verdict: core.Verdictf("SnapshotFailed", "backup %s cannot take the snapshot before the upgrade: %s; repair the backup, or suspend it",
-			b.Metadata.Name, p.Stuck)}
+		remedy := "repair the backup, or suspend it"
+		if slices.ContainsFunc(slices.Collect(maps.Values(d.In.Seen)), entersUntested) {
+			remedy = "repair the backup"
+		}
+		return steps.Result{Verdict: core.Verdictf("SnapshotFailed", "backup %s cannot take the snapshot before the upgrade: %s; %s", b.Metadata.Name, p.Stuck, remedy)}
 	case p.Wait != "":
 		return working("%s", p.Wait)
 	}

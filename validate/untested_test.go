@@ -1,0 +1,52 @@
+package validate
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/schema"
+)
+
+func TestUntestedTalos(t *testing.T) {
+	engine, err := New()
+	require.NoError(t, err)
+	known, err := knownReleases()
+	require.NoError(t, err)
+	kubernetes := known.kubernetes[talosrelease.Newest]
+	versions := strings.NewReplacer("OLDER", talosrelease.Offset(talosrelease.Newest, -1), "NEWEST", talosrelease.Newest,
+		"NEXT", talosrelease.Untested, "LATER", talosrelease.Offset(talosrelease.Untested, 1),
+		"DROPPED", kubernetes[0], "UNKNOWN", talosrelease.Offset(kubernetes[len(kubernetes)-1], 1))
+	const warning = "warning talos-untested"
+	for name, test := range map[string]struct{ old, proposed, want string }{
+		"allowed":             {"talos=NEWEST.1", "talos=NEXT.0 allow-untested=NEXT", warning},
+		"patch release":       {"talos=NEXT.0 allow-untested=NEXT", "talos=NEXT.1 allow-untested=NEXT", warning},
+		"canary":              {"", "talos=NEWEST.1 allow-untested=NEXT\nmachine prod/w-1 talos=NEXT.0", warning},
+		"unused":              {"", "talos=NEWEST.1 allow-untested=NEXT", ""},
+		"supported by now":    {"talos=OLDER.1", "talos=NEWEST.1 allow-untested=NEWEST", ""},
+		"outdated annotation": {"", "talos=NEXT.0 allow-untested=NEWEST", "error talos-version"},
+		"two versions ahead":  {"", "talos=LATER.0 allow-untested=LATER", "error talos-version"},
+		"annotated machine":   {"", "talos=NEWEST.1\nmachine prod/w-1 talos=NEXT.0 allow-untested=NEXT", "error talos-version"},
+		"skipped version":     {"talos=OLDER.1", "talos=NEXT.0 allow-untested=NEXT", "error talos-upgrade, " + warning},
+		"dropped Kubernetes":  {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=DROPPED.0", "error kubernetes-version, " + warning},
+		"unknown Kubernetes":  {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=UNKNOWN.0", "error kubernetes-version, " + warning},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var old *schema.Fleet
+			if test.old != "" {
+				old = fleetOf(t, "cluster prod "+versions.Replace(test.old))
+			}
+			var got []string
+			for _, f := range engine.Check(old, fleetOf(t, "cluster prod "+versions.Replace(test.proposed))) {
+				require.False(t, f.failed, f.Message)
+				got = append(got, string(f.Severity)+" "+f.Rule)
+			}
+			require.ElementsMatch(t, strings.FieldsFunc(strings.ReplaceAll(test.want, ", ", ","), func(r rune) bool { return r == ',' }), got)
+		})
+	}
+	for n, release := range kubernetes {
+		require.Equal(t, n > 0, talosrelease.CheckKubernetes(talosrelease.Untested+".0", release+".0") == nil, "the agent agrees on %s", release)
+	}
+}
