@@ -68,14 +68,14 @@ type Change struct {
 
 // inherent are the settings that contract v1.14 changes on a control plane, and that no patch can keep.
 var inherent = []string{
-	"KubeAPIServerConfig.extraVolumes/ca-roots.", "KubeAPIServerConfig.startupProbesEnabled", "KubeAPIServerConfig.useAuthenticationConfig",
-	"KubeAuthenticationConfig.configuration.anonymous.", "KubeEtcdEncryptionConfig.config.resources[0].providers[1].identity",
-	"KubeProxyConfig.useConfigFile",
+	"KubeAPIServerConfig.extraVolumes/ca-roots.", "KubeAPIServerConfig.useAuthenticationConfig", "KubeProxyConfig.useConfigFile",
+	"KubeEtcdEncryptionConfig.config.resources[0].providers[1].identity",
 }
 
 // Inherent reports whether the change comes with the typed documents themselves.
 func (c Change) Inherent() bool {
-	return slices.ContainsFunc(inherent, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
+	return c.Setting == "KubeAuthenticationConfig.configuration.anonymous.enabled" && c.Before == "" && c.After == "false" ||
+		slices.ContainsFunc(inherent, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
 }
 
 // Compare returns the settings that differ between two configs, sorted by name.
