@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -168,7 +169,8 @@ func (m *masker) scalar(node, shadow *yaml.Node, path string, isActive bool) {
 		m.hide(node)
 	case m.hidden.covers(path, node.Value), holdsKey(node.Value):
 		m.hide(node)
-	case isActive && oftenSecret(path) && !m.clear[place]:
+	// The active config can have an encrypted value in its other form, at a path that no patch names.
+	case isActive && !m.clear[place] && (oftenSecret(path) || slices.Contains(m.hidden.all, strings.ToLower(node.Value))):
 		m.hide(node)
 	default:
 		if !isActive {

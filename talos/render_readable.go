@@ -32,7 +32,12 @@ func (r *renderer) reconsider(failed error) error {
 			return err
 		}
 	}
-	problems, _ := r.review(base, patches, mode)
+	patched, problems, _ := r.review(base, patches, mode)
+	if len(problems) > 0 {
+		if moved := r.oldStyle(patches, r.conflicts(patched)); moved != nil {
+			return doubtful{moved, sealed.ErrMayDelete}
+		}
+	}
 	conflicts := slices.DeleteFunc(slices.Clone(problems), func(problem string) bool { return !strings.Contains(problem, "already set") })
 	if len(conflicts) > 0 {
 		return doubtful{r.blame(errors.New(strings.Join(conflicts, "\n")), base, patches, mode), sealed.ErrMayDelete}
@@ -46,16 +51,19 @@ func (r *renderer) reconsider(failed error) error {
 	return doubtful{failed, sealed.ErrMayComplete}
 }
 
-// review returns the validator's problems and warnings for base with patches, if they apply.
-func (r *renderer) review(base config.Provider, patches []*loadedPatch, mode validation.RuntimeMode) (problems, warnings []string) {
+// review applies patches to base, and returns the validator's problems and warnings if that succeeds.
+func (r *renderer) review(base config.Provider, patches []*loadedPatch, mode validation.RuntimeMode) (patched config.Provider, problems, warnings []string) {
 	patched, err := r.lay(base, patches)
+	if err == nil {
+		patched, err = r.keepSections(patched)
+	}
 	if err != nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	if warnings, err = r.validate(patched, mode); err != nil {
 		problems = sentences(err)
 	}
-	return problems, warnings
+	return patched, problems, warnings
 }
 
 // isQuotedIn reports whether a text quotes a value of the patch, other than the name of a document.
@@ -75,7 +83,7 @@ func (r *renderer) redact(messages []string, base config.Provider, mode validati
 	if slices.Equal(redacted, messages) {
 		return redacted
 	}
-	problems, warnings := r.review(base, slices.DeleteFunc(slices.Clone(r.applied), func(p *loadedPatch) bool { return p.sealed }), mode)
+	_, problems, warnings := r.review(base, slices.DeleteFunc(slices.Clone(r.applied), func(p *loadedPatch) bool { return p.sealed }), mode)
 	for n, message := range messages {
 		if slices.Contains(problems, message) || slices.Contains(warnings, message) {
 			redacted[n] = message

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"filippo.io/age"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/sealed"
@@ -71,4 +72,21 @@ func TestRender_ExplainsOldStylePatches(t *testing.T) {
 		_, err := renderPatched(RenderOptions{}, patches...)
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestDiff_HidesAnEncryptedValueInItsOldForm(t *testing.T) {
+	identity, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	identities, err := sealed.ParseIdentities("key", []byte(identity.String()))
+	require.NoError(t, err)
+	encrypted, err := sealed.Seal([]sealed.Recipient{{Recipient: identity.Recipient()}}, []byte("{apiVersion: v1alpha1, kind: KubeletConfig, extraArgs: {pin: x-9}}"))
+	require.NoError(t, err)
+	wanted, err := renderPatched(RenderOptions{Identities: identities}, string(encrypted))
+	require.NoError(t, err)
+	active, err := configloader.NewFromBytes([]byte("{version: v1alpha1, machine: {kubelet: {extraArgs: {pin: x-9}}}, cluster: {}}"))
+	require.NoError(t, err)
+	diff, err := Diff(active, wanted)
+	require.NoError(t, err)
+	require.Contains(t, diff, "pin: (hidden")
+	require.NotContains(t, diff, "x-9")
 }

@@ -103,20 +103,21 @@ func TestRenderChange_WithoutTheIdentity(t *testing.T) {
 		versions []version
 		want     string
 	}{
-		"unknown field":            {[]version{with("machine: {sysctlz: {}}")}, `error config: .*unknown field machine.sysctlz.*`},
-		"both forms":               {[]version{newForm(oldForm)}, `error config: .*kube-apiserver config is already set in v1alpha1 config.*`},
-		"both forms in the base":   {[]version{newForm(oldForm), newForm(oldForm)}, `warning config: .*`},
-		"new wrong value":          {[]version{with(""), with(wrongValue)}, `error config: .*10.0.0.300/24.*`},
-		"wrong value, no base":     {[]version{with(wrongValue)}, `warning config: .*unless an encrypted patch corrects this\)`},
-		"wrong value in the base":  {[]version{with(wrongValue), with(wrongValue)}, ``},
-		"with another secret":      {[]version{with(""), {patch: wrongValue, encrypted: other}}, `warning config: .*`},
-		"missing value":            {[]version{with(noKey)}, ``},
-		"new missing value":        {[]version{with(""), with(noKey)}, `warning config: .*`},
-		"deletes what is unknown":  {[]version{with("machine: {sysctls: {a: {$patch: delete}}}")}, ``},
-		"new file outside /var":    {[]version{with(""), with("machine: {files: [{op: create, path: /etc/a}]}")}, `error machine-files: .*`},
-		"new pod network":          {[]version{with(""), with("cluster: {network: {podSubnets: [10.200.0.0/16]}}")}, `error dangerous-change: .*`},
-		"a key may be encrypted":   {[]version{with(keys("{slot: 0, nodeID: {}}")), with(keys("{slot: 0, tpm: {}}"))}, `warning dangerous-change: .*unless an encrypted patch keeps a key.*`},
-		"a value becomes a secret": {[]version{{patch: "cluster: {network: {podSubnets: [10.200.0.0/16]}}"}, with("")}, ``},
+		"unknown field":              {[]version{with("machine: {sysctlz: {}}")}, `error config: .*unknown field machine.sysctlz.*`},
+		"both forms":                 {[]version{newForm(oldForm)}, `error config: .*moved to KubeAPIServerConfig.extraArgs; run 'ichor migrate prod'.*`},
+		"a field without a document": {[]version{newForm("machine: {kubelet: {extraMounts: [{destination: /var/a, type: bind, source: /var/a}]}}\n---\n" + noKey)}, ``},
+		"both forms in the base":     {[]version{newForm(oldForm), newForm(oldForm)}, `warning config: .*`},
+		"new wrong value":            {[]version{with(""), with(wrongValue)}, `error config: .*10.0.0.300/24.*`},
+		"wrong value, no base":       {[]version{with(wrongValue)}, `warning config: .*unless an encrypted patch corrects this\)`},
+		"wrong value in the base":    {[]version{with(wrongValue), with(wrongValue)}, ``},
+		"with another secret":        {[]version{with(""), {patch: wrongValue, encrypted: other}}, `warning config: .*`},
+		"missing value":              {[]version{with(noKey)}, ``},
+		"new missing value":          {[]version{with(""), with(noKey)}, `warning config: .*`},
+		"deletes what is unknown":    {[]version{with("machine: {sysctls: {a: {$patch: delete}}}")}, ``},
+		"new file outside /var":      {[]version{with(""), with("machine: {files: [{op: create, path: /etc/a}]}")}, `error machine-files: .*`},
+		"new pod network":            {[]version{with(""), with("cluster: {network: {podSubnets: [10.200.0.0/16]}}")}, `error dangerous-change: .*`},
+		"a key may be encrypted":     {[]version{with(keys("{slot: 0, nodeID: {}}")), with(keys("{slot: 0, tpm: {}}"))}, `warning dangerous-change: .*unless an encrypted patch keeps a key.*`},
+		"a value becomes a secret":   {[]version{{patch: "cluster: {network: {podSubnets: [10.200.0.0/16]}}"}, with("")}, ``},
 	} {
 		t.Run(name, func(t *testing.T) { require.Regexp(t, "^"+tt.want+"$", findingsOf(t, nil, tt.versions...)) })
 	}
@@ -124,6 +125,6 @@ func TestRenderChange_WithoutTheIdentity(t *testing.T) {
 
 func TestRenderChange_EncryptedPatchGarblesNoOtherError(t *testing.T) {
 	identities, secret := sealedFor(t, []byte("{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: r.example, username: kube-robot, password: already-config}"))
-	require.Contains(t, findingsOf(t, identities, version{patch: "cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}", encrypted: secret, talos: "v1.14.1", spec: "contract: v1.14"}),
-		"kube-apiserver config is already set in v1alpha1 config")
+	require.Contains(t, findingsOf(t, identities, version{patch: "machine: {network: {hostname: a}}", encrypted: secret}),
+		"hostname is already set in v1alpha1 config")
 }

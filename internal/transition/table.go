@@ -82,9 +82,10 @@ func changes(names ...string) finder {
 	}
 }
 
+// turnsOn ignores a change of role, which another rule refuses.
 func turnsOn(name string) finder {
 	return func(before, after meaning.Settings) []string {
-		return when(before.Get(name) == "" && after.Get(name) != "", name)
+		return when(before.Get("machine.type") == after.Get("machine.type") && before.Get(name) == "" && after.Get(name) != "", name)
 	}
 }
 
