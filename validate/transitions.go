@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	ruleDangerousChange = "dangerous-change"
+	ruleDangerousChange = transition.Rule
 	ruleContractChange  = "contract-change"
 )
 

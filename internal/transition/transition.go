@@ -12,6 +12,9 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
+// Rule is the name of the validation rule that reports a Danger.
+const Rule = "dangerous-change"
+
 // Danger is a harmful transition that a change contains.
 type Danger struct {
 	// Name is what schema.AnnotationAllowChange lists to allow it.

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -140,6 +141,12 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	switch {
 	case len(c.out.Refused) > 0:
 		c.out.Reason, c.out.Message = "RevisionRefused", "the agent would refuse this change and stay on the previous revision"
+		// The agent applies these two rules to each machine, not to the commit.
+		if !slices.ContainsFunc(p.stopped.Of(name), func(f validate.Finding) bool {
+			return f.Rule != transition.Rule && f.Rule != validate.RuleVolumeEncryption
+		}) {
+			c.out.Message = "the agent would not send the new config to these machines"
+		}
 	case after == nil:
 		c.removed()
 	default:
