@@ -150,10 +150,10 @@ func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigVie
 }
 
 // diff is how the config of a machine changes, with what came from a sealed patch of either side hidden.
-func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text string, settings []string) {
+func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text, settings string) {
 	wanted, err := c.after.compare.Desired(m, seen.Observation)
 	if err != nil {
-		return "", nil
+		return "", ""
 	}
 	var before *talos.Rendered
 	if c.hasBase {
@@ -164,7 +164,7 @@ func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text st
 		}
 	}
 	if text, err = talos.DiffSince(seen.Active, wanted, before); err != nil {
-		return "", nil
+		return "", ""
 	}
 	text = c.cleanLines(text)
 	return text, c.settings(seen.Active, wanted, before, text)

@@ -85,8 +85,8 @@ type Machine struct {
 	// Diff is how its config changes, secrets hidden; empty for a first config and where nothing
 	// changes.
 	Diff string `json:"diff"`
-	// Settings describes the effective settings that change, whichever form the config gives them.
-	Settings []string `json:"settings,omitempty"`
+	// Settings has one line for each effective setting that changes, whichever form the config gives it.
+	Settings string `json:"settings,omitempty"`
 	// RebootBecause are the fields that Talos can't change while it runs.
 	RebootBecause string `json:"rebootBecause"`
 	// Upgrade lists the desired versions that require an upgrade instead of a config change.

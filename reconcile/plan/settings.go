@@ -23,7 +23,7 @@ const (
 
 // settings describes the changes of a machine's effective settings, and notes their dangers if
 // validation has no base to find them with. diff is the redacted diff of the same configs.
-func (c *clusterPlan) settings(active config.Provider, wanted, before *talos.Rendered, diff string) (lines []string) {
+func (c *clusterPlan) settings(active config.Provider, wanted, before *talos.Rendered, diff string) string {
 	from, to := meaning.Of(active), meaning.Of(wanted.Config)
 	for _, danger := range transition.Find(from, to) {
 		if !c.hasBase && !danger.Irreversible && !danger.AllowedBy(c.after.cluster.Object) {
@@ -31,10 +31,11 @@ func (c *clusterPlan) settings(active config.Provider, wanted, before *talos.Ren
 		}
 	}
 	whole, _ := talos.DiffSince(nil, wanted, before) // Without it, more names are hidden.
+	var lines []string
 	for _, change := range from.Changes(to) {
 		lines = append(lines, c.clean(describeSetting(change, diff, whole)))
 	}
-	return lines
+	return strings.Join(lines, "\n")
 }
 
 // describeSetting shows only what the redacted texts show: values from the changed lines of diff,
@@ -98,7 +99,8 @@ type sharedParts struct{ machines, parts []string }
 
 // settingGroups returns the changed settings, each once.
 func (c *Cluster) settingGroups() []sharedParts {
-	groups := c.shared(func(m Machine) []string { return m.Settings }, func(line string) string { return line })
+	lines := func(m Machine) []string { return strings.FieldsFunc(m.Settings, func(r rune) bool { return r == '\n' }) }
+	groups := c.shared(lines, func(line string) string { return line })
 	for n, g := range groups {
 		if len(g.parts) > maxSettings {
 			groups[n].parts = append(g.parts[:maxSettings], fmt.Sprintf("and %d more", len(g.parts)-maxSettings))
