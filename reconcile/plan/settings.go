@@ -99,7 +99,9 @@ type sharedParts struct{ machines, parts []string }
 
 // settingGroups returns the changed settings, each once.
 func (c *Cluster) settingGroups() []sharedParts {
-	lines := func(m Machine) []string { return strings.FieldsFunc(m.Settings, func(r rune) bool { return r == '\n' }) }
+	lines := func(m Machine) []string {
+		return strings.FieldsFunc(m.Settings, func(r rune) bool { return r == '\n' })
+	}
 	groups := c.shared(lines, func(line string) string { return line })
 	for n, g := range groups {
 		if len(g.parts) > maxSettings {
