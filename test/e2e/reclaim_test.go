@@ -64,6 +64,7 @@ func TestReclaim_RemovedMachineAndItsVolume(t *testing.T) {
 		}
 		return err
 	})
+	status("Unreachable") // The command plans from the state, and a silent machine takes a timeout to notice.
 	submit("node remove w-1 --gone --via-state --follow")
 	require.Contains(t, status("Removed"), "keep its YAML until its disk is wiped or destroyed")
 	require.Contains(t, check(), "w-1 was removed; delete clusters/prod/machines/w-1.yaml once its disk is wiped or destroyed")
