@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/recovery"
@@ -291,6 +292,7 @@ func (a *Agent) beginSingle(ctx context.Context) (end func(completed bool), err 
 	end = func(completed bool) {
 		for _, w := range a.current() {
 			w.jobs.stop()
+			w.detached.Wait()
 		}
 		a.aborted.Store(!completed)
 		stopLeasing()
@@ -324,7 +326,7 @@ func (a *Agent) quietLeft() time.Duration {
 	longest := time.Duration(0)
 	for _, w := range a.current() {
 		r := w.report()
-		if s := r.State; s != nil && !r.Blocked && s.Intent != nil && s.Intent.Writer.Epoch != s.Writer.Epoch {
+		if s := r.State; s != nil && !r.Blocked && slices.ContainsFunc(s.Intents(), func(i *statefile.Intent) bool { return i.Writer.Epoch != s.Writer.Epoch }) {
 			longest = max(longest, a.timing.WriterQuiet-w.writerAge())
 		}
 	}
@@ -334,7 +336,7 @@ func (a *Agent) quietLeft() time.Duration {
 // trying says whether a config is being tried somewhere, which somebody must confirm.
 func (a *Agent) trying() bool {
 	for _, c := range a.Report().Clusters {
-		if s := c.State; s != nil && !c.Blocked && s.Rollout != nil && s.Rollout.Stopped == "" && (s.Rollout.Phase == core.PhaseTry || s.Rollout.Phase == core.PhaseTried) {
+		if s := c.State; s != nil && !c.Blocked && activity.Trying(s) {
 			return true
 		}
 	}

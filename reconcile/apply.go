@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/drain"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
@@ -53,7 +54,7 @@ func (w *worker) apply(ctx context.Context, progress func(ClusterReport)) {
 	for {
 		wait := w.once(ctx)
 		// Backups block this loop, so they must not delay the confirmation of a tried config.
-		if s := w.report().State; w.due != nil && w.owned && s != nil && s.Intent == nil && (s.Rollout == nil || !core.Trying(s, s.Rollout.Machine)) {
+		if s := w.report().State; w.due != nil && w.owned && s != nil && len(s.Intents()) == 0 && !activity.Trying(s) {
 			w.due(ctx)
 			w.refresh()
 		}
@@ -83,13 +84,15 @@ func Unfinished(s *statefile.State) (lines []string) {
 			lines = append(lines, machine+" may be cordoned until the work continues")
 		}
 	}
-	if r := s.Rollout; r != nil {
-		if cordon(r.Machine, r.Evacuation); core.Trying(s, r.Machine) {
-			lines = append(lines, r.Machine+" is trying a config, which Talos rolls back within minutes")
+	for _, f := range s.AllFlights() {
+		if r := f.Rollout; r != nil {
+			if cordon(r.Machine, r.Evacuation); core.Trying(s, r.Machine) {
+				lines = append(lines, r.Machine+" is trying a config, which Talos rolls back within minutes")
+			}
 		}
-	}
-	if s.Upgrade != nil && s.Upgrade.Node != nil {
-		cordon(s.Upgrade.Node.Machine, s.Upgrade.Node.Evacuation)
+		if f.Node != nil {
+			cordon(f.Node.Machine, f.Node.Evacuation)
+		}
 	}
 	for _, op := range s.Operations {
 		cordon(op.Target, op.Evacuation)

@@ -68,7 +68,10 @@ func (w *worker) lookAtKubernetes(ctx context.Context, desired Cluster, in *core
 	if problem == "" {
 		view = w.readNodes(ctx, api, in)
 	}
-	view.Drain, view.DrainOf = w.kube.drain, w.kube.drainOf
+	if in.State.Lock == nil {
+		w.kube.drains = nil // Every drain holds the lock.
+	}
+	view.Drains = w.kube.drains
 	return view
 }
 

@@ -248,7 +248,7 @@ func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan) e
 			}
 		}
 		return nil
-	}, events.Audit(events.Between(state, plan.Next, plan.Resolved))...)
+	}, events.Audit(events.Between(state, plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))...)
 	if err != nil {
 		return w.fenced(err)
 	}

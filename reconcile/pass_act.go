@@ -20,6 +20,9 @@ import (
 
 // act does what the plan asks for, one call at a time; after a call that isn't a first config everything is looked at anew.
 func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.Input) (acted bool, err error) {
+	if len(plan.Actions) > 0 && plan.Actions[0].InWave {
+		return w.actOnWave(ctx, desired, plan.Actions, in)
+	}
 	for _, action := range plan.Actions {
 		base, _ := w.state.Known()
 		if base == nil {
@@ -47,18 +50,13 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 				w.log.Warn("cannot configure machine", "machine", action.Machine, "why", err)
 				continue
 			}
-			if action.Kind == ActConfirm && errors.As(err, new(gate.DialError)) {
-				if err := w.blameTry(ctx, base, action.Machine); err != nil {
-					return acted, err
-				}
-			}
-			return acted, trouble("NotDone", "%w", err)
+			return acted, cmp.Or(w.blameTry(ctx, action, err), trouble("NotDone", "%w", err))
 		}
 		if action.Kind == ActUpdateNode {
 			continue
 		}
 		if core.Idempotent(action.Kind) {
-			return w.pacer.skipPause(action, w.kube.drain), nil
+			return w.pacer.skipPause(action, w.kube.drains[action.Drain]), nil
 		}
 		acted = true
 		if core.StopsCluster(base, action.Kind, action.Operation) {
@@ -76,9 +74,16 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 
 // blameTry stores that a confirmation could not connect. No observation would show it, because
 // observations keep their connection.
-func (w *worker) blameTry(ctx context.Context, base *statefile.State, machine string) error {
+func (w *worker) blameTry(ctx context.Context, action Action, failure error) error {
+	if action.Kind != ActConfirm || !errors.As(failure, new(gate.DialError)) {
+		return nil
+	}
+	base, _ := w.state.Known()
+	if base == nil {
+		return nil
+	}
 	next := core.CloneState(base)
-	converge.BlameTry(next, machine)
+	converge.BlameTry(next, action.Machine)
 	return w.store(ctx, base, Plan{Next: next})
 }
 
@@ -113,7 +118,12 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 	c := gate.Call{Action: action, Cluster: desired.Object, Declared: carrier.uuid, Base: base, Target: carrier.Target}
 	c.Target.Endpoint = cmp.Or(in.Seen[carrier.Name].FoundAt, carrier.Endpoint)
 	c.Etcd = core.ViewEtcd(&in)
-	c.Drained = func(key string, drain kube.Drain) { w.kube.drainOf, w.kube.drain = key, &drain }
+	c.Drained = func(key string, drain kube.Drain) {
+		if w.kube.drains == nil {
+			w.kube.drains = map[string]*kube.Drain{}
+		}
+		w.kube.drains[key] = &drain
+	}
 	if m, found := reached(desired, base, action.Machine); found {
 		c.Worker = !m.ControlPlane
 	}
@@ -192,13 +202,15 @@ func (w *worker) etcdNow(ctx context.Context, desired Cluster, in core.Input) co
 func (w *worker) gate() *Gate {
 	return &Gate{Nodes: w.nodes, Kubernetes: w.kube.api, State: w.state, Lease: w.agent.leaseOf(w.name), Clock: w.agent.clock, Clocks: w.agent.clocks,
 		Timing: w.agent.timing, Log: w.log, Scrubber: w.agent.scrubber, BundleID: schema.ClusterID(w.bundle.ClusterID()), Open: &w.agent.open,
-		NotSent: w.notSent}
+		NotSent: w.notSent, Detach: w.detach}
 }
 
 // mostNotSent is how many of the calls that were not made are remembered: each is the last one or, where writes arrive late, one shortly before.
-const mostNotSent = 16
+const mostNotSent = 256
 
 func (w *worker) notSent(nonce string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.unsent = append(w.unsent, nonce)
 	w.unsent = w.unsent[max(0, len(w.unsent)-mostNotSent):]
 }
@@ -206,7 +218,11 @@ func (w *worker) notSent(nonce string) {
 // settleUnsent says of an intent that stands without an outcome that its call was not made, where this process knows that: its write was not
 // acknowledged and arrived all the same. Nobody could say so later, and a machine that loses its power meanwhile would seem to have done it.
 func (w *worker) settleUnsent(s *statefile.State) {
-	if i := s.Intent; i != nil && i.Outcome == "" && slices.Contains(w.unsent, i.Nonce) {
-		i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(w.agent.clock.Now())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, i := range s.Intents() {
+		if i.Outcome == "" && slices.Contains(w.unsent, i.Nonce) {
+			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(w.agent.clock.Now())
+		}
 	}
 }

@@ -19,10 +19,11 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		return Plan{}, core.Input{}, trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
 	w.renewComparer(desired, identities)
+	sending := w.stillSending() // Before settleUnsent: a call that ends in between is still awaited.
 	w.settleUnsent(next)
 	age := w.writerAge()
 	in := core.Input{Cluster: desired, State: next, WriterAge: &age, Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
-		Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
+		Sending: sending, Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags, StateEndpoint: w.agent.config.StateEndpoint}
 	in.NextBundle = w.nextBundle()
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))

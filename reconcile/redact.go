@@ -56,31 +56,33 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 			redact(&m.Conditions[n].Message)
 		}
 	}
-	if s.Intent != nil {
-		redact(&s.Intent.Message)
-	}
 	if s.Lock != nil {
 		redact(&s.Lock.Reason)
 	}
-	if s.Rollout != nil {
-		redact(&s.Rollout.Stopped, &s.Rollout.Cause)
-		redactDrain(s.Rollout.Evacuation)
-	}
-	if u := s.Upgrade; u != nil && u.Node != nil {
-		redact(&u.Node.Stopped)
-		redactDrain(u.Node.Evacuation)
-	}
-	if u := s.Upgrade; u != nil && u.Component != nil {
-		redact(&u.Component.Stopped)
+	for _, f := range s.AllFlights() {
+		if f.Intent != nil {
+			redact(&f.Intent.Message)
+		}
+		if f.Rollout != nil {
+			redact(&f.Rollout.Stopped, &f.Rollout.Cause)
+			redactDrain(f.Rollout.Evacuation)
+		}
+		if f.Rollback != nil {
+			redact(&f.Rollback.Cause)
+		}
+		if f.Node != nil {
+			redact(&f.Node.Stopped)
+			redactDrain(f.Node.Evacuation)
+		}
+		if f.Component != nil {
+			redact(&f.Component.Stopped)
+		}
 	}
 	if s.Manifests != nil {
 		redact(&s.Manifests.Unsynced)
 	}
 	if s.Rotation != nil {
 		redact(&s.Rotation.OlderPods, &s.Rotation.Failure)
-	}
-	if s.Rollback != nil {
-		redact(&s.Rollback.Cause)
 	}
 	for _, w := range s.GateWaits {
 		for n := range w.Gates {

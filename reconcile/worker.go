@@ -68,8 +68,6 @@ type worker struct {
 	ownedAt statefile.Instant
 	readAt  time.Time
 	known   core.KnownMoments
-	// unsent are the nonces of the last intents whose calls this process did not make.
-	unsent []string
 	// idle means that the last pass found nothing to do.
 	idle bool
 	// logged is the state that the log last described, and logKeys the last text of each logOnce key.
@@ -80,13 +78,12 @@ type worker struct {
 	// failures are those of the machines that are being changed.
 	failures map[string]knownFailure
 
-	// kube holds the cluster's Kubernetes client and the progress of the current drain.
+	// kube holds the cluster's Kubernetes client and the progress of the current drains, by DrainKey.
 	kube struct {
 		api      gate.KubernetesAPI
 		servers  []string
 		bundle   *talos.Bundle
-		drain    *kube.Drain
-		drainOf  string
+		drains   map[string]*kube.Drain
 		endpoint endpointProbe
 		leases   core.Leases
 	}
@@ -124,9 +121,14 @@ type worker struct {
 	reasons status.Reasons
 	// installing is set during an install, which delays the next observation.
 	installing atomic.Bool
+	detached   sync.WaitGroup
 
 	mu   sync.Mutex
 	last ClusterReport
+	// unsent are the nonces of the last intents whose calls this process did not make, and sending
+	// those of the detached calls.
+	unsent  []string
+	sending map[string]bool
 	// details are published with the progress.
 	details     *statefile.Details
 	lastSuccess *statefile.Commit
@@ -141,7 +143,8 @@ type worker struct {
 func newWorker(a *Agent, name string) *worker {
 	return &worker{agent: a, name: name, log: a.log.With("cluster", name), wake: make(chan struct{}, 1), logKeys: map[string]string{},
 		deferred: map[string]deferral{}, begun: map[string]string{}, taken: map[string]string{}, judged: map[string]bool{}, unbegun: map[string]string{},
-		last: ClusterReport{Name: name, Blocked: true, Ready: statefile.Condition{Reason: "Starting", Message: "the cluster has not been reconciled yet"}}}
+		sending: map[string]bool{},
+		last:    ClusterReport{Name: name, Blocked: true, Ready: statefile.Condition{Reason: "Starting", Message: "the cluster has not been reconciled yet"}}}
 }
 
 func (w *worker) poke() {
@@ -174,6 +177,7 @@ func (w *worker) sleep(ctx context.Context, wait time.Duration) {
 }
 
 func (w *worker) close() {
+	w.detached.Wait()
 	w.jobs.stop()
 	w.dropRestore()
 	if w.keeper != nil {
@@ -229,11 +233,11 @@ func (w *worker) recordPass(err error) {
 	}
 	var why *problem
 	switch {
+	case errors.Is(err, core.ErrStale):
+		return
 	case errors.As(err, &why):
 		report.Blocked = true
 		report.Ready = statefile.Condition{Reason: why.Reason, Message: w.agent.scrubber.Text(why.Error())}
-	case errors.Is(err, core.ErrStale):
-		return
 	case err != nil:
 		report.Blocked = true
 		report.Ready = statefile.Condition{Reason: "Failed", Message: w.agent.scrubber.Text(err.Error())}
@@ -283,6 +287,6 @@ func (w *worker) logOnce(key, text string, log func()) {
 // logChanges logs how the stored decision differs from the last logged one. It does not compare
 // with the state that was read, which would miss the gate's writes and the status at startup.
 func (w *worker) logChanges(plan Plan) {
-	events.Log(w.log, w.name, events.Between(cmp.Or(w.logged, &statefile.State{}), plan.Next, plan.Resolved))
+	events.Log(w.log, w.name, events.Between(cmp.Or(w.logged, &statefile.State{}), plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))
 	w.logged = plan.Next
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,7 +48,10 @@ func Standing(ctx context.Context, cluster *statefile.Cluster) (id string, inten
 	if state.Lock != nil && strings.HasPrefix(state.Lock.Holder, lockPrefix) {
 		id = state.Lock.Holder
 	}
-	return id, state.Intent, nil
+	if intents := state.Intents(); len(intents) > 0 {
+		intent = intents[0]
+	}
+	return id, intent, nil
 }
 
 // Take makes this process the state's writer and acquires the cluster lock. If there is no state,
@@ -119,6 +123,10 @@ func (f *StateFence) Release(ctx context.Context, what string, restored *statefi
 	}
 	return f.State.Swap(ctx, func(s *statefile.State) error {
 		s.Lock, s.Intent, s.Rollout, s.Joins = nil, nil, nil, nil
+		s.Flights = slices.DeleteFunc(s.Flights, func(f statefile.Flight) bool { return f.Node == nil && f.Component == nil })
+		for n := range s.Flights {
+			s.Flights[n].Intent = nil
+		}
 		if restored != nil {
 			s.LastRestore, s.Manifests = restored, &statefile.ManifestSync{Requested: restored.At}
 		}

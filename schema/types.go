@@ -232,6 +232,9 @@ type RolloutSpec struct {
 	// MaxUnavailableWorkers is a number ("2") or a percentage ("25%", rounded down, at least 1). Default 1. Control planes are
 	// updated one at a time.
 	MaxUnavailableWorkers IntOrPercent `json:"maxUnavailableWorkers,omitempty"`
+	// ParallelWorkers is how many workers are changed at once, as a number or a percentage, within
+	// maxUnavailableWorkers. Default 1. The first worker goes alone, and the number then doubles.
+	ParallelWorkers IntOrPercent `json:"parallelWorkers,omitempty"`
 	// Reboots is automatic (the default), window or manual.
 	Reboots RebootPolicy `json:"reboots,omitempty" is:"reboots"`
 	// Windows are the times in which reboots may start, for reboots: window.

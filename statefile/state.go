@@ -31,7 +31,8 @@ type State struct {
 	Machines map[string]*MachineState `json:"machines,omitempty"`
 	// Bootstrap is written before the cluster's only Bootstrap call and is never removed.
 	Bootstrap *BootstrapRecord `json:"bootstrap,omitempty"`
-	// Intent is the single mutating call whose outcome has not yet been observed on the node.
+	// Intent is the mutating call whose outcome has not yet been observed on the node. Only the
+	// Flights have more than one.
 	Intent *Intent `json:"intent,omitempty"`
 	Lock   *Lock   `json:"lock,omitempty"`
 	// Joins tracks the etcd members that have not finished joining, by hex member ID.
@@ -40,6 +41,10 @@ type State struct {
 	Rollout *RolloutState `json:"rollout,omitempty"`
 	// Rollback is set while a failed change is being rolled back.
 	Rollback *Rollback `json:"rollback,omitempty"`
+	// Flights are the workers that are changed together. Proved counts, by kind of change, those
+	// that have finished it. Both are set only with spec.rollout.parallelWorkers.
+	Flights []Flight       `json:"flights,omitempty"`
+	Proved  map[string]int `json:"proved,omitempty"`
 	// Cordons are left over from rollouts that ended before they could uncordon a node.
 	Cordons []LeftCordon `json:"cordons,omitempty"`
 	// GateWaits are the waits for health gates. Evictions are the Longhorn Nodes to restore.
@@ -333,6 +338,11 @@ func (s *State) Time(now time.Time) time.Time {
 func (s *State) hole() string {
 	if slices.Contains(s.Operations, nil) {
 		return "an operation"
+	}
+	if slices.ContainsFunc(s.Flights, func(f Flight) bool {
+		return f.Machine() == "" || s.Upgrade == nil && (f.Node != nil || f.Component != nil)
+	}) {
+		return "a flight"
 	}
 	if slices.Contains(s.GateWaits, nil) {
 		return "a gate wait"

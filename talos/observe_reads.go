@@ -35,7 +35,9 @@ func (l *look) configured(ctx context.Context) {
 	l.observation.Mode = ModeConfigured
 	l.common(ctx)
 	l.read(ctx, "reading its storage", l.client.limits.read, l.session.readEphemeral)
-	l.read(ctx, "reading discovery", l.client.limits.read, l.session.readDiscovery)
+	if !l.target.SkipDiscovery {
+		l.read(ctx, "reading discovery", l.client.limits.read, l.session.readDiscovery)
+	}
 	l.read(ctx, "reading its Node", l.client.limits.read, l.session.readNode)
 	if l.target.ControlPlane {
 		l.etcd(ctx)

@@ -17,6 +17,9 @@ type Target struct {
 	UUID      string
 	// Layouts makes an observation include the disks with their layouts, in any mode.
 	Layouts bool
+	// SkipDiscovery leaves out the discovered members. Every machine lists all others, so reading
+	// them from all takes quadratic time.
+	SkipDiscovery bool
 }
 
 // Address returns host:port.

@@ -113,6 +113,8 @@ func clusterOf(t *testing.T, name string, settings map[string]string) *schema.Ta
 	c.Spec.Install.Image = take(settings, "image", "")
 	c.Spec.Contract = take(settings, "contract", "")
 	c.Spec.Rollout.Reboots = schema.RebootPolicy(take(settings, "reboots", ""))
+	c.Spec.Rollout.ParallelWorkers = schema.IntOrPercent(take(settings, "parallel", ""))
+	c.Spec.Rollout.MaxUnavailableWorkers = schema.IntOrPercent(take(settings, "unavailable", ""))
 	open, err := time.ParseDuration(take(settings, "open", "1h"))
 	require.NoError(t, err)
 	if schedule := take(settings, "defragment", ""); schedule != "" {

@@ -43,6 +43,7 @@ func fallbacks() map[string]any {
 		"NetworkSpec.dnsDomain":             constants.DefaultDNSDomain,
 		"RolloutSpec.reboots":               string(schema.RolloutSpec{}.RebootPolicy()),
 		"RolloutSpec.maxUnavailableWorkers": "1",
+		"RolloutSpec.parallelWorkers":       "1",
 		"RolloutSpec.rebootMode":            schema.RolloutSpec{}.RebootModeOrDefault(),
 		"RolloutSpec.manifests":             schema.RolloutSpec{}.ManifestPolicy(),
 		"HealthGate.for":                    schema.HealthGate{}.Hold(),

@@ -666,6 +666,16 @@ spec:
       "%s has windows, but spec.rollout.reboots is %s, so they have no effect; set reboots: window, or remove the windows"
       .format([self.metadata.name, self.spec.rollout.reboots])
 
+  # Parallel workers are limited by maxUnavailableWorkers, whose default is 1.
+  - name: parallel-workers
+    scope: cluster
+    field: spec.rollout.parallelWorkers
+    severity: warning
+    expr: self.spec.rollout.parallelWorkers == '1' || self.spec.rollout.maxUnavailableWorkers != '1'
+    message: >-
+      "%s sets spec.rollout.parallelWorkers to %s, but maxUnavailableWorkers is 1, so workers still change one at a time; raise spec.rollout.maxUnavailableWorkers too"
+      .format([self.metadata.name, self.spec.rollout.parallelWorkers])
+
   # Snapshots should be stored outside the clusters, so that they survive the loss of one.
   - name: backup-inside-cluster
     scope: backup

@@ -172,7 +172,7 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 		return
 	}
 	out.truth(c.refused, r.State.Revision.Refused != nil, r.Name)
-	out.truth(c.pending, r.State.Intent != nil, r.Name)
+	out.truth(c.pending, len(r.State.Intents()) > 0, r.Name)
 	out.truth(c.locked, r.State.Lock != nil, r.Name)
 	c.operationsOf(out, r)
 	c.rollout.upgrade(out, r.Name, r.State)

@@ -32,7 +32,7 @@ const weekly = "0 3 * * 0"
 var presets = map[string]preset{
 	"single":   {1, true, scaffold.Upkeep{}},
 	"standard": {3, false, scaffold.Upkeep{Defragment: weekly}},
-	"large":    {5, false, scaffold.Upkeep{Defragment: weekly, MaxUnavailableWorkers: "10%", EtcdQuota: 8 << 30}},
+	"large":    {5, false, scaffold.Upkeep{Defragment: weekly, ParallelWorkers: "10%", EtcdQuota: 8 << 30}},
 }
 
 // initClusterFlags choose what cluster.yaml says beyond its addresses and versions.

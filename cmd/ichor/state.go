@@ -110,8 +110,8 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 func (a *app) showOldState(name string, state *statefile.State, generation uint64) {
 	fmt.Fprintf(a.err, "State of %s: generation %d, last written %s, revision %s applied, %s, audit event %d\n", a.clean(name), generation,
 		state.Latest.UTC().Format(time.RFC3339), shortCommit(state.Revision.Applied), plural.Count(len(state.Machines), "machine"), state.Audit.Sequence)
-	if state.Intent != nil {
-		fmt.Fprintf(a.err, "  in progress: %s on %s since %s\n", a.clean(state.Intent.Action), a.clean(state.Intent.Machine), state.Intent.At.UTC().Format(time.RFC3339))
+	for _, intent := range state.Intents() {
+		fmt.Fprintf(a.err, "  in progress: %s on %s since %s\n", a.clean(intent.Action), a.clean(intent.Machine), intent.At.UTC().Format(time.RFC3339))
 	}
 	if state.Bootstrap == nil {
 		fmt.Fprintln(a.err, "  no bootstrap is recorded; if the cluster was bootstrapped later, restore a newer state instead")

@@ -34,7 +34,9 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	for _, document := range c.Revision.NotYet {
 		fmt.Fprintf(a.out, "  %s\n", a.clean(document))
 	}
-	if c.Waiting != nil {
+	if len(c.InFlight) > 0 {
+		fmt.Fprintf(a.out, "  in flight: %s\n", a.clean(strings.Join(c.InFlight, ", ")))
+	} else if c.Waiting != nil {
 		fmt.Fprintf(a.out, "  waiting for %s on %s since %s\n", a.clean(c.Waiting.Action), a.clean(c.Waiting.Machine), a.clean(c.Waiting.Since))
 	}
 	a.printProblems(c)

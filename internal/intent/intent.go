@@ -24,6 +24,8 @@ type Call struct {
 	Name string
 	// Write stores the intent. It returns nil only if the intent is known to be stored.
 	Write func() error
+	// Started, if set, is when that write began, for a write that several calls share.
+	Started *statefile.Instant
 	// Check fails if this process may no longer act. A lease can expire during Write.
 	Check func() error
 	Send  func(context.Context) error
@@ -49,7 +51,7 @@ func Classify(err error) statefile.Outcome { return statefile.Outcome(talos.Clas
 // Do returns nil if the call was sent and its outcome, whatever it is, was stored. Once the call is
 // being sent, cancelling ctx has no effect.
 func (c Call) Do(ctx context.Context) error {
-	started := c.Clocks.Now()
+	started := *cmp.Or(c.Started, new(c.Clocks.Now()))
 	if err := c.Write(); err != nil {
 		c.Unsent()
 		return fmt.Errorf("%s was not started: writing its intent: %w", c.Name, err)

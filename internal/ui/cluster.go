@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -180,6 +181,7 @@ func progressOf(c *reconcile.ClusterStatus) (all []progress) {
 	if op := activeRestore(c); op != nil {
 		all = append(all, restoreProgress(c, op))
 	}
+	wave := plural.List(c.InFlight, 10)
 	if u := c.Upgrade; u != nil {
 		p := progress{Title: cmp.Or(u.Stage, "Cluster") + " upgrade", Done: u.Done, Total: u.Done + u.Left, Unit: "machines", Stopped: u.Stopped}
 		if u.Stage == "Kubernetes" {
@@ -187,7 +189,7 @@ func progressOf(c *reconcile.ClusterStatus) (all []progress) {
 		}
 		switch {
 		case u.Machine != "":
-			p.Detail = fmt.Sprintf("%s to %s", u.Machine, u.Target)
+			p.Detail = fmt.Sprintf("%s to %s", cmp.Or(wave, u.Machine), u.Target)
 		case u.Reason == "":
 			p.Detail = "Waiting to continue"
 		}
@@ -204,7 +206,7 @@ func progressOf(c *reconcile.ClusterStatus) (all []progress) {
 		all = append(all, p)
 	}
 	if r := c.Rollout; r != nil {
-		p := progress{Title: "Config rollout", Detail: r.Machine + ": " + r.Phase, Stopped: r.Stopped, Total: countMachines(c).Total, Unit: "machines"}
+		p := progress{Title: "Config rollout", Detail: cmp.Or(wave, r.Machine+": "+r.Phase), Stopped: r.Stopped, Total: countMachines(c).Total, Unit: "machines"}
 		for _, m := range c.Machines {
 			if m.Ready && m.Name != r.Machine {
 				p.Done++

@@ -21,6 +21,7 @@ import (
 // looked at.
 func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started map[string]string) {
 	c.out.Reason, c.out.Message = f.End.Next.Ready.Reason, c.clean(f.End.Next.Ready.Message)
+	c.out.Waves = f.Waves
 	did := map[string][]reconcile.ActionKind{}
 	for _, step := range f.Steps {
 		c.out.Steps = append(c.out.Steps, c.step(step, in))

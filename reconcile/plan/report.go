@@ -40,6 +40,8 @@ type Cluster struct {
 	Operations []Operation `json:"operations"`
 	Gates      []Gate      `json:"gates,omitempty"`
 	Notes      []string    `json:"notes"`
+	// Waves lists the workers that are changed together, in order, if spec.rollout.parallelWorkers is set.
+	Waves [][]string `json:"waves,omitempty"`
 	// Volumes holds, in a live plan, the declared volumes that need a disk, by machine.
 	Volumes map[string][]Volume `json:"volumes,omitempty"`
 }

@@ -95,8 +95,10 @@ func (c *Cluster) headline() string {
 // stepLines are the steps in words. That a tried config is kept goes without a line of its own.
 func (c *Cluster) stepLines() []string {
 	var lines []string
-	for n, s := range c.Steps {
-		if s.Action == "config-confirm" && n > 0 && c.Steps[n-1].Machine == s.Machine && c.Steps[n-1].Action == "config-try" {
+	last := map[string]string{}
+	for _, s := range c.Steps {
+		tried := last[s.Machine] == "config-try"
+		if last[s.Machine] = s.Action; s.Action == "config-confirm" && tried {
 			continue
 		}
 		line := s.Sentence
@@ -112,6 +114,9 @@ func (c *Cluster) stepLines() []string {
 func (c *Cluster) lines() []string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	for n, wave := range c.Waves {
+		add("wave %d of %d: %s", n+1, len(c.Waves), strings.Join(wave, ", "))
+	}
 	for n, r := range c.Reboots {
 		line := fmt.Sprintf("reboot %d of %d, %s", n+1, len(c.Reboots), r.Machine)
 		if r.Message != "" {

@@ -119,7 +119,7 @@ func (c Client) Observe(ctx context.Context, target talos.Target) (o talos.Obser
 		if !c.view(m).observable() {
 			return ErrNoAnswer
 		}
-		o = c.view(m).Observe()
+		o = c.view(m).observe(!target.SkipDiscovery)
 		return nil
 	})
 	if err != nil {

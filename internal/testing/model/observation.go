@@ -19,7 +19,9 @@ func fact(yes bool) talos.Fact {
 }
 
 // Observe returns what the Talos client would read from the machine.
-func (m *Machine) Observe() talos.Observation {
+func (m *Machine) Observe() talos.Observation { return m.observe(true) }
+
+func (m *Machine) observe(discovery bool) talos.Observation {
 	if !m.Answers() {
 		return talos.Observation{At: m.now(), Problem: "connection refused"}
 	}
@@ -39,7 +41,9 @@ func (m *Machine) Observe() talos.Observation {
 	if m.PersistentShown || m.Cluster.scripted {
 		o.Persistent, o.PersistentDigest = m.Persistent.Provider, m.Persistent.Digest
 	}
-	o.Discovery, o.EphemeralMounted = m.Cluster.discovery(), fact(m.mounted())
+	if o.EphemeralMounted = fact(m.mounted()); discovery {
+		o.Discovery = m.Cluster.discovery()
+	}
 	o.Services, o.Installation = m.services(), m.installation()
 	o.KubeletImage, o.ProxyImage = m.Active.Images.Kubelet, m.Active.Images.Proxy
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {

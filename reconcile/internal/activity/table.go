@@ -179,15 +179,20 @@ func changingMachine(s *statefile.State) Conflict {
 }
 
 func tryingConfig(s *statefile.State) Conflict {
-	if r := s.Rollout; r == nil || r.Phase != core.PhaseTry && r.Phase != core.PhaseTried {
-		return Conflict{}
+	for _, f := range s.AllFlights() {
+		if r := f.Rollout; r != nil && r.Stopped == "" && (r.Phase == core.PhaseTry || r.Phase == core.PhaseTried) {
+			return conflict(nil, "waiting for the config change on %s to finish", r.Machine)
+		}
 	}
-	return changingMachine(s)
+	return Conflict{}
 }
+
+// Trying reports whether a machine tries a config that has to be confirmed.
+func Trying(s *statefile.State) bool { return tryingConfig(s).Why != "" }
 
 // anyRollout includes one that is stopped or waits to retry.
 func anyRollout(s *statefile.State) Conflict {
-	if s.Rollout == nil && s.Rollback == nil {
+	if s.Rollout == nil && s.Rollback == nil && core.WaveOf(s) != core.LockRollout {
 		return Conflict{}
 	}
 	return conflict(nil, "a config change is rolling out")

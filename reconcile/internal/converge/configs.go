@@ -30,7 +30,7 @@ func CompareConfigs(s *statefile.State, name string, view core.ConfigView) confi
 		// After a boot, Talos reports no persistent config until one is applied.
 		stored = view.Active
 	}
-	if r := s.Rollout; r != nil && r.Machine == name {
+	if r := core.FlightOf(s, name).Rollout; r != nil {
 		ours[r.Digest], ours[r.From] = true, true
 		if tries(r, view) {
 			stored = r.From

@@ -15,12 +15,12 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 		return
 	}
 	own := []string{memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest}
-	changing := s.Intent != nil && s.Intent.Machine == name || s.Rotation != nil || core.Restoring(s) != nil ||
-		s.Upgrade != nil && s.Upgrade.Component != nil && s.Upgrade.Component.Machine == name
-	if r := s.Rollout; r != nil && r.Machine == name {
+	f := core.FlightOf(s, name)
+	changing := f.Intent != nil || f.Component != nil || s.Rotation != nil || core.Restoring(s) != nil
+	if r := f.Rollout; r != nil {
 		own, changing = append(own, r.Digest, r.From), changing || r.Stopped == ""
 	}
-	if b := s.Rollback; b != nil && b.Machine == name {
+	if b := f.Rollback; b != nil {
 		own = append(own, b.Digest, b.To)
 	}
 	// A config that is not stored can be one of Ichor's tries that has outlived its rollout.

@@ -26,6 +26,17 @@ func Resolver(intent statefile.Intent) func(*steps.Decision, statefile.Intent) s
 // RecordIntent records an intent and all that must be stored atomically with it: the cluster lock,
 // an operation's count of calls, and the step of the work that owns it.
 func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
+	if !a.InWave {
+		recordIntent(s, a, intent)
+		return
+	}
+	if !core.InWave(s, a.Machine) {
+		s.Flights = append(s.Flights, statefile.Flight{Intent: &intent})
+	}
+	core.Focus(s, a.Machine, func() { recordIntent(s, a, intent) })
+}
+
+func recordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	s.Intent = &intent
 	steps.CountVIPMove(s, intent)
 	steps.RecordKubeletRestart(s, intent)

@@ -39,13 +39,13 @@ type roller struct {
 	verdicts map[string]core.Verdict
 }
 
-// rollout applies config changes one machine at a time: first in try mode, then permanently once
-// the machine is healthy. A change that needs a reboot is staged.
+// rollout applies config changes to one machine or one wave at a time: first in try mode, then
+// permanently once the machine is healthy. A change that needs a reboot is staged.
 func rollout(d *steps.Decision) steps.Result {
 	f := &roller{Decision: d, states: map[string]configState{}, verdicts: map[string]core.Verdict{}}
-	action := f.advance()
+	r := f.advance()
 	d.Report(f.verdicts)
-	return steps.Result{Action: action}
+	return r
 }
 
 // survey returns the machines that need a config, and those that need a reboot for a staged one.
@@ -88,31 +88,57 @@ func (f *roller) survey() (changed, staged []*schema.TalosMachine) {
 	return changed, staged
 }
 
-// advance continues with the current machine, and then starts the next one.
-func (f *roller) advance() *core.Action {
+// advance continues with the current machines, and then starts the next ones.
+func (f *roller) advance() steps.Result {
 	changed, staged := f.survey()
-	yieldToAlarm(f.Decision)
-	if r := f.Next.Rollout; r != nil {
-		step := f.apply
-		if rebooting(r) {
-			step = f.reboot
+	if !core.WaveWaits(f.Next) {
+		// The flights that have stopped are watched beside a stopped machine.
+		action, done := f.resume()
+		if r := f.Next.Rollout; !done && (action != nil || r == nil || r.Stopped == "" || core.WaveOf(f.Next) != core.LockRollout) {
+			return steps.Result{Action: action}
 		}
-		if m := f.In.Cluster.Machine(r.Machine); m != nil && f.Excluded(m).None() {
-			if action, done := step(m); !done {
-				return action
-			}
+	}
+	if core.WaveOf(f.Next) == core.LockRollout && f.Next.Rollback == nil {
+		if r := f.advanceWave(); len(f.Next.Flights) > 0 || f.Next.Rollout != nil || f.Next.Rollback != nil {
+			return r
 		}
-		endRollout(f.Next) // An excluded machine reverts a tried config by itself.
+	}
+	if f.Next.Rollout != nil {
+		return steps.Result{}
 	}
 	sortRollout(f.In, f.Next, changed)
 	sortRollout(f.In, f.Next, staged)
-	if action := f.beginReboot(staged); f.Next.Rollout != nil {
-		return action
+	if r := f.beginReboot(staged); f.Next.Rollout != nil || r.Active {
+		return r
 	}
 	if len(staged) > 0 && f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
 		changed = f.withoutStaging(staged[0], changed)
 	}
 	return f.begin(changed)
+}
+
+// resume continues with the current machine, if there is one, and ends the rollout there once it is done.
+func (f *roller) resume() (action *core.Action, done bool) {
+	yieldToAlarm(f.Decision)
+	r := f.Next.Rollout
+	if r == nil {
+		return nil, true
+	}
+	step, change := f.apply, steps.LiveChange
+	if rebooting(r) {
+		step, change = f.reboot, steps.RebootChange
+	}
+	if m := f.In.Cluster.Machine(r.Machine); m != nil && f.Excluded(m).None() {
+		if action, done := step(m); !done {
+			return action, false
+		}
+		if state, compared := f.states[r.Machine]; compared && state == ConfigSame && f.In.Seen[r.Machine].Config.Active == r.Digest &&
+			f.Next.Rollback == nil && core.Unhealthy(f.In, f.Next, r.Machine) == "" {
+			steps.Prove(f.Decision, change, r.Machine)
+		}
+	}
+	endRollout(f.Next) // An excluded machine reverts a tried config by itself.
+	return nil, true
 }
 
 // withoutStaging drops the machines that would stage a change while first awaits its reboot, so
@@ -242,9 +268,9 @@ func (f *roller) stop(why string) {
 	f.verdicts[f.Next.Rollout.Machine] = core.Verdict{Reason: "RolloutStopped", Message: why}
 }
 
-// begin starts the rollout on the next machine.
-func (f *roller) begin(changed []*schema.TalosMachine) *core.Action {
-	for _, m := range changed {
+// begin starts the rollout on the next machine or wave.
+func (f *roller) begin(changed []*schema.TalosMachine) steps.Result {
+	for n, m := range changed {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
 		if why := cmp.Or(f.mayNotRoll(m), outOfTurn(f.In, f.Next, f.Wanted, changed[0], m)); why != "" {
@@ -253,11 +279,11 @@ func (f *roller) begin(changed []*schema.TalosMachine) *core.Action {
 		}
 		if why := core.Unhealthy(f.In, f.Next, name); why != "" && abandonedTry(f.Next.Machines[name], f.states[name], seen) {
 			f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s", name, why)
-			return nil
+			return steps.Result{}
 		}
-		return f.change(name)
+		return f.beginWave(changed[n:])
 	}
-	return nil
+	return steps.Result{}
 }
 
 // change returns the call that changes a machine, after taking the virtual IP off it if necessary.

@@ -86,7 +86,7 @@ func (f *roller) mayNotRoll(m *schema.TalosMachine) string {
 	case seen.Stage != "running" && seen.Stage != "booting":
 		return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	case !core.IsControlPlane(m):
-		return steps.TooManyWorkersDown(f.In, f.Next, name, false)
+		return steps.TooManyWorkersDown(f.Decision, name, false)
 	case f.Next.Bootstrap == nil:
 		return ""
 	case core.NeedsRepair(f.In, f.Next, name) && seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil:

@@ -23,9 +23,9 @@ func rebooting(r *statefile.RolloutState) bool {
 // CordonForRollout owns the cordons of rolling reboots.
 const CordonForRollout = "rollout"
 
-// beginReboot starts with the first machine that may reboot now.
-func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
-	for _, m := range staged {
+// beginReboot starts with the first machine that may reboot now, and its wave.
+func (f *roller) beginReboot(staged []*schema.TalosMachine) steps.Result {
+	for n, m := range staged {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
 		stored := fmt.Sprintf("a config change is staged on %s (changing %s needs a reboot)", name, cmp.Or(seen.Config.Why, "it"))
@@ -41,13 +41,22 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) *core.Action {
 			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; waiting: " + why}
 			continue
 		}
-		f.Next.Rollout = &statefile.RolloutState{Machine: name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(), BootID: seen.BootID,
-			From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
 		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
-		action, _ := f.reboot(m)
-		return action
+		wave := steps.NextWave(f.Decision, steps.RebootChange, staged[n:], func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" })
+		for _, m := range wave {
+			seen, _ := f.In.Observed(m.Metadata.Name)
+			f.Next.Rollout = &statefile.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
+				BootID: seen.BootID, From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
+			if len(wave) == 1 {
+				action, _ := f.reboot(m)
+				return steps.Result{Action: action}
+			}
+			f.Next.Rollout.Evacuation = steps.PassedGates(f.Decision, CordonForRollout)
+			core.JoinWave(f.Next, core.LockRollout)
+		}
+		return f.advanceWave()
 	}
-	return nil
+	return steps.Result{}
 }
 
 // awaitGates returns what the health gates wait for, or "". It precedes taking the lock.
@@ -80,7 +89,7 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 		return "waiting: " + cmp.Or(why, wait)
 	}
 	if !core.IsControlPlane(m) {
-		if why := steps.TooManyWorkersDown(f.In, f.Next, name, true); why != "" {
+		if why := steps.TooManyWorkersDown(f.Decision, name, true); why != "" {
 			return "waiting: " + why
 		}
 	}
@@ -108,8 +117,8 @@ func (f *roller) reboot(m *schema.TalosMachine) (action *core.Action, done bool)
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s has a config change that needs a reboot (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	switch r.Phase {
 	case core.PhaseDrain:
-		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
-			f.phase(core.PhaseUncordon) // Git changed, or somebody rebooted it
+		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual || f.MateFailed() {
+			f.phase(core.PhaseUncordon) // Git changed, somebody rebooted it, or its wave has failed.
 			r.Failures = 0
 			return f.reboot(m)
 		}

@@ -50,7 +50,7 @@ const noNewConnection = "the agent could not open a new connection to its Talos 
 // BlameTry records that a machine refuses new connections while it tries a config, as behind a
 // firewall that keeps established ones. If the try then expires, it is not repeated.
 func BlameTry(s *statefile.State, machine string) {
-	if r := s.Rollout; r != nil && r.Machine == machine && r.Phase == core.PhaseTried {
+	if r := core.FlightOf(s, machine).Rollout; r != nil && r.Phase == core.PhaseTried {
 		r.Cause = noNewConnection
 	}
 }

@@ -92,8 +92,11 @@ func callOf(intent statefile.Intent) call {
 
 // Advance gives each row its turn. The first one that is not queued and has a call gets the plan.
 func Advance(d *steps.Decision) {
-	active := false
+	active, waits := false, core.WaveWaits(d.Next)
 	for _, r := range table {
+		if waits && r.work.Holder() != core.WaveOf(d.Next) {
+			continue // A pending call blocks all other work.
+		}
 		yields := r.yields && (activity.Held(d.Next, r.work) || active && !r.work.HasLock(d.Next))
 		if r.next == nil || yields || r.needsWrites && d.Etcd.ReadOnly() {
 			continue

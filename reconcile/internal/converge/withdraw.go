@@ -15,11 +15,17 @@ func Withdraw(d *steps.Decision) {
 			spendApproval(d, m)
 		}
 	}
-	if d.Next.Rollout != nil {
-		endRollout(d.Next) // Talos reverts a tried config by itself.
+	for {
+		if d.Next.Rollout != nil {
+			endRollout(d.Next) // Talos reverts a tried config by itself.
+		}
+		upgrade.Suspend(d)
+		if d.Next.Rollback = nil; len(d.Next.Flights) == 0 {
+			break
+		}
+		core.LeaveWave(d.Next, d.Next.Flights[0].Machine())
 	}
-	upgrade.Suspend(d)
-	d.Next.Rollback, d.Next.Joins, d.Next.GateWaits = nil, nil, nil
+	d.Next.Joins, d.Next.GateWaits = nil, nil
 	core.ReleaseLock(d.Next, core.LockJoins)
 	d.PlanCalls(d.Signed)
 	if !d.Etcd.ReadOnly() {

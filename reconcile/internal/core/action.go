@@ -123,6 +123,8 @@ type Action struct {
 	Member uint64
 	// Lock is the holder of the cluster lock during the call, or "".
 	Lock string
+	// InWave is set for a call to a worker of a wave. Its intent is stored in the worker's flight.
+	InWave bool
 	// Facts are preconditions, which the gate reads again on the call's connection.
 	Facts map[string]string
 	// Why is the message for the log, status and audit log.
@@ -193,8 +195,8 @@ func (a Action) String() string {
 }
 
 // Plan is the result of a decision: the state to store, then the actions to run in order. The first
-// action is always safe; a later one only if all before it are first configs, Node updates or
-// calls of a cluster shutdown.
+// action is always safe; a later one only if all before it are first configs, Node updates,
+// calls of a cluster shutdown or calls of one wave.
 type Plan struct {
 	Next    *statefile.State
 	Actions []Action
@@ -204,6 +206,8 @@ type Plan struct {
 	Busy, Held bool
 	// Resolved is the intent whose outcome this decision determined.
 	Resolved *ResolvedIntent
+	// ResolvedInWave is the same for the workers of a wave.
+	ResolvedInWave []*ResolvedIntent
 	// Begin lists operations to claim once Next is stored, before any work on them. The state
 	// backend grants or denies each claim, and the next pass acts on the result.
 	Begin []Beginning

@@ -13,7 +13,7 @@ func Targets(c Cluster, s *statefile.State) []talos.Target {
 	var targets []talos.Target
 	for _, m := range c.Machines {
 		target := talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, ControlPlane: IsControlPlane(m),
-			UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}, Layouts: Reclaiming(s, m.Metadata.Name)}
+			UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}, Layouts: Reclaiming(s, m.Metadata.Name), SkipDiscovery: !IsControlPlane(m)}
 		if record := s.Machines[target.Name]; record != nil && record.Managed && !record.Removed {
 			target.Fallbacks = [3]string{record.Address, record.PreviousAddress, m.Spec.MaintenanceEndpoint}
 		}
@@ -44,7 +44,8 @@ func TrackAddress(in *Input, next *statefile.State, m *schema.TalosMachine) {
 	record.Address = m.Spec.Endpoint
 	seen, _ := in.Observed(name)
 	permanent := seen.Config.Active != "" && seen.Config.Active == cmp.Or(seen.Config.Persistent, record.ConfigDigest)
-	changing := next.Rollout != nil && next.Rollout.Machine == name || next.Rollback != nil && next.Rollback.Machine == name
+	f := FlightOf(next, name)
+	changing := f.Rollout != nil || f.Rollback != nil
 	if record.Managed && permanent && (seen.FoundAt != "" || !changing) {
 		record.PreviousAddress = seen.FoundAt
 	}

@@ -93,21 +93,24 @@ func moments(s *statefile.State) map[timeMark]bool {
 	if m := s.InitialManifests; m != nil {
 		add(InitialManifestsMoment, m.Since)
 	}
-	if s.Intent != nil {
-		add(CallMoment(*s.Intent), s.Intent.At)
-	}
-	if r := s.Rollout; r != nil {
-		add(RolloutMoment(r), r.Since)
-		if r.Evacuation != nil {
-			add(DrainMoment(r.Machine, r.Evacuation), r.Evacuation.Since)
+	addDrain := func(machine string, e *statefile.Evacuation) {
+		if e != nil {
+			add(DrainMoment(machine, e), e.Since)
 		}
 	}
-	if u := s.Upgrade; u != nil && u.Component != nil {
-		add(UpgradeMoment(u.Component.Machine), u.Component.Since)
-	} else if u != nil && u.Node != nil {
-		add(UpgradeMoment(u.Node.Machine), u.Node.Since)
-		if e := u.Node.Evacuation; e != nil {
-			add(DrainMoment(u.Node.Machine, e), e.Since)
+	for _, f := range s.AllFlights() {
+		if f.Intent != nil {
+			add(CallMoment(*f.Intent), f.Intent.At)
+		}
+		if r := f.Rollout; r != nil {
+			add(RolloutMoment(r), r.Since)
+			addDrain(r.Machine, r.Evacuation)
+		}
+		if c := f.Component; c != nil {
+			add(UpgradeMoment(c.Machine), c.Since)
+		} else if n := f.Node; n != nil {
+			add(UpgradeMoment(n.Machine), n.Since)
+			addDrain(n.Machine, n.Evacuation)
 		}
 	}
 	if r := s.Rotation; r != nil {

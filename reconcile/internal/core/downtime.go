@@ -92,20 +92,23 @@ func (d *Downtime) addRunningWork() {
 			d.changing = append(d.changing, name)
 		}
 	}
-	if r := s.Rollout; r != nil && r.Stopped == "" {
-		switch r.Phase {
-		case PhaseDrain, PhaseStage, PhaseAgain, PhaseLater:
-		case PhaseReboot, PhaseUncordon:
-			d.addReboot(r.Machine, r.BootID, r.Since)
-		default:
-			add(r.Machine, true)
+	for _, f := range s.AllFlights() {
+		// A flight that awaits its rollback has failed, and nothing is being done to it.
+		if r := f.Rollout; r != nil && r.Stopped == "" && (f.Rollback == nil || r == s.Rollout) {
+			switch r.Phase {
+			case PhaseDrain, PhaseStage, PhaseAgain, PhaseLater:
+			case PhaseReboot, PhaseUncordon:
+				d.addReboot(r.Machine, r.BootID, r.Since)
+			default:
+				add(r.Machine, true)
+			}
 		}
-	}
-	if u := s.Upgrade; u != nil && u.Node != nil && u.Node.Stopped == "" && (u.Node.Phase == UpgradeReboot || u.Node.Phase == UpgradeUncordon) {
-		d.addReboot(u.Node.Machine, u.Node.BootID, u.Node.Since)
-	}
-	if u := s.Upgrade; u != nil && u.Component != nil {
-		add(u.Component.Machine, u.Component.Stopped == "")
+		if n := f.Node; n != nil && n.Stopped == "" && (n.Phase == UpgradeReboot || n.Phase == UpgradeUncordon) {
+			d.addReboot(n.Machine, n.BootID, n.Since)
+		}
+		if c := f.Component; c != nil {
+			add(c.Machine, c.Stopped == "")
+		}
 	}
 	for _, op := range s.Operations {
 		switch {
@@ -123,9 +126,11 @@ func (d *Downtime) addRunningWork() {
 			d.addReboot(op.Target, op.BootID, op.StepSince)
 		}
 	}
-	if i := s.Intent; i != nil && slices.Contains(disruptive, ActionKind(i.Action)) {
-		d.changing = append(d.changing, i.Machine)
-		d.returned = slices.DeleteFunc(d.returned, func(name string) bool { return name == i.Machine })
+	for _, i := range s.Intents() {
+		if slices.Contains(disruptive, ActionKind(i.Action)) {
+			d.changing = append(d.changing, i.Machine)
+			d.returned = slices.DeleteFunc(d.returned, func(name string) bool { return name == i.Machine })
+		}
 	}
 }
 

@@ -30,22 +30,23 @@ func (f Failure) explain(problems health.Problems) health.Problems {
 
 // Changing returns the machines that run a change which is not yet known to work.
 func Changing(in *Input) (names []string) {
-	s := in.State
-	// After a rollback, the failed component lingers for a while with the previous config.
-	if b := s.Rollback; b != nil {
-		if in.Seen[b.Machine].Config.Active == b.Digest {
-			names = append(names, b.Machine)
+	for _, f := range in.State.AllFlights() {
+		// After a rollback, the failed component lingers for a while with the previous config.
+		if b := f.Rollback; b != nil {
+			if in.Seen[b.Machine].Config.Active == b.Digest {
+				names = append(names, b.Machine)
+			}
+		} else if r := f.Rollout; r != nil && in.Seen[r.Machine].Config.Active == r.Digest {
+			names = append(names, r.Machine)
 		}
-	} else if r := s.Rollout; r != nil && in.Seen[r.Machine].Config.Active == r.Digest {
-		names = append(names, r.Machine)
+		if f.Node != nil {
+			names = append(names, f.Node.Machine)
+		}
+		if f.Component != nil {
+			names = append(names, f.Component.Machine)
+		}
 	}
-	if u := s.Upgrade; u != nil && u.Node != nil {
-		names = append(names, u.Node.Machine)
-	}
-	if u := s.Upgrade; u != nil && u.Component != nil {
-		names = append(names, u.Component.Machine)
-	}
-	if i := s.Intent; i != nil && i.Action == string(ActBootstrap) {
+	if i := in.State.Intent; i != nil && i.Action == string(ActBootstrap) {
 		names = append(names, i.Machine)
 	}
 	slices.Sort(names)

@@ -134,6 +134,8 @@ type Input struct {
 	Mark string
 	// Deferred holds recent first config and Node update errors by machine. Others go first.
 	Deferred map[string]string
+	// Sending has the nonces of the calls that this process is still making in the background.
+	Sending map[string]bool
 	// Restore is the result of the last restore step, or nil if this process ran none.
 	Restore *RestoreView
 	// NodeName and LocalAddresses identify the agent's own machine. RecoverFlags are the agent's

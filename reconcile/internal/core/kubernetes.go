@@ -64,8 +64,18 @@ type KubernetesView struct {
 	// Drain is this process's last eviction result, or nil. DrainOf is its DrainKey.
 	Drain   *kube.Drain
 	DrainOf string
+	// Drains has further results by DrainKey, for the workers of a wave.
+	Drains map[string]*kube.Drain
 	// KubeProxy is read only during its removal.
 	KubeProxy *KubeProxyView
+}
+
+// LastDrain returns the last eviction result of a drain, or nil.
+func (v *KubernetesView) LastDrain(key string) *kube.Drain {
+	if v.DrainOf == key {
+		return v.Drain
+	}
+	return v.Drains[key]
 }
 
 // KubeProxyView is one observation of kube-proxy and its replacement.

@@ -33,9 +33,9 @@ func RecordedDown(s *statefile.State, name string) bool {
 
 // Trying reports whether a machine may be trying a config. That can hide it until Talos rolls back.
 func Trying(s *statefile.State, name string) bool {
-	r, i := s.Rollout, s.Intent
-	return r != nil && r.Machine == name && r.Stopped == "" && (r.Phase == PhaseTry || r.Phase == PhaseTried || r.Phase == PhaseConfirm) ||
-		i != nil && i.Machine == name && i.Action == string(ActTryCAs)
+	f := FlightOf(s, name)
+	r, i := f.Rollout, f.Intent
+	return r != nil && r.Stopped == "" && (r.Phase == PhaseTry || r.Phase == PhaseTried || r.Phase == PhaseConfirm) || i != nil && i.Action == string(ActTryCAs)
 }
 
 // TryingHint replaces RemoveGoneHint while a machine is [Trying] a config.

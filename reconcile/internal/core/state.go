@@ -24,19 +24,15 @@ func CloneState(s *statefile.State) *statefile.State {
 	c.Manifests = clonePointer(s.Manifests)
 	c.InitialManifests, c.KubeProxy = clonePointer(s.InitialManifests), clonePointer(s.KubeProxy)
 	c.LastRestore, c.UnlistedRefusals = clonePointer(s.LastRestore), clonePointer(s.UnlistedRefusals)
-	if c.Intent = clonePointer(s.Intent); c.Intent != nil {
-		c.Intent.Facts = maps.Clone(s.Intent.Facts)
+	c.Lock, c.Proved = clonePointer(s.Lock), maps.Clone(s.Proved)
+	flights := s.AllFlights()
+	for n := range flights {
+		flights[n] = cloneFlight(flights[n])
 	}
-	c.Lock = clonePointer(s.Lock)
-	c.Rollback = clonePointer(s.Rollback)
-	if c.Rollout = clonePointer(s.Rollout); c.Rollout != nil {
-		c.Rollout.Evacuation = clonePointer(s.Rollout.Evacuation)
-	}
+	own := flights[0]
+	c.Intent, c.Rollout, c.Rollback, c.Flights = own.Intent, own.Rollout, own.Rollback, append([]statefile.Flight(nil), flights[1:]...)
 	if c.Upgrade = clonePointer(s.Upgrade); c.Upgrade != nil {
-		u := c.Upgrade
-		if u.Node, u.Component = clonePointer(u.Node), clonePointer(u.Component); u.Node != nil {
-			u.Node.Evacuation = clonePointer(u.Node.Evacuation)
-		}
+		c.Upgrade.Node, c.Upgrade.Component = own.Node, own.Component
 	}
 	if c.Rotation = clonePointer(s.Rotation); c.Rotation != nil {
 		c.Rotation.Proved = slices.Clone(s.Rotation.Proved)
@@ -52,6 +48,20 @@ func CloneState(s *statefile.State) *statefile.State {
 		c.Revision.Refused.Findings = slices.Clone(s.Revision.Refused.Findings)
 	}
 	return &c
+}
+
+func cloneFlight(f statefile.Flight) statefile.Flight {
+	if f.Intent = clonePointer(f.Intent); f.Intent != nil {
+		f.Intent.Facts = maps.Clone(f.Intent.Facts)
+	}
+	if f.Rollout = clonePointer(f.Rollout); f.Rollout != nil {
+		f.Rollout.Evacuation = clonePointer(f.Rollout.Evacuation)
+	}
+	if f.Node = clonePointer(f.Node); f.Node != nil {
+		f.Node.Evacuation = clonePointer(f.Node.Evacuation)
+	}
+	f.Rollback, f.Component = clonePointer(f.Rollback), clonePointer(f.Component)
+	return f
 }
 
 func cloneMachine(m *statefile.MachineState) *statefile.MachineState {

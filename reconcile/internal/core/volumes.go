@@ -14,12 +14,13 @@ import (
 
 // ToleratedVolumes returns the failed volumes that do not make a machine unhealthy.
 func ToleratedVolumes(in *Input, name string) (ids []string) {
-	memory, state := in.Record(name), in.State
+	memory := in.Record(name)
 	seen, _ := in.Observed(name)
 	if seen.Active == nil {
 		return memory.FailedVolumes
 	}
-	changing := state.Intent != nil && state.Intent.Machine == name || state.Rollout != nil && state.Rollout.Machine == name
+	f := FlightOf(in.State, name)
+	changing := f.Intent != nil || f.Rollout != nil
 	steady := !changing && memory.Unhealthy == nil && (memory.BootID == seen.BootID || memory.BootID == "" && memory.ConfigSentTo == "")
 	for _, volume := range seen.Volumes {
 		if !volume.Ready && (steady || slices.Contains(memory.FailedVolumes, volume.ID)) {

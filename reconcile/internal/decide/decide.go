@@ -29,6 +29,7 @@ func Decide(in core.Input) core.Plan {
 
 // decide fills in the plan. A step that blocks records why, and the later steps are skipped.
 func decide(d *steps.Decision) {
+	steps.ForgetProof(d)
 	upgrade.TrackRequests(d)
 	converge.TrackKubeProxy(d)
 	recordObservations(d)
@@ -38,8 +39,10 @@ func decide(d *steps.Decision) {
 	ops.Admit(d)
 	if reason, is := core.Paused(d.In.Cluster.Object.Metadata); is {
 		d.Cluster = core.Verdict{Reason: "Paused", Message: "the cluster is paused: " + cmp.Or(reason, "no reason given") + "; no changes are made"}
-		if d.Next.Rollout != nil {
-			d.Next.Rollout.Epoch = 0 // An unconfirmed try reverts, which is not the change's fault.
+		for _, f := range d.Next.AllFlights() {
+			if f.Rollout != nil {
+				f.Rollout.Epoch = 0 // An unconfirmed try reverts, which is not the change's fault.
+			}
 		}
 		return
 	}
@@ -47,6 +50,12 @@ func decide(d *steps.Decision) {
 		return
 	}
 	if d.Next.Intent != nil && !settleIntent(d) {
+		return
+	}
+	if !settleWave(d) {
+		if !d.In.Observes() {
+			converge.Advance(d) // The other workers of the wave continue.
+		}
 		return
 	}
 	if d.In.Observes() {

@@ -40,10 +40,27 @@ func settleIntent(d *steps.Decision) bool {
 	return true
 }
 
+// settleWave is settleIntent for each worker of a wave. It reports whether all are resolved.
+func settleWave(d *steps.Decision) bool {
+	resolved := d.Plan.Resolved
+	for _, name := range core.Wave(d.Next) {
+		core.Focus(d.Next, name, func() {
+			if d.Next.Intent != nil && settleIntent(d) {
+				d.Plan.ResolvedInWave = append(d.Plan.ResolvedInWave, d.Plan.Resolved)
+			}
+		})
+	}
+	d.Plan.Resolved, d.Cluster = resolved, core.Verdict{} // The machines report their calls.
+	if len(d.Next.Flights) == 0 && len(d.Plan.ResolvedInWave) > 0 {
+		core.ReleaseLock(d.Next, core.LockRollout) // Every first call was withdrawn.
+	}
+	return !core.WaveWaits(d.Next)
+}
+
 // yieldToRepair ends the work that waits for a machine whose repair has been signed.
 func yieldToRepair(d *steps.Decision) {
 	if repair := ops.PendingRepair(d); repair != nil {
-		interrupt(d, repair)
+		core.Focus(d.Next, repair.Target, func() { interrupt(d, repair) })
 	}
 }
 
@@ -65,6 +82,9 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView) (steps.R
 		cmp.Or(string(intent.Outcome), "no outcome recorded"))
 	if intent.Writer.Epoch != next.Writer.Epoch && in.TimeAsWriter(next) < in.Timing.WriterQuiet {
 		return steps.ResolveWait, fmt.Sprintf("another writer started %s; waiting %s before continuing", what, in.Timing.WriterQuiet)
+	}
+	if in.Sending[intent.Nonce] && intent.Outcome == "" {
+		return steps.ResolveWait, what + ": the call has not returned"
 	}
 	resolve := converge.Resolver(intent)
 	if resolve == nil && intent.Operation == "" {

@@ -27,15 +27,19 @@ func writeStatus(d *steps.Decision) {
 	var notReady []string
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
-		v, said := d.Verdicts[name]
-		if !said || v.None() {
+		v := d.Verdicts[name]
+		f := core.FlightOf(d.Next, name)
+		if len(d.Next.Flights) > 0 && (v.None() || v.Reason == "ChangePending") {
+			v = cmp.Or(core.Stopped(f), v) // It has no turn while others finish or roll back.
+		}
+		if v.None() {
 			v = machineStatus(d, m)
 		}
 		if at := d.In.Seen[name].FoundAt; at != "" && v.Reason == "Ready" {
 			v = core.Verdictf("AddressPending", "%s responds at %s, but not at its endpoint %s; give it that address with a patch, DHCP or DNS, or correct spec.endpoint",
 				name, at, m.Spec.Endpoint)
 		}
-		if b := d.Next.Rollback; b != nil && b.Machine == name {
+		if b := f.Rollback; b != nil {
 			v = converge.RollingBack(b, v)
 		}
 		memory := d.Next.Machines[name]
@@ -293,7 +297,7 @@ func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) cor
 	if converge.CompareConfigs(d.Next, name, seen.Config) == converge.ConfigSame {
 		return converge.NodeUpdatePending(d, m)
 	}
-	if r := d.Next.Rollout; r != nil && r.Machine == name {
+	if r := core.FlightOf(d.Next, name).Rollout; r != nil {
 		return core.Verdictf("RollingOut", "rolling out a config change to %s (%s since %s)", name, converge.DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	}
 	return converge.Queued(d.Next, name, seen)

@@ -33,11 +33,14 @@ type Event struct {
 	Revision *statefile.RevisionState
 }
 
-// Between returns the events that lead from prev to next, in a stable order. resolved is the
-// intent that next no longer has, if any, because no state holds its outcome.
-func Between(prev, next *statefile.State, resolved *core.ResolvedIntent) []Event {
+// Between returns the events that lead from prev to next, in a stable order. resolved are the
+// intents that next no longer has, because no state holds their outcomes. Nil ones are ignored.
+func Between(prev, next *statefile.State, resolved ...*core.ResolvedIntent) []Event {
 	var events []Event
-	if r := resolved; r != nil {
+	for _, r := range resolved {
+		if r == nil {
+			continue
+		}
 		events = append(events, audited(statefile.Event{Action: Resolved, Machine: r.Intent.Machine, Operation: r.Intent.Operation, Message: r.Outcome,
 			Details: map[string]string{"call": r.Intent.Action, "nonce": r.Intent.Nonce}}))
 	}

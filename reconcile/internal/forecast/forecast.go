@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
 )
 
@@ -27,6 +28,8 @@ type Forecast struct {
 	Unfinished bool
 	// SyncsManifests is set if a pending sync, or that of an upgrade, takes place.
 	SyncsManifests bool
+	// Waves lists the workers that are interrupted together, if spec.rollout.parallelWorkers is set.
+	Waves [][]string
 }
 
 // Step is either a call or an Event.
@@ -78,6 +81,7 @@ func Foretell(in core.Input) Forecast {
 func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 	in.Timing.Quiet = 0 // Nothing crashes in a forecast.
 	in.Gates.AssumeOpen = true
+	inParts = inParts && in.Cluster.Object.Spec.Rollout.ParallelWorkers == "" // A wave is chosen from all workers.
 	if in.NodeName == "" && in.LocalAddresses == nil {
 		in.NodeName = in.Hostname(in.State.AgentOn) // The order depends on where the agent runs.
 	}
@@ -167,12 +171,13 @@ func (f *forecaster) decide() core.Plan {
 	return plan
 }
 
-// act applies a plan's actions. It continues only after first configs and Node updates.
+// act applies a plan's actions. It continues only after first configs, Node updates and calls of a wave.
 func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 	if len(plan.Actions) > 0 {
 		f.in.State = core.CloneState(f.in.State) // Keep plan.Next unmodified.
 	}
 	refusal := f.refusals(f.in.State)
+	f.noteWave(plan.Actions)
 	for _, action := range plan.Actions {
 		if why := refusal(action); why != "" {
 			f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine, Refused: why})
@@ -181,7 +186,7 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 		if core.Idempotent(action.Kind) {
 			f.world.apply(action)
 			f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine})
-			if acted = true; action.Kind == core.ActUpdateNode {
+			if acted = true; action.Kind == core.ActUpdateNode || action.InWave {
 				continue
 			}
 			return true, false
@@ -198,11 +203,25 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 		f.result.Steps = append(f.result.Steps, Step{Action: &action, Machine: action.Machine,
 			PointOfNoReturn: boots && upgrade.IsPointOfNoReturn(&f.in, f.in.Cluster.Machine(action.Machine))})
 		acted = true
-		if action.Kind != core.ActFirstConfig {
+		if action.Kind != core.ActFirstConfig && !action.InWave {
 			break
 		}
 	}
 	return acted, false
+}
+
+// noteWave records the workers that the calls interrupt. In a forecast, a wave moves in step.
+func (f *forecaster) noteWave(calls []core.Action) {
+	var wave []string
+	for _, a := range calls {
+		interrupts := a.Kind == core.ActTry || slices.Contains(core.EndsBoot, a.Kind) || a.Kind == core.ActSetImage && a.Component == talos.Kubelet
+		if m := f.in.Cluster.Machine(a.Machine); interrupts && m != nil && !core.IsControlPlane(m) {
+			wave = append(wave, a.Machine)
+		}
+	}
+	if wave != nil && f.in.Cluster.Object.Spec.Rollout.ParallelWorkers != "" {
+		f.result.Waves = append(f.result.Waves, wave)
+	}
 }
 
 // refusals returns a function that runs the gate's checks on state, assuming unchanged facts.

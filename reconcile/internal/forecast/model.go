@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -24,9 +23,9 @@ type clusterModel struct {
 	members []talos.EtcdMember
 	left    uint64
 	boots   int
-	// cordons holds cordon owners by machine. drained is the last drain; drains finish instantly.
+	// cordons holds cordon owners by machine. drained has the results of drains, which finish instantly.
 	cordons map[string]string
-	drained string
+	drained map[string]*kube.Drain
 	// etcds are the machines that may have an etcd.
 	etcds []string
 	// metadata are the labels and taints that Ichor has set on each Node.
@@ -39,7 +38,8 @@ type clusterModel struct {
 const cordonOfOthers = "somebody else"
 
 func newClusterModel(in *core.Input) *clusterModel {
-	w := &clusterModel{in: in, seen: maps.Clone(in.Seen), members: slices.Clone(core.ViewEtcd(in).Members), left: 1, cordons: map[string]string{}}
+	w := &clusterModel{in: in, seen: maps.Clone(in.Seen), members: slices.Clone(core.ViewEtcd(in).Members), left: 1, cordons: map[string]string{},
+		drained: map[string]*kube.Drain{}}
 	if w.seen == nil {
 		w.seen = map[string]core.Seen{}
 	}
@@ -75,11 +75,8 @@ func newClusterModel(in *core.Input) *clusterModel {
 	for n := range in.State.Cordons {
 		stands(in.State.Cordons[n].Machine, &in.State.Cordons[n].Evacuation)
 	}
-	if n := upgrade.NodeOf(in.State); n != nil {
-		stands(n.Machine, n.Evacuation)
-	}
-	if r := in.State.Rollout; r != nil {
-		stands(r.Machine, r.Evacuation)
+	for _, m := range in.Cluster.Machines {
+		stands(m.Metadata.Name, core.DrainOf(core.FlightOf(in.State, m.Metadata.Name)))
 	}
 	return w
 }
@@ -89,7 +86,7 @@ func (w *clusterModel) observe() map[string]core.Seen { return maps.Clone(w.seen
 
 // kubernetes returns a view in which every configured machine has a Node and no drain is blocked.
 func (w *clusterModel) kubernetes() *core.KubernetesView {
-	view := &core.KubernetesView{Nodes: map[string]kube.Node{}, Drain: &kube.Drain{}, DrainOf: w.drained, KubeProxy: new(w.kubeProxy)}
+	view := &core.KubernetesView{Nodes: map[string]kube.Node{}, Drains: w.drained, KubeProxy: new(w.kubeProxy)}
 	for name, s := range w.seen {
 		if s.Mode != talos.ModeConfigured {
 			continue
@@ -123,7 +120,7 @@ func (w *clusterModel) apply(a core.Action) {
 		w.kubeProxy.UID = ""
 		return
 	case core.ActEvict:
-		w.drained = a.Drain
+		w.drained[a.Drain] = &kube.Drain{}
 		return
 	case core.ActRestartService:
 		w.moveVIP(a.Machine, a.Facts[steps.FactVIP])

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,15 +14,15 @@ import (
 	"ichor.maesh.dev/internal/initialmanifest"
 	"ichor.maesh.dev/internal/intent"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
-// Gate makes a cluster's mutating calls, one at a time. It checks the machine's identity and boot
+// Gate makes a cluster's mutating calls. It checks the machine's identity and boot
 // and sends the call on one connection that never reconnects, so a late call, such as from a frozen
 // process, reaches the intended boot or nothing. See docs/dev/decisions.md.
 type Gate struct {
@@ -40,8 +40,12 @@ type Gate struct {
 	BundleID string
 	// Open counts the calls in flight. A lease is released only when there are none.
 	Open *atomic.Int64
-	// NotSent, if set, receives the nonce of each intent whose call was not sent.
+	// NotSent, if set, receives the nonce of each intent whose call was not sent. The calls of a wave
+	// use it concurrently.
 	NotSent func(nonce string)
+	// Detach, if set, runs the rest of an install in a wave in the background, so that the other
+	// workers continue. The call then counts as sent once its intent is stored.
+	Detach func(nonce string, send func() error)
 }
 
 // Call is an action and the inputs for checking and sending it.
@@ -81,45 +85,107 @@ func (e DialError) Unwrap() error { return e.error }
 // means that it was not sent. After any other error, the next pass reads the state to find out.
 func (g *Gate) Do(ctx context.Context, c Call) error {
 	spec := CallSpecs[c.Action.Kind]
+	if !spec.onNode && !core.Idempotent(c.Action.Kind) {
+		return DoTogether(ctx, g, []Call{c})[0]
+	}
+	switch err := refuseKind(c); {
+	case err != nil:
+		return err
+	case spec.onNode:
+		return g.doOnNode(ctx, c, spec)
+	}
+	return g.doIdempotent(ctx, c, spec)
+}
+
+// refuseKind refuses a call that is declared incompletely, or that observe mode rules out.
+func refuseKind(c Call) error {
+	spec := CallSpecs[c.Action.Kind]
 	if part := spec.missing(); part != "" {
 		return fmt.Errorf("%s on %s is %w: the call declares no %s", c.Action.Kind, c.Action.Machine, ErrRefused, part)
 	}
 	if c.Cluster != nil && c.Cluster.Spec.Observes() && !spec.inObserveMode {
 		return fmt.Errorf("%s on %s is %w: the cluster is in observe mode", c.Action.Kind, c.Action.Machine, ErrRefused)
 	}
-	if spec.onNode {
-		return g.doOnNode(ctx, c, spec)
-	}
-	if core.Idempotent(c.Action.Kind) {
-		return g.doIdempotent(ctx, c, spec)
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*g.Timing.Call)
+	return nil
+}
+
+// DoTogether makes calls that need an intent, to different machines and from one Base. It checks
+// them concurrently, stores the intents of those that pass in one write, and sends them
+// concurrently. It returns the result of each, as Do does.
+func DoTogether(running context.Context, g *Gate, calls []Call) []error {
+	ctx, cancel := context.WithTimeout(running, 2*g.Timing.Call)
 	defer cancel()
+	checked, errs := make([]*checkedCall, len(calls)), make([]error, len(calls))
+	g.each(errs, func(n int) (err error) {
+		checked[n], err = g.check(ctx, calls[n])
+		return err
+	})
+	passed := xslices.Filter(checked, func(c *checkedCall) bool { return c != nil })
+	if len(passed) == 0 {
+		return errs
+	}
+	started, outcomes := g.Clocks.Now(), &outcomeWriter{gate: g, writing: make(chan struct{}, 1)}
+	writeErr := g.writeIntents(ctx, passed)
+	g.each(errs, func(n int) error {
+		c := checked[n]
+		if g.Detach == nil || writeErr != nil || !c.Action.InWave || !core.Installs(c.Action.Kind) {
+			return g.send(ctx, c, started, writeErr, outcomes)
+		}
+		g.Detach(c.intent.Nonce, func() error { return g.send(running, c, started, nil, outcomes) })
+		return nil
+	})
+	return errs
+}
+
+// each runs do concurrently for the calls that have no error yet.
+func (g *Gate) each(errs []error, do func(n int) error) {
+	var group sync.WaitGroup
+	for n := range errs {
+		switch {
+		case errs[n] != nil:
+		case len(errs) == 1:
+			errs[n] = do(n)
+		default:
+			group.Go(func() {
+				defer g.Scrubber.Recover(func(text string) { errs[n] = errors.New(text) })
+				errs[n] = do(n)
+			})
+		}
+	}
+	group.Wait()
+}
+
+// check opens the connection for a call, and refuses the call unless its facts still hold.
+func (g *Gate) check(ctx context.Context, c Call) (*checkedCall, error) {
+	if err := refuseKind(c); err != nil {
+		return nil, err
+	}
 	session, a, err := g.probe(ctx, c)
 	if err != nil {
-		return fmt.Errorf("%w (%w)", err, ErrUntouched)
+		return nil, fmt.Errorf("%w (%w)", err, ErrUntouched)
 	}
-	defer session.Close()
 	if c.ReadEtcd != nil {
 		a.Etcd = c.ReadEtcd(ctx)
 	}
 	a.LeaseAge, a.LeaseHeld = g.Lease.Age()
 	if err := Refuse(a); err != nil {
+		session.Close()
 		if refuseLease(a) != "" {
-			return err
+			return nil, err
 		}
-		return fmt.Errorf("%w (%w)", err, ErrUntouched)
+		return nil, fmt.Errorf("%w (%w)", err, ErrUntouched)
 	}
-	return g.send(ctx, g.deliver(c, spec, session, a.devices), a)
+	return &checkedCall{g.deliver(c, CallSpecs[c.Action.Kind], session, a.devices), newIntent(a)}, nil
 }
 
 func (g *Gate) deliver(c Call, spec callSpec, session TalosSession, devices []talos.DeviceWipe) delivery {
 	return delivery{Call: c, spec: spec, gate: g, session: session, api: AdaptKubernetes(g.Kubernetes), devices: devices}
 }
 
-// send runs the intent protocol with the state as its journal.
-func (g *Gate) send(ctx context.Context, d delivery, a Attempt) error {
-	nonce, open := statefile.NewNonce(), false
+// send runs the rest of the intent protocol, after a write of the intent that began at started.
+func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Instant, writeErr error, outcomes *outcomeWriter) error {
+	defer d.session.Close()
+	open := false
 	defer func() {
 		if open {
 			g.Open.Add(-1)
@@ -127,7 +193,7 @@ func (g *Gate) send(ctx context.Context, d delivery, a Attempt) error {
 	}()
 	return intent.Call{
 		Name:  fmt.Sprintf("%s on %s", d.Action.Kind, d.Action.Machine),
-		Write: func() error { return g.writeIntent(ctx, d.Call, a, nonce) },
+		Write: func() error { return writeErr }, Started: &started,
 		Check: func() error {
 			// Count the call first, so that the lease is not released after the check.
 			if open = g.Open != nil; open {
@@ -138,13 +204,18 @@ func (g *Gate) send(ctx context.Context, d delivery, a Attempt) error {
 			}
 			return nil
 		},
-		Send: func(ctx context.Context) error { return d.spec.send(ctx, d) },
+		Send: func(ctx context.Context) error { return d.spec.send(ctx, d.delivery) },
 		Record: func(ctx context.Context, outcome statefile.Outcome, message string) error {
-			return g.writeOutcome(ctx, d.Action, nonce, outcome, message)
+			level := slog.LevelInfo
+			if outcome != statefile.OutcomeOK {
+				level = slog.LevelWarn
+			}
+			g.Log.Log(ctx, level, "call returned", "action", d.Action.Kind, "machine", d.Action.Machine, "outcome", outcome, "message", message)
+			return outcomes.record(ctx, d, outcome, message)
 		},
 		Unsent: func() {
 			if g.NotSent != nil {
-				g.NotSent(nonce)
+				g.NotSent(d.intent.Nonce)
 			}
 		},
 		MaxAge: freshIntent, SendTimeout: d.spec.timeout(g.Timing), RecordTimeout: FreshLease, WithdrawTimeout: time.Second,
@@ -256,58 +327,4 @@ func readFacts(ctx context.Context, s TalosSession, a *Attempt) (err error) {
 		}
 	}
 	return nil
-}
-
-// writeIntent succeeds only if the write is acknowledged or a read shows the nonce.
-func (g *Gate) writeIntent(ctx context.Context, c Call, a Attempt, nonce string) error {
-	record := statefile.Intent{
-		Nonce: nonce, Action: string(c.Action.Kind), Machine: c.Action.Machine, UUID: a.UUID, BootID: a.Boot,
-		Carrier: c.Action.Via, Digest: c.Action.Digest, Operation: c.Action.Operation, Facts: c.Action.Facts, Attempt: max(1, c.Action.Attempt), At: core.Stamp(g.Clock.Now()),
-	}
-	if c.Action.Member != 0 {
-		record.Member = core.HexID(c.Action.Member)
-	}
-	// These details identify the call in the audit.
-	details := map[string]string{
-		"call": c.Action.String(), "nonce": record.Nonce, "action": record.Action, "carrier": core.Recipient(c.Action), "boot": record.BootID,
-		"attempt": strconv.Itoa(record.Attempt),
-	}
-	err := g.State.Swap(ctx, func(s *statefile.State) error {
-		if !core.SameState(s, c.Base) {
-			return core.ErrStale
-		}
-		record.Writer = s.Writer
-		converge.RecordIntent(s, c.Action, record)
-		delete(details, "lock")
-		if s.Lock != nil {
-			details["lock"] = s.Lock.Holder
-		}
-		return nil
-	}, statefile.Event{Action: "Intent", Machine: c.Action.Machine, Operation: c.Action.Operation, Message: c.Action.Why, Details: details})
-	if errors.Is(err, statefile.ErrUnacknowledged) {
-		if now, loadErr := g.State.Load(ctx); loadErr == nil && now.Intent != nil && now.Intent.Nonce == record.Nonce {
-			err = nil
-		}
-	}
-	if err != nil {
-		return err
-	}
-	g.Log.Info("starting call", "action", c.Action.Kind, "machine", c.Action.Machine, "why", c.Action.Why, "boot", a.Boot, "attempt", record.Attempt)
-	return nil
-}
-
-func (g *Gate) writeOutcome(ctx context.Context, action core.Action, nonce string, outcome statefile.Outcome, message string) error {
-	level := slog.LevelInfo
-	if outcome != statefile.OutcomeOK {
-		level = slog.LevelWarn
-	}
-	g.Log.Log(ctx, level, "call returned", "action", action.Kind, "machine", action.Machine, "outcome", outcome, "message", message)
-	return g.State.Swap(ctx, func(s *statefile.State) error {
-		if s.Intent == nil || s.Intent.Nonce != nonce {
-			return core.ErrStale
-		}
-		s.Intent.Outcome, s.Intent.Message, s.Intent.OutcomeAt = outcome, message, core.Stamp(g.Clock.Now())
-		return nil
-	}, statefile.Event{Action: "Outcome", Machine: action.Machine, Operation: action.Operation, Message: message, Details: map[string]string{
-		"call": string(action.Kind), "nonce": nonce, "outcome": string(outcome)}})
 }

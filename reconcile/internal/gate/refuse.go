@@ -164,13 +164,18 @@ func checkedFacts(a core.Action) []string {
 
 // refuseLease requires a fresh lease, a compatible cluster lock and no pending intent.
 func refuseLease(a Attempt) string {
+	// The calls of a wave overlap each other, and jobs on other machines.
+	intents := a.State.Intents()
+	pending := slices.IndexFunc(intents, func(i *statefile.Intent) bool {
+		return i == a.State.Intent || i.Machine == a.Action.Machine || !a.Action.InWave && !core.Idempotent(a.Action.Kind)
+	})
 	switch lock := CallSpecs[a.Action.Kind].lock; {
 	case !a.LeaseHeld:
 		return "this agent does not hold the lease of the cluster's shard; another agent may be active"
 	case a.LeaseAge >= FreshLease:
 		return fmt.Sprintf("the lease was last renewed %s ago, and the limit is %s", a.LeaseAge.Round(time.Millisecond), FreshLease)
-	case a.State.Intent != nil:
-		return fmt.Sprintf("the result of %s on %s is not known yet", a.State.Intent.Action, a.State.Intent.Machine)
+	case pending >= 0:
+		return fmt.Sprintf("the result of %s on %s is not known yet", intents[pending].Action, intents[pending].Machine)
 	case a.State.Lock != nil && a.State.Lock.Holder != a.Action.Lock && (lock != lockShared || !core.OwnLock(a.State.Lock)):
 		return fmt.Sprintf("the cluster lock is held by %s (%s)", a.State.Lock.Holder, a.State.Lock.Reason)
 	case lock == lockRequired && a.Action.Lock == "":

@@ -105,14 +105,14 @@ func (d *description) supersedes() bool {
 	if c.Why == "" {
 		c = activity.Check(d.state, activity.Queues, work, nil)
 	}
-	switch u, r := d.state.Upgrade, d.state.Rollout; {
+	switch f := core.FlightOf(d.state, name); {
 	case superseded(d.state, c.Operation, &statefile.OperationState{Action: node.Action, Target: name, Override: d.spec.NeedsOverride()}):
 		d.step("operation %s, which waits for %s, is cancelled", c.Operation.Name, c.Operation.Target)
 	case c.Why == "" || c.Operation != nil || d.state.Rotation != nil:
 		return false
-	case u != nil && (u.Node != nil && u.Node.Machine == name || u.Component != nil && u.Component.Machine == name):
+	case f.Node != nil || f.Component != nil:
 		d.step("the upgrade stops waiting for %s", name)
-	case r != nil && r.Machine == name:
+	case f.Rollout != nil:
 		d.step("the rollout stops waiting for %s", name)
 	default:
 		return false

@@ -31,7 +31,7 @@ func upgradeSpec(s Situation) *schema.NodeOperation {
 // lateUpgrade completes an upgrade once the agent has finished its machine.
 func lateUpgrade(s Situation) string {
 	name := s.Spec.Node.MachineRef.Name
-	if n := upgrade.NodeOf(s.Next); n != nil && n.Machine == name || !upgrade.Arrived(s.Decision, name, s.Op, s.Spec.Node) {
+	if core.FlightOf(s.Next, name).Node != nil || !upgrade.Arrived(s.Decision, name, s.Op, s.Spec.Node) {
 		return ""
 	}
 	return fmt.Sprintf("%s runs %s and is Ready", name, s.Spec.Node.Image)

@@ -151,21 +151,36 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 	}
 }
 
-func rolloutStatus(r *statefile.RolloutState) *RolloutStatus {
+// leading returns the flight that stands for its work in a status: a stopped one, or else the first.
+func leading(s *statefile.State, part func(statefile.Flight) statefile.Flight) (lead statefile.Flight) {
+	for _, f := range s.AllFlights() {
+		if f = part(f); lead.Machine() == "" || core.Stopped(lead).None() && !core.Stopped(f).None() {
+			lead = f
+		}
+	}
+	return lead
+}
+
+func rolloutStatus(s *statefile.State) *RolloutStatus {
+	r := leading(s, func(f statefile.Flight) statefile.Flight { return statefile.Flight{Rollout: f.Rollout} }).Rollout
 	if r == nil {
 		return nil
 	}
 	return &RolloutStatus{Machine: r.Machine, Phase: converge.DescribePhase(r.Phase), Since: OptionalTime(r.Since), Stopped: r.Stopped}
 }
 
-func upgradeStatus(u *statefile.Upgrade) *UpgradeStatus {
+func upgradeStatus(s *statefile.State) *UpgradeStatus {
+	u := s.Upgrade
 	if u == nil {
 		return nil
 	}
 	status := &UpgradeStatus{Stage: u.Stage, Done: u.Done, Left: u.Left, Reason: u.Reason, Since: OptionalTime(u.Since)}
-	if n := u.Node; n != nil {
+	f := leading(s, func(f statefile.Flight) statefile.Flight {
+		return statefile.Flight{Node: f.Node, Component: f.Component}
+	})
+	if n := f.Node; n != nil {
 		status.Machine, status.Target, status.Stopped = n.Machine, n.Version, n.Stopped
-	} else if c := u.Component; c != nil {
+	} else if c := f.Component; c != nil {
 		status.Machine, status.Target, status.Stopped = c.Machine, c.To, c.Stopped
 	}
 	return status

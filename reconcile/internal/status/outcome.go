@@ -137,7 +137,7 @@ func (c *ClusterStatus) wait() statefile.CommitOutcome {
 func (c *ClusterStatus) fails(why string) bool {
 	return reason.Status.Of(why).Is(reason.FailsCommit) && !slices.ContainsFunc(c.Operations, func(op OperationStatus) bool {
 		return op.Phase == string(statefile.OperationRunning) && op.Action != "" &&
-			(c.Rollout != nil && c.Rollout.Machine == op.Target || c.Upgrade != nil && c.Upgrade.Machine == op.Target)
+			(c.Rollout != nil && c.Rollout.Machine == op.Target || c.Upgrade != nil && c.Upgrade.Machine == op.Target || slices.Contains(c.InFlight, op.Target))
 	})
 }
 

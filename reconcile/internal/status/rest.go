@@ -38,7 +38,7 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 		return Rest{true, timing.ComeBack} // A rollback or an uncordon usually ends sooner.
 	case c.Sync.Result == statefile.ResultFailure:
 		return Rest{true, settle}
-	case unfinished, s.Intent != nil:
+	case unfinished, len(s.Intents()) > 0:
 		return Rest{}
 	case c.Sync.Result != statefile.ResultPending && c.Ready:
 		return Rest{Reached: true}
@@ -64,9 +64,10 @@ func waitsForOperator(why string) bool {
 
 // inFlight reports whether the agent has started something that it should not abandon.
 func inFlight(s *statefile.State) bool {
-	u := s.Upgrade
-	return s.Rollout != nil && s.Rollout.Stopped == "" || s.Rollback != nil || len(s.Cordons) > 0 ||
-		u != nil && (u.Node != nil && u.Node.Stopped == "" || u.Component != nil && u.Component.Stopped == "") ||
+	advances := func(f statefile.Flight) bool {
+		return f.Rollout != nil && f.Rollout.Stopped == "" || f.Rollback != nil || f.Node != nil && f.Node.Stopped == "" || f.Component != nil && f.Component.Stopped == ""
+	}
+	return slices.ContainsFunc(s.AllFlights(), advances) || len(s.Cordons) > 0 ||
 		slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
 			return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
 		})

@@ -52,7 +52,7 @@ type ClusterStatus struct {
 	Lease    LeaseStatus    `json:"lease"`
 	// Lock is the cluster lock, which disruptive calls require, or nil if it is free.
 	Lock *statefile.Lock `json:"lock"`
-	// Waiting is the call whose outcome is not yet known, or nil.
+	// Waiting is the first call whose outcome is not yet known, or nil.
 	Waiting  *IntentStatus   `json:"waiting"`
 	Machines []MachineStatus `json:"machines"`
 	Backups  []BackupStatus  `json:"backups"`
@@ -65,6 +65,8 @@ type ClusterStatus struct {
 	Rollout  *RolloutStatus  `json:"rollout,omitempty"`
 	Upgrade  *UpgradeStatus  `json:"upgrade,omitempty"`
 	Rotation *RotationStatus `json:"rotation,omitempty"`
+	// InFlight lists the workers of the current wave, including those at which it has stopped.
+	InFlight []string `json:"inFlight,omitempty"`
 	// NextCA is "talos" or "kubernetes" if Git has a next secrets bundle that is not in use yet.
 	NextCA string `json:"nextCA,omitempty"`
 	// CAs are the cluster's certificate authorities, the first to expire first.
@@ -234,7 +236,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: s.Ready.Status, Reason: s.Ready.Reason, Message: s.Ready.Message, Observing: s.Observing,
 		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem, NotYet: s.Revision.NotYet},
 		Lock:     s.Lock, Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
-		Rollout: rolloutStatus(s.Rollout), Upgrade: upgradeStatus(s.Upgrade), Rotation: rotationStatus(s.Rotation), since: s.Ready.Since,
+		Rollout: rolloutStatus(s), Upgrade: upgradeStatus(s), InFlight: core.Wave(s), Rotation: rotationStatus(s.Rotation), since: s.Ready.Since,
 	}
 	if s.Revision.Refused != nil {
 		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings}
@@ -242,9 +244,9 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	if lease != nil {
 		status.Lease = LeaseStatus{Holder: lease.Holder, Token: lease.Token}
 	}
-	if s.Intent != nil {
-		status.Waiting = &IntentStatus{Action: s.Intent.Action, Machine: s.Intent.Machine, Outcome: string(s.Intent.Outcome),
-			Since: s.Intent.At.Format("2006-01-02T15:04:05Z07:00")}
+	if intents := s.Intents(); len(intents) > 0 {
+		i := intents[0]
+		status.Waiting = &IntentStatus{Action: i.Action, Machine: i.Machine, Outcome: string(i.Outcome), Since: i.At.Format("2006-01-02T15:04:05Z07:00")}
 	}
 	planned := core.PlannedDowntime(s, time.Time{}, s.Ready.Reason == "Paused") // The agent applies the time limits.
 	for name := range s.Machines {

@@ -79,6 +79,9 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	e, view := *kept, in.Kubernetes
 	limit := in.Cluster.Object.Spec.Rollout.Drain.Limit()
 	since := in.Elapsed(core.DrainMoment(machine, e), e.Since)
+	if since >= limit/2 && waitsForMate(in.State, machine) {
+		e.Since, since = in.Timestamp(), 0
+	}
 	if view.Problem != "" {
 		if since >= limit {
 			return Progress{Stuck: fmt.Sprintf("could not drain %s within %s, because the Kubernetes API is unavailable: %s; "+
@@ -102,10 +105,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	} else if node.Unschedulable {
 		e.Lifted = true // The cordon is not ours to remove.
 	}
-	last := view.Drain
-	if view.DrainOf != core.DrainKey(machine, e) {
-		last = nil
-	}
+	last := view.LastDrain(core.DrainKey(machine, e))
 	switch drain.Next(node, last, since, limit) {
 	case drain.Done:
 		e.Drained = true

@@ -68,10 +68,8 @@ func (w gateWait) keep() bool {
 
 // disrupting reports whether a machine is past the gates and has not returned.
 func disrupting(s *statefile.State, machine string) bool {
-	if r := s.Rollout; r != nil && r.Machine == machine && r.Evacuation != nil && s.Lock != nil && s.Lock.Holder == core.LockRollout {
-		return true
-	}
-	if u := s.Upgrade; u != nil && u.Node != nil && u.Node.Machine == machine && u.Node.Evacuation != nil {
+	f := core.FlightOf(s, machine)
+	if f.Rollout != nil && f.Rollout.Evacuation != nil && s.Lock != nil && s.Lock.Holder == core.LockRollout || f.Node != nil && f.Node.Evacuation != nil {
 		return true
 	}
 	return slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {

@@ -32,7 +32,7 @@ func RestartHungKubelet(d *Decision) {
 		}
 		call := RestartAction(a.Machine, seen, health.Kubelet,
 			fmt.Sprintf("restarting the unhealthy kubelet on %s before the machine goes down, because Talos may wait 20 minutes for it", a.Machine))
-		call.Lock, call.Facts[FactHung] = a.Lock, "yes"
+		call.Lock, call.InWave, call.Facts[FactHung] = a.Lock, a.InWave, "yes"
 		restart = append(restart, *call)
 		return true
 	})

@@ -76,23 +76,26 @@ func rename(s *statefile.State, old, name string) {
 			*at = name
 		}
 	}
-	if s.Intent != nil {
-		to(&s.Intent.Machine)
-		to(&s.Intent.Carrier)
-	}
 	if s.Bootstrap != nil {
 		to(&s.Bootstrap.Machine)
 	}
-	if s.Rollout != nil {
-		to(&s.Rollout.Machine)
-	}
-	if u := s.Upgrade; u != nil && u.Node != nil {
-		to(&u.Node.Machine)
-	} else if u != nil && u.Component != nil {
-		to(&u.Component.Machine)
-	}
-	if s.Rollback != nil {
-		to(&s.Rollback.Machine)
+	for _, f := range s.AllFlights() {
+		if f.Intent != nil {
+			to(&f.Intent.Machine)
+			to(&f.Intent.Carrier)
+		}
+		if f.Rollout != nil {
+			to(&f.Rollout.Machine)
+		}
+		if f.Rollback != nil {
+			to(&f.Rollback.Machine)
+		}
+		if f.Node != nil {
+			to(&f.Node.Machine)
+		}
+		if f.Component != nil {
+			to(&f.Component.Machine)
+		}
 	}
 	for _, op := range s.Operations {
 		if m := op.Shutdown.Machine(old); m != nil {

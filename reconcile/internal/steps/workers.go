@@ -1,44 +1,67 @@
 package steps
 
 import (
-	"cmp"
 	"fmt"
+	"slices"
 
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
+// workerCount has the number of approved workers, and the names of those that are unavailable.
+type workerCount struct {
+	total                int
+	down, downOrCordoned []string
+}
+
+// workers counts once per decision, because every worker of a wave asks.
+func (d *Decision) workers() *workerCount {
+	if d.counted != nil {
+		return d.counted
+	}
+	c := &workerCount{total: d.In.Aside().Approved}
+	for _, m := range d.In.Cluster.Machines {
+		if core.IsControlPlane(m) || !m.Spec.Approved || d.In.Record(m.Metadata.Name).Removed {
+			continue
+		}
+		if c.total++; core.Unavailable(d.In, m, true) {
+			if c.downOrCordoned = append(c.downOrCordoned, m.Metadata.Name); core.Unavailable(d.In, m, false) {
+				c.down = append(c.down, m.Metadata.Name)
+			}
+		}
+	}
+	d.counted = c
+	return c
+}
+
 // TooManyWorkersDown checks the other workers against maxUnavailableWorkers. Before a drain,
 // cordoned workers count as unavailable.
-func TooManyWorkersDown(in *core.Input, next *statefile.State, name string, drain bool) string {
+func TooManyWorkersDown(d *Decision, name string, drain bool) string {
+	in, next := d.In, d.Next
 	repair := core.NeedsRepair(in, next, name)
 	if repair && (!drain || !acceptsPods(in, name)) {
 		return ""
 	}
-	total, down := in.Aside().Approved, in.Aside().Down
+	total, down, others := d.workers().total, in.Aside().Down, d.workers().down
 	if drain {
-		down = in.Aside().DownOrCordoned
+		down, others = in.Aside().DownOrCordoned, d.workers().downOrCordoned
 	}
-	first := ""
-	for _, m := range in.Cluster.Machines {
-		if core.IsControlPlane(m) || !m.Spec.Approved || in.Record(m.Metadata.Name).Removed {
-			continue
-		}
-		total++
-		// Workers that share a minor failure must not wait for each other forever.
-		if m.Metadata.Name != name && core.Unavailable(in, m, drain) && !(repair && acceptsPods(in, m.Metadata.Name)) {
-			down++
-			first = cmp.Or(first, m.Metadata.Name)
-		}
-	}
+	// Workers that share a minor failure must not wait for each other forever.
+	others = slices.DeleteFunc(slices.Clone(others), func(other string) bool { return other == name || repair && acceptsPods(in, other) })
+	down += len(others)
 	limit, err := in.Cluster.Object.Spec.Rollout.MaxUnavailableWorkers.Of(total)
 	if err != nil {
 		return "spec.rollout.maxUnavailableWorkers: " + err.Error()
 	}
 	if down < limit {
 		return ""
+	}
+	first := ""
+	for _, other := range others {
+		if first == "" || core.InWave(next, first) && !core.InWave(next, other) { // Ichor itself took a wave down.
+			first = other
+		}
 	}
 	state, remedy := "not Ready", fmt.Sprintf("repair it, reboot it with 'ichor node reboot %s'", first)
 	if seen, responds := in.Observed(first); !responds && core.Trying(next, first) {

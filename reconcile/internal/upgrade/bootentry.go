@@ -42,9 +42,9 @@ func defaultUnknown(memory *statefile.MachineState, seen core.Seen) bool {
 
 // trackBootEntry notices a return to an older system, and forgets an entry that has proven to work.
 func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
-	memory, n := d.Next.Machines[name], NodeOf(d.Next)
-	switch upgrading := n != nil && n.Machine == name; {
-	case upgrading:
+	memory, n := d.Next.Machines[name], core.FlightOf(d.Next, name).Node
+	switch {
+	case n != nil:
 		if memory.DefaultEntry == nil && n.Reason == reasonRolledBack { // It stopped under an earlier Ichor.
 			memory.DefaultEntry = entryOf(n)
 		}

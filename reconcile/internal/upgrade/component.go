@@ -44,6 +44,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 		for _, i := range imageChanges(c) {
 			if i.to == seen.Config.Targets.Of(i.component) && i.to != i.from {
 				u.Done++
+				steps.Prove(d, steps.KubeletChange, c.Machine)
 				requestSync(d)
 			}
 		}
@@ -119,14 +120,20 @@ func awaitComponent(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.
 	return ""
 }
 
-// componentsLeft counts the components that are behind Git, including those of the current step.
-func componentsLeft(d *steps.Decision, c *statefile.ComponentUpgrade) (left int) {
+// componentsLeft counts the components that are behind Git, including those of the current steps.
+func componentsLeft(d *steps.Decision) (left int) {
 	queue, _ := kubernetesQueue(d)
-	seen, _ := d.In.Observed(c.Machine)
-	for _, i := range imageChanges(c) {
-		queue = slices.DeleteFunc(queue, func(q change) bool { return q.machine == c.Machine && q.component == i.component })
-		if semver.Compare(talos.ReleaseOf(i.from), talos.ReleaseOf(cmp.Or(seen.Config.Targets.Of(i.component), i.to))) < 0 {
-			left++
+	for _, f := range d.Next.AllFlights() {
+		c := f.Component
+		if c == nil {
+			continue
+		}
+		seen, _ := d.In.Observed(c.Machine)
+		for _, i := range imageChanges(c) {
+			queue = slices.DeleteFunc(queue, func(q change) bool { return q.machine == c.Machine && q.component == i.component })
+			if semver.Compare(talos.ReleaseOf(i.from), talos.ReleaseOf(cmp.Or(seen.Config.Targets.Of(i.component), i.to))) < 0 {
+				left++
+			}
 		}
 	}
 	return left + len(queue)

@@ -88,7 +88,12 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 	}
 	u, next := d.Next.Upgrade, queue[0]
 	scheduler, together := schedulerWith(d, queue)
-	pulled := pullImages(d, queue)
+	wave := kubeletWave(d, queue)
+	pulled := pullImages(d, queue, len(wave))
+	for _, m := range wave[1:] {
+		_, one := pull(d, stepOf(d, m, next.component), 0)
+		pulled = worse(pulled, one)
+	}
 	if together && pulled.None() {
 		_, pulled = pull(d, scheduler, 0)
 	}
@@ -119,14 +124,32 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 			return sending(d.Queued(activity.Upgrade), move.Act)
 		}
 	}
-	seen, _ := d.In.Observed(next.machine)
-	u.Component = &statefile.ComponentUpgrade{
-		Machine: next.machine, Component: string(next.component), From: seen.Config.Images.Of(next.component), To: next.image, Since: d.In.Timestamp(),
+	return startWave(d, wave, func(m *schema.TalosMachine) {
+		c, images := stepOf(d, m, next.component), d.In.Seen[m.Metadata.Name].Config.Images
+		u.Component = &statefile.ComponentUpgrade{Machine: c.machine, Component: string(c.component), From: images.Of(c.component), To: c.image, Since: d.In.Timestamp()}
+		if together {
+			u.Component.SchedulerFrom, u.Component.SchedulerTo = images.Scheduler, scheduler.image
+		}
+	})
+}
+
+// kubeletWave returns the machine of the first step. For a worker's kubelet, it adds the wave.
+func kubeletWave(d *steps.Decision, queue []change) []*schema.TalosMachine {
+	var machines []*schema.TalosMachine
+	for n, c := range queue {
+		if n == 0 || c.component == talos.Kubelet && c.image != "" {
+			machines = append(machines, d.In.Cluster.Machine(c.machine))
+		}
 	}
-	if together {
-		u.Component.SchedulerFrom, u.Component.SchedulerTo = seen.Config.Images.Scheduler, scheduler.image
-	}
-	return advanceComponent(d, u.Component)
+	return steps.NextWave(d, steps.KubeletChange, machines, func(m *schema.TalosMachine) bool {
+		c := stepOf(d, m, talos.Kubelet)
+		return checkComponent(d, c) == "" && skewObjection(d, c).None()
+	})
+}
+
+// stepOf returns the step that gives a machine the component's image in Git.
+func stepOf(d *steps.Decision, m *schema.TalosMachine, c talos.Component) change {
+	return change{m.Metadata.Name, c, d.In.Seen[m.Metadata.Name].Config.Targets.Of(c)}
 }
 
 // checkComponent returns why a component must not restart now, or "".
@@ -146,5 +169,5 @@ func checkComponent(d *steps.Decision, c change) string {
 	case core.IsControlPlane(m):
 		return cmp.Or(unsettled(c.machine, seen), core.OtherAPIServerDown(d.In, d.Next, d.Wanted, c.machine))
 	}
-	return cmp.Or(unsettled(c.machine, seen), steps.TooManyWorkersDown(d.In, d.Next, c.machine, false))
+	return cmp.Or(unsettled(c.machine, seen), steps.TooManyWorkersDown(d, c.machine, false))
 }

@@ -137,7 +137,7 @@ func (n node) wanted() bool {
 // prepare drains the machine. That precedes the install, so that a stuck drain leaves the next
 // boot unchanged.
 func (n node) prepare() steps.Result {
-	if !n.wanted() {
+	if !n.wanted() || n.MateFailed() {
 		return n.end()
 	}
 	step := n.disrupt(steps.StageCheck)
@@ -153,8 +153,8 @@ func (n node) prepare() steps.Result {
 		n.DrainSettings = steps.DrainSettings(n.In)
 		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.SkipDrainHint(schema.ActionUpgrade, n.Machine)))
 	case step.Stage != steps.StageCall:
-		if k := n.In.Kubernetes; step.Act != nil && k != nil && k.Drain != nil && k.DrainOf == step.Act.Drain {
-			step.Wait = k.Drain.Sentence()
+		if k := n.In.Kubernetes; step.Act != nil && k != nil && k.LastDrain(step.Act.Drain) != nil {
+			step.Wait = k.LastDrain(step.Act.Drain).Sentence()
 		}
 		return stepResult(step, "draining "+n.Machine)
 	case n.Phase != core.UpgradeInstall:
@@ -214,6 +214,9 @@ func (n node) reboot() steps.Result {
 		expired := n.In.ElapsedAtLeast(core.UpgradeMoment(n.Machine), n.Since) >= core.InstallTimeout(n.In.Timing)
 		if !expired || !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
 			r := working("waiting for the installer on %s, whose result was lost", n.Machine)
+			if _, responds := n.In.Observed(n.Machine); !responds && n.after(n.In.Timing.Patience) {
+				r.Message += "; it is unreachable; " + core.RemoveGoneHint(n.Machine)
+			}
 			r.Active = !expired || !n.after(core.InstallTimeout(n.In.Timing)+n.In.Timing.ComeBack)
 			return r
 		}
@@ -295,6 +298,7 @@ func (n node) finish() steps.Result {
 	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c statefile.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
 	if !n.retargeted() {
 		n.Next.Upgrade.Done++
+		steps.Prove(n.Decision, steps.TalosChange, n.Machine)
 		if slices.Contains(n.Wanted, n.Machine) { // Only control planes render manifests.
 			requestSync(n.Decision)
 		}

@@ -97,19 +97,27 @@ type change struct {
 
 // pullImages pulls ahead. It waits for the first step's pull and, before the stage has changed
 // anything, for one pull of each other image, so that a missing one stops nothing halfway.
-func pullImages(d *steps.Decision, queue []change) (r steps.Result) {
+func pullImages(d *steps.Decision, queue []change, wave int) (r steps.Result) {
 	images := map[string]bool{"": true}
 	for n, c := range queue {
 		required := n == 0 || !images[c.image] && d.Next.Upgrade.Done == 0
 		images[c.image] = true
-		if c.image == "" || !required && n >= pullAhead {
+		if c.image == "" || !required && n >= max(pullAhead, 3*wave) { // The next wave may be twice as large.
 			continue
 		}
-		if _, one := pull(d, c, 0); required && (r.None() || Failed(one) && !Failed(r)) {
-			r = one
+		if _, one := pull(d, c, 0); required {
+			r = worse(r, one)
 		}
 	}
 	return r
+}
+
+// worse returns the first failure of two pulls, or else the first that has not finished.
+func worse(a, b steps.Result) steps.Result {
+	if a.None() || Failed(b) && !Failed(a) {
+		return b
+	}
+	return a
 }
 
 // pull returns the stored name and the zero Result once the machine has the image. Each retry is a new

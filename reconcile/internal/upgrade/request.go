@@ -31,7 +31,7 @@ func TrackRequests(d *steps.Decision) {
 		if seen.BootID != "" && seen.BootID != memory.InstalledOn {
 			memory.InstalledOn = ""
 		}
-		inProgress := NodeOf(d.Next) != nil && NodeOf(d.Next).Machine == name
+		inProgress := core.FlightOf(d.Next, name).Node != nil
 		if memory.Removed || !inProgress && compared(seen) && (!needsInstall(seen, memory.Upgrade) || onlyDropsExtensions(seen, memory.Upgrade)) {
 			memory.Upgrade = nil
 		}
@@ -70,8 +70,8 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 		if from := before.Target(spec).Image; from != after.Target(m.Spec).Image {
 			restart(d)
 			memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{From: from})
-			if n := NodeOf(d.Next); n != nil && n.Machine == name && n.Stopped != "" {
-				node{Decision: d, NodeUpgrade: n}.giveUp() // The machine need not respond.
+			if n := core.FlightOf(d.Next, name).Node; n != nil && n.Stopped != "" {
+				core.Focus(d.Next, name, func() { node{Decision: d, NodeUpgrade: n}.giveUp() }) // The machine need not respond.
 			}
 		}
 		if before.KubernetesVersion != after.KubernetesVersion {

@@ -13,10 +13,11 @@ import (
 // CheckSigned returns why a signed upgrade cannot start.
 func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) (refuse, wait string) {
 	name := m.Metadata.Name
+	own := core.FlightOf(d.Next, name).Node
 	switch n := NodeOf(d.Next); {
 	case d.Next.Upgrade != nil && d.Next.Upgrade.Component != nil:
 		return "", "waiting for the Kubernetes upgrade of " + d.Next.Upgrade.Component.Machine
-	case n == nil || n.Machine == name:
+	case n == nil || n == own || own != nil && n.Stopped != "":
 	case n.Stopped != "":
 		return fmt.Sprintf("the upgrade is stopped at %s; retry or pause that machine first, or revert the commit", n.Machine), ""
 	default:
@@ -29,7 +30,7 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 	case spec.Image != seen.Config.Installer.Image:
 		return fmt.Sprintf("the operation names %s, and Git declares %s for %s; sign a new one, and if a patch sets the image, move it to spec.install.image",
 			spec.Image, seen.Config.Installer.Image, name), ""
-	case NodeOf(d.Next) != nil && NodeOf(d.Next).Image == spec.Image && (node{Decision: d, NodeUpgrade: NodeOf(d.Next)}).arrived() && !core.RunsReady(seen):
+	case own != nil && own.Image == spec.Image && (node{Decision: d, NodeUpgrade: own}).arrived() && !core.RunsReady(seen):
 		return fmt.Sprintf("%s already runs %s, and installing it again would overwrite the last working version; %s", name, spec.Image, goBack(name)), ""
 	case isAhead(seen) && !spec.AllowDowngrade:
 		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion), ""
@@ -86,6 +87,9 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	enterStage(u, stageTalos, max(1, len(talosQueue(d))))
 	if why := cmp.Or(CheckSigned(d, m, spec)); why != "" {
 		return waiting(why)
+	}
+	if inWave(d.Next) && core.InWave(d.Next, name) {
+		core.LeaveWave(d.Next, name)
 	}
 	if n := u.Node; n != nil && n.Stopped == "" {
 		if n.Image != spec.Image {

@@ -69,7 +69,7 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 	return workerTurn
 }
 
-// startTalos starts the upgrade of the first machine. An objection to any machine holds them all.
+// startTalos starts the upgrade of the first machine and its wave. An objection to any machine holds them all.
 func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 	var pulls []change
 	for _, m := range queue {
@@ -91,9 +91,13 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 		}
 		return waiting(fmt.Sprintf("%s is unreachable, and is upgraded when it returns; %s", m.Metadata.Name, remedy))
 	}
-	installer, pulled := "", pullImages(d, pulls)
+	wave := steps.NextWave(d, steps.TalosChange, queue, func(m *schema.TalosMachine) bool { return cmp.Or(checkMachine(d, m, nil)) == "" })
+	installers, pulled := map[*schema.TalosMachine]string{}, pullImages(d, pulls, len(wave))
 	if u := d.Next.Upgrade; pulled.None() && len(pulls) > 0 && pulls[0].machine == m.Metadata.Name {
-		installer, pulled = pullForInstall(d, m, fmt.Sprint(u.Since.UnixMilli(), u.Done))
+		for _, m := range wave {
+			installer, one := pullForInstall(d, m, fmt.Sprint(u.Since.UnixMilli(), u.Done))
+			installers[m], pulled = installer, worse(pulled, one)
+		}
 	}
 	if Failed(pulled) {
 		return failUnlessChanging(d, pulled.Verdict)
@@ -112,7 +116,11 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 			return r
 		}
 	}
-	return newNode(d, m, installer).advance()
+	return startWave(d, wave, func(m *schema.TalosMachine) {
+		if n := newNode(d, m, installers[m]); len(wave) > 1 {
+			n.Evacuation = steps.PassedGates(d, cordonOwner)
+		}
+	})
 }
 
 func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {
@@ -148,5 +156,5 @@ func checkMachine(d *steps.Decision, m *schema.TalosMachine, signed *schema.Node
 	case signed != nil:
 		return d.CheckCapacity(name, schema.ActionUpgrade, signed.SkipDrain), ""
 	}
-	return d.CheckCapacity(name, schema.ActionUpgrade, false), steps.TooManyWorkersDown(d.In, d.Next, name, true)
+	return d.CheckCapacity(name, schema.ActionUpgrade, false), steps.TooManyWorkersDown(d, name, true)
 }

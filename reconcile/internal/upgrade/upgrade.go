@@ -60,24 +60,36 @@ func advanceRequests(d *steps.Decision) steps.Result {
 		}
 		n.Operation = ""
 	}
-	r := resume(d)
+	var r steps.Result
+	if !core.WaveWaits(d.Next) {
+		r = resume(d)
+		reportMachine(d, r)
+	}
+	if inWave(d.Next) && !r.Active {
+		if wave := advanceWave(d); !wave.None() {
+			r = wave
+		}
+	}
 	if r.None() {
 		core.ReleaseLock(d.Next, core.LockUpgrade)
 		r = start(d)
+		reportMachine(d, r)
 	} else {
 		recount(d)
 	}
-	switch {
-	case !r.Active:
+	if takeLock(d, r); !r.Active {
 		core.ReleaseLock(d.Next, core.LockUpgrade)
-	case r.Action != nil:
-		r.Action.Lock = core.LockUpgrade
-		if d.Next.Lock == nil {
-			d.Next.Lock = &statefile.Lock{Holder: core.LockUpgrade, Reason: "the upgrade of " + r.Action.Machine, Since: d.In.Timestamp()}
-		}
 	}
-	Report(d, r)
+	reportProgress(d, r)
 	return r
+}
+
+// takeLock takes the cluster lock for the call of a result.
+func takeLock(d *steps.Decision, r steps.Result) {
+	if r.Active && r.Action != nil {
+		r.Action.Lock = core.LockUpgrade
+		d.Next.Lock = cmp.Or(d.Next.Lock, &statefile.Lock{Holder: core.LockUpgrade, Reason: "the upgrade of " + r.Action.Machine, Since: d.In.Timestamp()})
+	}
 }
 
 // resume continues with the current machine, even outside a window.
@@ -91,7 +103,7 @@ func resume(d *steps.Decision) steps.Result {
 	return steps.Result{}
 }
 
-// start selects the next machine. Talos goes first, unless it needs the newer Kubernetes.
+// start selects the next machine or wave. Talos goes first, unless it needs the newer Kubernetes.
 func start(d *steps.Decision) steps.Result {
 	u, machines := d.Next.Upgrade, talosQueue(d)
 	var changes []change
@@ -145,7 +157,8 @@ func Suspend(d *steps.Decision) {
 // dropIfFinished ends the upgrade once no request is left. A paused machine keeps its request.
 func dropIfFinished(d *steps.Decision) {
 	requested := func(m *schema.TalosMachine) bool { return d.Next.Machines[m.Metadata.Name].Upgrade != nil }
-	if !d.Next.Upgrade.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) && !etcdImageRises(d) {
+	if !d.Next.Upgrade.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) && !etcdImageRises(d) &&
+		!inWave(d.Next) {
 		d.Next.Upgrade = nil
 	}
 }
@@ -187,21 +200,38 @@ func enterStage(u *statefile.Upgrade, stage string, left int) {
 // recount updates what is left during a step, since a commit may have changed the target.
 func recount(d *steps.Decision) {
 	switch u := d.Next.Upgrade; {
-	case u.Component != nil:
-		u.Left = componentsLeft(d, u.Component)
-	case u.Node != nil && u.Stage == stageTalos:
-		u.Left = 1 + len(slices.DeleteFunc(talosQueue(d), func(m *schema.TalosMachine) bool { return m.Metadata.Name == u.Node.Machine }))
+	case u.Component != nil || inWave(d.Next) && u.Stage == stageKubernetes:
+		u.Left = componentsLeft(d)
+	case u.Stage == stageTalos && (u.Node != nil || inWave(d.Next)):
+		left := map[string]bool{}
+		for _, m := range talosQueue(d) {
+			left[m.Metadata.Name] = true
+		}
+		for _, f := range d.Next.AllFlights() {
+			if f.Node != nil {
+				left[f.Node.Machine] = true
+			}
+		}
+		u.Left = len(left)
 	}
 }
 
 // Report puts a result into the status of the cluster and of the current machine.
 func Report(d *steps.Decision, r steps.Result) {
+	reportMachine(d, r)
+	reportProgress(d, r)
+}
+
+func reportMachine(d *steps.Decision, r steps.Result) {
+	if u := d.Next.Upgrade; !r.None() && u != nil && machineOf(u) != "" {
+		d.Verdicts[machineOf(u)] = r.Verdict
+	}
+}
+
+func reportProgress(d *steps.Decision, r steps.Result) {
 	u := d.Next.Upgrade
 	if r.None() || u == nil {
 		return
-	}
-	if name := machineOf(u); name != "" {
-		d.Verdicts[name] = r.Verdict
 	}
 	if u.Stage != "" && u.Left == 0 { // The last step is being reverted.
 		d.Upgrade = core.Verdictf(r.Reason, "%s: %s", u.Stage, r.Message)

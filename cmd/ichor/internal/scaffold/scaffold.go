@@ -40,8 +40,9 @@ type Cluster struct {
 // Upkeep holds the settings of a preset. Zero values are not written.
 type Upkeep struct {
 	// Defragment is a cron expression.
-	Defragment            string
-	MaxUnavailableWorkers string
+	Defragment string
+	// ParallelWorkers also sets maxUnavailableWorkers, which limits it.
+	ParallelWorkers string
 	// EtcdQuota is in bytes.
 	EtcdQuota int64
 }

@@ -1,0 +1,152 @@
+package steps
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"ichor.maesh.dev/internal/drain"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// A wave is a group of workers that start a change together. The next wave starts when all have
+// finished, so the health gates are checked while no machine is down.
+
+// Change is a kind of change, and a key of State.Proved.
+type Change string
+
+// The kinds of change. Each starts with one worker.
+const (
+	LiveChange    Change = "live"
+	RebootChange  Change = "reboot"
+	TalosChange   Change = "talos"
+	KubeletChange Change = "kubelet"
+)
+
+// maxWave keeps the audit events of a wave's calls within what one state write may hold.
+const maxWave = 100
+
+// ForgetProof makes the next wave one worker again after a new commit, a failure or a finished change.
+func ForgetProof(d *Decision) {
+	if s := d.Next; d.In.Previous() != nil || slices.ContainsFunc(s.AllFlights(), core.Failed) || s.Ready.Status && s.Upgrade == nil {
+		s.Proved = nil
+	}
+}
+
+// Prove records that a machine is healthy with a change, which lets one more worker join each wave.
+func Prove(d *Decision, c Change, name string) {
+	if d.In.Cluster.Object.Spec.Rollout.ParallelWorkers == "" || core.IsControlPlane(d.In.Cluster.Machine(name)) {
+		return
+	}
+	if d.Next.Proved == nil {
+		d.Next.Proved = map[string]int{}
+	}
+	d.Next.Proved[string(c)]++
+}
+
+// NextWave returns the first machine of a queue, which the caller has checked, and the workers
+// that start with it. mayStart has the caller's conditions for those.
+func NextWave(d *Decision, c Change, queue []*schema.TalosMachine, mayStart func(*schema.TalosMachine) bool) []*schema.TalosMachine {
+	wave, size := queue[:1:1], waveSize(d, c)
+	if size <= 1 || !mayJoinWave(d, queue[0]) {
+		return wave
+	}
+	if d.In.RequestKubernetes(); d.In.Kubernetes == nil || d.In.Kubernetes.Problem != "" {
+		return wave // The zones are unknown.
+	}
+	zone := zoneOf(d.In, queue[0])
+	for _, m := range queue[1:] {
+		if len(wave) < size && zoneOf(d.In, m) == zone && mayJoinWave(d, m) && mayStart(m) {
+			wave = append(wave, m)
+		}
+	}
+	return wave
+}
+
+// waveSize returns the limit of the next wave. One more than have finished doubles it each time.
+func waveSize(d *Decision, c Change) int {
+	spec, proved := d.In.Cluster.Object.Spec.Rollout, d.Next.Proved[string(c)]
+	// Storage rebuilds its replicas after each reboot, and its gates judge one machine at a time.
+	storage := spec.Storage != nil && (spec.Storage.Longhorn != nil || spec.Storage.RookCeph != nil)
+	if proved == 0 || len(d.Next.Flights) > 0 || storage && (c == RebootChange || c == TalosChange) {
+		return 1
+	}
+	workers := d.workers()
+	parallel, _ := spec.ParallelWorkers.Of(workers.total) // An invalid limit is 0.
+	unavailable, _ := spec.MaxUnavailableWorkers.Of(workers.total)
+	return min(proved+1, parallel, unavailable-len(workers.downOrCordoned), maxWave)
+}
+
+// mayJoinWave is false for the machines that go alone.
+func mayJoinWave(d *Decision, m *schema.TalosMachine) bool {
+	name := m.Metadata.Name
+	return !core.IsControlPlane(m) && !d.Etcd.Holds(name) && name != d.Next.AgentOn &&
+		!core.Unavailable(d.In, m, true) && core.Unhealthy(d.In, d.Next, name) == ""
+}
+
+// zoneOf prefers the Node's label, which a cloud controller may have set. A forecast has only the config.
+func zoneOf(in *core.Input, m *schema.TalosMachine) string {
+	node, _ := core.NodeOf(in, m.Metadata.Name)
+	for _, entry := range node.Metadata {
+		if zone, found := strings.CutPrefix(entry, corev1.LabelTopologyZone+"="); found {
+			return zone
+		}
+	}
+	zone := m.Spec.Labels[corev1.LabelTopologyZone]
+	if active := in.Seen[m.Metadata.Name].Active; active != nil && active.K8sNodeConfig() != nil {
+		zone = cmp.Or(zone, active.K8sNodeConfig().Labels()[corev1.LabelTopologyZone])
+	}
+	return zone
+}
+
+// PassedGates returns the record of a drain that starts without checking the gates again, because
+// the first machine of its wave has just passed them.
+func PassedGates(d *Decision, owner string) *statefile.Evacuation {
+	return &statefile.Evacuation{Owner: owner, Since: d.In.Timestamp()}
+}
+
+// AdvanceWave gives each flight without a pending call its turn, and returns all their calls. The
+// wave is Active, and keeps the lock, while any flight is.
+func AdvanceWave(d *Decision, turn func() Result) Result {
+	work, names := core.WaveOf(d.Next), core.Wave(d.Next)
+	var calls []core.Action
+	active := core.WaveWaits(d.Next)
+	for _, name := range names {
+		core.Focus(d.Next, name, func() {
+			if d.Next.Intent != nil {
+				return
+			}
+			d.mateFailed = slices.ContainsFunc(d.Next.Flights, core.Failed)
+			r := turn()
+			if d.mateFailed, active = false, active || r.Active; r.Action != nil {
+				r.Action.InWave = true
+				calls = append(calls, *r.Action)
+			}
+		})
+	}
+	if !active {
+		core.ReleaseLock(d.Next, work)
+	} else if l := d.Next.Lock; l != nil && l.Holder == work {
+		l.Reason = "a wave of " + plural.Of(len(names), "worker", "workers")
+	}
+	r := Calls(calls)
+	r.Active, d.Plan.Busy = active, d.Plan.Busy || active
+	return r
+}
+
+// MateFailed reports, during the turn of a flight, whether another one has failed. A machine that
+// is still draining then backs out.
+func (d *Decision) MateFailed() bool { return d.mateFailed }
+
+// waitsForMate reports whether another worker of the machine's wave is down. A disruption budget
+// may block this machine's drain until that one is back.
+func waitsForMate(s *statefile.State, name string) bool {
+	return core.InWave(s, name) && slices.ContainsFunc(s.Flights, func(f statefile.Flight) bool {
+		return f.Machine() != name && !core.Failed(f) && drain.Over(core.DrainOf(f))
+	})
+}
