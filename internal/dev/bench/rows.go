@@ -23,6 +23,7 @@ const (
 	wall      = "ns/op"
 	cpu       = cputime.Unit
 	anonymous = "MiB-anonymous"
+	virtual   = "s-virtual"
 )
 
 const (
@@ -42,6 +43,8 @@ func once(pkg string, benchmarks ...string) (jobs []job) {
 	}
 	return jobs
 }
+
+var waveTimes = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmark)WaveTimes$", "1x"}}
 
 var rows = []row{
 	{title: "Idle pass over 1,000 clusters of 10 machines", jobs: once(reconcilePkg, oneAgent),
@@ -111,4 +114,10 @@ var rows = []row{
 	{title: "That upgrade with two-minute pulls", jobs: once(reconcilePkg, "Upgrade"),
 		time: figure{"Upgrade/ichor,_pull_2m0s", wall},
 		peer: figure{"Upgrade/script,_pull_2m0s", wall}, peerTitle: "A script", target: 1},
+	{title: "Upgrade 100 workers in waves of 10, in virtual time", jobs: waveTimes,
+		time: figure{"WaveTimes/100", virtual}, peer: figure{"WaveTimes/serial", virtual}, peerTitle: "One at a time", target: 0.15},
+	{title: "Those waves, compared with ideal ones", jobs: waveTimes,
+		time: figure{"WaveTimes/100", virtual}, peer: figure{"WaveTimes/ideal", virtual}, peerTitle: "Waves of 1, 2, 4, 8, 10 and so on", target: 1.1},
+	{title: "Upgrade 1,000 workers in waves of 10%", jobs: waveTimes,
+		time: figure{"WaveTimes/1000", cpu}, peer: figure{"WaveTimes/100", cpu}, peerTitle: "100 workers", target: 12},
 }

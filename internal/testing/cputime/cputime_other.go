@@ -15,4 +15,4 @@ const Unit = "cpu-ms/op"
 func Of(*testing.B) (report func()) { return func() {} }
 
 // Used returns zero on this platform.
-func Used(*testing.B) time.Duration { return 0 }
+func Used(testing.TB) time.Duration { return 0 }

@@ -25,7 +25,7 @@ func Of(b *testing.B) (report func()) {
 
 // used is the processor time of this process so far.
 // Used returns the CPU time of this process so far.
-func Used(b *testing.B) time.Duration {
+func Used(b testing.TB) time.Duration {
 	b.Helper()
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {

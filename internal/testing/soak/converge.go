@@ -309,6 +309,9 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 	if s.Intent != nil {
 		left = append(left, fmt.Sprintf("what became of %s on %s is not known", s.Intent.Action, s.Intent.Machine))
 	}
+	for _, f := range s.Flights {
+		left = append(left, f.Machine()+" is in flight")
+	}
 	if s.Lock != nil {
 		left = append(left, fmt.Sprintf("the lock is held by %s: %s", s.Lock.Holder, s.Lock.Reason))
 	}

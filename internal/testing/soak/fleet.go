@@ -146,6 +146,9 @@ spec:
 				approved = m.at
 			}
 			files[folder+"machines/"+name+".yaml"] = fleettest.Machine(c.c.Name, name, m.m.IP, m.m.UUID, approved)
+			if zone := c.c.zoneOf(name); zone != "" {
+				files[folder+"machines/"+name+".yaml"] += "  labels: {topology.kubernetes.io/zone: " + zone + "}\n"
+			}
 		}
 	}
 	maps.Copy(files, f.operations)

@@ -38,6 +38,9 @@ func (r *run) usual() []event {
 	if r.breaks {
 		list = append(list, breakages()...)
 	}
+	if r.parallel {
+		list = append(list, event{15, (*run).startWave})
+	}
 	if r.frozen {
 		list = append(list, event{30, (*run).freezeLong})
 	}

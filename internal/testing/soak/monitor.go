@@ -133,7 +133,7 @@ func (o *monitor) accepted(p *process, t taken) {
 		o.breach("%s was sent for an intent of %s", what, i.Writer.ID)
 	}
 	i.accepted++
-	standing := state.Intent != nil && state.Intent.Nonce == i.Nonce
+	standing := slices.ContainsFunc(pendingIntents(state), func(pending *statefile.Intent) bool { return pending.Nonce == i.Nonce })
 	switch {
 	case state.Writer.ID != p.id:
 		o.late++
@@ -166,7 +166,7 @@ func (o *monitor) accepted(p *process, t taken) {
 	if !quorumSeemsLost(t.Machine) || i.Operation == "" || t.Action != "reboot" {
 		o.quorum(t, what) // A signed reboot may try to repair a quorum that is lost already.
 	}
-	o.workers(t, what)
+	o.workers(t, i, what)
 }
 
 // configEdits maps the intents that edit a config to the calls that a machine sees.
@@ -191,9 +191,9 @@ func (o *monitor) explains(t taken, state *statefile.State) *meant {
 		}
 		return carrier == t.Machine.Name && i.UUID == t.Machine.UUID && i.BootID == boot
 	}
-	if state.Intent != nil {
-		if i := o.intents[state.Intent.Nonce]; i != nil && fits(i) {
-			i.Intent = *state.Intent
+	for _, pending := range pendingIntents(state) {
+		if i := o.intents[pending.Nonce]; i != nil && fits(i) {
+			i.Intent = *pending
 			return i
 		}
 	}
@@ -288,19 +288,6 @@ func (o *monitor) quorum(t taken, what string) {
 	}
 }
 
-// workers judges how many workers are down by us at once. One that was shut down and is off waits for its person.
-func (o *monitor) workers(t taken, what string) {
-	if t.Machine.ControlPlane() || !slices.Contains([]string{"reboot", "shutdown", "reset-machine"}, t.Action) {
-		return
-	}
-	for _, other := range t.Machine.Cluster.Machines {
-		resting := other.DownBy != "" && other.DownBy != "reboot" && !other.Powered
-		if other != t.Machine && !other.ControlPlane() && other.DownBy != "" && !resting && other.Stage != model.StageRunning {
-			o.breach("%s was accepted while %s was still down by %s", what, other.Name, other.DownBy)
-		}
-	}
-}
-
 // lastWrite is when a state was last written.
 func (o *monitor) lastWrite() time.Time {
 	o.w.mu.Lock()
@@ -313,6 +300,9 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 	o.written = time.Now()
 	if after == nil {
 		return
+	}
+	if o.w.onWrite != nil {
+		o.w.onWrite(after)
 	}
 	what := fmt.Sprintf("the state of %s that %s wrote", cluster, p.id)
 	switch {
@@ -329,26 +319,27 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 	if before.Bootstrap != nil && (after.Bootstrap == nil || after.Bootstrap.Machine != before.Bootstrap.Machine || !before.Bootstrap.Done.IsZero() && after.Bootstrap.Done.IsZero()) {
 		o.breach("%s forgets the bootstrap of %s", what, before.Bootstrap.Machine)
 	}
-	o.intent(p, what, cluster, before, after)
+	for _, i := range pendingIntents(after) {
+		o.intent(p, what, cluster, i, before, after)
+	}
 	o.operations(what, cluster, before, after)
 	o.success(what, cluster, before, after)
 }
 
-func (o *monitor) intent(p *process, what, cluster string, before, after *statefile.State) {
-	i := after.Intent
-	if i == nil {
-		return
-	}
+func (o *monitor) intent(p *process, what, cluster string, i *statefile.Intent, before, after *statefile.State) {
 	if known := o.intents[i.Nonce]; known != nil {
 		known.Intent = *i
 		return
 	}
 	o.intents[i.Nonce] = &meant{Intent: *i, cluster: cluster}
+	others := slices.DeleteFunc(append(pendingIntents(before), pendingIntents(after)...), func(other *statefile.Intent) bool {
+		return other == i || o.w.cluster(cluster).mayOverlap(i, other)
+	})
 	switch {
 	case i.Writer.ID != p.id:
 		o.breach("%s has a new intent of %s", what, i.Writer.ID)
-	case before.Intent != nil:
-		o.breach("%s begins %s on %s, and what became of %s on %s was not known", what, i.Action, i.Machine, before.Intent.Action, before.Intent.Machine)
+	case len(others) > 0:
+		o.breach("%s begins %s on %s, and what became of %s on %s was not known", what, i.Action, i.Machine, others[0].Action, others[0].Machine)
 	case destructive(i.Action) && after.Lock == nil:
 		o.breach("%s begins %s on %s without the cluster lock", what, i.Action, i.Machine)
 	case i.Operation != "" && !o.signed[i.Operation]:

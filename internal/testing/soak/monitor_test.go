@@ -59,6 +59,14 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		m := w.clusters[0].Machine(name)
 		return &statefile.Intent{Nonce: "n-" + name + action, Action: action, Machine: name, UUID: m.UUID, BootID: m.BootID(), Operation: operation, Writer: mine}
 	}
+	// rebootBeside reboots w-1 while a call has taken w-2 down.
+	rebootBeside := func(w *World, p *process, parallel int, zone string) {
+		c := w.clusters[0]
+		c.parallel, c.zones = parallel, map[string]string{"w-2": zone}
+		w.addMachine(c, "w-2", schema.RoleWorker).DownBy = "reboot"
+		put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "")})
+		w.monitor.accepted(p, taken{Call: model.Call{Machine: c.Machine("w-1"), Method: "Reboot", Action: "reboot"}})
+	}
 	for _, test := range []struct {
 		name, broken string
 		do           func(w *World, p *process)
@@ -79,6 +87,22 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		}},
 		{"a destructive intent without the lock", "without the cluster lock", func(w *World, p *process) {
 			put(t, w, p, &statefile.State{Writer: mine, Intent: intent(w, "w-1", "reboot", "")})
+		}},
+		{"two workers down at once", "while w-2 was still down by a call, and the limit is 1", func(w *World, p *process) {
+			rebootBeside(w, p, 0, "")
+		}},
+		{"a wave within its limit breaks none", "", func(w *World, p *process) { rebootBeside(w, p, 2, "") }},
+		{"a wave in two zones", "in another zone", func(w *World, p *process) { rebootBeside(w, p, 2, "b") }},
+		{"a control plane in a wave", "was not known", func(w *World, p *process) {
+			w.clusters[0].parallel = 2
+			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Flights: []statefile.Flight{{Intent: intent(w, "w-1", "reboot", "")}, {Intent: intent(w, "cp-2", "reboot", "")}}})
+		}},
+		{"a first wave of two installs", "only 0 workers run that version", func(w *World, p *process) {
+			c := w.clusters[0]
+			c.parallel = 2
+			w.addMachine(c, "w-2", schema.RoleWorker).Stage = model.StageRunning
+			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Flights: []statefile.Flight{{Intent: intent(w, "w-1", "install", "")}, {Intent: intent(w, "w-2", "install", "")}}})
+			w.monitor.accepted(p, taken{Call: model.Call{Machine: c.Machine("w-1"), Method: "Install", Action: "install", Note: "installer:v1.13.7"}})
 		}},
 		{"a second bootstrap", "a second bootstrap", func(w *World, p *process) {
 			for _, name := range []string{"cp-2", "cp-3"} {

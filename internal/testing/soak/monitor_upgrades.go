@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"slices"
 	"time"
 
 	"golang.org/x/mod/semver"
@@ -42,7 +43,8 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 	for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
 		u := state.Upgrade
 		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name &&
-			(u.Component.Component == string(c) || c == talos.Scheduler && u.Component.Component == string(talos.APIServer))
+			(u.Component.Component == string(c) || c == talos.Scheduler && u.Component.Component == string(talos.APIServer)) ||
+			slices.ContainsFunc(state.Flights, func(f statefile.Flight) bool { return f.Component != nil && f.Component.Machine == m.Name })
 		if m.Active != nil && !unfinished && semver.Compare(talos.ReleaseOf(t.Config.Images.Of(c)), talos.ReleaseOf(m.Active.Images.Of(c))) < 0 {
 			o.breach("%s downgrades %s", what, c)
 		}

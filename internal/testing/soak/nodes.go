@@ -57,7 +57,7 @@ func (r route) reach(ctx context.Context, m *model.Machine, what string) error {
 		w.befell("machine slow")
 		time.Sleep(w.span(time.Second, 4*time.Second, "slow", p.id, m.Name, what, time.Now().UnixNano()))
 	}
-	if what == "observe" {
+	if what == "observe" && !w.unjudged {
 		report := p.agent.Report()
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -113,7 +113,10 @@ func (r route) send(ctx context.Context, _ *model.Session, call model.Call, send
 
 func (r route) accepted(call model.Call, effect func()) {
 	w, m := r.p.w, call.Machine
-	w.calls[call.Method]++
+	if w.calls[call.Method]++; w.unjudged {
+		effect()
+		return
+	}
 	switch call.Method {
 	case "Evict":
 		for _, h := range w.hosts {

@@ -63,6 +63,8 @@ type run struct {
 	reference bool
 	// breaks: machines and etcd break in ways that only an operator can repair.
 	breaks bool
+	// parallel: the first cluster has six workers in two zones, and changes three at once.
+	parallel bool
 	// advice tracks the commands that the status prints.
 	advice advice
 	// events and enough are those of [Options].
@@ -86,6 +88,8 @@ type Options struct {
 	Reference bool
 	// Breaks adds the events that need a repair, which a third of the seeds have.
 	Breaks bool
+	// Parallel changes workers in waves, which a sixth of the seeds do.
+	Parallel bool
 	// FaultFree replaces the events with good commits, valid operations and agent restarts.
 	FaultFree bool
 	// Observe lets the events happen in observe mode, which ends before the clusters must converge.
@@ -112,6 +116,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	r.hosted = options.Hosted || r.w.draw("hosted")%5 == 0
 	r.reference = options.Reference || options.events == nil && r.w.draw("reference")%3 == 0
 	r.breaks = options.Breaks || options.events == nil && r.w.draw("breakages")%3 == 0
+	r.parallel = options.Parallel || options.events == nil && r.w.draw("waves")%6 == 0
 	r.frozen = options.Frozen || r.w.draw("frozen")%5 == 0
 	if options.Restores || r.w.draw("backups")%3 == 0 {
 		dir, err := os.MkdirTemp("", "soak-spools-")
@@ -217,6 +222,11 @@ func (r *run) build() {
 		workers := r.lot.IntN(4)
 		if n > 0 {
 			want.count, workers = 1, 1
+		}
+		if n == 0 && r.parallel {
+			workers, c.zones = 6, map[string]string{"w-2": "b", "w-5": "b"}
+			want.inWaves(3)
+			shape = append(shape, "in waves")
 		}
 		want.backups = r.w.spools != ""
 		spare := 0

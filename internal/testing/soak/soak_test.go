@@ -25,6 +25,7 @@ var (
 	hosted    = flag.Bool("soak.hosted", false, "let agents live on control planes")
 	reference = flag.Bool("soak.reference", false, "shape the first cluster like the reference cluster")
 	breaks    = flag.Bool("soak.breaks", false, "add the events that need a repair")
+	parallel  = flag.Bool("soak.parallel", false, "change workers in waves")
 	observe   = flag.Bool("soak.observe", false, "let the events happen in observe mode")
 	slow      = flag.Bool("soak.slow", false, "make the machines ten times slower")
 	minimize  = flag.Bool("soak.shrink", true, "search for the shortest history that fails in the same way")
@@ -53,7 +54,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -79,6 +80,9 @@ func command(seed uint64, options Options) string {
 	}
 	if options.Breaks {
 		text += " BREAKS=1"
+	}
+	if options.Parallel {
+		text += " PARALLEL=1"
 	}
 	if options.Observe {
 		text += " OBSERVE=1"

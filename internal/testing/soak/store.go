@@ -105,7 +105,7 @@ func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond st
 		return s.Memory.Put(ctx, key, data, cond)
 	}
 	w := s.p.w
-	if w.adapt != nil {
+	if w.adapt != nil || w.unjudged {
 		return s.Memory.Put(ctx, key, data, cond)
 	}
 	w.mu.Lock()

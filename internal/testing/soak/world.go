@@ -30,6 +30,8 @@ type World struct {
 	foreground func(context.Context, *process)
 	// adapt, if set, gives a process other machines than the modelled ones; nothing is judged by the monitor then.
 	adapt func(*process, reconcile.Config) reconcile.Config
+	// unjudged turns the monitor off, whose work would distort a benchmark.
+	unjudged bool
 	sabotage
 	// slowdown is the [model.Cluster.Slowdown] of each cluster.
 	slowdown int
@@ -49,6 +51,8 @@ type World struct {
 	// faults counts what befell, by kind.
 	faults map[string]int
 	calls  map[string]int
+	// onWrite, if set, sees each state that is written.
+	onWrite func(*statefile.State)
 	// editedByHand is set once someone other than an agent has changed a config.
 	editedByHand bool
 }
@@ -58,6 +62,9 @@ type cluster struct {
 	*model.Cluster
 	number int
 	keys   *ClusterKeys
+	// parallel is how many workers may be interrupted at once, or zero for one. zones are by machine.
+	parallel int
+	zones    map[string]string
 	// metadata belongs to the objects in its bucket.
 	metadata sync.Map
 	// state is stateData, decoded.
@@ -110,8 +117,8 @@ func (w *World) addCluster(name string, number int, keys *ClusterKeys) *cluster 
 // addMachine puts a new machine, in maintenance mode, into the rack.
 func (w *World) addMachine(c *cluster, name string, role schema.Role) *model.Machine {
 	last := 11 + len(c.Machines)
-	ip := netip.AddrFrom4([4]byte{10, 0, byte(c.number), byte(last)}).String()
-	return c.Add(name, role, ip, fmt.Sprintf("4c4c4544-00%02x-4000-8000-0000000000%02x", c.number, last))
+	ip := netip.AddrFrom4([4]byte{10, byte(last / 250), byte(c.number), byte(last%250 + last/250)}).String()
+	return c.Add(name, role, ip, fmt.Sprintf("4c4c4544-00%02x-4000-8000-%012x", c.number, last))
 }
 
 // run lets the world's own time pass until stop is closed: each second the machines do what they do by themselves.

@@ -1,0 +1,73 @@
+package soak
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/cputime"
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// steadyDelays are the middles of the model's ranges, so that every worker takes equally long.
+var steadyDelays = map[string]time.Duration{
+	model.DelayPull: 12 * time.Second, model.DelayGoingDown: 15 * time.Second, "away": 40 * time.Second, "booting": 19 * time.Second,
+}
+
+// upgradeWorkers upgrades Talos on a cluster, and returns the virtual and the CPU time of its workers' part.
+func upgradeWorkers(t *testing.T, workers, parallel int, delays map[string]time.Duration) (took, cpu time.Duration) {
+	play(t, 3, workers, func(s *scenario) {
+		s.locked(func() {
+			for _, m := range s.cluster.c.Machines {
+				maps.Copy(m.Delays, delays)
+			}
+		})
+		s.bump("v1.13.7", "v1.36.2")
+		done := func(machines int) func(*statefile.State) bool {
+			return func(state *statefile.State) bool { return state.Upgrade == nil || state.Upgrade.Done >= machines }
+		}
+		s.await("the control planes", done(3))
+		began, used := time.Now(), cputime.Used(t)
+		for n := 50; n < workers; n += 50 { // Each wait has a limit.
+			s.await("the next workers", done(n))
+		}
+		s.await("the workers", done(3+workers))
+		took, cpu = time.Since(began), cputime.Used(t)-used
+		require.Equal(t, 3+workers, strings.Count(s.each(talosOf), "v1.13.7"))
+	}, inWavesOf(parallel), func(s *scenario) {
+		s.w.unjudged = true
+		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = reconcile.DefaultTiming() }
+	})
+	return took, cpu
+}
+
+// TestWaveTimes prints its results like a benchmark, which could not use virtual time. Without
+// -bench, it only checks the harness on a small cluster.
+func TestWaveTimes(t *testing.T) {
+	if flag.Lookup("test.bench").Value.String() == "" {
+		took, _ := upgradeWorkers(t, 3, 2, steadyDelays)
+		require.Positive(t, took)
+		return
+	}
+	report := func(name string, took, cpu time.Duration) {
+		fmt.Printf("BenchmarkWaveTimes/%s 1 %.0f s-virtual %d %s\n", name, took.Seconds(), cpu.Milliseconds(), cputime.Unit)
+	}
+	serial, cpu := upgradeWorkers(t, 100, 1, steadyDelays)
+	report("serial", serial, cpu)
+	waves := 0
+	for left, size := 100, 1; left > 0; left, size = left-size, min(2*size, 10) {
+		waves++
+	}
+	report("ideal", serial/100*time.Duration(waves), 0)
+	for _, workers := range []int{100, 1000} {
+		took, cpu := upgradeWorkers(t, workers, workers/10, steadyDelays)
+		report(fmt.Sprint(workers), took, cpu)
+	}
+}
