@@ -14,6 +14,8 @@ type Identity struct {
 	Name string
 	// SameUUID reports whether uuid belongs to the machine.
 	SameUUID func(uuid string) bool
+	// UUID is optional. It spares SameUUID the Nodes whose UUID has another last field.
+	UUID string
 	// Names are candidate Node names from any source, including the machine itself.
 	Names []string
 	// Declared are names and addresses from sources other than the machine itself.
@@ -39,8 +41,16 @@ func Match(machines []Identity, nodes []Node) (of map[string]Node, strangers []N
 		of[machine], taken[found[0].Name] = found[0], true
 		return true
 	}
+	byLastField := map[string][]Node{}
+	for _, n := range nodes {
+		byLastField[lastField(n.SystemUUID)] = append(byLastField[lastField(n.SystemUUID)], n)
+	}
 	for _, m := range machines {
-		claims := xslices.Filter(nodes, func(n Node) bool { return m.SameUUID(n.SystemUUID) })
+		candidates := nodes
+		if m.UUID != "" {
+			candidates = byLastField[lastField(m.UUID)]
+		}
+		claims := xslices.Filter(candidates, func(n Node) bool { return m.SameUUID(n.SystemUUID) })
 		for _, n := range claims {
 			claimed[m.Name], claiming[n.Name] = true, true
 		}
@@ -64,6 +74,9 @@ func Match(machines []Identity, nodes []Node) (of map[string]Node, strangers []N
 	}
 	return of, xslices.Filter(nodes, func(n Node) bool { return !taken[n.Name] }), doubts
 }
+
+// lastField returns the part of a UUID that is the same in either byte order.
+func lastField(uuid string) string { return strings.ToLower(uuid[strings.LastIndexByte(uuid, '-')+1:]) }
 
 func namesOf(nodes []Node) string {
 	var names []string

@@ -22,11 +22,11 @@ var steadyDelays = map[string]time.Duration{
 }
 
 // upgradeWorkers upgrades Talos on a cluster, and returns the virtual and the CPU time of its workers' part.
-func upgradeWorkers(t *testing.T, workers, parallel int, delays map[string]time.Duration) (took, cpu time.Duration) {
+func upgradeWorkers(t *testing.T, workers, parallel int) (took, cpu time.Duration) {
 	play(t, 3, workers, func(s *scenario) {
 		s.locked(func() {
 			for _, m := range s.cluster.c.Machines {
-				maps.Copy(m.Delays, delays)
+				maps.Copy(m.Delays, steadyDelays)
 			}
 		})
 		s.bump("v1.13.7", "v1.36.2")
@@ -35,7 +35,7 @@ func upgradeWorkers(t *testing.T, workers, parallel int, delays map[string]time.
 		}
 		s.await("the control planes", done(3))
 		began, used := time.Now(), cputime.Used(t)
-		for n := 50; n < workers; n += 50 { // Each wait has a limit.
+		for n := 20; n < workers; n += 20 { // Each wait has a limit.
 			s.await("the next workers", done(n))
 		}
 		s.await("the workers", done(3+workers))
@@ -52,22 +52,22 @@ func upgradeWorkers(t *testing.T, workers, parallel int, delays map[string]time.
 // -bench, it only checks the harness on a small cluster.
 func TestWaveTimes(t *testing.T) {
 	if flag.Lookup("test.bench").Value.String() == "" {
-		took, _ := upgradeWorkers(t, 3, 2, steadyDelays)
+		took, _ := upgradeWorkers(t, 3, 2)
 		require.Positive(t, took)
 		return
 	}
 	report := func(name string, took, cpu time.Duration) {
 		fmt.Printf("BenchmarkWaveTimes/%s 1 %.0f s-virtual %d %s\n", name, took.Seconds(), cpu.Milliseconds(), cputime.Unit)
 	}
-	serial, cpu := upgradeWorkers(t, 100, 1, steadyDelays)
+	for _, workers := range []int{100, 1000} {
+		took, cpu := upgradeWorkers(t, workers, workers/10)
+		report(fmt.Sprint(workers), took, cpu)
+	}
+	serial, cpu := upgradeWorkers(t, 100, 1)
 	report("serial", serial, cpu)
 	waves := 0
 	for left, size := 100, 1; left > 0; left, size = left-size, min(2*size, 10) {
 		waves++
 	}
 	report("ideal", serial/100*time.Duration(waves), 0)
-	for _, workers := range []int{100, 1000} {
-		took, cpu := upgradeWorkers(t, workers, workers/10, steadyDelays)
-		report(fmt.Sprint(workers), took, cpu)
-	}
 }

@@ -38,7 +38,7 @@ func MatchNodes(v *KubernetesView, in *Input, nodes []kube.Node) {
 	var machines []kube.Identity
 	for _, name := range in.names() {
 		uuid := in.UUID(name)
-		one := kube.Identity{Name: name, SameUUID: func(other string) bool { return talos.SameUUID(uuid, other) }, Names: []string{in.Hostname(name)}}
+		one := kube.Identity{Name: name, UUID: uuid, SameUUID: func(other string) bool { return talos.SameUUID(uuid, other) }, Names: []string{in.Hostname(name)}}
 		if seen, _ := in.Observed(name); strings.Contains(talos.NodeName(seen.Active), ".") {
 			one.Names = []string{talos.NodeName(seen.Active)}
 		}
