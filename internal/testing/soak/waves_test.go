@@ -133,6 +133,21 @@ func TestWaves_DrainWaitsForItsWave(t *testing.T) {
 	}, inWavesOf(2))
 }
 
+// w-2 fails between its install and its reboot, and its pods block the drain of w-3.
+func TestWaves_DrainDoesNotHoldUpARepair(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 3, func(s *scenario) {
+		release := s.holdDrain("w-3")
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitStatus("w-2", "waiting for the install call")
+		s.locked(func() { s.machine("w-2").Hung, s.machine("w-2").TouchedAt = "kubelet", time.Now() })
+		s.awaitStatus("w-3", "^DrainFailed")
+		s.awaitOperation(s.signAction("restart-service", "w-2", "    service: kubelet\n"), statefile.OperationCompleted)
+		release()
+		s.awaitUpgraded()
+	}, inWavesOf(2))
+}
+
 func TestWaves_StuckDrainsAreRetriedAlone(t *testing.T) {
 	t.Parallel()
 	for _, change := range waveChanges[1:3] {

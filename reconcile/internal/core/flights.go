@@ -48,7 +48,8 @@ func Wave(s *statefile.State) (names []string) {
 	return names
 }
 
-// WaveOf returns the lock holder that the wave belongs to, or "" if there is no wave.
+// WaveOf returns the lock holder that the wave belongs to, or "" if there is no wave. It must not
+// be used within Focus, where the first flight may be exchanged.
 func WaveOf(s *statefile.State) string {
 	switch {
 	case len(s.Flights) == 0:

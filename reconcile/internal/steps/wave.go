@@ -144,9 +144,12 @@ func AdvanceWave(d *Decision, turn func() Result) Result {
 func (d *Decision) MateFailed() bool { return d.mateFailed }
 
 // waitsForMate reports whether another worker of the machine's wave is down. A disruption budget
-// may block this machine's drain until that one is back.
-func waitsForMate(s *statefile.State, name string) bool {
-	return core.InWave(s, name) && slices.ContainsFunc(s.Flights, func(f statefile.Flight) bool {
-		return f.Machine() != name && !core.Failed(f) && drain.Over(core.DrainOf(f))
+// may block this machine's drain until that one is back. One that is long overdue does not count,
+// because its repair needs the lock.
+func waitsForMate(in *core.Input, name string) bool {
+	overdue := in.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(in.Timing) + in.Timing.Return
+	return core.InWave(in.State, name) && slices.ContainsFunc(in.State.Flights, func(f statefile.Flight) bool {
+		e := core.DrainOf(f)
+		return f.Machine() != name && !core.Failed(f) && drain.Over(e) && in.Elapsed(core.DrainMoment(f.Machine(), e), e.Since) < overdue
 	})
 }

@@ -62,7 +62,7 @@ func (n node) watchStopped() steps.Result {
 		return n.end() // A signed reinstall failed, and the machine matches Git.
 	case n.Phase == core.UpgradeDrain && n.DrainSettings != steps.DrainSettings(n.In):
 		return n.end()
-	case n.Phase == core.UpgradeDrain && n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) && !inWave(n.Next):
+	case n.Phase == core.UpgradeDrain && n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) && len(n.Next.Flights) == 0:
 		return n.retryDrain()
 	}
 	// A reboot that has not happened may still happen.
