@@ -66,9 +66,6 @@ secrets. Exits 1 if it finds any.`,
 }
 
 func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string) error {
-	if err := checkOutput(f.output, "text", "json"); err != nil {
-		return err
-	}
 	scrubber := scrub.New()
 	store, err := f.state.open(ctx, scrubber, false)
 	if err != nil {

@@ -35,12 +35,7 @@ test cannot run.`,
 		Example: `  ichor backup drill --fleet . --cluster prod --age-identity key.txt
   ichor backup drill --bundle secrets.yaml --file etcd-20261129T100000Z.snapshot.age`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(f.output, "text", "json"); err != nil {
-				return err
-			}
-			return a.drillBackup(cmd, f, args)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return a.drillBackup(cmd, f, args) },
 	}
 	f.add(cmd)
 	f.addFile(cmd)

@@ -36,12 +36,7 @@ restore'. It contains the cluster's Secrets.`,
 		Example: `  ichor backup get --fleet . --cluster prod --age-identity key.txt
   ichor backup get etcd-20261129T100000Z.snapshot.age --decrypt --out etcd.snapshot --fleet . --age-identity key.txt`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(f.output, "text", "json"); err != nil {
-				return err
-			}
-			return a.getBackup(cmd, f, args)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return a.getBackup(cmd, f, args) },
 	}
 	f.add(cmd)
 	f.addFile(cmd)

@@ -35,12 +35,7 @@ Exits 1 if a snapshot is missing or foreign, the index is not authentic, or ther
 		Example: `  ichor backup list --fleet . --cluster prod --age-identity key.txt
   ichor backup list --bundle secrets.age --age-identity key.txt --from s3://talos-backups/prod --s3-endpoint https://s3.example.com`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkOutput(output, "table", "json"); err != nil {
-				return err
-			}
-			return a.listBackups(cmd, f, output)
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.listBackups(cmd, f, output) },
 	}
 	f.add(cmd)
 	addOutput(cmd.Flags(), &output, "table", "json")

@@ -69,9 +69,6 @@ Exits 1, and uploads nothing, if the file is damaged or from another cluster.`,
 		Example: "  ichor backup put etcd.snapshot --cluster prod --age-identity key.txt --taken-at 2026-11-29T10:00:00Z",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(output, "text", "json"); err != nil {
-				return err
-			}
 			local.path = args[0]
 			file, err := a.snapshotFile(local, spool)
 			if err != nil {

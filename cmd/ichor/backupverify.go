@@ -23,12 +23,7 @@ Exits 1 if the snapshot is corrupt or missing, and 2 if it cannot be checked.`,
 		Example: `  ichor backup verify --fleet . --cluster prod --age-identity key.txt
   ichor backup verify --bundle secrets.yaml --file etcd-20261129T100000Z.snapshot.age`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(output, "text", "json"); err != nil {
-				return err
-			}
-			return a.verifyBackup(cmd, f, args, output)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return a.verifyBackup(cmd, f, args, output) },
 	}
 	f.add(cmd)
 	f.addFile(cmd)

@@ -66,9 +66,6 @@ It writes a probe object to each bucket and does not change any machine. Exits 1
 }
 
 func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
-	if err := checkOutput(f.output, "text", "json"); err != nil {
-		return err
-	}
 	if f.timeout <= 0 {
 		return usageError(errors.New("--timeout must be positive"), "use a duration such as 30s")
 	}

@@ -80,9 +80,6 @@ Addresses that time out are retried once, unless that would take over three minu
 }
 
 func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) error {
-	if err := checkOutput(f.output, "yaml", "json"); err != nil {
-		return err
-	}
 	switch {
 	case f.role != "" && f.role != string(schema.RoleControlPlane) && f.role != string(schema.RoleWorker):
 		return usageError(fmt.Errorf("unknown --role %s", f.role), "use controlplane or worker")

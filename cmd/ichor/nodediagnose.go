@@ -115,9 +115,6 @@ It needs no agent or state. Only the Node's conditions come from the Kubernetes 
 		Example: "  ichor node describe w-1\n  ichor node describe w-1 -o json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(output, "text", "json"); err != nil {
-				return err
-			}
 			return f.withNode(cmd.Context(), args[0], talos.RoleReader, func(n *diagnose.Node) error {
 				description, err := n.Describe(cmd.Context())
 				if err != nil {

@@ -101,9 +101,6 @@ func (l *opLook) sealer(f *stateFlags) func(string) (*statefile.Sealer, error) {
 
 // lookAtOperations reads the repository, where there is one, and the state, where it is named.
 func (a *app) lookAtOperations(ctx context.Context, f *opLookFlags) (*opLook, error) {
-	if err := checkOutput(f.output, "text", "json", "yaml"); err != nil {
-		return nil, err
-	}
 	l := &opLook{scrubber: scrub.New()}
 	var err error
 	l.workspace, err = a.openWorkspace(ctx, &f.workspace, false)

@@ -53,9 +53,6 @@ and restores. Lines that grant nothing are reported on standard error. Exits 1 i
 }
 
 func (a *app) opRights(f *opRightsFlags) error {
-	if err := checkOutput(f.output, "text", "json"); err != nil {
-		return err
-	}
 	signers, err := f.signers.mustLoad()
 	if err != nil {
 		return err

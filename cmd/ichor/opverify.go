@@ -81,9 +81,6 @@ It does not check the target (use 'ichor validate'), or whether the name was alr
 }
 
 func (a *app) opVerify(f *opVerifyFlags, file string) error {
-	if err := checkOutput(f.output, "text", "json"); err != nil {
-		return err
-	}
 	now := a.clock.Now()
 	if f.at != "" {
 		at, err := time.Parse(time.RFC3339, f.at)

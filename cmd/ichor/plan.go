@@ -82,9 +82,6 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 }
 
 func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
-	if err := checkOutput(f.output, "text", "markdown", "json"); err != nil {
-		return err
-	}
 	write := map[string]func(*plan.Report, io.Writer) error{"text": (*plan.Report).WriteText, "markdown": (*plan.Report).WriteMarkdown,
 		"json": (*plan.Report).WriteJSON}[f.output]
 	// One that the environment gives is for the commands that need it.

@@ -44,9 +44,6 @@ Exits 1 if a case fails, and 2 if a path is unreadable or a named file has no ca
 		Example: "  ichor policy test policies\n  ichor policy test policies/house.yaml",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := checkOutput(f.output, "text", "json"); err != nil {
-				return err
-			}
 			engine, err := a.engine()
 			if err != nil {
 				return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -98,7 +99,7 @@ cannot run.`,
 			if err := a.flagsFromConfig(cmd); err != nil {
 				return err
 			}
-			return useNodeProxy(cmd)
+			return cmp.Or(useNodeProxy(cmd), checkOutput(cmd.Flags()))
 		},
 	}
 	addNodeProxy(root)

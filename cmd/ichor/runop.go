@@ -152,10 +152,7 @@ func (f *runOpFlags) destination() submit.Destination {
 }
 
 // check refuses flags that exclude each other.
-func (f *runOpFlags) check(a *app) error {
-	if err := checkOutput(f.output, "text", "json"); err != nil {
-		return err
-	}
+func (f *runOpFlags) check() error {
 	if f.restore != nil {
 		if err := f.restore.check(); err != nil {
 			return err

@@ -31,7 +31,7 @@ type runOpRun struct {
 }
 
 func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
-	if err := f.check(a); err != nil {
+	if err := f.check(); err != nil {
 		return err
 	}
 	signers, err := f.signers.load()

@@ -63,9 +63,6 @@ bundle, because backups can be decrypted only with the original.`,
 		Example: "  ichor secrets generate --out clusters/prod/secrets.age",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			if err := checkOutput(f.output, "text", "json"); err != nil {
-				return err
-			}
 			bundle, err := generateBundle(contract)
 			if err != nil {
 				return cannot(err, "")
@@ -91,9 +88,6 @@ input.`,
   talosctl -n 10.0.0.11 get machineconfig v1alpha1 -o jsonpath='{.spec}' | ichor secrets import - --out clusters/prod/secrets.age`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := checkOutput(f.output, "text", "json"); err != nil {
-				return err
-			}
 			data, err := a.readSecret(args[0])
 			if err != nil {
 				return err
@@ -132,9 +126,6 @@ standard input. Delete the original afterwards; do not commit it.`,
 		Example: "  ichor secrets seal clusters/prod/s3.yaml\n  ichor secrets seal --force clusters/prod/s3.yaml   # rotate: replace s3.age",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := checkOutput(f.output, "text", "json"); err != nil {
-				return err
-			}
 			if f.out == "" && args[0] == "-" {
 				return usageError(errors.New("cannot derive an output file name from standard input"), "set --out FILE")
 			}

@@ -66,9 +66,6 @@ secrets.`,
 }
 
 func (a *app) secretsRekey(ctx context.Context, f *rekeyFlags, path string) error {
-	if err := checkOutput(f.output, "text", "json"); err != nil {
-		return err
-	}
 	identities, err := sealed.LoadIdentities(f.identities...)
 	if err != nil {
 		return cannot(fmt.Errorf("--age-identity: %w", err), "")

@@ -47,9 +47,6 @@ With --commit, it exits 0 only once the nodes show that commit, and 1 as soon as
 a later commit supersedes it, the outcome of that one counts.`,
 		Example: "  ichor status --state s3://ichor/prod\n  ichor status --wait 30m --commit HEAD\n  ichor status --state s3://ichor/prod prod --follow",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(f.output, "table", "json", "yaml"); err != nil {
-				return err
-			}
 			if f.maxAge < 0 {
 				return usageError(fmt.Errorf("--max-age %s is negative", f.maxAge), "use a duration such as 5m")
 			}

@@ -62,10 +62,12 @@ func outputNotWith(flags *pflag.FlagSet, other string) {
 	flags.Lookup("output").Annotations[notWithNote] = []string{other}
 }
 
-// checkOutput refuses a form of output that a command doesn't have.
-func checkOutput(output string, forms ...string) error {
-	if slices.Contains(forms, output) {
+// checkOutput refuses a format that the command did not pass to addOutput.
+func checkOutput(flags *pflag.FlagSet) error {
+	flag := flags.Lookup("output")
+	explain, _ := flags.GetString("explain") // 'validate --explain' ignores the format.
+	if flag == nil || explain != "" || slices.Contains(flag.Annotations[formsNote], flag.Value.String()) {
 		return nil
 	}
-	return usageError(fmt.Errorf("unknown output format %s", output), "use "+plural.Join(forms, "or"))
+	return usageError(fmt.Errorf("unknown output format %s", flag.Value), "use "+plural.Join(flag.Annotations[formsNote], "or"))
 }

@@ -69,9 +69,6 @@ Exits 1 if there are errors, and 2 if validation cannot run.`,
 }
 
 func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags, path string) error {
-	if err := checkOutput(f.output, reportFormats()...); err != nil {
-		return err
-	}
 	// The command lives for a moment and keeps most of what it reads: collecting half as often saves more than it costs.
 	defer debug.SetGCPercent(debug.SetGCPercent(200))
 	search := validate.NewSecretSearch()

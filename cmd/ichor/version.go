@@ -45,18 +45,13 @@ func (a *app) versionCommand() *cobra.Command {
 		Use:   "version",
 		Short: "Print the Ichor and Talos API versions",
 		Args:  cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			return a.printVersion(output)
-		},
+		RunE:  func(*cobra.Command, []string) error { return a.printVersion(output) },
 	}
 	addOutput(cmd.Flags(), &output, "text", "json")
 	return cmd
 }
 
 func (a *app) printVersion(output string) error {
-	if err := checkOutput(output, "text", "json"); err != nil {
-		return err
-	}
 	info := readVersion()
 	if output == "json" {
 		return json.NewEncoder(a.out).Encode(info)
