@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -126,9 +126,7 @@ func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name str
 
 func (a *app) printAudits(f *auditFlags, answer auditAnswer) error {
 	if f.output == "json" {
-		encoder := json.NewEncoder(a.out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(answer)
+		return reconcile.WriteJSON(a.out, answer)
 	}
 	for _, one := range answer.Clusters {
 		for _, event := range one.Log {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile"
 )
 
 func (a *app) backupListCommand() *cobra.Command {
@@ -93,9 +93,7 @@ func (a *app) listBackups(cmd *cobra.Command, f *backupFlags, output string) err
 		answer.Index = "missing"
 	}
 	if output == "json" {
-		encoder := json.NewEncoder(a.out)
-		encoder.SetIndent("", "  ")
-		err = encoder.Encode(answer)
+		err = reconcile.WriteJSON(a.out, answer)
 	} else if len(answer.Snapshots) > 0 {
 		err = a.printBackups(answer)
 	}

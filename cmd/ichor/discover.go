@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -253,9 +253,7 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		if found == nil {
 			found = []discoveredMachine{}
 		}
-		encoder := json.NewEncoder(a.out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(found)
+		return reconcile.WriteJSON(a.out, found)
 	}
 	for i, m := range found {
 		name := cmp.Or(f.names[m.Endpoint], "m-"+m.UUID[len(m.UUID)-12:])

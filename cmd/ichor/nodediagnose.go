@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -121,9 +121,7 @@ It needs no agent or state. Only the Node's conditions come from the Kubernetes 
 					return err
 				}
 				if output == "json" {
-					encoder := json.NewEncoder(a.out)
-					encoder.SetIndent("", "  ")
-					return encoder.Encode(description)
+					return reconcile.WriteJSON(a.out, description)
 				}
 				_, err = io.WriteString(a.out, description.Text())
 				return err

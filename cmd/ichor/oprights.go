@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile"
 )
 
 // opRightsFlags are the command line of op rights.
@@ -78,9 +78,7 @@ func (a *app) opRights(f *opRightsFlags) error {
 		}
 	}
 	if f.output == "json" {
-		encoder := json.NewEncoder(a.out)
-		encoder.SetIndent("", "  ")
-		if err := encoder.Encode(rights); err != nil {
+		if err := reconcile.WriteJSON(a.out, rights); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
 
@@ -103,9 +103,7 @@ func (a *app) opVerify(f *opVerifyFlags, file string) error {
 	}
 	answer, op, sure := judgeOperation(signers, file, data, armoured, f.override, now)
 	if f.output == "json" {
-		encoder := json.NewEncoder(a.out)
-		encoder.SetIndent("", "  ")
-		if err := encoder.Encode(answer); err != nil {
+		if err := reconcile.WriteJSON(a.out, answer); err != nil {
 			return err
 		}
 	} else {

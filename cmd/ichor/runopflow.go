@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -143,9 +142,7 @@ type runOpPlan struct {
 func (r *runOpRun) showPlan() error {
 	op := r.Draft.Operation
 	if r.f.output == "json" {
-		encoder := json.NewEncoder(r.out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.Draft.Path, Does: operation.Sentence(op.Spec),
+		return reconcile.WriteJSON(r.out, runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.Draft.Path, Does: operation.Sentence(op.Spec),
 			ReadAt: r.workspace.ReadAt, Expires: op.Spec.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z07:00"), Plan: r.Plan})
 	}
 	to := r.out

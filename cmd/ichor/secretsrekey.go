@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile"
 )
 
 // rekeyFlags are the command line of secrets rekey.
@@ -157,9 +157,7 @@ func (a *app) printRekeyed(f *rekeyFlags, r *rekey.Plan, inGit bool) error {
 		fmt.Fprintf(a.out, "Encrypted %s for %s; %s\n", a.clean(file.Name), plural.Count(len(file.Recipients), "recipient"), checked)
 	}
 	if f.output == "json" {
-		encoder := json.NewEncoder(a.out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(answers)
+		return reconcile.WriteJSON(a.out, answers)
 	}
 	if inGit {
 		fmt.Fprintln(a.err, "Commit the encrypted files together with recipients.txt")

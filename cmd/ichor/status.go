@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/scrub"
@@ -197,16 +196,8 @@ func bundleFromCheckout(folder, name string, identities *sealed.Identities) (*ta
 }
 
 func (a *app) printStatus(output string, status *reconcile.Status) error {
-	switch output {
-	case "json":
-		return reconcile.WriteJSON(a.out, status)
-	case "yaml":
-		text, err := yaml.Marshal(status)
-		if err != nil {
-			return err
-		}
-		_, err = a.out.Write(text)
-		return err
+	if output == "json" || output == "yaml" {
+		return a.encode(output, status)
 	}
 	for n, c := range status.Clusters {
 		if n > 0 {

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -206,14 +205,10 @@ func (c *Cluster) notInEffect() []string {
 
 // WriteJSON writes the plan as indented JSON.
 func (r *Report) WriteJSON(w io.Writer) error {
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
+	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", "  ")
 	if err := encoder.Encode(r); err != nil {
-		return fmt.Errorf("write the plan: %w", err)
-	}
-	if _, err := w.Write(text.Bytes()); err != nil {
 		return fmt.Errorf("write the plan: %w", err)
 	}
 	return nil
