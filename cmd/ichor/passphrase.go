@@ -37,24 +37,12 @@ func (a *app) askPassphrase(ctx context.Context, prompt string) ([]byte, error) 
 		return nil, fmt.Errorf("terminal: %w", err)
 	}
 	fmt.Fprint(out, prompt)
-	type answer struct {
-		text []byte
-		err  error
-	}
-	answers := make(chan answer, 1)
-	go func() {
-		text, err := term.ReadPassword(int(in.Fd()))
-		answers <- answer{text, err}
-	}()
-	select {
-	case <-ctx.Done():
+	defer fmt.Fprintln(out)
+	passphrase, err := interruptibly(ctx, func() ([]byte, error) { return term.ReadPassword(int(in.Fd())) })
+	if ctx.Err() != nil {
 		_ = term.Restore(int(in.Fd()), before)
-		fmt.Fprintln(out)
-		return nil, ctx.Err()
-	case got := <-answers:
-		fmt.Fprintln(out)
-		return got.text, got.err
 	}
+	return passphrase, err
 }
 
 // openTerminal opens the terminal that the program was started from, for reading and for writing.

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -142,7 +141,7 @@ func (r *runOpRun) askLocalDataLoss(ctx context.Context) error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return cannot(fmt.Errorf("nothing was signed: %w", err), "")
 	}
-	if strings.TrimSpace(answer) != "accepted" {
+	if answer != "accepted" {
 		return answerNo(errors.New("local data loss was not accepted; nothing was signed"), "move the data first; a live restore "+
 			"cannot preserve it")
 	}
@@ -170,7 +169,6 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 	if err != nil && !errors.Is(err, io.EOF) {
 		return backup.Snapshot{}, cannot(fmt.Errorf("nothing was signed: %w", err), "")
 	}
-	answer = strings.TrimSpace(answer)
 	if answer == "" {
 		return shown[preset], nil
 	}

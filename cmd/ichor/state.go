@@ -138,24 +138,11 @@ func (a *app) confirmName(ctx context.Context, name, given, what string) error {
 
 // readLine waits for a line, or for Ctrl-C.
 func (a *app) readLine(ctx context.Context) (string, error) {
-	type answer struct {
-		line string
-		err  error
+	line, err := interruptibly(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
+	if err != nil && line == "" {
+		return "", err
 	}
-	answers := make(chan answer, 1)
-	go func() {
-		line, err := bufio.NewReader(a.in).ReadString('\n')
-		answers <- answer{line, err}
-	}()
-	select {
-	case <-ctx.Done():
-		return "", ctx.Err()
-	case got := <-answers:
-		if got.err != nil && got.line == "" {
-			return "", got.err
-		}
-		return strings.TrimSpace(got.line), nil
-	}
+	return strings.TrimSpace(line), nil
 }
 
 // whoIsHere names the person for the audit; it proves nothing.
@@ -165,4 +152,19 @@ func whoIsHere() string {
 		return "unknown"
 	}
 	return who.Username
+}
+
+// interruptibly waits for a read from the terminal, or for Ctrl-C. The read itself cannot be cancelled.
+func interruptibly[T any](ctx context.Context, read func() (T, error)) (none T, err error) {
+	done := make(chan struct{})
+	result := async(func() (T, error) {
+		defer close(done)
+		return read()
+	})
+	select {
+	case <-ctx.Done():
+		return none, ctx.Err()
+	case <-done:
+		return result()
+	}
 }
