@@ -6,7 +6,6 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -25,10 +24,6 @@ func (f *agentFlags) checkProxyClusters(ctx context.Context, store statefile.Sto
 	if err != nil {
 		return nil
 	}
-	roots := f.git.Paths
-	if len(roots) == 0 {
-		roots = []string{"."}
-	}
-	fleet, _ := schema.Load(head.Tree, roots)
+	fleet, _ := access.LoadFleet(head.Tree, f.git.Paths)
 	return access.CheckProxy(ctx, fleet, stored...)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
@@ -129,11 +130,7 @@ func (f *applyFlags) target(ctx context.Context, args []string) (t applyTarget, 
 	if t.head, err = t.checkout.Revision("HEAD"); err != nil {
 		return t, cannot(err, "create a cluster with 'ichor init' or 'ichor import', and commit it")
 	}
-	roots := f.agent.git.Paths
-	if len(roots) == 0 {
-		roots = []string{"."}
-	}
-	fleet, problems := schema.Load(t.head.Tree, roots)
+	fleet, problems := access.LoadFleet(t.head.Tree, f.agent.git.Paths)
 	t.clusters = xslices.Filter(fleet.Clusters, func(c *schema.TalosCluster) bool { return len(args) == 0 || c.Metadata.Name == args[0] })
 	switch {
 	case len(problems) > 0 && (len(args) == 0 || len(t.clusters) == 0): // A cluster that does not decode would be left out.

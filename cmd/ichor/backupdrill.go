@@ -2,10 +2,8 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"text/tabwriter"
 
@@ -55,14 +53,11 @@ type drillAnswer struct {
 }
 
 func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string) error {
-	if f.spool == "" {
-		cache, err := cacheFolder("")
-		if err != nil {
-			return cannot(errors.New("cannot find a cache directory"), "set --spool DIR")
-		}
-		f.spool = filepath.Join(cache, "spool")
+	dir, err := spoolDir(f.spool)
+	if err != nil {
+		return err
 	}
-	spool, err := backup.OpenSpool(f.spool)
+	spool, err := backup.OpenSpool(dir)
 	if err != nil {
 		return cannot(err, "set --spool to another directory")
 	}

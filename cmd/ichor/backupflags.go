@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -88,4 +89,16 @@ func (f *backupFlags) check(cmd *cobra.Command) error {
 		return usageError(errors.New("--backup cannot be used with --from or --file"), "use only one of them")
 	}
 	return nil
+}
+
+// spoolDir returns the value of --spool, or its default in the cache directory.
+func spoolDir(given string) (string, error) {
+	if given != "" {
+		return given, nil
+	}
+	cache, err := cacheFolder("")
+	if err != nil {
+		return "", cannot(errors.New("cannot find a cache directory"), "set --spool DIR")
+	}
+	return filepath.Join(cache, "spool"), nil
 }

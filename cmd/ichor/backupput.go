@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -44,12 +43,9 @@ func (a *app) snapshotFile(f snapshotFileFlags, spool string) (*snapshots.File, 
 		return nil, usageError(fmt.Errorf("%s is in the future; it is now %s", at.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339)),
 			"correct --taken-at, including its time zone")
 	}
-	if spool == "" {
-		cache, err := cacheFolder("")
-		if err != nil {
-			return nil, cannot(errors.New("cannot find a cache directory"), "set --spool DIR")
-		}
-		spool = filepath.Join(cache, "spool")
+	spool, err := spoolDir(spool)
+	if err != nil {
+		return nil, err
 	}
 	return &snapshots.File{Path: f.path, TakenAt: at, SpoolDir: spool, CustomEncryption: f.customEncryption,
 		Notice: func(line string) { fmt.Fprintln(a.err, a.clean(line)) }}, nil

@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/schema"
 )
@@ -24,11 +25,7 @@ func complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluster string)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		roots := f.Paths
-		if len(roots) == 0 {
-			roots = []string{"."}
-		}
-		fleet, _ := schema.Load(head.Tree, roots)
+		fleet, _ := access.LoadFleet(head.Tree, f.Paths)
 		cluster, _ := cmd.Flags().GetString("cluster")
 		return words(fleet, cluster), cobra.ShellCompDirectiveNoFileComp
 	}

@@ -68,11 +68,7 @@ The GitHub workflow also runs on Gitea and Forgejo. It installs Ichor from --ci-
     --worker w-1=10.0.0.21,4c4c4544-0039-3310-8052-b4c04f4a3258`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dir := "."
-			if len(args) == 1 {
-				dir = args[0]
-			}
-			return a.runInit(cmd.Context(), f, dir)
+			return a.runInit(cmd.Context(), f, pathArgument(args))
 		},
 	}
 	flags := cmd.Flags()

@@ -62,11 +62,7 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 			if !f.live && !f.comment.enabled {
 				a.onlyReads()
 			}
-			path := "."
-			if len(args) == 1 {
-				path = args[0]
-			}
-			return a.plan(cmd.Context(), f, path)
+			return a.plan(cmd.Context(), f, pathArgument(args))
 		},
 	}
 	f.state.add(cmd)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,11 +93,7 @@ func (f *restoreFlags) defaultDirs() error {
 	if err != nil {
 		return cannot(errors.New("cannot find a cache directory"), "set --spool DIR and --work DIR")
 	}
-	if f.options.SpoolDir == "" {
-		f.options.SpoolDir = filepath.Join(cache, "spool")
-	}
-	if f.options.WorkDir == "" {
-		f.options.WorkDir = filepath.Join(cache, "recovery", f.source.Owner.ClusterID)
-	}
+	f.options.SpoolDir = cmp.Or(f.options.SpoolDir, filepath.Join(cache, "spool"))
+	f.options.WorkDir = cmp.Or(f.options.WorkDir, filepath.Join(cache, "recovery", f.source.Owner.ClusterID))
 	return nil
 }

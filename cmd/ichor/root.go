@@ -188,3 +188,11 @@ func (a *app) commands() []*cobra.Command {
 		a.versionCommand(),
 	}
 }
+
+// pathArgument returns a command's optional path, which defaults to the working directory.
+func pathArgument(args []string) string {
+	if len(args) == 0 {
+		return "."
+	}
+	return args[0]
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"text/tabwriter"
@@ -81,12 +80,10 @@ func (f *restoreOpFlags) request() runop.RestoreRequest {
 func (r *runOpRun) restoreSources() submit.RestoreSources {
 	f := r.f.restore
 	sources := submit.RestoreSources{
-		CredentialsFile: f.keyFile, BackupRoot: f.backupRoot, SpoolDir: f.spool, SkipFetch: f.noFetch, SkipObserve: f.noLook,
+		CredentialsFile: f.keyFile, BackupRoot: f.backupRoot, SkipFetch: f.noFetch, SkipObserve: f.noLook,
 		RecoverFlags: r.recoverFlags(), Progress: r.progress, File: r.file,
 	}
-	if cache, err := cacheFolder(""); f.spool == "" && err == nil {
-		sources.SpoolDir = filepath.Join(cache, "spool")
-	}
+	sources.SpoolDir, _ = spoolDir(f.spool) // Without one, the plan says that the snapshot was not inspected.
 	if r.interactive && r.f.confirm == "" && !r.f.dryRun {
 		sources.Choose = r.chooseSnapshot
 	}

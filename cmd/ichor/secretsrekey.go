@@ -51,11 +51,7 @@ secrets.`,
   ichor secrets rekey clusters/prod --age-identity key.txt --yes`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path := "."
-			if len(args) > 0 {
-				path = args[0]
-			}
-			return a.secretsRekey(cmd.Context(), f, path)
+			return a.secretsRekey(cmd.Context(), f, pathArgument(args))
 		},
 	}
 	flags := cmd.Flags()

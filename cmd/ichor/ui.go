@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"sync"
 
@@ -109,16 +108,14 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 
 // prepareSigning checks that there is a repository to submit to, and loads the key.
 func (a *app) prepareSigning(ctx context.Context, f *uiFlags) (ssh.Signer, submit.RestoreSources, error) {
-	restore := submit.RestoreSources{CredentialsFile: f.backupKeys, BackupRoot: f.backupRoot, SpoolDir: f.spool}
+	restore := submit.RestoreSources{CredentialsFile: f.backupKeys, BackupRoot: f.backupRoot}
 	workspace, err := a.openWorkspace(ctx, &f.workspace, false)
 	if err != nil {
 		return nil, restore, err
 	}
 	defer workspace.Close()
 	restore.RecoverFlags = "--fleet " + quoted(cmp.Or(workspace.Dir(), "CHECKOUT")) + f.state.typed() + typedBackupRoot(f.backupRoot)
-	if cache, err := cacheFolder(""); f.spool == "" && err == nil {
-		restore.SpoolDir = filepath.Join(cache, "spool")
-	}
+	restore.SpoolDir, _ = spoolDir(f.spool) // Without one, the plan says that the snapshot was not inspected.
 	key, err := a.signer(ctx, &f.sign)
 	if err != nil {
 		return nil, restore, cannot(err, "choose a key with --key, or use --read-only")

@@ -41,10 +41,7 @@ Exits 1 if there are errors, and 2 if validation cannot run.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			a.onlyReads()
 			rules := a.engineForOnce()
-			path := "."
-			if len(args) == 1 {
-				path = args[0]
-			}
+			path := pathArgument(args)
 			if f.explain == "" {
 				return a.validate(rules, f, path)
 			}

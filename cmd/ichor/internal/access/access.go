@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"slices"
@@ -125,4 +126,12 @@ func ReadMarker(ctx context.Context, m *backup.Marker) (*recovery.Marker, error)
 		return nil, fmt.Errorf("%s: %w", backup.DisplayLocation(m.Location()), err)
 	}
 	return found, nil
+}
+
+// LoadFleet reads the documents under the directories of --path, or in the whole tree without any.
+func LoadFleet(tree fs.FS, paths []string) (*schema.Fleet, []schema.Problem) {
+	if len(paths) == 0 {
+		paths = []string{"."}
+	}
+	return schema.Load(tree, paths)
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/schema"
@@ -47,12 +48,8 @@ func (c *checker) checkFleet(tree fs.FS) []*schema.TalosCluster {
 		c.report("fleet", skipped("no repository or checkout to read"))
 		return nil
 	}
-	roots := c.Paths
-	if len(roots) == 0 {
-		roots = []string{"."}
-	}
 	var problems []schema.Problem
-	c.fleet, problems = schema.Load(tree, roots)
+	c.fleet, problems = access.LoadFleet(tree, c.Paths)
 	clusters := slices.DeleteFunc(slices.Clone(c.fleet.Clusters), func(cluster *schema.TalosCluster) bool {
 		return c.Cluster != "" && cluster.Metadata.Name != c.Cluster
 	})
