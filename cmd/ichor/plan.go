@@ -255,11 +255,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 		if err != nil {
 			return nil, err
 		}
-		handle, err := statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer, Clock: a.clock})
-		if err != nil {
-			return nil, err
-		}
-		state, err := handle.Load(ctx)
+		state, err := access.LoadState(ctx, store, cluster, sealer)
 		if errors.Is(err, statefile.ErrNotFound) {
 			return nil, nil
 		}

@@ -110,11 +110,7 @@ func (a *app) rotationState(ctx context.Context, f *rotateFlags, files *bundles.
 	if err != nil {
 		return nil, cannot(err, "")
 	}
-	handle, err := statefile.OpenCluster(store, statefile.Options{Name: files.Cluster, Sealer: sealer, Clock: a.clock})
-	if err != nil {
-		return nil, cannot(err, "")
-	}
-	state, err := handle.Load(ctx)
+	state, err := access.LoadState(ctx, store, files.Cluster, sealer)
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}

@@ -135,3 +135,12 @@ func LoadFleet(tree fs.FS, paths []string) (*schema.Fleet, []schema.Problem) {
 	}
 	return schema.Load(tree, paths)
 }
+
+// LoadState reads a cluster's state once. Without a sealer, its integrity is not checked.
+func LoadState(ctx context.Context, store statefile.Store, cluster string, sealer *statefile.Sealer) (*statefile.State, error) {
+	handle, err := statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer})
+	if err != nil {
+		return nil, err
+	}
+	return handle.Load(ctx)
+}

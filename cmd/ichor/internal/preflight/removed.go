@@ -7,7 +7,6 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -28,11 +27,7 @@ func (c *checker) removedMachines(ctx context.Context, cluster string, bundle *t
 		return nil
 	}
 	defer store.Close()
-	handle, err := statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer})
-	if err != nil {
-		return nil
-	}
-	state, err := handle.Load(ctx)
+	state, err := access.LoadState(ctx, store, cluster, sealer)
 	if err != nil {
 		return nil
 	}

@@ -210,10 +210,7 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 	if err != nil {
 		p.warnf("cannot check the integrity of the state of %s: %s", cluster.Name(), err)
 	}
-	handle, err := statefile.OpenCluster(p.store, statefile.Options{Name: cluster.Name(), Sealer: sealer, Clock: p.Clock})
-	if err == nil {
-		p.state, err = handle.Load(ctx)
-	}
+	p.state, err = access.LoadState(ctx, p.store, cluster.Name(), sealer)
 	switch {
 	case errors.Is(err, statefile.ErrNotFound):
 		p.warnf("cluster %s has no state yet", cluster.Name())
