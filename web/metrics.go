@@ -19,7 +19,7 @@ import (
 // what is gone from the fleet is gone from the metrics.
 func (s *Server) metricsHandler() http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(newCollector(s))
+	registry.MustRegister(&collector{s})
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{
 		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: writeTimeout - 5*time.Second,
 		ErrorLog: metricsLog{s},
@@ -34,76 +34,58 @@ func (l metricsLog) Println(v ...any) {
 }
 
 // collector makes metrics of a report.
-type collector struct {
-	server    *Server
-	all       []*prometheus.Desc
-	rollout   rolloutMetrics
-	outcomes  outcomeMetrics
-	lifecycle lifecycleMetrics
-	etcd      etcdMetrics
+type collector struct{ server *Server }
 
-	build, ready                                                    *prometheus.Desc
-	gitReachable, gitPoll, gitPolls, gitFetches, gitClones          *prometheus.Desc
-	lease, hooks, s3Requests, deliveries                            *prometheus.Desc
-	clusterReady, clusterWorked, refused, lastPass, passes          *prometheus.Desc
-	pending, locked, needsOperator                                  *prometheus.Desc
-	operations, operationsRefusedMore, operationStarted             *prometheus.Desc
-	machineReady, machineReconciled, machineCondition               *prometheus.Desc
-	backupReady, backupSuccess, backupFailures, backupSize          *prometheus.Desc
-	backupDuration, backupSnapshots, backupDrill, backupDrillPassed *prometheus.Desc
+// descriptions lists every metric. It is complete once the package is initialized.
+var descriptions []*prometheus.Desc
+
+// desc declares a metric.
+func desc(name, help string, labels ...string) *prometheus.Desc {
+	d := prometheus.NewDesc("ichor_"+name, help, labels, nil)
+	descriptions = append(descriptions, d)
+	return d
 }
 
-func newCollector(server *Server) *collector {
-	c := &collector{server: server}
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		d := prometheus.NewDesc("ichor_"+name, help, labels, nil)
-		c.all = append(c.all, d)
-		return d
-	}
-	c.build = desc("build_info", "The Ichor and Go versions; always 1.", "version", "goversion")
-	c.ready = desc("ready", "1 if Git and the state store are reachable and the holder of each lease is known.")
-	c.gitReachable = desc("git_reachable", "1 if the last poll of the repository succeeded.")
-	c.gitPoll = desc("git_last_poll_timestamp_seconds", "Time of the last successful poll of the repository.")
-	c.gitPolls = desc("git_polls_total", "Polls of the repository.")
-	c.gitFetches = desc("git_fetches_total", "Fetches from the repository, including clones.")
-	c.gitClones = desc("git_clones_total", "Clones of the repository.")
-	c.lease = desc("lease_held", "1 if this agent holds the shard's lease.", "shard")
-	c.hooks = desc("hook_requests_total", "Git webhook requests, by result.", "result")
-	c.deliveries = desc("deliveries_total", "Commit statuses and notifications that were delivered or dropped, and failed attempts.", "target", "result")
-	c.s3Requests = desc("s3_requests_total", "S3 requests, by bucket purpose and S3 operation.", "bucket", "operation")
-	c.clusterReady = desc("cluster_ready", "1 if the cluster is Ready. Only the agent that manages the cluster reports it.", "cluster")
-	c.clusterWorked = desc("cluster_pass_whole", "1 if the last reconciliation of the cluster completed.", "cluster")
-	c.refused = desc("cluster_revision_refused", "1 if the newest revision is refused and the cluster stays on the last good one.", "cluster")
-	c.lastPass = desc("cluster_last_pass_timestamp_seconds", "Time of the last completed reconciliation.", "cluster")
-	c.passes = desc("cluster_pass_duration_seconds", "Duration of reconciliations.", "cluster")
-	c.pending = desc("cluster_call_pending", "1 while the outcome of a call to a machine has not been observed.", "cluster")
-	c.locked = desc("cluster_locked", "1 while a disruptive change holds the cluster lock.", "cluster")
-	c.needsOperator = desc("needs_operator", "1 while a cluster, machine or backup has a reason that lasts until a person acts; absent otherwise.",
+var (
+	buildMetric         = desc("build_info", "The Ichor and Go versions; always 1.", "version", "goversion")
+	readyMetric         = desc("ready", "1 if Git and the state store are reachable and the holder of each lease is known.")
+	gitReachableMetric  = desc("git_reachable", "1 if the last poll of the repository succeeded.")
+	gitPollMetric       = desc("git_last_poll_timestamp_seconds", "Time of the last successful poll of the repository.")
+	gitPollsMetric      = desc("git_polls_total", "Polls of the repository.")
+	gitFetchesMetric    = desc("git_fetches_total", "Fetches from the repository, including clones.")
+	gitClonesMetric     = desc("git_clones_total", "Clones of the repository.")
+	leaseMetric         = desc("lease_held", "1 if this agent holds the shard's lease.", "shard")
+	hooksMetric         = desc("hook_requests_total", "Git webhook requests, by result.", "result")
+	deliveriesMetric    = desc("deliveries_total", "Commit statuses and notifications that were delivered or dropped, and failed attempts.", "target", "result")
+	s3RequestsMetric    = desc("s3_requests_total", "S3 requests, by bucket purpose and S3 operation.", "bucket", "operation")
+	clusterReadyMetric  = desc("cluster_ready", "1 if the cluster is Ready. Only the agent that manages the cluster reports it.", "cluster")
+	clusterWorkedMetric = desc("cluster_pass_whole", "1 if the last reconciliation of the cluster completed.", "cluster")
+	refusedMetric       = desc("cluster_revision_refused", "1 if the newest revision is refused and the cluster stays on the last good one.", "cluster")
+	lastPassMetric      = desc("cluster_last_pass_timestamp_seconds", "Time of the last completed reconciliation.", "cluster")
+	passesMetric        = desc("cluster_pass_duration_seconds", "Duration of reconciliations.", "cluster")
+	pendingMetric       = desc("cluster_call_pending", "1 while the outcome of a call to a machine has not been observed.", "cluster")
+	lockedMetric        = desc("cluster_locked", "1 while a disruptive change holds the cluster lock.", "cluster")
+	needsOperatorMetric = desc("needs_operator", "1 while a cluster, machine or backup has a reason that lasts until a person acts; absent otherwise.",
 		"cluster", "kind", "name", "reason", "severity")
-	c.operations = desc("operations", "Signed operations in the state, by phase. Paused ones need attention.", "cluster", "phase")
-	c.operationsRefusedMore = desc("operations_refused_more", "Refused operations beyond the 100 that the state lists.", "cluster")
-	c.operationStarted = desc("operation_started_timestamp_seconds", "Start time of the running operation.", "cluster", "operation")
-	c.backupReady = desc("etcd_backup_ready", "1 if the backup is Ready: its newest snapshot is recent and has no known problem.", "cluster", "backup")
-	c.backupSuccess = desc("etcd_backup_last_success_timestamp_seconds", "Start time of the newest stored snapshot.", "cluster", "backup")
-	c.backupFailures = desc("etcd_backup_failures_total", "Failed backup attempts.", "cluster", "backup")
-	c.backupSize = desc("etcd_backup_size_bytes", "Size of the newest snapshot before encryption.", "cluster", "backup")
-	c.backupDuration = desc("etcd_backup_duration_seconds", "Duration of the last successful backup.", "cluster", "backup")
-	c.backupSnapshots = desc("etcd_backup_snapshots", "Stored snapshots that the state lists (at most 500).", "cluster", "backup")
-	c.backupDrill = desc("etcd_backup_last_drill_timestamp_seconds", "Time of the last restore drill, whether or not it passed.", "cluster", "backup")
-	c.backupDrillPassed = desc("etcd_backup_last_drill_passed", "1 if the last restore drill passed, 0 if it failed.", "cluster", "backup")
-	c.machineReady = desc("machine_ready", "1 if the machine is Ready: healthy and, except in observe mode, in sync with Git.", "cluster", "machine")
-	c.machineCondition = desc("machine_condition", "1 while a condition other than Ready applies to the machine; absent otherwise.", "cluster", "machine", "condition")
-	c.machineReconciled = desc("machine_last_reconciled_timestamp_seconds", "Time at which the machine was last compared with Git.", "cluster", "machine")
-	c.rollout = newRolloutMetrics(desc)
-	c.outcomes = newOutcomeMetrics(desc)
-	c.etcd = newEtcdMetrics(desc)
-	c.lifecycle = newLifecycleMetrics(desc)
-	return c
-}
+	operationsMetric            = desc("operations", "Signed operations in the state, by phase. Paused ones need attention.", "cluster", "phase")
+	operationsRefusedMoreMetric = desc("operations_refused_more", "Refused operations beyond the 100 that the state lists.", "cluster")
+	operationStartedMetric      = desc("operation_started_timestamp_seconds", "Start time of the running operation.", "cluster", "operation")
+	backupReadyMetric           = desc("etcd_backup_ready", "1 if the backup is Ready: its newest snapshot is recent and has no known problem.", "cluster", "backup")
+	backupSuccessMetric         = desc("etcd_backup_last_success_timestamp_seconds", "Start time of the newest stored snapshot.", "cluster", "backup")
+	backupFailuresMetric        = desc("etcd_backup_failures_total", "Failed backup attempts.", "cluster", "backup")
+	backupSizeMetric            = desc("etcd_backup_size_bytes", "Size of the newest snapshot before encryption.", "cluster", "backup")
+	backupDurationMetric        = desc("etcd_backup_duration_seconds", "Duration of the last successful backup.", "cluster", "backup")
+	backupSnapshotsMetric       = desc("etcd_backup_snapshots", "Stored snapshots that the state lists (at most 500).", "cluster", "backup")
+	backupDrillMetric           = desc("etcd_backup_last_drill_timestamp_seconds", "Time of the last restore drill, whether or not it passed.", "cluster", "backup")
+	backupDrillPassedMetric     = desc("etcd_backup_last_drill_passed", "1 if the last restore drill passed, 0 if it failed.", "cluster", "backup")
+	machineReadyMetric          = desc("machine_ready", "1 if the machine is Ready: healthy and, except in observe mode, in sync with Git.", "cluster", "machine")
+	machineConditionMetric      = desc("machine_condition", "1 while a condition other than Ready applies to the machine; absent otherwise.", "cluster", "machine", "condition")
+	machineReconciledMetric     = desc("machine_last_reconciled_timestamp_seconds", "Time at which the machine was last compared with Git.", "cluster", "machine")
+)
 
 // Describe is for prometheus.Collector.
 func (c *collector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range c.all {
+	for _, d := range descriptions {
 		ch <- d
 	}
 }
@@ -113,9 +95,9 @@ func (c *collector) collectDeliveries(out output) {
 		return
 	}
 	for _, d := range c.server.config.Deliveries() {
-		out.counter(c.deliveries, float64(d.Delivered), d.Target, "delivered")
-		out.counter(c.deliveries, float64(d.Failed), d.Target, "failed")
-		out.counter(c.deliveries, float64(d.Dropped), d.Target, "dropped")
+		out.counter(deliveriesMetric, float64(d.Delivered), d.Target, "delivered")
+		out.counter(deliveriesMetric, float64(d.Failed), d.Target, "failed")
+		out.counter(deliveriesMetric, float64(d.Dropped), d.Target, "dropped")
 	}
 }
 
@@ -123,29 +105,29 @@ func (c *collector) collectDeliveries(out output) {
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	out := output{ch}
 	from, report := c.server.reported()
-	out.gauge(c.build, 1, c.server.config.Version, runtime.Version())
-	out.counter(c.hooks, float64(c.server.hook.accepted.Load()), "accepted")
-	out.counter(c.hooks, float64(c.server.hook.refused.Load()), "refused")
+	out.gauge(buildMetric, 1, c.server.config.Version, runtime.Version())
+	out.counter(hooksMetric, float64(c.server.hook.accepted.Load()), "accepted")
+	out.counter(hooksMetric, float64(c.server.hook.refused.Load()), "refused")
 	for _, count := range c.server.config.Requests.Counts() {
-		out.counter(c.s3Requests, float64(count.Sent), count.Bucket, count.Operation)
+		out.counter(s3RequestsMetric, float64(count.Sent), count.Bucket, count.Operation)
 	}
 	c.collectDeliveries(out)
 	ready := true
 	for _, check := range c.server.checks(report) {
 		ready = ready && check.problem == ""
 	}
-	out.truth(c.ready, ready)
+	out.truth(readyMetric, ready)
 	if report == nil {
 		return
 	}
 	git := from.git()
-	out.truth(c.gitReachable, report.Rewound || report.Git == "" && report.Newest != nil)
-	out.moment(c.gitPoll, git.LastSuccess)
-	out.counter(c.gitPolls, float64(git.Polls))
-	out.counter(c.gitFetches, float64(git.Fetches))
-	out.counter(c.gitClones, float64(git.Clones))
+	out.truth(gitReachableMetric, report.Rewound || report.Git == "" && report.Newest != nil)
+	out.moment(gitPollMetric, git.LastSuccess)
+	out.counter(gitPollsMetric, float64(git.Polls))
+	out.counter(gitFetchesMetric, float64(git.Fetches))
+	out.counter(gitClonesMetric, float64(git.Clones))
 	for n, lease := range report.Leases {
-		out.truth(c.lease, lease.Held, strconv.Itoa(n))
+		out.truth(leaseMetric, lease.Held, strconv.Itoa(n))
 	}
 	for _, cluster := range report.Clusters {
 		// Of what another agent works for, or nobody has looked at yet, nothing is known here.
@@ -161,34 +143,34 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 	if r.State != nil {
 		status := r.Status(c.server.config.Clock.Now())
 		stale = status.Freshness != nil && status.Freshness.Stale
-		c.outcomes.collect(out, status)
+		collectOutcomes(out, status)
 	}
-	out.truth(c.clusterReady, r.Ready.Status && !stale, r.Name)
+	out.truth(clusterReadyMetric, r.Ready.Status && !stale, r.Name)
 	c.attention(out, reason.Status.Of(r.Ready.Reason), r.Name, "cluster", r.Name)
-	out.truth(c.clusterWorked, !r.Blocked, r.Name)
-	out.moment(c.lastPass, r.Passes.LastWhole, r.Name)
-	out.summary(c.passes, r.Passes.Count, r.Passes.Spent, r.Name)
+	out.truth(clusterWorkedMetric, !r.Blocked, r.Name)
+	out.moment(lastPassMetric, r.Passes.LastWhole, r.Name)
+	out.summary(passesMetric, r.Passes.Count, r.Passes.Spent, r.Name)
 	if r.State == nil {
 		return
 	}
-	out.truth(c.refused, r.State.Revision.Refused != nil, r.Name)
-	out.truth(c.pending, len(r.State.Intents()) > 0, r.Name)
-	out.truth(c.locked, r.State.Lock != nil, r.Name)
+	out.truth(refusedMetric, r.State.Revision.Refused != nil, r.Name)
+	out.truth(pendingMetric, len(r.State.Intents()) > 0, r.Name)
+	out.truth(lockedMetric, r.State.Lock != nil, r.Name)
 	c.operationsOf(out, r)
-	c.rollout.upgrade(out, r.Name, r.State)
-	c.rollout.gates(out, r.Name, r.State)
-	c.etcd.collect(out, r)
-	c.lifecycle.collect(out, r.Name, r.State)
+	collectUpgrade(out, r.Name, r.State)
+	collectGates(out, r.Name, r.State)
+	collectEtcd(out, r)
+	collectLifecycle(out, r.Name, r.State)
 	for name, b := range r.State.Backups {
 		c.backup(out, b, r.Name, name)
 		c.attention(out, reason.Backup.Of(b.Ready.Reason), r.Name, "backup", name)
 	}
 	for name, m := range r.State.Machines {
-		out.truth(c.machineReady, m.Ready.Status && !stale, r.Name, name)
+		out.truth(machineReadyMetric, m.Ready.Status && !stale, r.Name, name)
 		c.attention(out, reason.Status.Of(m.Ready.Reason), r.Name, "machine", name)
 		for _, condition := range m.Conditions {
 			if condition.Status {
-				out.gauge(c.machineCondition, 1, r.Name, name, condition.Type)
+				out.gauge(machineConditionMetric, 1, r.Name, name, condition.Type)
 				c.attention(out, reason.Condition.Of(condition.Type), r.Name, "condition", name)
 			}
 		}
@@ -196,14 +178,14 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 		if m.LastReconciled.After(compared) {
 			compared = m.LastReconciled
 		}
-		out.moment(c.machineReconciled, compared, r.Name, name)
+		out.moment(machineReconciledMetric, compared, r.Name, name)
 	}
 }
 
 // attention reports a reason if it needs a person.
 func (c *collector) attention(out output, info reason.Info, cluster, kind, name string) {
 	if info.Is(reason.NeedsOperator) {
-		out.gauge(c.needsOperator, 1, cluster, kind, name, info.Name, info.Severity.String())
+		out.gauge(needsOperatorMetric, 1, cluster, kind, name, info.Name, info.Severity.String())
 	}
 }
 
@@ -213,30 +195,30 @@ func (c *collector) operationsOf(out output, r reconcile.ClusterReport) {
 	for _, op := range r.State.Operations {
 		counts[op.Phase]++
 		if op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationShutDown {
-			out.moment(c.operationStarted, op.StartedAt, r.Name, op.Name)
+			out.moment(operationStartedMetric, op.StartedAt, r.Name, op.Name)
 		}
 	}
 	for _, phase := range statefile.OperationPhases() {
-		out.gauge(c.operations, float64(counts[phase]), r.Name, string(phase))
+		out.gauge(operationsMetric, float64(counts[phase]), r.Name, string(phase))
 	}
-	out.gauge(c.operationsRefusedMore, float64(r.State.RefusedMore), r.Name)
+	out.gauge(operationsRefusedMoreMetric, float64(r.State.RefusedMore), r.Name)
 }
 
 // backup gives the metrics of one TalosEtcdBackup. What never was is left out.
 func (c *collector) backup(out output, b *statefile.BackupState, labels ...string) {
-	out.truth(c.backupReady, b.Ready.Status, labels...)
-	out.moment(c.backupSuccess, b.LastSuccess, labels...)
-	out.counter(c.backupFailures, float64(b.Failures), labels...)
+	out.truth(backupReadyMetric, b.Ready.Status, labels...)
+	out.moment(backupSuccessMetric, b.LastSuccess, labels...)
+	out.counter(backupFailuresMetric, float64(b.Failures), labels...)
 	if took, err := time.ParseDuration(b.LastDuration); err == nil {
-		out.gauge(c.backupDuration, took.Seconds(), labels...)
+		out.gauge(backupDurationMetric, took.Seconds(), labels...)
 	}
-	out.gauge(c.backupSnapshots, float64(len(b.Snapshots)), labels...)
+	out.gauge(backupSnapshotsMetric, float64(len(b.Snapshots)), labels...)
 	if len(b.Snapshots) > 0 {
-		out.gauge(c.backupSize, float64(b.Snapshots[0].Size), labels...)
+		out.gauge(backupSizeMetric, float64(b.Snapshots[0].Size), labels...)
 	}
 	if b.Drill != nil {
-		out.moment(c.backupDrill, b.Drill.At, labels...)
-		out.truth(c.backupDrillPassed, b.Drill.Passed, labels...)
+		out.moment(backupDrillMetric, b.Drill.At, labels...)
+		out.truth(backupDrillPassedMetric, b.Drill.Passed, labels...)
 	}
 }
 

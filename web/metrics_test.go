@@ -102,7 +102,7 @@ func TestEveryMetricIsDocumentedAndEachThatARuleAsksForIsThere(t *testing.T) {
 	page, err := os.ReadFile("../docs/web.md")
 	require.NoError(t, err)
 	descs := make(chan *prometheus.Desc, 100)
-	newCollector(newBench(t, nil).Server).Describe(descs)
+	(&collector{newBench(t, nil).Server}).Describe(descs)
 	close(descs)
 	name := regexp.MustCompile(`fqName: "([a-z0-9_]+)"`)
 	documented := map[string]bool{}
