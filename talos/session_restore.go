@@ -65,27 +65,15 @@ func (s *Session) UploadSnapshot(ctx context.Context, snapshot io.Reader) error 
 // error only means that recovery has started; the etcd service's state and message show the result.
 // The caller must ensure that only one machine in the cluster recovers.
 func (s *Session) RecoverEtcd(ctx context.Context) error {
-	const doing = "recovering etcd from the uploaded snapshot"
-	if err := s.configuredOnly(); err != nil {
-		return s.failed(doing, err)
-	}
-	reply, err := s.machine.Bootstrap(ctx, &machineapi.BootstrapRequest{RecoverEtcd: true})
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return command(ctx, s, "recovering etcd from the uploaded snapshot", s.machine.Bootstrap, &machineapi.BootstrapRequest{RecoverEtcd: true})
 }
 
 // LeaveEtcd removes the local member from etcd, stops it and deletes its data, within 9 minutes.
 // The member may have left despite an error; check another member's list.
 func (s *Session) LeaveEtcd(ctx context.Context) error {
-	const doing = "leaving etcd"
-	if err := s.configuredOnly(); err != nil {
-		return s.failed(doing, err)
-	}
 	ctx, cancel := context.WithTimeout(ctx, leaveLimit)
 	defer cancel()
-	reply, err := s.machine.EtcdLeaveCluster(ctx, &machineapi.EtcdLeaveClusterRequest{})
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return command(ctx, s, "leaving etcd", s.machine.EtcdLeaveCluster, &machineapi.EtcdLeaveClusterRequest{})
 }
 
 // RestoredMemberID returns the member ID that a Talos restore assigns for these peer URLs: a hash

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -103,13 +104,7 @@ func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 // Bootstrap starts a new etcd cluster on the machine. The caller must ensure that the cluster is
 // bootstrapped only once, because Talos checks only this machine.
 func (s *Session) Bootstrap(ctx context.Context) error {
-	const doing = "bootstrapping etcd"
-	if err := s.configuredOnly(); err != nil {
-		return s.failed(doing, err)
-	}
-	reply, err := s.machine.Bootstrap(ctx, &machineapi.BootstrapRequest{})
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return command(ctx, s, "bootstrapping etcd", s.machine.Bootstrap, &machineapi.BootstrapRequest{})
 }
 
 // RemoveMember removes an etcd member. The code NotFound means that it was not a member.
@@ -118,12 +113,7 @@ func (s *Session) RemoveMember(ctx context.Context, id uint64) error {
 	if id == 0 {
 		return s.failed(doing, fmt.Errorf("the member ID is zero: %w", ErrNotSent))
 	}
-	if err := s.configuredOnly(); err != nil {
-		return s.failed(doing, err)
-	}
-	reply, err := s.machine.EtcdRemoveMemberByID(ctx, &machineapi.EtcdRemoveMemberByIDRequest{MemberId: id})
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return command(ctx, s, doing, s.machine.EtcdRemoveMemberByID, &machineapi.EtcdRemoveMemberByIDRequest{MemberId: id})
 }
 
 // Reset wipes partitions. EPHEMERAL includes the dedicated ETCD, CRI, KUBELET and LOG partitions. A
@@ -172,48 +162,24 @@ func (s *Session) Reboot(ctx context.Context, mode RebootMode) error {
 // first drains the Node, and a failed drain fails the shutdown; use force if no API server remains.
 // As with Reset, a nil error does not prove any effect.
 func (s *Session) Shutdown(ctx context.Context, force bool) error {
-	const doing = "shutting down"
-	if err := s.configuredOnly(); err != nil {
-		return s.failed(doing, err)
-	}
-	reply, err := s.machine.Shutdown(ctx, &machineapi.ShutdownRequest{Force: force})
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return command(ctx, s, "shutting down", s.machine.Shutdown, &machineapi.ShutdownRequest{Force: force})
 }
 
 // RestartService restarts a Talos service. Talos 1.13 allows only the kubelet and extension
 // services, and returns an explanatory error for others.
 func (s *Session) RestartService(ctx context.Context, id string) error {
-	doing := "restarting " + id
-	if err := s.configuredOnly(); err != nil {
-		return s.failed(doing, err)
-	}
-	reply, err := s.machine.ServiceRestart(ctx, &machineapi.ServiceRestartRequest{Id: id})
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return command(ctx, s, "restarting "+id, s.machine.ServiceRestart, &machineapi.ServiceRestartRequest{Id: id})
 }
 
 // Defragment defragments the local etcd member, which is unavailable for seconds to minutes.
 func (s *Session) Defragment(ctx context.Context) error {
-	const doing = "defragmenting etcd"
-	if err := s.configuredOnly(); err != nil {
-		return s.failed(doing, err)
-	}
-	reply, err := s.machine.EtcdDefragment(ctx, &emptypb.Empty{})
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return command(ctx, s, "defragmenting etcd", s.machine.EtcdDefragment, &emptypb.Empty{})
 }
 
 // ForfeitLeadership transfers etcd leadership away from the local member. It also succeeds on a
 // follower, so read the status to learn the leader.
 func (s *Session) ForfeitLeadership(ctx context.Context) error {
-	const doing = "forfeiting etcd's leadership"
-	if err := s.configuredOnly(); err != nil {
-		return s.failed(doing, err)
-	}
-	reply, err := s.machine.EtcdForfeitLeadership(ctx, &machineapi.EtcdForfeitLeadershipRequest{})
-	_, err = single(reply.GetMessages(), err)
-	return s.failed(doing, err)
+	return command(ctx, s, "forfeiting etcd's leadership", s.machine.EtcdForfeitLeadership, &machineapi.EtcdForfeitLeadershipRequest{})
 }
 
 func (s *Session) configuredOnly() error {
@@ -221,4 +187,16 @@ func (s *Session) configuredOnly() error {
 		return fmt.Errorf("the machine is in maintenance mode: %w", ErrNotSent)
 	}
 	return nil
+}
+
+// command sends a call that needs a configured machine, and of whose reply only the error matters.
+func command[Request any, M message, Reply interface{ GetMessages() []M }](ctx context.Context, s *Session, doing string,
+	call func(context.Context, Request, ...grpc.CallOption) (Reply, error), request Request,
+) error {
+	if err := s.configuredOnly(); err != nil {
+		return s.failed(doing, err)
+	}
+	reply, err := call(ctx, request)
+	_, err = single(reply.GetMessages(), err)
+	return s.failed(doing, err)
 }
