@@ -45,7 +45,7 @@ func (b *Bundle) GoString() string { return "(secrets bundle)" }
 
 // LoadBundle parses a secrets bundle. Errors name the field but never quote its value.
 func LoadBundle(data []byte) (*Bundle, error) {
-	documents, err := yamlDocuments(data)
+	documents, err := yamllimit.Parse(data)
 	if hasSOPSMetadata(documents) {
 		return nil, errSOPSBundle
 	}

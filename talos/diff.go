@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/yamllimit"
 )
 
 // Diff returns a unified diff between the canonical forms of the active and desired configs, or ""
@@ -125,7 +126,7 @@ func documentsOf(provider config.Provider) ([]*yaml.Node, error) {
 	if err != nil {
 		return nil, errors.New("cannot encode the config")
 	}
-	documents, err := yamlDocuments(text)
+	documents, err := yamllimit.Parse(text)
 	if err != nil {
 		return nil, errors.New("cannot decode the encoded config")
 	}

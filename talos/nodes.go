@@ -58,8 +58,5 @@ func locateWithin(node *yaml.Node, keys []string, budget *int) (key, value *yaml
 
 // kindOf gives the kind of a document; the machine config has none.
 func kindOf(root *yaml.Node) string {
-	if node := lookUp(root, []string{"kind"}); node != nil {
-		return node.Value
-	}
-	return ""
+	return scalarAt(root, "kind")
 }

@@ -222,9 +222,6 @@ func (r *renderer) parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 	return patch, nil
 }
 
-// yamlDocuments parses a text within the limits of package yamllimit.
-func yamlDocuments(text []byte) ([]*yaml.Node, error) { return yamllimit.Parse(text) }
-
 func content(document *yaml.Node) *yaml.Node {
 	if document.Kind != yaml.DocumentNode || len(document.Content) == 0 {
 		return nil

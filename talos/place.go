@@ -8,6 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 
@@ -33,7 +35,7 @@ func (i *inlinePatch) position(nodes []*yaml.Node, where spot) schema.Position {
 	if err != nil {
 		return i.at
 	}
-	documents, err := yamlDocuments(data)
+	documents, err := yamllimit.Parse(data)
 	if err != nil {
 		return i.at
 	}
@@ -93,10 +95,7 @@ func pathTo(node *yaml.Node, where spot, depth int) ([]string, bool) {
 func follow(node *yaml.Node, steps []string) *yaml.Node {
 	var last *yaml.Node
 	for _, step := range steps {
-		if node != nil && node.Kind == yaml.AliasNode {
-			node = node.Alias
-		}
-		if node == nil {
+		if node = yamlnode.Resolve(node); node == nil {
 			return last
 		}
 		var next *yaml.Node

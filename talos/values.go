@@ -87,7 +87,7 @@ func (p *loadedPatch) expand(variables expand.Variables) (*loadedPatch, error) {
 
 // spotOfExpandedLine returns the place in the patch that a line of its expanded text came from.
 func (p *loadedPatch) spotOfExpandedLine(line int) spot {
-	documents, _ := yamlDocuments(p.text) // Without them, no place is known.
+	documents, _ := yamllimit.Parse(p.text) // Without them, no place is known.
 	for n, document := range documents[:min(len(documents), len(p.nodes))] {
 		if steps, ok := pathTo(content(document), spot{line: line}, 0); ok {
 			if found := follow(content(p.nodes[n]), steps); found != nil {

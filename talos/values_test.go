@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/yamllimit"
 	"ichor.maesh.dev/schema"
 )
 
@@ -151,7 +152,7 @@ func FuzzExpand(f *testing.F) {
 		cluster, options = expanding("a: ${{ values.v }}\nb: |\n  <${{ values.v }}>\n", values)
 		loaded, err = (&renderer{cluster: cluster, machine: testMachine("cp-1"), options: options}).patches()
 		require.NoError(t, err)
-		documents, err := yamlDocuments(loaded[0].text)
+		documents, err := yamllimit.Parse(loaded[0].text)
 		require.NoError(t, err)
 		require.Len(t, documents, 1)
 		var got map[string]any

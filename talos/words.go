@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // unknownKeys is how the loader begins its list of fields that a document has and Talos doesn't know.
@@ -178,9 +179,7 @@ func unknownFields(kind reflect.Type, node *yaml.Node, above string, budget *int
 	for kind != nil && kind.Kind() == reflect.Pointer {
 		kind = kind.Elem()
 	}
-	if node != nil && node.Kind == yaml.AliasNode {
-		node = node.Alias
-	}
+	node = yamlnode.Resolve(node)
 	if *budget--; kind == nil || node == nil || *budget < 0 || above != "" && reflect.PointerTo(kind).Implements(unmarshaler) {
 		return nil
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // Contract is the first contract that generates the new documents.
@@ -182,15 +184,6 @@ func (m Move) stays(value *yaml.Node) bool {
 
 // Entry returns a key of a mapping and its value, or nil.
 func Entry(mapping *yaml.Node, name string) (key, value *yaml.Node) {
-	if mapping != nil && mapping.Kind == yaml.MappingNode {
-		for pair := range slices.Chunk(mapping.Content, 2) {
-			if pair[0].Value == name {
-				if pair[1].Kind == yaml.AliasNode {
-					return pair[0], pair[1].Alias
-				}
-				return pair[0], pair[1]
-			}
-		}
-	}
-	return nil, nil
+	key, value = yamlnode.Entry(mapping, name)
+	return key, yamlnode.Resolve(value)
 }

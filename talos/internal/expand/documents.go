@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 const opening, closing = "${{", "}}"
@@ -108,7 +109,7 @@ func fixedParts(root *yaml.Node, results []*yaml.Node) error {
 	check = func(n *yaml.Node) error {
 		for i, child := range n.Content {
 			if n.Kind == yaml.MappingNode && i%2 == 0 {
-				key, value := resolved(child), resolved(n.Content[i+1])
+				key, value := yamlnode.Resolve(child), yamlnode.Resolve(n.Content[i+1])
 				fixed := slices.Contains(directives, key.Value) || n == root && (key.Value == "kind" || key.Value == "apiVersion")
 				if fixed && (isResult(key) || isResult(value)) {
 					return failed(child, key.Value+" cannot come from an expression; write it in the patch, and select the patch with when")
@@ -124,13 +125,6 @@ func fixedParts(root *yaml.Node, results []*yaml.Node) error {
 		return nil
 	}
 	return check(root)
-}
-
-func resolved(n *yaml.Node) *yaml.Node {
-	if n.Kind == yaml.AliasNode {
-		return n.Alias
-	}
-	return n
 }
 
 // scalar expands one string. If it is a single expression, the result keeps its type.

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 
@@ -86,10 +87,7 @@ func (f *file) parse(text string) error {
 // set changes one field, and parses the result to prove that nothing else changed.
 func (f *file) set(field field) error {
 	path := strings.Split(field.parent, ".")
-	parent := f.nodes[f.target].Content[0]
-	for _, key := range path {
-		_, parent = entry(parent, key)
-	}
+	parent := yamlnode.Child(f.nodes[f.target].Content[0], path...)
 	want := f.values
 	mapping, ok := valueAt(want[f.target], path...).(map[string]any)
 	var value any
@@ -107,12 +105,12 @@ var quotedScalar = regexp.MustCompile(`^("(\\.|[^"\\])*"|'(''|[^'])*')`)
 
 // splice returns the text with the field set, or unchanged if it finds no position for it.
 func (f *file) splice(parent *yaml.Node, field field) string {
-	if _, old := entry(parent, field.key); old != nil {
+	if _, old := yamlnode.Entry(parent, field.key); old != nil {
 		head, tail := f.cut(old)
 		tail = strings.TrimPrefix(tail, cmp.Or(quotedScalar.FindString(tail), old.Value))
 		return head + field.value + strings.TrimPrefix(tail, scaffold.UnapprovedComment)
 	}
-	key, _ := entry(parent, field.after)
+	key, _ := yamlnode.Entry(parent, field.after)
 	if key == nil {
 		return f.text
 	}
@@ -140,17 +138,6 @@ func (f *file) cut(node *yaml.Node) (head, tail string) {
 		tail = tail[size:]
 	}
 	return f.text[:len(f.text)-len(tail)], tail
-}
-
-func entry(mapping *yaml.Node, name string) (key, value *yaml.Node) {
-	if mapping != nil && mapping.Kind == yaml.MappingNode {
-		for pair := range slices.Chunk(mapping.Content, 2) {
-			if pair[0].Value == name {
-				return pair[0], pair[1]
-			}
-		}
-	}
-	return nil, nil
 }
 
 func valueAt(value any, path ...string) any {

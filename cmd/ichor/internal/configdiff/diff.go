@@ -10,6 +10,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // Document identifies a config document. The zero value is the v1alpha1 document.
@@ -86,7 +88,7 @@ func Parse(provider config.Provider) (Tree, error) {
 			return tree, errors.New("cannot encode the config") // The cause may quote a secret.
 		}
 		root := node.Content[0]
-		id := Document{textOf(child(root, "apiVersion")), textOf(child(root, "kind")), textOf(child(root, "name"))}
+		id := Document{yamlnode.Text(root, "apiVersion"), yamlnode.Text(root, "kind"), yamlnode.Text(root, "name")}
 		tree.order, tree.roots[id] = append(tree.order, id), root
 	}
 	return tree, nil
@@ -100,10 +102,7 @@ func (t Tree) Find(fields ...string) *yaml.Node {
 		if typed := t.roots[Document{APIVersion: "v1alpha1", Kind: path[0]}]; typed != nil {
 			node, path = typed, path[1:]
 		}
-		for _, key := range path {
-			node = child(node, key)
-		}
-		if node != nil {
+		if node = yamlnode.Child(node, path...); node != nil {
 			return node
 		}
 	}
@@ -111,7 +110,7 @@ func (t Tree) Find(fields ...string) *yaml.Node {
 }
 
 // Text is Find for a scalar. It returns "" if there is none.
-func (t Tree) Text(fields ...string) string { return textOf(t.Find(fields...)) }
+func (t Tree) Text(fields ...string) string { return yamlnode.Text(t.Find(fields...)) }
 
 // Between is Diff for two configs.
 func Between(from, to config.Provider) ([]Change, error) {
@@ -199,7 +198,7 @@ func diffKeys(at Change, from, to *yaml.Node) (changes []Change) {
 			if key := mapping.Content[i].Value; !seen[key] {
 				seen[key] = true
 				inner := Change{Document: at.Document, Path: append(slices.Clip(at.Path), key)}
-				changes = append(changes, diff(inner, child(from, key), child(to, key))...)
+				changes = append(changes, diff(inner, yamlnode.Child(from, key), yamlnode.Child(to, key))...)
 			}
 		}
 	}

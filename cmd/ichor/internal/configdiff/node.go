@@ -6,25 +6,6 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-func child(mapping *yaml.Node, key string) *yaml.Node {
-	if mapping == nil || mapping.Kind != yaml.MappingNode {
-		return nil
-	}
-	for i := 0; i+1 < len(mapping.Content); i += 2 {
-		if mapping.Content[i].Value == key {
-			return mapping.Content[i+1]
-		}
-	}
-	return nil
-}
-
-func textOf(node *yaml.Node) string {
-	if node == nil {
-		return ""
-	}
-	return node.Value
-}
-
 func walk(node *yaml.Node, visit func(*yaml.Node)) {
 	if node == nil {
 		return

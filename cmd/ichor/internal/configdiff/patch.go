@@ -9,6 +9,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // Removals returns the patch that must be applied before [Values]. It may be empty.
@@ -42,10 +44,10 @@ func Values(changes []Change) ([]byte, error) {
 		}
 		last := len(c.Path) - 1
 		for _, key := range c.Path[:last] {
-			if child(node, key) == nil {
+			if yamlnode.Child(node, key) == nil {
 				node.Content = append(node.Content, scalar(key), mapping())
 			}
-			node = child(node, key)
+			node = yamlnode.Child(node, key)
 		}
 		node.Content = append(node.Content, scalar(c.Path[last]), c.Value)
 	}

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/talos"
 )
 
@@ -125,9 +126,9 @@ func parseConfig(c Config) (config.Provider, error) {
 	}
 	full := false
 	for _, document := range documents {
-		if len(document.Content) > 0 && textAt(document.Content[0], "version") != "" {
+		if len(document.Content) > 0 && yamlnode.Text(document.Content[0], "version") != "" {
 			i := entry(document.Content[0], "machine")
-			full = full || i >= 0 && textAt(document.Content[0].Content[i+1], "token") != ""
+			full = full || i >= 0 && yamlnode.Text(document.Content[0].Content[i+1], "token") != ""
 		}
 	}
 	if !full {

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // declaredFields are the settings that fields of a TalosCluster or TalosMachine render. A patch that
@@ -50,16 +51,9 @@ func entry(mapping *yaml.Node, key string) int {
 	return -1
 }
 
-func textAt(mapping *yaml.Node, key string) string {
-	if i := entry(mapping, key); i >= 0 {
-		return mapping.Content[i+1].Value
-	}
-	return ""
-}
-
 func documentID(document *yaml.Node) configdiff.Document {
 	root := document.Content[0]
-	return configdiff.Document{APIVersion: textAt(root, "apiVersion"), Kind: textAt(root, "kind"), Name: textAt(root, "name")}
+	return configdiff.Document{APIVersion: yamlnode.Text(root, "apiVersion"), Kind: yamlnode.Text(root, "kind"), Name: yamlnode.Text(root, "name")}
 }
 
 // touches reports whether the patch may set the field of a change, or something within it.
@@ -73,11 +67,9 @@ func (t *patchText) touches(c configdiff.Change) bool {
 			if node.Kind != yaml.MappingNode || entry(node, "$patch") >= 0 || entry(node, "<<") >= 0 {
 				return true
 			}
-			i := entry(node, key)
-			if i < 0 {
+			if node = yamlnode.Child(node, key); node == nil {
 				return false
 			}
-			node = node.Content[i+1]
 		}
 		return true
 	})

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/moves"
+	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 
@@ -38,7 +39,7 @@ func (e *fieldError) Error() string {
 
 // convert moves the fields of the patch's v1alpha1 document, except those for which skip is true.
 func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) error {
-	n := slices.IndexFunc(p.documents, func(d *yaml.Node) bool { return child(d.Content[0], "kind") == nil })
+	n := slices.IndexFunc(p.documents, func(d *yaml.Node) bool { return yamlnode.Child(d.Content[0], "kind") == nil })
 	if n < 0 || len(p.documents[n].Content[0].Content) == 0 {
 		return nil
 	}
@@ -52,7 +53,7 @@ func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) err
 			continue
 		}
 		p.changed, p.last = true, nil
-		remove(child(root, path[:len(path)-1]...), key)
+		remove(yamlnode.Child(root, path[:len(path)-1]...), key)
 		// A section that is empty or deleted has nothing to move.
 		whole, field := strings.Join(path, ".") != m.From, strings.Join(path, ".")
 		if isExpression(value) && whole || !whole && value.ShortTag() != "!!null" && !p.move(spec, m, key, value) {
@@ -72,7 +73,7 @@ func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) err
 // prune removes the mappings on a path that have become empty. Their comments follow their last field.
 func (p *patch) prune(root *yaml.Node, path []string) {
 	for ; len(path) > 0; path = path[:len(path)-1] {
-		parent := child(root, path[:len(path)-1]...)
+		parent := yamlnode.Child(root, path[:len(path)-1]...)
 		key, value := moves.Entry(parent, path[len(path)-1])
 		if len(value.Content) > 0 || value.Kind != yaml.MappingNode {
 			return
@@ -86,7 +87,7 @@ func (p *patch) prune(root *yaml.Node, path []string) {
 // move writes a field in its new form, and reports whether its value allows that.
 func (p *patch) move(spec schema.ClusterSpec, m moves.Move, key, value *yaml.Node) bool {
 	var on bool
-	isBool, deleted := value.Decode(&on) == nil, child(value, "$patch") != nil
+	isBool, deleted := value.Decode(&on) == nil, yamlnode.Child(value, "$patch") != nil
 	switch how := m.How; {
 	case how == moves.Copy, deleted && slices.Contains([]moves.How{moves.Negate, moves.Addresses, moves.Hostname, moves.Flags}, how):
 		p.put(m.To, key, value)
@@ -130,7 +131,7 @@ func (p *patch) moveSwitch(spec schema.ClusterSpec, m moves.Move, key *yaml.Node
 	case moves.Prism:
 		if !on {
 			p.delete(m.To, key)
-		} else if root := p.root(m.To, false); child(root, "port") == nil {
+		} else if root := p.root(m.To, false); yamlnode.Child(root, "port") == nil {
 			set(root, scalar("port"), scalar(strconv.Itoa(constants.DefaultKubePrismPort)))
 		}
 	case moves.Scheduling:
@@ -160,10 +161,10 @@ func (p *patch) moveFlags(m moves.Move, key, value *yaml.Node) {
 
 func (p *patch) moveItems(m moves.Move, list *yaml.Node) bool {
 	for _, item := range list.Content {
-		if textOf(item, "name") == "" {
+		if yamlnode.Text(item, "name") == "" {
 			return false
 		}
-		root := p.root(m.To+"/"+textOf(item, "name"), false)
+		root := p.root(m.To+"/"+yamlnode.Text(item, "name"), false)
 		above(root, item.HeadComment)
 		for pair := range slices.Chunk(item.Content, 2) {
 			set(root, pair[0], pair[1])
@@ -211,7 +212,7 @@ func (p *patch) root(id string, controlPlane bool) *yaml.Node {
 		documents = &p.controlPlane
 	}
 	n := slices.IndexFunc(*documents, func(d *yaml.Node) bool {
-		return textOf(d.Content[0], "kind") == kind && textOf(d.Content[0], "name") == name
+		return yamlnode.Text(d.Content[0], "kind") == kind && yamlnode.Text(d.Content[0], "name") == name
 	})
 	if n < 0 {
 		root := mapping()

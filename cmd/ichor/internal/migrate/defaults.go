@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 
@@ -50,7 +51,7 @@ func defaultsPatch(spec schema.ClusterSpec) (*patch, error) {
 			return nil, err
 		}
 		from := parsed.Content[0]
-		root := p.root(strings.TrimSuffix(textOf(from, "kind")+"/"+textOf(from, "name"), "/"), row.controlPlane)
+		root := p.root(strings.TrimSuffix(yamlnode.Text(from, "kind")+"/"+yamlnode.Text(from, "name"), "/"), row.controlPlane)
 		for pair := range slices.Chunk(from.Content, 2) {
 			set(root, pair[0], pair[1])
 		}

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/moves"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 
@@ -79,7 +80,7 @@ func (e *editor) spec(object schema.Source) (*source, *yaml.Node, error) {
 	for n > 0 && file.documents[n].Content[0].Line > object.Line {
 		n--
 	}
-	return file, child(file.documents[n].Content[0], "spec"), nil
+	return file, yamlnode.Child(file.documents[n].Content[0], "spec"), nil
 }
 
 // edit converts the patches and, if the contract changes, turns off its new defaults.
@@ -89,14 +90,14 @@ func (e *editor) edit() error {
 		return err
 	}
 	for _, role := range []string{"all", "controlPlane", "worker"} {
-		e.lists = append(e.lists, list{file, child(spec, "patches", role), role != "controlPlane"})
+		e.lists = append(e.lists, list{file, yamlnode.Child(spec, "patches", role), role != "controlPlane"})
 	}
 	for _, m := range e.fleet.MachinesOf(e.cluster.Metadata.Name) {
 		file, spec, err := e.spec(m.Source)
 		if err != nil {
 			return err
 		}
-		e.lists = append(e.lists, list{file, child(spec, "patches"), m.Spec.Role == schema.RoleWorker})
+		e.lists = append(e.lists, list{file, yamlnode.Child(spec, "patches"), m.Spec.Role == schema.RoleWorker})
 	}
 	e.lists = slices.DeleteFunc(e.lists, func(l list) bool { return l.node == nil })
 	if err := e.convertLists(); err != nil {
@@ -129,7 +130,7 @@ func (e *editor) raiseContract(file *source, spec *yaml.Node) error {
 	items := []*yaml.Node{mapping(scalar("file"), scalar(ref)), mapping(scalar("file"), scalar(controlPlaneFile(ref)), scalar("when"), scalar(onControlPlanes))}
 	patches := ensure(spec, "patches")
 	set(patches, scalar("all"), &yaml.Node{Kind: yaml.SequenceNode})
-	all := child(patches, "all")
+	all := yamlnode.Child(patches, "all")
 	all.Content, file.edited = slices.Concat(items, all.Content), true
 	return e.save(&source{name: e.Defaults}, defaults.documents, defaults.controlPlane)
 }
@@ -145,8 +146,8 @@ func (e *editor) convertLists() error {
 			}
 			workers[file] = workers[file] || l.workers
 			for _, d := range documents {
-				if child(d.Content[0], "$patch") != nil {
-					deleted[textOf(d.Content[0], "kind")] = true
+				if yamlnode.Child(d.Content[0], "$patch") != nil {
+					deleted[yamlnode.Text(d.Content[0], "kind")] = true
 				}
 			}
 		}
@@ -179,10 +180,10 @@ func (e *editor) convertLists() error {
 
 // patchOf returns the documents of a list's item, and the file that they are in.
 func (e *editor) patchOf(l list, item *yaml.Node) (*source, []*yaml.Node, error) {
-	if inline := child(item, "inline"); inline != nil {
+	if inline := yamlnode.Child(item, "inline"); inline != nil {
 		return l.file, []*yaml.Node{document(flatten(inline))}, nil
 	}
-	file, err := e.read(l.file.name, textOf(item, "file"))
+	file, err := e.read(l.file.name, yamlnode.Text(item, "file"))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -234,20 +235,20 @@ func (p *patch) items(item *yaml.Node, workers bool) (items []*yaml.Node) {
 		if len(items) > 0 {
 			made = mapping(scalar(field), value)
 			for _, name := range []string{"expand", "when"} {
-				if old := child(item, name); old != nil {
+				if old := yamlnode.Child(item, name); old != nil {
 					set(made, scalar(name), &yaml.Node{Kind: old.Kind, Tag: old.Tag, Value: old.Value})
 				}
 			}
 		}
-		*child(made, field) = *value
-		if when := textOf(item, "when"); controlPlane && workers && when != "" {
+		*yamlnode.Child(made, field) = *value
+		if when := yamlnode.Text(item, "when"); controlPlane && workers && when != "" {
 			set(made, scalar("when"), quoted(onControlPlanes+" && ("+strings.TrimSpace(when)+")"))
 		} else if controlPlane && workers {
 			set(made, scalar("when"), quoted(onControlPlanes))
 		}
 		items = append(items, made)
 	}
-	switch file := child(item, "file"); {
+	switch file := yamlnode.Child(item, "file"); {
 	case file == nil:
 		for n, d := range slices.Concat(p.documents, p.controlPlane) {
 			add("inline", d.Content[0], n >= len(p.documents))

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/moves"
 	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // parse returns the documents of a file, without anchors, because a moved value may leave its alias's document.
@@ -41,7 +42,7 @@ func flatten(node *yaml.Node) *yaml.Node {
 		}
 		for _, source := range sources {
 			for pair := range slices.Chunk(source.Content, 2) {
-				if child(&made, pair[0].Value) == nil {
+				if yamlnode.Child(&made, pair[0].Value) == nil {
 					made.Content = append(made.Content, pair...)
 				}
 			}
@@ -66,35 +67,20 @@ func document(root *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{root}}
 }
 
-// child returns the value at a path, or nil.
-func child(node *yaml.Node, path ...string) *yaml.Node {
-	for _, name := range path {
-		_, node = moves.Entry(node, name)
-	}
-	return node
-}
-
-func textOf(mapping *yaml.Node, name string) string {
-	if value := child(mapping, name); value != nil {
-		return value.Value
-	}
-	return ""
-}
-
 // ensure returns the mapping at a path, and creates what is missing.
 func ensure(node *yaml.Node, path ...string) *yaml.Node {
 	for _, name := range path {
-		if value := child(node, name); value == nil || value.Kind != yaml.MappingNode {
+		if value := yamlnode.Child(node, name); value == nil || value.Kind != yaml.MappingNode {
 			set(node, scalar(name), mapping())
 		}
-		node = child(node, name)
+		node = yamlnode.Child(node, name)
 	}
 	return node
 }
 
 // set merges an entry into a mapping as Talos would: it joins mappings and lists, and replaces other values.
 func set(into, key, value *yaml.Node) {
-	switch old := child(into, key.Value); {
+	switch old := yamlnode.Child(into, key.Value); {
 	case old == nil:
 		into.Content = append(into.Content, key, value)
 	case old.Kind == yaml.MappingNode && value.Kind == old.Kind:

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/moves"
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // sample is an old field with a value, and where a control plane's config must have it afterwards.
@@ -218,7 +219,7 @@ func valueAt(t *testing.T, documents []*yaml.Node, field string) (value any) {
 	}
 	for _, d := range documents {
 		root := d.Content[0]
-		if node := child(root, path...); node != nil && strings.TrimSuffix(textOf(root, "kind")+"/"+textOf(root, "name"), "/") == id {
+		if node := yamlnode.Child(root, path...); node != nil && strings.TrimSuffix(yamlnode.Text(root, "kind")+"/"+yamlnode.Text(root, "name"), "/") == id {
 			require.NoError(t, node.Decode(&value))
 		}
 	}

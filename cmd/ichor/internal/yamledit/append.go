@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // ErrLayout means that the item cannot be added without changing anything else.
@@ -39,8 +40,8 @@ func Append(data []byte, line int, path []string, item string) ([]byte, error) {
 	}
 	want[target] = appended(want[target], path, value)
 	parent := documents[target].Content[0]
-	for len(path) > 0 && child(parent, path[0]) != nil {
-		parent, path = child(parent, path[0]), path[1:]
+	for len(path) > 0 && yamlnode.Child(parent, path[0]) != nil {
+		parent, path = yamlnode.Child(parent, path[0]), path[1:]
 	}
 	candidates := blockEdits(string(data), parent, path, item)
 	if parent.Style&yaml.FlowStyle != 0 {
@@ -85,25 +86,6 @@ func appended(to any, path []string, item any) any {
 	return mapping
 }
 
-func child(mapping *yaml.Node, key string) *yaml.Node {
-	if mapping.Kind == yaml.MappingNode {
-		for pair := range slices.Chunk(mapping.Content, 2) {
-			if pair[0].Value == key {
-				return pair[1]
-			}
-		}
-	}
-	return nil
-}
-
-// lastLine returns the line on which the last value below a node starts.
-func lastLine(node *yaml.Node) int {
-	for len(node.Content) > 0 {
-		node = node.Content[len(node.Content)-1]
-	}
-	return node.Line
-}
-
 // blockEdits yields the text with new lines at each place where the parent may end.
 func blockEdits(text string, parent *yaml.Node, missing []string, item string) iter.Seq[string] {
 	newline := "\n"
@@ -124,7 +106,7 @@ func blockEdits(text string, parent *yaml.Node, missing []string, item string) i
 	}
 	lines := strings.SplitAfter(text, "\n")
 	return func(yield func(string) bool) {
-		for n := lastLine(parent); n < len(lines); n++ {
+		for n := yamlnode.LastLine(parent); n < len(lines); n++ {
 			next := slices.IndexFunc(lines[n:], func(line string) bool { return strings.TrimSpace(line) != "" })
 			if next >= 0 && strings.HasPrefix(lines[n+next], deeper) {
 				continue
@@ -147,7 +129,7 @@ func flowEdits(text string, parent *yaml.Node, missing []string, item string) it
 		}
 	}
 	lines := strings.SplitAfter(text, "\n")
-	start := len(strings.Join(lines[:min(lastLine(parent), len(lines))-1], ""))
+	start := len(strings.Join(lines[:min(yamlnode.LastLine(parent), len(lines))-1], ""))
 	return func(yield func(string) bool) {
 		for n := start; n < len(text); n++ {
 			if (text[n] == ']' || text[n] == '}') && (!yield(text[:n]+", "+added+text[n:]) || !yield(text[:n]+added+text[n:])) {

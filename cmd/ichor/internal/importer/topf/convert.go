@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // converter rewrites a Go template as patches with expressions.
@@ -233,7 +234,7 @@ func (c *converter) list(node *yaml.Node) (code string, found bool) {
 		if len(c.loops) == 0 || item.Line != c.loops[0].first {
 			continue
 		}
-		if lastLine(item) != c.loops[0].last {
+		if yamlnode.LastLine(item) != c.loops[0].last {
 			return "", true
 		}
 		lists[i], c.loops = c.loops[0].list, c.loops[1:]
@@ -255,13 +256,6 @@ func (c *converter) list(node *yaml.Node) (code string, found bool) {
 		}
 	}
 	return strings.Join(terms, " + "), true
-}
-
-func lastLine(node *yaml.Node) int {
-	for len(node.Content) > 0 {
-		node = node.Content[len(node.Content)-1]
-	}
-	return node.Line
 }
 
 // code returns the expression for a node, or "".

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yamlnode"
 )
 
 // settings are the fields of topf.yaml that affect machine configs.
@@ -84,10 +85,7 @@ func eachSetting(node *yaml.Node, setting string, visit func(setting string, sca
 		eachSetting(node.Alias, setting, visit)
 	case yaml.MappingNode:
 		for pair := range slices.Chunk(node.Content, 2) {
-			inner, key := setting, pair[0]
-			if key.Kind == yaml.AliasNode {
-				key = key.Alias
-			}
+			inner, key := setting, yamlnode.Resolve(pair[0])
 			if key.ShortTag() != "!!merge" && slices.Contains([]string{"", "data", "nodes", "nodes.data"}, setting) {
 				inner = strings.TrimPrefix(setting+"."+key.Value, ".")
 			}
