@@ -45,31 +45,16 @@ func (l *library) machines() []cel.EnvOption {
 		cel.Function("installer", cel.Overload("installer_cluster_machine",
 			[]*cel.Type{l.set.celType(reflect.TypeFor[schema.TalosCluster]()), machine}, types.StringType, cel.BinaryBinding(installer))),
 		cel.Function("approved", cel.Overload("approved_machines_role", []*cel.Type{machines, types.StringType}, machines,
-			cel.BinaryBinding(func(of, role ref.Val) ref.Val {
-				list, ok := listOf(of)
-				name, isText := role.(types.String)
-				if !ok || !isText {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
-				return list.approvedAs(schema.Role(name)).val()
+			binary(func(of *list, name types.String) ref.Val {
+				return of.approvedAs(schema.Role(name)).val()
 			}))),
 		cel.Function("staying", cel.Overload("staying_machines_operations", []*cel.Type{machines, operations}, machines,
-			cel.BinaryBinding(func(of, despite ref.Val) ref.Val {
-				list, ok := listOf(of)
-				removals, isList := listOf(despite)
-				if !ok || !isList {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
-				return list.stayingDespite(removals).val()
+			binary(func(of, removals *list) ref.Val {
+				return of.stayingDespite(removals).val()
 			}))),
 		cel.Function("removing", cel.Overload("removing_operations_machine", []*cel.Type{operations, machine}, types.BoolType,
-			cel.BinaryBinding(func(operations, machine ref.Val) ref.Val {
-				list, ok := listOf(operations)
-				o, isMachine := machine.(*object)
-				if !ok || !isMachine {
-					return types.MaybeNoSuchOverloadErr(operations)
-				}
-				return types.Bool(list.removing(o))
+			binary(func(of *list, o *object) ref.Val {
+				return types.Bool(of.removing(o))
 			}))),
 	}
 }
@@ -90,12 +75,7 @@ func (l *library) fleet() []cel.EnvOption {
 	machines := types.NewListType(l.set.celType(reflect.TypeFor[schema.TalosMachine]()))
 	byText := func(name string, result *types.Type, answer func(*fleet, string) ref.Val) cel.EnvOption {
 		return cel.Function(name, cel.MemberOverload("fleet_"+name, []*cel.Type{fleetType(), types.StringType}, result,
-			cel.BinaryBinding(func(of, text ref.Val) ref.Val {
-				f, ok := of.(*fleet)
-				s, isText := text.(types.String)
-				if !ok || !isText {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
+			binary(func(f *fleet, s types.String) ref.Val {
 				return answer(f, string(s))
 			})))
 	}
@@ -148,12 +128,8 @@ func (l *library) texts() []cel.EnvOption {
 	var names, files []cel.FunctionOpt
 	for _, kind := range l.kinds() {
 		names = append(names, cel.Overload("names_list_"+kind.TypeName(), []*cel.Type{types.NewListType(kind)}, types.StringType,
-			cel.UnaryBinding(func(of ref.Val) ref.Val {
-				list, ok := listOf(of)
-				if !ok {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
-				return types.String(nameAll(list.objects))
+			unary(func(of *list) ref.Val {
+				return types.String(nameAll(of.objects))
 			})))
 		files = append(files, cel.Overload("file_"+kind.TypeName(), []*cel.Type{kind}, types.StringType,
 			cel.UnaryBinding(func(of ref.Val) ref.Val {
@@ -168,12 +144,7 @@ func (l *library) texts() []cel.EnvOption {
 		cel.Function("names", names...),
 		cel.Function("file", files...),
 		cel.Function("counted", cel.Overload("counted_int_string", []*cel.Type{types.IntType, types.StringType}, types.StringType,
-			cel.BinaryBinding(func(number, noun ref.Val) ref.Val {
-				n, ok := number.(types.Int)
-				word, isText := noun.(types.String)
-				if !ok || !isText {
-					return types.MaybeNoSuchOverloadErr(number)
-				}
+			binary(func(n types.Int, word types.String) ref.Val {
 				return types.String(counted(int(n), string(word)))
 			}))),
 	}
@@ -209,22 +180,13 @@ func nameAll(objects []*object) string {
 func cronFunctions() []cel.EnvOption {
 	return []cel.EnvOption{
 		cel.Function("isCron", cel.Overload("is_cron_string", []*cel.Type{types.StringType}, types.BoolType,
-			cel.UnaryBinding(func(text ref.Val) ref.Val {
-				s, ok := text.(types.String)
-				if !ok {
-					return types.MaybeNoSuchOverloadErr(text)
-				}
+			unary(func(s types.String) ref.Val {
 				_, err := parseCron(string(s))
 				return types.Bool(err == nil)
 			}))),
 		cel.Function("nextCron", cel.Overload("next_cron_string_timestamp",
 			[]*cel.Type{types.StringType, types.TimestampType}, types.TimestampType,
-			cel.BinaryBinding(func(text, after ref.Val) ref.Val {
-				s, ok := text.(types.String)
-				t, isTime := after.(types.Timestamp)
-				if !ok || !isTime {
-					return types.MaybeNoSuchOverloadErr(text)
-				}
+			binary(func(s types.String, t types.Timestamp) ref.Val {
 				schedule, err := parseCron(string(s))
 				if err != nil {
 					return types.NewErr("%v", err)
@@ -237,12 +199,7 @@ func cronFunctions() []cel.EnvOption {
 			}))),
 		cel.Function("alwaysOpen", cel.Overload("always_open_string_duration",
 			[]*cel.Type{types.StringType, types.DurationType}, types.BoolType,
-			cel.BinaryBinding(func(text, duration ref.Val) ref.Val {
-				s, ok := text.(types.String)
-				d, isDuration := duration.(types.Duration)
-				if !ok || !isDuration {
-					return types.MaybeNoSuchOverloadErr(text)
-				}
+			binary(func(s types.String, d types.Duration) ref.Val {
 				schedule, err := parseCron(string(s))
 				if err != nil {
 					return types.WrapErr(err)

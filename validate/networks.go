@@ -17,28 +17,15 @@ func networkFunctions() []cel.EnvOption {
 	text, texts := types.StringType, types.NewListType(types.StringType)
 	return []cel.EnvOption{
 		cel.Function("host", cel.Overload("host_string", []*cel.Type{text}, text,
-			cel.UnaryBinding(func(of ref.Val) ref.Val {
-				s, ok := of.(types.String)
-				if !ok {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
+			unary(func(s types.String) ref.Val {
 				return types.String(hostOf(string(s)))
 			}))),
 		cel.Function("networkOf", cel.Overload("network_of_string_list", []*cel.Type{text, texts}, text,
-			cel.BinaryBinding(func(address, of ref.Val) ref.Val {
-				s, ok := address.(types.String)
-				networks, isList := textsOf(of)
-				if !ok || !isList {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
+			binary(func(s types.String, networks []string) ref.Val {
 				return types.String(networkOf(string(s), networks))
 			}))),
 		cel.Function("overlapping", cel.Overload("overlapping_list", []*cel.Type{texts}, texts,
-			cel.UnaryBinding(func(of ref.Val) ref.Val {
-				networks, ok := textsOf(of)
-				if !ok {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
+			unary(func(networks []string) ref.Val {
 				return types.NewStringList(types.DefaultTypeAdapter, overlapping(networks))
 			}))),
 	}

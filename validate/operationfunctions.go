@@ -19,32 +19,18 @@ func (l *library) operations() []cel.EnvOption {
 	machines := types.NewListType(l.set.celType(reflect.TypeFor[schema.TalosMachine]()))
 	return []cel.EnvOption{
 		cel.Function("targets", cel.MemberOverload("fleet_targets", []*cel.Type{fleetType(), signed}, machines,
-			cel.BinaryBinding(func(of, named ref.Val) ref.Val {
-				f, ok := of.(*fleet)
-				o, isObject := named.(*object)
-				if !ok || !isObject {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
+			binary(func(f *fleet, o *object) ref.Val {
 				return f.targets(o).val()
 			}))),
 		cel.Function(oldOperationsIn, cel.MemberOverload("fleet_"+oldOperationsIn, []*cel.Type{fleetType(), types.StringType}, types.NewListType(signed),
-			cel.BinaryBinding(func(of, file ref.Val) ref.Val {
-				f, ok := of.(*fleet)
-				name, isText := file.(types.String)
-				if !ok || !isText {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
+			binary(func(f *fleet, name types.String) ref.Val {
 				return f.old.operationsIn(string(name)).val()
 			}))),
 		cel.Function("digest", cel.Overload("digest_operation", []*cel.Type{signed}, types.StringType,
-			cel.UnaryBinding(func(of ref.Val) ref.Val {
-				o, ok := of.(*object)
-				if !ok {
-					return types.MaybeNoSuchOverloadErr(of)
-				}
+			unary(func(o *object) ref.Val {
 				op, ok := o.native().(*schema.TalosOperation)
 				if !ok {
-					return types.MaybeNoSuchOverloadErr(of)
+					return types.MaybeNoSuchOverloadErr(o)
 				}
 				return types.String(operation.Digest(op.Raw))
 			}))),

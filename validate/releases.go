@@ -99,21 +99,13 @@ func releaseFunctions(known releases) []cel.EnvOption {
 	talos := list(known.talos)
 	return []cel.EnvOption{
 		cel.Function("release", cel.Overload("release_string", []*cel.Type{text}, text,
-			cel.UnaryBinding(func(version ref.Val) ref.Val {
-				s, ok := version.(types.String)
-				if !ok {
-					return types.MaybeNoSuchOverloadErr(version)
-				}
+			unary(func(s types.String) ref.Val {
 				return textOr(releaseOf(string(s)))
 			}))),
 		cel.Function("talosReleases", cel.Overload("talos_releases", []*cel.Type{}, texts,
 			cel.FunctionBinding(func(...ref.Val) ref.Val { return talos }))),
 		cel.Function("kubernetesReleases", cel.Overload("kubernetes_releases_string", []*cel.Type{text}, texts,
-			cel.UnaryBinding(func(version ref.Val) ref.Val {
-				s, ok := version.(types.String)
-				if !ok {
-					return types.MaybeNoSuchOverloadErr(version)
-				}
+			unary(func(s types.String) ref.Val {
 				release, err := releaseOf(string(s))
 				if err != nil {
 					return types.WrapErr(err)
@@ -126,12 +118,7 @@ func releaseFunctions(known releases) []cel.EnvOption {
 		cel.Function("untestedRelease", cel.Overload("release_untested", []*cel.Type{}, text,
 			cel.FunctionBinding(func(...ref.Val) ref.Val { return types.String(talosrelease.Untested) }))),
 		cel.Function("upgradeProblem", cel.Overload("upgrade_problem_string_string", []*cel.Type{text, text}, text,
-			cel.BinaryBinding(func(from, to ref.Val) ref.Val {
-				old, ok := from.(types.String)
-				proposed, isText := to.(types.String)
-				if !ok || !isText {
-					return types.MaybeNoSuchOverloadErr(from)
-				}
+			binary(func(old, proposed types.String) ref.Val {
 				return textOr(upgradeProblem(string(old), string(proposed)))
 			}))),
 	}

@@ -35,39 +35,22 @@ func parseSemver(text string) (version, error) {
 func semverFunctions() []cel.EnvOption {
 	one, two := []*cel.Type{semverType()}, []*cel.Type{semverType(), semverType()}
 	part := func(name string, of func(semver.Version) uint64) cel.EnvOption {
-		return cel.Function(name, cel.MemberOverload("semver_"+name, one, types.IntType, cel.UnaryBinding(func(v ref.Val) ref.Val {
-			known, ok := v.(version)
-			if !ok {
-				return types.MaybeNoSuchOverloadErr(v)
-			}
+		return cel.Function(name, cel.MemberOverload("semver_"+name, one, types.IntType, unary(func(known version) ref.Val {
 			return types.Int(of(known.Version))
 		})))
 	}
 	compare := func(name string, result *types.Type, answer func(int) ref.Val) cel.EnvOption {
-		return cel.Function(name, cel.MemberOverload("semver_"+name, two, result, cel.BinaryBinding(func(a, b ref.Val) ref.Val {
-			left, ok := a.(version)
-			right, isVersion := b.(version)
-			if !ok || !isVersion {
-				return types.MaybeNoSuchOverloadErr(a)
-			}
+		return cel.Function(name, cel.MemberOverload("semver_"+name, two, result, binary(func(left, right version) ref.Val {
 			return answer(left.Compare(right.Version))
 		})))
 	}
 	text := []*cel.Type{types.StringType}
 	return []cel.EnvOption{
-		cel.Function("isSemver", cel.Overload("is_semver_string", text, types.BoolType, cel.UnaryBinding(func(v ref.Val) ref.Val {
-			s, ok := v.(types.String)
-			if !ok {
-				return types.MaybeNoSuchOverloadErr(v)
-			}
+		cel.Function("isSemver", cel.Overload("is_semver_string", text, types.BoolType, unary(func(s types.String) ref.Val {
 			_, err := parseSemver(string(s))
 			return types.Bool(err == nil)
 		}))),
-		cel.Function("semver", cel.Overload("semver_string", text, semverType(), cel.UnaryBinding(func(v ref.Val) ref.Val {
-			s, ok := v.(types.String)
-			if !ok {
-				return types.MaybeNoSuchOverloadErr(v)
-			}
+		cel.Function("semver", cel.Overload("semver_string", text, semverType(), unary(func(s types.String) ref.Val {
 			parsed, err := parseSemver(string(s))
 			if err != nil {
 				return types.NewErr("%q is not a version, such as v1.13.6: %v", string(s), err)
