@@ -34,13 +34,7 @@ type Agent struct {
 // Agents returns the pods of any known CNI and kube-proxy DaemonSets in kube-system, sorted by
 // DaemonSet, node and name.
 func (c *Client) Agents(ctx context.Context) ([]Agent, error) {
-	pods, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]corev1.Pod, string, error) {
-		page, err := c.api.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		return page.Items, page.Continue, nil
-	}, metav1.ListOptions{})
+	pods, err := pages(ctx, c, c.api.CoreV1().Pods(metav1.NamespaceSystem).List, metav1.ListOptions{}, podItems)
 	if err != nil {
 		return nil, failure("reading the pods of "+metav1.NamespaceSystem, err)
 	}

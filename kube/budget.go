@@ -51,13 +51,8 @@ func (b *budgetsOf) over(ctx context.Context, pod *corev1.Pod) ([]Budget, error)
 	all, read := b.known[pod.Namespace]
 	if !read {
 		var err error
-		all, err = pages(ctx, b.client, func(ctx context.Context, options metav1.ListOptions) ([]policyv1.PodDisruptionBudget, string, error) {
-			page, err := b.client.api.PolicyV1().PodDisruptionBudgets(pod.Namespace).List(ctx, options)
-			if err != nil {
-				return nil, "", err
-			}
-			return page.Items, page.Continue, nil
-		}, metav1.ListOptions{})
+		all, err = pages(ctx, b.client, b.client.api.PolicyV1().PodDisruptionBudgets(pod.Namespace).List, metav1.ListOptions{},
+			func(page *policyv1.PodDisruptionBudgetList) []policyv1.PodDisruptionBudget { return page.Items })
 		if err != nil {
 			return nil, err
 		}

@@ -95,13 +95,8 @@ func (c *Client) readCilium(ctx context.Context) (found cilium, err error) {
 	} else if err != nil {
 		return found, err
 	}
-	found.pods, err = pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]corev1.Pod, string, error) {
-		page, err := c.api.CoreV1().Pods(namespace).List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		return page.Items, page.Continue, nil
-	}, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(found.daemonSet.Spec.Selector)})
+	found.pods, err = pages(ctx, c, c.api.CoreV1().Pods(namespace).List,
+		metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(found.daemonSet.Spec.Selector)}, podItems)
 	if err == nil {
 		found.nodes, err = c.Nodes(ctx)
 	}

@@ -72,23 +72,13 @@ const pageSize = 250
 // Nodes returns all nodes, sorted by name.
 func (c *Client) Nodes(ctx context.Context) ([]Node, error) {
 	const doing = "reading the cluster's nodes"
-	found, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]corev1.Node, string, error) {
-		page, err := c.api.CoreV1().Nodes().List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		return page.Items, page.Continue, nil
-	}, metav1.ListOptions{})
+	found, err := pages(ctx, c, c.api.CoreV1().Nodes().List, metav1.ListOptions{},
+		func(page *corev1.NodeList) []corev1.Node { return page.Items })
 	if err != nil {
 		return nil, failure(doing, err)
 	}
-	leases, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]coordinationv1.Lease, string, error) {
-		page, err := c.api.CoordinationV1().Leases(corev1.NamespaceNodeLease).List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		return page.Items, page.Continue, nil
-	}, metav1.ListOptions{})
+	leases, err := pages(ctx, c, c.api.CoordinationV1().Leases(corev1.NamespaceNodeLease).List, metav1.ListOptions{},
+		func(page *coordinationv1.LeaseList) []coordinationv1.Lease { return page.Items })
 	if err != nil {
 		return nil, failure("reading the nodes' heartbeats", err)
 	}
@@ -109,27 +99,28 @@ func (c *Client) Nodes(ctx context.Context) ([]Node, error) {
 // maxPages bounds a list, so that a server that always says "there is more" ends somewhere.
 const maxPages = 400
 
-// pages reads a list to its end. Each page is a call with its own deadline.
-func pages[T any](ctx context.Context, c *Client, list func(context.Context, metav1.ListOptions) ([]T, string, error), options metav1.ListOptions) ([]T, error) {
+// pages reads a list to its end, and keeps what itemsOf returns for each page. Each page is a call
+// with its own deadline.
+func pages[Page metav1.ListInterface, T any](ctx context.Context, c *Client,
+	list func(context.Context, metav1.ListOptions) (Page, error), options metav1.ListOptions, itemsOf func(Page) []T,
+) ([]T, error) {
 	options.Limit = pageSize
 	var all []T
 	for range maxPages {
-		items, next, err := func() ([]T, string, error) {
-			ctx, cancel := c.call(ctx)
-			defer cancel()
-			return list(ctx, options)
-		}()
+		call, cancel := c.call(ctx)
+		page, err := list(call, options)
+		cancel()
 		if err != nil {
 			return nil, err
 		}
+		items := itemsOf(page)
 		if len(items) > pageSize {
 			return nil, fmt.Errorf("a list page has %d objects, but the limit was %d", len(items), pageSize)
 		}
 		all = append(all, items...)
-		if next == "" {
+		if options.Continue = page.GetContinue(); options.Continue == "" {
 			return all, nil
 		}
-		options.Continue = next
 	}
 	return nil, fmt.Errorf("the list has more than %d objects", maxPages*pageSize)
 }
@@ -181,3 +172,5 @@ func (c *Client) node(ctx context.Context, name string) (*corev1.Node, error) {
 	defer cancel()
 	return c.api.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 }
+
+func podItems(page *corev1.PodList) []corev1.Pod { return page.Items }

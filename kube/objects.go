@@ -35,11 +35,11 @@ func (c *Client) Objects(ctx context.Context, q Query) ([]unstructured.Unstructu
 	if q.Name != "" {
 		options.FieldSelector = fields.OneTermEqualSelector("metadata.name", q.Name).String()
 	}
-	objects, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]unstructured.Unstructured, string, error) {
+	list := func(ctx context.Context, options metav1.ListOptions) (*unstructured.UnstructuredList, error) {
 		var page unstructured.UnstructuredList
-		err := readJSON(ctx, c.api.CoreV1().RESTClient().Get().AbsPath(collection).VersionedParams(&options, scheme.ParameterCodec), &page)
-		return page.Items, page.GetContinue(), err
-	}, options)
+		return &page, readJSON(ctx, c.api.CoreV1().RESTClient().Get().AbsPath(collection).VersionedParams(&options, scheme.ParameterCodec), &page)
+	}
+	objects, err := pages(ctx, c, list, options, func(page *unstructured.UnstructuredList) []unstructured.Unstructured { return page.Items })
 	return objects, failure(doing, err)
 }
 

@@ -117,21 +117,18 @@ func (c *Client) rootCAPublished(ctx context.Context, fingerprint string) (time.
 
 // podsStartedBefore lists the pods that mount the root CA and have a container older than since.
 func (c *Client) podsStartedBefore(ctx context.Context, since time.Time) ([]string, error) {
-	names, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) (names []string, next string, err error) {
-		page, err := c.api.CoreV1().Pods(metav1.NamespaceAll).List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		for _, pod := range page.Items {
-			older := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
-				return s.State.Running != nil && !s.State.Running.StartedAt.After(since)
-			})
-			if older && pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Spec.Volumes, mountsRootCA) {
-				names = append(names, clean(pod.Namespace+"/"+pod.Name))
+	names, err := pages(ctx, c, c.api.CoreV1().Pods(metav1.NamespaceAll).List, metav1.ListOptions{},
+		func(page *corev1.PodList) (names []string) {
+			for _, pod := range page.Items {
+				older := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+					return s.State.Running != nil && !s.State.Running.StartedAt.After(since)
+				})
+				if older && pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Spec.Volumes, mountsRootCA) {
+					names = append(names, clean(pod.Namespace+"/"+pod.Name))
+				}
 			}
-		}
-		return names, page.Continue, nil
-	}, metav1.ListOptions{})
+			return names
+		})
 	return names, failure("listing pods", err)
 }
 

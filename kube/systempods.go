@@ -29,34 +29,28 @@ func (c *Client) systemWorkloads(ctx context.Context) (daemonSets, deployments [
 	approves := func(namespace string, pod corev1.PodSpec) bool {
 		return slices.Contains(accounts, types.NamespacedName{Namespace: namespace, Name: cmp.Or(pod.ServiceAccountName, "default")})
 	}
-	daemonSets, err = pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) (found []*unstructured.Unstructured, next string, err error) {
-		page, err := c.api.AppsV1().DaemonSets(metav1.NamespaceAll).List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		for _, d := range page.Items {
-			known := d.Namespace == metav1.NamespaceSystem && slices.Contains(agentDaemonSets(), d.Name)
-			if pod := d.Spec.Template.Spec; known || slices.ContainsFunc(pod.Volumes, holdsCNIConfig) || approves(d.Namespace, pod) {
-				found = append(found, workloadReference("DaemonSet", d.ObjectMeta))
+	daemonSets, err = pages(ctx, c, c.api.AppsV1().DaemonSets(metav1.NamespaceAll).List, metav1.ListOptions{},
+		func(page *appsv1.DaemonSetList) (found []*unstructured.Unstructured) {
+			for _, d := range page.Items {
+				known := d.Namespace == metav1.NamespaceSystem && slices.Contains(agentDaemonSets(), d.Name)
+				if pod := d.Spec.Template.Spec; known || slices.ContainsFunc(pod.Volumes, holdsCNIConfig) || approves(d.Namespace, pod) {
+					found = append(found, workloadReference("DaemonSet", d.ObjectMeta))
+				}
 			}
-		}
-		return found, page.Continue, nil
-	}, metav1.ListOptions{})
+			return found
+		})
 	if err != nil {
 		return nil, nil, failure("listing DaemonSets", err)
 	}
-	deployments, err = pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) (found []*unstructured.Unstructured, next string, err error) {
-		page, err := c.api.AppsV1().Deployments(metav1.NamespaceAll).List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		for _, d := range page.Items {
-			if d.Name == "cilium-operator" || d.Name == "coredns" && d.Namespace == metav1.NamespaceSystem || approves(d.Namespace, d.Spec.Template.Spec) {
-				found = append(found, workloadReference("Deployment", d.ObjectMeta))
+	deployments, err = pages(ctx, c, c.api.AppsV1().Deployments(metav1.NamespaceAll).List, metav1.ListOptions{},
+		func(page *appsv1.DeploymentList) (found []*unstructured.Unstructured) {
+			for _, d := range page.Items {
+				if d.Name == "cilium-operator" || d.Name == "coredns" && d.Namespace == metav1.NamespaceSystem || approves(d.Namespace, d.Spec.Template.Spec) {
+					found = append(found, workloadReference("Deployment", d.ObjectMeta))
+				}
 			}
-		}
-		return found, page.Continue, nil
-	}, metav1.ListOptions{})
+			return found
+		})
 	return daemonSets, deployments, failure("listing Deployments", err)
 }
 
@@ -74,33 +68,27 @@ func holdsCNIConfig(volume corev1.Volume) bool {
 
 // approverAccounts returns the service accounts that may approve kubelet serving certificates.
 func (c *Client) approverAccounts(ctx context.Context) ([]types.NamespacedName, error) {
-	roles, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) (names []string, next string, err error) {
-		page, err := c.api.RbacV1().ClusterRoles().List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		for _, role := range page.Items {
-			if slices.ContainsFunc(role.Rules, approvesServingCertificates) {
-				names = append(names, role.Name)
+	roles, err := pages(ctx, c, c.api.RbacV1().ClusterRoles().List, metav1.ListOptions{},
+		func(page *rbacv1.ClusterRoleList) (names []string) {
+			for _, role := range page.Items {
+				if slices.ContainsFunc(role.Rules, approvesServingCertificates) {
+					names = append(names, role.Name)
+				}
 			}
-		}
-		return names, page.Continue, nil
-	}, metav1.ListOptions{})
+			return names
+		})
 	if err != nil || len(roles) == 0 {
 		return nil, err
 	}
-	subjects, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) (bound [][]rbacv1.Subject, next string, err error) {
-		page, err := c.api.RbacV1().ClusterRoleBindings().List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		for _, binding := range page.Items {
-			if slices.Contains(roles, binding.RoleRef.Name) {
-				bound = append(bound, binding.Subjects)
+	subjects, err := pages(ctx, c, c.api.RbacV1().ClusterRoleBindings().List, metav1.ListOptions{},
+		func(page *rbacv1.ClusterRoleBindingList) (bound [][]rbacv1.Subject) {
+			for _, binding := range page.Items {
+				if slices.Contains(roles, binding.RoleRef.Name) {
+					bound = append(bound, binding.Subjects)
+				}
 			}
-		}
-		return bound, page.Continue, nil
-	}, metav1.ListOptions{})
+			return bound
+		})
 	var accounts []types.NamespacedName
 	for _, subject := range slices.Concat(subjects...) {
 		if subject.Kind == rbacv1.ServiceAccountKind {
@@ -133,13 +121,8 @@ func (c *Client) replaceOutdatedPod(ctx context.Context, reference *unstructured
 		return err
 	}
 	api := c.api.CoreV1().Pods(set.Namespace)
-	pods, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]corev1.Pod, string, error) {
-		page, err := api.List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		return page.Items, page.Continue, nil
-	}, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(set.Spec.Selector)})
+	pods, err := pages(ctx, c, api.List,
+		metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(set.Spec.Selector)}, podItems)
 	if err != nil {
 		return err
 	}

@@ -14,13 +14,8 @@ import (
 // attached gives the names of the volumes that are attached to a node and belong to no pod that stays there. A DaemonSet's
 // pod keeps its volume for as long as it runs, and a drain that waited for it would never end.
 func (c *Client) attached(ctx context.Context, node string) ([]string, error) {
-	attachments, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]storagev1.VolumeAttachment, string, error) {
-		page, err := c.api.StorageV1().VolumeAttachments().List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		return page.Items, page.Continue, nil
-	}, metav1.ListOptions{})
+	attachments, err := pages(ctx, c, c.api.StorageV1().VolumeAttachments().List, metav1.ListOptions{},
+		func(page *storagev1.VolumeAttachmentList) []storagev1.VolumeAttachment { return page.Items })
 	if err != nil {
 		return nil, err
 	}
@@ -49,13 +44,8 @@ func (c *Client) attached(ctx context.Context, node string) ([]string, error) {
 
 // volumesInUse gives the names of the PersistentVolumes that the pods on a node use.
 func (c *Client) volumesInUse(ctx context.Context, node string) (map[string]bool, error) {
-	pods, err := pages(ctx, c, func(ctx context.Context, options metav1.ListOptions) ([]corev1.Pod, string, error) {
-		page, err := c.api.CoreV1().Pods(metav1.NamespaceAll).List(ctx, options)
-		if err != nil {
-			return nil, "", err
-		}
-		return page.Items, page.Continue, nil
-	}, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
+	pods, err := pages(ctx, c, c.api.CoreV1().Pods(metav1.NamespaceAll).List,
+		metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()}, podItems)
 	if err != nil {
 		return nil, err
 	}
