@@ -1,7 +1,6 @@
 package gitsource
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/x509"
 	"encoding/base64"
@@ -193,11 +192,5 @@ func (c *credentials) scrub(text string) string {
 	for _, secret := range c.secrets {
 		text = strings.ReplaceAll(text, secret, "[redacted]")
 	}
-	text = printable.Text(strings.TrimSpace(text))
-	if len(text) > 300 {
-		text = strings.ToValidUTF8(text[:300], "") + "..."
-	}
-	return text
+	return clipTo(printable.Text(strings.TrimSpace(text)), 300)
 }
-
-func sameCA(a, b []byte) bool { return bytes.Equal(a, b) }

@@ -6,6 +6,7 @@ import (
 	"crypto/sha1"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"os"
 	"path/filepath"
@@ -226,10 +227,7 @@ func recoverBroken(err *error) {
 
 // trailerHash hashes all that is written to it but the last 20 bytes.
 type trailerHash struct {
-	hash interface {
-		io.Writer
-		Sum([]byte) []byte
-	}
+	hash hash.Hash
 	tail []byte
 }
 

@@ -1,6 +1,7 @@
 package gitsource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -98,9 +99,7 @@ func (p *poll) compact(ctx context.Context, tip plumbing.Hash) {
 	if p.cloned || countPacks(s.clonePath()) < s.maxPacks {
 		return
 	}
-	s.mu.Lock()
-	good := s.record.Good
-	s.mu.Unlock()
+	_, good := s.recordedCommits()
 	// What the server no longer has must not be lost here.
 	if good != "" {
 		if descends, err := s.history.descends(ctx, tip, plumbing.NewHash(good)); err != nil || !descends {
@@ -112,9 +111,7 @@ func (p *poll) compact(ctx context.Context, tip plumbing.Hash) {
 
 // refusedBefore says that a tip was refused before as one that rewinds history, and still is.
 func (s *Source) refusedBefore(tip plumbing.Hash) error {
-	s.mu.Lock()
-	seen := s.record.Seen
-	s.mu.Unlock()
+	seen, _ := s.recordedCommits()
 	if again := s.refused; again.Tip == tip.String() && again.Seen == seen && s.store.usable() {
 		return &again
 	}
@@ -156,17 +153,11 @@ func (p *poll) list(ctx context.Context) error {
 	defer cancel()
 	opened, err := p.source.connect(ctx, listing, p.creds)
 	if err != nil {
-		if listing.Err() != nil {
-			err = listing.Err()
-		}
-		return err
+		return cmp.Or(listing.Err(), err)
 	}
 	p.session = opened
 	if p.refs, err = opened.AdvertisedReferencesContext(listing); err != nil {
-		if listing.Err() != nil {
-			err = listing.Err()
-		}
-		return err
+		return cmp.Or(listing.Err(), err)
 	}
 	if len(p.refs.Shallows) > 0 {
 		return errShallow
@@ -315,9 +306,7 @@ func initRepository(folder string) error {
 // haves names commits that the clone has, so that the server leaves away what it needn't send: the last ones seen and good,
 // and some before them in case history was rewound to there.
 func (s *Source) haves() ([]plumbing.Hash, error) {
-	s.mu.Lock()
-	seen, good := s.record.Seen, s.record.Good
-	s.mu.Unlock()
+	seen, good := s.recordedCommits()
 	var haves []plumbing.Hash
 	for _, start := range []string{seen, good} {
 		at := plumbing.NewHash(start)
@@ -380,9 +369,7 @@ func (p *poll) accept(ctx context.Context, tip plumbing.Hash) (*Revision, error)
 // guard refuses a tip that does not descend from the last one seen. It tells whether it let such a one pass.
 func (p *poll) guard(ctx context.Context, tip plumbing.Hash) (rewound bool, err error) {
 	s := p.source
-	s.mu.Lock()
-	seen := s.record.Seen
-	s.mu.Unlock()
+	seen, _ := s.recordedCommits()
 	if seen == "" {
 		return false, nil
 	}

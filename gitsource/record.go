@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 
 	"ichor.maesh.dev/internal/wholefile"
 )
@@ -61,13 +62,12 @@ func (r record) write(path string) error {
 
 // isHash tells whether text is a full SHA-1 in lower-case hex.
 func isHash(text string) bool {
-	if len(text) != 40 {
-		return false
-	}
-	for _, c := range text {
-		if (c < '0' || c > '9') && (c < 'a' || c > 'f') {
-			return false
-		}
-	}
-	return true
+	return len(text) == 40 && strings.Trim(text, "0123456789abcdef") == ""
+}
+
+// recordedCommits returns the last commit that was seen and the last one that was marked good.
+func (s *Source) recordedCommits() (seen, good string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.record.Seen, s.record.Good
 }

@@ -156,9 +156,7 @@ func (s *Source) Seen() (*Revision, error) {
 
 // LastGood returns the revision last passed to MarkGood, even before a restart, or [ErrNone].
 func (s *Source) LastGood() (*Revision, error) {
-	s.mu.Lock()
-	good := s.record.Good
-	s.mu.Unlock()
+	_, good := s.recordedCommits()
 	return s.recorded(good)
 }
 

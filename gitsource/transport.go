@@ -1,6 +1,7 @@
 package gitsource
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -82,7 +83,7 @@ func opened(s *stream, err error) (session, error) {
 // connectHTTP uses go-git's client, which drops credentials when a redirect leaves the repository's origin, over a transport
 // of ours. The transport is kept between polls, so that they share a connection.
 func (s *Source) connectHTTP(creds credentials) (transport.Transport, *transport.Endpoint, transport.AuthMethod) {
-	if s.http == nil || !sameCA(s.httpCA, creds.ca) {
+	if s.http == nil || !bytes.Equal(s.httpCA, creds.ca) {
 		if s.http != nil {
 			s.http.CloseIdleConnections()
 		}
