@@ -85,11 +85,7 @@ func (d Drain) Sentence() string {
 
 // some joins sentences, the first few of them.
 func some(sentences []string) string {
-	text := strings.Join(sentences[:min(maxNamed, len(sentences))], "; ")
-	if more := len(sentences) - maxNamed; more > 0 {
-		text += fmt.Sprintf("; and %d more", more)
-	}
-	return text
+	return strings.Join(firstOf(sentences), "; ")
 }
 
 func firstOf(names []string) []string {

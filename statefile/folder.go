@@ -3,8 +3,6 @@ package statefile
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -175,7 +173,7 @@ func (s *folderStore) Get(ctx context.Context, key, known string) (*Object, erro
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", s.name(key), err)
 	}
-	etag := etagOf(data)
+	etag := hashOf(data)
 	if etag == known {
 		return nil, fmt.Errorf("reading %s: %w", s.name(key), ErrUnchanged)
 	}
@@ -227,7 +225,7 @@ func (s *folderStore) Put(ctx context.Context, key string, data []byte, cond If)
 	if err := s.replace(key, bytes.NewReader(data)); err != nil {
 		return "", fmt.Errorf("writing %s: %w", s.name(key), err)
 	}
-	return etagOf(data), nil
+	return hashOf(data), nil
 }
 
 // meets says whether the condition holds, under the write lock.
@@ -244,7 +242,7 @@ func (s *folderStore) meets(key string, cond If) error {
 		return fmt.Errorf("%w (it was deleted)", ErrConflict)
 	case err != nil:
 		return err
-	case cond.absent || etagOf(data) != cond.etag:
+	case cond.absent || hashOf(data) != cond.etag:
 		return ErrConflict
 	}
 	return nil
@@ -432,11 +430,6 @@ func checkCall(ctx context.Context, key string) error {
 		return err
 	}
 	return CheckKey(key)
-}
-
-func etagOf(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
 }
 
 // plain says what a file error means, once and without the path that the caller names anyway.

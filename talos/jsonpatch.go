@@ -3,6 +3,7 @@ package talos
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -46,7 +47,7 @@ func jsonPatchProblem(provider config.Provider, root *yaml.Node) error {
 		return errors.New("JSON patches (RFC 6902) are not supported, because Talos rejects them for multi-document " +
 			"configs; write a strategic-merge patch, with '$patch: delete' to remove a field")
 	}
-	for _, field := range slices.Sorted(keysOf(owned)) { // whose values are not repeated
+	for _, field := range slices.Sorted(maps.Keys(owned)) { // whose values are not repeated
 		if key, _ := locate(merged, strings.SplitN(field, ".", 3)); key != nil {
 			return fmt.Errorf("JSON patches (RFC 6902) are not supported, and %s comes from %s; a patch may not set "+
 				"or delete it", field, owned[field])

@@ -3,6 +3,7 @@ package talos
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -39,7 +40,7 @@ func ownedProblem(patch *loadedPatch, document *yaml.Node) error {
 	if kindOf(root) != "" {
 		return ownedDocumentProblem(patch, root)
 	}
-	for _, field := range slices.Sorted(keysOf(owned)) {
+	for _, field := range slices.Sorted(maps.Keys(owned)) {
 		if key, _ := locate(root, strings.SplitN(field, ".", 3)); key != nil {
 			return patch.problem(spotOf(key), fmt.Errorf("%s comes from %s; a patch may not set or delete it", field, owned[field]))
 		}
@@ -90,16 +91,6 @@ func ownedDocuments(provider config.Provider) map[string]any {
 		}
 	}
 	return found
-}
-
-func keysOf(fields map[string]string) func(func(string) bool) {
-	return func(yield func(string) bool) {
-		for field := range fields {
-			if !yield(field) {
-				return
-			}
-		}
-	}
 }
 
 // checkOwned is the second lock on the same door: whatever way a patch took, what the bundle owns is as generated.

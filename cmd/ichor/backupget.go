@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -102,10 +101,7 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 }
 
 func refuseExisting(file string) error {
-	if file == "" {
-		return nil
-	}
-	if _, err := os.Lstat(file); err == nil {
+	if exists(file) {
 		return answerNo(fmt.Errorf("%s already exists", file), "move it away, or use --out to write another file")
 	}
 	return nil

@@ -104,18 +104,10 @@ func (l *opLook) find(a *app, f *opLookFlags, name string) (runop.Entry, error) 
 	for _, entry := range found {
 		clusters = append(clusters, entry.Cluster+" (digest "+shortCommit(entry.Digest)+")")
 	}
-	if len(slices.Compact(slices.Sorted(slices.Values(clustersOf(found))))) == 1 {
+	if !slices.ContainsFunc(found, func(e runop.Entry) bool { return e.Cluster != found[0].Cluster }) {
 		return found[len(found)-1], nil // the newest file of that name
 	}
 	return runop.Entry{}, usageError(fmt.Errorf("%d operations are named %s: %s", len(found), a.clean(name), a.clean(strings.Join(clusters, ", "))), "select one with --cluster")
-}
-
-func clustersOf(entries []runop.Entry) []string {
-	var names []string
-	for _, entry := range entries {
-		names = append(names, entry.Cluster)
-	}
-	return names
 }
 
 func (a *app) printOperation(d runop.Detail) {

@@ -209,10 +209,8 @@ func (a *app) warnPlain(file string, wasSealed bool) {
 
 // write seals data and writes it as a whole or not at all; it gives the number of recipients.
 func (f *secretsFlags) write(data []byte) (int, error) {
-	if !f.force {
-		if _, err := os.Lstat(f.out); err == nil {
-			return 0, answerNo(fmt.Errorf("%s already exists and may be the only copy of its secret", f.out), "move it away, or use --out to write another file")
-		}
+	if !f.force && exists(f.out) {
+		return 0, answerNo(fmt.Errorf("%s already exists and may be the only copy of its secret", f.out), "move it away, or use --out to write another file")
 	}
 	list := f.recipients
 	if list == "" {

@@ -72,15 +72,13 @@ const maxEntriesOutsideGit = 50_000
 // checkEntryCount rejects a directory such as $HOME, which would take minutes to read.
 func checkEntryCount(path, top string, limit int) error {
 	entries := 0
-	err := filepath.WalkDir(top, func(_ string, _ fs.DirEntry, _ error) error {
+	// The function returns no error, so neither does the walk.
+	_ = filepath.WalkDir(top, func(_ string, _ fs.DirEntry, _ error) error {
 		if entries++; entries > limit {
 			return fs.SkipAll
 		}
 		return nil // the loader reports unreadable entries
 	})
-	if err != nil {
-		return failure.New(fmt.Errorf("cannot read %s: %w", path, err), "")
-	}
 	if entries > limit {
 		return failure.New(fmt.Errorf("%s does not look like a fleet repository: it is not in a Git checkout and has "+
 			"more than %d files and directories", path, limit),

@@ -90,6 +90,3 @@ func SOPS(ctx context.Context) func(name string) ([]byte, error) {
 		return text, nil
 	}
 }
-
-// LooksSecret reports whether a text has a key or a credential, judging by its names and formats.
-func LooksSecret(text []byte) bool { return looksSecret(text) }

@@ -122,7 +122,7 @@ func (b *builder) declareInstall() error {
 		if text == nil {
 			return image, nil
 		}
-		if b.Secrets.In(string(text)) || looksSecret(text) {
+		if b.Secrets.In(string(text)) || LooksSecret(text) {
 			b.Notef("schematic %.12s contains a secret, so the fleet has only its ID", id)
 			return image, nil
 		}

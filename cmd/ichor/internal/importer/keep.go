@@ -25,7 +25,7 @@ func (b *builder) keepFiles() {
 		}
 	}
 	for _, file := range files {
-		if !declared.Match(file.Text) && !looksSecret(file.Text) && !b.Secrets.In(file.Name+"\n"+string(file.Text)) {
+		if !declared.Match(file.Text) && !LooksSecret(file.Text) && !b.Secrets.In(file.Name+"\n"+string(file.Text)) {
 			b.keepFile(file, users[file])
 		}
 	}

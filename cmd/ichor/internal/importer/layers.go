@@ -112,7 +112,7 @@ func (b *builder) collectLayers() (layers []*layered) {
 			layer := known[applied.Layer]
 			if layer == nil {
 				layer = &layered{Layer: applied.Layer}
-				if layer.Parts == nil || slices.ContainsFunc(layer.Parts, func(part Part) bool { return looksSecret(part.Text) }) {
+				if layer.Parts == nil || slices.ContainsFunc(layer.Parts, func(part Part) bool { return LooksSecret(part.Text) }) {
 					layer.form = asResult
 				}
 				known[applied.Layer], layers = layer, append(layers, layer)
@@ -129,7 +129,7 @@ func (b *builder) collectLayers() (layers []*layered) {
 
 // holdsSecret reports whether a patch that the user keeps in plain text must be encrypted anyway.
 func (b *builder) holdsSecret(m *machine, text []byte) bool {
-	return looksSecret(text) || b.Secrets.In(string(text)) || slices.ContainsFunc(m.redacted, parsePatchText(text).touches)
+	return LooksSecret(text) || b.Secrets.In(string(text)) || slices.ContainsFunc(m.redacted, parsePatchText(text).touches)
 }
 
 func (p *placement) place(layer *layered) {

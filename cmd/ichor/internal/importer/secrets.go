@@ -98,10 +98,11 @@ func (b *builder) isSecret(m *machine, c configdiff.Change) bool {
 		return true
 	}
 	text, err := configdiff.Values([]configdiff.Change{c})
-	return err != nil || looksSecret(text)
+	return err != nil || LooksSecret(text)
 }
 
-func looksSecret(text []byte) bool { return credential.Match(text) || len(cleartext.Search(text)) > 0 }
+// LooksSecret reports whether a text has a key or a credential, judging by its names and formats.
+func LooksSecret(text []byte) bool { return credential.Match(text) || len(cleartext.Search(text)) > 0 }
 
 // secretAt reports whether any of the fields, or a part of one, came from a secret.
 func (m *machine) secretAt(fields ...string) bool {
