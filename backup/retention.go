@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -98,9 +99,7 @@ func newestOf(newestFirst []Snapshot) (newest, drilled string) {
 		if s.Missing || s.Deleting || s.PreRestore {
 			continue
 		}
-		if newest == "" {
-			newest = s.Name
-		}
+		newest = cmp.Or(newest, s.Name)
 		if drilled == "" && s.Drill != nil && s.Drill.Passed {
 			drilled = s.Name
 		}

@@ -83,10 +83,8 @@ func unarmour(armoured []byte) ([]byte, error) {
 		return nil, fmt.Errorf("it has data after its last line")
 	}
 	lines := strings.Split(text, "\n")
-	for _, line := range lines {
-		if line == "" {
-			return nil, fmt.Errorf("it contains an empty line")
-		}
+	if slices.Contains(lines, "") {
+		return nil, fmt.Errorf("it contains an empty line")
 	}
 	blob, err := base64.StdEncoding.Strict().DecodeString(strings.Join(lines, ""))
 	if err != nil {

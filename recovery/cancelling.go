@@ -57,10 +57,7 @@ func (d *decision) cancel() nextStep {
 
 // first names the machines whose wipe ends the time in which a restore can be cancelled.
 func (d *decision) first() string {
-	if d.m.Holder != "" {
-		return d.m.Holder
-	}
-	return strings.Join(d.m.Wipe, ", ")
+	return cmp.Or(d.m.Holder, strings.Join(d.m.Wipe, ", "))
 }
 
 // cancelling has those that left the old etcd join it again, one at a time. It is over when the old etcd is whole.

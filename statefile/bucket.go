@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
@@ -125,9 +126,7 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 		return Stat{}, err
 	}
 	all := map[string]string{digestMetadata: sums.SHA256}
-	for name, value := range metadata {
-		all[name] = value
-	}
+	maps.Copy(all, metadata)
 	send := b.uploadParts
 	if len(sums.Parts) == 1 {
 		send = b.uploadOne

@@ -1,6 +1,7 @@
 package statefile
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -328,11 +329,7 @@ func (s *s3Store) wrap(verb, key string, err error) error {
 }
 
 func s3Endpoint(endpoint string) (*url.URL, error) {
-	for _, from := range []string{os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"} {
-		if endpoint == "" {
-			endpoint = from
-		}
-	}
+	endpoint = cmp.Or(endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
 	parsed, err := url.Parse(endpoint)
 	if err != nil || (parsed.Scheme != "https" && parsed.Scheme != "http") || parsed.Host == "" || parsed.User != nil ||
 		strings.Trim(parsed.Path, "/") != "" || parsed.RawQuery != "" || parsed.Fragment != "" {
@@ -342,11 +339,7 @@ func s3Endpoint(endpoint string) (*url.URL, error) {
 }
 
 func s3Region(region string, endpoint *url.URL) string {
-	for _, from := range []string{os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")} {
-		if region == "" {
-			region = from
-		}
-	}
+	region = cmp.Or(region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	if region == "" && !isAWS(endpoint) {
 		region = "us-east-1"
 	}

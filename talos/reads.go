@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,10 +100,7 @@ func inMessage(meta *common.Metadata) error {
 	if code == codes.OK {
 		code = codes.Unknown
 	}
-	text := meta.GetError()
-	if text == "" {
-		text = meta.GetStatus().GetMessage()
-	}
+	text := cmp.Or(meta.GetError(), meta.GetStatus().GetMessage())
 	return status.Error(code, text)
 }
 

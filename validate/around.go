@@ -56,17 +56,10 @@ func TrimAround(fleet *schema.Fleet, problems []schema.Problem, around []string)
 	for _, b := range fleet.Broken {
 		trim.isOurs(b.File)
 	}
-	trimmed.Operations, trimmed.Broken = nil, nil
-	for _, op := range fleet.Operations {
-		if trim.folder(op.Source.File) == "" || fleet.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name) != "" {
-			trimmed.Operations = append(trimmed.Operations, op)
-		}
-	}
-	for _, b := range fleet.Broken {
-		if trim.concerns(b.File, b.Kind, b.Cluster) {
-			trimmed.Broken = append(trimmed.Broken, b)
-		}
-	}
+	trimmed.Operations = xslices.Filter(fleet.Operations, func(op *schema.TalosOperation) bool {
+		return trim.folder(op.Source.File) == "" || fleet.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name) != ""
+	})
+	trimmed.Broken = xslices.Filter(fleet.Broken, func(b schema.Broken) bool { return trim.concerns(b.File, b.Kind, b.Cluster) })
 	left := xslices.Filter(problems, func(p schema.Problem) bool { return trim.concerns(p.File, p.Kind, p.Cluster) })
 	return &trimmed, left
 }

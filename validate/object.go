@@ -2,6 +2,7 @@ package validate
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -90,11 +91,7 @@ func newTypeSet() (*typeSet, error) {
 
 // all gives the types in a stable order, as cel.Types takes them.
 func (s *typeSet) all() []any {
-	var list []*structType
-	for _, t := range s.byGo {
-		list = append(list, t)
-	}
-	slices.SortFunc(list, func(a, b *structType) int { return strings.Compare(a.TypeName(), b.TypeName()) })
+	list := slices.SortedFunc(maps.Values(s.byGo), func(a, b *structType) int { return strings.Compare(a.TypeName(), b.TypeName()) })
 	registered := make([]any, len(list))
 	for i, t := range list {
 		registered[i] = t

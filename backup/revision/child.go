@@ -2,6 +2,7 @@ package revision
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -127,9 +128,7 @@ func countFile(path string, upTo int64) (contents Contents, err error) {
 	if err != nil {
 		return contents, fmt.Errorf("opening its database: %w", err)
 	}
-	if upTo == 0 {
-		upTo = math.MaxInt64
-	}
+	upTo = cmp.Or(upTo, math.MaxInt64)
 	contents.Counts, err = keyspace.CountUpTo(db, upTo)
 	if err == nil {
 		err = db.View(func(tx *bbolt.Tx) error {

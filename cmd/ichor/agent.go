@@ -340,9 +340,7 @@ func (f *agentFlags) keep(scrubber *scrub.Scrubber, store statefile.Store) (*rec
 			return nil, cannot(fmt.Errorf("--state-credentials %s: %w", f.state.credentials, err), "")
 		}
 	}
-	if f.spool == "" {
-		f.spool = filepath.Join(f.git.Cache, "spool")
-	}
+	f.spool = cmp.Or(f.spool, filepath.Join(f.git.Cache, "spool"))
 	spool, err := backup.OpenSpool(f.spool)
 	if err != nil {
 		return nil, cannot(err, "set --spool to a private directory on disk")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -147,8 +148,5 @@ func (a *app) printAudits(f *auditFlags, answer auditAnswer) error {
 
 // eventText is what an event of the audit says: its message, else the outcome of its call, which has no more to say.
 func eventText(message string, details map[string]string) string {
-	if message != "" {
-		return message
-	}
-	return strings.TrimSpace(details["call"] + " " + details["outcome"])
+	return cmp.Or(message, strings.TrimSpace(details["call"]+" "+details["outcome"]))
 }

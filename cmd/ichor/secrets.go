@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -129,9 +130,7 @@ standard input. Delete the original afterwards; do not commit it.`,
 			if f.out == "" && args[0] == "-" {
 				return usageError(errors.New("cannot derive an output file name from standard input"), "set --out FILE")
 			}
-			if f.out == "" {
-				f.out = strings.TrimSuffix(args[0], filepath.Ext(args[0])) + ".age"
-			}
+			f.out = cmp.Or(f.out, strings.TrimSuffix(args[0], filepath.Ext(args[0]))+".age")
 			if sameFile(args[0], f.out) {
 				return usageError(fmt.Errorf("the output would overwrite the input file %s", args[0]), "set --out, or rename the input; the "+
 					".age extension is for encrypted files")

@@ -2,6 +2,7 @@ package cleartext
 
 import (
 	"bytes"
+	"slices"
 	"sort"
 )
 
@@ -85,12 +86,7 @@ func (t *text) around(offset int) *document {
 	d.looked = true
 	lower := t.lower[d.begin:d.end]
 	has := func(words ...string) bool {
-		for _, word := range words {
-			if !bytes.Contains(lower, []byte(word)) {
-				return false
-			}
-		}
-		return true
+		return !slices.ContainsFunc(words, func(word string) bool { return !bytes.Contains(lower, []byte(word)) })
 	}
 	d.bundle = has("trustdinfo") || has("bootstraptoken")
 	d.kubeconfig = hasKey(lower, "client-key-data", false) ||

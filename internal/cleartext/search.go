@@ -187,12 +187,7 @@ func isBase64(c byte) bool {
 
 // isText says whether bytes are such as a text begins with.
 func isText(data []byte) bool {
-	for _, c := range data {
-		if c < ' ' && c != '\n' && c != '\r' && c != '\t' || c >= 0x7f {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(data, func(c byte) bool { return c < ' ' && c != '\n' && c != '\r' && c != '\t' || c >= 0x7f })
 }
 
 // isBinary says whether data is no text, as Git does: by a NUL in its first part.

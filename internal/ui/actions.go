@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"regexp"
@@ -252,10 +253,7 @@ func offeredByID(s subject, id string) []actionLink {
 }
 
 func (a *action) summary() string {
-	if a.help != "" {
-		return a.help
-	}
-	return a.operationType().Short
+	return cmp.Or(a.help, a.operationType().Short)
 }
 
 func actionURL(cluster, id string) string { return ClusterURL(cluster) + "/actions/" + id }

@@ -6,6 +6,7 @@ package yamllimit
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -137,9 +138,7 @@ var tooDeep = fmt.Sprintf("the YAML is nested more than %d levels deep; reduce t
 // add counts a node. alias is the outermost alias that led to it, where an error is reported.
 func (u *Usage) add(node, alias *yaml.Node, depth int) error {
 	if node.Kind == yaml.AliasNode && node.Alias != nil {
-		if alias == nil {
-			alias = node
-		}
+		alias = cmp.Or(alias, node)
 		node = node.Alias
 	}
 	at := node

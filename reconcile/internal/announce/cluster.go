@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )
@@ -129,10 +130,7 @@ func mayBeHidden(p statefile.TrackedProblem, c *status.ClusterStatus) bool {
 
 // operationOf returns the unfinished operation that a problem is about, or nil.
 func operationOf(id string, c *status.ClusterStatus) *status.OperationStatus {
-	for n, op := range c.Operations {
-		if status.OperationID(op.Name) == id && !statefile.OperationPhase(op.Phase).Over() {
-			return &c.Operations[n]
-		}
-	}
-	return nil
+	return xslices.Find(c.Operations, func(op status.OperationStatus) bool {
+		return status.OperationID(op.Name) == id && !statefile.OperationPhase(op.Phase).Over()
+	})
 }

@@ -1,6 +1,7 @@
 package announce
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -143,9 +144,7 @@ func (t *tracker) due(f finding) bool {
 
 func (t *tracker) announce(f finding, incident string) {
 	p := t.of(f)
-	if p.Incident == "" {
-		p.Incident = incident
-	}
+	p.Incident = cmp.Or(p.Incident, incident)
 	p.Title, p.Severity, p.Occurrence, p.AnnouncedAt = f.Title, f.Severity.String(), digest(f.Occurrence), t.now
 	p.Machines = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Machines, f.Machines))))
 }

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -23,10 +24,7 @@ func operationEvents(prev, next *statefile.State) []Event {
 	var events []Event
 	var skipped []string
 	for _, op := range next.Operations {
-		old := known[op.Digest+" "+op.File]
-		if old == nil {
-			old = &statefile.OperationState{}
-		}
+		old := cmp.Or(known[op.Digest+" "+op.File], &statefile.OperationState{})
 		phaseChanged := old.Phase != op.Phase || old.Pause != op.Pause || old.Refusal != op.Refusal
 		if phaseChanged || old.Step != op.Step {
 			events = append(events, Event{Event: statefile.Event{Action: OperationChanged, Operation: op.Digest, Message: op.Message}, Op: op})

@@ -121,10 +121,7 @@ func (d *description) checkRotation(restore schema.RestoreOperation) {
 }
 
 func (d *description) restoreInput() core.Input {
-	in := core.Input{Cluster: d.cluster, State: d.state, Timing: core.DefaultTiming()}
-	if in.State == nil {
-		in.State = &statefile.State{}
-	}
+	in := core.Input{Cluster: d.cluster, State: cmp.Or(d.state, &statefile.State{}), Timing: core.DefaultTiming()}
 	if d.known != nil {
 		in.Now, in.Seen, in.Mark, in.RecoverFlags = d.known.Now, d.known.Seen, d.known.Mark, d.known.RecoverFlags
 	}

@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -130,10 +131,7 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 	}
 	client := talos.NewClient(bundle, talos.ClientOptions{Clock: p.Clock, Scrubber: p.Scrubber})
 	defer func() { _ = client.Close() }()
-	state := p.state
-	if state == nil {
-		state = &statefile.State{}
-	}
+	state := cmp.Or(p.state, &statefile.State{})
 	targets := xslices.Filter(reconcile.Targets(p.target.Cluster, state), func(target talos.Target) bool { return target.ControlPlane })
 	observed := p.observeWithRetry(ctx, reconcile.TalosNodes(client), targets)
 	if rotation := bundle.Rotation(); p.state == nil && rotation != (talos.Rotation{}) {

@@ -1,6 +1,7 @@
 package topf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -60,10 +61,7 @@ func (n nodeSettings) forTemplates() templateNode {
 
 // Endpoint returns the address that topf connects to.
 func (n nodeSettings) Endpoint() string {
-	if n.IP != "" {
-		return n.IP
-	}
-	return n.Host
+	return cmp.Or(n.IP, n.Host)
 }
 
 // valsReference matches a value that vals looks up, or that 1Password's op inject replaces before topf runs.
