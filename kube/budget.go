@@ -10,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // severalBudgets is in the API server's refusal to evict a pod that several budgets cover (k8s.io/kubernetes,
@@ -27,10 +29,7 @@ func heldBack(err error) bool {
 
 // heldBy is the reason for a pod that budgets hold.
 func heldBy(budgets []Budget) string {
-	var names []string
-	for _, budget := range budgets {
-		names = append(names, budget.String())
-	}
+	names := xslices.Map(budgets, Budget.String)
 	switch len(names) {
 	case 0:
 		return "was blocked by a PodDisruptionBudget that no longer exists"

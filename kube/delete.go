@@ -9,6 +9,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // DeleteNode deletes the Node with the given name and UID and confirms that it is gone. A missing
@@ -45,10 +47,7 @@ func (c *Client) DeleteNode(ctx context.Context, name, uid string) error {
 
 // waitsFor says that an object was deleted and stays until others have done their part.
 func waitsFor(finalizers []string) error {
-	names := make([]string, 0, len(finalizers))
-	for _, name := range finalizers {
-		names = append(names, clean(name))
-	}
+	names := xslices.Map(finalizers, clean)
 	return fmt.Errorf("deletion is waiting for finalizers (%s)", strings.Join(names, ", "))
 }
 

@@ -79,10 +79,7 @@ func Match(machines []Identity, nodes []Node) (of map[string]Node, strangers []N
 func lastField(uuid string) string { return strings.ToLower(uuid[strings.LastIndexByte(uuid, '-')+1:]) }
 
 func namesOf(nodes []Node) string {
-	var names []string
-	for _, n := range nodes {
-		names = append(names, n.Name)
-	}
+	names := xslices.Map(nodes, func(n Node) string { return n.Name })
 	return strings.Join(firstOf(names), ", ")
 }
 

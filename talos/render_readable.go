@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // doubtful is an error that a patch which cannot be decrypted could resolve, in the way that how names.
@@ -76,10 +77,7 @@ func (p *loadedPatch) isQuotedIn(text string) bool {
 // redact hides the values of encrypted patches in the validator's messages. A message that the other
 // patches cause on their own cannot contain any, and is left as it is.
 func (r *renderer) redact(messages []string, base config.Provider, mode validation.RuntimeMode) []string {
-	redacted := make([]string, len(messages))
-	for n, message := range messages {
-		redacted[n] = r.hidden.words(message)
-	}
+	redacted := xslices.Map(messages, r.hidden.words)
 	if slices.Equal(redacted, messages) {
 		return redacted
 	}

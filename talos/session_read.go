@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -199,9 +200,7 @@ func (s *Session) members(ctx context.Context) ([]EtcdMember, error) {
 	members := make([]EtcdMember, 0, len(list.GetMembers()))
 	for _, member := range list.GetMembers() {
 		found := EtcdMember{ID: member.GetId(), Name: s.fact(member.GetHostname()), Learner: member.GetIsLearner()}
-		for _, url := range member.GetPeerUrls() {
-			found.PeerURLs = append(found.PeerURLs, s.fact(url))
-		}
+		found.PeerURLs = xslices.Map(member.GetPeerUrls(), s.fact)
 		members = append(members, found)
 	}
 	return members, nil

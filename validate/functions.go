@@ -12,6 +12,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -163,10 +164,7 @@ const maxNames = 10
 
 // nameAll gives "cp-1", "cp-1 and cp-2", "cp-1, cp-2 and cp-3"; of many the first ones and how many more there are.
 func nameAll(objects []*object) string {
-	names := make([]string, 0, len(objects))
-	for _, o := range objects {
-		names = append(names, o.name)
-	}
+	names := xslices.Map(objects, func(o *object) string { return o.name })
 	if more := len(names) - maxNames; more > 1 {
 		names = append(names[:maxNames], fmt.Sprintf("%d more", more))
 	}

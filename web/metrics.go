@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -266,9 +267,5 @@ func (o output) summary(d *prometheus.Desc, count uint64, sum time.Duration, lab
 
 // clean makes labels out of whatever a name is.
 func clean(labels []string) []string {
-	list := make([]string, len(labels))
-	for n, label := range labels {
-		list[n] = printable.Text(label)
-	}
-	return list
+	return xslices.Map(labels, printable.Text)
 }

@@ -77,11 +77,8 @@ type applyTarget struct {
 	clusters []*schema.TalosCluster
 }
 
-func (t applyTarget) names() (names []string) {
-	for _, c := range t.clusters {
-		names = append(names, c.Metadata.Name)
-	}
-	return names
+func (t applyTarget) names() []string {
+	return xslices.Map(t.clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })
 }
 
 func (a *app) apply(ctx context.Context, f *applyFlags, args []string) error {

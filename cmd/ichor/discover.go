@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -235,14 +236,10 @@ func (a *app) describe(endpoint string, o probe) discoveredMachine {
 	m := discoveredMachine{Endpoint: endpoint, UUID: strings.ToLower(o.UUID), Fingerprint: a.clean(o.Fingerprint),
 		Hostname: a.clean(o.Hostname), TalosVersion: a.clean(o.TalosVersion), InstallImage: o.Installation.FactoryImage(),
 		Extensions: a.clean(o.Installation.Extensions), SecureBoot: o.Installation.SecureBoot == talos.Yes}
-	for _, address := range o.Addresses {
-		m.Addresses = append(m.Addresses, a.clean(address))
-	}
+	m.Addresses = xslices.Map(o.Addresses, a.clean)
 	for _, d := range o.Disks {
 		disk := discoveredDisk{Path: a.clean(d.Path), Size: d.Size, Model: a.clean(d.Model), Serial: a.clean(d.Serial), WWID: a.clean(d.WWID), ReadOnly: d.ReadOnly}
-		for _, content := range d.Contents {
-			disk.Contents = append(disk.Contents, a.clean(content))
-		}
+		disk.Contents = xslices.Map(d.Contents, a.clean)
 		m.Disks = append(m.Disks, disk)
 	}
 	return m

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -107,10 +108,7 @@ func (a *app) printHistory(rows []historyRow) error {
 			duration = row.FinishedAt.Sub(row.StartedAt).String()
 		}
 		cells := []string{row.StartedAt.UTC().Format(time.RFC3339), row.Cluster, row.Type, name, outcome, duration, cmp.Or(row.Author, "-"), row.Summary}
-		for n := range cells {
-			cells[n] = a.clean(cells[n])
-		}
-		fmt.Fprintln(table, strings.Join(cells, "\t"))
+		fmt.Fprintln(table, strings.Join(xslices.Map(cells, a.clean), "\t"))
 	}
 	return table.Flush()
 }

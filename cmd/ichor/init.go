@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -348,10 +349,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	if files["secrets.age"], err = sealed.Seal(keys.recipients, secrets); err != nil {
 		return nil, cannot(err, "")
 	}
-	var recipients []string
-	for _, recipient := range keys.recipients {
-		recipients = append(recipients, recipient.Text)
-	}
+	recipients := xslices.Map(keys.recipients, func(recipient sealed.Recipient) string { return recipient.Text })
 	files["recipients.txt"] = scaffold.Recipients(recipients)
 	vip, err := f.virtualIP(machines)
 	if err != nil {

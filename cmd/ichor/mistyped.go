@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/agnivade/levenshtein"
 	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // unknownCommandError is a name that is none of the commands under another.
@@ -44,10 +47,7 @@ func mistyped(cmd *cobra.Command, given []string, err error) error {
 }
 
 func quotedAll(given []string) string {
-	var all []string
-	for _, argument := range given {
-		all = append(all, fmt.Sprintf("%q", argument))
-	}
+	all := xslices.Map(given, strconv.Quote)
 	return strings.Join(all, ", ")
 }
 

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
@@ -174,10 +175,7 @@ func writeEncrypted(w io.Writer, recipients []sealed.Recipient, write func(io.Wr
 	if len(recipients) == 0 {
 		return write(w)
 	}
-	var to []age.Recipient
-	for _, r := range recipients {
-		to = append(to, r.Recipient)
-	}
+	to := xslices.Map(recipients, func(r sealed.Recipient) age.Recipient { return r.Recipient })
 	encrypted, err := age.Encrypt(w, to...)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -151,10 +152,7 @@ func (a *app) judgeSecrets(c *change.Change, found validate.Secrets) ([]validate
 	if c.Repo.Checkout == nil || len(found.Findings) == 0 {
 		return found.Findings, nil
 	}
-	var names []string
-	for _, finding := range found.Findings {
-		names = append(names, finding.File)
-	}
+	names := xslices.Map(found.Findings, func(finding validate.Finding) string { return finding.File })
 	leftOut, err := c.Repo.Checkout.LeftOut(names)
 	if err != nil {
 		return nil, cannot(err, "check the repository with 'git status'")

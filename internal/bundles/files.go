@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -33,10 +34,7 @@ func OpenFiles(checkout, name string, identities *sealed.Identities) (*Files, er
 		cluster = fleet.Clusters[0]
 	}
 	if cluster == nil {
-		var names []string
-		for _, c := range fleet.Clusters {
-			names = append(names, c.Metadata.Name)
-		}
+		names := xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })
 		if len(names) == 0 {
 			return nil, failure.New(fmt.Errorf("%s has no readable TalosCluster", checkout), "set --fleet to a checkout; 'ichor validate' reports files that cannot be read")
 		}

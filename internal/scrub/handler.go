@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"time"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // Handler gives a handler that hands records on with their message and all attributes scrubbed. Attributes set with
@@ -63,11 +65,7 @@ func (h *handler) Handle(ctx context.Context, record slog.Record) error {
 }
 
 func (h *handler) attrs(attrs []slog.Attr) []slog.Attr {
-	clean := make([]slog.Attr, len(attrs))
-	for n, attr := range attrs {
-		clean[n] = h.attr(attr)
-	}
-	return clean
+	return xslices.Map(attrs, h.attr)
 }
 
 func (h *handler) attr(attr slog.Attr) slog.Attr {

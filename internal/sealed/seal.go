@@ -14,6 +14,7 @@ import (
 	"filippo.io/age/tag"
 
 	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // Recipient is one to whom a file is sealed, and the line that names it.
@@ -74,10 +75,7 @@ func Seal(recipients []Recipient, data []byte) ([]byte, error) {
 	if len(recipients) == 0 {
 		return nil, errors.New("encryption needs at least one recipient")
 	}
-	to := make([]age.Recipient, len(recipients))
-	for n, recipient := range recipients {
-		to[n] = recipient.Recipient
-	}
+	to := xslices.Map(recipients, func(recipient Recipient) age.Recipient { return recipient.Recipient })
 	var out bytes.Buffer
 	armored := armor.NewWriter(&out)
 	sealing, err := age.Encrypt(armored, to...)

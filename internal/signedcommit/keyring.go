@@ -16,6 +16,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/xslices"
 )
 
 const (
@@ -71,11 +72,7 @@ func readKeys(block string) (keys openpgp.EntityList, err error) {
 
 // Keys lists the keys.
 func (k *Keyring) Keys() []Key {
-	var list []Key
-	for _, entity := range k.keys {
-		list = append(list, keyOf(entity))
-	}
-	return list
+	return xslices.Map(k.keys, keyOf)
 }
 
 func keyOf(entity *openpgp.Entity) Key {

@@ -20,3 +20,12 @@ func Find[T any](items []T, match func(T) bool) *T {
 	}
 	return nil
 }
+
+// Map returns the result of convert for each item, or nil if there are none.
+func Map[T, R any](items []T, convert func(T) R) (results []R) {
+	results = slices.Grow(results, len(items))
+	for _, item := range items {
+		results = append(results, convert(item))
+	}
+	return results
+}

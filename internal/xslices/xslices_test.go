@@ -20,3 +20,8 @@ func TestFind(t *testing.T) {
 	require.Same(t, &items[1], Find(items, even))
 	require.Nil(t, Find([]int{1}, even))
 }
+
+func TestMap(t *testing.T) {
+	require.Equal(t, []bool{false, true}, Map([]int{1, 2}, even))
+	require.Nil(t, Map([]int{}, even))
+}

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/initialmanifest"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -19,10 +20,7 @@ func (c *clusterPlan) hasStep(kind core.ActionKind) bool {
 // initialManifestsSentence describes the step that creates the objects.
 func (c *clusterPlan) initialManifestsSentence() string {
 	cluster := c.after.cluster.Object
-	var files []string
-	for _, ref := range cluster.Spec.InitialManifests {
-		files = append(files, c.clean(ref.File))
-	}
+	files := xslices.Map(cluster.Spec.InitialManifests, func(ref schema.ManifestRef) string { return c.clean(ref.File) })
 	set := initialmanifest.Load(c.change.Proposed, cluster, c.options.Identities)
 	count := plural.Count(len(set.Objects), "object")
 	if len(set.Closed) > 0 {

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -123,10 +124,7 @@ func Find(fleet *schema.Fleet, commit string, request Request) (*Target, error) 
 }
 
 func findCluster(fleet *schema.Fleet, request Request) (*schema.TalosCluster, error) {
-	var names []string
-	for _, c := range fleet.Clusters {
-		names = append(names, c.Metadata.Name)
-	}
+	names := xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })
 	slices.Sort(names)
 	has := strings.Join(names, ", ")
 	if len(names) == 0 {
@@ -188,10 +186,7 @@ func clustersWith(fleet *schema.Fleet, request Request) []string {
 
 func machineNames(machines []*schema.TalosMachine) string {
 	const most = 20
-	var names []string
-	for _, m := range machines {
-		names = append(names, m.Metadata.Name)
-	}
+	names := xslices.Map(machines, func(m *schema.TalosMachine) string { return m.Metadata.Name })
 	if len(names) == 0 {
 		return "none"
 	}

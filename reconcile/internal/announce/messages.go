@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )
@@ -62,10 +63,7 @@ func alarmMessage(cluster string, opened []finding) notice.Message {
 // recoveryMessage describes the end of some problems. end is the zero value unless an event ended them.
 func recoveryMessage(cluster string, resolved []statefile.TrackedProblem, end event, left []statefile.TrackedProblem) notice.Message {
 	m := notice.Message{Cluster: cluster, Title: "Resolved: " + about(cluster, cmp.Or(end.title, resolved[0].Title)), Lines: end.lines, Priority: notice.Normal}
-	var was []string
-	for _, p := range resolved {
-		was = append(was, p.Title)
-	}
+	was := xslices.Map(resolved, func(p statefile.TrackedProblem) string { return p.Title })
 	m.Lines = appendList(m.Lines, "Was", was)
 	open := 0
 	for _, p := range left {

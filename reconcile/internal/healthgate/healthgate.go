@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 )
@@ -56,10 +57,7 @@ func Of(spec schema.RolloutSpec) (gates []Gate) {
 
 // Names lists the gates of a cluster for a plan. It is empty if there are none.
 func Names(spec schema.RolloutSpec) string {
-	var names []string
-	for _, g := range Of(spec) {
-		names = append(names, g.Name)
-	}
+	names := xslices.Map(Of(spec), func(g Gate) string { return g.Name })
 	return strings.Join(names, ", ")
 }
 

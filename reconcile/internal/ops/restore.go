@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -261,10 +262,7 @@ func (w way) wiped() string {
 	if w.Holder != "" {
 		return w.Holder
 	}
-	var names []string
-	for _, m := range w.Machines {
-		names = append(names, m.Name)
-	}
+	names := xslices.Map(w.Machines, func(m recovery.Machine) string { return m.Name })
 	return strings.Join(names, ", ")
 }
 

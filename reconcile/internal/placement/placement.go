@@ -18,6 +18,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/imager/quirks"
 
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/talos"
 )
 
@@ -148,10 +149,7 @@ func placeWhole(r request, matching []*disk) Volume {
 }
 
 func paths(disks []*disk) string {
-	var all []string
-	for _, d := range disks {
-		all = append(all, d.Path)
-	}
+	all := xslices.Map(disks, func(d *disk) string { return d.Path })
 	return cmp.Or(strings.Join(all, ", "), "its disks")
 }
 

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/talos"
 )
 
@@ -73,10 +74,7 @@ func (n *Node) LogNames(ctx context.Context) []string {
 	names, _ := n.session.ServiceLogs(ctx)
 	slices.Sort(names)
 	containers, _ := n.session.Containers(ctx)
-	var pods []string
-	for _, c := range containers {
-		pods = append(pods, c.Pod+":"+c.Name)
-	}
+	pods := xslices.Map(containers, func(c talos.Container) string { return c.Pod + ":" + c.Name })
 	slices.Sort(pods)
 	names = slices.Concat([]string{talos.KernelLog}, names, slices.Compact(pods))
 	for k, name := range names {

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -39,10 +40,7 @@ type Fleet struct {
 
 // Files returns the files by their path in the cluster's directory, with secrets encrypted.
 func (f *Fleet) Files(recipients []sealed.Recipient) (map[string][]byte, error) {
-	var keys []string
-	for _, recipient := range recipients {
-		keys = append(keys, recipient.Text)
-	}
+	keys := xslices.Map(recipients, func(recipient sealed.Recipient) string { return recipient.Text })
 	files := map[string][]byte{"recipients.txt": scaffold.Recipients(keys)}
 	for name, data := range f.files {
 		if strings.HasSuffix(name, ".age") {

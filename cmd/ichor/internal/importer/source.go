@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -109,9 +110,6 @@ func (n *Node) differences(other config.Provider) (string, error) {
 		return "", err
 	}
 	to, err := n.tree(other)
-	var fields []string
-	for _, change := range configdiff.Diff(from, to) {
-		fields = append(fields, change.Field())
-	}
+	fields := xslices.Map(configdiff.Diff(from, to), configdiff.Change.Field)
 	return cmp.Or(strings.Join(slices.Compact(fields), ", "), "its encoding"), err
 }

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // The limits, in characters. With its link and priority, a message stays within Discord's 2,000 and ntfy's 4,096 bytes.
@@ -40,10 +41,7 @@ func plain(text string) string {
 
 // Render returns the title and the body as they are sent.
 func (m Message) Render() (title, body string) {
-	lines := make([]string, len(m.Lines))
-	for n, line := range m.Lines {
-		lines[n] = plain(line)
-	}
+	lines := xslices.Map(m.Lines, plain)
 	body = printable.Truncate(strings.Join(lines, "\n"), maxBody)
 	if len(body) > maxBytes {
 		body = strings.ToValidUTF8(body[:maxBytes], "") + "…"

@@ -171,9 +171,6 @@ func (p *preparer) observeWithRetry(ctx context.Context, nodes reconcile.Observe
 }
 
 func targetNames(targets []talos.Target) string {
-	var names []string
-	for _, t := range targets {
-		names = append(names, t.Name)
-	}
+	names := xslices.Map(targets, func(t talos.Target) string { return t.Name })
 	return strings.Join(names, ", ")
 }

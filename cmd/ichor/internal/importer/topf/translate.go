@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/internal/yamllimit"
 )
 
@@ -156,10 +157,7 @@ func (t translator) pipe(pipe *parse.PipeNode) (o operand) {
 		case function.Ident == "index" && i == 0 && t.dataKey(command.Args[1:]).code != "":
 			o = t.dataKey(command.Args[1:])
 		default:
-			var arguments []operand
-			for _, node := range command.Args[1:] {
-				arguments = append(arguments, t.argument(node))
-			}
+			arguments := xslices.Map(command.Args[1:], t.argument)
 			if i > 0 {
 				arguments = append(arguments, o)
 			}
