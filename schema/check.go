@@ -82,6 +82,7 @@ func (d *decoder) checkCluster(spec ClusterSpec) {
 	d.checkPatches("spec.patches.worker", spec.Patches.Worker)
 	d.checkInstaller(spec.Install.Image)
 	d.checkGates(spec.Rollout.Gates)
+	d.checkFreezes(spec.Rollout.Freezes)
 	if n := spec.Network; n.DisablesKubeProxy() && (n.CNI == "flannel" || !d.has("spec.network.cni")) {
 		d.problem(d.at("spec.network.kubeProxy"), "spec.network.kubeProxy is false, but Flannel needs kube-proxy; "+
 			"remove the field, or set spec.network.cni to none and install a CNI that replaces kube-proxy")

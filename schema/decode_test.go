@@ -254,7 +254,8 @@ spec:
   rollout:
     maxUnavailableWorkers: 25%
     reboots: window
-    windows: [{schedule: "0 2 * * SAT", duration: 4h}]
+    windows: [{schedule: "0 2 * * SAT", duration: 4h, timezone: America/Argentina/Buenos_Aires}]
+    freezes: [{from: 2026-12-20T00:00:00+01:00, to: 2027-01-04T00:00:00+01:00, reason: holidays}]
     drain: {timeout: 15m, force: true}
 ---
 apiVersion: ichor.maesh.dev/v1alpha1

@@ -121,6 +121,9 @@ func nameFormats() map[string]*format {
 		"cephCheck":  {want: "a Ceph health check code, such as RECENT_CRASH", pattern: `^[A-Z][A-Z0-9_]{0,127}$`},
 		"expression": {want: "a CEL expression", pattern: `\S`, longest: 16384},
 		"size":       {want: `a size in KiB, MiB or GiB, such as "100MiB"`, pattern: `^(0|[1-9][0-9]{0,8})[KMG]iB$`},
+		// The pattern excludes files that only some hosts have, such as localtime and posix/CET.
+		"timezone": {want: "an IANA time zone, such as Europe/Berlin", pattern: `^[A-Z][-+\w]*(/[A-Z][-+\w]*){0,2}$`, longest: 64,
+			check: func(s string) error { _, err := loadZone(s); return err }},
 		"cron": {want: `five cron fields in UTC, such as "0 2 * * SAT", or a macro such as "@daily"`, longest: 256,
 			pattern: `^([^\s@=]+( +[^\s=]+){4}|@(hourly|daily|midnight|weekly|monthly|yearly|annually))$`, check: cronFires, normal: expandMacro},
 	}

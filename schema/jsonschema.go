@@ -27,6 +27,8 @@ var (
 	policySource string
 	//go:embed rollout.go
 	rolloutSource string
+	//go:embed calendar.go
+	calendarSource string
 )
 
 // Kinds lists the kinds of a fleet repository in the order in which they are documented.
@@ -42,7 +44,7 @@ func JSONSchema(kind string) ([]byte, error) {
 	if !isKind(kind) {
 		return nil, fmt.Errorf("unknown kind %s%s", shown(kind), suggestedKind(kind))
 	}
-	described, err := descriptions(typesSource, operationSource, reclaimSource, policySource, rolloutSource)
+	described, err := descriptions(typesSource, operationSource, reclaimSource, policySource, rolloutSource, calendarSource)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,12 @@ type refusal struct {
 func refusals() []refusal {
 	cluster := func(old, with string) string { return edited(clusterYAML, old, with) }
 	machine := func(old, with string) string { return edited(machineYAML, old, with) }
+	window := func(zone string) string {
+		return clusterYAML + "  rollout: {windows: [{schedule: '0 2 * * *', duration: 1h, timezone: " + zone + "}]}\n"
+	}
+	freezes := func(n int, to string) string {
+		return clusterYAML + "  rollout: {freezes: [" + strings.Repeat("{from: 2027-01-01T00:00:00Z, to: "+to+"}, ", n) + "]}\n"
+	}
 	backup := func(old, with string) string { return edited(backupYAML, old, with) }
 	operation := func(old, with string) string { return edited(operationYAML, old, with) }
 	policy := func(old, with string) string { return edited(policyYAML, old, with) }
@@ -109,6 +115,13 @@ func refusals() []refusal {
 		{"a duration of nothing", clusterYAML + "  rollout: {drain: {timeout: 0s}}\n", `it must be greater than zero`, false},
 		{"a duration that never ends", clusterYAML + "  rollout: {drain: {timeout: 10000h}}\n", `it must be at most a year`, false},
 		{"a reboot policy that doesn't exist", clusterYAML + "  rollout: {reboots: auto}\n", `it must be automatic, window or manual`, structural},
+		{"an unknown time zone", window("Europe/Berlim"), `14:71: spec.rollout.windows[0].timezone is "Europe/Berlim"; it must be an IANA time zone`, false},
+		{"the host's time zone", window("Local"), `it must be an IANA time zone`, false},
+		{"a file that only some hosts have", window("posix/CET"), `it must be an IANA time zone`, structural},
+		{"an offset for a time zone", window("'+01:00'"), `it must be an IANA time zone`, structural},
+		{"a freeze that ends before it starts", freezes(1, "2026-12-31T23:00:00Z"), `14:56: spec.rollout.freezes[0].to is not after from`, false},
+		{"a freeze without an offset", freezes(1, "2027-01-04"), `spec.rollout.freezes[0].to is "2027-01-04"; it must be a time with a zone`, structural},
+		{"too many freezes", freezes(101, "2027-01-04T00:00:00Z"), `spec.rollout.freezes has 101 entries, and the limit is 100`, false},
 		{"a schedule of six fields", backup("destination:", "schedule: \"0 0 * * * *\"\n  destination:"), `it must be five cron fields in UTC`, structural},
 		{"a schedule by name", backup("destination:", "schedule: \"@every 1h\"\n  destination:"), `it must be five cron fields in UTC`, structural},
 		{"a schedule with a zone", backup("destination:", "schedule: \"TZ=Europe/Berlin 0 * * * *\"\n  destination:"), `it must be five cron fields in UTC`, structural},

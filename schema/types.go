@@ -236,6 +236,8 @@ type RolloutSpec struct {
 	Reboots RebootPolicy `json:"reboots,omitempty" is:"reboots"`
 	// Windows are the times in which reboots may start, for reboots: window.
 	Windows []Window `json:"windows,omitempty"`
+	// Freezes are the times in which no reboot or upgrade starts, whatever reboots is.
+	Freezes []Freeze `json:"freezes,omitempty"`
 	// Drain configures the drain before a reboot.
 	Drain DrainSpec `json:"drain,omitempty"`
 	// RebootMode is default, which may use kexec, or powercycle, which boots through the firmware.
@@ -250,10 +252,12 @@ type RolloutSpec struct {
 
 // Window is a period in which reboots may start. A reboot in progress continues after it closes.
 type Window struct {
-	// Schedule is when the window opens, as a five-field cron expression in UTC.
+	// Schedule is when the window opens, as a five-field cron expression.
 	Schedule string `json:"schedule" is:"cron"`
 	// Duration is how long the window stays open ("4h").
 	Duration Duration `json:"duration"`
+	// Timezone is the IANA time zone of the schedule ("Europe/Berlin"). Default UTC.
+	Timezone string `json:"timezone,omitempty" is:"timezone"`
 }
 
 // DrainSpec configures a drain.

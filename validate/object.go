@@ -45,6 +45,7 @@ func fallbacks() map[string]any {
 		"RolloutSpec.maxUnavailableWorkers": "1",
 		"RolloutSpec.rebootMode":            schema.RolloutSpec{}.RebootModeOrDefault(),
 		"RolloutSpec.manifests":             schema.RolloutSpec{}.ManifestPolicy(),
+		"Window.timezone":                   "UTC",
 		"HealthGate.for":                    schema.HealthGate{}.Hold(),
 		"HealthGate.timeout":                schema.HealthGate{}.Limit(),
 		"StorageSpec.timeout":               schema.StorageSpec{}.Limit(),

@@ -46,18 +46,27 @@ func upgrades(did []reconcile.ActionKind) bool {
 	return slices.ContainsFunc(did, core.Installs) || slices.Contains(did, core.ActSetImage)
 }
 
-// forecast follows the agent's decisions. An upgrade is planned as if its window were open, since
-// its steps are what a reviewer needs to see.
+// forecast follows the agent's decisions. An upgrade is planned as if its window were open and
+// nothing else delayed it, since its steps are what a reviewer needs to see.
 func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 	if c.hasBase {
 		(*core.Input)(&in).SetPrevious(&core.Previous{Cluster: c.before.cluster, Compared: func(string) bool { return c.options.Look == nil || c.options.Look.State != nil }})
 	}
+	rollout, object := in.Cluster.Object.Spec.Rollout, *in.Cluster.Object
+	in.Cluster.Object, object.Spec.Rollout.Freezes = &object, nil
 	f := reconcile.Foretell(in)
-	if object := *in.Cluster.Object; f.End.Next.Upgrade != nil && object.Spec.Rollout.RebootPolicy() == schema.RebootsWindow {
+	if f.End.Next.Upgrade != nil && rollout.RebootPolicy() == schema.RebootsWindow {
 		object.Spec.Rollout.Reboots = schema.RebootsAutomatic
-		in.Cluster.Object = &object
 		f = reconcile.Foretell(in)
 		c.note("each upgrade step and each reboot starts only during a maintenance window")
+	}
+	waits := func(s reconcile.Step) bool {
+		return s.Action != nil && (s.Action.Image != "" || s.Action.Kind == core.ActStage)
+	}
+	for _, freeze := range rollout.Freezes {
+		if freeze.To.After(in.Now) && slices.ContainsFunc(f.Steps, waits) {
+			c.note("no upgrade step or reboot starts during %s", core.DescribeFreeze(freeze))
+		}
 	}
 	return f
 }

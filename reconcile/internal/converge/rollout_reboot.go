@@ -68,9 +68,9 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	switch policy.RebootPolicy() {
 	case schema.RebootsManual:
 		return fmt.Sprintf("reboot it with 'ichor node reboot %s'", name)
-	case schema.RebootsWindow:
-		if open, next := f.In.WindowOpen(f.Next); !open && f.Next.Rollback == nil {
-			return fmt.Sprintf("it reboots in a maintenance window (%s), or when you run 'ichor node reboot %s'", next, name)
+	default:
+		if preposition, what := f.In.CalendarWait(f.Next); what != "" && f.Next.Rollback == nil {
+			return fmt.Sprintf("it reboots %s %s, or when you run 'ichor node reboot %s'", preposition, what, name)
 		}
 	}
 	if why := f.mayNotRoll(m); why != "" {

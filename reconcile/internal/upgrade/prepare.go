@@ -22,15 +22,11 @@ func postponed(d *steps.Decision, reboots bool) string {
 		// That commit may have been meant to stop the upgrade.
 		return "it is on hold because the newest commit is refused"
 	}
-	switch d.In.Cluster.Object.Spec.Rollout.RebootPolicy() {
-	case schema.RebootsManual:
-		if reboots {
-			return "reboots are manual, so run 'ichor node upgrade MACHINE'"
-		}
-	case schema.RebootsWindow:
-		if open, next := d.In.WindowOpen(d.Next); !open {
-			return fmt.Sprintf("it waits for a maintenance window (%s)", next)
-		}
+	if reboots && d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
+		return "reboots are manual, so run 'ichor node upgrade MACHINE'"
+	}
+	if _, what := d.In.CalendarWait(d.Next); what != "" {
+		return "it waits for " + what
 	}
 	return ""
 }
