@@ -34,6 +34,7 @@ func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
 
 // noteObserved records that the stored state reflects the observations in the input.
 func (w *worker) noteObserved(in *core.Input) {
+	w.promotion.observed = w.promotion.began
 	details := status.DetailsOf(in)
 	w.sizes.Smooth(details.Etcd, in.Now)
 	details.Revision = w.unstored.details()

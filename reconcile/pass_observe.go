@@ -26,6 +26,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags, StateEndpoint: w.agent.config.StateEndpoint}
 	in.NextBundle = w.nextBundle()
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
+	w.observePromotion(ctx, &in, identities)
 	in.SetPrevious(w.previous(state))
 	in.SetJobResults(w.jobs.results(w.agent.clocks.Now()))
 	targets := core.Targets(desired, state)

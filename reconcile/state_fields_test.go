@@ -62,11 +62,12 @@ var unredacted = map[string]string{
 	"RolloutState":     "Machine Digest Phase From Failing Passed DrainSettings BootID",
 	"ShutdownMachine":  "Name BootID",
 	"SnapshotCAs":      "Talos Kubernetes",
+	"Soak":             "Version",
 	"State":            "AgentOn Origin OperationsFrom",
 	"StoredSnapshot":   "Name SHA256 Member TalosVersion KubernetesVersion",
 	"Unhealthy":        "Instance",
 	"UnlistedRefusals": "Signers",
-	"Upgrade":          "Stage Reason Snapshot",
+	"Upgrade":          "SkippedSoaks Stage Reason Snapshot",
 	"UpgradeRequest":   "From",
 	"Writer":           "ID",
 }

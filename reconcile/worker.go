@@ -118,6 +118,8 @@ type worker struct {
 	// stored is compared as of the last stored decision.
 	stored map[string]time.Time
 
+	promotion promotion
+
 	jobs    jobs
 	pacer   pacer
 	sizes   status.Sizes

@@ -255,6 +255,7 @@ spec:
     maxUnavailableWorkers: 25%
     reboots: window
     windows: [{schedule: "0 2 * * SAT", duration: 4h, timezone: America/Argentina/Buenos_Aires}]
+    after: {cluster: staging, soak: 72h}
     freezes: [{from: 2026-12-20T00:00:00+01:00, to: 2027-01-04T00:00:00+01:00, reason: holidays}]
     drain: {timeout: 15m, force: true}
 ---

@@ -113,7 +113,7 @@ type NodeOperation struct {
 	Image string `json:"image,omitempty" is:"taggedImage"`
 	// AllowDowngrade permits an upgrade to an older version. It needs the override namespace.
 	AllowDowngrade bool `json:"allowDowngrade,omitempty"`
-	// SkipGates skips health gates and storage checks, but not the quorum check. It needs the override namespace.
+	// SkipGates skips health gates, storage checks and, in an upgrade, rollout.after, but not the quorum check. It needs the override namespace.
 	SkipGates bool `json:"skipGates,omitempty"`
 	// BootEntryChecked states, for upgrade, that the running system is the default boot entry. It does not apply after a resume.
 	BootEntryChecked bool `json:"bootEntryChecked,omitempty"`

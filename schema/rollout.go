@@ -101,3 +101,11 @@ type RookCephSpec struct {
 
 // NamespaceOrDefault returns namespace, or its default.
 func (r RookCephSpec) NamespaceOrDefault() string { return cmp.Or(r.Namespace, "rook-ceph") }
+
+// AfterSpec holds a Talos or Kubernetes version until another cluster has run it.
+type AfterSpec struct {
+	// Cluster is the cluster that must run the version first.
+	Cluster string `json:"cluster" is:"label"`
+	// Soak is how long it must have run the version while healthy ("72h").
+	Soak Duration `json:"soak"`
+}

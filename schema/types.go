@@ -238,6 +238,8 @@ type RolloutSpec struct {
 	Windows []Window `json:"windows,omitempty"`
 	// Freezes are the times in which no reboot or upgrade starts, whatever reboots is.
 	Freezes []Freeze `json:"freezes,omitempty"`
+	// After holds each new Talos or Kubernetes version until another cluster has run it.
+	After *AfterSpec `json:"after,omitempty" null:"refuse"`
 	// Drain configures the drain before a reboot.
 	Drain DrainSpec `json:"drain,omitempty"`
 	// RebootMode is default, which may use kexec, or powercycle, which boots through the firmware.

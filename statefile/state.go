@@ -81,6 +81,8 @@ type State struct {
 	Defragmentation *Defragmentation `json:"defragmentation,omitempty"`
 	// Observing is set while the applied commit has the cluster in observe mode.
 	Observing bool `json:"observing,omitempty"`
+	// Soaks is set while another cluster names this one in spec.rollout.after.
+	Soaks *Soaks `json:"soaks,omitempty"`
 }
 
 // Origin describes how a state was created.

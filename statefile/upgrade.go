@@ -23,6 +23,8 @@ type Upgrade struct {
 	Since time.Time `json:"since"`
 	// Kubernetes permits the agent to raise Kubernetes to the version in Git.
 	Kubernetes bool `json:"kubernetes,omitempty"`
+	// SkippedSoaks lists the versions that an override has freed from spec.rollout.after, separated by commas.
+	SkippedSoaks string `json:"skippedSoaks,omitempty"`
 	// Stage is "Talos" or "Kubernetes". Done and Left count its machines or components.
 	Stage string `json:"stage,omitempty"`
 	Done  int    `json:"done,omitempty"`

@@ -31,6 +31,7 @@ func examples() map[string]struct{ old, proposed string } {
 		"networks":                 {"-", `cluster prod pods=10.100.0.0/16`},
 		"address-in-network":       {"-", "cluster prod\nmachine prod/cp-1 endpoint=10.244.0.11"},
 		"windows":                  {"-", `cluster prod reboots=window`},
+		"rollout-after":            {"-", `cluster prod after=stagign`},
 		"windows-unused":           {"-", `cluster prod window=0_2_*_*_SAT`},
 		"defragment-sole-member":   {"-", `cluster prod count=1 defragment=@weekly`},
 		"backup-inside-cluster":    {"-", "cluster prod\nmachine prod/cp-1 endpoint=10.0.0.11\nbackup prod/hourly endpoint=http://10.0.0.11:9000"},

@@ -121,6 +121,22 @@ func (f *fleet) hasCluster(name string) bool {
 	return f.new.of(name).cluster != nil || f.broken[brokenObject{schema.KindCluster, key{name, name}}]
 }
 
+// maxFollowed bounds the search for a cycle. The clusters of a longer one wait, and their status says so.
+const maxFollowed = 1000
+
+// followsItself reports whether spec.rollout.after leads from a cluster back to it.
+func (f *fleet) followsItself(name string) bool {
+	cluster := f.new.of(name).cluster
+	for n := 0; cluster != nil && n < maxFollowed; n++ {
+		after := cluster.native().(*schema.TalosCluster).Spec.Rollout.After
+		if after == nil || after.Cluster == name {
+			return after != nil
+		}
+		cluster = f.new.of(after.Cluster).cluster
+	}
+	return false
+}
+
 // renamedTo returns the name of the new cluster that has the ID of a deleted one, or "".
 func (f *fleet) renamedTo(name string) string {
 	was := f.old.of(name).cluster

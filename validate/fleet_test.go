@@ -118,6 +118,9 @@ func clusterOf(t *testing.T, name string, settings map[string]string) *schema.Ta
 	if schedule := take(settings, "defragment", ""); schedule != "" {
 		c.Spec.Etcd = &schema.EtcdSpec{Defragment: &schema.DefragmentSpec{Schedule: schedule}}
 	}
+	if after := take(settings, "after", ""); after != "" {
+		c.Spec.Rollout.After = &schema.AfterSpec{Cluster: after, Soak: schema.Duration(time.Hour)}
+	}
 	if schedule := take(settings, "window", ""); schedule != "" {
 		c.Spec.Rollout.Windows = []schema.Window{{Schedule: strings.ReplaceAll(schedule, "_", " "), Duration: schema.Duration(open)}}
 	}

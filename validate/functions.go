@@ -127,6 +127,7 @@ func (l *library) fleet() []cel.EnvOption {
 				return types.String(f.new.insideOf(string(endpoint), string(cluster)))
 			}))),
 		byText("hasCluster", types.BoolType, func(f *fleet, name string) ref.Val { return types.Bool(f.hasCluster(name)) }),
+		byText("followsItself", types.BoolType, func(f *fleet, name string) ref.Val { return types.Bool(f.followsItself(name)) }),
 		byText("renamedTo", types.StringType, func(f *fleet, name string) ref.Val { return types.String(f.renamedTo(name)) }),
 		byText("machinesWithUUID", machines, func(f *fleet, uuid string) ref.Val { return f.new.withUUID(uuid).val() }),
 		byText(oldMachinesWithUUID, machines, func(f *fleet, uuid string) ref.Val { return f.old.withUUID(uuid).val() }),

@@ -666,6 +666,18 @@ spec:
       "%s has windows, but spec.rollout.reboots is %s, so they have no effect; set reboots: window, or remove the windows"
       .format([self.metadata.name, self.spec.rollout.reboots])
 
+  # The cluster in spec.rollout.after must exist, and must not wait for this one in turn.
+  - name: rollout-after
+    scope: cluster
+    field: spec.rollout.after.cluster
+    when: has(self.spec.rollout.after)
+    expr: fleet.hasCluster(self.spec.rollout.after.cluster) && !fleet.followsItself(self.metadata.name)
+    message: >-
+      cel.bind(other, self.spec.rollout.after.cluster,
+        "%s would wait forever for %s, %s; name another cluster, or remove spec.rollout.after"
+        .format([self.metadata.name, other, other == self.metadata.name ? 'which is the same cluster'
+          : fleet.hasCluster(other) ? 'whose spec.rollout.after leads back to ' + self.metadata.name : 'because there is no TalosCluster with that name']))
+
   # Snapshots should be stored outside the clusters, so that they survive the loss of one.
   - name: backup-inside-cluster
     scope: backup

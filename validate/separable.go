@@ -52,6 +52,11 @@ func (e *Engine) Keys(f *schema.Fleet) []string {
 				keys = append(keys, h.kind+" "+h.field+" "+h.value)
 			}
 		}
+		if c, is := o.native().(*schema.TalosCluster); is {
+			if keys = append(keys, "after "+o.name); c.Spec.Rollout.After != nil {
+				keys = append(keys, "after "+c.Spec.Rollout.After.Cluster)
+			}
+		}
 		if op, is := o.native().(*schema.TalosOperation); is {
 			keys = append(keys, "operation file "+o.source.File)
 			if machine := op.Spec.Machine(); machine != nil {

@@ -60,6 +60,16 @@ func TestWindows(t *testing.T) {
 	})
 }
 
+func TestRolloutAfter(t *testing.T) {
+	judge(t, []step{
+		{"a chain", `-`, "cluster dev\ncluster staging after=dev\ncluster prod after=staging", nil},
+		{"an unknown cluster", `-`, `cluster prod after=staging`, []string{"rollout-after prod/prod"}},
+		{"itself", `-`, `cluster prod after=prod`, []string{"rollout-after prod/prod"}},
+		{"a cycle, and a cluster that follows it", `-`, "cluster a after=b\ncluster b after=c\ncluster c after=a\ncluster d after=a",
+			[]string{"rollout-after a/a", "rollout-after b/b", "rollout-after c/c"}},
+	})
+}
+
 func TestAWindowIsAlwaysOpenWhenItOpensAgainInTime(t *testing.T) {
 	for _, c := range []struct {
 		schedule string

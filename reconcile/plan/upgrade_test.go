@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/plan"
 )
 
@@ -57,6 +58,28 @@ func TestPlan_Upgrades(t *testing.T) {
 				require.Contains(t, text.String(), want)
 			}
 		})
+	}
+}
+
+func TestPlan_NotesSoak(t *testing.T) {
+	const file, note = "clusters/prod/cluster.yaml", "each new Talos or Kubernetes version waits until staging has run it for 72h"
+	base := newRepository(t)
+	base.write("clusters/staging/cluster.yaml", fleettest.Cluster("staging", fleettest.ID(base.newBundle("clusters/staging/secrets.age")), "10.1.0.9", 1))
+	base.spec("  rollout: {after: {cluster: staging, soak: 72h}}\n")
+	for _, c := range []struct {
+		from, to string
+		waits    bool
+	}{
+		{"v1.13.6", "v1.13.7", true},
+		{"v1.36.2", "v1.36.3", true},
+		{"install: {", "install: {image: factory.example.com/installer/" + strings.Repeat("ab", 32) + ", ", false},
+	} {
+		change := base.copy()
+		change.edit(file, c.from, c.to)
+		var text strings.Builder
+		require.NoError(t, change.planned(base, base.identities).WriteText(&text))
+		require.Contains(t, text.String(), "5 machines are upgraded")
+		require.Equal(t, c.waits, strings.Contains(text.String(), note), text.String())
 	}
 }
 

@@ -109,7 +109,7 @@ func (f *roller) advance() *core.Action {
 	if action := f.beginReboot(staged); f.Next.Rollout != nil {
 		return action
 	}
-	if len(staged) > 0 && f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
+	if _, freeze := f.In.CalendarWait(f.Next); len(staged) > 0 && freeze == "" && f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
 		changed = f.withoutStaging(staged[0], changed)
 	}
 	return f.begin(changed)

@@ -113,6 +113,9 @@ func moments(s *statefile.State) map[timeMark]bool {
 	if r := s.Rotation; r != nil {
 		add(RotationMoment, r.Since)
 	}
+	if s.Soaks != nil {
+		add(SoakMoment, s.Soaks.ObservedAt)
+	}
 	gateMoments(s, add)
 	return all
 }

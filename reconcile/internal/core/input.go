@@ -144,6 +144,7 @@ type Input struct {
 	StateEndpoint  string // the host of the state backend, if it has one
 	aside          AsideWorkers
 	previous       *Previous
+	promotion      Promotion
 	jobResult      func(Action) JobResult
 	jobs           []Action
 }

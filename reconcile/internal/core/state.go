@@ -44,6 +44,9 @@ func CloneState(s *statefile.State) *statefile.State {
 	if c.Defragmentation = clonePointer(s.Defragmentation); c.Defragmentation != nil {
 		c.Defragmentation.Sent = slices.Clone(s.Defragmentation.Sent)
 	}
+	if c.Soaks = clonePointer(s.Soaks); c.Soaks != nil {
+		c.Soaks.Talos.Millis, c.Soaks.Kubernetes.Millis = maps.Clone(s.Soaks.Talos.Millis), maps.Clone(s.Soaks.Kubernetes.Millis)
+	}
 	c.Cordons = slices.Clone(s.Cordons)
 	c.GateWaits, c.Evictions = cloneGateWaits(s.GateWaits), slices.Clone(s.Evictions)
 	c.Operations = cloneOperations(s.Operations)

@@ -23,6 +23,7 @@ func Decide(in core.Input) core.Plan {
 	steps.EndGateWaits(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
+	upgrade.TrackSoaks(d)
 	writeStatus(d)
 	return d.Plan
 }

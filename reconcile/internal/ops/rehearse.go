@@ -62,7 +62,7 @@ func checkRecorded(s Situation) (refuse, wait string) {
 		if refuse == "" {
 			_, refuse = s.ours(m)
 		}
-		if refuse != "" || s.Spec.Node.Action != schema.ActionUpgrade {
+		if refuse != "" || s.Spec.Node.Action != schema.ActionUpgrade || skipsKubernetesSoak(s) {
 			return refuse, ""
 		}
 		if core.IsControlPlane(m) {

@@ -14,11 +14,16 @@ const stepPrepare = "prepare"
 
 func checkUpgrade(s Situation) (refuse, wait string) {
 	m, refuse := s.target(s.Spec.Node.MachineRef)
-	if refuse != "" {
+	if refuse != "" || skipsKubernetesSoak(s) {
 		return refuse, ""
 	}
 	refuse, wait = upgrade.CheckSigned(s.Decision, m, upgradeSpec(s))
 	return refuse, cmp.Or(wait, s.awaitWrites(m))
+}
+
+// skipsKubernetesSoak reports whether the operation only ends the wait of a Kubernetes version.
+func skipsKubernetesSoak(s Situation) bool {
+	return len(s.Op.Sent) == 0 && upgrade.SkipsKubernetesSoak(s.Decision, s.Spec.Node)
 }
 
 // upgradeSpec drops bootEntryChecked after a pause, because the default entry may have changed since.
@@ -43,6 +48,9 @@ func nextUpgrade(s Situation) move {
 	m, refuse := s.target(s.Spec.Node.MachineRef)
 	if refuse != "" {
 		return move{Pause: refuse}
+	}
+	if skipsKubernetesSoak(s) {
+		return move{Done: fmt.Sprintf("Kubernetes %s no longer waits for another cluster; nothing was installed", upgrade.SkipKubernetesSoak(s.Decision))}
 	}
 	name, image := m.Metadata.Name, upgrade.Describe(s.Next, s.Op, s.Spec.Node)
 	r := upgrade.AdvanceSigned(s.Decision, m, s.Op, upgradeSpec(s))
@@ -70,6 +78,13 @@ func beforeInstall(s Situation) bool { return !upgrade.Installing(s.Next, s.Op.D
 
 func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
+	switch after := d.cluster.Object.Spec.Rollout.After; {
+	case upgrade.OnlySkipsSoak(d.cluster, d.state, &node):
+		d.step("Kubernetes %s no longer waits for %s; nothing is installed on %s", d.cluster.Object.Spec.KubernetesVersion, after.Cluster, name)
+		return
+	case after != nil && node.SkipGates:
+		d.warn("no machine waits for %s to run this Talos version any longer; if Kubernetes is what waits, only that wait ends", after.Cluster)
+	}
 	d.step("%s pulls %s", name, node.Image)
 	if m != nil && core.IsControlPlane(m) {
 		d.away(name, "down", "until it is back")

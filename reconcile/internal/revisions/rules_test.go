@@ -66,7 +66,7 @@ func (r *repository) edit(random *rand.Rand, clusters int) {
 	switch random.IntN(16) {
 	case 0, 1:
 		r.write(name+"/cluster.yaml", fleettest.Cluster(name, clusterID(of()), address(of(), 9), 1+2*random.IntN(2))+
-			pick("", "", "  patches: {all: [{file: ../shared/patch.txt}]}\n"))
+			pick("", "", "  patches: {all: [{file: ../shared/patch.txt}]}\n", fmt.Sprintf("  rollout: {after: {cluster: c%d, soak: 1h}}\n", random.IntN(clusters))))
 	case 2, 3, 4:
 		approved := []time.Time{{}, fleettest.Approved(m)}[random.IntN(2)]
 		r.write(name+"/"+machine+".yaml", fleettest.Machine(name, machine, address(of(), m), uuid(of(), random.IntN(2)), approved))
@@ -150,7 +150,7 @@ func TestCheckChanged_AgreesWithFullValidation(t *testing.T) {
 	}
 	require.Greater(t, reused, int(sequences)*commits/2, "most steps skip a cluster")
 	require.Subset(t, slices.Collect(maps.Keys(rules)), []string{"backup-inside-cluster", "cluster-exists", "cluster-ref-immutable", "file-exists",
-		"operation-immutable", "target-exists", "unique-cluster-id", "unique-endpoint", "unique-prefix", "unique-uuid"}, "the rules that look across clusters")
+		"operation-immutable", "rollout-after", "target-exists", "unique-cluster-id", "unique-endpoint", "unique-prefix", "unique-uuid"}, "the rules that look across clusters")
 }
 
 func TestValidate_ChecksOnlyChangedClusters(t *testing.T) {

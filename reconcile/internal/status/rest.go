@@ -48,10 +48,14 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 		return Rest{true, settle}
 	}
 	// Only the machines' reasons tell whether one of them will move on by itself.
-	moving := func(m MachineStatus) bool {
-		return m.member() && reason.Status.Of(m.Reason).Severity == reason.Progress
+	// A change that needs a reboot stays pending for as long as an upgrade is postponed.
+	followsUpgrade := func(why string) bool {
+		return why == "ChangePending" && s.Upgrade != nil && s.Upgrade.Reason == "" && len(s.GateWaits) == 0
 	}
-	if waitsForOperator(c.Sync.WaitingFor) && !slices.ContainsFunc(c.Machines, moving) {
+	moving := func(m MachineStatus) bool {
+		return m.member() && reason.Status.Of(m.Reason).Severity == reason.Progress && !followsUpgrade(m.Reason)
+	}
+	if (waitsForOperator(c.Sync.WaitingFor) || followsUpgrade(c.Sync.WaitingFor)) && !slices.ContainsFunc(c.Machines, moving) {
 		return Rest{true, settle}
 	}
 	// A fault such as an unreachable machine may pass, but a run must not wait for that forever.

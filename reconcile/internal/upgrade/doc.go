@@ -3,4 +3,7 @@
 // A commit that changes a target records a request (request.go). Next then works through the
 // requests: Talos one machine at a time (talos.go, node.go), and Kubernetes one component on one
 // machine at a time (kubernetes.go). Progress is always read from the nodes.
+//
+// For spec.rollout.after, one cluster records how long it has run each version (soak.go), and
+// another waits for that record (promotion.go).
 package upgrade

@@ -22,6 +22,11 @@ func postponed(d *steps.Decision, reboots bool) string {
 		// That commit may have been meant to stop the upgrade.
 		return "it is on hold because the newest commit is refused"
 	}
+	if p := d.In.Promotion(); reboots && p.TalosWait != "" {
+		return p.TalosWait
+	} else if !reboots && p.KubernetesWait != "" {
+		return p.KubernetesWait
+	}
 	if reboots && d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
 		return "reboots are manual, so run 'ichor node upgrade MACHINE'"
 	}

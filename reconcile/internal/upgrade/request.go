@@ -36,6 +36,7 @@ func TrackRequests(d *steps.Decision) {
 			memory.Upgrade = nil
 		}
 	}
+	trackPromotion(d)
 }
 
 // onlyDropsExtensions reports a request that no change of image made and that could never run, as
@@ -45,7 +46,7 @@ func onlyDropsExtensions(seen core.Seen, request *statefile.UpgradeRequest) bool
 	return request != nil && request.From == "" && seen.TalosVersion == target.Version && target.LosesExtensions(seen.Installation)
 }
 
-// PrecedesReboot reports whether a machine's upgrade waits only for a window or a signature. A
+// PrecedesReboot reports whether a machine's upgrade is only postponed, as for a window. A
 // config that is staged meanwhile would boot first, on the old installation.
 func PrecedesReboot(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // CheckSigned returns why a signed upgrade cannot start.
@@ -25,14 +26,17 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 	if refuse, wait = checkMachine(d, m, spec); refuse != "" {
 		return refuse, ""
 	}
+	started := NodeOf(d.Next) != nil && NodeOf(d.Next).Image == spec.Image
 	switch seen, _ := d.In.Observed(name); {
 	case spec.Image != seen.Config.Installer.Image:
 		return fmt.Sprintf("the operation names %s, and Git declares %s for %s; sign a new one, and if a patch sets the image, move it to spec.install.image",
 			spec.Image, seen.Config.Installer.Image, name), ""
-	case NodeOf(d.Next) != nil && NodeOf(d.Next).Image == spec.Image && (node{Decision: d, NodeUpgrade: NodeOf(d.Next)}).arrived() && !core.RunsReady(seen):
+	case started && (node{Decision: d, NodeUpgrade: NodeOf(d.Next)}).arrived() && !core.RunsReady(seen):
 		return fmt.Sprintf("%s already runs %s, and installing it again would overwrite the last working version; %s", name, spec.Image, goBack(name)), ""
 	case isAhead(seen) && !spec.AllowDowngrade:
 		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion), ""
+	case !spec.SkipGates && !started && talosSoakWait(d, name) != "":
+		return talosSoakWait(d, name), ""
 	case spec.BootEntryChecked:
 		return objection(d, m, seen).Message, wait
 	default:
@@ -111,6 +115,9 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	}
 	if seen, _ := d.In.Observed(name); defaultUnknown(d.Next.Machines[name], seen) {
 		d.Next.Machines[name].DefaultEntry = nil // CheckSigned has required the operator's word.
+	}
+	if spec.SkipGates && d.In.Promotion().Upstream != nil {
+		skipSoak(u, stageTalos, talos.TagOf(spec.Image))
 	}
 	n := newNode(d, m, installer)
 	n.Operation, op.Reinstall = op.Digest, n.Reinstall

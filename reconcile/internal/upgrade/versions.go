@@ -83,6 +83,11 @@ func unsupportedKubernetes(version string, images talos.Images) string {
 	return ""
 }
 
+// RaisesVersion reports whether Git declares a newer Talos or Kubernetes than a machine runs.
+func RaisesVersion(seen core.Seen) bool {
+	return seen.TalosVersion != "" && semver.Compare(seen.Config.Installer.Version, seen.TalosVersion) > 0 || hasComponent(seen, behind)
+}
+
 // UpToDate reports whether a machine runs the Talos and Kubernetes versions in Git.
 func UpToDate(seen core.Seen) bool {
 	return shows(seen, seen.Config.Installer) && !hasComponent(seen, behind) && !hasComponent(seen, ahead)

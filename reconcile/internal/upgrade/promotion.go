@@ -1,0 +1,135 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// trackPromotion finds the versions that spec.rollout.after holds back. One held machine holds the stage.
+func trackPromotion(d *steps.Decision) {
+	p := d.In.Promotion()
+	if p.Upstream == nil || d.Next.Upgrade == nil {
+		return
+	}
+	if version := kubernetesTarget(d); d.Next.Upgrade.Kubernetes {
+		p.KubernetesWait = soakWait(d, stageKubernetes, version, "MACHINE")
+	}
+	for _, m := range talosQueue(d) {
+		seen, _ := d.In.Observed(m.Metadata.Name)
+		if p.KubernetesWait != "" && compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != "" {
+			p.TalosWait, p.KubernetesFirst = p.KubernetesWait, true
+		}
+		if p.TalosWait == "" {
+			p.TalosWait = talosSoakWait(d, m.Metadata.Name)
+		}
+	}
+}
+
+// kubernetesTarget returns the highest release that a control plane is to run. A patch can set it too.
+func kubernetesTarget(d *steps.Decision) string {
+	versions := []string{d.In.Cluster.Object.Spec.KubernetesVersion}
+	for _, name := range d.Wanted {
+		seen, _ := d.In.Observed(name)
+		versions = append(versions, talos.ReleaseOf(seen.Config.Targets.APIServer))
+	}
+	return slices.MaxFunc(versions, semver.Compare)
+}
+
+// talosSoakWait is soakWait for one machine. Only a newer version waits, not a schematic or a downgrade.
+func talosSoakWait(d *steps.Decision, name string) string {
+	if seen, _ := d.In.Observed(name); compared(seen) && semver.Compare(seen.Config.Installer.Version, seen.TalosVersion) > 0 {
+		return soakWait(d, stageTalos, seen.Config.Installer.Version, name)
+	}
+	return ""
+}
+
+// soakWait returns why a version must wait, and the override for a machine, or "". A version that
+// all control planes run never waits, so the other machines can always catch up.
+func soakWait(d *steps.Decision, stage, version, machine string) string {
+	upstream, after := d.In.Promotion().Upstream, d.In.Cluster.Object.Spec.Rollout.After
+	older := func(name string) bool {
+		runs := d.Next.Machines[name].TalosVersion
+		if stage == stageKubernetes {
+			runs = kubernetesOf(d.Next.Machines[name])
+		}
+		return runs != "" && semver.Compare(runs, version) < 0
+	}
+	if upstream == nil || !slices.ContainsFunc(d.Wanted, older) || skipped(d.Next.Upgrade, stage, version) {
+		return ""
+	}
+	why := cmp.Or(upstream.Problem, "its agent has recorded no versions yet")
+	if upstream.Soaks != nil {
+		if why = unproven(d.In, upstream.Soaks, stage, version); why == "" {
+			return ""
+		}
+	}
+	return fmt.Sprintf("%s %s waits until %s has run it for %s (%s); to skip the wait, run 'ichor node upgrade %s --skip-gates'",
+		stage, version, after.Cluster, core.FormatDuration(time.Duration(after.Soak)), why, machine)
+}
+
+// unproven returns why another cluster's record does not permit a version, or "".
+func unproven(in *core.Input, soaks *statefile.Soaks, stage, version string) string {
+	soak := soaks.Talos
+	if stage == stageKubernetes {
+		soak = soaks.Kubernetes
+	}
+	left := time.Duration(in.Cluster.Object.Spec.Rollout.After.Soak) - time.Duration(soak.Millis[version])*time.Millisecond
+	switch order := semver.Compare(soak.Version, version); {
+	case order > 0 && left <= 0:
+		return ""
+	case order > 0:
+		return fmt.Sprintf("it has moved on to %s without that, so declare that version instead", soak.Version)
+	case in.Now.Sub(soaks.ObservedAt).Abs() > 3*soakInterval(in.Timing):
+		return "no agent has observed it since " + soaks.ObservedAt.UTC().Format(core.MinuteFormat)
+	case order < 0 || soak.Mixed && left > 0:
+		return "not all of its machines run that version"
+	case !soaks.Healthy:
+		return "it is not healthy"
+	case left > 0:
+		return "until about " + soaks.ObservedAt.Add(left+time.Minute).UTC().Format(core.MinuteFormat)
+	}
+	return ""
+}
+
+func skipped(u *statefile.Upgrade, stage, version string) bool {
+	return u != nil && slices.Contains(strings.Split(u.SkippedSoaks, ","), stage+" "+version)
+}
+
+// skipSoak ends the wait of a version for the whole cluster.
+func skipSoak(u *statefile.Upgrade, stage, version string) {
+	if !skipped(u, stage, version) {
+		u.SkippedSoaks = strings.TrimPrefix(u.SkippedSoaks+","+stage+" "+version, ",")
+	}
+}
+
+// OnlySkipsSoak reports whether a signed upgrade is the override for Kubernetes, which has no
+// operation of its own. It reads only the state, so that the signer sees the same result.
+func OnlySkipsSoak(cluster core.Cluster, s *statefile.State, spec *schema.NodeOperation) bool {
+	if cluster.Object.Spec.Rollout.After == nil || !spec.SkipGates || s == nil || s.Upgrade == nil || !s.Upgrade.Kubernetes {
+		return false
+	}
+	memory, n := s.Machines[spec.MachineRef.Name], NodeOf(s)
+	return memory != nil && memory.Upgrade == nil && memory.TalosVersion == talos.TagOf(spec.Image) && (n == nil || n.Machine != spec.MachineRef.Name)
+}
+
+// SkipsKubernetesSoak is OnlySkipsSoak with the agent's observations.
+func SkipsKubernetesSoak(d *steps.Decision, spec *schema.NodeOperation) bool {
+	return OnlySkipsSoak(d.In.Cluster, d.Next, spec) || spec.SkipGates && d.In.Promotion().KubernetesFirst
+}
+
+// SkipKubernetesSoak ends the wait of the Kubernetes version in Git, and returns that version.
+func SkipKubernetesSoak(d *steps.Decision) string {
+	skipSoak(current(d), stageKubernetes, kubernetesTarget(d))
+	return kubernetesTarget(d)
+}

@@ -1,0 +1,95 @@
+package upgrade
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// maxSoaks is how many versions of Talos, and of Kubernetes, a state remembers.
+const maxSoaks = 20
+
+// soakInterval is how often an unchanged record is written. A restart loses at most that much.
+func soakInterval(t core.Timing) time.Duration { return 5 * t.Reread }
+
+// TrackSoaks adds the time for which the cluster was observed and healthy to the versions that it
+// runs. It must run after the machines' health is recorded.
+func TrackSoaks(d *steps.Decision) {
+	p, was := d.In.Promotion(), d.Next.Soaks
+	if !p.Followed {
+		d.Next.Soaks = nil
+		return
+	}
+	now := observeSoaks(d)
+	if was != nil {
+		elapsed := d.In.ElapsedAtLeast(core.SoakMoment, was.ObservedAt)
+		same := func(a, b statefile.Soak) bool { return a.Version == b.Version && a.Mixed == b.Mixed }
+		switch unobserved := p.SincePass > 2*(d.In.Timing.Steady+d.In.Timing.Observe); {
+		case unobserved || now.Healthy != was.Healthy || !same(now.Talos, was.Talos) || !same(now.Kubernetes, was.Kubernetes):
+			elapsed -= p.SincePass // The record is known to have held only until the previous pass.
+		case elapsed < soakInterval(d.In.Timing):
+			return
+		}
+		if !was.Healthy {
+			elapsed = 0
+		}
+		now.Talos.Millis, now.Kubernetes.Millis = credit(was.Talos, now.Talos, elapsed), credit(was.Kubernetes, now.Kubernetes, elapsed)
+	}
+	d.Next.Soaks = now
+}
+
+// observeSoaks returns a record without times. An unreachable machine has its last known versions.
+func observeSoaks(d *steps.Decision) *statefile.Soaks {
+	healthy, _ := d.Etcd.Healthy(d.Wanted)
+	if outside := d.In.Outside(); outside != nil && outside.EndpointDown {
+		healthy = false
+	}
+	var systems, releases []string
+	for _, m := range d.In.Cluster.Machines {
+		if memory := d.Next.Machines[m.Metadata.Name]; m.Spec.Approved && !memory.Removed {
+			seen, _ := d.In.Observed(m.Metadata.Name)
+			healthy = healthy && memory.Unhealthy == nil
+			systems = append(systems, memory.TalosVersion)
+			releases = append(releases, kubernetesOf(memory), talos.ReleaseOf(seen.Config.Images.Kubelet))
+		}
+	}
+	return &statefile.Soaks{ObservedAt: d.In.Timestamp(), Healthy: healthy, Talos: lowest(systems), Kubernetes: lowest(releases)}
+}
+
+// kubernetesOf returns the last known release of a control plane's API server or a worker's kubelet.
+func kubernetesOf(memory *statefile.MachineState) string {
+	return talos.ReleaseOf("image:" + memory.Kubernetes)
+}
+
+// lowest returns the lowest of the known versions, and whether there is another.
+func lowest(versions []string) statefile.Soak {
+	if versions = slices.DeleteFunc(versions, func(v string) bool { return v == "" }); len(versions) == 0 {
+		return statefile.Soak{}
+	}
+	version := slices.MinFunc(versions, semver.Compare)
+	return statefile.Soak{Version: version, Mixed: slices.ContainsFunc(versions, func(v string) bool { return v != version })}
+}
+
+// credit returns the times of a record after it has held for elapsed.
+func credit(was, now statefile.Soak, elapsed time.Duration) map[string]int64 {
+	millis := map[string]int64{}
+	maps.Copy(millis, was.Millis)
+	if elapsed > 0 && was.Version != "" && !was.Mixed {
+		millis[was.Version] += elapsed.Milliseconds()
+	}
+	// A downgrade of the whole cluster rejects the newer versions.
+	if now.Version != "" && !now.Mixed {
+		maps.DeleteFunc(millis, func(version string, _ int64) bool { return semver.Compare(version, now.Version) > 0 })
+	}
+	if len(millis) > maxSoaks {
+		delete(millis, slices.MinFunc(slices.Collect(maps.Keys(millis)), semver.Compare))
+	}
+	return millis
+}

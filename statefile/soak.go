@@ -1,0 +1,23 @@
+package statefile
+
+import "time"
+
+// Soaks records how long a cluster has run each version. Clusters that name it in
+// spec.rollout.after read it.
+type Soaks struct {
+	// ObservedAt is the last update. The agent renews it while it observes the cluster.
+	ObservedAt time.Time `json:"observedAt"`
+	// Healthy is whether every machine and etcd were healthy then.
+	Healthy    bool `json:"healthy"`
+	Talos      Soak `json:"talos"`
+	Kubernetes Soak `json:"kubernetes"`
+}
+
+// Soak is the record of Talos or of Kubernetes.
+type Soak struct {
+	// Version is the lowest version that a machine runs. Mixed is set if some machine runs another.
+	Version string `json:"version"`
+	Mixed   bool   `json:"mixed,omitempty"`
+	// Millis is how long all machines have run a version while the cluster was observed and healthy.
+	Millis map[string]int64 `json:"millis,omitempty"`
+}
