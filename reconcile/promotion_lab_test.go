@@ -40,6 +40,10 @@ type promotionLab struct {
 }
 
 func onTwoShards(t *testing.T, controlPlanes, workers int, scenario func(*testing.T, *promotionLab)) {
+	onTwoShardsFrom(t, "v1.36.2", controlPlanes, workers, scenario)
+}
+
+func onTwoShardsFrom(t *testing.T, kubernetesVersion string, controlPlanes, workers int, scenario func(*testing.T, *promotionLab)) {
 	t.Parallel()
 	require.NotEqual(t, statefile.ShardOf("prod", labShards), statefile.ShardOf("staging", labShards))
 	synctest.Test(t, func(t *testing.T) {
@@ -62,7 +66,7 @@ func onTwoShards(t *testing.T, controlPlanes, workers int, scenario func(*testin
 			}
 		}()
 		l.replace(labCluster, "  install:", "  rollout: {after: {cluster: staging, soak: "+labSoak.String()+"}}\n  install:")
-		l.source.Push(l.fleet.files)
+		l.declare("v1.13.6", kubernetesVersion, labCluster)
 		l.startStaging(newTap(nil))
 		l.prod, l.stopProd = start(l.shardConfig(l.lab, "prod", newTap(nil)))
 		t.Cleanup(func() { l.stopProd(); l.stopStaging() })
@@ -76,7 +80,7 @@ func (l *promotionLab) shardConfig(of *lab, cluster string, p *tap) Config {
 	l.agents++
 	writer := fmt.Sprint(cluster, "-", l.agents)
 	config := tapped(of.config(writer), p)
-	config.Leases, config.OpenNodes = nil, of.openNodes // Tapped nodes cannot upgrade.
+	config.Leases, config.OpenNodes, config.OpenKubernetes = nil, of.openNodes, of.openKubernetes // Tapped clients cannot upgrade.
 	for shard := range labShards {
 		lease, err := statefile.NewLease(tappedStore{l.store, p}, statefile.LeaseOptions{Shard: shard, Holder: writer, Clock: config.Clock, Clocks: config.Clocks,
 			ObserveOnly: shard != statefile.ShardOf(cluster, labShards)})
@@ -244,10 +248,22 @@ func TestPromotion_SignedOverride(t *testing.T) {
 		require.Contains(t, l.upgrade("kubernetes", "cp-1", "v1.13.7", "    skipGates: true\n", statefile.OperationCompleted), "nothing was installed")
 		l.synced("prod")
 		l.requireVersions("v1.13.7", "v1.36.3")
+		require.Contains(t, l.upgrade("late", "w-2", "v1.13.7", "    skipGates: true\n", statefile.OperationCompleted), "nothing was installed")
 		require.Equal(t, map[string]int{"cp-1": 1, "w-1": 1, "w-2": 1}, l.accepted("Install"))
 
 		l.declare("v1.13.8", "v1.36.3", labCluster)
 		l.waits("Talos v1.13.8 waits")
+	})
+}
+
+// Talos v1.14 does not support Kubernetes v1.31, so the wait of Kubernetes comes first.
+func TestPromotion_KubernetesFirst(t *testing.T) {
+	onTwoShardsFrom(t, "v1.31.5", 1, 0, func(t *testing.T, l *promotionLab) {
+		l.declare("v1.14.1", "v1.32.3", labCluster)
+		l.waits("Kubernetes v1.32.3 waits .* 'ichor node upgrade cp-1 --skip-gates --cluster prod'")
+		require.Contains(t, l.upgrade("kubernetes", "cp-1", "v1.14.1", "    skipGates: true\n", statefile.OperationCompleted), "nothing was installed")
+		l.waits("Talos v1.14.1 waits")
+		l.requireVersions("v1.13.6", "v1.32.3")
 	})
 }
 

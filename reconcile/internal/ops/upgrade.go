@@ -83,7 +83,7 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 		d.step("Kubernetes %s no longer waits for %s; nothing is installed on %s", d.cluster.Object.Spec.KubernetesVersion, after.Cluster, name)
 		return
 	case after != nil && node.SkipGates:
-		d.warn("no machine waits for %s to run this Talos version any longer; if Kubernetes is what waits, only that wait ends", after.Cluster)
+		d.warn("the other machines then follow without waiting for %s; if %s already runs this version, only the wait for Kubernetes ends", after.Cluster, name)
 	}
 	d.step("%s pulls %s", name, node.Image)
 	if m != nil && core.IsControlPlane(m) {

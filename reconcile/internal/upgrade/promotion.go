@@ -89,7 +89,7 @@ func unproven(in *core.Input, soaks *statefile.Soaks, stage, version string) str
 	case order > 0 && left <= 0:
 		return ""
 	case order > 0:
-		return fmt.Sprintf("it has moved on to %s without that, so declare that version instead", soak.Version)
+		return fmt.Sprintf("it moved on to %s before that, so the wait will not end", soak.Version)
 	case in.Now.Sub(soaks.ObservedAt).Abs() > 3*soakInterval(in.Timing):
 		return "no agent has observed it since " + soaks.ObservedAt.UTC().Format(core.MinuteFormat)
 	case order < 0 || soak.Mixed && left > 0:
@@ -114,9 +114,10 @@ func skipSoak(u *statefile.Upgrade, stage, version string) {
 }
 
 // OnlySkipsSoak reports whether a signed upgrade is the override for Kubernetes, which has no
-// operation of its own. It reads only the state, so that the signer sees the same result.
+// operation of its own. It reads only the state, so that the signer sees the same result. It ignores
+// whether Kubernetes still waits, or an override that arrives late would reinstall the machine.
 func OnlySkipsSoak(cluster core.Cluster, s *statefile.State, spec *schema.NodeOperation) bool {
-	if cluster.Object.Spec.Rollout.After == nil || !spec.SkipGates || s == nil || s.Upgrade == nil || !s.Upgrade.Kubernetes {
+	if cluster.Object.Spec.Rollout.After == nil || !spec.SkipGates || s == nil {
 		return false
 	}
 	memory, n := s.Machines[spec.MachineRef.Name], NodeOf(s)

@@ -33,7 +33,7 @@ func TestSoakWait(t *testing.T) {
 		"soaked, and now stale":   {staging: "v1.13.10", soaked: 72 * time.Hour, age: 16 * time.Minute, want: "no agent has observed it since 2027-01-01 11:44Z"},
 		"written in the future":   {staging: "v1.13.10", soaked: 72 * time.Hour, age: -time.Hour, want: "no agent has observed it"},
 		"soaked, and moved on":    {staging: "v1.14.0", soaked: 72 * time.Hour, unhealthy: true, age: time.Hour},
-		"moved on too early":      {staging: "v1.14.0", soaked: 71 * time.Hour, want: "it has moved on to v1.14.0"},
+		"moved on too early":      {staging: "v1.14.0", soaked: 71 * time.Hour, want: "it moved on to v1.14.0"},
 		"half of the way":         {staging: "v1.13.9", controlPlanes: []string{"v1.13.10", "v1.13.6"}, want: "not all of its machines"},
 		"only workers are left":   {staging: "v1.13.9", controlPlanes: []string{"v1.13.10", "v1.13.10"}},
 		"a new cluster":           {staging: "v1.13.9", controlPlanes: []string{"", ""}},
