@@ -38,7 +38,9 @@ func TestANodeIsTheMachinesThatOthersThanTheMachineSayItIs(t *testing.T) {
 		"of two that bear names of a machine, the one at its address": {[]Identity{{Name: "w-1", SameUUID: func(string) bool { return false }, Names: []string{"one", "two"}, Declared: []string{"10.0.0.1"}}},
 			[]Node{{Name: "one", Addresses: []string{"10.9.9.9"}}, {Name: "two", Addresses: []string{"10.0.0.1"}}}, map[string]string{"w-1": "two"}, ""},
 		"an address is the same however it is written": {[]Identity{machine("w-1", "host-1", "FD00:0::1")}, []Node{{Name: "host-1", Addresses: []string{"fd00::1"}}}, map[string]string{"w-1": "host-1"}, ""},
-		"a machine that isn't called anything":         {[]Identity{machine("w-1", "", "")}, []Node{{Name: ""}, {Name: "x"}}, map[string]string{}, ""},
+		"a UUID in another case and byte order": {[]Identity{{Name: "w-1", UUID: "0102-00aB", SameUUID: func(uuid string) bool { return strings.HasPrefix(uuid, "0201") }}},
+			[]Node{{Name: "one", SystemUUID: "0201-00Ab"}, {Name: "two", SystemUUID: "0303-00ab"}, {Name: "three"}}, map[string]string{"w-1": "one"}, ""},
+		"a machine that isn't called anything": {[]Identity{machine("w-1", "", "")}, []Node{{Name: ""}, {Name: "x"}}, map[string]string{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -111,7 +111,7 @@ func (f *roller) advance() steps.Result {
 	if r := f.beginReboot(staged); f.Next.Rollout != nil || r.Active {
 		return r
 	}
-	if len(staged) > 0 && f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
+	if _, freeze := f.In.CalendarWait(f.Next); len(staged) > 0 && freeze == "" && f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
 		changed = f.withoutStaging(staged[0], changed)
 	}
 	return f.begin(changed)
