@@ -146,6 +146,7 @@ func TestAgent_ReportsForcePush(t *testing.T) {
 	require.Equal(t, "RevisionRewound", state.Ready.Reason)
 	require.Equal(t, "f0rced", state.Revision.Refused.Commit)
 	require.NotEqual(t, "f0rced", state.Revision.Observed, "this tells plans that the agent has a revision to work from")
+	b.morePasses("prod") // The history is written after the report.
 	writes := b.store.writes()
 	b.morePasses("prod")
 	require.Equal(t, writes, b.store.writes())
