@@ -115,7 +115,7 @@ test-talos: build $(if $(NODES),,kube-servers) ## the acceptance run of docs/dev
 	go test -c -ldflags=-w -o bin/acceptance.test ./test/acceptance
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers bin/acceptance.test -test.v -test.run '^TestAcceptance$$' -ichor bin/ichor \
 	  -nodes "$(NODES)" -init-flags "$(INIT_FLAGS)" -patch "$(TALOS_PATCH)" $(if $(INSTALL_DISK),-install-disk "$(INSTALL_DISK)") \
-	  -steps "$(STEPS)" $(if $(CONTROL_PLANES),-control-planes $(CONTROL_PLANES)) -vip "$(VIP)" -vip-link "$(VIP_LINK)" -volume-disk "$(VOLUME_DISK)" \
+	  -steps "$(STEPS)" -contract "$(CONTRACT)" $(if $(CONTROL_PLANES),-control-planes $(CONTROL_PLANES)) -vip "$(VIP)" -vip-link "$(VIP_LINK)" -volume-disk "$(VOLUME_DISK)" \
 	  -cni-manifest "$(CNI_MANIFEST)" -cni-command "$$CNI_COMMAND" -approver-manifest "$(APPROVER_MANIFEST)" -approver-command "$$APPROVER_COMMAND" \
 	  $(if $(TALOS_UPGRADE),-talos-upgrade $(TALOS_UPGRADE)) $(if $(KUBERNETES_UPGRADE),-kubernetes-upgrade $(KUBERNETES_UPGRADE)) \
 	  $(if $(TIME_SCALE),-time-scale $(TIME_SCALE)) $(if $(WAIT),-wait $(WAIT))

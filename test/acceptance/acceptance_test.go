@@ -59,8 +59,10 @@ type cluster struct {
 	machines []*machine
 	// powerOn has all machines powered on.
 	powerOn func()
-	s3      string
-	agent   *agent
+	// freezeKubelet makes a machine's kubelet hang until it is restarted.
+	freezeKubelet func(*testing.T, *machine)
+	s3            string
+	agent         *agent
 	// revokedCA is the Kubernetes CA from before its rotation, in PEM.
 	revokedCA string
 }

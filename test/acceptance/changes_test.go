@@ -25,9 +25,6 @@ const (
 	badFlag             = "no-such-flag"
 )
 
-// setting reports whether a config has a change.
-type setting func(machineconfig.Provider) bool
-
 func apiServerArg(name string) setting {
 	return func(p machineconfig.Provider) bool {
 		_, found := p.K8sAPIServerConfig().ExtraArgs()[name]
@@ -46,10 +43,7 @@ func (c *cluster) goodChange(t *testing.T) {
 		header, err := m.readyz(call(t))
 		require.NoError(t, err)
 		require.Equal(t, goodValue, header.Get("Strict-Transport-Security"), "the API server of %s runs without --%s", m.name, goodFlag)
-		for _, id := range []string{config.ActiveID, config.PersistentID} {
-			has, err := m.has(call(t), id, apiServerArg(goodFlag))
-			require.True(t, has, "config %q of %s lacks %s: %v", id, m.name, goodFlag, err)
-		}
+		require.NoError(t, m.stores(call(t), apiServerArg(goodFlag)))
 	}
 	require.Equal(t, boots, c.bootIDs(t), "no machine reboots")
 }
@@ -143,11 +137,9 @@ func (c *cluster) awaitRollback(t *testing.T, victim *machine, change setting, c
 	c.await(t, "Ichor to name the machine and the cause", func(ctx context.Context) error {
 		status, err := c.status(ctx)
 		require.False(t, status.Ready, "Ready although the commit was rolled back")
-		for _, m := range status.Machines {
-			if m.Name == victim.name && m.Reason == "RolloutStopped" && strings.Contains(m.Message, cause) {
-				t.Log(m.Message)
-				return nil
-			}
+		if m := status.machine(victim.name); m.Reason == "RolloutStopped" && strings.Contains(m.Message, cause) {
+			t.Log(m.Message)
+			return nil
 		}
 		return errors.Join(err, fmt.Errorf("%+v", status))
 	})

@@ -27,15 +27,23 @@ func (c *cluster) command(ctx context.Context, program string, args ...string) *
 	return cmd
 }
 
-// run runs a program that must succeed, and shows its output as it comes.
+// run runs a program that must succeed.
 func (c *cluster) run(t *testing.T, program string, args ...string) {
+	t.Helper()
+	require.Zero(t, c.exitCode(t, program, args...), "the exit code of %s %s", program, strings.Join(args, " "))
+}
+
+// exitCode runs a program to its end, and shows its output as it comes.
+func (c *cluster) exitCode(t *testing.T, program string, args ...string) int {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), c.wait)
 	defer cancel()
 	cmd := c.command(ctx, program, args...)
 	cmd.Stdout = t.Output()
 	cmd.Stderr = cmd.Stdout
-	require.NoError(t, cmd.Run(), cmd.String())
+	err := cmd.Run()
+	require.True(t, cmd.ProcessState != nil && cmd.ProcessState.Exited(), "%s: %v", cmd, err)
+	return cmd.ProcessState.ExitCode()
 }
 
 func (c *cluster) ichor(t *testing.T, args ...string) {
@@ -80,7 +88,27 @@ type clusterStatus struct {
 	Ready           bool
 	Reason, Message string
 	Revision        struct{ Applied string }
-	Machines        []struct{ Name, Reason, Message string }
+	Problems        []map[string]any
+	Machines        []machineStatus
+}
+
+type machineStatus struct {
+	Ready                 bool
+	Name, Reason, Message string
+	Conditions            []condition
+}
+
+type condition struct {
+	Type   string
+	Status bool
+}
+
+// machine returns the zero status for a machine that is not listed.
+func (s clusterStatus) machine(name string) machineStatus {
+	if n := slices.IndexFunc(s.Machines, func(m machineStatus) bool { return m.Name == name }); n >= 0 {
+		return s.Machines[n]
+	}
+	return machineStatus{}
 }
 
 func (c *cluster) status(ctx context.Context) (clusterStatus, error) {

@@ -43,6 +43,9 @@ func (c *cluster) initFleet(t *testing.T, chosen []step) {
 	for _, m := range c.machines {
 		c.appendTo(t, m.file(), "  install: {wipe: true}\n")
 	}
+	if c.contract != "" {
+		c.setVersion(t, "contract", c.contract)
+	}
 	c.addCNI(t)
 	c.addPatches(t)
 	c.ichor(t, "validate", "fleet")
@@ -57,17 +60,16 @@ func (c *cluster) initFleet(t *testing.T, chosen []step) {
 	c.write(t, "allowed_signers", `acceptance@example.com namespaces="ichor-*@`+clusterName+`" `+c.read(t, "operator.key.pub"))
 }
 
-// addCNI replaces Flannel. Its fields come first in spec, because addPatches appends to the file.
+// addCNI replaces Flannel.
 func (c *cluster) addCNI(t *testing.T) {
 	if !c.cni.given() {
 		return
 	}
-	const file = clusterDir + "cluster.yaml"
 	fields := withoutFlannel
 	if c.cni.manifest != "" {
 		fields += "  initialManifests: []\n"
 	}
-	c.write(t, file, strings.Replace(c.read(t, file), "\nspec:\n", "\nspec:\n"+fields, 1))
+	c.addToSpec(t, fields)
 	if c.cni.manifest != "" {
 		c.write(t, "cni.yaml", c.cni.manifest)
 		c.ichor(t, "manifests", "add", "cni", "cni.yaml", "--fleet", "fleet")

@@ -3,6 +3,7 @@ package acceptance
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
@@ -75,12 +77,24 @@ func (m *machine) talos(t *testing.T) *client.Client {
 }
 
 func (m *machine) bootID(t *testing.T) string {
-	file, err := m.talos(t).Read(call(t), "/proc/sys/kernel/random/boot_id")
+	id, err := m.readBootID(call(t))
 	require.NoError(t, err, m.name)
+	return id
+}
+
+func (m *machine) readBootID(ctx context.Context) (string, error) {
+	talos, err := m.dial(ctx, client.WithConfigFromFile(m.talosconfig))
+	if err != nil {
+		return "", err
+	}
+	defer talos.Close()
+	file, err := talos.Read(ctx, "/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return "", err
+	}
 	defer file.Close()
 	id, err := io.ReadAll(file)
-	require.NoError(t, err, m.name)
-	return strings.TrimSpace(string(id))
+	return strings.TrimSpace(string(id)), err
 }
 
 // has reports whether the active or the persistent config has a setting.
@@ -95,6 +109,29 @@ func (m *machine) has(ctx context.Context, configID string, present setting) (bo
 		return false, err
 	}
 	return present(r.Provider()), nil
+}
+
+// stores returns nil if both the active and the persistent config have a setting.
+func (m *machine) stores(ctx context.Context, present setting) error {
+	for _, id := range []string{config.ActiveID, config.PersistentID} {
+		if has, err := m.has(ctx, id, present); !has {
+			return errors.Join(fmt.Errorf("config %q of %s lacks the setting", id, m.name), err)
+		}
+	}
+	return nil
+}
+
+// lacks returns nil if neither config has a setting. Talos shows a persistent config only if it has
+// stored one since it booted.
+func (m *machine) lacks(ctx context.Context, present setting) error {
+	for _, id := range []string{config.ActiveID, config.PersistentID} {
+		if has, err := m.has(ctx, id, present); has {
+			return fmt.Errorf("config %q of %s has the setting", id, m.name)
+		} else if err != nil && (id == config.ActiveID || !state.IsNotFoundError(err)) {
+			return err
+		}
+	}
+	return nil
 }
 
 // inMaintenance returns nil if the machine waits for a config.

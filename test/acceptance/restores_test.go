@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -45,13 +46,19 @@ func (c *cluster) backup(t *testing.T) {
 		}
 		return err
 	})
+	c.requireSnapshot(t, marker)
+	c.ichor(t, "backup", "drill", "--fleet", "fleet")
+	c.awaitReady(t)
+}
+
+// requireSnapshot checks that the latest snapshot is whole and holds a marker.
+func (c *cluster) requireSnapshot(t *testing.T, marker *corev1.ConfigMap) {
+	require.NoError(t, os.RemoveAll(c.path("etcd.snapshot")))
 	c.ichor(t, "backup", "get", "--decrypt", "--fleet", "fleet", "--out", "etcd.snapshot")
 	snapshot := c.read(t, "etcd.snapshot")
 	require.True(t, strings.Contains(snapshot, marker.Name), "the snapshot lacks a ConfigMap that was written before it")
 	sum := sha256.Sum256([]byte(snapshot[:len(snapshot)-sha256.Size]))
 	require.True(t, strings.HasSuffix(snapshot, string(sum[:])), "the snapshot does not match etcd's checksum")
-	c.ichor(t, "backup", "drill", "--fleet", "fleet")
-	c.awaitReady(t)
 }
 
 func (c *cluster) liveRestore(t *testing.T) {

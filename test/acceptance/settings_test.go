@@ -1,6 +1,7 @@
 package acceptance
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,6 +21,7 @@ type settings struct {
 	controlPlaneCount     int
 	disk, volumeDisk      string
 	initFlags, patch      string
+	contract              string
 	vip, vipLink          string
 	cni, approver         addon
 	// talosUpgrade and kubernetesUpgrade are the versions that the upgrade steps go to.
@@ -32,7 +34,7 @@ type settings struct {
 const (
 	firstTalos, firstKubernetes = "v1.14.0", "v1.36.2"
 	simulatedKubernetes         = "v1.36.3"
-	simulatedWorkers            = 2
+	simulatedWorkers            = 3
 	simulatedVIP                = "127.0.122.10"
 )
 
@@ -48,6 +50,7 @@ func bindSettings(flags *flag.FlagSet) *settings {
 	flags.StringVar(&s.disk, "install-disk", "/dev/sda", "disk to wipe and install Talos on")
 	flags.StringVar(&s.volumeDisk, "volume-disk", "", "second disk, for a user volume")
 	flags.StringVar(&s.initFlags, "init-flags", "", "more flags for ichor init")
+	flags.StringVar(&s.contract, "contract", "", "config contract to start at (default: that of the Talos version)")
 	flags.StringVar(&s.patch, "patch", "", "file with a Talos patch for all machines")
 	flags.StringVar(&s.vip, "vip", "", "virtual IP to use as the endpoint")
 	flags.StringVar(&s.vipLink, "vip-link", "", "network interface of the virtual IP")
@@ -83,9 +86,9 @@ func (s *settings) kubernetesVersion() string {
 	return s.initFlag("--kubernetes-version", firstKubernetes)
 }
 
-// contractAtLeast compares the config contract, which ichor init takes from the Talos version.
+// contractAtLeast compares the first config contract. By default, it is that of the Talos version.
 func (s *settings) contractAtLeast(contract string) bool {
-	return semver.Compare(semver.MajorMinor(s.talosVersion()), contract) >= 0
+	return semver.Compare(cmp.Or(s.contract, semver.MajorMinor(s.talosVersion())), contract) >= 0
 }
 
 // resolve validates the settings and returns the machines. For the simulator, it fills in the
@@ -98,6 +101,8 @@ func (s *settings) resolve() ([]*machine, error) {
 		return nil, fmt.Errorf("CONTROL_PLANES must be 1 or 3, not %d", s.controlPlaneCount)
 	case !semver.IsValid(s.talosVersion()) || !semver.IsValid(s.kubernetesVersion()):
 		return nil, errors.New("INIT_FLAGS: a version must look like v1.14.0")
+	case s.contract != semver.MajorMinor(s.contract):
+		return nil, errors.New("CONTRACT must look like v1.13")
 	case !s.simulated() && s.scale != 1:
 		return nil, errors.New("TIME_SCALE is for the simulator and cannot be combined with NODES")
 	case s.simulated() && s.vip+s.vipLink+s.volumeDisk+s.cni.file+s.cni.command+s.approver.file+s.approver.command != "":

@@ -33,11 +33,27 @@ var steps = []step{
 		}
 		return needsWorker(c)
 	}},
+	{name: "firewall", run: (*cluster).firewall, impossible: needsWorker},
 	{name: "kube-proxy-switch", run: (*cluster).switchKubeProxy, impossible: needsCilium},
 	{name: "reboot", run: (*cluster).reboot},
+	{name: "hung-kubelet", run: (*cluster).hungKubelet},
+	{name: "parallel-workers", run: (*cluster).parallelWorkers, impossible: func(c *cluster) string {
+		if len(c.workers()) < 3 {
+			return "NODES has fewer than three workers"
+		}
+		return ""
+	}},
+	{name: "apply", run: (*cluster).applyWithoutAgent},
 	{name: "backup", run: (*cluster).backup},
+	{name: "observe", run: (*cluster).observe, needs: "backup"},
 	{name: "talos-upgrade", run: (*cluster).upgradeTalos, impossible: func(c *cluster) string {
 		return notAnUpgrade("TALOS_UPGRADE", c.talosVersion(), c.talosUpgrade)
+	}},
+	{name: "migrate", run: (*cluster).migrate, impossible: func(c *cluster) string {
+		if c.contractAtLeast("v1.14") || semver.Compare(semver.MajorMinor(c.talosVersion()), "v1.14") < 0 {
+			return "it needs Talos 1.14 and an older contract, such as CONTRACT=v1.13"
+		}
+		return ""
 	}},
 	{name: "kubernetes-upgrade", run: (*cluster).upgradeKubernetes, impossible: func(c *cluster) string {
 		if c.simulated() && c.kubernetesUpgrade != simulatedKubernetes {
@@ -108,9 +124,12 @@ func (c *cluster) chooseSteps() (chosen []step, skipped []string, _ error) {
 func TestSettings(t *testing.T) {
 	const one, three = "-control-planes 1 -nodes 127.0.0.1", "-nodes 127.0.0.1,127.0.0.2,127.0.0.3"
 	for args, want := range map[string]string{
-		"":                            "^cp-1 cp-2 cp-3 w-1 w-2; bring-up good-change .* wipe; $",
+		"":                            "^cp-1 cp-2 cp-3 w-1 w-2 w-3; bring-up good-change .* wipe; migrate: .*CONTRACT=v1.13$",
+		"-contract v1.13":             " migrate .* wipe; $",
+		"-contract 1.13":              "CONTRACT must look like",
+		"-steps observe":              "; bring-up backup observe wipe; $",
 		"-steps total-loss,reboot":    "; bring-up reboot backup total-loss wipe; $",
-		one:                           "^cp-1; .*; isolating-route: NODES has no worker kube-proxy-switch: CNI_MANIFEST is not Cilium .* removal: NODES has no worker$",
+		one:                           "^cp-1; .*; isolating-route: NODES has no worker firewall: .* kube-proxy-switch: CNI_MANIFEST is not Cilium .* removal: NODES has no worker$",
 		three + ",::1":                "^cp-1 cp-2 cp-3 w-1;",
 		"-steps rebot":                `unknown step "rebot"; the steps are bring-up, `,
 		one + " -steps removal":       "removal cannot run: NODES has no worker",

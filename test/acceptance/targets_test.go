@@ -43,13 +43,14 @@ func (c *cluster) useMachines(t *testing.T, chosen []step) {
 	require.NoError(t, c.discover(t.Context()))
 	c.initFleet(t, chosen)
 	require.NoError(t, confirmWipe(os.Stdin, os.Stdout, c.machines, c.disk, c.volumeDisk))
+	c.freezeKubelet = c.freezeWithPod
 	c.powerOn = func() {
 		fmt.Print("\nAll machines are off. POWER THEM ON now, in any order; the run continues by itself.\n\n")
 	}
 }
 
 // useSimulator starts simulated machines with Kubernetes's own servers. No step has access to the
-// simulator except to power it on: all of them run unchanged on real machines.
+// simulator except to power it on and to freeze a kubelet: all of them run unchanged on real machines.
 func (c *cluster) useSimulator(t *testing.T, chosen []step) {
 	require.NotEmpty(t, os.Getenv("ICHOR_KUBE_SERVERS"), "ICHOR_KUBE_SERVERS is not set; run `make test-talos`")
 	options := talossim.Options{Dir: c.path("machines"), TalosVersion: c.talosVersion(), TimeScale: c.scale, ForeignKubernetes: true}
@@ -68,6 +69,7 @@ func (c *cluster) useSimulator(t *testing.T, chosen []step) {
 			node.PowerOn()
 		}
 	}
+	c.freezeKubelet = func(_ *testing.T, m *machine) { farm.Node(m.name).FreezeKubelet() }
 	c.await(t, "the simulated machines to boot", c.discover)
 	c.initFleet(t, chosen)
 

@@ -74,3 +74,19 @@ func (c *cluster) upgradeKubernetes(t *testing.T) {
 	}
 	require.Equal(t, boots, c.bootIDs(t), "no machine reboots")
 }
+
+func (c *cluster) migrate(t *testing.T) {
+	c.watchAvailability(t)
+	c.watchEndpoint(t)
+	boots, migrated := c.bootIDs(t), mentions("kind: KubeletConfig")
+	for _, m := range c.machines {
+		require.NoError(t, m.lacks(call(t), migrated), "the cluster must start at the older contract")
+	}
+	c.ichor(t, "migrate", clusterName, "--contract", "v1.14", "--fleet", "fleet")
+	c.push(t, "Migrate to contract v1.14")
+	c.awaitReady(t)
+	for _, m := range c.machines {
+		require.NoError(t, m.stores(call(t), migrated))
+	}
+	require.Equal(t, boots, c.bootIDs(t), "no machine reboots")
+}
