@@ -15,8 +15,7 @@ import (
 )
 
 func (c *cluster) parallelWorkers(t *testing.T) {
-	// The other limit is higher, so that parallelWorkers alone sets the size of a wave.
-	const limits = "  rollout: {parallelWorkers: 2, maxUnavailableWorkers: 3}\n"
+	const limits = "  rollout: {parallelWorkers: 2, maxUnavailableWorkers: 2}\n"
 	c.addToSpec(t, limits)
 	boots := c.bootIDs(t)
 

@@ -25,9 +25,13 @@ func (d *Decision) workers() *workerCount {
 		if core.IsControlPlane(m) || !m.Spec.Approved || d.In.Record(m.Metadata.Name).Removed {
 			continue
 		}
-		if c.total++; core.Unavailable(d.In, m, true) {
-			if c.downOrCordoned = append(c.downOrCordoned, m.Metadata.Name); core.Unavailable(d.In, m, false) {
-				c.down = append(c.down, m.Metadata.Name)
+		c.total++
+		name := m.Metadata.Name
+		// Talos learns of an uncordon later than the API server.
+		node, known := core.NodeOf(d.In, name)
+		if core.Unavailable(d.In, m, !known || node.Unschedulable) {
+			if c.downOrCordoned = append(c.downOrCordoned, name); core.Unavailable(d.In, m, false) {
+				c.down = append(c.down, name)
 			}
 		}
 	}
