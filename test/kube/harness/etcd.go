@@ -32,7 +32,7 @@ func StartEtcd(t testing.TB, secrets *Secrets, address string) Etcd {
 	etcd, err := embed.StartEtcd(config)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		calls.Await(patience) // its callers were ended before it
+		calls.Close(patience) // its callers were ended before it
 		etcd.Close()
 	})
 	select {

@@ -6,60 +6,59 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
-// Calls knows what an embedded etcd is being asked. A call that still reads when etcd closes its database, as a watch does that
-// was just told of a change, takes the whole process down with it; of a real etcd nothing is left at that moment.
+var errStopped = status.Error(codes.Unavailable, "etcd has stopped")
+
+// Calls tracks the calls to an embedded etcd. A call that reads after etcd has closed its database
+// panics, which would end the whole process and not only this member.
 type Calls struct {
-	mu    sync.Mutex
-	open  int
-	ended chan struct{} // closed when open falls to zero; nil while nobody waits
+	mu     sync.Mutex
+	closed bool
+	open   sync.WaitGroup
 }
 
-// Options let etcd report its calls.
+// Options returns the interceptors that etcd must be started with.
 func (c *Calls) Options() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.ChainUnaryInterceptor(func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, serve grpc.UnaryHandler) (any, error) {
-			defer c.begin()()
-			return serve(ctx, request)
+		grpc.ChainUnaryInterceptor(func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, serve grpc.UnaryHandler) (response any, err error) {
+			err = c.serve(func() (err error) {
+				response, err = serve(ctx, request)
+				return err
+			})
+			return response, err
 		}),
 		grpc.ChainStreamInterceptor(func(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, serve grpc.StreamHandler) error {
-			defer c.begin()()
-			return serve(server, stream)
+			return c.serve(func() error { return serve(server, stream) })
 		}),
 	}
 }
 
-func (c *Calls) begin() (end func()) {
+func (c *Calls) serve(call func() error) (err error) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.open++
-	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.open--; c.open == 0 && c.ended != nil {
-			close(c.ended)
-			c.ended = nil
-		}
+	if c.closed {
+		c.mu.Unlock()
+		return errStopped
 	}
+	c.open.Add(1)
+	c.mu.Unlock()
+	defer c.open.Done()
+	// A member that was removed closes its database without waiting for Close.
+	defer func() {
+		if r := recover(); r != nil {
+			err = status.Errorf(codes.Unavailable, "etcd has stopped: %v", r)
+		}
+	}()
+	return call()
 }
 
-// Await waits until no call is open, at most so long. The callers' connections have to be closed before, or it is in vain.
-func (c *Calls) Await(limit time.Duration) {
+// Close refuses new calls and waits up to limit for the open ones. Streams end only when their
+// connections are closed, so close those first.
+func (c *Calls) Close(limit time.Duration) {
 	c.mu.Lock()
-	if c.open == 0 {
-		c.mu.Unlock()
-		return
-	}
-	if c.ended == nil {
-		c.ended = make(chan struct{})
-	}
-	ended := c.ended
+	c.closed = true
 	c.mu.Unlock()
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	select {
-	case <-ended:
-	case <-timer.C:
-	}
+	bounded(limit, c.open.Wait)
 }

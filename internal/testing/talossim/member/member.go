@@ -232,7 +232,7 @@ func (m *Member) end(err error, graceful bool) {
 	if m.hasCrashed() {
 		patience = time.Second // its raft is gone, and what waits for it never returns
 	}
-	m.calls.Await(patience)
+	m.calls.Close(patience)
 	if !bounded(patience, func() { m.etcd.Server.HardStop(); m.etcd.Close() }) {
 		bounded(2*time.Second, func() {
 			defer func() { _ = recover() }() // what is half gone already may panic; it only has to let go of its files

@@ -8,12 +8,15 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/testing/talossim/world"
@@ -190,4 +193,32 @@ func TestAMemberIsKilledUnderWatchesAndTheProcessGoesOn(t *testing.T) {
 		cancel()
 		require.NoError(t, c.Close())
 	}
+}
+
+// A call that the relay has already passed on can reach etcd after the power cut.
+func TestAMemberIsKilledWhileCallsArrive(t *testing.T) {
+	const at = "127.0.20.114"
+	w, address := world.New(clock.RealClock{}, 1), netip.MustParseAddr(at)
+	w.Network.Switch(address, true)
+	m, err := Start(t.Context(), Config{Name: at, Address: address, DataDir: filepath.Join(t.TempDir(), "etcd"), New: true, Network: w.Network})
+	require.NoError(t, err)
+	t.Cleanup(m.Kill)
+	var callers sync.WaitGroup
+	defer callers.Wait()
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{m.etcd.Clients[0].Addr().String()}, Logger: zap.NewNop()})
+	require.NoError(t, err)
+	defer c.Close() //nolint:errcheck // The test is over.
+	maintenance := etcdserverpb.NewMaintenanceClient(c.ActiveConnection())
+	_, err = maintenance.Status(t.Context(), &etcdserverpb.StatusRequest{}, grpc.WaitForReady(true))
+	require.NoError(t, err)
+	for range 8 {
+		callers.Go(func() {
+			for c.Ctx().Err() == nil {
+				_, _ = maintenance.Status(c.Ctx(), &etcdserverpb.StatusRequest{})
+			}
+		})
+	}
+	m.Kill()
+	_, err = maintenance.Status(t.Context(), &etcdserverpb.StatusRequest{})
+	require.Error(t, err)
 }
