@@ -177,9 +177,15 @@ func TestDiagnosis(t *testing.T) {
 	})
 
 	t.Run("describe", func(t *testing.T) {
-		out, _ := b.run(t, exitOK, "node", "describe", "cp-1")
-		for _, want := range []string{"'ichor node logs cp-1 kube-apiserver --cluster prod'", `etcd +Running`, `/dev/sda +20`, `EPHEMERAL +ready`,
-			`eth0 +up +127.0.63.1/24`, `(?s)Unavailable:.*Node conditions: `} {
+		var out string
+		b.await(func() bool { // The container runs for a moment after each restart.
+			var printed bytes.Buffer
+			b.execute(t.Context(), &printed, &printed, "node", "describe", "cp-1")
+			out = printed.String()
+			return strings.Contains(out, "'ichor node logs cp-1 kube-apiserver --cluster prod'")
+		})
+		b.requireSafe(t, out)
+		for _, want := range []string{`etcd +Running`, `/dev/sda +20`, `EPHEMERAL +ready`, `eth0 +up +127.0.63.1/24`, `(?s)Unavailable:.*Node conditions: `} {
 			require.Regexp(t, want, out)
 		}
 		out, _ = b.run(t, exitOK, "node", "describe", "cp-1", "-o", "json")
