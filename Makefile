@@ -32,8 +32,12 @@ TAGGED = $(call packages-matching,'^//go:build .*!unit')
 LONG := AgentKilled|Histories|^TestLong_
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # The slowest packages start first.
-SLOWEST := ./test/kube ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/talossim/... ./internal/testing/soak
-SLOWEST_LONG := ./internal/testing/soak ./reconcile
+SLOWEST := ./test/e2e ./cmd/ichor ./test/kube ./reconcile ./internal/testing/soak
+# The soak only computes, so it comes last, where it does not starve the tests that run in real time.
+SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim ./internal/testing/talossim/conformance ./reconcile ./internal/testing/soak
+# Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
+INTEGRATION = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs \
+  $(GOTEST) $(REPORT) -- $(TESTFLAGS) -p 2 -parallel 3 -timeout 30m
 
 BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(firstword $(subst :, ,$(shell go env GOPATH)))/bin))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
@@ -78,18 +82,15 @@ test-unit: ## tests without servers or network; unchanged packages come from Go'
 test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
 	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
-# Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
-test: test-programs ## lint, and every test that is not long
+test: test-programs ## lint, and every feature end to end
 	$(MAKE) --no-print-directory -j3 lint cross kube-servers
-	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs $(GOTEST) $(REPORT) \
-	  -- $(TESTFLAGS) -skip '$(LONG)' -p 2 -parallel 3 -timeout 30m $(SLOWEST) ./...
+	$(INTEGRATION) -skip '$(LONG)' $(SLOWEST) ./...
 
 test-programs:
 	go build -ldflags=-s -o bin/test-programs/ ./cmd/...
 
-test-long: ## seeded histories and crash samples
-	@mkdir -p bin
-	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -run '$(LONG)' -timeout 30m $(SLOWEST_LONG) $(LONG_PACKAGES)
+test-long: test-programs kube-servers ## seeded histories, crash samples, and further scenarios on real servers
+	$(INTEGRATION) -run '$(LONG)' $(SLOWEST_LONG) $(LONG_PACKAGES)
 
 # The soak's scenarios take an hour under the race detector, so its histories and foreground runs stand in for them.
 test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)
@@ -128,7 +129,7 @@ restore-matrix: kube-servers ## every scenario of a restore on simulated machine
 	@mkdir -p bin; rm -f bin/restore-crash.jsonl
 	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/restore-crash.jsonl go test -count=1 -parallel 1 -timeout 6h -ldflags=-w -v \
 	  -run 'TestRestores$$|TestAnAgentKilledAtEveryPointOfARestore' ./reconcile -simulate || failed=1; \
-	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers go test -count=1 -parallel 1 -timeout 2h -ldflags=-w -run TestARestoreBringsBack ./test/kube -every-restore || failed=1; \
+	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers go test -count=1 -parallel 1 -timeout 2h -ldflags=-w -run ARestoreBringsBack ./test/kube -every-restore || failed=1; \
 	go run ./internal/testing/crashmatrix/table bin/restore-crash.jsonl || failed=1; test -z "$$failed"
 
 lint: ## formatting, vet, staticcheck

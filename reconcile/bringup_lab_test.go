@@ -136,9 +136,9 @@ func withAuthoritiesOf(t *testing.T, bundle, other *talos.Bundle) []byte {
 	return text
 }
 
-// TestAMachinePowerCycledOnItsWayIntoEtcdIsMended cuts the power of cp-2 while it joins: Talos promotes a learner only in the boot
+// TestLong_AMachinePowerCycledOnItsWayIntoEtcdIsMended cuts the power of cp-2 while it joins: Talos promotes a learner only in the boot
 // that added it, and retries nothing where the member was added and the data never written.
-func TestAMachinePowerCycledOnItsWayIntoEtcdIsMended(t *testing.T) {
+func TestLong_AMachinePowerCycledOnItsWayIntoEtcdIsMended(t *testing.T) {
 	t.Parallel()
 	t.Run("before it has a name", func(t *testing.T) { onModel(t, 3, 0, interruptJoin(talossim.AfterMemberAdd, "")) })
 	t.Run("as a learner", func(t *testing.T) { onBoth(t, 3, 0, interruptJoin(talossim.BeforePromotion, "cp-2")) })

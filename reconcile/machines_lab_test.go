@@ -237,7 +237,7 @@ func TestStricterLimits_KeepBackupsAndRestores(t *testing.T) {
 	})
 }
 
-func TestFirewall_OnRealConnections(t *testing.T) {
+func TestLong_Firewall_OnRealConnections(t *testing.T) {
 	t.Parallel()
 	l := newSimulatedLab(t, 1, 1)
 	l.run(l.config("bring-up"), allReady)

@@ -279,7 +279,7 @@ func TestARequestThatTalosDropsPausesAndIsNotMadeTwice(t *testing.T) {
 	})
 }
 
-func TestClusterShutdown(t *testing.T) {
+func TestLong_ClusterShutdown(t *testing.T) {
 	t.Parallel()
 	onBoth(t, 3, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
@@ -327,8 +327,8 @@ func TestLong_HungKubelet_OnRealConnections(t *testing.T) {
 	l.promisesKept()
 }
 
-// TestEtcdRepairs_OnRealEtcd fills etcd and removes a member, then repairs both with operations.
-func TestEtcdRepairs_OnRealEtcd(t *testing.T) {
+// TestLong_EtcdRepairs_OnRealEtcd fills etcd and removes a member, then repairs both with operations.
+func TestLong_EtcdRepairs_OnRealEtcd(t *testing.T) {
 	t.Parallel()
 	l := newSimulatedLab(t, 3, 0)
 	const file = "clusters/prod/cluster.yaml"

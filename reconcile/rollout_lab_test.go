@@ -291,7 +291,7 @@ func (p *apiServerProbe) count(ctx context.Context, counts func(error) bool) int
 	return int(count.Load())
 }
 
-func TestRollout_KeepsTwoAPIServersReady(t *testing.T) {
+func TestLong_Rollout_KeepsTwoAPIServersReady(t *testing.T) {
 	t.Parallel()
 	l := newSimulatedLab(t, 3, 0)
 	config := l.config("agent-1")

@@ -94,7 +94,7 @@ func (l *lab) keepWriting() (stop func() map[string]string) {
 	return func() map[string]string { cancel(); group.Wait(); return acknowledged }
 }
 
-func TestUpgrade_LosesNoWrite(t *testing.T) {
+func TestLong_Upgrade_LosesNoWrite(t *testing.T) {
 	t.Parallel()
 	l := newRestoreLab(newReleaseLab(t, "v1.12.11", 3, 2, ""))
 	stop := l.keepWriting()

@@ -94,7 +94,7 @@ func TestAWatchFromBeforeTheRestoreIsToldThatItsRevisionIsGone(t *testing.T) {
 	require.Equal(t, before, everything(t, client))
 }
 
-func TestWithoutRaisingTheRevisionAWatchMissesWhatHappensAndIsNotTold(t *testing.T) {
+func TestLong_WithoutRaisingTheRevisionAWatchMissesWhatHappensAndIsNotTold(t *testing.T) {
 	place := newAddress(t)
 	stop := place.serve(t, t.TempDir())
 	client := place.dial(t)

@@ -202,9 +202,9 @@ func (b *planBench) ready() bool {
 	return code == 0 && strings.Contains(out, `"ready": true`)
 }
 
-// TestThePlanIsWhatTheAgentDoesToMachines plans on simulated machines, from Git alone and from a look at them, lets an agent go, and
+// TestLong_ThePlanIsWhatTheAgentDoesToMachines plans on simulated machines, from Git alone and from a look at them, lets an agent go, and
 // compares what it began with the plan, call by call.
-func TestThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
+func TestLong_ThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
 	t.Parallel() // Other tests of a planBench must stay serial, because they use the same addresses.
 	volume := filepath.Join(t.TempDir(), "volume.yaml")
 	require.NoError(t, os.WriteFile(volume, []byte(fleettest.SmallEphemeralPatch+"---\n"+fleettest.VolumePatch("data", "system_disk")), 0o600))

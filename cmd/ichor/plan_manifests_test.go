@@ -21,7 +21,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-func TestPlan_ManifestSyncUndoesTheEditThatItNames(t *testing.T) {
+func TestLong_Plan_ManifestSyncUndoesTheEditThatItNames(t *testing.T) {
 	b := newPlanBench(t, 1, 0, "--kubernetes-version", "v1.35.2")
 	require.NoError(t, os.Mkdir(b.state, 0o700))
 	b.agent(b.ready)

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/internal/testing/s3quirks"
 )
 
-func TestRecoverCluster_LimitedBuckets(t *testing.T) {
+func TestLong_RecoverCluster_LimitedBuckets(t *testing.T) {
 	b := newRestoreBench(t, "127.0.90.151", 1)
 	b.bucket(time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC), 50)
 	destination, owner := b.place()

@@ -200,7 +200,7 @@ func (b *restoreBench) typed(command string) []string {
 	return words
 }
 
-func TestEveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
+func TestLong_EveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 	commands := pageCommands(t)
 	require.Len(t, commands, 6, "a command that was added to the page must be run here")
 	list, fresh, bare, wiping, without, anew := commands[0], commands[1], commands[2], commands[3], commands[4], commands[5]
@@ -379,7 +379,7 @@ func (b *restoreBench) configure(name string) {
 	require.Eventually(b.t, func() bool { return client.Observe(ctx, target).Etcd.Data == talos.No }, 10*time.Minute, 50*time.Millisecond)
 }
 
-func TestAnAgentThatFindsSnapshotsAndNoEtcdWaitsLooksOnAndGoesOn(t *testing.T) {
+func TestLong_AnAgentThatFindsSnapshotsAndNoEtcdWaitsLooksOnAndGoesOn(t *testing.T) {
 	b := newRestoreBench(t, "127.0.89.111", 1)
 	b.bucket(time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC), 50)
 	b.backup()

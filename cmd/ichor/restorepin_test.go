@@ -61,9 +61,9 @@ func requireCopy(t *testing.T, d *backup.Opened, there bool, pinned, digest stri
 	}
 }
 
-// TestARecoveryOutlivesItsSnapshot deletes the snapshot under a restore that an agent began and the command ends, and under one that the command
+// TestLong_ARecoveryOutlivesItsSnapshot deletes the snapshot under a restore that an agent began and the command ends, and under one that the command
 // began: each goes on from its copy, which the state remembers for the agent that takes it away.
-func TestARecoveryOutlivesItsSnapshot(t *testing.T) {
+func TestLong_ARecoveryOutlivesItsSnapshot(t *testing.T) {
 	b := newRestoreBench(t, "127.0.90.101", 1)
 	b.bucket(time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC), 50)
 	b.backup()

@@ -44,7 +44,7 @@ func serveEtcd(t *testing.T, address string) {
 	}
 }
 
-func TestKeysAreWrittenReadAndDeletedInTheEtcdThatAnswers(t *testing.T) {
+func TestLong_KeysAreWrittenReadAndDeletedInTheEtcdThatAnswers(t *testing.T) {
 	const dead, alive = "127.0.30.151", "127.0.30.152"
 
 	serveEtcd(t, alive)

@@ -42,7 +42,7 @@ func (w *world) holder() string {
 	return status.Holder
 }
 
-func TestASignalStopsTheAgentSoonAndTheNextOneActsAtOnce(t *testing.T) {
+func TestLong_ASignalStopsTheAgentSoonAndTheNextOneActsAtOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.81.1", 1, 0)
 	a := w.startAgent("one")
@@ -64,7 +64,7 @@ func TestASignalStopsTheAgentSoonAndTheNextOneActsAtOnce(t *testing.T) {
 	require.Zero(t, status.code, status.err)
 }
 
-func TestASignalStopsAnAgentThatWaitsForItsBucketOrForMachines(t *testing.T) {
+func TestLong_ASignalStopsAnAgentThatWaitsForItsBucketOrForMachines(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.82.1", 1, 0)
 	once := w.askedOnce()

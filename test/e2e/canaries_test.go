@@ -124,7 +124,7 @@ func (w *world) written() map[string]string {
 	return files
 }
 
-func TestNoSecretLeavesTheAgentWhateverGoesWrong(t *testing.T) {
+func TestLong_NoSecretLeavesTheAgentWhateverGoesWrong(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.89.1", 1, 1)
 	list := w.canaries()

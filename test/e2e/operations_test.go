@@ -129,8 +129,8 @@ func (a attack) pushed() gittest.Files {
 	return files
 }
 
-// TestWhatIsNotSignedForThisIsRefusedAndWhatIsSignedIsDoneOnce goes through attacks on one running cluster, one after the other.
-func TestWhatIsNotSignedForThisIsRefusedAndWhatIsSignedIsDoneOnce(t *testing.T) {
+// TestLong_WhatIsNotSignedForThisIsRefusedAndWhatIsSignedIsDoneOnce goes through attacks on one running cluster, one after the other.
+func TestLong_WhatIsNotSignedForThisIsRefusedAndWhatIsSignedIsDoneOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.99.1", 1, 2)
 	s := w.meet()

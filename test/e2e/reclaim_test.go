@@ -19,7 +19,7 @@ import (
 )
 
 // A machine is removed as gone, comes back, and is wiped with the command that its status prints.
-func TestReclaim_RemovedMachineAndItsVolume(t *testing.T) {
+func TestLong_Reclaim_RemovedMachineAndItsVolume(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.216.1", 1, 1)
 	w.files[clusterDir+"/patches/volume.yaml"] = fleettest.SmallEphemeralPatch + "---\n" +

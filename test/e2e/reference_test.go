@@ -71,7 +71,7 @@ func (w *world) watchVIP(vip string) *atomic.Bool {
 	return &stranded
 }
 
-func TestReference_FromFirstBootToBadChanges(t *testing.T) {
+func TestLong_Reference_FromFirstBootToBadChanges(t *testing.T) {
 	t.Parallel()
 	const vip = "127.0.204.10"
 	w := newWorldOn(t, fleettest.ReferenceTalos, "127.0.204.1", 3, 2)

@@ -252,9 +252,9 @@ func newRestorable(t *testing.T) *restorable {
 	return r
 }
 
-// TestALiveRestoreBringsBackWhatWasThereAndNobodyElsesWill goes through one cluster's restores, one after the other: those that must not
+// TestLong_ALiveRestoreBringsBackWhatWasThereAndNobodyElsesWill goes through one cluster's restores, one after the other: those that must not
 // begin, one as a person makes it, and what somebody makes of its marker afterwards.
-func TestALiveRestoreBringsBackWhatWasThereAndNobodyElsesWill(t *testing.T) {
+func TestLong_ALiveRestoreBringsBackWhatWasThereAndNobodyElsesWill(t *testing.T) {
 	t.Parallel()
 	r := newRestorable(t)
 	for _, step := range []struct {

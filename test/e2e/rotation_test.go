@@ -91,7 +91,7 @@ func (r *restorable) requireOnlyClientCA(bundle *talos.Bundle) {
 	require.Equal(r.t, string(bundle.KubernetesCA()), configMap.Data["client-ca-file"])
 }
 
-func TestRotation_BothCAsThenTotalLoss(t *testing.T) {
+func TestLong_Rotation_BothCAsThenTotalLoss(t *testing.T) {
 	tier.Program(t, "talosctl")
 	t.Parallel()
 	w := newWorld(t, "127.0.191.1", 1, 1)

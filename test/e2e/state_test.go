@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-func TestARolledBackStateStopsUntilItIsAcceptedAndALostOneIsAdopted(t *testing.T) {
+func TestLong_ARolledBackStateStopsUntilItIsAcceptedAndALostOneIsAdopted(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.85.1", 1, 0)
 	store := w.store()
@@ -120,7 +120,7 @@ func (w *world) checkout() string {
 	return w.path("checkout")
 }
 
-func TestAFullDiskUnderAStateInAFolderStopsTheWorkUntilThereIsRoom(t *testing.T) {
+func TestLong_AFullDiskUnderAStateInAFolderStopsTheWorkUntilThereIsRoom(t *testing.T) {
 	t.Parallel()
 	if !canMount() {
 		t.Log("left out, because no small file system may be mounted here")

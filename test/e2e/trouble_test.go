@@ -183,7 +183,7 @@ func (w *world) looks() int {
 	return count
 }
 
-func TestEachTroubleIsSaidOnceAndGoesByItself(t *testing.T) {
+func TestLong_EachTroubleIsSaidOnceAndGoesByItself(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.80.1", 1, 1)
 	w.smallCache("one")

@@ -243,9 +243,9 @@ func inPhase(phase statefile.OperationPhase) func(*statefile.OperationState) boo
 	return func(op *statefile.OperationState) bool { return op.Phase == phase }
 }
 
-// TestASignedRebootIsHeldByABudgetAndResumed has a budget that lets no pod of a worker go for longer than a drain may take: nothing is
+// TestLong_ASignedRebootIsHeldByABudgetAndResumed has a budget that lets no pod of a worker go for longer than a drain may take: nothing is
 // rebooted and the worker takes pods again. With room in the budget a signed resume empties the worker and reboots it once.
-func TestASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
+func TestLong_ASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
 	t.Parallel()
 	const endpoint = "127.0.75.69"
 	w, farm := startFarm(t, "127.0.75.60", endpoint, 1, 2)

@@ -155,10 +155,10 @@ func (w *world) restoring(t *testing.T, farm *talossim.Farm, file, holder string
 
 var everyRestore = flag.Bool("every-restore", false, "restore clusters of every size under Kubernetes's own servers, not only those that CI restores")
 
-// TestARestoreBringsBackWhatWasThereAndWhatLivedThroughItReadsAnew restores clusters that run Kubernetes's own servers. The kubelets are played
+// TestLong_ARestoreBringsBackWhatWasThereAndWhatLivedThroughItReadsAnew restores clusters that run Kubernetes's own servers. The kubelets are played
 // and run nothing, so what a real one had in its memory is not seen here; that they are restarted, heard of, and that the pods are made
 // anew by their DaemonSets' own controller is.
-func TestARestoreBringsBackWhatWasThereAndWhatLivedThroughItReadsAnew(t *testing.T) {
+func TestLong_ARestoreBringsBackWhatWasThereAndWhatLivedThroughItReadsAnew(t *testing.T) {
 	t.Parallel()
 	for _, one := range []restoredCluster{
 		{name: "three and a worker: one is wiped", address: 100, controlPlanes: 3, workers: 1, holder: "cp-3", always: true},

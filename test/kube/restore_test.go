@@ -25,9 +25,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestControllersThatLiveThroughARestoreAreRight winds etcd back under controllers that go on running, with a snapshot that
+// TestLong_ControllersThatLiveThroughARestoreAreRight winds etcd back under controllers that go on running, with a snapshot that
 // was made safe for them, and sees that they act on what is there then.
-func TestControllersThatLiveThroughARestoreAreRight(t *testing.T) {
+func TestLong_ControllersThatLiveThroughARestoreAreRight(t *testing.T) {
 	t.Parallel()
 	w, farm := startFarm(t, "127.0.75.40", "127.0.75.49", 1, 1)
 	w.joinPool(t, "web", "w-1")

@@ -18,7 +18,7 @@ import (
 	"ichor.maesh.dev/test/kube/harness"
 )
 
-func TestRotation_KubernetesCA(t *testing.T) {
+func TestLong_Rotation_KubernetesCA(t *testing.T) {
 	t.Parallel()
 	const endpoint = "127.0.75.199"
 	w := withSecrets(t)

@@ -11,8 +11,8 @@ import (
 	"ichor.maesh.dev/test/kube/harness"
 )
 
-// TestAnotherAPIServerServesWhenOneIsGone has two API servers over one etcd, as two control planes do.
-func TestAnotherAPIServerServesWhenOneIsGone(t *testing.T) {
+// TestLong_AnotherAPIServerServesWhenOneIsGone has two API servers over one etcd, as two control planes do.
+func TestLong_AnotherAPIServerServesWhenOneIsGone(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.75.2")
 	second := harness.StartAPIServer(t, w.secrets, "127.0.75.3", w.etcd)
@@ -43,8 +43,8 @@ func TestAnotherAPIServerServesWhenOneIsGone(t *testing.T) {
 	require.NoError(t, client.DeleteNode(within(t), node.Name, node.UID), "the same client finds it again")
 }
 
-// TestAnswersThatAreLost has the road break after the API server has done what it was asked for.
-func TestAnswersThatAreLost(t *testing.T) {
+// TestLong_AnswersThatAreLost has the road break after the API server has done what it was asked for.
+func TestLong_AnswersThatAreLost(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.75.4")
 	harness.StartControllers(t, w.secrets, w.server.URL())
@@ -73,7 +73,7 @@ func TestAnswersThatAreLost(t *testing.T) {
 	require.Equal(t, 1, between.refused("DELETE", 200))
 }
 
-func TestANodeThatStopsBeatingIsUnknown(t *testing.T) {
+func TestLong_ANodeThatStopsBeatingIsUnknown(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.75.5")
 	harness.StartControllers(t, w.secrets, w.server.URL())

@@ -114,7 +114,7 @@ func find(ctx context.Context, client *kube.Client, name string) (kube.Node, err
 	return kube.Node{}, fmt.Errorf("no node %s among %d", name, len(nodes))
 }
 
-func TestKubernetesOnSimulatedMachines(t *testing.T) {
+func TestLong_KubernetesOnSimulatedMachines(t *testing.T) {
 	t.Parallel()
 	w, farm := startFarm(t, "127.0.75.20", "127.0.75.29", 3, 1)
 	client := w.client(t)

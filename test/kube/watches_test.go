@@ -130,9 +130,9 @@ func (w *world) requireTold(t *testing.T, namespace string, h *watched) {
 	require.True(t, gone(told), "%v", told)
 }
 
-// TestWatchesAreToldOfARestoreWhereItRaisesTheRevision restores a cluster's only control plane three times from one snapshot under watches that
+// TestLong_WatchesAreToldOfARestoreWhereItRaisesTheRevision restores a cluster's only control plane three times from one snapshot under watches that
 // are held open, first without raising the revision.
-func TestWatchesAreToldOfARestoreWhereItRaisesTheRevision(t *testing.T) {
+func TestLong_WatchesAreToldOfARestoreWhereItRaisesTheRevision(t *testing.T) {
 	t.Parallel()
 	w, farm := startFarm(t, "127.0.75.80", "127.0.75.89", 1, 0)
 	namespace, beside := w.namespace(t, "watched"), w.namespace(t, "beside")

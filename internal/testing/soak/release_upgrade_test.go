@@ -26,8 +26,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// TestUpgradeFromRelease starts the current agent at each checkpoint of each release.
-func TestUpgradeFromRelease(t *testing.T) {
+// TestLong_UpgradeFromRelease starts the current agent at each checkpoint of each release.
+func TestLong_UpgradeFromRelease(t *testing.T) {
 	t.Parallel()
 	releases, err := filepath.Glob("../../../test/compat/testdata/*")
 	require.NoError(t, err)

@@ -343,7 +343,7 @@ func TestRotation_WaitsForEvidence(t *testing.T) {
 	})
 }
 
-func TestRotation_PowerCycleInEachPhase(t *testing.T) {
+func TestLong_Rotation_PowerCycleInEachPhase(t *testing.T) {
 	t.Parallel()
 	for _, authority := range authorities {
 		for _, victim := range []string{"cp-2", "w-1"} {

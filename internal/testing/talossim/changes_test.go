@@ -282,7 +282,7 @@ func TestEncryption_IsFixedUntilAWipe(t *testing.T) {
 	require.False(t, poll(time.Second, n.KubeletUp), "no key opens the volume")
 }
 
-func TestNodeRestriction_AppliesToWorkers(t *testing.T) {
+func TestLong_NodeRestriction_AppliesToWorkers(t *testing.T) {
 	b, cp := runningBench(t, "127.0.76.181", 2)
 	api, workers := b.kubernetes(cp), b.farm.Nodes()[1:]
 	nodes := api.CoreV1().Nodes()

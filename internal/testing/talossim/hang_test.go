@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestReboot_WaitsForFrozenKubelet(t *testing.T) {
+func TestLong_Reboot_WaitsForFrozenKubelet(t *testing.T) {
 	b, cp := runningBench(t, "127.0.222.1", 0)
 	boot := cp.BootID()
 	rebooted := func() bool { return cp.BootID() != boot }

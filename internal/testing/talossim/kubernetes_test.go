@@ -107,7 +107,7 @@ func (b *bench) runPod(c kubernetes.Interface, name, node string) {
 	})
 }
 
-func TestANodeIsDrainedByKubectlsOwnCode(t *testing.T) {
+func TestLong_ANodeIsDrainedByKubectlsOwnCode(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.76.101", ControlPlanes: 1, Workers: 1})
 	cp, worker := b.farm.Nodes()[0], b.farm.Nodes()[1]
 	b.configure(cp, worker)
@@ -176,7 +176,7 @@ func (b *bench) deletedNodeStaysDeleted(c kubernetes.Interface, worker *talossim
 	require.False(b.t, again.Spec.Unschedulable)
 }
 
-func TestTheKubernetesAPIGoesWithEtcdsQuorumAndComesBack(t *testing.T) {
+func TestLong_TheKubernetesAPIGoesWithEtcdsQuorumAndComesBack(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.76.111", ControlPlanes: 3, Workers: 1, LooseMembership: true, TimeScale: 100})
 	nodes := b.farm.Nodes()
 	b.configure(nodes...)
@@ -211,7 +211,7 @@ func TestTheKubernetesAPIGoesWithEtcdsQuorumAndComesBack(t *testing.T) {
 	require.Equal(t, nodes[3].BootID(), node.Status.NodeInfo.BootID)
 }
 
-func TestAShutdownEvictsThePodsAndTheNextBootLiftsItsCordon(t *testing.T) {
+func TestLong_AShutdownEvictsThePodsAndTheNextBootLiftsItsCordon(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.76.121", ControlPlanes: 1, Workers: 1})
 	cp, worker := b.farm.Nodes()[0], b.farm.Nodes()[1]
 	b.configure(cp, worker)

@@ -71,8 +71,8 @@ func wipe(labels ...string) *machineapi.ResetRequest {
 	return in
 }
 
-// TestAClusterLivesThroughWhatItsOperatorDoes follows one cluster of three through the things that change its etcd.
-func TestAClusterLivesThroughWhatItsOperatorDoes(t *testing.T) {
+// TestLong_AClusterLivesThroughWhatItsOperatorDoes follows one cluster of three through the things that change its etcd.
+func TestLong_AClusterLivesThroughWhatItsOperatorDoes(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.20.21", ControlPlanes: 3})
 	nodes := b.farm.Nodes()
 	b.configure(nodes...)
@@ -244,7 +244,7 @@ func (b *bench) noData(ctx context.Context, n *talossim.Node) error {
 	return nil
 }
 
-func TestASnapshotBringsAClusterBack(t *testing.T) {
+func TestLong_ASnapshotBringsAClusterBack(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.20.31", ControlPlanes: 1})
 	n := b.farm.Nodes()[0]
 	b.configure(n)

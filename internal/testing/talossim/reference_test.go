@@ -63,7 +63,7 @@ func TestVIP_StaysWithCrashedAPIServerUntilKubeletRestarts(t *testing.T) {
 	awaitServed(true)
 }
 
-func TestNode_NeedsCNIAndRoute(t *testing.T) {
+func TestLong_Node_NeedsCNIAndRoute(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.202.1", ControlPlanes: 1, Workers: 1, TimeScale: 50})
 	b.patch = "cluster: {network: {cni: {name: none}}}"
 	cp, worker := b.farm.Nodes()[0], b.farm.Nodes()[1]

@@ -23,7 +23,7 @@ import (
 	"ichor.maesh.dev/internal/testing/talossim"
 )
 
-func TestALearnerThatLosesItsPowerStaysALearner(t *testing.T) {
+func TestLong_ALearnerThatLosesItsPowerStaysALearner(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.20.51", ControlPlanes: 2})
 	nodes := b.farm.Nodes()
 	b.configure(nodes[0])
@@ -70,7 +70,7 @@ func TestALearnerThatLosesItsPowerStaysALearner(t *testing.T) {
 	b.voters(nodes[0], 2)
 }
 
-func TestAPartitionedMemberLosesItsQuorumAndFindsItAgain(t *testing.T) {
+func TestLong_APartitionedMemberLosesItsQuorumAndFindsItAgain(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.20.61", ControlPlanes: 3})
 	nodes := b.farm.Nodes()
 	b.configure(nodes...)
@@ -128,7 +128,7 @@ func TestAPartitionedMemberLosesItsQuorumAndFindsItAgain(t *testing.T) {
 	})
 }
 
-func TestNobodyToJoin(t *testing.T) {
+func TestLong_NobodyToJoin(t *testing.T) {
 	// Half an hour becomes five seconds, seventy minutes become twelve.
 	b := newBench(t, talossim.Options{First: "127.0.20.71", ControlPlanes: 1, TimeScale: 360, Impatient: true})
 	n := b.farm.Nodes()[0]
@@ -157,7 +157,7 @@ func TestNobodyToJoin(t *testing.T) {
 	b.voters(n, 1)
 }
 
-func TestAConfigTakesAMomentToReachTheDisk(t *testing.T) {
+func TestLong_AConfigTakesAMomentToReachTheDisk(t *testing.T) {
 	b := newBench(t, talossim.Options{First: "127.0.20.81", ControlPlanes: 1})
 	n := b.farm.Nodes()[0]
 	b.configure(n)

@@ -18,9 +18,12 @@
 //	AgentKilled|Histories|^TestLong_
 //
 // Crash samples contain AgentKilled, and seeded histories contain Histories. Any other test joins
-// the tier through the prefix TestLong_. `make test-long` passes the pattern to -run, and links only
-// the packages that declare such a test. `make test` and `make test-unit` pass it to -skip, so every
-// feature needs an end-to-end test that is not long.
+// the tier through the prefix TestLong_: a further scenario of a feature on real servers, or a slow
+// test of the simulator itself.
+//
+// `make test-long` passes the pattern to -run, and links only the packages that declare such a
+// test. `make test` and `make test-unit` pass it to -skip, so every feature needs an end-to-end test
+// that is not long.
 //
 // `make crash` selects tests with -run Killed, so a test that uses package crashmatrix keeps that
 // word in its name.

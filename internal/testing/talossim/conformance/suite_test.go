@@ -74,7 +74,7 @@ func all() []expectation {
 	return list
 }
 
-func TestConformance(t *testing.T) {
+func TestLong_Conformance(t *testing.T) {
 	tier.Integration(t)
 	e := newEnv(t)
 
