@@ -222,6 +222,9 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 		sentence = fmt.Sprintf("%s applies the new config in try mode (rolls back unless it stays healthy)", s.Machine)
 	case reconcile.ActConfirm:
 		sentence = fmt.Sprintf("%s confirms the new config", s.Machine)
+		if in.Seen[s.Machine].Config.Active == s.Action.Digest {
+			sentence = fmt.Sprintf("%s stores the config that it runs, in place of the one for its next boot", s.Machine)
+		}
 	case reconcile.ActStage:
 		sentence = fmt.Sprintf("%s stages the new config (changing %s needs a reboot)", s.Machine,
 			cmp.Or(c.clean(in.Seen[s.Machine].Config.Why), "it"))

@@ -1,0 +1,23 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+)
+
+func TestStep_RevertOfStagedChangeIsNotANewConfig(t *testing.T) {
+	c := clusterPlan{planner: &planner{options: Options{Scrubber: scrub.New()}}}
+	confirm := reconcile.Step{Machine: "w-1", Action: &core.Action{Kind: core.ActConfirm, Digest: "wanted"}}
+	for active, want := range map[string]string{
+		"old":    "w-1 confirms the new config",
+		"wanted": "w-1 stores the config that it runs, in place of the one for its next boot",
+	} {
+		in := reconcile.Input{Seen: map[string]core.Seen{"w-1": {Config: core.ConfigView{Active: active}}}}
+		require.Equal(t, want, c.step(confirm, in).Sentence)
+	}
+}
