@@ -55,7 +55,7 @@ func cannotDrain(in *core.Input, m *schema.TalosMachine, seen core.Seen) string 
 	_, listed := talos.ServiceNamed(seen.Services, health.Kubelet)
 	switch {
 	case problems.Has(health.Kubelet) || !listed && problems.Has(health.Boot):
-		return "it was not drained, because its kubelet is not running"
+		return "it was not drained, because its kubelet was not healthy"
 	case seen.NodeReady == talos.No && core.NeedsRepair(in, in.State, m.Metadata.Name):
 		return "it was not drained, because its Node was not Ready"
 	case core.IsControlPlane(m) && len(problems) > 0 && in.Kubernetes != nil && in.Kubernetes.Problem != "":
