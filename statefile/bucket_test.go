@@ -85,6 +85,7 @@ func TestAnUploadNeverReplacesAnotherObject(t *testing.T) {
 }
 
 func TestAnUploadThroughABadConnectionIsDoneOnce(t *testing.T) {
+	t.Parallel()
 	server := startS3(t)
 	box := startMiddlebox(t, server)
 	small, large := randomBytes(1000), randomBytes(11<<20)

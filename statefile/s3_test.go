@@ -221,6 +221,7 @@ func TestAPassInWhichNothingChangesWritesNothingToABucket(t *testing.T) {
 }
 
 func TestEveryFailureOfABucketIsOneSentenceWithoutKeys(t *testing.T) {
+	t.Parallel()
 	server := startS3(t)
 	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
