@@ -216,6 +216,17 @@ func TestWaves_OthersFinishWhenOneDies(t *testing.T) {
 	}
 }
 
+func TestWaves_OnlyWaitingWorkersAreQueued(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 4, func(s *scenario) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitWave("w-2", "w-3")
+		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-3"].Conditions), "it has started")
+		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-4"].Conditions), "it is queued")
+		s.awaitConverged()
+	}, inWavesOf(2))
+}
+
 // The first worker does not have the patch that breaks the next two.
 func TestWaves_RollBack(t *testing.T) {
 	t.Parallel()

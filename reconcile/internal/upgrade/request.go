@@ -158,7 +158,10 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 		return pending, newer
 	}
 	next := cmp.Or(postponed(d, install), "it is queued")
-	if NeedsRequest(d, name) {
+	switch f := core.FlightOf(d.Next, name); {
+	case f.Node != nil || f.Component != nil:
+		next = "it has started"
+	case NeedsRequest(d, name):
 		next = "no new commit requested it, so it starts with the next version change or with 'ichor node adopt MACHINE'"
 	}
 	return fmt.Sprintf("an upgrade is needed (%s); %s", cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image), next), newer
