@@ -92,9 +92,9 @@ test-programs:
 test-long: test-programs kube-servers ## seeded histories, crash samples, and further scenarios on real servers
 	$(INTEGRATION) -run '$(LONG)' $(SLOWEST_LONG) $(LONG_PACKAGES)
 
-# The soak's scenarios take an hour under the race detector, so its histories and foreground runs stand in for them.
+# The soak's scenarios take an hour under the race detector, so its histories, foreground runs and waves stand in for them.
 test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) -run 'Test(Random|Observe)Histories$$|TestApply_EndsWithTheOutcome' ./internal/testing/soak
+	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) -run 'Test(Random|Observe)Histories$$|TestApply_EndsWithTheOutcome|TestWaves_OthersFinish' ./internal/testing/soak
 	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) ./reconcile $(UNIT)
 
 test-kube: kube-servers ## only the tests against Kubernetes's own servers
