@@ -148,6 +148,30 @@ func TestWaves_DrainDoesNotHoldUpARepair(t *testing.T) {
 	}, inWavesOf(2))
 }
 
+func TestWaves_WorkerDiesDuringItsDrain(t *testing.T) {
+	t.Parallel()
+	for _, change := range waveChanges[1:3] {
+		t.Run(change.name, func(t *testing.T) {
+			play(t, 1, 4, func(s *scenario) {
+				s.holdDrain("w-2")
+				change.commit(s)
+				s.await("the cordon", func(*statefile.State) bool { return s.machine("w-2").Node.Unschedulable })
+				s.locked(func() {
+					s.machine("w-2").PowerOff()
+					s.machine("w-2").Dead, s.machine("w-2").TouchedAt = true, time.Now()
+				})
+				s.sleep(12 * time.Minute)
+				status := fmt.Sprint(s.state().Ready.Message, s.state().Machines["w-2"].Ready.Message)
+				require.NotContains(s.t, status, "--skip-drain")
+				require.Contains(s.t, status, "node remove w-2 --gone")
+				s.awaitOperation(s.follow("node remove w-2"), statefile.OperationCompleted)
+				s.person()
+				s.awaitConverged()
+			}, inWavesOf(2))
+		})
+	}
+}
+
 func TestWaves_StuckDrainsAreRetriedAlone(t *testing.T) {
 	t.Parallel()
 	for _, change := range waveChanges[1:3] {

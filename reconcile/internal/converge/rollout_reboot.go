@@ -128,7 +128,7 @@ func (f *roller) reboot(m *schema.TalosMachine) (action *core.Action, done bool)
 	case core.PhaseLater:
 		if f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.ComeBack && (!compared || state == configStaged) {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
-				name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.SkipDrainHint(schema.ActionReboot, name))
+				name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.FailedDrainHint(f.In, schema.ActionReboot, name))
 			return nil, false
 		}
 		why := f.mayNotRebootYet(m)
@@ -224,7 +224,7 @@ func (f *roller) giveUp(m *schema.TalosMachine, why string) *core.Action {
 	r.Cause, r.DrainSettings = why, steps.DrainSettings(f.In)
 	if r.Failures >= maxFailures {
 		f.stop(fmt.Sprintf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes; %s",
-			name, r.Failures, why, steps.SkipDrainHint(schema.ActionReboot, name)))
+			name, r.Failures, why, steps.FailedDrainHint(f.In, schema.ActionReboot, name)))
 		return nil
 	}
 	f.phase(core.PhaseUncordon)

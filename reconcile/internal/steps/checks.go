@@ -207,6 +207,15 @@ func (d *Decision) CheckCapacity(name, action string, skipDrain bool) string {
 	return fmt.Sprintf("no other Ready machine can take the pods of %s; %s; %s", name, remedy, SkipDrainHint(action, name))
 }
 
+// FailedDrainHint is the remedy for a drain that has failed. Skipping the drain does not help a
+// machine that is unreachable.
+func FailedDrainHint(in *core.Input, action, machine string) string {
+	if _, responds := in.Observed(machine); !responds {
+		return "start it; " + core.RemoveGoneHint(machine)
+	}
+	return SkipDrainHint(action, machine)
+}
+
 func SkipDrainHint(action, machine string) string {
 	return fmt.Sprintf("to proceed without a drain, run 'ichor node %s %s --skip-drain'", action, machine)
 }

@@ -151,7 +151,7 @@ func (n node) prepare() steps.Result {
 		n.Phase = core.UpgradeDrain
 		n.Failures++
 		n.DrainSettings = steps.DrainSettings(n.In)
-		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.SkipDrainHint(schema.ActionUpgrade, n.Machine)))
+		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.FailedDrainHint(n.In, schema.ActionUpgrade, n.Machine)))
 	case step.Stage != steps.StageCall:
 		if k := n.In.Kubernetes; step.Act != nil && k != nil && k.LastDrain(step.Act.Drain) != nil {
 			step.Wait = k.LastDrain(step.Act.Drain).Sentence()
