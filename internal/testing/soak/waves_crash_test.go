@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -53,6 +54,8 @@ func killInWave(s *scenario, change waveChange, point int) (killed bool) {
 		}
 	})
 	change.commit(s)
+	machines := []string{"cp-1", "w-1", "w-2", "w-3"}
+	reboots := slices.Clone(machines)
 	for retries := 0; ; retries++ {
 		var remedy string
 		s.await("the end or a stop", func(state *statefile.State) bool {
@@ -68,10 +71,17 @@ func killInWave(s *scenario, change waveChange, point int) (killed bool) {
 			break
 		}
 		require.Less(s.t, retries, 2, "only the two calls of one wave can be in doubt")
+		if strings.HasSuffix(remedy, "--boot-entry-checked") {
+			// Only a reboot shows that an install was not sent, so the retry reboots the machine again.
+			reboots = append(reboots, strings.Fields(remedy)[2])
+		}
 		s.awaitOperation(s.follow(remedy), statefile.OperationCompleted)
 	}
 	if change.call == "install" || change.call == "reboot" {
-		require.Len(s.t, s.calls("reboot"), 4, "each machine reboots once")
+		require.ElementsMatch(s.t, reboots, s.calls("reboot"))
+	}
+	if change.call == "install" {
+		require.ElementsMatch(s.t, machines, s.calls("install"))
 	}
 	return first.isDead()
 }
