@@ -58,16 +58,24 @@ func CountVIPMove(s *statefile.State, intent statefile.Intent) {
 	}
 }
 
-// ResolveVIPMove waits until another machine holds the address.
+// ResolveVIPMove waits until the machine has released the address and another one holds it. While
+// both hold it, clients may still reach the old holder.
 func ResolveVIPMove(d *Decision, intent statefile.Intent) Outcome {
 	vip := intent.Facts[FactVIP]
-	for _, name := range core.ControlPlaneNames(d.In) {
-		if seen, _ := d.In.Observed(name); name != intent.Machine && slices.Contains(seen.Addresses, vip) {
-			return Done(fmt.Sprintf("%s holds the virtual IP %s", name, vip))
-		}
-	}
-	if Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2) {
+	holders := slices.DeleteFunc(core.ControlPlaneNames(d.In), func(name string) bool {
+		seen, _ := d.In.Observed(name)
+		return !slices.Contains(seen.Addresses, vip)
+	})
+	late := Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2)
+	switch released := !slices.Contains(holders, intent.Machine); {
+	case released && len(holders) > 0:
+		return Done(fmt.Sprintf("%s holds the virtual IP %s", holders[0], vip))
+	case late && len(holders) > 1:
+		return TimedOut(fmt.Sprintf("%s has not released the virtual IP %s, so the endpoint may be interrupted", intent.Machine, vip))
+	case late:
 		return TimedOut(fmt.Sprintf("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip))
+	case len(holders) > 1:
+		return Waiting(fmt.Sprintf("waiting for %s to release the virtual IP %s", intent.Machine, vip))
 	}
 	return Waiting(fmt.Sprintf("waiting for another control plane to take the virtual IP %s", vip))
 }
