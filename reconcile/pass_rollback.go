@@ -14,23 +14,27 @@ type previousConfig struct {
 	machine *schema.TalosMachine
 }
 
-// observePrevious compares the machine that is being rolled back with its previous config.
+// observePrevious compares the machines that are being rolled back with their previous configs.
 //
 // Talos forgets that config at a reboot, and the state holds no secrets, so it is rendered again
 // from Git history. The digest proves that it is exactly what the machine ran.
 func (w *worker) observePrevious(in *core.Input) {
-	b := in.State.Rollback
-	if b == nil {
-		return
-	}
-	seen, _ := in.Observed(b.Machine)
-	if seen.Active == nil {
-		return
-	}
-	if p := w.compare.previous; p == nil || p.digest != b.To {
-		w.compare.previous = w.findPrevious(b.Machine, b.To, seen.Observation)
-	}
-	if p := w.compare.previous; p != nil {
+	known := w.compare.previous
+	w.compare.previous = map[string]*previousConfig{}
+	for _, f := range core.Rollouts(in.State) {
+		b := f.Rollback
+		seen, _ := in.Observed(f.Machine())
+		if b == nil || seen.Active == nil {
+			continue
+		}
+		p := known[b.Machine]
+		if p == nil || p.digest != b.To {
+			p = w.findPrevious(b.Machine, b.To, seen.Observation)
+		}
+		if p == nil {
+			continue
+		}
+		w.compare.previous[b.Machine] = p
 		if view := p.compare.View(p.machine, seen.Observation); view.Wanted == b.To {
 			seen.Previous = &view
 			in.Seen[b.Machine] = seen
@@ -70,7 +74,7 @@ func (w *worker) findPrevious(machine, digest string, o talos.Observation) (foun
 
 // configFor renders the config that an action sends.
 func (w *worker) configFor(m *schema.TalosMachine, action Action, seen Seen) (*talos.Rendered, error) {
-	if p := w.compare.previous; seen.Previous != nil && p.digest == action.Digest {
+	if p := w.compare.previous[action.Machine]; seen.Previous != nil && p.digest == action.Digest {
 		return p.compare.Desired(p.machine, seen.Observation)
 	}
 	return w.compare.Desired(m, seen.Observation)

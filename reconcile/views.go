@@ -48,8 +48,8 @@ type Comparer struct {
 	earlier        map[renderKey]renderResult
 	earlierDigests map[[sha256.Size]byte]string
 
-	// previous is the target of the latest rollback. Only the worker uses it.
-	previous *previousConfig
+	// previous has the target of each machine's rollback. Only the worker uses it.
+	previous map[string]*previousConfig
 	// join has the versions of first configs.
 	join upgrade.Versions
 	// state has the etcd and CoreDNS images that are held.

@@ -1,8 +1,7 @@
 package statefile
 
 // Flight is the work on one worker of a wave. Its fields mean the same as those of [State] and
-// [Upgrade], which hold the work on a machine that is changed alone. A flight belongs either to a
-// rollout or to an upgrade.
+// [Upgrade], which hold the work on a machine that is changed alone.
 type Flight struct {
 	Intent    *Intent           `json:"intent,omitempty"`
 	Rollout   *RolloutState     `json:"rollout,omitempty"`

@@ -124,7 +124,7 @@ func TestWaves_DrainWaitsForItsWave(t *testing.T) {
 		s.awaitWave("w-2", "w-3")
 		s.await("w-2 to finish", func(state *statefile.State) bool {
 			require.Equal(s.t, "Upgrading", state.Ready.Reason, state.Ready.Message)
-			return len(state.Flights) == 1
+			return len(state.Flights) == 0
 		})
 		s.sleep(2 * time.Minute)
 		release()

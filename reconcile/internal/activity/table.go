@@ -172,7 +172,7 @@ func locked(s *statefile.State) Conflict {
 }
 
 func changingMachine(s *statefile.State) Conflict {
-	if r := s.Rollout; r != nil && r.Stopped == "" && r.Phase != core.PhaseAgain && r.Phase != core.PhaseLater {
+	if r := core.FindRollout(s, core.Advances); r != nil {
 		return conflict(nil, "waiting for the config change on %s to finish", r.Machine)
 	}
 	return Conflict{}
@@ -192,7 +192,7 @@ func Trying(s *statefile.State) bool { return tryingConfig(s).Why != "" }
 
 // anyRollout includes one that is stopped or waits to retry.
 func anyRollout(s *statefile.State) Conflict {
-	if s.Rollout == nil && s.Rollback == nil && core.WaveOf(s) != core.LockRollout {
+	if len(core.Rollouts(s)) == 0 {
 		return Conflict{}
 	}
 	return conflict(nil, "a config change is rolling out")
@@ -216,7 +216,7 @@ func takingSnapshot(s *statefile.State) Conflict {
 
 // upgrading and rolloutLeft keep a rotation from starting, but not from being continued.
 func upgrading(s *statefile.State) Conflict {
-	if u := cmp.Or(s.Upgrade, &statefile.Upgrade{}); s.Rotation != nil || u.Reason == "" && u.Node == nil && u.Component == nil {
+	if u := cmp.Or(s.Upgrade, &statefile.Upgrade{}); s.Rotation != nil || u.Reason == "" && len(core.Upgrades(s)) == 0 {
 		return Conflict{}
 	}
 	return conflict(nil, "an upgrade is in progress; wait until it has finished, or revert it")
@@ -224,8 +224,9 @@ func upgrading(s *statefile.State) Conflict {
 
 // rolloutLeft is a change that will not have finished when an operation gets its turn.
 func rolloutLeft(s *statefile.State) Conflict {
-	if s.Rotation != nil || s.Rollout == nil || changingMachine(s).Why != "" && !core.IsOperationLock(s.Lock) {
+	r := core.AnyRollout(s)
+	if s.Rotation != nil || r == nil || changingMachine(s).Why != "" && !core.IsOperationLock(s.Lock) {
 		return Conflict{}
 	}
-	return conflict(nil, "a config change on %s has not finished; correct or revert the commit", s.Rollout.Machine)
+	return conflict(nil, "a config change on %s has not finished; correct or revert the commit", r.Machine)
 }

@@ -26,18 +26,11 @@ func Resolver(intent statefile.Intent) func(*steps.Decision, statefile.Intent) s
 // RecordIntent records an intent and all that must be stored atomically with it: the cluster lock,
 // an operation's count of calls, and the step of the work that owns it.
 func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
-	if !a.InWave {
-		recordIntent(s, a, intent)
-		return
+	if a.InWave {
+		core.EditFlight(s, a.Machine, func(f *statefile.Flight) { f.Intent = &intent })
+	} else {
+		s.Intent = &intent
 	}
-	if !core.InWave(s, a.Machine) {
-		s.Flights = append(s.Flights, statefile.Flight{Intent: &intent})
-	}
-	core.Focus(s, a.Machine, func() { recordIntent(s, a, intent) })
-}
-
-func recordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
-	s.Intent = &intent
 	steps.CountVIPMove(s, intent)
 	steps.RecordKubeletRestart(s, intent)
 	if a.Lock != "" && s.Lock == nil {
@@ -65,11 +58,11 @@ func ReportPending(d *steps.Decision, intent statefile.Intent, message string) c
 
 // EndIntent clears a resolved intent, and releases the cluster lock unless its holder keeps it. The
 // holder need not be the owner: a kubelet restarts under the lock of the work that it prepares.
-func EndIntent(s *statefile.State, outcome steps.Outcome) {
+func EndIntent(s *statefile.State, intent statefile.Intent, outcome steps.Outcome) {
+	core.DropIntent(s, intent)
 	for _, r := range table {
-		if r.work != "" && (r.keepsLock == nil || !r.keepsLock(s, *s.Intent, outcome)) {
+		if r.work != "" && (r.keepsLock == nil || !r.keepsLock(s, intent, outcome)) {
 			core.ReleaseLock(s, r.work.Holder())
 		}
 	}
-	s.Intent = nil
 }

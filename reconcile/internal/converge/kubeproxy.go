@@ -84,7 +84,7 @@ func kubeProxyNeeded(in *core.Input) core.Verdict {
 // heldForKubeProxy returns why a control plane must not get the config that disables kube-proxy. The
 // config alone stops nothing, so it is not withheld from a machine that it may repair.
 func heldForKubeProxy(d *steps.Decision, name string) core.Verdict {
-	if d.Next.KubeProxy == nil || d.Next.Bootstrap == nil || d.Next.Rollback != nil || !core.IsControlPlane(d.In.Cluster.Machine(name)) ||
+	if d.Next.KubeProxy == nil || d.Next.Bootstrap == nil || core.RollingBack(d.Next) || !core.IsControlPlane(d.In.Cluster.Machine(name)) ||
 		!enablesKubeProxy(d.In, name) || core.NeedsRepair(d.In, d.Next, name) {
 		return core.Verdict{}
 	}

@@ -37,6 +37,8 @@ type roller struct {
 	// states has the machines whose config could be compared with Git.
 	states   map[string]configState
 	verdicts map[string]core.Verdict
+	// yielded is set once a machine has given up the lock for other work, which then goes first.
+	yielded bool
 }
 
 // rollout applies config changes to one machine or one wave at a time: first in try mode, then
@@ -88,28 +90,23 @@ func (f *roller) survey() (changed, staged []*schema.TalosMachine) {
 	return changed, staged
 }
 
-// advance continues with the current machines, and then starts the next ones.
+// advance continues with the machines in flight, and then starts the next ones.
 func (f *roller) advance() steps.Result {
 	changed, staged := f.survey()
-	if !core.WaveWaits(f.Next) {
-		// The flights that have stopped are watched beside a stopped machine.
-		action, done := f.resume()
-		if r := f.Next.Rollout; !done && (action != nil || r == nil || r.Stopped == "" || core.WaveOf(f.Next) != core.LockRollout) {
-			return steps.Result{Action: action}
-		}
-	}
-	if core.WaveOf(f.Next) == core.LockRollout && f.Next.Rollback == nil {
-		if r := f.advanceWave(); len(f.Next.Flights) > 0 || f.Next.Rollout != nil || f.Next.Rollback != nil {
-			return r
-		}
-	}
-	if f.Next.Rollout != nil {
-		return steps.Result{}
-	}
+	calls := f.resumeWave()
 	sortRollout(f.In, f.Next, changed)
 	sortRollout(f.In, f.Next, staged)
-	if r := f.beginReboot(staged); f.Next.Rollout != nil || r.Active {
-		return r
+	if core.AnyRollout(f.Next) == nil && !core.WaveWaits(f.Next) && !f.yielded {
+		calls = f.start(changed, staged)
+	}
+	calls = append(calls, f.startRollbacks(changed, staged, calls)...)
+	return steps.Together(f.Decision, core.LockRollout, core.Rollouts(f.Next), calls)
+}
+
+// start begins with the next machine or wave. A staged config is rebooted before another is staged.
+func (f *roller) start(changed, staged []*schema.TalosMachine) []core.Action {
+	if calls, started := f.beginReboot(staged); started {
+		return calls
 	}
 	if _, freeze := f.In.CalendarWait(f.Next); len(staged) > 0 && freeze == "" && f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
 		changed = f.withoutStaging(staged[0], changed)
@@ -117,28 +114,27 @@ func (f *roller) advance() steps.Result {
 	return f.begin(changed)
 }
 
-// resume continues with the current machine, if there is one, and ends the rollout there once it is done.
-func (f *roller) resume() (action *core.Action, done bool) {
-	yieldToAlarm(f.Decision)
-	r := f.Next.Rollout
-	if r == nil {
-		return nil, true
+// resume continues with one machine, and ends the rollout there once it is done.
+func (f *roller) resume(r *statefile.RolloutState) *core.Action {
+	if yieldsToAlarm(f.Decision, r) {
+		endRollout(f.Next, r)
+		return nil
 	}
 	step, change := f.apply, steps.LiveChange
 	if rebooting(r) {
 		step, change = f.reboot, steps.RebootChange
 	}
 	if m := f.In.Cluster.Machine(r.Machine); m != nil && f.Excluded(m).None() {
-		if action, done := step(m); !done {
-			return action, false
+		if action, done := step(m, r); !done {
+			return action
 		}
 		if state, compared := f.states[r.Machine]; compared && state == ConfigSame && f.In.Seen[r.Machine].Config.Active == r.Digest &&
-			f.Next.Rollback == nil && core.Unhealthy(f.In, f.Next, r.Machine) == "" {
+			!rollsBack(f.Next, r.Machine) && core.Unhealthy(f.In, f.Next, r.Machine) == "" {
 			steps.Prove(f.Decision, change, r.Machine)
 		}
 	}
-	endRollout(f.Next) // An excluded machine reverts a tried config by itself.
-	return nil, true
+	endRollout(f.Next, r) // An excluded machine reverts a tried config by itself.
+	return nil
 }
 
 // withoutStaging drops the machines that would stage a change while first awaits its reboot, so
@@ -146,7 +142,7 @@ func (f *roller) resume() (action *core.Action, done bool) {
 func (f *roller) withoutStaging(first *schema.TalosMachine, changed []*schema.TalosMachine) (left []*schema.TalosMachine) {
 	for _, m := range changed {
 		seen, _ := f.In.Observed(m.Metadata.Name)
-		if kindOf(f.states[m.Metadata.Name], seen) != core.ActStage || core.NeedsRepair(f.In, f.Next, m.Metadata.Name) || f.Next.Rollback != nil {
+		if kindOf(f.states[m.Metadata.Name], seen) != core.ActStage || core.NeedsRepair(f.In, f.Next, m.Metadata.Name) || core.RollingBack(f.Next) {
 			left = append(left, m)
 			continue
 		}
@@ -156,9 +152,9 @@ func (f *roller) withoutStaging(first *schema.TalosMachine, changed []*schema.Ta
 	return left
 }
 
-// apply continues the config change of the current machine. done ends the rollout there.
-func (f *roller) apply(m *schema.TalosMachine) (action *core.Action, done bool) {
-	r, name := f.Next.Rollout, m.Metadata.Name
+// apply continues the config change of a machine. done ends the rollout there.
+func (f *roller) apply(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	name := m.Metadata.Name
 	seen, ok := f.In.Observed(name)
 	state, compared := f.states[name]
 	late := f.In.Elapsed(core.RolloutMoment(r), r.Since) > f.In.Timing.ComeBack
@@ -179,7 +175,7 @@ func (f *roller) apply(m *schema.TalosMachine) (action *core.Action, done bool) 
 		return nil, true
 	}
 	f.verdicts[name] = core.Verdictf("RollingOut", "rolling out a config change to %s (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
-	back := ok && seen.Mode == talos.ModeConfigured && recovered(f.In, f.Next, seen)
+	back := ok && seen.Mode == talos.ModeConfigured && recovered(f.In, f.Next, r, seen)
 	arrived := compared && (state == ConfigSame || state == configStaged)
 	switch {
 	case r.Stopped != "" && back && arrived:
@@ -188,16 +184,16 @@ func (f *roller) apply(m *schema.TalosMachine) (action *core.Action, done bool) 
 		f.verdicts[name] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
 		return nil, false
 	case r.Phase == core.PhaseAgain && compared && !arrived:
-		return f.retry(m), false
+		return f.retry(m, r), false
 	case r.Phase == core.PhaseTried && compared && state == configUnstored && !late:
-		return f.verifyTry(m, seen), false
+		return f.verifyTry(m, r, seen), false
 	case (r.Phase == core.PhaseTried || r.Phase == core.PhaseTry) && compared && state == configChange:
-		f.revertedTry(seen)
+		f.revertedTry(r, seen)
 		return nil, false
 	case r.Phase == core.PhaseSettle && back, r.Phase == core.PhaseStage && compared && state == configStaged, compared && state == ConfigSame && back:
 		return nil, true
 	case late:
-		f.stop(fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, f.In.Timing.ComeBack,
+		f.stop(r, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, f.In.Timing.ComeBack,
 			cmp.Or(core.Unhealthy(f.In, f.Next, name), DescribePhase(r.Phase)), stoppedRemedy))
 	case r.Phase == core.PhaseTried && !ok && r.Cause != noNewConnection:
 		r.Cause = noResponse
@@ -209,9 +205,9 @@ const noResponse = "the Talos API did not respond"
 
 // Interrupt stops a rollout that waits for the machine. It continues if the machine recovers.
 func Interrupt(next *statefile.State, name, why string) {
-	if r := next.Rollout; r != nil && r.Machine == name && r.Stopped == "" {
+	if r := core.FlightOf(next, name).Rollout; r != nil && r.Stopped == "" {
 		r.Stopped = why + "; " + stoppedRemedy
-		core.ReleaseLock(next, core.LockRollout)
+		releaseLock(next)
 	}
 }
 
@@ -219,9 +215,9 @@ func Interrupt(next *statefile.State, name, why string) {
 const stoppedRemedy = "the rollout is stopped until you repair the machine, correct the commit, or pause the machine"
 
 // retry repeats an ineffective call after a delay, if the guards still hold.
-func (f *roller) retry(m *schema.TalosMachine) *core.Action {
+func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.Action {
 	name := m.Metadata.Name
-	if f.In.Elapsed(core.RolloutMoment(f.Next.Rollout), f.Next.Rollout.Since) < 12*f.In.Timing.Retry {
+	if f.In.Elapsed(core.RolloutMoment(r), r.Since) < 12*f.In.Timing.Retry {
 		return nil
 	}
 	if why := f.mayNotRoll(m); why != "" {
@@ -232,29 +228,27 @@ func (f *roller) retry(m *schema.TalosMachine) *core.Action {
 }
 
 // again records an ineffective call and schedules a retry, up to maxFailures attempts.
-func again(in *core.Input, next *statefile.State, why string) {
-	r := next.Rollout
+func again(in *core.Input, next *statefile.State, r *statefile.RolloutState, why string) {
 	r.Failures++
 	if r.Failures >= maxFailures {
 		r.Stopped = fmt.Sprintf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
 			r.Failures, why)
 	}
 	r.Phase, r.Since = core.PhaseAgain, in.Timestamp()
-	core.ReleaseLock(next, core.LockRollout)
+	releaseLock(next)
 }
 
 // revertedTry handles a try that reverted unconfirmed. It retries if the agent missed the
 // confirmation or the machine rebooted. Otherwise the change made the machine unreachable or
 // unhealthy, and the rollout stops.
-func (f *roller) revertedTry(seen core.Seen) {
-	r := f.Next.Rollout
+func (f *roller) revertedTry(r *statefile.RolloutState, seen core.Seen) {
 	switch {
 	case r.Epoch != f.Next.Writer.Epoch, r.Phase == core.PhaseTried && r.Cause == "" && seen.BootID == r.BootID:
-		again(f.In, f.Next, "the agent did not confirm it in time")
+		again(f.In, f.Next, r, "the agent did not confirm it in time")
 	case r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID:
-		again(f.In, f.Next, "the machine rebooted while it was trying the change")
+		again(f.In, f.Next, r, "the machine rebooted while it was trying the change")
 	default:
-		f.stop(rolledBack(r.Machine, cmp.Or(r.Cause, noResponse)))
+		f.stop(r, rolledBack(r.Machine, cmp.Or(r.Cause, noResponse)))
 		return
 	}
 	if r.Stopped != "" {
@@ -262,14 +256,14 @@ func (f *roller) revertedTry(seen core.Seen) {
 	}
 }
 
-func (f *roller) stop(why string) {
-	f.Next.Rollout.Stopped = why
-	core.ReleaseLock(f.Next, core.LockRollout)
-	f.verdicts[f.Next.Rollout.Machine] = core.Verdict{Reason: "RolloutStopped", Message: why}
+func (f *roller) stop(r *statefile.RolloutState, why string) {
+	r.Stopped = why
+	releaseLock(f.Next)
+	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: why}
 }
 
 // begin starts the rollout on the next machine or wave.
-func (f *roller) begin(changed []*schema.TalosMachine) steps.Result {
+func (f *roller) begin(changed []*schema.TalosMachine) []core.Action {
 	for n, m := range changed {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
@@ -279,11 +273,11 @@ func (f *roller) begin(changed []*schema.TalosMachine) steps.Result {
 		}
 		if why := core.Unhealthy(f.In, f.Next, name); why != "" && abandonedTry(f.Next.Machines[name], f.states[name], seen) {
 			f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s", name, why)
-			return steps.Result{}
+			return nil
 		}
 		return f.beginWave(changed[n:])
 	}
-	return steps.Result{}
+	return nil
 }
 
 // change returns the call that changes a machine, after taking the virtual IP off it if necessary.
@@ -338,11 +332,27 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 	return action
 }
 
+func setRollout(s *statefile.State, name string, r *statefile.RolloutState) {
+	core.EditFlight(s, name, func(f *statefile.Flight) { f.Rollout = r })
+}
+
 // endRollout ends the rollout on a machine. It leaves any remaining cordon to uncordonLeftovers.
-func endRollout(next *statefile.State) {
-	steps.ReleaseCordon(next, next.Rollout.Machine, next.Rollout.Evacuation)
-	next.Rollout = nil
-	core.ReleaseLock(next, core.LockRollout)
+func endRollout(next *statefile.State, r *statefile.RolloutState) {
+	steps.ReleaseCordon(next, r.Machine, r.Evacuation)
+	setRollout(next, r.Machine, nil)
+	releaseLock(next)
+}
+
+// needsLock reports whether the rollout advances on any machine.
+func needsLock(s *statefile.State) bool {
+	return core.FindRollout(s, core.Advances) != nil || core.WaveWaits(s)
+}
+
+// releaseLock releases the cluster lock once no flight needs it.
+func releaseLock(s *statefile.State) {
+	if !needsLock(s) {
+		core.ReleaseLock(s, core.LockRollout)
+	}
 }
 
 // Queued is the status of a machine that the rollout has not reached.
@@ -351,7 +361,7 @@ func Queued(s *statefile.State, name string, seen core.Seen) core.Verdict {
 	if seen.Config.NeedsReboot {
 		message += " (takes effect at a reboot)"
 	}
-	if r := s.Rollout; r != nil && r.Stopped != "" {
+	if r := core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped != "" }); r != nil {
 		return core.Verdictf("ChangePending", "%s; the rollout is stopped at %s", message, r.Machine)
 	}
 	return core.Verdict{Reason: "ChangePending", Message: message + "; the change is queued"}

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
 )
 
 // While etcd has an alarm, Kubernetes accepts no writes, so a change cannot be verified and a
@@ -13,7 +14,7 @@ import (
 
 // heldByAlarm reports whether a machine's change must wait until etcd accepts writes.
 func heldByAlarm(d *steps.Decision, name string) bool {
-	if b := d.Next.Rollback; !d.Etcd.ReadOnly() || b != nil && b.Machine == name {
+	if !d.Etcd.ReadOnly() || rollsBack(d.Next, name) {
 		return false
 	}
 	seen, _ := d.In.Observed(name)
@@ -24,18 +25,15 @@ func waitsForAlarm(d *steps.Decision, name string) core.Verdict {
 	return core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s, so only changes to cluster.etcd roll out", name, d.Etcd.DescribeAlarms())
 }
 
-// yieldToAlarm ends the rollout of a held change, which starts again after the alarm. A tried
+// yieldsToAlarm reports whether the rollout of a held change ends, to start again after the alarm. A tried
 // config reverts by itself. A reboot is awaited, and a stop is kept unless it would hold the repair.
-func yieldToAlarm(d *steps.Decision) {
-	r := d.Next.Rollout
-	if r == nil || d.Next.Rollback != nil || !heldByAlarm(d, r.Machine) {
-		return
+func yieldsToAlarm(d *steps.Decision, r *statefile.RolloutState) bool {
+	if !heldByAlarm(d, r.Machine) {
+		return false
 	}
 	repairDue := slices.ContainsFunc(d.Wanted, func(name string) bool {
 		seen, _ := d.In.Observed(name)
 		return core.ChangesEtcd(seen)
 	})
-	if r.Stopped == "" && r.Phase != core.PhaseReboot || r.Stopped != "" && repairDue {
-		endRollout(d.Next)
-	}
+	return r.Stopped == "" && r.Phase != core.PhaseReboot || r.Stopped != "" && repairDue
 }

@@ -12,20 +12,22 @@ import (
 )
 
 func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
+	r := core.FlightOf(s, a.Machine).Rollout
 	switch a.Kind {
 	case core.ActTry:
-		s.Rollout = newRollout(s, a, core.PhaseTry, intent)
+		r = newRollout(s, a, core.PhaseTry, intent)
 	case core.ActStage:
 		// The machine may not respond again until this rollout is forgotten.
 		m := s.Machines[a.Machine]
 		m.ConfigDigest, m.PersistentDigest, m.StagedDigest = a.Facts["active"], a.Facts["persistent"], a.Digest
-		s.Rollout = newRollout(s, a, core.PhaseStage, intent)
+		r = newRollout(s, a, core.PhaseStage, intent)
 	case core.ActConfirm:
-		s.Rollout = cmp.Or(s.Rollout, newRollout(s, a, core.PhaseConfirm, intent))
-		s.Rollout.Phase, s.Rollout.Since = core.PhaseConfirm, intent.At
+		r = cmp.Or(r, newRollout(s, a, core.PhaseConfirm, intent))
+		r.Phase, r.Since = core.PhaseConfirm, intent.At
 	case core.ActReboot:
-		s.Rollout.Phase, s.Rollout.Since, s.Rollout.BootID = core.PhaseReboot, intent.At, a.Boot
+		r.Phase, r.Since, r.BootID = core.PhaseReboot, intent.At, a.Boot
 	}
+	setRollout(s, a.Machine, r)
 }
 
 // newRollout starts a rollout on a machine, keeping earlier failures of the same config.
@@ -33,40 +35,38 @@ func newRollout(s *statefile.State, a core.Action, phase string, intent statefil
 	r := &statefile.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
 		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"],
 		Passed: a.Facts["passed"], Epoch: s.Writer.Epoch}
-	if had := s.Rollout; had != nil && had.Machine == a.Machine && had.Digest == a.Digest {
+	if had := core.FlightOf(s, a.Machine).Rollout; had != nil && had.Digest == a.Digest {
 		r.Failures, r.WasReady, r.Failing = had.Failures, had.WasReady, had.Failing
 	}
 	return r
 }
 
 func rolloutKeepsLock(s *statefile.State, _ statefile.Intent, _ steps.Outcome) bool {
-	return s.Rollout != nil && s.Rollout.Stopped == "" && s.Rollout.Phase != core.PhaseAgain
+	return needsLock(s)
 }
 
 func reportRollout(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {
-	if r := d.Next.Rollout; rebootSent(r, intent.Machine) && r.Stopped == "" {
+	if r := core.FlightOf(d.Next, intent.Machine).Rollout; rebootSent(r) && r.Stopped == "" {
 		d.Verdicts[intent.Machine] = core.Verdictf("RollingOut", "%s is rebooting for a config change", intent.Machine)
 	}
 	return progress
 }
 
-func rebootSent(r *statefile.RolloutState, name string) bool {
-	return r != nil && r.Machine == name && r.Phase == core.PhaseReboot
-}
+func rebootSent(r *statefile.RolloutState) bool { return r != nil && r.Phase == core.PhaseReboot }
 
 func resolveRollout(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	switch {
+	switch r := core.FlightOf(d.Next, intent.Machine).Rollout; {
 	case intent.Action != string(core.ActReboot):
-		return resolveConfig(d, intent)
-	case rebootSent(d.Next.Rollout, intent.Machine):
-		return ResolveRolledReboot(d, intent)
+		return resolveConfig(d, r, intent)
+	case rebootSent(r):
+		return resolveRolledReboot(d, r, intent)
 	}
 	return ResolveRepair(d, intent) // The rollout has ended, so only the new boot is left to await.
 }
 
-func resolveConfig(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent) steps.Outcome {
 	memory := d.Next.Machines[intent.Machine]
-	if memory == nil || d.Next.Rollout == nil {
+	if memory == nil || r == nil {
 		return steps.TimedOut("the machine is no longer in the state")
 	}
 	seen, ok := d.In.Observed(intent.Machine)
@@ -75,20 +75,20 @@ func resolveConfig(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	kind := core.ActionKind(intent.Action)
 	switch {
 	case answered && kind == core.ActTry && view.Active == intent.Digest:
-		d.Next.Rollout.Phase, d.Next.Rollout.Since = core.PhaseTried, d.In.Timestamp()
+		r.Phase, r.Since = core.PhaseTried, d.In.Timestamp()
 		core.RestartQuietPeriod(d.In, intent.Machine, memory)
 		return steps.Done("the config is active in try mode")
 	case answered && kind == core.ActConfirm && view.Active == intent.Digest && view.Persistent == intent.Digest:
 		memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest = intent.Digest, intent.Digest, ""
-		d.Next.Rollout.Phase, d.Next.Rollout.Since = core.PhaseSettle, d.In.Timestamp()
+		r.Phase, r.Since = core.PhaseSettle, d.In.Timestamp()
 		return steps.Done("the config is confirmed")
 	case answered && kind == core.ActStage && view.Persistent == intent.Digest:
 		memory.ConfigDigest, memory.PersistentDigest = view.Active, intent.Digest
 		return steps.Done("the config is staged for the next boot")
 	case answered && intent.Outcome == statefile.OutcomeRefused:
-		return refusedConfig(d, intent)
+		return refusedConfig(d, r, intent)
 	case answered && steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):
-		if r := d.Next.Rollout; kind == core.ActConfirm && intent.Outcome != statefile.OutcomeOK && tries(r, view) && view.Active != memory.ConfigDigest {
+		if kind == core.ActConfirm && intent.Outcome != statefile.OutcomeOK && tries(r, view) && view.Active != memory.ConfigDigest {
 			r.Phase = core.PhaseTried // The try is still running, and its timeout bounds the retries.
 			return steps.Ineffective("the call had no effect")
 		}
@@ -96,13 +96,13 @@ func resolveConfig(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 			// The try reverted before it was observed. The rollout determines why.
 			return steps.Ineffective("the tried config is no longer active")
 		}
-		again(d.In, d.Next, "the call had no effect")
-		if r := d.Next.Rollout; kind != core.ActTry && intent.Writer.Epoch != d.Next.Writer.Epoch && r.Stopped == "" {
+		again(d.In, d.Next, r, "the call had no effect")
+		if kind != core.ActTry && intent.Writer.Epoch != d.Next.Writer.Epoch && r.Stopped == "" {
 			r.Failures-- // The agent died, and this non-disruptive call was not the cause.
 		}
 		return steps.Ineffective("the call had no effect")
 	case d.In.IntentAge(intent) > d.In.Timing.ComeBack:
-		d.Next.Rollout.Stopped = fmt.Sprintf("%s has been unreachable for %s since its config changed (%s); %s", intent.Machine, d.In.Timing.ComeBack,
+		r.Stopped = fmt.Sprintf("%s has been unreachable for %s since its config changed (%s); %s", intent.Machine, d.In.Timing.ComeBack,
 			intent.Action, stoppedRemedy)
 		return steps.TimedOut("no response")
 	}
@@ -110,25 +110,23 @@ func resolveConfig(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 }
 
 // refusedConfig handles a config that the machine rejected or that Ichor did not send.
-func refusedConfig(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	r := d.Next.Rollout
+func refusedConfig(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent) steps.Outcome {
 	switch {
 	case !intent.Withdrawn():
-		again(d.In, d.Next, "the machine refused it: "+intent.Message)
+		again(d.In, d.Next, r, "the machine refused it: "+intent.Message)
 		return steps.Ineffective("the machine refused it: " + intent.Message)
 	case intent.Action == string(core.ActConfirm):
 		r.Phase = core.PhaseTried // The try reverts unless it is confirmed soon.
 	case r.Failures > 0:
 		r.Phase, r.Since = core.PhaseAgain, d.In.Timestamp()
 	default:
-		d.Next.Rollout = nil
+		setRollout(d.Next, r.Machine, nil)
 	}
 	return steps.Ineffective(intent.Message)
 }
 
-// ResolveRolledReboot waits for a new boot ID. The call is never repeated.
-func ResolveRolledReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	r := d.Next.Rollout
+// resolveRolledReboot waits for a new boot ID. The call is never repeated.
+func resolveRolledReboot(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent) steps.Outcome {
 	if intent.Outcome == statefile.OutcomeRefused {
 		r.Phase = core.PhaseDrain
 		if failure := steps.RefusedByMachine(intent).Failure; failure != "" {

@@ -54,7 +54,7 @@ func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
 // outOfTurn returns why m must not overtake first, which has to wait. Overtaking is normally
 // allowed: a dead control plane does not hold up the workers.
 func outOfTurn(in *core.Input, s *statefile.State, controlPlanes []string, first, m *schema.TalosMachine) string {
-	if m == first || s.Rollback != nil || core.Unavailable(in, m, true) && TurnOf(in, s, m) != cordonedTurn {
+	if m == first || core.RollingBack(s) || core.Unavailable(in, m, true) && TurnOf(in, s, m) != cordonedTurn {
 		return ""
 	}
 	briefWait := slices.ContainsFunc(controlPlanes, func(name string) bool {
@@ -72,9 +72,9 @@ func outOfTurn(in *core.Input, s *statefile.State, controlPlanes []string, first
 func (f *roller) mayNotRoll(m *schema.TalosMachine) string {
 	name := m.Metadata.Name
 	seen, _ := f.In.Observed(name)
-	switch queued := f.Queued(activity.Rollout); {
-	case f.Next.Rollback != nil && f.Next.Rollback.Machine != name:
-		return fmt.Sprintf("the change failed on %s; %s", f.Next.Rollback.Machine, fixTheCommit)
+	switch queued, failed := f.Queued(activity.Rollout), firstRollback(f.Next); {
+	case failed != nil && !rollsBack(f.Next, name):
+		return fmt.Sprintf("the change failed on %s; %s", failed.Machine, fixTheCommit)
 	case queued != "":
 		return queued
 	case f.In.QueuedOperation() != "":

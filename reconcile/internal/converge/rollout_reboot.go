@@ -24,7 +24,7 @@ func rebooting(r *statefile.RolloutState) bool {
 const CordonForRollout = "rollout"
 
 // beginReboot starts with the first machine that may reboot now, and its wave.
-func (f *roller) beginReboot(staged []*schema.TalosMachine) steps.Result {
+func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action, started bool) {
 	for n, m := range staged {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
@@ -43,20 +43,23 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) steps.Result {
 		}
 		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 		wave := steps.NextWave(f.Decision, steps.RebootChange, staged[n:], func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" })
+		var records []*statefile.RolloutState
 		for _, m := range wave {
 			seen, _ := f.In.Observed(m.Metadata.Name)
-			f.Next.Rollout = &statefile.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
+			r := &statefile.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
 				BootID: seen.BootID, From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
-			if len(wave) == 1 {
-				action, _ := f.reboot(m)
-				return steps.Result{Action: action}
+			if len(wave) > 1 {
+				r.Evacuation = steps.NewDrain(f.Decision, CordonForRollout)
 			}
-			f.Next.Rollout.Evacuation = steps.PassedGates(f.Decision, CordonForRollout)
-			core.JoinWave(f.Next, core.LockRollout)
+			setRollout(f.Next, r.Machine, r)
+			records = append(records, r)
 		}
-		return f.advanceWave()
+		for _, r := range records {
+			calls = appendCall(calls, f.resume(r))
+		}
+		return calls, core.FlightOf(f.Next, name).Rollout != nil || len(wave) > 1
 	}
-	return steps.Result{}
+	return nil, false
 }
 
 // awaitGates returns what the health gates wait for, or "". It precedes taking the lock.
@@ -78,7 +81,7 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	case schema.RebootsManual:
 		return fmt.Sprintf("reboot it with 'ichor node reboot %s'", name)
 	default:
-		if preposition, what := f.In.CalendarWait(f.Next); what != "" && f.Next.Rollback == nil {
+		if preposition, what := f.In.CalendarWait(f.Next); what != "" && !rollsBack(f.Next, name) {
 			return fmt.Sprintf("it reboots %s %s, or when you run 'ichor node reboot %s'", preposition, what, name)
 		}
 	}
@@ -96,16 +99,16 @@ func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
 	return ""
 }
 
-// reboot continues with the current machine, even outside a window. done ends the rollout there.
-func (f *roller) reboot(m *schema.TalosMachine) (action *core.Action, done bool) {
-	r, name := f.Next.Rollout, m.Metadata.Name
+// reboot continues with a machine, even outside a window. done ends the rollout there.
+func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	name := m.Metadata.Name
 	state, compared := f.states[name]
 	seen, _ := f.In.Observed(name)
 	if (r.Stopped != "" || r.Phase == core.PhaseLater) && r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
 		return nil, true // The new settings may let the drain succeed, so start again at once.
 	}
 	if r.Stopped != "" {
-		if act := f.disrupt(m, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
+		if act := f.disrupt(m, r, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
 			return act, false
 		}
 		f.verdicts[name] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
@@ -117,14 +120,14 @@ func (f *roller) reboot(m *schema.TalosMachine) (action *core.Action, done bool)
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s has a config change that needs a reboot (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	switch r.Phase {
 	case core.PhaseDrain:
-		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual || f.MateFailed() {
-			f.phase(core.PhaseUncordon) // Git changed, somebody rebooted it, or its wave has failed.
+		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual || f.mateFailed(r) {
+			f.phase(r, core.PhaseUncordon) // Git changed, somebody rebooted it, or its wave has failed.
 			r.Failures = 0
-			return f.reboot(m)
+			return f.reboot(m, r)
 		}
-		return f.drain(m, seen), false
+		return f.drain(m, r, seen), false
 	case core.PhaseReboot:
-		return f.awaitReturn(m)
+		return f.awaitReturn(m, r)
 	case core.PhaseLater:
 		if f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.ComeBack && (!compared || state == configStaged) {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
@@ -143,8 +146,8 @@ func (f *roller) reboot(m *schema.TalosMachine) (action *core.Action, done bool)
 		} else if compared && state == configStaged {
 			r.Evacuation, r.Cause, r.DrainSettings = nil, "", ""
 			f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
-			f.phase(core.PhaseDrain)
-			return f.reboot(m)
+			f.phase(r, core.PhaseDrain)
+			return f.reboot(m, r)
 		}
 		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
 			delete(f.verdicts, name)
@@ -152,24 +155,24 @@ func (f *roller) reboot(m *schema.TalosMachine) (action *core.Action, done bool)
 		}
 		return nil, false
 	}
-	if step := f.disrupt(m, steps.StageUncordon); !step.Done() && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.Patience {
+	if step := f.disrupt(m, r, steps.StageUncordon); !step.Done() && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.Patience {
 		return step.Act, false
 	}
 	if r.Failures > 0 && compared && state == configStaged {
-		f.phase(core.PhaseLater)
-		core.ReleaseLock(f.Next, core.LockRollout)
+		f.phase(r, core.PhaseLater)
+		releaseLock(f.Next)
 		return nil, false
 	}
 	return nil, true
 }
 
-func (f *roller) phase(phase string) {
-	f.Next.Rollout.Phase, f.Next.Rollout.Since = phase, f.In.Timestamp()
+func (f *roller) phase(r *statefile.RolloutState, phase string) {
+	r.Phase, r.Since = phase, f.In.Timestamp()
 }
 
 // disrupt continues the reboot of m from a stage.
-func (f *roller) disrupt(m *schema.TalosMachine, from steps.Stage) steps.Step {
-	r, name := f.Next.Rollout, m.Metadata.Name
+func (f *roller) disrupt(m *schema.TalosMachine, r *statefile.RolloutState, from steps.Stage) steps.Step {
+	name := m.Metadata.Name
 	seen, _ := f.In.Observed(name)
 	_, compared := f.states[name]
 	x := steps.Disruption{Machine: name, Owner: CordonForRollout, Record: &r.Evacuation, Boot: r.BootID, Drain: steps.Drain, Queued: f.Queued(activity.Rollout)}
@@ -190,21 +193,22 @@ func (f *roller) disrupt(m *schema.TalosMachine, from steps.Stage) steps.Step {
 }
 
 // drain drains the machine and then reboots it.
-func (f *roller) drain(m *schema.TalosMachine, seen core.Seen) *core.Action {
-	r, name := f.Next.Rollout, m.Metadata.Name
-	step := f.disrupt(m, steps.StageCheck)
+func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen core.Seen) *core.Action {
+	name := m.Metadata.Name
+	step := f.disrupt(m, r, steps.StageCheck)
 	steps.ReclaimCordon(f.Next, r.Evacuation)
 	switch why, checking := cmp.Or(step.Stuck, step.Wait), step.Stage == steps.StageCheck; {
 	case checking && step.Stuck == "" && r.Evacuation == nil, step.Stage == steps.StageGates:
 		// Nothing was changed yet, and the cause may be an operation that needs the lock.
 		f.verdicts[name] = core.Verdictf("RebootRequired", "waiting to reboot %s for a config change: %s", name, why)
-		endRollout(f.Next)
+		endRollout(f.Next, r)
+		f.yielded = true
 		return nil
 	case checking && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Cluster.Object.Spec.Rollout.Drain.Limit():
 		f.verdicts[name] = core.Verdictf("RollingOut", "waiting to reboot %s for a config change: %s", name, why)
 		return nil
 	case checking, step.Stuck != "":
-		return f.giveUp(m, why)
+		return f.giveUp(m, r, why)
 	case step.Stage != steps.StageCall:
 		if step.Act != nil {
 			why = step.Act.Why + steps.AgentNodeNote(f.Next, *step.Act)
@@ -218,44 +222,16 @@ func (f *roller) drain(m *schema.TalosMachine, seen core.Seen) *core.Action {
 }
 
 // giveUp uncordons a machine that could not be drained, and counts the attempt.
-func (f *roller) giveUp(m *schema.TalosMachine, why string) *core.Action {
-	r, name := f.Next.Rollout, m.Metadata.Name
+func (f *roller) giveUp(m *schema.TalosMachine, r *statefile.RolloutState, why string) *core.Action {
+	name := m.Metadata.Name
 	r.Failures++
 	r.Cause, r.DrainSettings = why, steps.DrainSettings(f.In)
 	if r.Failures >= maxFailures {
-		f.stop(fmt.Sprintf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes; %s",
+		f.stop(r, fmt.Sprintf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes; %s",
 			name, r.Failures, why, steps.FailedDrainHint(f.In, schema.ActionReboot, name)))
 		return nil
 	}
-	f.phase(core.PhaseUncordon)
+	f.phase(r, core.PhaseUncordon)
 	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}
-	return f.disrupt(m, steps.StageUncordon).Act
-}
-
-// awaitReturn waits for a rebooted machine.
-func (f *roller) awaitReturn(m *schema.TalosMachine) (*core.Action, bool) {
-	r, name := f.Next.Rollout, m.Metadata.Name
-	step := f.disrupt(m, steps.StageReturn)
-	if step.NeedKubernetes {
-		return nil, false
-	}
-	missing := step.Wait
-	seen, _ := f.In.Observed(name)
-	_, compared := f.states[name]
-	booted := compared && seen.BootID != "" && seen.BootID != r.BootID
-	switch {
-	case step.Stage > steps.StageReturn, booted && noWorseAfterReboot(r, seen) && core.NeedsRepair(f.In, f.Next, name):
-		r.Failures = 0
-		f.phase(core.PhaseUncordon)
-		return f.reboot(m)
-	case booted && seen.Config.Wanted != r.Digest && core.NeedsRepair(f.In, f.Next, name):
-		return nil, true // It needs the corrected config.
-	case booted && core.FailingFor(f.In, f.Next, name, f.In.Timing.ComeBack) && startRollback(f.Next, core.Unhealthy(f.In, f.Next, name)):
-	case f.In.Elapsed(core.RolloutMoment(r), r.Since) >= f.In.Timing.Return:
-		f.stop(fmt.Sprintf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and %s",
-			name, f.In.Timing.Return, missing, stoppedRemedy))
-		return nil, false
-	}
-	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: missing + steps.WaitNote(f.In, name, r.Since)}
-	return nil, false
+	return f.disrupt(m, r, steps.StageUncordon).Act
 }

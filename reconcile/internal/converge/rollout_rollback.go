@@ -3,68 +3,109 @@ package converge
 import (
 	"fmt"
 	"maps"
+	"slices"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
-// A rollback has no steps of its own. While State.Rollback is set, the machine's previous config
+// A rollback has no steps of its own. While a flight has one, the machine's previous config
 // replaces the one in Git, and the rollout treats that like a revert of the commit.
 
 const fixTheCommit = "the rollout is stopped until you revert or correct the commit"
 
+func rollsBack(s *statefile.State, name string) bool { return core.FlightOf(s, name).Rollback != nil }
+
+func setRollback(s *statefile.State, name string, b *statefile.Rollback) {
+	core.EditFlight(s, name, func(f *statefile.Flight) { f.Rollback = b })
+}
+
+// firstRollback returns the rollback of any machine, or nil.
+func firstRollback(s *statefile.State) *statefile.Rollback {
+	for _, f := range s.AllFlights() {
+		if f.Rollback != nil {
+			return f.Rollback
+		}
+	}
+	return nil
+}
+
 // startRollback rejects the config that the rollout is applying. A rollback is never rolled back.
-func startRollback(next *statefile.State, cause string) bool {
-	r := next.Rollout
-	if next.Rollback != nil || r.From == "" || r.From == r.Digest {
+func startRollback(next *statefile.State, r *statefile.RolloutState, cause string) bool {
+	if rollsBack(next, r.Machine) || r.From == "" || r.From == r.Digest {
 		return false
 	}
-	next.Rollback = &statefile.Rollback{Machine: r.Machine, Digest: r.Digest, To: r.From, Cause: cause}
+	setRollback(next, r.Machine, &statefile.Rollback{Machine: r.Machine, Digest: r.Digest, To: r.From, Cause: cause})
 	return true
 }
 
-// FollowRollback ends a rollback, or makes the previous config the desired one for this decision.
-func FollowRollback(d *steps.Decision) {
-	b := d.Next.Rollback
-	if b == nil {
-		return
+// startRollbacks takes the next step on each machine that is between two steps of its rollback,
+// whatever the others are doing. planned are the calls that this decision already has.
+func (f *roller) startRollbacks(changed, staged []*schema.TalosMachine, planned []core.Action) (calls []core.Action) {
+	for _, flight := range core.Rollouts(f.Next) {
+		name := flight.Machine()
+		if flight.Rollout != nil || flight.Intent != nil || slices.ContainsFunc(planned, func(a core.Action) bool { return a.Machine == name }) {
+			continue
+		}
+		only := func(machines []*schema.TalosMachine) []*schema.TalosMachine {
+			return xslices.Filter(machines, func(m *schema.TalosMachine) bool { return m.Metadata.Name == name })
+		}
+		calls = append(calls, f.start(only(changed), only(staged))...)
 	}
+	return calls
+}
+
+// FollowRollbacks ends each rollback, or makes the previous config the desired one for this decision.
+func FollowRollbacks(d *steps.Decision) {
+	if core.RollingBack(d.Next) {
+		d.In.Seen = maps.Clone(d.In.Seen)
+	}
+	for _, flight := range core.Rollouts(d.Next) {
+		if flight.Rollback != nil {
+			followRollback(d, flight.Rollback, flight.Rollout)
+		}
+	}
+}
+
+func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
 	m := d.In.Cluster.Machine(b.Machine)
 	seen, _ := d.In.Observed(b.Machine)
 	switch {
 	case m == nil || !d.Excluded(m).None():
-		d.Next.Rollback = nil
+		setRollback(d.Next, b.Machine, nil)
 	case seen.Config.Wanted == "" || seen.Config.Active == "":
 		// Wait until the machine responds.
 	case seen.Config.Wanted != b.Digest:
-		d.Next.Rollback = nil // Git changed.
+		setRollback(d.Next, b.Machine, nil) // Git changed.
 	case seen.Previous == nil:
-		endRollback(d, fmt.Sprintf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back; %s",
+		endRollback(d, b, r, fmt.Sprintf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back; %s",
 			b.Machine, b.Cause, fixTheCommit))
-	case d.Next.Rollout == nil && CompareConfigs(d.Next, b.Machine, *seen.Previous) == ConfigSame:
-		endRollback(d, rolledBack(b.Machine, b.Cause))
+	case r == nil && CompareConfigs(d.Next, b.Machine, *seen.Previous) == ConfigSame:
+		endRollback(d, b, r, rolledBack(b.Machine, b.Cause))
 	default:
 		seen.Config = *seen.Previous
-		d.In.Seen = maps.Clone(d.In.Seen)
 		d.In.Seen[b.Machine] = seen
 	}
 }
 
 // endRollback leaves a stopped rollout, which holds the failed config back until Git changes.
-func endRollback(d *steps.Decision, message string) {
-	if d.Next.Intent != nil {
+func endRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, message string) {
+	if d.Next.Intent != nil || core.FlightOf(d.Next, b.Machine).Intent != nil {
 		return
 	}
-	b := d.Next.Rollback
-	if r := d.Next.Rollout; r != nil && r.Digest != b.Digest {
-		endRollout(d.Next)
+	if r != nil && r.Digest != b.Digest {
+		endRollout(d.Next, r)
+		r = nil
 	}
-	if d.Next.Rollout == nil {
-		d.Next.Rollout = &statefile.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: core.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
+	if r == nil {
+		r = &statefile.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: core.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
 	}
-	d.Next.Rollback, d.Next.Rollout.Stopped = nil, message
-	core.ReleaseLock(d.Next, core.LockRollout)
+	r.Stopped = message
+	core.EditFlight(d.Next, b.Machine, func(f *statefile.Flight) { f.Rollout, f.Rollback = r, nil })
+	releaseLock(d.Next)
 }
 
 func rolledBack(machine, cause string) string {

@@ -14,8 +14,8 @@ import (
 
 // verifyTry confirms a tried config once the machine is healthy with it. Talos rolls back a config
 // that is not confirmed in time.
-func (f *roller) verifyTry(m *schema.TalosMachine, seen core.Seen) *core.Action {
-	r, name := f.Next.Rollout, m.Metadata.Name
+func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, seen core.Seen) *core.Action {
+	name := m.Metadata.Name
 	why, caused := core.Unhealthy(f.In, f.Next, name), newProblems(r, seen)
 	limit := core.TryTimeout(f.In.Timing, core.IsControlPlane(m))
 	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
@@ -38,7 +38,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, seen core.Seen) *core.Action 
 		r.Cause = "" // The try is repeated, with the checks that pass then.
 	}
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
-	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r.Cause) {
+	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
 		return nil
 	}
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)
@@ -82,8 +82,7 @@ func apiServerCrashes(r *statefile.RolloutState, seen core.Seen) bool {
 }
 
 // recovered reports whether the rollout may leave a machine that has its new config.
-func recovered(in *core.Input, next *statefile.State, seen core.Seen) bool {
-	r := next.Rollout
+func recovered(in *core.Input, next *statefile.State, r *statefile.RolloutState, seen core.Seen) bool {
 	if r.WasReady {
 		return core.Unhealthy(in, next, r.Machine) == ""
 	}

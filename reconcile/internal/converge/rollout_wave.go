@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -11,59 +12,64 @@ import (
 
 // beginWave changes the first machine of the queue, and the workers that may go with it. Their
 // flights are created with their intents.
-func (f *roller) beginWave(queue []*schema.TalosMachine) steps.Result {
+func (f *roller) beginWave(queue []*schema.TalosMachine) (calls []core.Action) {
 	kind := func(m *schema.TalosMachine) core.ActionKind {
 		return kindOf(f.states[m.Metadata.Name], f.In.Seen[m.Metadata.Name])
 	}
 	change := map[core.ActionKind]steps.Change{core.ActTry: steps.LiveChange, core.ActStage: steps.RebootChange}[kind(queue[0])]
 	wave := steps.NextWave(f.Decision, change, queue, func(m *schema.TalosMachine) bool { return kind(m) == kind(queue[0]) && f.mayNotRoll(m) == "" })
-	if len(wave) == 1 {
-		return steps.Result{Action: f.change(wave[0].Metadata.Name)}
-	}
-	var calls []core.Action
 	for _, m := range wave {
-		call := configAction(f.In, kind(m), m.Metadata.Name, f.In.Seen[m.Metadata.Name])
-		call.InWave = true
-		calls = append(calls, *call)
+		calls = appendCall(calls, f.change(m.Metadata.Name))
 	}
-	return steps.Calls(calls)
+	return calls
 }
 
-// advanceWave continues with the workers of a wave. Retries and rollbacks wait until the others
-// have finished, and then run one at a time.
-func (f *roller) advanceWave() steps.Result {
-	r := steps.AdvanceWave(f.Decision, func() (r steps.Result) {
-		if f.Next.Rollback == nil && !retries(f.Next.Rollout) {
-			r.Action, _ = f.resume()
+func appendCall(calls []core.Action, call *core.Action) []core.Action {
+	if call == nil {
+		return calls
+	}
+	return append(calls, *call)
+}
+
+// resumeWave gives each flight without a pending call its turn. Retries wait for the others.
+func (f *roller) resumeWave() (calls []core.Action) {
+	var retry *statefile.RolloutState
+	for _, flight := range core.Rollouts(f.Next) {
+		switch {
+		case flight.Rollout == nil || flight.Intent != nil:
+		case retries(flight):
+			retry = cmp.Or(retry, flight.Rollout)
+		default:
+			calls = appendCall(calls, f.resume(flight.Rollout))
 		}
-		r.Active = f.Next.Rollback == nil && f.Next.Rollout != nil && f.Next.Rollout.Stopped == "" && !retries(f.Next.Rollout)
-		return r
-	})
-	if !r.Active && r.Action == nil && len(f.Next.Flights) > 0 {
-		endWave(f.Next)
 	}
-	return r
+	if retry != nil && !needsLock(f.Next) {
+		calls = appendCall(calls, f.retryAlone(retry))
+	}
+	return calls
 }
 
-func retries(r *statefile.RolloutState) bool {
-	return r != nil && r.Stopped == "" && (r.Phase == core.PhaseAgain || r.Phase == core.PhaseLater)
+func retries(f statefile.Flight) bool {
+	return f.Rollback == nil && f.Rollout != nil && f.Rollout.Stopped == "" && !core.Advances(f.Rollout)
 }
 
-// endWave hands the most urgent flight that is left to the rollout of one machine. Stopped flights
-// and further rollbacks stay. Further retries return to the queue.
-func endWave(s *statefile.State) {
-	n := slices.IndexFunc(s.Flights, func(f statefile.Flight) bool { return f.Rollback != nil })
-	if n < 0 && s.Rollout == nil {
-		n = max(0, slices.IndexFunc(s.Flights, func(f statefile.Flight) bool { return !core.Stopped(f).None() }))
+// retryAlone continues with one retry of a wave that has finished, and returns the other retries to
+// the queue. If a machine has stopped or rolls back, it returns them all.
+func (f *roller) retryAlone(r *statefile.RolloutState) *core.Action {
+	wave := core.Rollouts(f.Next)
+	failed := slices.ContainsFunc(wave, func(mate statefile.Flight) bool { return !retries(mate) })
+	for _, mate := range wave {
+		if retries(mate) && (failed || mate.Rollout != r) {
+			endRollout(f.Next, mate.Rollout)
+		}
 	}
-	if n >= 0 {
-		core.LeaveWave(s, s.Flights[n].Machine())
+	if failed {
+		return nil
 	}
-	for _, name := range core.Wave(s) {
-		core.Focus(s, name, func() {
-			if s.Rollback == nil && retries(s.Rollout) {
-				endRollout(s)
-			}
-		})
-	}
+	return f.resume(r)
+}
+
+// mateFailed reports whether a machine that is still draining must back out. A repair continues.
+func (f *roller) mateFailed(r *statefile.RolloutState) bool {
+	return !rollsBack(f.Next, r.Machine) && steps.MateFailed(core.Rollouts(f.Next), r.Machine)
 }

@@ -94,7 +94,7 @@ func callOf(intent statefile.Intent) call {
 func Advance(d *steps.Decision) {
 	active, waits := false, core.WaveWaits(d.Next)
 	for _, r := range table {
-		if waits && r.work.Holder() != core.WaveOf(d.Next) {
+		if waits && !r.work.HasLock(d.Next) {
 			continue // A pending call blocks all other work.
 		}
 		yields := r.yields && (activity.Held(d.Next, r.work) || active && !r.work.HasLock(d.Next))
@@ -111,5 +111,5 @@ func Advance(d *steps.Decision) {
 		}
 	}
 	reportRemovedMembers(d)
-	d.Plan.Busy = d.Plan.Busy || d.Next.Rollout != nil && d.Next.Rollout.Stopped == "" || len(d.Next.Joins) > 0
+	d.Plan.Busy = d.Plan.Busy || core.RunningRollout(d.Next) != nil || len(d.Next.Joins) > 0
 }

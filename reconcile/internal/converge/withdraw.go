@@ -15,16 +15,13 @@ func Withdraw(d *steps.Decision) {
 			spendApproval(d, m)
 		}
 	}
-	for {
-		if d.Next.Rollout != nil {
-			endRollout(d.Next) // Talos reverts a tried config by itself.
+	for _, flight := range core.Rollouts(d.Next) {
+		if flight.Rollout != nil {
+			endRollout(d.Next, flight.Rollout) // Talos reverts a tried config by itself.
 		}
-		upgrade.Suspend(d)
-		if d.Next.Rollback = nil; len(d.Next.Flights) == 0 {
-			break
-		}
-		core.LeaveWave(d.Next, d.Next.Flights[0].Machine())
+		setRollback(d.Next, flight.Machine(), nil)
 	}
+	upgrade.Suspend(d)
 	d.Next.Joins, d.Next.GateWaits = nil, nil
 	core.ReleaseLock(d.Next, core.LockJoins)
 	d.PlanCalls(d.Signed)

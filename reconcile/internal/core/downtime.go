@@ -93,8 +93,7 @@ func (d *Downtime) addRunningWork() {
 		}
 	}
 	for _, f := range s.AllFlights() {
-		// A flight that awaits its rollback has failed, and nothing is being done to it.
-		if r := f.Rollout; r != nil && r.Stopped == "" && (f.Rollback == nil || r == s.Rollout) {
+		if r := f.Rollout; r != nil && r.Stopped == "" {
 			switch r.Phase {
 			case PhaseDrain, PhaseStage, PhaseAgain, PhaseLater:
 			case PhaseReboot, PhaseUncordon:

@@ -161,7 +161,7 @@ func quotaRemedy(in *Input, v EtcdView, over []string) string {
 		}
 	}
 	switch other := v.Unavailable(""); {
-	case other != "" && in.State.Rollout == nil && in.State.Lock == nil:
+	case other != "" && AnyRollout(in.State) == nil && in.State.Lock == nil:
 		return fmt.Sprintf("%s; repair %s first, then defragment or %s", fact, other, RaiseQuota(max(quota, size)))
 	case pending && other == "" && v.Voters() == 2:
 		return fact + "; neither of two members can restart with the larger quota without losing quorum, " +

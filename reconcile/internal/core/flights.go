@@ -7,9 +7,122 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// The state machines of rollouts and upgrades handle one machine, whose records are in the state's
-// own fields. The workers of a wave have theirs in State.Flights, and each is exchanged with those
-// fields for its turn. Code that only reads uses FlightOf or State.AllFlights.
+// A flight is the work on one machine, and a wave is the flights of one kind of work. Decisions pass
+// a flight's records explicitly. Only this file knows where they are stored: those of a wave of one
+// are in the state's own fields, and all others in State.Flights.
+
+// Flights returns one flight for each machine that has any. It omits State.Intent, which blocks all work.
+func Flights(s *statefile.State) []statefile.Flight {
+	flights := slices.Clone(s.Flights)
+	of := func(name string) *statefile.Flight {
+		n := slices.IndexFunc(flights, func(f statefile.Flight) bool { return f.Machine() == name })
+		if n < 0 {
+			n, flights = 0, slices.Insert(flights, 0, statefile.Flight{})
+		}
+		return &flights[n]
+	}
+	if r := s.Rollout; r != nil {
+		of(r.Machine).Rollout = r
+	}
+	if b := s.Rollback; b != nil {
+		of(b.Machine).Rollback = b
+	}
+	if u := s.Upgrade; u != nil && u.Node != nil {
+		of(u.Node.Machine).Node = u.Node
+	}
+	if u := s.Upgrade; u != nil && u.Component != nil {
+		of(u.Component.Machine).Component = u.Component
+	}
+	return flights
+}
+
+// Rollouts returns the flights of config changes and rollbacks.
+func Rollouts(s *statefile.State) (wave []statefile.Flight) {
+	for _, f := range Flights(s) {
+		if f.Node, f.Component = nil, nil; f.Rollout != nil || f.Rollback != nil {
+			wave = append(wave, f)
+		}
+	}
+	return wave
+}
+
+// Upgrades returns the flights of Talos and Kubernetes upgrades.
+func Upgrades(s *statefile.State) (wave []statefile.Flight) {
+	for _, f := range Flights(s) {
+		if f.Rollout, f.Rollback = nil, nil; f.Node != nil || f.Component != nil {
+			wave = append(wave, f)
+		}
+	}
+	return wave
+}
+
+// EditFlight creates, changes or ends the flight of a machine.
+func EditFlight(s *statefile.State, name string, edit func(*statefile.Flight)) {
+	flights := Flights(s)
+	n := slices.IndexFunc(flights, func(f statefile.Flight) bool { return f.Machine() == name })
+	if n < 0 {
+		n, flights = len(flights), append(flights, statefile.Flight{})
+	}
+	edit(&flights[n])
+	storeFlights(s, flights)
+}
+
+func storeFlights(s *statefile.State, flights []statefile.Flight) {
+	u := cmp.Or(s.Upgrade, &statefile.Upgrade{})
+	s.Rollout, s.Rollback, u.Node, u.Component, s.Flights = nil, nil, nil, nil, flights
+	oneRollout, oneUpgrade := len(Rollouts(s)) == 1, len(Upgrades(s)) == 1
+	s.Flights = nil
+	for _, f := range flights {
+		if f.Intent == nil && oneRollout && (f.Rollout != nil || f.Rollback != nil) {
+			s.Rollout, s.Rollback, f.Rollout, f.Rollback = f.Rollout, f.Rollback, nil, nil
+		}
+		if f.Intent == nil && oneUpgrade && (f.Node != nil || f.Component != nil) {
+			u.Node, u.Component, f.Node, f.Component = f.Node, f.Component, nil, nil
+		}
+		if f != (statefile.Flight{}) {
+			s.Flights = append(s.Flights, f)
+		}
+	}
+}
+
+// DropIntent removes an intent, wherever it is stored.
+func DropIntent(s *statefile.State, intent statefile.Intent) {
+	if s.Intent != nil && s.Intent.Machine == intent.Machine {
+		s.Intent = nil
+		return
+	}
+	EditFlight(s, intent.Machine, func(f *statefile.Flight) { f.Intent = nil })
+}
+
+// RollingBack reports whether any machine is being rolled back.
+func RollingBack(s *statefile.State) bool {
+	return slices.ContainsFunc(s.AllFlights(), func(f statefile.Flight) bool { return f.Rollback != nil })
+}
+
+// Advances reports whether the rollout on a machine is neither stopped nor waiting for a retry.
+func Advances(r *statefile.RolloutState) bool {
+	return r != nil && r.Stopped == "" && r.Phase != PhaseAgain && r.Phase != PhaseLater
+}
+
+// FindRollout returns the rollout on the first machine that matches, or nil.
+func FindRollout(s *statefile.State, match func(*statefile.RolloutState) bool) *statefile.RolloutState {
+	for _, f := range s.AllFlights() {
+		if f.Rollout != nil && match(f.Rollout) {
+			return f.Rollout
+		}
+	}
+	return nil
+}
+
+// AnyRollout returns the rollout on any machine, or nil.
+func AnyRollout(s *statefile.State) *statefile.RolloutState {
+	return FindRollout(s, func(*statefile.RolloutState) bool { return true })
+}
+
+// RunningRollout returns the rollout on any machine where it has not stopped, or nil.
+func RunningRollout(s *statefile.State) *statefile.RolloutState {
+	return FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped == "" })
+}
 
 // FlightOf returns the records of the work on one machine, wherever they are stored.
 func FlightOf(s *statefile.State, name string) (of statefile.Flight) {
@@ -40,24 +153,12 @@ func FlightOf(s *statefile.State, name string) (of statefile.Flight) {
 	return of
 }
 
-// Wave returns the workers of the wave. All belong to the same work.
+// Wave returns the machines that are in flight together. It omits a machine that goes alone.
 func Wave(s *statefile.State) (names []string) {
 	for _, f := range s.Flights {
 		names = append(names, f.Machine())
 	}
 	return names
-}
-
-// WaveOf returns the lock holder that the wave belongs to, or "" if there is no wave. It must not
-// be used within Focus, where the first flight may be exchanged.
-func WaveOf(s *statefile.State) string {
-	switch {
-	case len(s.Flights) == 0:
-		return ""
-	case s.Flights[0].Node != nil || s.Flights[0].Component != nil:
-		return LockUpgrade
-	}
-	return LockRollout
 }
 
 // WaveWaits reports whether a call to a worker of the wave is pending.
@@ -95,52 +196,7 @@ func DrainOf(f statefile.Flight) (e *statefile.Evacuation) {
 	return e
 }
 
-// JoinWave moves the records of work from the state's own fields to a new flight.
-func JoinWave(s *statefile.State, work string) {
-	s.Flights = append(s.Flights, statefile.Flight{})
-	exchange(s, len(s.Flights)-1, work)
-}
-
-// Focus runs do with the flight of a machine in the state's own fields. For a machine without a
-// flight, it only runs do. A flight cannot release the lock, which the others may still need.
-func Focus(s *statefile.State, name string, do func()) {
-	n, work, lock := flightIndex(s, name), WaveOf(s), s.Lock
-	if n < 0 {
-		do()
-		return
-	}
-	exchange(s, n, work)
-	do()
-	exchange(s, n, work)
-	s.Lock = cmp.Or(s.Lock, lock)
-	dropEmptyFlights(s)
-}
-
-// LeaveWave moves the flight of a machine to the state's own fields, whose records take its place.
-func LeaveWave(s *statefile.State, name string) {
-	exchange(s, flightIndex(s, name), WaveOf(s))
-	dropEmptyFlights(s)
-}
-
-// InWave reports whether a machine has a flight.
-func InWave(s *statefile.State, name string) bool { return flightIndex(s, name) >= 0 }
-
-func flightIndex(s *statefile.State, name string) int {
-	return slices.IndexFunc(s.Flights, func(f statefile.Flight) bool { return f.Machine() == name })
-}
-
-func exchange(s *statefile.State, n int, work string) {
-	f := &s.Flights[n]
-	s.Intent, f.Intent = f.Intent, s.Intent
-	if u := s.Upgrade; work == LockUpgrade {
-		u.Node, f.Node, u.Component, f.Component = f.Node, u.Node, f.Component, u.Component
-	} else {
-		s.Rollout, f.Rollout, s.Rollback, f.Rollback = f.Rollout, s.Rollout, f.Rollback, s.Rollback
-	}
-}
-
-func dropEmptyFlights(s *statefile.State) {
-	if s.Flights = slices.DeleteFunc(s.Flights, func(f statefile.Flight) bool { return f == statefile.Flight{} }); len(s.Flights) == 0 {
-		s.Flights = nil
-	}
+// InWave reports whether a machine is in flight together with others.
+func InWave(s *statefile.State, name string) bool {
+	return slices.ContainsFunc(s.Flights, func(f statefile.Flight) bool { return f.Machine() == name })
 }

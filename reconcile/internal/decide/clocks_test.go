@@ -98,7 +98,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 				}
 			},
 			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
-				result, _ := decide.Resolve(in, s, etcd)
+				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
 				return result != steps.ResolveWait
 			},
 		},
@@ -109,7 +109,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 					Operation: "d1"}
 			},
 			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
-				result, _ := decide.Resolve(in, s, etcd)
+				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
 				return result != steps.ResolveWait
 			},
 		},
@@ -123,7 +123,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 				decidetest.ChangeSeen(*s, "cp-3", func(seen *core.Seen) { seen.Etcd.MemberID = 0 })
 			},
 			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
-				result, _ := decide.Resolve(in, s, etcd)
+				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
 				return result != steps.ResolveWait
 			},
 		},
@@ -203,7 +203,7 @@ func TestWhoTakesOverLateLooksForAsLongAsASilenceTakes(t *testing.T) {
 			at := func() steps.Resolution {
 				*s.In.WriterAge = clock.passed
 				in := aged(s.In, clock, known, state)
-				result, _ := decide.Resolve(in, core.CloneState(state), core.ViewEtcd(in))
+				result, _ := decide.Resolve(in, core.CloneState(state), core.ViewEtcd(in), *state.Intent)
 				return result
 			}
 			require.Equal(t, steps.ResolveWait, at())
@@ -258,7 +258,7 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 			}
 			next := core.CloneState(in.State)
 			next.Intent = &intent
-			got, say := decide.Resolve(in, next, core.ViewEtcd(in))
+			got, say := decide.Resolve(in, next, core.ViewEtcd(in), *next.Intent)
 			require.Equal(t, test.want, got, say)
 		})
 	}
@@ -272,11 +272,11 @@ func TestACallThatOnlyALostEtcdCouldSettleSaysTheWayOut(t *testing.T) {
 		s.In.State.Operations = []*statefile.OperationState{{Digest: "d1", Name: "op", Phase: statefile.OperationRunning}}
 		next := core.CloneState(s.In.State)
 		next.Intent = &statefile.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Operation: operation, At: s.In.Now}
-		_, say := decide.Resolve(s.In, next, s.Etcd)
+		_, say := decide.Resolve(s.In, next, s.Etcd, *next.Intent)
 		require.Contains(t, say, "etcd has not returned a member list since")
 		require.NotContains(t, say, "recover-cluster")
 		next.Intent.At = s.In.Now.Add(-s.In.Timing.Return)
-		got, say := decide.Resolve(s.In, next, s.Etcd)
+		got, say := decide.Resolve(s.In, next, s.Etcd, *next.Intent)
 		require.Equal(t, steps.ResolveWait, got)
 		require.Contains(t, say, "ichor restore --recover-cluster")
 	}

@@ -34,7 +34,7 @@ func decide(d *steps.Decision) {
 	upgrade.TrackRequests(d)
 	converge.TrackKubeProxy(d)
 	recordObservations(d)
-	converge.FollowRollback(d)
+	converge.FollowRollbacks(d)
 	converge.AdoptEtcd(d.In, d.Next, d.Etcd)
 	ops.FollowRotation(d)
 	ops.Admit(d)
@@ -50,8 +50,10 @@ func decide(d *steps.Decision) {
 	if foreignLock(d) {
 		return
 	}
-	if d.Next.Intent != nil && !settleIntent(d) {
-		return
+	if intent := d.Next.Intent; intent != nil {
+		if d.Plan.Resolved = settleIntent(d, *intent); d.Plan.Resolved == nil {
+			return
+		}
 	}
 	if !settleWave(d) {
 		if !d.In.Observes() {

@@ -177,8 +177,8 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	in := d.Input()
 	next := core.CloneState(d.State)
 	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: core.PhaseReboot}
-	intent := statefile.Intent{Action: string(core.ActReboot), Machine: "w-1", BootID: "boot-2", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
-	converge.ResolveRolledReboot(&steps.Decision{In: &in, Next: next}, intent)
+	intent := statefile.Intent{Action: string(core.ActReboot), Machine: "w-1", BootID: "boot-2", Digest: "new", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
+	converge.Resolver(intent)(&steps.Decision{In: &in, Next: next}, intent)
 	require.Contains(t, next.Rollout.Stopped, "check its console")
 	require.NotContains(t, next.Rollout.Stopped, "ichor node reboot", "no call reaches it")
 }

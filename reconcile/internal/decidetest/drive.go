@@ -114,7 +114,8 @@ func (d *Drive) Pass() (*core.Action, error) {
 		Carrier: a.Via, Member: MemberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Operation: a.Operation, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(d.Model.Now)})
 	d.State = next
 	d.Log = append(d.Log, a.String())
-	d.State.Intent.Outcome, d.State.Intent.Message = d.Model.Apply(a)
+	intent := core.FlightOf(next, a.Machine).Intent
+	intent.Outcome, intent.Message = d.Model.Apply(a)
 	return &a, nil
 }
 

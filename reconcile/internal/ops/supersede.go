@@ -33,7 +33,7 @@ func PendingRepair(d *steps.Decision) *statefile.OperationState {
 		if held.Why != "" && !superseded(d.Next, held.Operation, op) {
 			continue
 		}
-		if why, _ := waitsFor(d.Next, op); why == "" && d.Next.Intent == nil || cannotVerify(d) != "" {
+		if why, _ := waitsFor(d.Next, op); why == "" && len(d.Next.Intents()) == 0 || cannotVerify(d) != "" {
 			continue
 		}
 		spec, refusal := verifyToStart(d, op)
@@ -85,8 +85,7 @@ func Supersede(d *steps.Decision, repair *statefile.OperationState) {
 
 // EndsIntent reports whether a repair ends the wait for the pending call. A machine that responds
 // may still be acting on the call, so only an unreachable one qualifies.
-func EndsIntent(d *steps.Decision, repair *statefile.OperationState) bool {
-	intent := *d.Next.Intent
+func EndsIntent(d *steps.Decision, repair *statefile.OperationState, intent statefile.Intent) bool {
 	if _, responds := d.In.Observed(intent.Machine); responds || intent.Machine != repair.Target || intent.Carrier != "" ||
 		intent.Action == string(core.ActBootstrap) || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet) {
 		return false

@@ -54,8 +54,8 @@ func nextUpgrade(s Situation) move {
 	}
 	name, image := m.Metadata.Name, upgrade.Describe(s.Next, s.Op, s.Spec.Node)
 	r := upgrade.AdvanceSigned(s.Decision, m, s.Op, upgradeSpec(s))
-	upgrade.Report(s.Decision, r)
-	switch n := upgrade.NodeOf(s.Next); {
+	upgrade.Report(s.Decision, name, r)
+	switch n := core.FlightOf(s.Next, name).Node; {
 	case r.None():
 		return move{Done: fmt.Sprintf("%s runs %s and is Ready", name, image)}
 	case upgrade.Failed(r):

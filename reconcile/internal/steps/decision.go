@@ -42,9 +42,8 @@ type Decision struct {
 	// awaited holds the waits for health gates that this decision has continued.
 	awaited []*statefile.GateWait
 	// Upgrade is the cluster's status while an upgrade is due.
-	Upgrade    core.Verdict
-	mateFailed bool
-	counted    *workerCount
+	Upgrade core.Verdict
+	counted *workerCount
 }
 
 // prepare creates records for the machines in Git and drops obsolete ones.

@@ -104,44 +104,28 @@ func zoneOf(in *core.Input, m *schema.TalosMachine) string {
 	return zone
 }
 
-// PassedGates returns the record of a drain that starts without checking the gates again, because
+// NewDrain returns the record of a drain that starts without checking the gates again, because
 // the first machine of its wave has just passed them.
-func PassedGates(d *Decision, owner string) *statefile.Evacuation {
+func NewDrain(d *Decision, owner string) *statefile.Evacuation {
 	return &statefile.Evacuation{Owner: owner, Since: d.In.Timestamp()}
 }
 
-// AdvanceWave gives each flight without a pending call its turn, and returns all their calls. The
-// wave is Active, and keeps the lock, while any flight is.
-func AdvanceWave(d *Decision, turn func() Result) Result {
-	work, names := core.WaveOf(d.Next), core.Wave(d.Next)
-	var calls []core.Action
-	active := core.WaveWaits(d.Next)
-	for _, name := range names {
-		core.Focus(d.Next, name, func() {
-			if d.Next.Intent != nil {
-				return
-			}
-			d.mateFailed = slices.ContainsFunc(d.Next.Flights, core.Failed)
-			r := turn()
-			if d.mateFailed, active = false, active || r.Active; r.Action != nil {
-				r.Action.InWave = true
-				calls = append(calls, *r.Action)
-			}
-		})
+// Together returns the result that plans one call for each of some flights of a wave. The calls of
+// a wave of one block all other work until they are resolved.
+func Together(d *Decision, holder string, wave []statefile.Flight, calls []core.Action) Result {
+	for n := range calls {
+		calls[n].InWave = len(calls) > 1 || core.InWave(d.Next, calls[n].Machine)
 	}
-	if !active {
-		core.ReleaseLock(d.Next, work)
-	} else if l := d.Next.Lock; l != nil && l.Holder == work {
-		l.Reason = "a wave of " + plural.Of(len(names), "worker", "workers")
+	if l := d.Next.Lock; len(wave) > 1 && l != nil && l.Holder == holder {
+		l.Reason = "a wave of " + plural.Of(len(wave), "worker", "workers")
 	}
-	r := Calls(calls)
-	r.Active, d.Plan.Busy = active, d.Plan.Busy || active
-	return r
+	return Calls(calls)
 }
 
-// MateFailed reports, during the turn of a flight, whether another one has failed. A machine that
-// is still draining then backs out.
-func (d *Decision) MateFailed() bool { return d.mateFailed }
+// MateFailed reports whether another flight of a machine's wave has failed.
+func MateFailed(wave []statefile.Flight, name string) bool {
+	return slices.ContainsFunc(wave, func(f statefile.Flight) bool { return f.Machine() != name && core.Failed(f) })
+}
 
 // waitsForMate reports whether another worker of the machine's wave is down. A disruption budget
 // may block this machine's drain until that one is back. One that is long overdue does not count,

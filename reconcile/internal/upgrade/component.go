@@ -35,7 +35,7 @@ func imageChanges(c *statefile.ComponentUpgrade) []imageChange {
 func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Result {
 	u := d.Next.Upgrade
 	if m := d.In.Cluster.Machine(c.Machine); m == nil || !d.Excluded(m).None() {
-		u.Component = nil
+		setComponent(d.Next, c.Machine, nil)
 		return steps.Result{}
 	}
 	seen, _ := d.In.Observed(c.Machine)
@@ -48,7 +48,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 				requestSync(d)
 			}
 		}
-		u.Component = nil
+		setComponent(d.Next, c.Machine, nil)
 		return steps.Result{}
 	}
 	revertIfSuperseded(d, c, seen)

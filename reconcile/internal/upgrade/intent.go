@@ -18,7 +18,7 @@ func KeepsLock(*statefile.State, statefile.Intent, steps.Outcome) bool { return 
 
 // RecordIntent makes the changes that are stored together with an upgrade's intent.
 func RecordIntent(s *statefile.State, _ core.Action, intent statefile.Intent) {
-	n := NodeOf(s)
+	n := core.FlightOf(s, intent.Machine).Node
 	switch kind := core.ActionKind(intent.Action); kind {
 	case core.ActForfeit:
 		n.Forfeited = true
@@ -49,10 +49,10 @@ var Resolvers = map[core.ActionKind]func(*steps.Decision, statefile.Intent) step
 // Resolve finds the outcome of an upgrade's intent and updates the next state.
 func Resolve(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	resolver := Resolvers[core.ActionKind(intent.Action)]
-	switch {
+	switch f := core.FlightOf(d.Next, intent.Machine); {
 	case resolver == nil:
 		return steps.Waiting("another version of Ichor must finish it")
-	case d.Next.Upgrade == nil || machineOf(d.Next.Upgrade) != intent.Machine || d.Next.Machines[intent.Machine] == nil:
+	case f.Node == nil && f.Component == nil || d.Next.Machines[intent.Machine] == nil:
 		return steps.TimedOut("its upgrade has ended")
 	case intent.Outcome == statefile.OutcomeRefused:
 		return resolveRefusal(d, intent)
@@ -66,13 +66,13 @@ func ReportIntent(d *steps.Decision, intent statefile.Intent, progress core.Verd
 		return progress
 	}
 	r := working("waiting for the %s call to %s", intent.Action, intent.Machine)
-	if n := NodeOf(d.Next); n != nil && n.Phase == core.UpgradeReboot {
+	if n := core.FlightOf(d.Next, intent.Machine).Node; n != nil && n.Phase == core.UpgradeReboot {
 		r = working("rebooting %s", intent.Machine)
 		if note := steps.WaitNote(d.In, intent.Machine, intent.At); note != "" {
 			r.Message += ": it is unreachable" + note
 		}
 	}
-	Report(d, r)
+	Report(d, intent.Machine, r)
 	return core.Verdict{}
 }
 
@@ -83,7 +83,7 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	if refused && d.In.IntentAge(intent) < 4*d.In.Timing.Retry {
 		return steps.Waiting(outcome.Failure)
 	}
-	if c := d.Next.Upgrade.Component; c != nil {
+	if c := core.FlightOf(d.Next, intent.Machine).Component; c != nil {
 		if refused {
 			if c.Failures++; c.Failures >= maxFailures {
 				c.Since, c.Stopped = d.In.Timestamp(), outcome.Failure+"; revert or correct the commit"
@@ -91,7 +91,7 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		}
 		return outcome
 	}
-	n := node{Decision: d, NodeUpgrade: NodeOf(d.Next)}
+	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
 	switch core.ActionKind(intent.Action) {
 	case core.ActInstall, core.ActLegacyUpgrade:
 		d.Next.Machines[n.Machine].InstalledOn, d.Next.Machines[n.Machine].DefaultEntry = "", nil
@@ -121,7 +121,7 @@ func resolveForfeit(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 }
 
 func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	n := node{Decision: d, NodeUpgrade: NodeOf(d.Next)}
+	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
 	switch intent.Outcome {
 	case statefile.OutcomeOK:
 		n.Confirmed = true
@@ -151,7 +151,7 @@ func (n node) installFailed(intent statefile.Intent) steps.Outcome {
 
 // resolveLegacyUpgrade waits for the reboot, which follows even a failed install.
 func resolveLegacyUpgrade(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	n := node{Decision: d, NodeUpgrade: NodeOf(d.Next)}
+	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
 	outcome := resolveReboot(d, intent)
 	if intent.Outcome == statefile.OutcomeFailed && outcome.Result != steps.ResolveWait {
 		return n.installFailed(intent)
@@ -171,7 +171,7 @@ func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 }
 
 func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	component, c := talos.Talos, d.Next.Upgrade.Component
+	component, c := talos.Talos, core.FlightOf(d.Next, intent.Machine).Component
 	if c != nil {
 		component = talos.Component(c.Component)
 	}

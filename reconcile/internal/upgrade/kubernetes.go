@@ -124,13 +124,15 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 			return sending(d.Queued(activity.Upgrade), move.Act)
 		}
 	}
-	return startWave(d, wave, func(m *schema.TalosMachine) {
+	for _, m := range wave {
 		c, images := stepOf(d, m, next.component), d.In.Seen[m.Metadata.Name].Config.Images
-		u.Component = &statefile.ComponentUpgrade{Machine: c.machine, Component: string(c.component), From: images.Of(c.component), To: c.image, Since: d.In.Timestamp()}
+		record := &statefile.ComponentUpgrade{Machine: c.machine, Component: string(c.component), From: images.Of(c.component), To: c.image, Since: d.In.Timestamp()}
 		if together {
-			u.Component.SchedulerFrom, u.Component.SchedulerTo = images.Scheduler, scheduler.image
+			record.SchedulerFrom, record.SchedulerTo = images.Scheduler, scheduler.image
 		}
-	})
+		setComponent(d.Next, c.machine, record)
+	}
+	return advanceWave(d)
 }
 
 // kubeletWave returns the machine of the first step. For a worker's kubelet, it adds the wave.

@@ -62,7 +62,7 @@ func (n node) watchStopped() steps.Result {
 		return n.end() // A signed reinstall failed, and the machine matches Git.
 	case n.Phase == core.UpgradeDrain && n.DrainSettings != steps.DrainSettings(n.In):
 		return n.end()
-	case n.Phase == core.UpgradeDrain && n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) && len(n.Next.Flights) == 0:
+	case n.Phase == core.UpgradeDrain && n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) && len(core.Upgrades(n.Next)) == 1:
 		return n.retryDrain()
 	}
 	// A reboot that has not happened may still happen.
@@ -78,11 +78,11 @@ func (n node) retryDrain() steps.Result {
 	n.end()
 	n.Evacuation = nil
 	r := start(n.Decision)
-	switch next := NodeOf(n.Next); {
-	case next != nil:
-		next.Failures = n.Failures
-	case n.Next.Upgrade != nil && n.Next.Upgrade.Component == nil:
-		n.Next.Upgrade.Node = n.NodeUpgrade
+	switch wave := core.Upgrades(n.Next); {
+	case len(wave) > 0 && wave[0].Node != nil:
+		wave[0].Node.Failures = n.Failures
+	case len(wave) == 0 && n.Next.Upgrade != nil:
+		setNode(n.Next, n.Machine, n.NodeUpgrade)
 		r = steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
 	}
 	return r

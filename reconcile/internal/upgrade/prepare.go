@@ -39,12 +39,12 @@ func postponed(d *steps.Decision, reboots bool) string {
 // clusterBusy returns why the cluster is not ready for the next step of the work, or "".
 func clusterBusy(d *steps.Decision, w activity.Work) string {
 	healthy, why := d.Etcd.Healthy(d.Wanted)
-	switch r := d.Next.Rollout; {
+	switch {
 	case d.Next.Revision.Problem != "":
 		return "Git cannot be read, so a revert would go unnoticed"
 	case d.In.QueuedOperation() != "":
 		return fmt.Sprintf("operation %s runs first", d.In.QueuedOperation())
-	case d.Next.Rollback != nil, r != nil && r.Stopped == "":
+	case core.RollingBack(d.Next), core.RunningRollout(d.Next) != nil:
 		return "a config change is rolling out"
 	case !healthy:
 		return "etcd is not healthy: " + why + core.DeadMemberHint(d.In, d.Etcd)

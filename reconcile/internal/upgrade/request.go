@@ -52,7 +52,7 @@ func PrecedesReboot(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
 	request := d.Next.Machines[name].Upgrade
 	return request != nil && needsInstall(seen, request) && d.Upgrade.None() && postponed(d, true) != "" &&
-		d.Next.Rollback == nil && !core.NeedsRepair(d.In, d.Next, name)
+		!core.RollingBack(d.Next) && !core.NeedsRepair(d.In, d.Next, name)
 }
 
 func requestChanges(d *steps.Decision, previous *core.Previous) {
@@ -72,7 +72,7 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 			restart(d)
 			memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{From: from})
 			if n := core.FlightOf(d.Next, name).Node; n != nil && n.Stopped != "" {
-				core.Focus(d.Next, name, func() { node{Decision: d, NodeUpgrade: n}.giveUp() }) // The machine need not respond.
+				node{Decision: d, NodeUpgrade: n}.giveUp() // The machine need not respond.
 			}
 		}
 		if before.KubernetesVersion != after.KubernetesVersion {
@@ -130,14 +130,6 @@ func restart(d *steps.Decision) *statefile.Upgrade {
 	u := current(d)
 	u.Since, u.Done = d.In.Timestamp(), 0
 	return u
-}
-
-// NodeOf returns the Talos upgrade of a machine that is in progress or stopped, or nil.
-func NodeOf(s *statefile.State) *statefile.NodeUpgrade {
-	if s.Upgrade == nil {
-		return nil
-	}
-	return s.Upgrade.Node
 }
 
 // Conditions returns the messages of a machine's UpgradePending and Ahead conditions. They do not

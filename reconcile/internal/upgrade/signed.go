@@ -15,14 +15,16 @@ import (
 func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) (refuse, wait string) {
 	name := m.Metadata.Name
 	own := core.FlightOf(d.Next, name).Node
-	switch n := NodeOf(d.Next); {
-	case d.Next.Upgrade != nil && d.Next.Upgrade.Component != nil:
-		return "", "waiting for the Kubernetes upgrade of " + d.Next.Upgrade.Component.Machine
-	case n == nil || n == own || own != nil && n.Stopped != "":
-	case n.Stopped != "":
-		return fmt.Sprintf("the upgrade is stopped at %s; retry or pause that machine first, or revert the commit", n.Machine), ""
-	default:
-		return "", "waiting for the upgrade of " + n.Machine
+	for _, f := range core.Upgrades(d.Next) {
+		switch n := f.Node; {
+		case n == nil:
+			return "", "waiting for the Kubernetes upgrade of " + f.Component.Machine
+		case n == own || own != nil && n.Stopped != "":
+		case n.Stopped != "":
+			return fmt.Sprintf("the upgrade is stopped at %s; retry or pause that machine first, or revert the commit", n.Machine), ""
+		default:
+			return "", "waiting for the upgrade of " + n.Machine
+		}
 	}
 	if refuse, wait = checkMachine(d, m, spec); refuse != "" {
 		return refuse, ""
@@ -48,13 +50,12 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 // AdvanceSigned takes the next step of a signed upgrade, which holds the cluster lock. It returns
 // the zero Result once the machine runs the new installation.
 func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) steps.Result {
-	u := current(d)
-	if u.Node == nil || u.Node.Operation != op.Digest {
-		if r := startSigned(d, m, op, spec); !r.None() || u.Node == nil || u.Node.Operation != op.Digest {
+	if current(d); drivenBy(d.Next, op.Digest) == nil {
+		if r := startSigned(d, m, op, spec); !r.None() || drivenBy(d.Next, op.Digest) == nil {
 			return r
 		}
 	}
-	n := node{Decision: d, NodeUpgrade: u.Node, signed: spec}
+	n := node{Decision: d, NodeUpgrade: drivenBy(d.Next, op.Digest), signed: spec}
 	r := n.advance()
 	if r.None() && n.Phase != core.UpgradeUncordon {
 		return waiting(cmp.Or(cmp.Or(CheckSigned(d, m, spec)), "the upgrade was interrupted"))
@@ -62,10 +63,20 @@ func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Oper
 	return r
 }
 
+// drivenBy returns the Talos upgrade that an operation drives, or nil.
+func drivenBy(s *statefile.State, operation string) *statefile.NodeUpgrade {
+	for _, f := range s.AllFlights() {
+		if f.Node != nil && f.Node.Operation == operation {
+			return f.Node
+		}
+	}
+	return nil
+}
+
 // Installing reports whether an operation has sent the install that its machine is still working on.
 func Installing(s *statefile.State, operation string) bool {
-	n := NodeOf(s)
-	return n != nil && n.Operation == operation && n.Phase != core.UpgradeDrain && n.Phase != core.UpgradeInstall
+	n := drivenBy(s, operation)
+	return n != nil && n.Phase != core.UpgradeDrain && n.Phase != core.UpgradeInstall
 }
 
 // Arrived reports whether the machine has completed an operation's install while that was paused.
@@ -77,7 +88,7 @@ func Arrived(d *steps.Decision, name string, op *statefile.OperationState, spec 
 
 // Describe returns an operation's installer with the digest that its machine pulled, if known.
 func Describe(s *statefile.State, op *statefile.OperationState, spec *schema.NodeOperation) string {
-	if n := NodeOf(s); n != nil && n.Operation == op.Digest {
+	if n := drivenBy(s, op.Digest); n != nil {
 		return withDigest(spec.Image, n.Pulled)
 	}
 	return spec.Image
@@ -92,10 +103,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if why := cmp.Or(CheckSigned(d, m, spec)); why != "" {
 		return waiting(why)
 	}
-	if inWave(d.Next) && core.InWave(d.Next, name) {
-		core.LeaveWave(d.Next, name)
-	}
-	if n := u.Node; n != nil && n.Stopped == "" {
+	if n := core.FlightOf(d.Next, name).Node; n != nil && n.Stopped == "" {
 		if n.Image != spec.Image {
 			return waiting(fmt.Sprintf("%s is still being upgraded to %s", name, n.Image))
 		}
@@ -114,7 +122,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 			return r
 		}
 	}
-	if n := u.Node; n != nil {
+	if n := core.FlightOf(d.Next, name).Node; n != nil {
 		steps.ReleaseCordon(d.Next, name, n.Evacuation)
 	}
 	if seen, _ := d.In.Observed(name); defaultUnknown(d.Next.Machines[name], seen) {

@@ -116,11 +116,12 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 			return r
 		}
 	}
-	return startWave(d, wave, func(m *schema.TalosMachine) {
+	for _, m := range wave {
 		if n := newNode(d, m, installers[m]); len(wave) > 1 {
-			n.Evacuation = steps.PassedGates(d, cordonOwner)
+			n.Evacuation = steps.NewDrain(d, cordonOwner)
 		}
-	})
+	}
+	return advanceWave(d)
 }
 
 func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {

@@ -50,30 +50,21 @@ func Next(d *steps.Decision) steps.Result {
 }
 
 func advanceRequests(d *steps.Decision) steps.Result {
-	u := d.Next.Upgrade
-	if u == nil {
+	if d.Next.Upgrade == nil {
 		return steps.Result{}
 	}
-	if n := u.Node; n != nil && n.Operation != "" {
-		if op := core.OperationOf(d.Next, n.Operation); op != nil && op.Phase == statefile.OperationRunning {
-			return steps.Result{}
-		}
-		n.Operation = ""
-	}
-	var r steps.Result
-	if !core.WaveWaits(d.Next) {
-		r = resume(d)
-		reportMachine(d, r)
-	}
-	if inWave(d.Next) && !r.Active {
-		if wave := advanceWave(d); !wave.None() {
-			r = wave
+	for _, f := range core.Upgrades(d.Next) {
+		if n := f.Node; n != nil && n.Operation != "" {
+			if op := core.OperationOf(d.Next, n.Operation); op != nil && op.Phase == statefile.OperationRunning {
+				return steps.Result{}
+			}
+			n.Operation = ""
 		}
 	}
+	r := advanceWave(d)
 	if r.None() {
 		core.ReleaseLock(d.Next, core.LockUpgrade)
 		r = start(d)
-		reportMachine(d, r)
 	} else {
 		recount(d)
 	}
@@ -92,15 +83,20 @@ func takeLock(d *steps.Decision, r steps.Result) {
 	}
 }
 
-// resume continues with the current machine, even outside a window.
-func resume(d *steps.Decision) steps.Result {
-	switch u := d.Next.Upgrade; {
-	case u.Node != nil:
-		return node{Decision: d, NodeUpgrade: u.Node}.advance()
-	case u.Component != nil:
-		return advanceComponent(d, u.Component)
+// resume continues with one machine, even outside a window.
+func resume(d *steps.Decision, f statefile.Flight) steps.Result {
+	if f.Node != nil {
+		return node{Decision: d, NodeUpgrade: f.Node}.advance()
 	}
-	return steps.Result{}
+	return advanceComponent(d, f.Component)
+}
+
+func setNode(s *statefile.State, name string, n *statefile.NodeUpgrade) {
+	core.EditFlight(s, name, func(f *statefile.Flight) { f.Node = n })
+}
+
+func setComponent(s *statefile.State, name string, c *statefile.ComponentUpgrade) {
+	core.EditFlight(s, name, func(f *statefile.Flight) { f.Component = c })
 }
 
 // start selects the next machine or wave. Talos goes first, unless it needs the newer Kubernetes.
@@ -142,13 +138,15 @@ func Suspend(d *steps.Decision) {
 	if u == nil {
 		return
 	}
-	if u.Node != nil {
-		node{Decision: d, NodeUpgrade: u.Node}.end()
+	for _, f := range core.Upgrades(d.Next) {
+		if f.Node != nil {
+			node{Decision: d, NodeUpgrade: f.Node}.end()
+		}
+		setComponent(d.Next, f.Machine(), nil)
 	}
 	if u.Kubernetes {
 		_, u.Kubernetes = kubernetesQueue(d)
 	}
-	u.Component = nil
 	enterStage(u, "", 0)
 	core.ReleaseLock(d.Next, core.LockUpgrade)
 	dropIfFinished(d)
@@ -158,7 +156,7 @@ func Suspend(d *steps.Decision) {
 func dropIfFinished(d *steps.Decision) {
 	requested := func(m *schema.TalosMachine) bool { return d.Next.Machines[m.Metadata.Name].Upgrade != nil }
 	if !d.Next.Upgrade.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) && !etcdImageRises(d) &&
-		!inWave(d.Next) {
+		len(core.Upgrades(d.Next)) == 0 {
 		d.Next.Upgrade = nil
 	}
 }
@@ -171,14 +169,14 @@ func workerDown(d *steps.Decision, name string) bool {
 
 // Interrupt stops an upgrade that waits for the machine. It continues if the machine recovers.
 func Interrupt(d *steps.Decision, name, why string) {
-	u := d.Next.Upgrade
-	if u == nil || machineOf(u) != name {
+	f := core.FlightOf(d.Next, name)
+	if f.Node == nil && f.Component == nil {
 		return
 	}
 	_, responds := d.In.Observed(name)
-	switch n := (node{Decision: d, NodeUpgrade: u.Node}); {
-	case u.Node == nil:
-		u.Component.Stopped = cmp.Or(u.Component.Stopped, why+"; repair the machine, or revert the commit")
+	switch n := (node{Decision: d, NodeUpgrade: f.Node}); {
+	case f.Node == nil:
+		f.Component.Stopped = cmp.Or(f.Component.Stopped, why+"; repair the machine, or revert the commit")
 	case n.Stopped != "":
 	case n.Phase == core.UpgradeDrain || n.Phase == core.UpgradeInstall:
 		n.end()
@@ -187,7 +185,9 @@ func Interrupt(d *steps.Decision, name, why string) {
 	default:
 		return
 	}
-	core.ReleaseLock(d.Next, core.LockUpgrade)
+	if len(matesOf(d.Next, name)) == 0 { // Otherwise their turn releases the lock.
+		core.ReleaseLock(d.Next, core.LockUpgrade)
+	}
 }
 
 func enterStage(u *statefile.Upgrade, stage string, left int) {
@@ -199,15 +199,16 @@ func enterStage(u *statefile.Upgrade, stage string, left int) {
 
 // recount updates what is left during a step, since a commit may have changed the target.
 func recount(d *steps.Decision) {
-	switch u := d.Next.Upgrade; {
-	case u.Component != nil || inWave(d.Next) && u.Stage == stageKubernetes:
+	switch u, wave := d.Next.Upgrade, core.Upgrades(d.Next); {
+	case len(wave) == 0:
+	case wave[0].Component != nil:
 		u.Left = componentsLeft(d)
-	case u.Stage == stageTalos && (u.Node != nil || inWave(d.Next)):
+	case u.Stage == stageTalos:
 		left := map[string]bool{}
 		for _, m := range talosQueue(d) {
 			left[m.Metadata.Name] = true
 		}
-		for _, f := range d.Next.AllFlights() {
+		for _, f := range wave {
 			if f.Node != nil {
 				left[f.Node.Machine] = true
 			}
@@ -216,15 +217,15 @@ func recount(d *steps.Decision) {
 	}
 }
 
-// Report puts a result into the status of the cluster and of the current machine.
-func Report(d *steps.Decision, r steps.Result) {
-	reportMachine(d, r)
+// Report puts the result of a machine's turn into its status and the cluster's.
+func Report(d *steps.Decision, name string, r steps.Result) {
+	reportMachine(d, name, r)
 	reportProgress(d, r)
 }
 
-func reportMachine(d *steps.Decision, r steps.Result) {
-	if u := d.Next.Upgrade; !r.None() && u != nil && machineOf(u) != "" {
-		d.Verdicts[machineOf(u)] = r.Verdict
+func reportMachine(d *steps.Decision, name string, r steps.Result) {
+	if f := core.FlightOf(d.Next, name); !r.None() && (f.Node != nil || f.Component != nil) {
+		d.Verdicts[name] = r.Verdict
 	}
 }
 
@@ -242,14 +243,4 @@ func reportProgress(d *steps.Decision, r steps.Result) {
 		unit = " components"
 	}
 	d.Upgrade = core.Verdictf(r.Reason, "%s: %d of %d%s upgraded; %s", u.Stage, u.Done, u.Done+u.Left, unit, r.Message)
-}
-
-func machineOf(u *statefile.Upgrade) string {
-	switch {
-	case u.Node != nil:
-		return u.Node.Machine
-	case u.Component != nil:
-		return u.Component.Machine
-	}
-	return ""
 }

@@ -5,45 +5,43 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
-// inWave reports whether the upgrade has flights.
-func inWave(s *statefile.State) bool { return core.WaveOf(s) == core.LockUpgrade }
-
-// startWave starts each machine, and gives it its first turn. begin stores the machine's record.
-func startWave(d *steps.Decision, wave []*schema.TalosMachine, begin func(*schema.TalosMachine)) steps.Result {
-	for _, m := range wave {
-		if begin(m); len(wave) == 1 {
-			return resume(d)
-		}
-		core.JoinWave(d.Next, core.LockUpgrade)
-	}
-	return advanceWave(d)
+// matesOf returns the upgrades of the other machines.
+func matesOf(s *statefile.State, name string) []statefile.Flight {
+	return slices.DeleteFunc(core.Upgrades(s), func(f statefile.Flight) bool { return f.Machine() == name })
 }
 
-// advanceWave continues with the workers of a wave. A failure is the status even while others finish.
+// advanceWave gives each flight without a pending call its turn. It returns the zero Result once
+// all have ended. A failure is the status even while other machines finish.
 func advanceWave(d *steps.Decision) steps.Result {
-	r := steps.AdvanceWave(d, func() steps.Result {
-		r := resume(d)
-		takeLock(d, r)
-		reportMachine(d, r)
-		return r
-	})
-	names := core.Wave(d.Next)
-	if len(names) == 0 {
-		return steps.Result{}
+	var calls []core.Action
+	var last steps.Result
+	active, turns := core.WaveWaits(d.Next), core.Upgrades(d.Next)
+	for _, f := range turns {
+		if f.Intent != nil {
+			continue
+		}
+		last = resume(d, f)
+		takeLock(d, last)
+		reportMachine(d, f.Machine(), last)
+		if active = active || last.Active; last.Action != nil {
+			calls = append(calls, *last.Action)
+		}
 	}
-	r.Verdict = core.Verdictf("Upgrading", "upgrading %s", plural.List(names, 10))
-	for _, f := range slices.Backward(d.Next.AllFlights()) {
-		f.Rollout = nil
+	wave := core.Upgrades(d.Next)
+	if len(wave) == 0 || len(turns) == 1 && turns[0].Intent == nil {
+		return last
+	}
+	r := steps.Together(d, core.LockUpgrade, wave, calls)
+	r.Verdict = core.Verdictf("Upgrading", "upgrading %s", plural.List(xslices.Map(wave, statefile.Flight.Machine), 10))
+	for _, f := range slices.Backward(wave) {
 		r.Verdict = cmp.Or(core.Stopped(f), r.Verdict)
 	}
-	if !r.Active && machineOf(d.Next.Upgrade) == "" {
-		core.LeaveWave(d.Next, names[0]) // Signed operations and retries look for it there.
-	}
+	r.Active, d.Plan.Busy = active, d.Plan.Busy || active
 	return r
 }

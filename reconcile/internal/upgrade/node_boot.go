@@ -1,0 +1,117 @@
+package upgrade
+
+import (
+	"cmp"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/talos"
+)
+
+// These are the steps of a drained machine: install, reboot and verify.
+
+func (n node) install() steps.Result {
+	seen := n.seen()
+	name, pulled := pull(n.Decision, change{n.Machine, talos.Talos, cmp.Or(n.Pulled, n.Image)}, n.Failures)
+	switch {
+	case Failed(pulled):
+		return n.stopForRetry(pulled.Verdict)
+	case n.after(n.In.Timing.Return):
+		return n.stopForRetry(core.Verdictf(reasonInstallFailed, "the install on %s did not start within %s; the agent's log has the cause", n.Machine, n.In.Timing.Return))
+	case !pulled.None():
+		return pulled
+	case seen.Leads() && len(n.Etcd.Members) > 1 && !n.Forfeited:
+		forfeit := n.call(core.ActForfeit, "moving etcd leadership away from %s", n.Machine)
+		forfeit.Facts["leads"] = "yes"
+		return sending(n.queued(), forfeit)
+	case n.Next.Machines[n.Machine].InstalledOn == seen.BootID:
+		// A second install on one boot can destroy the boot entry of the running version.
+		if !seen.NeedsLegacyUpgrade() && !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
+			return working("waiting for the previous installer on %s", n.Machine)
+		}
+		if seen.NeedsLegacyUpgrade() && seen.Stage == "running" {
+			n.Next.Machines[n.Machine].DefaultEntry = nil // That call reboots if it has any effect.
+		}
+		n.BootID = seen.BootID
+		return n.enter(core.UpgradeInstalled)
+	}
+	install := n.call(core.ActInstall, "installing Talos %s on %s", withDigest(n.Version, name), n.Machine)
+	if seen.NeedsLegacyUpgrade() {
+		install.Kind, install.Why = core.ActLegacyUpgrade, install.Why+" and rebooting it"
+	}
+	install.Pulled = name
+	return sending(n.queued(), withConfig(install, seen))
+}
+
+// reboot ends the boot on which an install was sent. From here on, a revert does not stop the machine.
+func (n node) reboot() steps.Result {
+	if boot := n.seen().BootID; boot != "" && boot != n.BootID {
+		return n.enter(core.UpgradeReboot)
+	}
+	if n.Phase == core.UpgradeInstalling {
+		// The installer outlives its stream, and the request may arrive until its deadline.
+		expired := n.In.ElapsedAtLeast(core.UpgradeMoment(n.Machine), n.Since) >= core.InstallTimeout(n.In.Timing)
+		if !expired || !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
+			r := working("waiting for the installer on %s, whose result was lost", n.Machine)
+			if _, responds := n.In.Observed(n.Machine); !responds && n.after(n.In.Timing.Patience) {
+				r.Message += "; it is unreachable; " + core.RemoveGoneHint(n.Machine)
+			}
+			r.Active = !expired || !n.after(core.InstallTimeout(n.In.Timing)+n.In.Timing.ComeBack)
+			return r
+		}
+		n.setPhase(core.UpgradeInstalled)
+	}
+	if why := cmp.Or(checkMachine(n.Decision, n.In.Cluster.Machine(n.Machine), n.signed)); why != "" {
+		r := working("waiting to reboot %s: %s", n.Machine, why)
+		r.Active = !n.after(n.In.Timing.Patience)
+		return r
+	}
+	return sending(n.queued(), n.call(core.ActReboot, "rebooting %s", n.Machine))
+}
+
+// arrived reports whether the machine runs the new installation.
+func (n node) arrived() bool {
+	seen := n.seen()
+	if args := seen.HasKernelArgs(); n.AddsKernelArgs && args != talos.Unknown {
+		return args == talos.Yes
+	}
+	return shows(seen, talos.Installer{Version: n.Version, Schematic: n.Schematic}) && (n.Confirmed || !n.Reinstall)
+}
+
+// booted reports whether the machine has reported what it runs since the upgrade's reboot.
+func (n node) booted() bool {
+	seen := n.seen()
+	return seen.BootID != "" && seen.BootID != n.BootID && seen.TalosVersion != "" && seen.Installation.Known
+}
+
+// rolledBack reports whether the machine is seen to run its previous system after an install that
+// may have succeeded.
+func (n node) rolledBack() bool {
+	installed := n.Installs > 0 && (!n.Reinstall || n.AddsKernelArgs)
+	return n.booted() && !n.arrived() && (installed || defaultUnknown(n.Next.Machines[n.Machine], n.seen()))
+}
+
+// verify waits for the machine and reads what it has booted.
+func (n node) verify() steps.Result {
+	seen, step := n.seen(), n.disrupt(steps.StageReturn)
+	booted := n.booted()
+	switch returned := step.Stage > steps.StageReturn; {
+	case seen.Mode == talos.ModeMaintenance:
+		return n.stop(core.Verdictf("NeedsApproval", "%s came back from its upgrade in maintenance mode; check its console and boot media, then %s", n.Machine,
+			steps.ReapproveRemedy(n.In.Cluster.Name(), n.Machine)))
+	case returned && n.arrived():
+		return n.enter(core.UpgradeUncordon)
+	case n.rolledBack():
+		return n.stopRolledBack()
+	case booted && !n.arrived() && n.Installs >= maxInstalls:
+		return n.stopForRetry(core.Verdictf("UpgradeStopped", "the results of %d installs on %s were lost, and it cannot report which custom image it runs; "+
+			"make sure that the agent runs on another machine", n.Installs, n.Machine))
+	case booted && !n.arrived() && (returned || n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)):
+		return n.enter(core.UpgradeDrain)
+	case n.after(n.In.Timing.Return) && !step.NeedKubernetes && n.arrived():
+		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine)))
+	case n.after(n.In.Timing.Return) && !step.NeedKubernetes:
+		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console", n.Machine, n.In.Timing.Return, step.Wait))
+	}
+	return stepResult(steps.Step{Progress: steps.Progress{Wait: step.Wait + steps.WaitNote(n.In, n.Machine, n.Since)}}, "waiting for "+n.Machine)
+}
