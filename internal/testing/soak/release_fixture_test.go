@@ -28,7 +28,9 @@ type checkpoint struct {
 	Name, Operation string
 	At              time.Time
 	// Remaining lists the Talos calls that the release went on to make for the procedure.
+	// With an Outcome, it lists only reboots and installs.
 	Remaining []string
+	Outcome   *outcome `json:",omitempty"`
 
 	State, Backups []*statefile.Object
 	Labels         map[string]map[string]string
@@ -68,6 +70,8 @@ type savedMachine struct {
 	Off, PersistentShown      bool          `json:",omitempty"`
 	Tried                     []byte        `json:",omitempty"`
 	Install                   *savedInstall `json:",omitempty"`
+	// Active is the running config, if Config is only staged.
+	Active []byte `json:",omitempty"`
 }
 
 // savedInstall is an install that a machine accepted in its current boot.

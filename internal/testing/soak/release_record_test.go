@@ -39,6 +39,10 @@ func TestRecordReleaseFixture(t *testing.T) {
 		f.generateKeys(t, &keys) // In the bubble, so that certificates are valid at the fake time.
 		f.record(t, &keys)
 	})
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(epoch))
+		f.recordRollouts(t, &keys)
+	})
 	data, err := json.Marshal(f)
 	require.NoError(t, err)
 	// Checkpoints repeat each other at distances beyond gzip's window.
@@ -221,6 +225,8 @@ func saveCheckpoint(t *testing.T, w *World, name, op string, installs map[string
 		})
 		if m.BeforeTry != nil {
 			p.Machines[len(p.Machines)-1].Tried = m.Active.Bytes
+		} else if m.Active.Digest != m.Persistent.Digest {
+			p.Machines[len(p.Machines)-1].Active = m.Active.Bytes
 		}
 	}
 	return p

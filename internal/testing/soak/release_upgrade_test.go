@@ -37,7 +37,11 @@ func TestLong_UpgradeFromRelease(t *testing.T) {
 		require.NotEmpty(t, f.Checkpoints)
 		for _, p := range f.Checkpoints {
 			t.Run(filepath.Base(dir)+"/"+p.Name, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { testUpgrade(t, keys, p) })
+				test := testUpgrade
+				if p.Outcome != nil {
+					test = testOutcome
+				}
+				synctest.Test(t, func(t *testing.T) { test(t, keys, p) })
 			})
 		}
 	}
@@ -80,9 +84,7 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	require.Nil(t, state.Intent)
 	require.Nil(t, state.Upgrade)
 	require.Nil(t, state.Rotation)
-	extended := verifiedAudit(t, r.w, c)
-	require.Greater(t, len(extended), len(audit))
-	require.Equal(t, audit, extended[:len(audit)])
+	requireAuditExtends(t, r.w, c, audit)
 	require.Greater(t, verifiedSnapshots(t, r, c)[0].Name, snapshots[0].Name, "backups did not continue")
 }
 
@@ -109,6 +111,12 @@ func verifiedAudit(t *testing.T, w *World, c *cluster) []statefile.Event {
 	require.Empty(t, report.Problems)
 	require.NotEmpty(t, report.Events)
 	return report.Events
+}
+
+func requireAuditExtends(t *testing.T, w *World, c *cluster, before []statefile.Event) {
+	after := verifiedAudit(t, w, c)
+	require.Greater(t, len(after), len(before))
+	require.Equal(t, before, after[:len(before)])
 }
 
 // verifiedSnapshots decrypts the snapshots in the index and returns them, newest first.
@@ -167,9 +175,9 @@ func (p *checkpoint) loadStorage(w *World) {
 func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 	state := w.stateOf(c.Name)
 	require.NotNil(t, state, w.monitor.broken)
-	require.True(t, inProgress(state, p.Operation))
+	require.True(t, p.Outcome != nil && !state.Ready.Status || inProgress(state, p.Operation))
 	w.monitor.signed, w.monitor.restores = p.Signed, p.SnapshotKeys
-	if i := state.Intent; i != nil {
+	for _, i := range state.Intents() {
 		w.monitor.intents[i.Nonce] = &meant{Intent: *i, cluster: c.Name, accepted: 1}
 		w.monitor.byOperation[i.Operation+" "+i.Action] = 1
 	}
@@ -201,8 +209,14 @@ func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 			require.NoError(t, err)
 			m.ResumeTry(tried, p.At.Add(reconcile.DefaultTiming().TryTimeout))
 		}
-		if u := state.Upgrade; u != nil && u.Node != nil && u.Node.Machine == m.Name {
-			m.ResumePull(u.Node.Image)
+		if s.Active != nil {
+			m.Active, err = model.ParseConfig(s.Active)
+			require.NoError(t, err)
+		}
+		for _, f := range state.AllFlights() {
+			if f.Node != nil && f.Node.Machine == m.Name {
+				m.ResumePull(f.Node.Image)
+			}
 		}
 		if s.Install != nil {
 			m.ResumeInstall(s.Install.Image, s.Install.At)
