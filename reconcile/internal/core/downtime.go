@@ -45,7 +45,10 @@ type Downtime struct {
 }
 
 // disruptive are the calls after which a machine may be down.
-var disruptive = append([]ActionKind{ActRestartService, ActDefragment, ActRemoveMember}, EndsBoot...)
+var disruptive = append([]ActionKind{ActRemoveMember}, EndsBoot...)
+
+// reportDelay is how long Talos and the agent may take to show that an interruption has ended.
+const reportDelay = 30 * time.Second
 
 // PlannedDowntime derives the downtime from the calls that were sent. Work that has not sent one,
 // has stopped or is paused explains nothing.
@@ -92,21 +95,25 @@ func (d *Downtime) addRunningWork() {
 			d.changing = append(d.changing, name)
 		}
 	}
+	// A call that only restarts components does not explain why a machine is silent.
+	answers := func(name string) bool { return s.Machines[name] != nil && responds(s.Machines[name]) }
 	for _, f := range s.AllFlights() {
 		if r := f.Rollout; r != nil && r.Stopped == "" {
 			switch r.Phase {
 			case PhaseDrain, PhaseStage, PhaseAgain, PhaseLater:
 			case PhaseReboot, PhaseUncordon:
 				d.addReboot(r.Machine, r.BootID, r.Since)
+			case PhaseTry, PhaseTried: // A tried config can lock the agent out until Talos rolls it back.
+				add(r.Machine, answers(r.Machine) || d.now.Sub(r.Since) < TryTimeout(DefaultTiming(), d.isControlPlane(r.Machine))+reportDelay)
 			default:
-				add(r.Machine, true)
+				add(r.Machine, answers(r.Machine))
 			}
 		}
 		if n := f.Node; n != nil && n.Stopped == "" && (n.Phase == UpgradeReboot || n.Phase == UpgradeUncordon) {
 			d.addReboot(n.Machine, n.BootID, n.Since)
 		}
 		if c := f.Component; c != nil {
-			add(c.Machine, c.Stopped == "")
+			add(c.Machine, c.Stopped == "" && answers(c.Machine))
 		}
 	}
 	for _, op := range s.Operations {
@@ -123,13 +130,28 @@ func (d *Downtime) addRunningWork() {
 			}
 		case slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }):
 			d.addReboot(op.Target, op.BootID, op.StepSince)
+		case op.Sent[string(ActRestartService)] > 0 && answers(op.Target):
+			d.addReboot(op.Target, op.BootID, op.StepSince)
 		}
 	}
 	for _, i := range s.Intents() {
-		if slices.Contains(disruptive, ActionKind(i.Action)) {
+		if d.interrupts(i) {
 			d.changing = append(d.changing, i.Machine)
 			d.returned = slices.DeleteFunc(d.returned, func(name string) bool { return name == i.Machine })
 		}
+	}
+}
+
+// interrupts reports whether a pending call may be why its machine fails.
+func (d *Downtime) interrupts(i *statefile.Intent) bool {
+	switch kind := ActionKind(i.Action); kind {
+	case ActDefragment: // The call returns when the member works again.
+		return i.Outcome != statefile.OutcomeOK || d.now.Sub(i.OutcomeAt) < reportDelay
+	case ActRestartService: // Restarting containerd also restarts the Talos API.
+		m := d.state.Machines[i.Machine]
+		return m != nil && responds(m) || i.Outcome == "" || d.now.Sub(i.OutcomeAt) < reportDelay
+	default:
+		return slices.Contains(disruptive, kind)
 	}
 }
 

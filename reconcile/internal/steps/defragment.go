@@ -40,6 +40,8 @@ func ResolveDefragment(in *core.Input, intent statefile.Intent, retry string) Ou
 		return Outcome{Result: ResolveTimedOut, Message: "etcd does not respond",
 			Failure: fmt.Sprintf("etcd on %s has not responded since the defragmentation (its service is %s): %s",
 				name, cmp.Or(seen.Etcd.Service, "not listed"), cmp.Or(seen.Etcd.ServiceMessage, "no message"))}
+	case intent.Outcome == statefile.OutcomeOK:
+		return Waiting(fmt.Sprintf("waiting for etcd on %s to respond after its defragmentation", name))
 	}
 	return Waiting(fmt.Sprintf("defragmenting etcd on %s; the member does not respond until it finishes", name))
 }
