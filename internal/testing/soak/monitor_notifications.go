@@ -77,7 +77,8 @@ func (v *clusterReports) downNow(p *part) bool {
 	case p.name == partQuorum:
 		return v.c.Quorums() == 0
 	}
-	return v.c.ReadOnly()
+	// An alarm is stored in etcd, so it lasts while the members are down.
+	return len(v.c.Etcds) > 0 && len(v.c.Etcds[len(v.c.Etcds)-1].Alarms) > 0
 }
 
 // checkAnnounced enforces that a lasting fault has been named in an alarm.

@@ -155,10 +155,19 @@ func (v *clusterReports) trackParts() {
 		quorum.cause = "is lost"
 	}
 	if v.c.ReadOnly() {
-		etcd = symptom{cause: "refuses writes", masked: quorum.cause != ""}
+		etcd = symptom{cause: "refuses writes", masked: quorum.cause != "" || v.membersOutOfSight()}
 	}
 	v.advance(v.parts[0], quorum, elapsed)
 	v.advance(v.parts[1], etcd, elapsed)
+}
+
+// membersOutOfSight reports whether the observer reaches no etcd member, and a call explains the
+// silence of each.
+func (v *clusterReports) membersOutOfSight() bool {
+	return v.observer != nil && !slices.ContainsFunc(v.c.Machines, func(m *model.Machine) bool {
+		t := v.partOf(m).takedown
+		return m.Etcd != nil && (t == nil || t.restartsServices() || v.observer.host.routesTo(m) && !m.LockedOut())
+	})
 }
 
 // trackRemovals retires the machines that were removed. Other rules check that a completed removal was signed and done.

@@ -29,7 +29,8 @@ func (c *cluster) mayOverlap(a, b *statefile.Intent) bool {
 
 // downByCall reports whether a call has taken a worker down. One that was shut down waits for its operator.
 func downByCall(m *model.Machine) bool {
-	resting := m.DownBy != "reboot" && !m.Powered
+	// No observer can tell a machine that has gone silent on its way to power off from one that is off.
+	resting := m.DownBy != "reboot" && !m.Powered || (m.DownBy == "shutdown" || m.DownBy == "reset-machine") && !m.Answers()
 	return m.DownBy != "" && !resting && m.Stage != model.StageRunning
 }
 
