@@ -20,6 +20,8 @@ type ClientOptions struct {
 	// Scrubber redacts text received from nodes. The bundle's secrets are added to it. If it is
 	// nil, a new one is created.
 	Scrubber *scrub.Scrubber
+	// ReadOnly fails every call that could change a machine with [ErrNotSent].
+	ReadOnly bool
 }
 
 // Client connects to the machines of one cluster. Without a bundle, it can only connect to machines
@@ -29,6 +31,7 @@ type Client struct {
 	clock    clock.PassiveClock
 	scrubber *scrub.Scrubber
 	limits   limits
+	readOnly bool
 
 	mu    sync.Mutex
 	links map[linkKey]*link
@@ -58,7 +61,7 @@ func NewClient(bundle *Bundle, options ClientOptions) *Client {
 		options.Scrubber.Add(bundle.Scalars()...)
 	}
 	return &Client{
-		bundle: bundle, clock: options.Clock, scrubber: options.Scrubber, limits: defaultLimits,
+		bundle: bundle, clock: options.Clock, scrubber: options.Scrubber, limits: defaultLimits, readOnly: options.ReadOnly,
 		links: map[linkKey]*link{}, certs: map[certificateKey]mintedCertificate{},
 	}
 }

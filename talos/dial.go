@@ -32,7 +32,7 @@ var errReconnect = errors.New("the connection was lost and will not be reopened"
 // not retried, calls without a deadline or with routing metadata are refused.
 //
 // It returns once the server has spoken, so that a server that refuses the client's certificate is noticed here.
-func dialOnce(ctx context.Context, address string, config *tls.Config) (*grpc.ClientConn, tls.ConnectionState, error) {
+func dialOnce(ctx context.Context, address string, config *tls.Config, options ...grpc.DialOption) (*grpc.ClientConn, tls.ConnectionState, error) {
 	tcp, err := nodeproxy.Dial(ctx, address, 0)
 	if err != nil {
 		return nil, tls.ConnectionState{}, err
@@ -51,7 +51,7 @@ func dialOnce(ctx context.Context, address string, config *tls.Config) (*grpc.Cl
 		return nil, tls.ConnectionState{}, err
 	}
 	conn := &watchedConn{Conn: secured, first: first}
-	channel, err := overConnection(conn)
+	channel, err := overConnection(conn, options...)
 	if err != nil {
 		secured.Close()
 		return nil, tls.ConnectionState{}, err
@@ -91,9 +91,9 @@ func firstWords(ctx context.Context, conn net.Conn) ([]byte, error) {
 	return words[:n], conn.SetReadDeadline(time.Time{})
 }
 
-func overConnection(conn net.Conn) (*grpc.ClientConn, error) {
+func overConnection(conn net.Conn, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	var taken atomic.Bool
-	return grpc.NewClient("passthrough:///"+conn.RemoteAddr().String(),
+	return grpc.NewClient("passthrough:///"+conn.RemoteAddr().String(), append(options,
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
 			if taken.Swap(true) {
 				return nil, errReconnect
@@ -119,7 +119,7 @@ func overConnection(conn net.Conn) (*grpc.ClientConn, error) {
 			}
 			return stream(ctx, desc, cc, method, opts...)
 		}),
-	)
+	)...)
 }
 
 // mayCall refuses what no call to a node may be: without an end in time, or routed by another node.

@@ -15,6 +15,7 @@ import (
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"google.golang.org/grpc"
 )
 
 // certificateLife is how long a minted client certificate serves, and so how long a connection is kept.
@@ -49,7 +50,11 @@ func (c *Client) dialMaintenance(ctx context.Context, target Target, fingerprint
 func (c *Client) connect(ctx context.Context, target Target, maintenance bool, config *tls.Config) (*Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.limits.dial)
 	defer cancel()
-	channel, state, err := dialOnce(ctx, target.Address(), config)
+	var options []grpc.DialOption
+	if c.readOnly {
+		options = readOnlyOptions()
+	}
+	channel, state, err := dialOnce(ctx, target.Address(), config, options...)
 	if err != nil {
 		var authority x509.UnknownAuthorityError
 		// Go checks the name before the issuer, but a maintenance certificate lacks a DNS name or a

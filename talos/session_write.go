@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -77,9 +78,9 @@ func (s *Session) sendConfig(ctx context.Context, doing string, message *machine
 // DryRun checks whether the machine would accept a config, without applying it. The mode must be
 // ApplyTry or ApplyStaged, or ApplyNoReboot in maintenance mode; others fail with [ErrNotSent].
 //
-// Talos rolls back a config that is being tried on a dry run in any mode but ApplyTry, so use
-// ApplyStaged only when none is being tried. The machine's description of the change is discarded
-// because it contains the entire config.
+// A dry run in any mode but ApplyTry stops the timer of a config that is being tried, so Talos never
+// rolls that config back. Prefer ApplyTry and [OnlyNeedsReboot]. The machine's description of the
+// change is discarded because it contains the entire config.
 func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 	const doing = "applying the config as a dry run"
 	message := &machineapi.ApplyConfigurationRequest{Data: request.Config, DryRun: true}
@@ -99,6 +100,13 @@ func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 		return s.failed(doing, err)
 	}
 	return s.sendConfig(ctx, doing, message)
+}
+
+// OnlyNeedsReboot reports whether a machine refused a config only because it needs a reboot. Talos
+// checks that last, so it would stage the config.
+func OnlyNeedsReboot(err error) bool {
+	refusal, ok := errors.AsType[*CallError](err)
+	return ok && strings.HasPrefix(refusal.Message, "this config change can't be applied in immediate mode")
 }
 
 // Bootstrap starts a new etcd cluster on the machine. The caller must ensure that the cluster is

@@ -139,7 +139,7 @@ func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err er
 			return settings.signers.load()
 		},
 		Observe: func(ctx context.Context, bundle *talos.Bundle, target talos.Target) talos.Observation {
-			client := talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber})
+			client := talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true})
 			defer client.Close()
 			return client.Observe(ctx, target)
 		},

@@ -60,7 +60,7 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 
 // bundleInUse asks the control planes how far a rotation has come, which Git does not record.
 func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, declared *talos.Bundle) *talos.Bundle {
-	client := talos.NewClient(declared, talos.ClientOptions{Clock: a.clock})
+	client := talos.NewClient(declared, talos.ClientOptions{Clock: a.clock, ReadOnly: true})
 	defer func() { _ = client.Close() }()
 	var targets []talos.Target
 	for _, m := range machines {

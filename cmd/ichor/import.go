@@ -88,7 +88,7 @@ decrypted with your sops program. The nodes are asked for their UUIDs and runnin
 		if err != nil || offline || options.NewSecrets {
 			return source, err
 		}
-		client := talos.NewClient(source.Bundle, talos.ClientOptions{Clock: a.clock})
+		client := talos.NewClient(source.Bundle, talos.ClientOptions{Clock: a.clock, ReadOnly: true})
 		defer client.Close()
 		return source, source.Identify(ctx, client)
 	})

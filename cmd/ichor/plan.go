@@ -235,7 +235,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 		}
 	}
 	look := &plan.Look{Nodes: func(bundle *talos.Bundle) plan.Nodes {
-		client := talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber})
+		client := talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true})
 		mu.Lock()
 		defer mu.Unlock()
 		clients = append(clients, client)

@@ -65,7 +65,7 @@ func (a *app) ask(ctx context.Context, timeout time.Duration, address string) pr
 
 // observeMaintenance observes a machine without credentials.
 func (a *app) observeMaintenance(ctx context.Context, address string) probe {
-	client := talos.NewClient(nil, talos.ClientOptions{Clock: a.clock})
+	client := talos.NewClient(nil, talos.ClientOptions{Clock: a.clock, ReadOnly: true})
 	defer client.Close()
 	return probe{Observation: client.Observe(ctx, talos.Target{Name: address, Endpoint: address})}
 }

@@ -106,7 +106,7 @@ func (c *clusterPlan) dryRuns(ctx context.Context, in reconcile.Input) error {
 		if volumes := c.volumes(in, m.Name); volumes != nil {
 			c.out.Volumes[m.Name] = volumes
 		}
-		// A dry run could roll back a config that another tool is trying, so observe mode sends none.
+		// Talos refuses other configs during a dry run, so observe mode leaves the other tool undisturbed.
 		if m.Outcome != OutcomeLive && m.Outcome != OutcomeReboot && m.Diff == "" || in.Cluster.Object.Spec.Observes() {
 			m.Live.DryRun = "not-sent"
 			continue
@@ -130,7 +130,7 @@ func notAsked(in reconcile.Input, name string, s reconcile.Seen) string {
 	case view.Owner != "" && view.Owner != in.Mark:
 		return fmt.Sprintf("%s is managed by another Ichor instance (state ID %s)", name, view.Owner)
 	case view.Persistent != "" && view.Persistent != view.Active:
-		return fmt.Sprintf("the active and stored configs of %s differ, and a dry run could roll back a config in try mode", name)
+		return fmt.Sprintf("%s has a staged or tried config", name)
 	case view.Problem != "" || view.Wanted == "":
 		return "its config cannot be rendered"
 	}
@@ -143,10 +143,13 @@ func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine
 	if err == nil {
 		bounded, cancel := context.WithTimeout(ctx, in.Timing.Call)
 		defer cancel()
-		err = c.nodes.DryRun(bounded, talos.Target{Name: m.Name, Endpoint: cmp.Or(s.FoundAt, declared.Spec.Endpoint)}, declared.Spec.UUID, rendered.Bytes, s.Config.NeedsReboot)
+		// A staged dry run would stop the timer of a try, and no observation can rule a try out: Talos
+		// shows no stored config after a boot, and a try may start at any moment.
+		const staged = false
+		err = c.nodes.DryRun(bounded, talos.Target{Name: m.Name, Endpoint: cmp.Or(s.FoundAt, declared.Spec.Endpoint)}, declared.Spec.UUID, rendered.Bytes, staged)
 	}
 	switch {
-	case err == nil:
+	case err == nil, s.Config.NeedsReboot && talos.OnlyNeedsReboot(err):
 		m.Live.DryRun = "ok"
 		return
 	case errors.Is(err, talos.ErrNotSent):

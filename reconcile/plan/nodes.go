@@ -17,8 +17,7 @@ func (n talosNodes) Observe(ctx context.Context, target talos.Target) talos.Obse
 	return n.client.Observe(ctx, target)
 }
 
-// DryRun looks once more, on the connection that carries the question: it goes to the declared machine only, and not where something
-// is tried or staged, which a dry run may take back.
+// DryRun checks the UUID and the configs on the connection that carries the dry run.
 func (n talosNodes) DryRun(ctx context.Context, target talos.Target, uuid string, config []byte, staged bool) error {
 	session, err := n.client.Dial(ctx, target, talos.RoleAdmin)
 	if err != nil {
@@ -36,8 +35,8 @@ func (n talosNodes) DryRun(ctx context.Context, target talos.Target, uuid string
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w (%w)", err, talos.ErrNotSent)
-	case persistent != "" && persistent != active:
-		return fmt.Errorf("its active and stored configs differ, and a dry run could roll back a config in try mode: %w", talos.ErrNotSent)
+	case persistent != active && (persistent != "" || staged): // Talos shows no stored config after a boot.
+		return fmt.Errorf("it may have a staged or tried config: %w", talos.ErrNotSent)
 	}
 	mode := talos.ApplyTry
 	if staged {

@@ -68,7 +68,8 @@ type Look struct {
 type Nodes interface {
 	Observe(ctx context.Context, target talos.Target) talos.Observation
 	// DryRun checks whether a machine would accept a config. It is sent only if the connected
-	// machine has the given UUID and its active and persistent configs match.
+	// machine has the given UUID and its active and persistent configs match. A plan never sets
+	// staged, because such a dry run stops the timer of a config in try mode.
 	DryRun(ctx context.Context, target talos.Target, uuid string, config []byte, staged bool) error
 	Close() error
 }

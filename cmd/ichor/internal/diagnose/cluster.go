@@ -55,7 +55,7 @@ func Open(fleet *schema.Fleet, name string, identityFiles []string) (*Cluster, e
 	if err := access.RedactAllPatches(c.Scrubber, fleet, c.object, c.identities); err != nil {
 		return nil, failure.New(fmt.Errorf("%w; its values could not be hidden in the output", err), "add its --age-identity, or restore the file from Git")
 	}
-	c.client = talos.NewClient(c.bundle, talos.ClientOptions{Scrubber: c.Scrubber})
+	c.client = talos.NewClient(c.bundle, talos.ClientOptions{Scrubber: c.Scrubber, ReadOnly: true})
 	return c, nil
 }
 

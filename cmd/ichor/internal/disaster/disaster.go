@@ -121,7 +121,7 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 	if err = r.selectCAs(ctx); err != nil {
 		return err
 	}
-	r.client = talos.NewClient(r.source.Bundle, talos.ClientOptions{Clock: r.Clock, Scrubber: r.source.Scrubber})
+	r.client = talos.NewClient(r.source.Bundle, talos.ClientOptions{Clock: r.Clock, Scrubber: r.source.Scrubber, ReadOnly: r.DryRun})
 	r.nodes = recovery.TalosNodes(r.client)
 	if !r.UseFleet {
 		return nil

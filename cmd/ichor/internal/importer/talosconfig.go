@@ -47,7 +47,7 @@ func ReadCluster(ctx context.Context, options ClusterOptions) (*Source, error) {
 	if source.Bundle, err = talos.ImportBundle(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", seed, err)
 	}
-	client := talos.NewClient(source.Bundle, talos.ClientOptions{})
+	client := talos.NewClient(source.Bundle, talos.ClientOptions{ReadOnly: true})
 	defer client.Close()
 	return source, source.discover(ctx, client, seed, addresses, len(options.Nodes) > 0)
 }
@@ -80,7 +80,7 @@ func parseTalosconfig(data []byte, name string) (*tls.Config, []string, error) {
 
 // readControlPlane returns the config and address of the first control plane that responds.
 func readControlPlane(ctx context.Context, addresses []string, credentials *tls.Config) ([]byte, string, error) {
-	client := talos.NewClient(nil, talos.ClientOptions{})
+	client := talos.NewClient(nil, talos.ClientOptions{ReadOnly: true})
 	defer client.Close()
 	cause := errors.New("all addresses belong to workers")
 	for _, address := range addresses {

@@ -21,7 +21,7 @@ import (
 func (p *preparer) prepareReclaim(ctx context.Context) error {
 	m := p.target.Machine
 	bundle, identities, secretsErr := p.openSecrets() // Maintenance mode needs no secrets.
-	client := talos.NewClient(bundle, talos.ClientOptions{Clock: p.Clock, Scrubber: p.Scrubber})
+	client := talos.NewClient(bundle, talos.ClientOptions{Clock: p.Clock, Scrubber: p.Scrubber, ReadOnly: true})
 	defer func() { _ = client.Close() }()
 	target := talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, UUID: m.Spec.UUID, Fallbacks: [3]string{m.Spec.MaintenanceEndpoint}, Layouts: true}
 	facts := runop.ReclaimFacts{State: p.state, Seen: talos.Locate(target, func(t talos.Target) talos.Observation { return client.Observe(ctx, t) })}

@@ -129,7 +129,7 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 		p.known.NotAsked = "--no-look"
 		return
 	}
-	client := talos.NewClient(bundle, talos.ClientOptions{Clock: p.Clock, Scrubber: p.Scrubber})
+	client := talos.NewClient(bundle, talos.ClientOptions{Clock: p.Clock, Scrubber: p.Scrubber, ReadOnly: true})
 	defer func() { _ = client.Close() }()
 	state := cmp.Or(p.state, &statefile.State{})
 	targets := xslices.Filter(reconcile.Targets(p.target.Cluster, state), func(target talos.Target) bool { return target.ControlPlane })

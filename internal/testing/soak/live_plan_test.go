@@ -1,0 +1,66 @@
+package soak
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// unguardedNodes sends each dry run that a plan asks for.
+type unguardedNodes struct{ model.Client }
+
+func (n unguardedNodes) DryRun(ctx context.Context, target talos.Target, _ string, config []byte, staged bool) error {
+	mode := talos.ApplyTry
+	if staged {
+		mode = talos.ApplyStaged
+	}
+	return n.Session(n.Cluster.Machine(target.Name)).DryRun(ctx, talos.ApplyRequest{Config: config, Mode: mode})
+}
+
+func TestLivePlan_LeavesTheTimerOfATry(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		m, nodes := s.machine("cp-1"), unguardedNodes{model.Client{Cluster: s.cluster.c.Cluster}}
+		s.pauseCluster()
+		// After a boot, Talos shows no stored config that would reveal the try.
+		tryByHand := func() {
+			s.locked(m.PowerCycle)
+			s.sleep(5 * time.Minute)
+			s.locked(func() {
+				before := m.Active
+				s.patchByHand(m, kubeletFlag("tried"))
+				tried := m.Active
+				m.Active, m.Persistent, m.PersistentShown = before, before, false
+				m.ResumeTry(tried, time.Now().Add(time.Minute))
+			})
+		}
+		dryRun := func(patch string) string {
+			s.fleet.bad = map[string]string{"clusters/prod/all.yaml": patch}
+			fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
+			report, err := plan.Of(s.t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: s.keys.Identities,
+				Look: &plan.Look{Nodes: func(*talos.Bundle) plan.Nodes { return nodes }}})
+			require.NoError(s.t, err)
+			require.Equal(s.t, plan.OutcomeReboot, report.Clusters[0].Machines[0].Outcome)
+			return report.Clusters[0].Machines[0].Live.DryRun
+		}
+
+		tryByHand()
+		require.Equal(s.t, "ok", dryRun(fileWith("valid")))
+		require.Equal(s.t, "refused", dryRun(fileWith(model.SettingRefused)))
+		require.NotEmpty(s.t, s.having("tried"))
+		s.sleep(2 * time.Minute)
+		require.Empty(s.t, s.having("tried"))
+
+		tryByHand()
+		require.NoError(s.t, nodes.DryRun(s.t.Context(), talos.Target{Name: m.Name}, "", m.Active.Bytes, true))
+		s.sleep(2 * time.Minute)
+		require.NotEmpty(s.t, s.having("tried"), "a staged dry run stops the timer")
+	})
+}
