@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"ichor.maesh.dev/internal/plural"
 )
 
@@ -17,6 +19,9 @@ type Drain struct {
 	// Blocked describes problems that waiting cannot resolve. Nothing is evicted while there are
 	// any.
 	Blocked []string
+
+	// tolerating identifies the pods that had to leave although they tolerate the cordon.
+	tolerating []types.UID
 }
 
 // Pod is a pod that a drain has not yet removed.

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/kubectl/pkg/drain"
 )
 
@@ -19,6 +21,9 @@ type EvictOptions struct {
 	// Force also evicts pods that have no controller to recreate them (spec.rollout.drain.force).
 	// PodDisruptionBudgets still apply.
 	Force bool
+	// Previous is the last round of the same drain, or nil. With it, a pod that tolerates the cordon
+	// stays if it arrived after the first round, because the scheduler could return it indefinitely.
+	Previous *Drain
 }
 
 // Evict performs one round of a drain and is safe to repeat. It requests the eviction of each pod
@@ -44,6 +49,7 @@ func (c *Client) Evict(ctx context.Context, node Node, options EvictOptions) (Dr
 		return Drain{}, failure(doing, err)
 	}
 	round := Drain{Blocked: blocked}
+	leaving, round.tolerating = withoutReturned(leaving, options.Previous)
 	budgets := budgetsOf{client: c, known: map[string][]policyv1.PodDisruptionBudget{}}
 	for i := range leaving {
 		pod := &leaving[i]
@@ -65,6 +71,27 @@ func (c *Client) Evict(ctx context.Context, node Node, options EvictOptions) (Dr
 		}
 	}
 	return round, nil
+}
+
+// withoutReturned drops the pods that tolerate the cordon and were not there in the previous round.
+// It also returns the UIDs of the tolerating pods that it keeps.
+func withoutReturned(pods []corev1.Pod, previous *Drain) (kept []corev1.Pod, tolerating []types.UID) {
+	// A blocked round evicts nothing, and does not list every pod.
+	first := previous == nil || len(previous.Blocked) > 0
+	for _, pod := range pods {
+		switch {
+		case !slices.ContainsFunc(pod.Spec.Tolerations, toleratesCordon):
+			kept = append(kept, pod)
+		case first || slices.Contains(previous.tolerating, pod.UID):
+			kept, tolerating = append(kept, pod), append(tolerating, pod.UID)
+		}
+	}
+	return kept, tolerating
+}
+
+// toleratesCordon reports whether a toleration matches the taint of a cordoned Node, which has no value.
+func toleratesCordon(t corev1.Toleration) bool {
+	return (t.Key == "" || t.Key == corev1.TaintNodeUnschedulable) && t.Value == "" && (t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule)
 }
 
 // leaving gives the pods that a drain moves off the node, and sentences on those that it must not touch.

@@ -336,3 +336,42 @@ func TestManyPodsAreReadInPages(t *testing.T) {
 	require.Equal(t, 3, cluster.sent("GET", "/api/v1/pods"))
 	require.Equal(t, "501 pods terminating: default/web-000, default/web-001, default/web-002, default/web-003, default/web-004, and 496 more", round.Sentence())
 }
+
+func TestEvict_LeavesReplacementThatToleratesTheCordon(t *testing.T) {
+	t.Parallel()
+	exists := corev1.TolerationOpExists
+	for name, c := range map[string]struct {
+		toleration corev1.Toleration
+		stays      bool
+	}{
+		"every taint":     {corev1.Toleration{Operator: exists}, true},
+		"NoSchedule":      {corev1.Toleration{Operator: exists, Effect: corev1.TaintEffectNoSchedule}, true},
+		"the cordon":      {corev1.Toleration{Key: corev1.TaintNodeUnschedulable}, true},
+		"only NoExecute":  {corev1.Toleration{Operator: exists, Effect: corev1.TaintEffectNoExecute}, false},
+		"a different key": {corev1.Toleration{Operator: exists, Key: corev1.TaintNodeNotReady}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tolerant := func(p *corev1.Pod) { p.Spec.Tolerations = []corev1.Toleration{c.toleration} }
+			cluster, node := draining(t)
+			client := one(t, cluster)
+			var last *Drain
+			round := func(pods ...corev1.Pod) *Drain {
+				cluster.mu.Lock()
+				cluster.pods = pods
+				cluster.mu.Unlock()
+				result, err := client.Evict(t.Context(), node, EvictOptions{Previous: last})
+				require.NoError(t, err)
+				last = &result
+				return last
+			}
+			require.NotEmpty(t, round(pod("default", "bare", "p0", unmanaged)).Blocked)
+			require.Len(t, round(pod("default", "web-0", "p1", tolerant)).Left, 1, "a blocked round is not the first")
+			require.Equal(t, 1, cluster.sent("POST", "/eviction"))
+			require.Len(t, round(pod("default", "web-0", "p1", tolerant, terminating)).Left, 1, "the evicted pod is awaited")
+			for range 2 { // A StatefulSet reuses the name.
+				require.Equal(t, c.stays, round(pod("default", "web-0", "p2", tolerant)).Done())
+			}
+			require.Equal(t, c.stays, cluster.sent("POST", "/eviction") == 1)
+		})
+	}
+}

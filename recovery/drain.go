@@ -150,7 +150,11 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 			return err
 		}
 	}
-	left, err := r.Kubernetes.Evict(ctx, a.Node, kube.EvictOptions{Force: r.DrainForce})
+	options := kube.EvictOptions{Force: r.DrainForce}
+	if previous, ok := r.drains[a.Machine]; ok {
+		options.Previous = &previous
+	}
+	left, err := r.Kubernetes.Evict(ctx, a.Node, options)
 	if err != nil {
 		return err
 	}

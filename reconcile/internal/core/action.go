@@ -144,6 +144,8 @@ type Action struct {
 	// Node and NodeUID identify the Node of a Kubernetes call. Owner owns its cordon, and Drain
 	// identifies the drain that an eviction round belongs to.
 	Node, NodeUID, Owner, Drain string
+	// LastRound is the result of that drain's previous round, or nil.
+	LastRound *kube.Drain
 	// Set and Remove are labels and taints, as in kube.Node.Metadata.
 	Set, Remove []string
 	// Reclaim pins what an ActWipeDisks erases.

@@ -44,7 +44,7 @@ func sendUncordon(ctx context.Context, d delivery) error {
 }
 
 func sendEvict(ctx context.Context, d delivery) error {
-	drain, err := d.api.Evict(ctx, d.node(), kube.EvictOptions{Force: d.Action.Force})
+	drain, err := d.api.Evict(ctx, d.node(), kube.EvictOptions{Force: d.Action.Force, Previous: d.Action.LastRound})
 	if err == nil && d.Drained != nil {
 		d.Drained(d.Action.Drain, drain)
 	}

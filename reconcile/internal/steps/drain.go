@@ -124,7 +124,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 			machine, core.FormatDuration(since.Round(time.Second)), core.FormatDuration(limit), drain.Remaining(last))}
 	}
 	return Progress{Act: &core.Action{Kind: core.ActEvict, Machine: machine, Node: e.Node, NodeUID: e.NodeUID, Owner: e.Owner, Drain: core.DrainKey(machine, e),
-		Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("draining %s: %s", machine, drain.Remaining(last))}}
+		LastRound: last, Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("draining %s: %s", machine, drain.Remaining(last))}}
 }
 
 // Uncordon removes the cordon that a drain set.
