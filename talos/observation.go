@@ -29,6 +29,9 @@ const (
 	ModeConfigured  Mode = "configured"
 )
 
+// cordonAnnotation marks the Nodes that Ichor has cordoned.
+const cordonAnnotation = "ichor.maesh.dev/cordoned-by"
+
 // Observation is the observed state of one machine. Parts that could not be read are unknown or
 // nil, and Problem explains why.
 type Observation struct {
@@ -80,6 +83,8 @@ type Observation struct {
 	NodeReady Fact
 	// Unschedulable is whether that Node is cordoned.
 	Unschedulable Fact
+	// CordonedBy is the owner in that Node's annotation ichor.maesh.dev/cordoned-by, or "".
+	CordonedBy string
 	// StaticPods and APIServer describe the Kubernetes components of a configured control plane.
 	StaticPods []StaticPod
 	APIServer  Readyz

@@ -303,6 +303,7 @@ func (s *Session) readNode(ctx context.Context) (func(*Observation), error) {
 	spec := statuses[0].TypedSpec()
 	return func(o *Observation) {
 		o.NodeReady, o.Unschedulable = factOf(spec.NodeReady, nil), factOf(spec.Unschedulable, nil)
+		o.CordonedBy = s.fact(spec.Annotations[cordonAnnotation])
 	}, nil
 }
 

@@ -179,8 +179,8 @@ func (k Kubernetes) Cordon(ctx context.Context, node kube.Node, owner string) er
 
 func (k Kubernetes) Uncordon(ctx context.Context, node kube.Node, owner string) (done bool, err error) {
 	err = k.change(ctx, "Uncordon", "uncordon", node, func(m *Machine) error {
-		if m.Node.Unschedulable && m.Node.CordonedBy == owner {
-			m.Node.Unschedulable, m.Node.CordonedBy, done = false, "", true
+		if m.Node.CordonedBy == owner {
+			done, m.Node.Unschedulable, m.Node.CordonedBy = m.Node.Unschedulable, false, ""
 		}
 		return nil
 	})

@@ -48,6 +48,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	o.KubeletImage, o.ProxyImage = m.Active.Images.Kubelet, m.Active.Images.Proxy
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
 		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)
+		o.CordonedBy = m.Node.CordonedBy
 	}
 	if n := m.Node; n != nil && m.cutOff() && !m.Cluster.scripted {
 		// Talos keeps what it last saw in this boot.
