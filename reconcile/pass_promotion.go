@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -45,11 +46,12 @@ func (w *worker) observePromotion(ctx context.Context, in *core.Input, identitie
 	if p.upstream == nil || p.began.Since(p.readAt) >= w.agent.timing.Reread {
 		p.upstream, p.readAt = &core.Upstream{}, p.began
 		if state, err := w.readUpstream(ctx, identities); err == nil {
-			p.upstream.Soaks = state.Soaks
+			p.upstream.Soaks, p.upstream.Problem = state.Soaks, status.CommitFailure(state)
 		} else if p.state = nil; !errors.Is(err, statefile.ErrNotFound) {
 			p.upstream.Problem = "cannot read its state: " + decide.Stable(err.Error())
 		}
 	}
+	p.upstream.Object = fleet.Cluster(after.Cluster)
 	facts.Upstream = p.upstream
 }
 

@@ -151,9 +151,10 @@ func TestPromotion_CountsOnlyObservedHealthyTime(t *testing.T) {
 		require.Nil(t, l.state("prod").Soaks, "nobody follows prod")
 		calls := l.mutating()
 		l.declare("v1.13.7", "v1.36.3", labCluster)
-		require.Contains(t, l.waits("not all"), "; Talos v1.13.7 waits until staging has run it for 40m "+
-			"(not all of its machines run that version); to skip the wait, run 'ichor node upgrade cp-1 --skip-gates --cluster prod'")
+		require.Contains(t, l.waits("declares"), "; Talos v1.13.7 waits until staging has run it for 40m "+
+			"(it declares only v1.13.6); to skip the wait, run 'ichor node upgrade cp-1 --skip-gates --cluster prod'")
 		l.declare("v1.13.7", "v1.36.3", stagingFile)
+		l.waits("not all of its machines run that version")
 		l.synced("staging")
 		l.waits("until about")
 
@@ -182,6 +183,59 @@ func TestPromotion_CountsOnlyObservedHealthyTime(t *testing.T) {
 		l.synced("prod")
 		l.requireVersions("v1.13.7", "v1.36.3")
 		l.promisesKept()
+	})
+}
+
+func TestPromotion_RevertedVersionWaits(t *testing.T) {
+	for name, c := range map[string]struct{ talos, kubernetes, wait string }{
+		"Talos":      {"v1.13.7", "v1.36.2", "Talos v1.13.7 waits .*it declares only v1.13.6"},
+		"Kubernetes": {"v1.13.6", "v1.36.3", "Kubernetes v1.36.3 waits .*it declares only v1.36.2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onTwoShards(t, 1, 0, func(t *testing.T, l *promotionLab) {
+				soaked := func() int64 {
+					s := l.state("staging").Soaks
+					return s.Talos.Millis["v1.13.7"] + s.Kubernetes.Millis["v1.36.3"]
+				}
+				calls := l.mutating()
+				l.declare(c.talos, c.kubernetes, labCluster, stagingFile)
+				l.synced("staging")
+				l.turn(labSoak / 4)
+				l.declare("v1.13.6", "v1.36.2", stagingFile)
+				l.waits(c.wait)
+				l.turn(2 * time.Minute)
+				before := soaked()
+				require.Positive(t, before)
+				l.turn(2 * labSoak)
+				require.Equal(t, before, soaked(), "a reverted version gains no time, and keeps what it had")
+				require.Equal(t, calls, l.mutating())
+
+				l.declare(c.talos, c.kubernetes, stagingFile)
+				l.waits("until about")
+				l.synced("prod")
+				l.requireVersions(c.talos, c.kubernetes)
+			})
+		})
+	}
+}
+
+// Every machine of staging is healthy, but the new kube-proxy does not roll out.
+func TestPromotion_FailedCommitWaits(t *testing.T) {
+	onTwoShards(t, 1, 0, func(t *testing.T, l *promotionLab) {
+		const patch = "  patches: {controlPlane: [{inline: {cluster: {proxy: {extraArgs: {" + model.SettingStopsWorkload + ": a}}}}}]}\n"
+		calls := l.mutating()
+		l.replace(stagingFile, "  install:", patch+"  install:")
+		l.declare("v1.13.6", "v1.36.3", labCluster, stagingFile)
+		l.waits("its commit [0-9a-f]{12} has failed with ManifestSyncFailed")
+		before := l.state("staging").Soaks.Kubernetes.Millis["v1.36.3"]
+		l.turn(2 * labSoak)
+		require.Equal(t, before, l.state("staging").Soaks.Kubernetes.Millis["v1.36.3"])
+		require.Equal(t, calls, l.mutating())
+
+		l.replace(stagingFile, patch, "")
+		l.source.Push(l.fleet.files)
+		l.synced("prod")
+		l.requireVersions("v1.13.6", "v1.36.3")
 	})
 }
 
@@ -331,7 +385,8 @@ func (l *lab) apply(config Config) Sync {
 func TestPromotion_ApplyEndsPending(t *testing.T) {
 	onTwoShards(t, 1, 1, func(t *testing.T, l *promotionLab) {
 		l.stopProd()
-		l.declare("v1.13.7", "v1.36.2", labCluster)
+		l.stopStaging()
+		l.declare("v1.13.7", "v1.36.2", labCluster, stagingFile)
 		sync := l.apply(l.shardConfig(l.lab, "prod", newTap(nil)))
 		require.Equal(t, statefile.ResultPending, sync.Result)
 		require.Contains(t, sync.Message, "waits until staging")
@@ -340,7 +395,6 @@ func TestPromotion_ApplyEndsPending(t *testing.T) {
 		require.Equal(t, statefile.ResultPending, l.apply(l.shardConfig(l.lab, "prod", newTap(nil))).Result)
 
 		const key = "staging/state.json"
-		l.stopStaging()
 		l.put(key, regexp.MustCompile(`"version":"v1.13.6"`).ReplaceAll(l.object(key), []byte(`"version":"v1.13.7"`)))
 		l.apply(l.shardConfig(l.lab, "prod", newTap(nil)))
 		require.Contains(t, core.FindCondition(l.state("prod").Machines["w-1"], core.ConditionUpgradePending).Message, "cannot read its state")

@@ -30,6 +30,7 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	if !known {
 		in.State = &statefile.State{SchemaVersion: statefile.SchemaVersion, Writer: statefile.Writer{ID: "plan", Epoch: 1, Since: in.Now}}
 	}
+	c.upstreamBlocks = c.upstreamProblem(ctx)
 	c.nodes = look.Nodes(bundle)
 	targets := reconcile.Targets(in.Cluster, in.State)
 	for n := range targets {

@@ -180,6 +180,8 @@ type clusterPlan struct {
 	// state is the stored state in a live plan. stateUnknown is set if an agent has one that was not read.
 	state        *statefile.State
 	stateUnknown bool
+	// upstreamBlocks is the result of upstreamProblem in a live plan.
+	upstreamBlocks string
 }
 
 // side is a cluster in one of the two fleets, with what renders its configs.

@@ -3,12 +3,10 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -78,11 +76,7 @@ func (c *clusterPlan) upgradeNotes(in reconcile.Input, f reconcile.Forecast) {
 	if end := f.End.Next; end.Upgrade != nil && !end.Ready.Status {
 		c.note("the upgrade does not finish (%s): %s", end.Ready.Reason, end.Ready.Message)
 	}
-	if after := in.Cluster.Object.Spec.Rollout.After; after != nil && slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
-		return upgrade.RaisesVersion(in.Seen[m.Metadata.Name])
-	}) {
-		c.note("each new Talos or Kubernetes version waits until %s has run it for %s", after.Cluster, core.FormatDuration(time.Duration(after.Soak)))
-	}
+	c.promotionNotes(in)
 	for _, s := range f.Steps {
 		if s.Action == nil || s.Action.Image == "" {
 			continue

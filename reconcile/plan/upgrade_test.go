@@ -83,6 +83,22 @@ func TestPlan_NotesSoak(t *testing.T) {
 	}
 }
 
+func TestPlan_NotesVersionRevertedInStaging(t *testing.T) {
+	const staging, note = "clusters/staging/cluster.yaml", "an upgrade to Talos v1.13.6 waits while staging declares only v1.13.5"
+	base := newRepository(t)
+	base.write(staging, fleettest.Cluster("staging", fleettest.ID(base.newBundle("clusters/staging/secrets.age")), "10.1.0.9", 1))
+	base.spec("  rollout: {after: {cluster: staging, soak: 72h}}\n")
+	text := func(change *repository) string {
+		var b strings.Builder
+		require.NoError(t, change.planned(base, base.identities).WriteText(&b))
+		return b.String()
+	}
+	change := base.copy()
+	require.NotContains(t, text(change), "declares only")
+	change.edit(staging, "v1.13.6", "v1.13.5")
+	require.Contains(t, text(change), note)
+}
+
 func TestPlan_PatchedImages(t *testing.T) {
 	base := newRepository(t)
 	base.spec("  rollout: {reboots: automatic}\n  patches: {controlPlane: [{file: images.yaml}]}\n")

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -23,10 +24,14 @@ type Promotion struct {
 	KubernetesFirst           bool
 }
 
-// Upstream is the record in another cluster's state, or why there is none.
+// Upstream is what is known about the cluster that another one waits for.
 type Upstream struct {
+	// Soaks is the record in its state. Problem is why the state cannot be read, or why its newest
+	// commit has failed.
 	Soaks   *statefile.Soaks
 	Problem string
+	// Object is its document in the follower's commit, or nil. Its own agent may not have that yet.
+	Object *schema.TalosCluster
 }
 
 // Promotion returns the facts about spec.rollout.after, for the caller to read or set.

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/talos"
@@ -23,8 +24,8 @@ func Decide(in core.Input) core.Plan {
 	steps.EndGateWaits(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
-	upgrade.TrackSoaks(d)
 	writeStatus(d)
+	upgrade.TrackSoaks(d, status.Soaking)
 	return d.Plan
 }
 

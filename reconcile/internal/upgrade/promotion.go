@@ -68,18 +68,47 @@ func soakWait(d *steps.Decision, stage, version, machine string) string {
 	if upstream == nil || !slices.ContainsFunc(d.Wanted, older) || skipped(d.Next.Upgrade, stage, version) {
 		return ""
 	}
-	why := cmp.Or(upstream.Problem, "its agent has recorded no versions yet")
-	if upstream.Soaks != nil {
-		if why = unproven(d.In, upstream.Soaks, stage, version); why == "" {
-			return ""
-		}
+	why := cmp.Or(declaresLower(upstream.Object, d.In.Cluster.Object, stage), upstream.Problem, unproven(d.In, upstream.Soaks, stage, version))
+	if why == "" {
+		return ""
 	}
 	return fmt.Sprintf("%s %s waits until %s has run it for %s (%s); to skip the wait, run 'ichor node upgrade %s --skip-gates'",
 		stage, version, after.Cluster, core.FormatDuration(time.Duration(after.Soak)), why, machine)
 }
 
+// declared returns the version of a stage in a cluster's document.
+func declared(cluster *schema.TalosCluster, stage string) string {
+	if stage == stageKubernetes {
+		return cluster.Spec.KubernetesVersion
+	}
+	return cluster.Spec.TalosVersion
+}
+
+// declaresLower returns why Git does not permit the follower's version, or "". upstream may be nil.
+// A revert downgrades nothing, so the versions that upstream runs cannot show it.
+func declaresLower(upstream, follower *schema.TalosCluster, stage string) string {
+	if upstream == nil || semver.Compare(declared(upstream, stage), declared(follower, stage)) >= 0 {
+		return ""
+	}
+	return fmt.Sprintf("it declares only %s", declared(upstream, stage))
+}
+
+// UndeclaredVersions describes the follower's versions that wait because upstream declares lower ones.
+func UndeclaredVersions(upstream, follower *schema.TalosCluster) (waits []string) {
+	for _, stage := range []string{stageTalos, stageKubernetes} {
+		if declaresLower(upstream, follower, stage) != "" {
+			waits = append(waits, fmt.Sprintf("an upgrade to %s %s waits while %s declares only %s",
+				stage, declared(follower, stage), upstream.Metadata.Name, declared(upstream, stage)))
+		}
+	}
+	return waits
+}
+
 // unproven returns why another cluster's record does not permit a version, or "".
 func unproven(in *core.Input, soaks *statefile.Soaks, stage, version string) string {
+	if soaks == nil {
+		return "its agent has recorded no versions yet"
+	}
 	soak := soaks.Talos
 	if stage == stageKubernetes {
 		soak = soaks.Kubernetes

@@ -58,6 +58,23 @@ func TestSoakWait(t *testing.T) {
 	}
 }
 
+func TestSoakWait_GitAndFailuresComeFirst(t *testing.T) {
+	cluster, staging := &schema.TalosCluster{}, &schema.TalosCluster{}
+	cluster.Spec.TalosVersion, cluster.Spec.Rollout.After = "v1.13.10", &schema.AfterSpec{Cluster: "staging"}
+	d := &steps.Decision{In: &core.Input{Timing: core.DefaultTiming(), Cluster: core.Cluster{Object: cluster}}, Wanted: []string{"a"},
+		Next: &statefile.State{Machines: map[string]*statefile.MachineState{"a": {TalosVersion: "v1.13.6"}}}}
+	// The record alone permits the version, because staging has soaked it and moved on.
+	upstream := &core.Upstream{Object: staging, Soaks: &statefile.Soaks{Talos: statefile.Soak{Version: "v1.14.0"}}}
+	d.In.Promotion().Upstream = upstream
+
+	staging.Spec.TalosVersion = "v1.13.9"
+	require.Contains(t, soakWait(d, stageTalos, "v1.13.10", "a"), "it declares only v1.13.9")
+	staging.Spec.TalosVersion = "v1.13.10"
+	require.Empty(t, soakWait(d, stageTalos, "v1.13.10", "a"))
+	upstream.Problem = "its commit has failed"
+	require.Contains(t, soakWait(d, stageTalos, "v1.13.10", "a"), upstream.Problem)
+}
+
 func TestCredit(t *testing.T) {
 	var record statefile.Soak
 	run := func(elapsed time.Duration, versions ...string) {

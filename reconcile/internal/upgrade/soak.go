@@ -20,14 +20,15 @@ const maxSoaks = 20
 func soakInterval(t core.Timing) time.Duration { return 5 * t.Reread }
 
 // TrackSoaks adds the time for which the cluster was observed and healthy to the versions that it
-// runs. It must run after the machines' health is recorded.
-func TrackSoaks(d *steps.Decision) {
+// runs. It must run after the status is written, because healthy assesses that.
+func TrackSoaks(d *steps.Decision, healthy func(*statefile.State) bool) {
 	p, was := d.In.Promotion(), d.Next.Soaks
 	if !p.Followed {
 		d.Next.Soaks = nil
 		return
 	}
 	now := observeSoaks(d)
+	now.Healthy = healthy(d.Next)
 	if was != nil {
 		elapsed := d.In.ElapsedAtLeast(core.SoakMoment, was.ObservedAt)
 		same := func(a, b statefile.Soak) bool { return a.Version == b.Version && a.Mixed == b.Mixed }
@@ -45,22 +46,28 @@ func TrackSoaks(d *steps.Decision) {
 	d.Next.Soaks = now
 }
 
-// observeSoaks returns a record without times. An unreachable machine has its last known versions.
+// observeSoaks returns the versions of a record. An unreachable machine has its last known ones. A
+// machine that is ahead of Git also has the version in Git, so a reverted version gains no time.
 func observeSoaks(d *steps.Decision) *statefile.Soaks {
-	healthy, _ := d.Etcd.Healthy(d.Wanted)
-	if outside := d.In.Outside(); outside != nil && outside.EndpointDown {
-		healthy = false
-	}
 	var systems, releases []string
 	for _, m := range d.In.Cluster.Machines {
-		if memory := d.Next.Machines[m.Metadata.Name]; m.Spec.Approved && !memory.Removed {
-			seen, _ := d.In.Observed(m.Metadata.Name)
-			healthy = healthy && memory.Unhealthy == nil
-			systems = append(systems, memory.TalosVersion)
-			releases = append(releases, kubernetesOf(memory), talos.ReleaseOf(seen.Config.Images.Kubelet))
+		memory := d.Next.Machines[m.Metadata.Name]
+		if !m.Spec.Approved || memory.Removed {
+			continue
+		}
+		seen, _ := d.In.Observed(m.Metadata.Name)
+		systems = append(systems, memory.TalosVersion)
+		if isAhead(seen) {
+			systems = append(systems, seen.Config.Installer.Version)
+		}
+		releases = append(releases, kubernetesOf(memory), talos.ReleaseOf(seen.Config.Images.Kubelet))
+		for _, c := range []talos.Component{talos.APIServer, talos.Kubelet} {
+			if target := talos.ReleaseOf(seen.Config.Targets.Of(c)); semver.Compare(target, talos.ReleaseOf(seen.Config.Images.Of(c))) < 0 {
+				releases = append(releases, target)
+			}
 		}
 	}
-	return &statefile.Soaks{ObservedAt: d.In.Timestamp(), Healthy: healthy, Talos: lowest(systems), Kubernetes: lowest(releases)}
+	return &statefile.Soaks{ObservedAt: d.In.Timestamp(), Talos: lowest(systems), Kubernetes: lowest(releases)}
 }
 
 // kubernetesOf returns the last known release of a control plane's API server or a worker's kubelet.

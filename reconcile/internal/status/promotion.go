@@ -1,0 +1,25 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/statefile"
+)
+
+// Soaking reports whether the time that passes in a state counts towards a promotion. A machine
+// that Ichor is changing does not degrade the cluster, but it has not shown that it works either.
+func Soaking(s *statefile.State) bool {
+	c := StatusOf(s, nil)
+	return c.Health.Status == reason.HealthHealthy && c.Sync.Result != statefile.ResultFailure &&
+		!slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.member() && !m.Healthy })
+}
+
+// CommitFailure describes the failure of a cluster's newest commit, or returns "".
+func CommitFailure(s *statefile.State) string {
+	if sync := StatusOf(s, nil).Sync; sync.Result == statefile.ResultFailure {
+		return fmt.Sprintf("its commit %.12s has failed with %s", sync.Attempted.Hash, sync.Reason)
+	}
+	return ""
+}

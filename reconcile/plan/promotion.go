@@ -1,0 +1,62 @@
+package plan
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/schema"
+)
+
+// upstream returns the cluster named in spec.rollout.after, or nil.
+func (c *clusterPlan) upstream() *schema.TalosCluster {
+	if after := c.after.cluster.Object.Spec.Rollout.After; after != nil {
+		return c.change.Proposed.Cluster(after.Cluster)
+	}
+	return nil
+}
+
+// upstreamProblem returns why the state of that cluster holds back every version, or "".
+func (c *clusterPlan) upstreamProblem(ctx context.Context) string {
+	upstream := c.upstream()
+	if upstream == nil || c.options.Look.State == nil {
+		return ""
+	}
+	bundle, err := bundles.Open(c.change.Proposed, upstream, c.options.Identities)
+	if err != nil {
+		return "cannot read its state: " + err.Error()
+	}
+	switch state, err := c.options.Look.State(ctx, upstream.Metadata.Name, bundle); {
+	case err != nil:
+		return "cannot read its state: " + err.Error()
+	case state != nil:
+		return status.CommitFailure(state)
+	}
+	return ""
+}
+
+// promotionNotes adds what spec.rollout.after holds back.
+func (c *clusterPlan) promotionNotes(in reconcile.Input) {
+	after := in.Cluster.Object.Spec.Rollout.After
+	if after == nil {
+		return
+	}
+	raises := slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool { return upgrade.RaisesVersion(in.Seen[m.Metadata.Name]) })
+	if raises {
+		c.note("each new Talos or Kubernetes version waits until %s has run it for %s", after.Cluster, core.FormatDuration(time.Duration(after.Soak)))
+	}
+	if raises && c.upstreamBlocks != "" {
+		c.note("no version is taken from %s now: %s", after.Cluster, c.clean(c.upstreamBlocks))
+	}
+	// An offline plan assumes that the base is applied, although its upgrade may still be waiting.
+	if raises || c.options.Look == nil {
+		for _, wait := range upgrade.UndeclaredVersions(c.upstream(), in.Cluster.Object) {
+			c.note("%s", wait)
+		}
+	}
+}
