@@ -218,7 +218,10 @@ func (s *Story) machine(name string, options map[string]string) {
 		case "member": // someone else removes it
 			node.Etcd.Remove(node.Member)
 		case "cordoned":
-			node.Node.Unschedulable, node.Node.CordonedBy = value != "no", strings.TrimSuffix(value, "yes")
+			node.Node.Unschedulable, node.Node.CordonedBy = value != "no", ""
+			if value != "yes" && value != "no" {
+				node.Node.CordonedBy = value
+			}
 		case "service-of":
 			node.ExtraServices[value] = s.Drive.Model.Now
 		default:

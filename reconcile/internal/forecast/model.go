@@ -45,7 +45,7 @@ func newClusterModel(in *core.Input) *clusterModel {
 	}
 	for name, s := range w.seen {
 		if s.Unschedulable == talos.Yes {
-			w.cordons[name] = cordonOfOthers
+			w.cordons[name] = cmp.Or(s.CordonedBy, cordonOfOthers)
 		}
 	}
 	w.kubeProxy.UID = "forecast"
@@ -178,7 +178,7 @@ func (w *clusterModel) moveVIP(from, vip string) {
 // schedulable updates a machine's observation to match its cordon.
 func (w *clusterModel) schedulable(name string) {
 	s := w.seen[name]
-	s.Unschedulable = talos.No
+	s.Unschedulable, s.CordonedBy = talos.No, ""
 	if w.cordons[name] != "" {
 		s.Unschedulable = talos.Yes
 	}
