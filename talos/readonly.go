@@ -27,6 +27,7 @@ var readMethods = []string{
 	machineapi.MachineService_LogsContainers_FullMethodName,
 	machineapi.MachineService_Netstat_FullMethodName,
 	machineapi.MachineService_PacketCapture_FullMethodName,
+	machineapi.MachineService_Read_FullMethodName,
 	machineapi.MachineService_ServiceList_FullMethodName,
 	machineapi.MachineService_Version_FullMethodName,
 }
