@@ -120,7 +120,8 @@ func TestAnAgentKilledAtEveryPointOfAnOperation(t *testing.T) {
 		l.run(l.config("bring-up"), allReady)
 		met := map[string]bool{}
 		rounds, reboots := 0, 0
-		dies := crashmatrix.Of(t, "reboot, and the cancelling of one", labWorld()).Once(met, 3, 1, "after state Intent reboot w-1", "after Reboot w-1")
+		count := crashmatrix.Of(t, "reboot, and the cancelling of one", labWorld())
+		dies := count.Once(met, 3, 1, "after state Intent reboot w-1", "after Reboot w-1")
 		// An ordinary run has one that nobody can know the fate of, one that dies after its call, and one that meets what comes then.
 		more := func(before int) bool {
 			if crashmatrix.Full() {
@@ -135,6 +136,8 @@ func TestAnAgentKilledAtEveryPointOfAnOperation(t *testing.T) {
 			l.push(name, "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 			if l.crashAtNewPoints(name, dies) {
 				reboots++
+			} else {
+				count.NeededSignature()
 			}
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"], "after %s", name)
 		}

@@ -166,7 +166,11 @@ func TestAnAgentKilledAnywhereInAnyOperation(t *testing.T) {
 					must = append(must, n, n+1)
 				}
 			}
-			count.Each(t, len(points), 16, 5, must, func(t *testing.T, n int) { k.kill(t, m, []int{n}) })
+			count.Each(t, len(points), 16, 5, must, func(t *testing.T, n int) {
+				if k.kill(t, m, []int{n}) {
+					count.NeededSignature()
+				}
+			})
 			random, pairs := count.Random(5), 4
 			if crashmatrix.Full() {
 				pairs = 25
@@ -195,8 +199,8 @@ func (k killed) undisturbed(t *testing.T, m *mortals) []string {
 	return points
 }
 
-// kill lets one agent after another die at its point of that number, and the last one end it.
-func (k killed) kill(t *testing.T, m *mortals, deaths []int) {
+// kill lets one agent after another die at its point of that number, and the last one end it. It reports whether that took a signature.
+func (k killed) kill(t *testing.T, m *mortals, deaths []int) (signed bool) {
 	t.Helper()
 	w := k.begin(t, m)
 	paused, where := false, ""
@@ -221,6 +225,7 @@ func (k killed) kill(t *testing.T, m *mortals, deaths []int) {
 	if t.Failed() {
 		t.Fatalf("killed %s", where)
 	}
+	return paused
 }
 
 // doubts says whether the agent that just died left something of which nobody can tell whether it was done.
@@ -308,7 +313,8 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 	w.live(func(point string) bool { points = append(points, point); return false }, over(w))
 	require.Nil(t, w.state().Rollout)
 	require.Subset(t, points, []string{"after Cordon w-1", "after state Intent reboot w-1", "after Reboot w-1", "after Uncordon w-1"})
-	crashmatrix.Of(t, "reboot for a changed config", crashmatrix.Modelled).Each(t, len(points), 24, 5, nil, func(t *testing.T, n int) {
+	count := crashmatrix.Of(t, "reboot for a changed config", crashmatrix.Modelled)
+	count.Each(t, len(points), 24, 5, nil, func(t *testing.T, n int) {
 		w := m.newWorld(t, rolledReboot)
 		n0 := -1
 		died, at := w.live(func(string) bool { n0++; return n0 == n }, over(w))
@@ -318,6 +324,7 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 		unsent := s.Intent != nil && s.Intent.Outcome == "" && w.model.Accepted["reboot w-1"] == 0
 		w.live(nil, over(w))
 		if unsent {
+			count.NeededSignature()
 			require.Contains(t, w.state().Rollout.Stopped, "the request is not repeated", "killed %s", at)
 			require.Zero(t, w.model.Accepted["reboot w-1"], "killed %s", at)
 			w.model.Nodes["w-1"].BootUp()

@@ -108,7 +108,12 @@ func TestAnAgentKilledAnywhereInWhatItDoesByItself(t *testing.T) {
 					must = append(must, n, n+1)
 				}
 			}
-			crashmatrix.Of(t, u.name, crashmatrix.Modelled).Each(t, len(points), 16, 5, must, func(t *testing.T, n int) { u.kill(t, m, points[n], n) })
+			count := crashmatrix.Of(t, u.name, crashmatrix.Modelled)
+			count.Each(t, len(points), 16, 5, must, func(t *testing.T, n int) {
+				if u.kill(t, m, points[n], n) {
+					count.NeededSignature()
+				}
+			})
 		})
 	}
 }
@@ -139,7 +144,7 @@ func (u unasked) stuck(s *statefile.State) string {
 	return ""
 }
 
-func (u unasked) kill(t *testing.T, m *mortals, point string, n int) {
+func (u unasked) kill(t *testing.T, m *mortals, point string, n int) (neededPerson bool) {
 	t.Helper()
 	w := u.begin(t, m)
 	met := -1
@@ -167,4 +172,5 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) {
 	for call, count := range w.model.Accepted {
 		require.LessOrEqual(t, count, u.calls[call], "%s: %v", call, w.model.Accepted)
 	}
+	return unsent
 }

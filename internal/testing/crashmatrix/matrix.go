@@ -32,6 +32,8 @@ type Row struct {
 	Points int `json:"points"`
 	Killed int `json:"killed"`
 	Runs   int `json:"runs"`
+	// Signatures counts the points after which a person had to sign an operation or power-cycle a machine.
+	Signatures int `json:"signatures"`
 	// Failures counts the runs that did not end right.
 	Failures int `json:"failures"`
 	// Seed is what the sample, and the pairs of deaths, were drawn with; zero where nothing was.
@@ -61,7 +63,7 @@ func Of(t testing.TB, procedure, world string) *Count {
 		if t.Failed() && c.row.Failures == 0 {
 			c.row.Failures = 1
 		}
-		t.Logf("%s: killed at %d of %d points, %d times (seed %d)", procedure, c.row.Killed, c.row.Points, c.row.Runs, c.row.Seed)
+		t.Logf("%s: killed at %d of %d points, %d times; %d need a signature (seed %d)", procedure, c.row.Killed, c.row.Points, c.row.Runs, c.row.Signatures, c.row.Seed)
 		if err := c.write(os.Getenv(envFile)); err != nil {
 			t.Errorf("the row of %s could not be written: %s", procedure, err)
 		}
@@ -96,6 +98,9 @@ func (c *Count) Killed(points, runs int) {
 	c.row.Killed += points
 	c.row.Runs += runs
 }
+
+// NeededSignature counts a point after which the next process could not finish without a person.
+func (c *Count) NeededSignature() { c.row.Signatures++ }
 
 // Random draws what isn't tried in full, the same with the same seed.
 func (c *Count) Random(seed uint64) *rand.Rand {

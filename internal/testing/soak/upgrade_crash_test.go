@@ -2,13 +2,13 @@ package soak
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -43,7 +43,7 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 		"both":          {size{1, 0}, upgradePath[0], upgradePath[2], false, 1},
 		"signed leader": {size{3, 1}, upgradePath[0], versions{"v1.13.7", "v1.36.2"}, true, 1},
 	}
-	if os.Getenv("ICHOR_CRASH_FULL") != "" {
+	if crashmatrix.Full() {
 		cases["cluster"] = crashCase{size{3, 2}, upgradePath[0], upgradePath[2], false, 5}
 	}
 	stride := 1
@@ -51,6 +51,7 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 		stride = 5
 	}
 	for name, c := range cases {
+		count := crashmatrix.Of(t, "upgrade, "+name, crashmatrix.Modelled)
 		for n, killed := 1, true; killed; n += stride {
 			killed = false
 			t.Run(fmt.Sprintf("%s/%d", name, n), func(t *testing.T) {
@@ -69,6 +70,7 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 					})
 					operation := "op-1"
 					if state := s.state(); strings.Contains(state.Ready.Message, "--boot-entry-checked") {
+						count.NeededSignature()
 						// An install that was not sent looks like one whose system did not boot.
 						require.Less(s.t, len(s.calls("install")), c.installs)
 						if c.signed {
@@ -78,6 +80,7 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 						require.NotNil(s.t, advice, state.Ready.Message)
 						operation = s.signUpgrade(s.cluster, advice[1], bootEntryChecked)
 					} else if !state.Ready.Status {
+						count.NeededSignature()
 						// Nothing proves that an unsent reboot will not happen.
 						require.Contains(s.t, state.Ready.Message, "has not rebooted yet")
 						if c.signed {
@@ -101,6 +104,10 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 					require.True(s.t, killed || n > 10, "the crash points were not reached")
 				}, startingAt(c.from.talos, c.from.kubernetes))
 			})
+			if killed {
+				count.Found(stride)
+				count.Killed(1, 1)
+			}
 		}
 	}
 }

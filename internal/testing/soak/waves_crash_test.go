@@ -29,6 +29,9 @@ func TestWaves_AgentKilled(t *testing.T) {
 					play(t, 1, 3, func(s *scenario) {
 						killed = killInWave(s, change, n)
 						require.True(s.t, killed || n > 4, "the crash points were not reached")
+						if len(s.state().Operations) > 0 {
+							count.NeededSignature()
+						}
 					}, inWavesOf(2))
 				})
 				if killed {

@@ -50,20 +50,21 @@ func run(path string, out io.Writer) error {
 func write(out io.Writer, rows []crashmatrix.Row) error {
 	var sum crashmatrix.Row
 	var partly error
-	fmt.Fprintln(out, "| procedure | on | points found | killed at | runs | failures | seed |")
-	fmt.Fprintln(out, "|---|---|---:|---:|---:|---:|---:|")
+	fmt.Fprintln(out, "| procedure | on | points found | killed at | runs | need a signature | failures | seed |")
+	fmt.Fprintln(out, "|---|---|---:|---:|---:|---:|---:|---:|")
 	for _, r := range rows {
 		seed := "-"
 		if r.Seed != 0 {
 			seed = fmt.Sprint(r.Seed)
 		}
-		fmt.Fprintf(out, "| %s | %s | %d | %d | %d | %d | %s |\n", r.Procedure, r.World, r.Points, r.Killed, r.Runs, r.Failures, seed)
+		fmt.Fprintf(out, "| %s | %s | %d | %d | %d | %d | %d | %s |\n", r.Procedure, r.World, r.Points, r.Killed, r.Runs, r.Signatures, r.Failures, seed)
 		sum.Points, sum.Killed, sum.Runs, sum.Failures = sum.Points+r.Points, sum.Killed+r.Killed, sum.Runs+r.Runs, sum.Failures+r.Failures
+		sum.Signatures += r.Signatures
 		if r.Killed < r.Points {
 			partly = fmt.Errorf("%s was killed at %d of its %d points only", r.Procedure, r.Killed, r.Points)
 		}
 	}
-	fmt.Fprintf(out, "| **all** | | **%d** | **%d** | **%d** | **%d** | |\n", sum.Points, sum.Killed, sum.Runs, sum.Failures)
+	fmt.Fprintf(out, "| **all** | | **%d** | **%d** | **%d** | **%d** | **%d** | |\n", sum.Points, sum.Killed, sum.Runs, sum.Signatures, sum.Failures)
 	if sum.Failures > 0 {
 		return errors.Join(partly, fmt.Errorf("%d runs did not end right", sum.Failures))
 	}
