@@ -266,6 +266,11 @@ func (r *Run) settleUnsent() {
 }
 
 func (r *Run) writeIntent(ctx context.Context, a *action, record Intent) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := intent.WriteContext(ctx)
+	defer cancel()
 	if err := r.Fence.Begin(ctx, record); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ var ErrExpired = errors.New("its intent was withdrawn")
 type Call struct {
 	// Name identifies the call in errors: "reboot on w-1".
 	Name string
-	// Write stores the intent. It returns nil only if the intent is known to be stored.
+	// Write stores the intent, with a [WriteContext]. It returns nil only if the intent is known to be stored.
 	Write func() error
 	// Started, if set, is when that write began, for a write that several calls share.
 	Started *statefile.Instant
@@ -47,6 +47,14 @@ type Call struct {
 
 // Classify returns what the result of a Talos call proves.
 func Classify(err error) statefile.Outcome { return statefile.Outcome(talos.Classify(err)) }
+
+// WriteContext returns the context for storing an intent. It keeps the deadline of ctx, which must
+// have one, but not its cancellation: an interrupted write may still arrive, and then nobody would
+// know that its call was not sent.
+func WriteContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline, _ := ctx.Deadline()
+	return context.WithDeadline(context.WithoutCancel(ctx), deadline)
+}
 
 // Do returns nil if the call was sent and its outcome, whatever it is, was stored. Once the call is
 // being sent, cancelling ctx has no effect.

@@ -125,7 +125,12 @@ func DoTogether(running context.Context, g *Gate, calls []Call) []error {
 		return errs
 	}
 	started, outcomes := g.Clocks.Now(), &outcomeWriter{gate: g, writing: make(chan struct{}, 1)}
-	writeErr := g.writeIntents(ctx, passed)
+	writeErr := ctx.Err()
+	if writeErr == nil {
+		writing, cancel := intent.WriteContext(ctx)
+		defer cancel()
+		writeErr = g.writeIntents(writing, passed)
+	}
 	g.each(errs, func(n int) error {
 		c := checked[n]
 		if g.Detach == nil || writeErr != nil || !c.Action.InWave || !core.Installs(c.Action.Kind) {
@@ -218,7 +223,7 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 				g.NotSent(d.intent.Nonce)
 			}
 		},
-		MaxAge: freshIntent, SendTimeout: d.spec.timeout(g.Timing), RecordTimeout: FreshLease, WithdrawTimeout: time.Second,
+		MaxAge: freshIntent, SendTimeout: d.spec.timeout(g.Timing), RecordTimeout: FreshLease, WithdrawTimeout: FreshLease,
 		Classify: classify, Clocks: g.Clocks, Scrubber: g.Scrubber,
 	}.Do(ctx)
 }
