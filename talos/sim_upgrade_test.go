@@ -208,6 +208,37 @@ func TestInstall_OutlivesItsStream(t *testing.T) {
 	r.awaitInstalls(n, 1)
 }
 
+func TestInstall_Log(t *testing.T) {
+	for address, version := range map[string][3]string{"127.0.40.121": {"v1.13.6", "v1.13", "v1.13.7"}, "127.0.40.122": {"v1.14.1", "v1.14", "v1.14.2"}} {
+		t.Run(version[1], func(t *testing.T) {
+			r, n := runningRig(t, address, version[0], version[1])
+			session := r.session(n)
+			read := func(mark string) talos.InstallLog {
+				log, err := session.InstallLog(r.soon(), mark)
+				require.NoError(t, err)
+				return log
+			}
+			require.Equal(t, talos.InstallLog{}, read("first"))
+			require.NoError(t, session.MarkLog(r.soon(), "first"))
+			_, err := session.Install(r.soon(), "example.com/missing:v1")
+			require.Error(t, err)
+			require.Equal(t, talos.InstallLog{Marked: true}, read("first"))
+
+			image := r.pull(n, version[2])
+			_, err = session.Install(r.soon(), image)
+			require.NoError(t, err)
+			require.Equal(t, talos.InstallLog{Marked: true, Installs: 1, Image: image, Exited: true}, read("first"))
+
+			require.NoError(t, session.MarkLog(r.soon(), "second"))
+			require.Equal(t, talos.InstallLog{Marked: true}, read("second"))
+			n.Inject(talossim.Fault{Method: talossim.DuringInstall, Kind: talossim.Fail})
+			_, err = session.Install(r.soon(), image)
+			require.NoError(t, err)
+			require.Equal(t, talos.InstallLog{Marked: true, Installs: 1, Image: image, Exited: true, ExitCode: 1}, read("second"))
+		})
+	}
+}
+
 func TestUpgrade_KubernetesComponents(t *testing.T) {
 	r, n := runningRig(t, "127.0.40.104", "v1.14.1", "v1.14")
 	certificate, err := r.bundle.MintKubernetes("test", []string{talos.GroupMasters}, time.Hour, time.Now())

@@ -207,7 +207,7 @@ func (m *Machine) BootUp() {
 	m.Active, m.bootConfig, m.BeforeTry, m.PersistentShown = m.Persistent, m.Persistent, nil, false
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
 	m.ServesUntil, m.KubeletStarted, m.Hung = time.Time{}, time.Time{}, ""
-	m.afterPull, m.pulling, m.installing = nil, nil, nil
+	m.afterPull, m.pulling, m.installing, m.log = nil, nil, nil, nil
 	clear(m.ExtraServices)
 	m.trust.fromTrustd, m.trust.askedWith = nil, nil
 	if m.Persistent == nil {

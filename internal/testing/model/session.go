@@ -79,6 +79,11 @@ func (s *Session) BootID(ctx context.Context) (string, error) {
 	return read(ctx, s, "BootID", (*Machine).BootID)
 }
 
+func (s *Session) Stage(ctx context.Context) (talos.Stage, error) {
+	o, err := read(ctx, s, "Stage", (*Machine).Observe)
+	return talos.Stage{Name: o.Stage, Ready: o.Ready, Unmet: o.Unmet}, err
+}
+
 func (s *Session) Services(ctx context.Context) ([]talos.Service, error) {
 	return read(ctx, s, "ServiceList", (*Machine).services)
 }

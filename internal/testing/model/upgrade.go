@@ -30,6 +30,7 @@ type installer struct {
 	// written becomes the default entry at a boot after installEnds.
 	written     *bootEntry
 	installEnds time.Time
+	log         []logLine
 }
 
 func (m *Machine) installation() talos.Installation {
@@ -78,7 +79,10 @@ func (s *Session) Install(ctx context.Context, name string) (result talos.Instal
 		case !stored:
 			return nil, refusal("the image is not in the store")
 		}
-		return func() { length = m.startInstaller(image, nil) }, nil
+		return func() {
+			length = m.startInstaller(image, nil)
+			m.logInstaller(name, min(1, len(installErrors[image.fault])))
+		}, nil
 	})
 	if err == nil {
 		err = s.wait(ctx, "Install", length, func(*Machine) error {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -181,7 +182,7 @@ func (m *Machine) Run(ctx context.Context) (Outcome, error) {
 	m.logBoot()
 	m.publishLinks()
 	// A handler that is under way may still start something: it is waited for before the rest.
-	options := append(apid.ServerOptions(m.cfg.Journal, m.BootID), m.cfg.Faults.options(m)...)
+	options := slices.Concat(m.callLogOptions(), apid.ServerOptions(m.cfg.Journal, m.BootID), m.cfg.Faults.options(m))
 	m.server = grpc.NewServer(append(options, grpc.WaitForHandlers(true))...)
 	m.register(m.server)
 	m.spawn(m.main)

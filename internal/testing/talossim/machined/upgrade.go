@@ -135,6 +135,7 @@ func (l *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, srv g
 	if image == "" {
 		return status.Error(codes.InvalidArgument, "installer image name is required")
 	}
+	l.m.logUpgradeStart(image)
 	key := keyOf(in.GetContainerd(), image)
 	content, found := l.m.images.find(key, l.m.pace.Clock.Now())
 	if !found || content.Fault == world.Expired && l.m.images.collectOnce(key) {
@@ -146,6 +147,7 @@ func (l *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, srv g
 // install outlives its stream, and reports a failure as an exit code.
 func (l *lifecycleAPI) install(image world.Image, srv grpc.ServerStreamingServer[machine.LifecycleServiceUpgradeResponse]) error {
 	output := func(line string) {
+		l.m.logLifecycle("INFO", "upgrade progress", fmt.Sprintf(`"message": %q`, line+"\n"))
 		message := &machine.LifecycleServiceInstallProgress_Message{Message: line + "\n"}
 		_ = srv.Send(&machine.LifecycleServiceUpgradeResponse{Progress: &machine.LifecycleServiceInstallProgress{Response: message}})
 	}
@@ -158,5 +160,6 @@ func (l *lifecycleAPI) install(image world.Image, srv grpc.ServerStreamingServer
 			exit.ExitCode = 1
 		}
 	}
+	l.m.logUpgradeExit(exit.ExitCode)
 	return srv.Send(&machine.LifecycleServiceUpgradeResponse{Progress: &machine.LifecycleServiceInstallProgress{Response: exit}})
 }
