@@ -258,7 +258,10 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 		_ = sleep.For(ctx, a.clock, a.timing.Busy)
 		a.passAll(ctx)
 	}
-	for ends := a.clock.Now().Add(a.timing.MendCap); (a.operating() || a.upgrading() || a.holdingGate()) && ctx.Err() == nil && a.clock.Now().Before(ends); {
+	// The limit outlasts the longest wait for proof that a call never started.
+	limit := max(a.timing.MendCap, core.LegacyUpgradeTimeout(a.timing)+2*a.timing.Patience)
+	working := func() bool { return a.operating() || a.upgrading() || a.holdingGate() || a.preparingReboot() }
+	for ends := a.clock.Now().Add(limit); working() && ctx.Err() == nil && a.clock.Now().Before(ends); {
 		if a.upgrading() {
 			a.backupsOnce(ctx)
 		}
@@ -341,6 +344,17 @@ func (a *Agent) trying() bool {
 		}
 	}
 	return false
+}
+
+// preparingReboot reports whether a config's reboot is being drained for, or a reboot has no outcome.
+// Only an agent that stays for a while can give up on that drain, or prove that the call never started.
+func (a *Agent) preparingReboot() bool {
+	return slices.ContainsFunc(a.Report().Clusters, func(c ClusterReport) bool {
+		return c.State != nil && !c.Blocked && slices.ContainsFunc(c.State.AllFlights(), func(f statefile.Flight) bool {
+			draining := f.Rollout != nil && f.Rollout.Phase == core.PhaseDrain && f.Rollout.Stopped == "" && c.State.Lock != nil
+			return draining || f.Intent != nil && f.Intent.Outcome == "" && f.Intent.Action == string(core.ActReboot)
+		})
+	})
 }
 
 // operating says whether an operation goes on that needs nothing but further passes.

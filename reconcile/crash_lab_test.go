@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -119,29 +118,24 @@ func TestAnAgentKilledAtEveryPointOfAnOperation(t *testing.T) {
 	onModel(t, 1, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
 		met := map[string]bool{}
-		rounds, reboots := 0, 0
-		count := crashmatrix.Of(t, "reboot, and the cancelling of one", labWorld())
-		dies := count.Once(met, 3, 1, "after state Intent reboot w-1", "after Reboot w-1")
-		// An ordinary run has one that nobody can know the fate of, one that dies after its call, and one that meets what comes then.
+		reboots := 0
+		dies := crashmatrix.Of(t, "agent's reboot", labWorld()).Once(met, 3, 1, "after state Intent reboot w-1", "after Reboot w-1")
+		// An ordinary run has one whose call is not sent, one that dies after its call, and one that meets what comes then.
 		more := func(before int) bool {
 			if crashmatrix.Full() {
 				return len(met) > before
 			}
-			return reboots < 2
+			return reboots < 3
 		}
-		for before := -1; more(before); rounds++ {
-			require.Less(t, rounds, 12, "it never ends: %v", met)
+		for before := -1; more(before); {
+			require.Less(t, reboots, 12, "it never ends: %v", met)
 			before = len(met)
-			name := fmt.Sprintf("reboot-%d", rounds)
+			name := fmt.Sprintf("reboot-%d", reboots)
 			l.push(name, "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
-			if l.crashAtNewPoints(name, dies) {
-				reboots++
-			} else {
-				count.NeededSignature()
-			}
+			l.crashAtNewPoints(name, dies)
+			reboots++
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"], "after %s", name)
 		}
-		require.Greater(t, reboots, 0)
 		for _, point := range []string{"before state OperationAccepted", "after state OperationAccepted", "before begin reboot-", "after begin reboot-",
 			"after state Intent reboot w-1", "before Reboot w-1", "after Reboot w-1", "before state Outcome reboot w-1", "after state OperationStep",
 			"before state OperationCompleted", "after state OperationCompleted"} {
@@ -155,68 +149,28 @@ func TestAnAgentKilledAtEveryPointOfAnOperation(t *testing.T) {
 	})
 }
 
-// crashAtNewPoints runs agents, each of which dies at the first point that isn't in met yet, until the operation is over; true where it
-// rebooted its machine. Where the agent died with the intent written and nothing sent, nobody can know that, and it pauses.
-func (l *lab) crashAtNewPoints(name string, dies func(string) bool) bool {
+// crashAtNewPoints runs agents, each of which dies at the first point that isn't in met yet, until the operation is over. A reboot is
+// repeated only once, so no second agent of one operation dies between the intent and the call.
+func (l *lab) crashAtNewPoints(name string, dies func(string) bool) {
 	l.t.Helper()
-	sent := true
+	unsent := func(at string) bool { return at == "after state Intent reboot w-1" || at == "before Reboot w-1" }
+	repeats := false
 	for n := 1; ; n++ {
 		require.Less(l.t, n, 200, "it never ends")
 		config := l.config(fmt.Sprintf("%s-agent-%d", name, n))
-		config.Timing.Patience = 4 * ample // however busy the host
-		turned := false
-		done := func(r Report) bool {
-			if sent {
-				return over(r, name) && allReady(r)
-			}
-			if len(r.Clusters) == 0 {
-				return false
-			}
-			if state := r.Clusters[0].State; state != nil && state.Intent == nil && !turned { // it counts as sent, and is waited for
-				turned = true
-				l.turn(config.Timing.Return + time.Minute)
-			}
-			return inPhase(name, statefile.OperationPaused)(r)
+		killed, at := l.runUntilKilled(config, func(r Report) bool { return over(r, name) && allReady(r) },
+			anyName(func(at string) bool { return !(repeats && unsent(at)) && dies(at) }, name))
+		if !killed {
+			return
 		}
-		killed, at := l.runUntilKilled(config, done, anyName(dies, name))
-		switch {
-		case killed:
-			l.t.Logf("agent %d of %s was killed %s", n, name, at)
-			if at == "after state Intent reboot w-1" || at == "before Reboot w-1" {
-				sent = false
-				l.turn(config.Timing.Return + time.Minute)
-			}
-		case sent:
-			return true
-		default:
-			l.cancel(name, dies)
-			return false
-		}
+		l.t.Logf("agent %d of %s was killed %s", n, name, at)
+		repeats = repeats || unsent(at)
 	}
 }
 
 // anyName takes the points of one operation for those of any.
 func anyName(dies func(string) bool, name string) func(string) bool {
 	return func(point string) bool { return dies(strings.ReplaceAll(point, name, "reboot-")) }
-}
-
-// cancel ends a paused operation, by agents that die as well.
-func (l *lab) cancel(name string, dies func(string) bool) {
-	l.t.Helper()
-	report := l.run(l.config("cancels-"+name), inPhase(name, statefile.OperationPaused))
-	op := decidetest.OperationNamed(report.Clusters[0].State, name)
-	require.Equal(l.t, statefile.OperationPaused, op.Phase)
-	require.Nil(l.t, report.Clusters[0].State.Lock)
-	l.push("cancel-"+name, "ichor-operation@prod", fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: %s\n    digest: %s\n", name, op.Digest))
-	for n := 1; ; n++ {
-		require.Less(l.t, n, 50, "it never ends")
-		done := func(r Report) bool { return over(r, name) && over(r, "cancel-"+name) }
-		killed, at := l.runUntilKilled(l.config(fmt.Sprintf("cancel-%s-agent-%d", name, n)), done, anyName(dies, name))
-		if !killed {
-			return
-		}
-		l.t.Logf("agent %d of the cancelling of %s was killed %s", n, name, at)
-	}
 }
 
 // over says whether an operation has ended.

@@ -59,22 +59,20 @@ const (
 
 func everyOperation() []killed {
 	return []killed{
-		{name: "reboot", script: threeMachines, body: aboutNode("w-1", "reboot"), calls: []string{"reboot w-1"}, pauses: []ActionKind{ActReboot}},
-		{name: "reboot of a control plane", script: threeMachines, body: aboutNode("cp-2", "reboot"), calls: []string{"reboot cp-2"}, pauses: []ActionKind{ActReboot}},
-		{name: "shutdown", script: threeMachines, body: aboutNode("w-1", "shutdown"), meanwhile: powerOn("w-1"), calls: []string{"shutdown w-1"},
-			pauses: []ActionKind{ActShutdown}},
+		{name: "reboot", script: threeMachines, body: aboutNode("w-1", "reboot"), calls: []string{"reboot w-1"}},
+		{name: "reboot of a control plane", script: threeMachines, body: aboutNode("cp-2", "reboot"), calls: []string{"reboot cp-2"}},
+		{name: "shutdown", script: threeMachines, body: aboutNode("w-1", "shutdown"), meanwhile: powerOn("w-1"), calls: []string{"shutdown w-1"}},
 		{name: "reboot without a drain", script: "machines 1 1 schedulable=no\nrun\nkubernetes\nmachine w-1 held=by_a_budget",
-			body: aboutNode("w-1", "reboot", "skipDrain: true"), calls: []string{"reboot w-1"}, pauses: []ActionKind{ActReboot}},
+			body: aboutNode("w-1", "reboot", "skipDrain: true"), calls: []string{"reboot w-1"}},
 		{name: "shutdown of a single node", script: "machines 1 0\nrun\nkubernetes", body: aboutNode("cp-1", "shutdown"), meanwhile: powerOn("cp-1"),
-			calls: []string{"shutdown cp-1"}, pauses: []ActionKind{ActShutdown}},
+			calls: []string{"shutdown cp-1"}},
 		{name: "remove of a worker", script: threeMachines, body: aboutNode("w-1", "remove", "confirm: w-1"), calls: []string{"reset-machine w-1", "delete-node w-1"}},
 		{name: "remove of a control plane", script: "machines 4 0\nrun\nkubernetes pods=2\ncount 3", body: aboutNode("cp-4", "remove", "confirm: cp-4"),
 			calls: []string{"remove-member cp-4", "reset-machine cp-4", "delete-node cp-4"}},
 		{name: "remove of a control plane before the bootstrap", script: beforeEtcd + "kubernetes pods=2\ncount 1", body: aboutNode("cp-3", "remove", "confirm: cp-3"),
 			calls: []string{"bootstrap cp-1", "remove-member cp-3", "reset-machine cp-3", "delete-node cp-3"}},
 		{name: "remove of one that is gone before the bootstrap", script: beforeEtcd + "machine cp-3 power=off", body: aboutNode("cp-3", "remove", "confirm: cp-3", "gone: true")},
-		{name: "restart-service", script: threeMachines, body: aboutNode("w-1", "restart-service", "service: kubelet"), calls: []string{"restart-service w-1"},
-			pauses: []ActionKind{ActRestartService}, again: true},
+		{name: "restart-service", script: threeMachines, body: aboutNode("w-1", "restart-service", "service: kubelet"), calls: []string{"restart-service w-1"}, again: true},
 		{name: "etcd-defrag", script: ledByFirst, body: aboutNode("cp-2", "etcd-defrag"), calls: []string{"defragment cp-2"},
 			pauses: []ActionKind{ActDefragment}, unsure: []ActionKind{ActDefragment}, again: true},
 		{name: "etcd-forfeit-leadership", script: ledByFirst, body: aboutNode("cp-1", "etcd-forfeit-leadership"), calls: []string{"forfeit-leadership cp-1"}},
@@ -240,7 +238,7 @@ func (k killed) doubts(w *world) bool {
 	}
 	kind := ActionKind(s.Intent.Action)
 	if w.model.Accepted[s.Intent.Action+" "+s.Intent.Machine] == 0 {
-		return slices.Contains(k.pauses, kind)
+		return slices.Contains(k.pauses, kind) || core.Repeats(s, s.Intent.Machine, kind, s.Intent.BootID) // A call is repeated only once.
 	}
 	return slices.Contains(k.unsure, kind)
 }
@@ -313,24 +311,13 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 	w.live(func(point string) bool { points = append(points, point); return false }, over(w))
 	require.Nil(t, w.state().Rollout)
 	require.Subset(t, points, []string{"after Cordon w-1", "after state Intent reboot w-1", "after Reboot w-1", "after Uncordon w-1"})
-	count := crashmatrix.Of(t, "reboot for a changed config", crashmatrix.Modelled)
-	count.Each(t, len(points), 24, 5, nil, func(t *testing.T, n int) {
+	crashmatrix.Of(t, "reboot for a changed config", crashmatrix.Modelled).Each(t, len(points), 24, 5, nil, func(t *testing.T, n int) {
 		w := m.newWorld(t, rolledReboot)
 		n0 := -1
 		died, at := w.live(func(string) bool { n0++; return n0 == n }, over(w))
 		require.True(t, died)
 		require.Equal(t, points[n], at)
-		s := w.state()
-		unsent := s.Intent != nil && s.Intent.Outcome == "" && w.model.Accepted["reboot w-1"] == 0
 		w.live(nil, over(w))
-		if unsent {
-			count.NeededSignature()
-			require.Contains(t, w.state().Rollout.Stopped, "the request is not repeated", "killed %s", at)
-			require.Zero(t, w.model.Accepted["reboot w-1"], "killed %s", at)
-			w.model.Nodes["w-1"].BootUp()
-			w.live(nil, func(s *statefile.State) bool { return s.Rollout == nil })
-			return
-		}
 		require.Nil(t, w.state().Rollout, "killed %s", at)
 		require.Equal(t, 1, w.model.Accepted["reboot w-1"], "killed %s", at)
 	})

@@ -80,7 +80,7 @@ func everyMending() []unasked {
 		{name: "join mending: a former self under another name", script: "machines 3 0\nrun\nmachine cp-2 hostname=talos-x1y", ended: joinedAll,
 			met: []string{"remove-member cp-1"}, calls: map[string]int{"remove-member cp-1": 1}},
 		{name: "join mending: an etcd that gave up joining", script: "machines 3 0\nrun\nmachine cp-3 data=lost service=Failed", ended: joinedAll,
-			met: []string{"reboot cp-3"}, calls: map[string]int{"reboot cp-3": 1}, once: []ActionKind{ActReboot}},
+			met: []string{"reboot cp-3"}, calls: map[string]int{"reboot cp-3": 1}},
 		{name: "scheduled defragmentation", script: ledByFirst + "git defragment @daily minUnused=1MiB\npass\nwait 24h",
 			ended: func(w *world) bool { return w.state().Defragmentation.After.Day() == w.model.Now.Day() },
 			met:   []string{"defragment cp-2", "defragment cp-3", "forfeit-leadership cp-1", "defragment cp-1"},

@@ -27,13 +27,13 @@ type jobs struct {
 }
 
 type jobKey struct {
-	kind                                    ActionKind
-	machine, boot, image, digest, operation string
-	attempt                                 int
+	kind                                           ActionKind
+	machine, boot, image, digest, operation, nonce string
+	attempt                                        int
 }
 
 func jobKeyOf(a Action) jobKey {
-	return jobKey{a.Kind, a.Machine, a.Boot, a.Image, a.Digest, a.Operation, a.Attempt}
+	return jobKey{a.Kind, a.Machine, a.Boot, a.Image, a.Digest, a.Operation, a.Nonce, a.Attempt}
 }
 
 type job struct {

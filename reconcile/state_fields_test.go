@@ -42,6 +42,7 @@ var unredacted = map[string]string{
 	"InitialManifests": "Commit",
 	"KubeProxyRemoval": "UID",
 	"Intent":           "Nonce Action Machine UUID BootID Carrier Member Digest Operation Facts Outcome",
+	"UnstartedCall":    "Action BootID",
 	"JoinState":        "Machine Step BootID",
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",

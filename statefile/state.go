@@ -188,6 +188,8 @@ type MachineState struct {
 	VIPMoves int `json:"vipMoves,omitempty"`
 	// KubeletRestarted is set between the restart of a hung kubelet and the call that it prepares.
 	KubeletRestarted bool `json:"kubeletRestarted,omitempty"`
+	// Unstarted is set from the proof that a call never started until its one repeat is resolved.
+	Unstarted UnstartedCall `json:"unstarted,omitzero"`
 	// Deferred are changes that are not in effect.
 	Deferred []DeferredChange `json:"deferred,omitempty"`
 	// Node is nil unless Ichor sets labels or taints for the machine.
@@ -259,6 +261,12 @@ type Intent struct {
 	// Message is the node's response, with secrets redacted.
 	Message   string    `json:"message,omitempty"`
 	OutcomeAt time.Time `json:"outcomeAt,omitzero"`
+}
+
+// UnstartedCall is a call whose outcome was lost, and that a boot of a machine never started.
+type UnstartedCall struct {
+	Action string `json:"action"`
+	BootID string `json:"bootID"`
 }
 
 // Lock is the cluster lock, which serializes disruptive actions.

@@ -3,7 +3,6 @@ package soak
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -162,17 +161,11 @@ func TestApply_AgentKilledInBringUp(t *testing.T) {
 
 func TestApply_AgentKilledInUpgrade(t *testing.T) {
 	t.Parallel()
-	remedy := regexp.MustCompile(`'(ichor node upgrade [^']*)'`)
 	killAtEveryEffect(t, 1, 1, func(s *scenario) {
 		s.requireApplied(statefile.ResultSuccess, "")
 		s.bump("v1.13.7", "v1.36.3")
 	}, func(s *scenario) {
-		// Nothing proves that a call between its intent and the kill was not sent, so that needs a signature.
-		if c := s.apply(nil); c.Sync.Result != statefile.ResultSuccess {
-			require.Regexp(s.t, "has not rebooted yet|--boot-entry-checked", c.Message)
-			s.typed(remedy.FindStringSubmatch(c.Message)[1])
-			s.requireApplied(statefile.ResultSuccess, "")
-		}
+		s.requireApplied(statefile.ResultSuccess, "")
 		require.Empty(s.t, s.each(s.cluster.behind))
 		require.Empty(s.t, s.each(cordonOf))
 		require.Len(s.t, s.calls("install"), 2)

@@ -28,6 +28,8 @@ type monitor struct {
 	bootstraps map[string]model.Call
 	// onBoot are the calls that a boot of a machine accepted of what it must accept once.
 	onBoot map[string][]time.Time
+	// dropped has the intents of those calls that had no effect, under the same keys.
+	dropped map[string]*meant
 	// byOperation counts the calls accepted for an operation, by digest and action.
 	byOperation map[string]int
 	// late counts the calls that were accepted of a process that was no longer the writer.
@@ -59,7 +61,7 @@ type taken struct {
 
 func newMonitor(w *World) *monitor {
 	return &monitor{w: w, intents: map[string]*meant{}, signed: map[string]bool{}, bootstraps: map[string]model.Call{}, onBoot: map[string][]time.Time{},
-		byOperation: map[string]int{}, notReadyAt: map[sighting]uint64{}, watch: newWatch()}
+		dropped: map[string]*meant{}, byOperation: map[string]int{}, notReadyAt: map[sighting]uint64{}, watch: newWatch()}
 }
 
 // breach notes a broken promise.
@@ -220,8 +222,15 @@ func (o *monitor) once(t taken, i *meant, what string) {
 		key := strings.Join([]string{t.Action, t.Machine.UUID, t.Machine.BootID(), i.Operation, i.Digest, i.Facts["image"]}, " ")
 		before := o.onBoot[key]
 		again := t.Action == "reset-machine" && len(before) == 1 && time.Since(before[0]) >= 10*time.Minute
+		// A call that the model dropped, and whose answer was never stored, may be repeated once.
+		if first := o.dropped[key]; len(before) == 1 && first != nil && first.Outcome == "" {
+			again = true
+		}
 		if len(before) > 0 && !again {
 			o.breach("%s was accepted before on that boot", what)
+		}
+		if t.Dropped && !strings.HasPrefix(t.Action, "reset") {
+			o.dropped[key] = i
 		}
 		o.onBoot[key] = append(before, time.Now())
 	}

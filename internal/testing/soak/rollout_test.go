@@ -2,7 +2,6 @@ package soak
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -187,16 +186,9 @@ func TestRollback_AgentKilled(t *testing.T) {
 					s.commit(bad.patch(bad.setting))
 					s.await("the rollout to stop", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
 					killed = first.isDead()
-					if r := s.state().Rollout; strings.Contains(r.Stopped, "did not reboot") {
-						// The agent died before sending a reboot. Its successor must not risk a second one.
-						m := s.machine(r.Machine)
-						s.commit("")
-						s.locked(func() { m.PowerCycle() })
-					} else {
-						s.awaitRollback()
-						require.Empty(s.t, s.having(bad.setting))
-						s.commit("")
-					}
+					s.awaitRollback()
+					require.Empty(s.t, s.having(bad.setting))
+					s.commit("")
 					s.awaitReady()
 					require.Empty(s.t, s.having(bad.setting))
 					require.LessOrEqual(s.t, len(s.calls("reboot")), 2)

@@ -309,13 +309,8 @@ func TestShutdown_AgentKilled(t *testing.T) {
 func (s *scenario) powerCycleCluster(name string) {
 	s.t.Helper()
 	for op := s.awaitRest(name); op.Phase == statefile.OperationPaused; op = s.awaitRest(name) {
-		// Only a lost snapshot, or a call that was recorded and never sent, needs the operator.
-		require.Regexp(s.t, "is still running|the agent stopped before", op.FailureReason)
-		for _, m := range op.Shutdown.Machines {
-			if m.Sent {
-				s.locked(s.machine(m.Name).PowerOff)
-			}
-		}
+		// Only a lost snapshot needs the operator.
+		require.Contains(s.t, op.FailureReason, "the agent stopped before")
 		s.control(s.cluster, op, true, "")
 		s.awaitOperation(fmt.Sprint("op-", s.operationsMade), statefile.OperationCompleted)
 	}

@@ -3,7 +3,6 @@ package soak
 import (
 	"fmt"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -64,33 +63,8 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 					} else {
 						s.push("the upgrade")
 					}
-					s.await("the end", func(state *statefile.State) bool {
-						return state.Ready.Status && state.Lock == nil || state.Ready.Reason == "UpgradeStopped" ||
-							strings.Contains(state.Ready.Message, "--boot-entry-checked")
-					})
-					operation := "op-1"
-					if state := s.state(); strings.Contains(state.Ready.Message, "--boot-entry-checked") {
-						count.NeededSignature()
-						// An install that was not sent looks like one whose system did not boot.
-						require.Less(s.t, len(s.calls("install")), c.installs)
-						if c.signed {
-							s.control(s.cluster, state.Operations[0], false, "")
-						}
-						advice := regexp.MustCompile(`node upgrade (\S+) --boot-entry-checked`).FindStringSubmatch(state.Ready.Message)
-						require.NotNil(s.t, advice, state.Ready.Message)
-						operation = s.signUpgrade(s.cluster, advice[1], bootEntryChecked)
-					} else if !state.Ready.Status {
-						count.NeededSignature()
-						// Nothing proves that an unsent reboot will not happen.
-						require.Contains(s.t, state.Ready.Message, "has not rebooted yet")
-						if c.signed {
-							s.control(s.cluster, state.Operations[0], true, "")
-						} else {
-							s.follow("node upgrade")
-						}
-					}
 					if c.signed {
-						s.awaitOperation(operation, statefile.OperationCompleted)
+						s.awaitOperation("op-1", statefile.OperationCompleted)
 						require.Equal(s.t, "v1.13.7 v1.13.6 v1.13.6 v1.13.6", s.each(talosOf))
 						require.Empty(s.t, s.each(cordonOf))
 					} else {

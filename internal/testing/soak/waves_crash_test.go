@@ -2,9 +2,6 @@ package soak
 
 import (
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,9 +26,6 @@ func TestWaves_AgentKilled(t *testing.T) {
 					play(t, 1, 3, func(s *scenario) {
 						killed = killInWave(s, change, n)
 						require.True(s.t, killed || n > 4, "the crash points were not reached")
-						if len(s.state().Operations) > 0 {
-							count.NeededSignature()
-						}
 					}, inWavesOf(2))
 				})
 				if killed {
@@ -42,9 +36,6 @@ func TestWaves_AgentKilled(t *testing.T) {
 		})
 	}
 }
-
-// unsent matches the stops after a call that may or may not have been sent.
-var unsent = regexp.MustCompile(`node (upgrade|reboot) w-\d( --boot-entry-checked)?`)
 
 func killInWave(s *scenario, change waveChange, point int) (killed bool) {
 	first := s.hosts[0].process
@@ -58,30 +49,9 @@ func killInWave(s *scenario, change waveChange, point int) (killed bool) {
 	})
 	change.commit(s)
 	machines := []string{"cp-1", "w-1", "w-2", "w-3"}
-	reboots := slices.Clone(machines)
-	for retries := 0; ; retries++ {
-		var remedy string
-		s.await("the end or a stop", func(state *statefile.State) bool {
-			remedy = ""
-			for _, m := range state.Machines {
-				if state.Lock == nil && slices.Contains([]string{"UpgradeStopped", "RolloutStopped", "RolledBack"}, m.Ready.Reason) {
-					remedy = max(remedy, unsent.FindString(m.Ready.Message))
-				}
-			}
-			return remedy != "" || len(s.unsettledCluster(s.cluster)) == 0
-		})
-		if remedy == "" {
-			break
-		}
-		require.Less(s.t, retries, 2, "only the two calls of one wave can be in doubt")
-		if strings.HasSuffix(remedy, "--boot-entry-checked") {
-			// Only a reboot shows that an install was not sent, so the retry reboots the machine again.
-			reboots = append(reboots, strings.Fields(remedy)[2])
-		}
-		s.awaitOperation(s.follow(remedy), statefile.OperationCompleted)
-	}
+	s.await("the end", func(*statefile.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
 	if change.call == "install" || change.call == "reboot" {
-		require.ElementsMatch(s.t, reboots, s.calls("reboot"))
+		require.ElementsMatch(s.t, machines, s.calls("reboot"))
 	}
 	if change.call == "install" {
 		require.ElementsMatch(s.t, machines, s.calls("install"))

@@ -192,7 +192,7 @@ func (f *roller) apply(m *schema.TalosMachine, r *statefile.RolloutState) (actio
 		return nil, false
 	case r.Phase == core.PhaseSettle && back, r.Phase == core.PhaseStage && compared && state == configStaged, compared && state == ConfigSame && back:
 		return nil, true
-	case late:
+	case late && !f.In.Stabilizing(name):
 		f.stop(r, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, f.In.Timing.ComeBack,
 			cmp.Or(core.Unhealthy(f.In, f.Next, name), DescribePhase(r.Phase)), stoppedRemedy))
 	case r.Phase == core.PhaseTried && !ok && r.Cause != noNewConnection:

@@ -125,7 +125,7 @@ func refusedConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 	return steps.Ineffective(intent.Message)
 }
 
-// resolveRolledReboot waits for a new boot ID. The call is never repeated.
+// resolveRolledReboot waits for a new boot ID.
 func resolveRolledReboot(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent) steps.Outcome {
 	if intent.Outcome == statefile.OutcomeRefused {
 		r.Phase = core.PhaseDrain

@@ -28,7 +28,7 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, r *statefile.RolloutState) 
 	case booted && seen.Config.Wanted != r.Digest && core.NeedsRepair(f.In, f.Next, name):
 		return nil, true // It needs the corrected config.
 	case booted && core.FailingFor(f.In, f.Next, name, f.In.Timing.ComeBack) && startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, name)):
-	case f.In.Elapsed(core.RolloutMoment(r), r.Since) >= f.In.Timing.Return:
+	case f.In.Elapsed(core.RolloutMoment(r), r.Since) >= f.In.Timing.Return && !f.In.Stabilizing(name):
 		f.stop(r, fmt.Sprintf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and %s",
 			name, f.In.Timing.Return, missing, stoppedRemedy))
 		return nil, false

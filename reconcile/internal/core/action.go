@@ -72,6 +72,8 @@ const (
 	ActAwaitFirstInstall ActionKind = "await-first-install"
 	// ActAwaitInstaller is a job that succeeds once no installer runs.
 	ActAwaitInstaller ActionKind = "await-installer"
+	// ActSettleInstall is a job that reads from the node's log what became of the install with Nonce.
+	ActSettleInstall ActionKind = "settle-install"
 	// ActCheckKubernetes is a job that succeeds if the next Kubernetes version removes no API in use.
 	ActCheckKubernetes ActionKind = "check-kubernetes"
 	// ActSyncManifests is a job that applies the bootstrap manifests.
@@ -97,7 +99,7 @@ const FactDaemonSet = "daemonset"
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
 	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller ||
-		k == ActRefreshImage || k == ActAwaitFirstInstall || k == ActCreateManifests ||
+		k == ActSettleInstall || k == ActRefreshImage || k == ActAwaitFirstInstall || k == ActCreateManifests ||
 		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods || k == ActPruneClientCAs
 }
 
@@ -159,6 +161,8 @@ type Action struct {
 	Scheduler string
 	// Pulled is the image's name in the node's store.
 	Pulled string
+	// Nonce identifies the intent that an ActSettleInstall is about.
+	Nonce string
 	// Reads are the machines whose resources a job reads.
 	Reads []talos.Target
 	// Stage is the stage of a CA rotation to set or verify, and Port that of the API server.

@@ -126,8 +126,11 @@ func moments(s *statefile.State) map[timeMark]bool {
 // KnownMoments tracks when this process first saw each moment in a cluster's state.
 type KnownMoments struct {
 	since map[timeMark]knownSince
-	// epoch is the writer epoch at the last Update.
-	epoch uint64
+	// epoch is the writer epoch at the last Update, and updated its time.
+	epoch   uint64
+	updated statefile.Instant
+	// resumed is the first Update since a takeover or a gap.
+	resumed statefile.Instant
 }
 
 type knownSince struct {
@@ -139,7 +142,11 @@ type knownSince struct {
 func (k *KnownMoments) Update(s *statefile.State, now statefile.Instant) map[timeMark]momentAge {
 	tookOver := k.since == nil || k.epoch != s.Writer.Epoch
 	k.epoch = s.Writer.Epoch
-	since, ages := map[timeMark]knownSince{}, map[timeMark]momentAge{}
+	if tookOver || now.Since(k.updated) > longestGap {
+		k.resumed = now
+	}
+	k.updated = now
+	since, ages := map[timeMark]knownSince{}, map[timeMark]momentAge{resumedMark: {passed: now.Passed(k.resumed)}}
 	for m := range moments(s) {
 		known, is := k.since[m]
 		if !is {
@@ -149,6 +156,23 @@ func (k *KnownMoments) Update(s *statefile.State, now statefile.Instant) map[tim
 	}
 	k.since = since
 	return ages
+}
+
+// longestGap is the longest time between two passes during which the machines count as observed.
+const longestGap = time.Minute
+
+// resumedMark has the time for which the machines have been observed without a gap.
+var resumedMark = timeMark{what: "resumed"}
+
+// Stabilizing reports whether a machine is ready, but has not been observed for long enough to prove
+// it, because no agent ran or this one was suspended. The wait for it must not time out yet.
+func (in *Input) Stabilizing(name string) bool {
+	observed := in.TimeAsWriter(in.State)
+	if in.ages != nil {
+		observed = in.ages[resumedMark].passed
+	}
+	seen, _ := in.Observed(name)
+	return RunsReady(seen) && observed < in.Timing.Quiet+in.Timing.Patience
 }
 
 // WatchedFor reports whether this process has been the writer long enough to observe a silence of

@@ -228,15 +228,16 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 		clock, since time.Duration
 		want         steps.Resolution
 	}{
-		"a removal, by a clock that was ahead":                    {core.ActRemoveMember, 5 * time.Hour, timing.WriterQuiet, steps.ResolveNoEffect},
-		"a first config, by a clock that was ahead":               {core.ActFirstConfig, 5 * time.Hour, timing.WriterQuiet, steps.ResolveNoEffect},
-		"a bootstrap, by a clock that was ahead":                  {core.ActBootstrap, 5 * time.Hour, timing.BootstrapQuiet, steps.ResolveNoEffect},
-		"a bootstrap, by a clock that was ahead, a moment ago":    {core.ActBootstrap, 5 * time.Hour, timing.WriterQuiet, steps.ResolveWait},
-		"a wipe, by a clock that was ahead":                       {core.ActResetMachine, 5 * time.Hour, timing.Return / 2, steps.ResolveNoEffect},
-		"a wipe, by a clock that was behind, a moment ago":        {core.ActResetMachine, -5 * time.Hour, time.Minute, steps.ResolveWait},
-		"a wipe, by a clock that was behind, and long ago":        {core.ActResetMachine, -5 * time.Hour, timing.Return / 2, steps.ResolveNoEffect},
-		"a reboot, by a clock that was ahead, which never came":   {core.ActReboot, 5 * time.Hour, timing.Return, steps.ResolveTimedOut},
-		"a reboot, by a clock that was ahead, which may yet come": {core.ActReboot, 5 * time.Hour, timing.Return - time.Minute, steps.ResolveWait},
+		"a removal, by a clock that was ahead":                     {core.ActRemoveMember, 5 * time.Hour, timing.WriterQuiet, steps.ResolveNoEffect},
+		"a first config, by a clock that was ahead":                {core.ActFirstConfig, 5 * time.Hour, timing.WriterQuiet, steps.ResolveNoEffect},
+		"a bootstrap, by a clock that was ahead":                   {core.ActBootstrap, 5 * time.Hour, timing.BootstrapQuiet, steps.ResolveNoEffect},
+		"a bootstrap, by a clock that was ahead, a moment ago":     {core.ActBootstrap, 5 * time.Hour, timing.WriterQuiet, steps.ResolveWait},
+		"a wipe, by a clock that was ahead":                        {core.ActResetMachine, 5 * time.Hour, timing.Return / 2, steps.ResolveNoEffect},
+		"a wipe, by a clock that was behind, a moment ago":         {core.ActResetMachine, -5 * time.Hour, time.Minute, steps.ResolveWait},
+		"a wipe, by a clock that was behind, and long ago":         {core.ActResetMachine, -5 * time.Hour, timing.Return / 2, steps.ResolveNoEffect},
+		"a reboot, by a clock that was ahead, which never came":    {core.ActReboot, 5 * time.Hour, timing.Patience, steps.ResolveNoEffect},
+		"a reboot, by a clock that was ahead, which may yet come":  {core.ActReboot, 5 * time.Hour, timing.Patience - time.Second, steps.ResolveWait},
+		"a reboot, by a clock that was behind, which may yet come": {core.ActReboot, -5 * time.Hour, timing.Patience - time.Second, steps.ResolveWait},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := decidetest.Restorable()

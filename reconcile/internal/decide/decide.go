@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -118,6 +119,9 @@ func recordObservations(d *steps.Decision) {
 		kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 		keep(&memory.Kubernetes, kubernetes)
 		keep(&memory.BootID, seen.BootID)
+		if memory.Unstarted.BootID != memory.BootID {
+			memory.Unstarted = statefile.UnstartedCall{} // Its repeat may have been cancelled.
+		}
 		keep(&memory.Hostname, seen.Hostname)
 		if !seen.Installing() { // That is the version of the boot medium.
 			keep(&memory.TalosVersion, seen.TalosVersion)

@@ -82,7 +82,7 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView, intent s
 	} else if resolve == nil {
 		resolve = ops.ResolveOperation
 	}
-	outcome := resolve(&steps.Decision{In: in, Next: next, Etcd: etcd}, intent)
+	outcome := steps.ResolveWithEvidence(&steps.Decision{In: in, Next: next, Etcd: etcd}, intent, resolve)
 	if outcome.Result != steps.ResolveWait {
 		converge.EndIntent(next, intent, outcome)
 	}

@@ -28,10 +28,12 @@ func adaptSession(s Session) TalosSession {
 		alarms
 		installs
 		installWatches
+		installLogs
+		stages
 		disks
 		resources
 	}{s, partOf[alarms](s, missing{}), installer, partOf[installWatches](s, unwatched{installer}),
-		partOf[disks](s, missing{}), partOf[resources](s, missing{})}
+		partOf[installLogs](s, missing{}), partOf[stages](s, missing{}), partOf[disks](s, missing{}), partOf[resources](s, missing{})}
 }
 
 // AdaptNodes completes released Nodes in the same way.
@@ -116,6 +118,13 @@ func (missing) PullImage(context.Context, talos.ImageStore, string) (string, err
 
 func (missing) Install(context.Context, string) (talos.InstallResult, error) {
 	return talos.InstallResult{}, errMissing
+}
+
+func (missing) Stage(context.Context) (talos.Stage, error) { return talos.Stage{}, errMissing }
+func (missing) MarkLog(context.Context, string) error      { return errMissing }
+
+func (missing) InstallLog(context.Context, string) (talos.InstallLog, error) {
+	return talos.InstallLog{}, errMissing
 }
 
 func (missing) ProbeCAs(context.Context, talos.Target, int) (talos.CAStage, error) {

@@ -143,7 +143,7 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		send: sendInstall,
 	},
 	core.ActLegacyUpgrade: {
-		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: legacyUpgradeTimeout,
+		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: core.LegacyUpgradeTimeout,
 		send: sendLegacyUpgrade,
 	},
 	core.ActSetImage: {
@@ -165,6 +165,10 @@ var CallSpecs = map[core.ActionKind]callSpec{
 	core.ActAwaitInstaller: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: callTimeout, inObserveMode: true,
 		onNode: true, send: sendAwaitInstaller,
+	},
+	core.ActSettleInstall: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout, inObserveMode: true,
+		onNode: true, send: sendSettleInstall,
 	},
 	core.ActCheckKubernetes: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,

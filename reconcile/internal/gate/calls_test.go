@@ -48,7 +48,7 @@ func TestGate_RefusesUndeclaredCall(t *testing.T) {
 }
 
 func TestGate_RefusesChangesInObserveMode(t *testing.T) {
-	allowed := []core.ActionKind{core.ActAwaitFirstInstall, core.ActAwaitInstaller, core.ActProbeCAs, core.ActUncordon, core.ActPatchStorage}
+	allowed := []core.ActionKind{core.ActAwaitFirstInstall, core.ActAwaitInstaller, core.ActSettleInstall, core.ActProbeCAs, core.ActUncordon, core.ActPatchStorage}
 	cluster := &schema.TalosCluster{Spec: schema.ClusterSpec{Mode: schema.ModeObserve}}
 	for kind := range CallSpecs {
 		if !slices.Contains(allowed, kind) {

@@ -21,6 +21,8 @@ type TalosSession interface {
 	alarms
 	installs
 	installWatches
+	installLogs
+	stages
 	disks
 	resources
 }
@@ -66,6 +68,13 @@ type (
 		RefreshImage(ctx context.Context, store talos.ImageStore, image string) (string, error)
 		LegacyUpgradeAndWait(ctx context.Context, image string, mode talos.RebootMode) error
 		AwaitFirstInstall(ctx context.Context) error
+	}
+	installLogs interface {
+		MarkLog(ctx context.Context, mark string) error
+		InstallLog(ctx context.Context, mark string) (talos.InstallLog, error)
+	}
+	stages interface {
+		Stage(ctx context.Context) (talos.Stage, error)
 	}
 	disks interface {
 		Disks(ctx context.Context) ([]talos.Disk, error)

@@ -169,6 +169,15 @@ func (g *Gate) check(ctx context.Context, c Call) (*checkedCall, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w (%w)", err, ErrUntouched)
 	}
+	record := newIntent(a)
+	if err := g.refuseRepeat(ctx, session, c.Target, a); err != nil {
+		session.Close()
+		return nil, fmt.Errorf("%w (%w)", err, ErrUntouched)
+	}
+	if err := markInstall(ctx, session, c.Action.Kind, record.Nonce); err != nil {
+		session.Close()
+		return nil, fmt.Errorf("cannot start %s on %s: %w (%w)", c.Action.Kind, c.Action.Machine, err, ErrUntouched)
+	}
 	if c.ReadEtcd != nil {
 		a.Etcd = c.ReadEtcd(ctx)
 	}
@@ -180,7 +189,7 @@ func (g *Gate) check(ctx context.Context, c Call) (*checkedCall, error) {
 		}
 		return nil, fmt.Errorf("%w (%w)", err, ErrUntouched)
 	}
-	return &checkedCall{g.deliver(c, CallSpecs[c.Action.Kind], session, a.devices), newIntent(a)}, nil
+	return &checkedCall{g.deliver(c, CallSpecs[c.Action.Kind], session, a.devices), record}, nil
 }
 
 func (g *Gate) deliver(c Call, spec callSpec, session TalosSession, devices []talos.DeviceWipe) delivery {

@@ -167,6 +167,9 @@ func refuseLease(a Attempt) string {
 	// The calls of a wave overlap each other, and jobs on other machines.
 	intents := a.State.Intents()
 	pending := slices.IndexFunc(intents, func(i *statefile.Intent) bool {
+		if a.Action.Kind == core.ActSettleInstall {
+			return false // It only reads, in order to resolve an intent.
+		}
 		return i == a.State.Intent || i.Machine == a.Action.Machine || !a.Action.InWave && !core.Idempotent(a.Action.Kind)
 	})
 	switch lock := CallSpecs[a.Action.Kind].lock; {

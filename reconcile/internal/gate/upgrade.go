@@ -17,9 +17,6 @@ import (
 // pullTimeout is generous, because a pull that is cancelled may have to start over.
 func pullTimeout(t core.Timing) time.Duration { return 3 * core.InstallTimeout(t) }
 
-// legacyUpgradeTimeout covers the call's own pull and drain, and the install.
-func legacyUpgradeTimeout(t core.Timing) time.Duration { return 2 * core.InstallTimeout(t) }
-
 // errInstallerFailed marks an install that ran and exited with a non-zero code.
 var errInstallerFailed = errors.New("the installer exited")
 

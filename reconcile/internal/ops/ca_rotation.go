@@ -116,7 +116,7 @@ func (s Situation) rotateMachines(r *statefile.CARotation) move {
 		s.startTurn(r, names[next])
 	}
 	p := s.rotateMachine(r, r.Machine)
-	if limit := s.In.Timing.ComeBack; !p.Done() && s.rotationAge(r) >= limit {
+	if limit := s.In.Timing.ComeBack; !p.Done() && s.rotationAge(r) >= limit && !s.In.Stabilizing(r.Machine) {
 		return s.pauseRotation(fmt.Sprintf("%s has not finished %s within %s: %s", r.Machine, phaseGoal(r), core.FormatDuration(limit),
 			cmp.Or(p.Wait, "its config does not keep the change")))
 	}

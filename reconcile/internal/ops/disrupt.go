@@ -96,7 +96,7 @@ func (s Situation) prepare(step steps.Step) move {
 // held tolerates a failing check for a while, so that one missed observation does not pause the
 // operation. If nothing was changed yet, it waits without the lock, which its cause may need.
 func (s Situation) held(machine, why, wait string) (move, bool) {
-	late := s.Op.Step == stepHeld && s.Since() >= s.In.Timing.Patience
+	late := s.Op.Step == stepHeld && s.overdue(s.In.Timing.Patience)
 	switch {
 	case why == "" && wait == "":
 		return move{}, false

@@ -43,7 +43,7 @@ func nextReboot(s Situation) move {
 // finishReboot waits for the machine to return, and uncordons it.
 func (s Situation) finishReboot(name string) move {
 	step := steps.Disrupt(s.Decision, s.disruption(refuseReboot), steps.StageReturn)
-	late := !step.NeedKubernetes && s.Since() >= s.In.Timing.Return
+	late := !step.NeedKubernetes && s.overdue(s.In.Timing.Return)
 	state := "it is back"
 	if step.Stage == steps.StageReturn {
 		seen, _ := s.In.Observed(name)

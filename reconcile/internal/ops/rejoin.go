@@ -50,7 +50,7 @@ func (s Situation) finishRejoin(name string) move {
 	switch {
 	case step.Stage == steps.StageDone:
 		return move{Step: stepRejoin, Done: s.rejoined(name)}
-	case !step.NeedKubernetes && s.Since() >= s.In.Timing.Return:
+	case !step.NeedKubernetes && s.overdue(s.In.Timing.Return):
 		return s.fail(name, fmt.Sprintf("%s has not rejoined etcd within %s: %s; it is not wiped again; %s completes once it has joined, or cancel it",
 			name, s.In.Timing.Return, state, s.Op.Name))
 	}

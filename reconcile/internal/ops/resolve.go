@@ -34,5 +34,20 @@ func ResolveOperation(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 	if e.Failure != "" {
 		op.FailureReason = e.Failure
 	}
+	if e.Result != steps.ResolveWait {
+		restartStep(d, op, intent)
+	}
 	return e
+}
+
+// restartStep keeps the absence of an agent out of a step's timeout. The step may have begun long
+// before its call was sent, or was found not to have been.
+func restartStep(d *steps.Decision, op *statefile.OperationState, intent statefile.Intent) {
+	switch core.ActionKind(intent.Action) {
+	case core.ActReboot, core.ActShutdown, core.ActRestartService, core.ActReset:
+		inherited := intent.Withdrawn() && intent.Writer.Epoch != d.Next.Writer.Epoch
+		if inherited || intent.Outcome != statefile.OutcomeRefused && intent.At.Sub(op.StepSince) > d.In.Timing.Patience {
+			op.StepSince = operationTime(d)
+		}
+	}
 }

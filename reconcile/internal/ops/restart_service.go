@@ -68,7 +68,7 @@ func (s Situation) readyAgain(name, id string) move {
 	default:
 		return move{Step: stepRestart, Done: fmt.Sprintf("restarted %s on %s; the service is healthy, and %s is Ready", id, name, name)}
 	}
-	if s.Since() >= s.In.Timing.ComeBack {
+	if s.overdue(s.In.Timing.ComeBack) {
 		return s.fail(name, fmt.Sprintf("restarted %s on %s, but it did not recover within %s: %s", id, name, s.In.Timing.ComeBack, missing))
 	}
 	return move{Step: stepRestart, Wait: missing}

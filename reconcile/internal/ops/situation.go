@@ -43,6 +43,11 @@ func (s Situation) Since() time.Duration {
 	return s.In.Elapsed(core.StepMoment(s.Op), s.Op.StepSince)
 }
 
+// overdue reports whether the current step has waited too long for the operation's machine.
+func (s Situation) overdue(limit time.Duration) bool {
+	return s.Since() >= limit && !s.In.Stabilizing(s.Op.Target)
+}
+
 func (s Situation) report(machine, reason, message string) {
 	s.Verdicts[machine] = core.Verdict{Reason: reason, Message: message}
 }
@@ -87,7 +92,7 @@ func (s Situation) failing(machine string) move {
 		step = stepUncordon
 	}
 	back := steps.Uncordon(s.In, machine, e)
-	late := s.Op.Step == stepUncordon && s.Since() >= s.In.Timing.Patience
+	late := s.Op.Step == stepUncordon && s.overdue(s.In.Timing.Patience)
 	switch {
 	case back.NeedKubernetes:
 		return move{Step: step, needKubernetes: true}

@@ -82,6 +82,9 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	if since >= limit/2 && waitsForMate(in, machine) {
 		e.Since, since = in.Timestamp(), 0
 	}
+	if in.Stabilizing(machine) {
+		since = min(since, limit/2) // Nobody was evicting its pods meanwhile.
+	}
 	if view.Problem != "" {
 		if since >= limit {
 			return Progress{Stuck: fmt.Sprintf("could not drain %s within %s, because the Kubernetes API is unavailable: %s; "+

@@ -71,7 +71,8 @@ func GoingDown(stage string) bool {
 }
 
 // ResolveReboot waits for a new boot ID. Talos responds before it acts and silently drops a
-// request during another sequence, so the response proves nothing. The call is never repeated.
+// request during another sequence, so the response proves nothing. Only ResolveWithEvidence lets a
+// call be repeated.
 func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	seen, ok := in.Observed(intent.Machine)
 	left := in.IntentAge(intent)

@@ -63,7 +63,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 		set.Scheduler, set.Why = c.SchedulerTo, doing
 		return sending(d.Queued(activity.Upgrade), set)
 	}
-	if c.Stopped == "" && late {
+	if c.Stopped == "" && late && !d.In.Stabilizing(c.Machine) {
 		c.Stopped = fmt.Sprintf("%s did not finish within %s: %s; repair the machine, or revert the commit", doing, d.In.Timing.ComeBack, missing)
 	}
 	if c.Stopped != "" {

@@ -122,7 +122,15 @@ func resolveForfeit(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 
 func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
+	if intent.Outcome == "" || intent.Outcome == statefile.OutcomeUnknown {
+		var wait string
+		if intent, wait = n.readLostInstall(intent); wait != "" {
+			return steps.Waiting(wait)
+		}
+	}
 	switch intent.Outcome {
+	case statefile.OutcomeRefused:
+		return resolveRefusal(d, intent)
 	case statefile.OutcomeOK:
 		n.Confirmed = true
 		n.setPhase(core.UpgradeInstalled)

@@ -86,6 +86,11 @@ func (n node) after(limit time.Duration) bool {
 	return n.In.Elapsed(core.UpgradeMoment(n.Machine), n.Since) >= limit
 }
 
+// overdue is after for a wait whose end stops the upgrade or leaves work undone.
+func (n node) overdue(limit time.Duration) bool {
+	return n.after(limit) && !n.In.Stabilizing(n.Machine)
+}
+
 // queued returns why the upgrade must not plan a call, or "". An operation already has its turn.
 func (n node) queued() string {
 	if n.signed != nil {
@@ -146,7 +151,7 @@ func (n node) prepare() steps.Result {
 	switch why, checking := cmp.Or(step.Stuck, step.Wait), step.Stage == steps.StageCheck; {
 	case step.Stage == steps.StageGates, checking && (n.Evacuation == nil || n.In.QueuedOperation() != ""):
 		return n.end() // The cause may need the lock.
-	case checking && !n.after(n.In.Cluster.Object.Spec.Rollout.Drain.Limit()):
+	case checking && !n.overdue(n.In.Cluster.Object.Spec.Rollout.Drain.Limit()):
 		return working("waiting: %s", why)
 	case checking, step.Stuck != "":
 		n.Phase = core.UpgradeDrain

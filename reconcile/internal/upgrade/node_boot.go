@@ -16,7 +16,7 @@ func (n node) install() steps.Result {
 	switch {
 	case Failed(pulled):
 		return n.stopForRetry(pulled.Verdict)
-	case n.after(n.In.Timing.Return):
+	case n.overdue(n.In.Timing.Return):
 		return n.stopForRetry(core.Verdictf(reasonInstallFailed, "the install on %s did not start within %s; the agent's log has the cause", n.Machine, n.In.Timing.Return))
 	case !pulled.None():
 		return pulled
@@ -63,7 +63,7 @@ func (n node) reboot() steps.Result {
 	}
 	if why := cmp.Or(checkMachine(n.Decision, n.In.Cluster.Machine(n.Machine), n.signed)); why != "" {
 		r := working("waiting to reboot %s: %s", n.Machine, why)
-		r.Active = !n.after(n.In.Timing.Patience)
+		r.Active = !n.overdue(n.In.Timing.Patience)
 		return r
 	}
 	return sending(n.queued(), n.call(core.ActReboot, "rebooting %s", n.Machine))
@@ -108,9 +108,9 @@ func (n node) verify() steps.Result {
 			"make sure that the agent runs on another machine", n.Installs, n.Machine))
 	case booted && !n.arrived() && (returned || n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)):
 		return n.enter(core.UpgradeDrain)
-	case n.after(n.In.Timing.Return) && !step.NeedKubernetes && n.arrived():
+	case n.overdue(n.In.Timing.Return) && !step.NeedKubernetes && n.arrived():
 		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine)))
-	case n.after(n.In.Timing.Return) && !step.NeedKubernetes:
+	case n.overdue(n.In.Timing.Return) && !step.NeedKubernetes:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console", n.Machine, n.In.Timing.Return, step.Wait))
 	}
 	return stepResult(steps.Step{Progress: steps.Progress{Wait: step.Wait + steps.WaitNote(n.In, n.Machine, n.Since)}}, "waiting for "+n.Machine)
