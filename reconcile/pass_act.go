@@ -115,7 +115,7 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 	if !found && !core.Idempotent(action.Kind) { // what is asked of Kubernetes is carried by no machine
 		return gate.Call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git or in the state", action.Kind, action.Machine)
 	}
-	c := gate.Call{Action: action, Cluster: desired.Object, Declared: carrier.uuid, Base: base, Target: carrier.Target}
+	c := gate.Call{Action: action, Cluster: desired.Object, Machines: desired.Machines, Declared: carrier.uuid, Base: base, Target: carrier.Target}
 	c.Target.Endpoint = cmp.Or(in.Seen[carrier.Name].FoundAt, carrier.Endpoint)
 	c.Etcd = core.ViewEtcd(&in)
 	c.Drained = func(key string, drain kube.Drain) {
@@ -153,6 +153,12 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}
 		c.Config = edited.Bytes
+	case converge.Unstages(action):
+		active, err := in.Seen[action.Machine].Active.Bytes()
+		if err != nil {
+			return gate.Call{}, trouble("RenderFailed", "cannot encode the active config of %s", action.Machine)
+		}
+		c.Config = active
 	case spec.Mode != "":
 		target := desired.Machine(action.Machine)
 		if target == nil {

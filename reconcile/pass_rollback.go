@@ -1,9 +1,12 @@
 package reconcile
 
 import (
+	"slices"
+
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -40,6 +43,40 @@ func (w *worker) observePrevious(in *core.Input) {
 			in.Seen[b.Machine] = seen
 		}
 	}
+}
+
+// observeReverts finds the unreachable machines whose failed or staged change Git has reverted. Rendering
+// needs the versions that a machine runs, so those of a peer stand in. If they differ, no digest matches.
+func (w *worker) observeReverts(in *core.Input) {
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		before, seen := configBeforeChange(in.State, name), in.Seen[name]
+		if before == "" || seen.Mode != talos.ModeUnknown {
+			continue
+		}
+		seen.Reverted = slices.ContainsFunc(in.Cluster.Machines, func(peer *schema.TalosMachine) bool {
+			o := in.Seen[peer.Metadata.Name].Observation
+			if o.Active == nil || peer.Spec.Role != m.Spec.Role {
+				return false
+			}
+			rendered, err := w.compare.Desired(m, o)
+			return err == nil && rendered.Digest == before
+		})
+		in.Seen[name] = seen
+	}
+}
+
+// configBeforeChange returns the digest of what a machine ran before a change that has failed or is staged, or "".
+func configBeforeChange(s *statefile.State, name string) string {
+	switch f, memory := core.FlightOf(s, name), s.Machines[name]; {
+	case f.Rollback != nil:
+		return f.Rollback.To
+	case f.Rollout != nil && f.Rollout.Stopped != "" && f.Rollout.From != f.Rollout.Digest:
+		return f.Rollout.From
+	case f.Rollout == nil && memory != nil && memory.StagedDigest != "":
+		return memory.ConfigDigest
+	}
+	return ""
 }
 
 // rollbackDepth bounds the search, which loads a fleet for each commit.

@@ -29,6 +29,7 @@ var unredacted = map[string]string{
 	"BackupState":      "Destination LastReason LastDuration Drilling",
 	"BootEntry":        "Version Schematic",
 	"BootstrapRecord":  "Machine UUID",
+	"UnprovedChange":   "Change Digest",
 	"CARotation":       "Authority From To Operation Phase Proved Machine Kubelet",
 	"ClusterIdentity":  "Name ID BundleFingerprint CAs",
 	"ClusterShutdown":  "Leader",

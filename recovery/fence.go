@@ -125,7 +125,7 @@ func (f *StateFence) Release(ctx context.Context, what string, restored *statefi
 		s.Lock, s.Intent, s.Rollout, s.Joins = nil, nil, nil, nil
 		s.Flights = slices.DeleteFunc(s.Flights, func(f statefile.Flight) bool { return f.Node == nil && f.Component == nil })
 		for n := range s.Flights {
-			s.Flights[n].Intent = nil
+			s.Flights[n].Intent, s.Flights[n].Rollout = nil, nil
 		}
 		if restored != nil {
 			s.LastRestore, s.Manifests = restored, &statefile.ManifestSync{Requested: restored.At}

@@ -23,6 +23,13 @@ type Rollback struct {
 	Cause string `json:"cause"`
 }
 
+// UnprovedChange is a config that a machine has not yet been seen to be healthy with.
+type UnprovedChange struct {
+	// Change is its key in State.Proved.
+	Change string `json:"change"`
+	Digest string `json:"digest"`
+}
+
 // DeferredChange is a config change that Talos accepts but does not act on.
 type DeferredChange struct {
 	Field string `json:"field"`

@@ -41,8 +41,8 @@ type State struct {
 	Rollout *RolloutState `json:"rollout,omitempty"`
 	// Rollback is set while a failed change is being rolled back.
 	Rollback *Rollback `json:"rollback,omitempty"`
-	// Flights are the workers that are changed together. Proved counts, by kind of change, those
-	// that have finished it. Both are set only with spec.rollout.parallelWorkers.
+	// Flights are the workers that are changed together, with spec.rollout.parallelWorkers. Proved
+	// counts the machines that have survived each change, with that setting or with manual reboots.
 	Flights []Flight       `json:"flights,omitempty"`
 	Proved  map[string]int `json:"proved,omitempty"`
 	// Cordons are left over from rollouts that ended before they could uncordon a node.
@@ -180,6 +180,8 @@ type MachineState struct {
 	PersistentDigest string `json:"persistentDigest,omitempty"`
 	// StagedDigest is the digest of a config that Ichor staged and the machine has not yet booted.
 	StagedDigest string `json:"stagedDigest,omitempty"`
+	// Unproved is set from a config call until the machine counts in State.Proved.
+	Unproved *UnprovedChange `json:"unproved,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
 	// FailedVolumes are the declared volumes that failed while nothing was changing.

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/forecast"
@@ -228,6 +229,9 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	case reconcile.ActStage:
 		sentence = fmt.Sprintf("%s stages the new config (changing %s needs a reboot)", s.Machine,
 			cmp.Or(c.clean(in.Seen[s.Machine].Config.Why), "it"))
+		if converge.Unstages(*s.Action) {
+			sentence = c.clean(s.Action.Why)
+		}
 	case reconcile.ActBootstrap:
 		sentence = fmt.Sprintf("etcd is bootstrapped on %s: %s", s.Machine, c.clean(s.Action.Why))
 	case reconcile.ActReset:

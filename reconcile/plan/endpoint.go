@@ -46,9 +46,11 @@ func (c *clusterPlan) noteEndpoint(in reconcile.Input, f reconcile.Forecast) {
 // noteVIPAlarm warns that reboots during an etcd alarm take the virtual IP away. A plan may not see
 // the alarm, but a new quota suggests one.
 func (c *clusterPlan) noteVIPAlarm(in reconcile.Input, f reconcile.Forecast, host string) {
-	for _, step := range f.Steps {
-		seen := in.Seen[step.Machine]
-		reboots := step.Action != nil && step.Refused == "" && (step.Action.Kind == core.ActStage || step.Action.Kind == core.ActReboot)
+	for _, m := range in.Cluster.Machines {
+		seen := in.Seen[m.Metadata.Name]
+		reboots := seen.Config.NeedsReboot || slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool {
+			return s.Machine == m.Metadata.Name && s.Action != nil && s.Refused == "" && s.Action.Kind == core.ActReboot
+		})
 		if reboots && core.MayHold(seen, host) && (len(seen.Etcd.Alarms) > 0 || strings.Contains(seen.Config.Diff, "quota-backend-bytes")) {
 			c.note("if etcd has an alarm, %s", core.VIPAlarmWarning(host))
 			return

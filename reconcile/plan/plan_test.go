@@ -179,7 +179,7 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 		}, "w-1", "reboot Ready", 10, "w-1 reboots: a staged config change needs a reboot"},
 		{"a change that needs a reboot waits for a hand where reboots are manual", func(r *repository) {
 			r.spec("  rollout: {reboots: manual}\n  patches: {worker: [{inline: {machine: {env: {A: b}}}}]}\n")
-		}, "w-1", "reboot RebootRequired", 2, "w-1: waiting (rollout.reboots is manual)"},
+		}, "w-1", "reboot RebootRequired", 1, "w-1: waiting (rollout.reboots is manual)"},
 		{"a control plane's reboot says what it means for etcd", func(r *repository) {
 			r.edit("clusters/prod/machines/cp-2.yaml", "approved: true", "patches: [{inline: {machine: {files: [{path: /var/x, content: y, permissions: 0o600, op: create}]}}}]\n  approved: true")
 		}, "cp-2", "reboot Ready", 5, "etcd has 2 of 3 members during the reboot, and quorum is 2"},

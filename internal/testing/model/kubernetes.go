@@ -196,6 +196,8 @@ func (k Kubernetes) Evict(ctx context.Context, node kube.Node, _ kube.EvictOptio
 			drain.Left = []kube.Pod{{Namespace: "shop", Name: "web-0", Terminating: n.Held == "", Why: n.Held}}
 			if n.Held == "" {
 				n.Pods--
+			} else {
+				drain.Left[0].Budgets = []kube.Budget{{Namespace: "shop", Name: "web"}}
 			}
 		}
 		return nil

@@ -37,6 +37,9 @@ var slowSteps = []string{"taking", "installing", "mount", "kubelet", "kubelet he
 
 // Machine is one Talos machine.
 type Machine struct {
+	// StopsBootWith is a setting that works on other machines, and has the effect of SettingStopsBoot on this one.
+	StopsBootWith string
+
 	Cluster                  *Cluster
 	Name, Hostname, IP, UUID string
 	Role                     schema.Role
@@ -241,7 +244,7 @@ func (m *Machine) startServices() {
 
 // stepBoot moves a machine towards StageRunning. A control plane gets there as an etcd voter.
 func (m *Machine) stepBoot() {
-	if !m.Up() || m.Active.Has(SettingStopsBoot) || m.Cluster.imageFault(m.Image) == ImageNeverReady {
+	if !m.Up() || m.Active.Has(SettingStopsBoot) || m.StopsBootWith != "" && m.Active.Has(m.StopsBootWith) || m.Cluster.imageFault(m.Image) == ImageNeverReady {
 		return
 	}
 	m.startServices()

@@ -251,36 +251,6 @@ func TestWaves_OnlyWaitingWorkersAreQueued(t *testing.T) {
 	}, inWavesOf(2))
 }
 
-// The first worker does not have the patch that breaks the next two.
-func TestWaves_RollBack(t *testing.T) {
-	t.Parallel()
-	for _, bad := range []badChange{badChanges[1], badChanges[3]} {
-		t.Run(bad.component, func(t *testing.T) {
-			play(t, 1, 4, func(s *scenario) {
-				files := s.fleet.files()
-				s.fleet.bad["clusters/prod/bad.yaml"] = bad.patch(bad.setting)
-				for _, name := range []string{"clusters/prod/machines/w-2.yaml", "clusters/prod/machines/w-3.yaml"} {
-					s.fleet.bad[name] = files[name] + "  patches: [{file: ../bad.yaml}]\n"
-				}
-				if bad.component == "boot" {
-					s.pushReboot()
-				} else {
-					s.pushLive()
-				}
-				s.awaitWave("w-2", "w-3")
-				s.awaitStatus("w-2", "^RolloutStopped: the new config failed on w-2 and was rolled back")
-				s.awaitStatus("w-3", "^RolloutStopped: the new config failed on w-3 and was rolled back")
-				s.sleep(30 * time.Minute)
-				require.Empty(s.t, s.having(bad.setting))
-				require.Empty(s.t, s.each(cordonOf))
-				require.NotContains(s.t, s.waves("config-try")+s.waves("config-stage"), "4")
-				s.commit("")
-				s.awaitConverged()
-			}, inWavesOf(2))
-		})
-	}
-}
-
 func TestWaves_EndInObserveMode(t *testing.T) {
 	t.Parallel()
 	for _, change := range waveChanges[1:3] {

@@ -41,10 +41,14 @@ type roller struct {
 	yielded bool
 }
 
+func newRoller(d *steps.Decision) *roller {
+	return &roller{Decision: d, states: map[string]configState{}, verdicts: map[string]core.Verdict{}}
+}
+
 // rollout applies config changes to one machine or one wave at a time: first in try mode, then
 // permanently once the machine is healthy. A change that needs a reboot is staged.
 func rollout(d *steps.Decision) steps.Result {
-	f := &roller{Decision: d, states: map[string]configState{}, verdicts: map[string]core.Verdict{}}
+	f := newRoller(d)
 	r := f.advance()
 	d.Report(f.verdicts)
 	return r
@@ -94,8 +98,17 @@ func (f *roller) survey() (changed, staged []*schema.TalosMachine) {
 func (f *roller) advance() steps.Result {
 	changed, staged := f.survey()
 	calls := f.resumeWave()
+	forgetRevertedCanaries(f.Decision)
 	sortRollout(f.In, f.Next, changed)
 	sortRollout(f.In, f.Next, staged)
+	if core.AnyRollout(f.Next) == nil {
+		TrackProofs(f.Decision) // The next wave counts the one that has just finished.
+	}
+	if len(calls) == 0 {
+		if unstage := f.unstageSurplus(); unstage != nil {
+			return steps.Result{Action: unstage}
+		}
+	}
 	if core.AnyRollout(f.Next) == nil && !core.WaveWaits(f.Next) && !f.yielded {
 		calls = f.start(changed, staged)
 	}
@@ -108,48 +121,27 @@ func (f *roller) start(changed, staged []*schema.TalosMachine) []core.Action {
 	if calls, started := f.beginReboot(staged); started {
 		return calls
 	}
-	if _, freeze := f.In.CalendarWait(f.Next); len(staged) > 0 && freeze == "" && f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic {
-		changed = f.withoutStaging(staged[0], changed)
-	}
-	return f.begin(changed)
+	return f.begin(f.withoutEarlyStaging(changed, staged))
 }
 
 // resume continues with one machine, and ends the rollout there once it is done.
 func (f *roller) resume(r *statefile.RolloutState) *core.Action {
-	if yieldsToAlarm(f.Decision, r) {
+	if yieldsToAlarm(f.Decision, r) || r.Stopped != "" && f.In.Seen[r.Machine].Reverted {
 		endRollout(f.Next, r)
 		return nil
 	}
-	step, change := f.apply, steps.LiveChange
+	step := f.apply
 	if rebooting(r) {
-		step, change = f.reboot, steps.RebootChange
+		step = f.reboot
 	}
 	if m := f.In.Cluster.Machine(r.Machine); m != nil && f.Excluded(m).None() {
 		if action, done := step(m, r); !done {
 			return action
 		}
-		if state, compared := f.states[r.Machine]; compared && state == ConfigSame && f.In.Seen[r.Machine].Config.Active == r.Digest &&
-			!rollsBack(f.Next, r.Machine) && core.Unhealthy(f.In, f.Next, r.Machine) == "" {
-			steps.Prove(f.Decision, change, r.Machine)
-		}
+		f.rollBackBesideMates(r)
 	}
 	endRollout(f.Next, r) // An excluded machine reverts a tried config by itself.
 	return nil
-}
-
-// withoutStaging drops the machines that would stage a change while first awaits its reboot, so
-// that the change is tested on one machine before it reaches others.
-func (f *roller) withoutStaging(first *schema.TalosMachine, changed []*schema.TalosMachine) (left []*schema.TalosMachine) {
-	for _, m := range changed {
-		seen, _ := f.In.Observed(m.Metadata.Name)
-		if kindOf(f.states[m.Metadata.Name], seen) != core.ActStage || core.NeedsRepair(f.In, f.Next, m.Metadata.Name) || core.RollingBack(f.Next) {
-			left = append(left, m)
-			continue
-		}
-		f.verdicts[m.Metadata.Name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted with the change",
-			m.Metadata.Name, first.Metadata.Name)
-	}
-	return left
 }
 
 // apply continues the config change of a machine. done ends the rollout there.
@@ -293,7 +285,12 @@ func (f *roller) change(name string) *core.Action {
 			return nil
 		}
 	}
-	return configAction(f.In, kind, name, seen)
+	action := configAction(f.In, kind, name, seen)
+	m := f.In.Cluster.Machine(name)
+	if action.Repair = f.repairs(name); !action.Repair && kind != core.ActConfirm && steps.NeedsProof(f.In, m, kind == core.ActStage) {
+		action.Change = string(steps.ConfigChange(f.In, m))
+	}
+	return action
 }
 
 // abandonedTry reports a try that outlived its rollout, as when the machine was paused briefly.

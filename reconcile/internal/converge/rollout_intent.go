@@ -28,6 +28,9 @@ func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
 		r.Phase, r.Since, r.BootID = core.PhaseReboot, intent.At, a.Boot
 	}
 	setRollout(s, a.Machine, r)
+	if a.Change != "" {
+		s.Machines[a.Machine].Unproved = &statefile.UnprovedChange{Change: a.Change, Digest: a.Digest}
+	}
 }
 
 // newRollout starts a rollout on a machine, keeping earlier failures of the same config.

@@ -74,6 +74,9 @@ func (f *roller) mayNotRoll(m *schema.TalosMachine) string {
 	seen, _ := f.In.Observed(name)
 	switch queued, failed := f.Queued(activity.Rollout), firstRollback(f.Next); {
 	case failed != nil && !rollsBack(f.Next, name):
+		if _, responds := f.In.Observed(failed.Machine); !responds {
+			return fmt.Sprintf("the change failed on %s, which is unreachable; revert the commit, or start or pause that machine", failed.Machine)
+		}
 		return fmt.Sprintf("the change failed on %s; %s", failed.Machine, fixTheCommit)
 	case queued != "":
 		return queued

@@ -42,7 +42,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 			continue
 		}
 		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
-		wave := steps.NextWave(f.Decision, steps.RebootChange, staged[n:], func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" })
+		wave := steps.NextWave(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" }), staged[n:])
 		var records []*statefile.RolloutState
 		for _, m := range wave {
 			seen, _ := f.In.Observed(m.Metadata.Name)
@@ -120,8 +120,8 @@ func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (acti
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s has a config change that needs a reboot (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	switch r.Phase {
 	case core.PhaseDrain:
-		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual || f.mateFailed(r) {
-			f.phase(r, core.PhaseUncordon) // Git changed, somebody rebooted it, or its wave has failed.
+		if compared && state != configStaged || f.backsOut(r) {
+			f.phase(r, core.PhaseUncordon) // Git changed, somebody rebooted it, or it must not wait with its cordon.
 			r.Failures = 0
 			return f.reboot(m, r)
 		}

@@ -20,6 +20,7 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, r *statefile.RolloutState) 
 	seen, _ := f.In.Observed(name)
 	_, compared := f.states[name]
 	booted := compared && seen.BootID != "" && seen.BootID != r.BootID
+	failsRecently := core.FailingFor(f.In, f.Next, name, 0) && !core.FailingFor(f.In, f.Next, name, f.In.Timing.ComeBack)
 	switch {
 	case step.Stage > steps.StageReturn, booted && noWorseAfterReboot(r, seen) && core.NeedsRepair(f.In, f.Next, name):
 		r.Failures = 0
@@ -28,6 +29,8 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, r *statefile.RolloutState) 
 	case booted && seen.Config.Wanted != r.Digest && core.NeedsRepair(f.In, f.Next, name):
 		return nil, true // It needs the corrected config.
 	case booted && core.FailingFor(f.In, f.Next, name, f.In.Timing.ComeBack) && startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, name)):
+	case booted && failsRecently && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.Return+f.In.Timing.ComeBack:
+		// A machine that booted late gets the same time to recover, and is then rolled back.
 	case f.In.Elapsed(core.RolloutMoment(r), r.Since) >= f.In.Timing.Return && !f.In.Stabilizing(name):
 		f.stop(r, fmt.Sprintf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and %s",
 			name, f.In.Timing.Return, missing, stoppedRemedy))

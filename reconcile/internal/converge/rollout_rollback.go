@@ -42,12 +42,21 @@ func startRollback(next *statefile.State, r *statefile.RolloutState, cause strin
 	return true
 }
 
+// rollBackBesideMates rolls back a broken machine whose rollout ends because Git has changed. The
+// new config would wait for the rest of the wave, which may never finish.
+func (f *roller) rollBackBesideMates(r *statefile.RolloutState) {
+	view := f.In.Seen[r.Machine].Config
+	if view.Active == r.Digest && view.Wanted != r.Digest && core.NeedsRepair(f.In, f.Next, r.Machine) && r.WasReady && len(core.Rollouts(f.Next)) > 1 {
+		startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, r.Machine))
+	}
+}
+
 // startRollbacks takes the next step on each machine that is between two steps of its rollback,
 // whatever the others are doing. planned are the calls that this decision already has.
 func (f *roller) startRollbacks(changed, staged []*schema.TalosMachine, planned []core.Action) (calls []core.Action) {
 	for _, flight := range core.Rollouts(f.Next) {
 		name := flight.Machine()
-		if flight.Rollout != nil || flight.Intent != nil || slices.ContainsFunc(planned, func(a core.Action) bool { return a.Machine == name }) {
+		if flight.Rollout != nil || flight.Intent != nil || f.In.Seen[name].Previous == nil || slices.ContainsFunc(planned, func(a core.Action) bool { return a.Machine == name }) {
 			continue
 		}
 		only := func(machines []*schema.TalosMachine) []*schema.TalosMachine {
@@ -73,12 +82,14 @@ func FollowRollbacks(d *steps.Decision) {
 func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
 	m := d.In.Cluster.Machine(b.Machine)
 	seen, _ := d.In.Observed(b.Machine)
+	// Beside other flights, a broken machine first returns to the config that is known to work.
+	continues := len(core.Rollouts(d.Next)) > 1 && seen.Previous != nil && (seen.Config.Active == b.Digest || r != nil && r.Digest == b.To)
 	switch {
-	case m == nil || !d.Excluded(m).None():
+	case m == nil || !d.Excluded(m).None(), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
 		setRollback(d.Next, b.Machine, nil)
 	case seen.Config.Wanted == "" || seen.Config.Active == "":
 		// Wait until the machine responds.
-	case seen.Config.Wanted != b.Digest:
+	case seen.Config.Wanted != b.Digest && !continues:
 		setRollback(d.Next, b.Machine, nil) // Git changed.
 	case seen.Previous == nil:
 		endRollback(d, b, r, fmt.Sprintf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back; %s",

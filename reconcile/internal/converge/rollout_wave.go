@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -16,12 +17,18 @@ func (f *roller) beginWave(queue []*schema.TalosMachine) (calls []core.Action) {
 	kind := func(m *schema.TalosMachine) core.ActionKind {
 		return kindOf(f.states[m.Metadata.Name], f.In.Seen[m.Metadata.Name])
 	}
-	change := map[core.ActionKind]steps.Change{core.ActTry: steps.LiveChange, core.ActStage: steps.RebootChange}[kind(queue[0])]
-	wave := steps.NextWave(f.Decision, change, queue, func(m *schema.TalosMachine) bool { return kind(m) == kind(queue[0]) && f.mayNotRoll(m) == "" })
+	wave := queue[:1]
+	if first := kind(queue[0]); first != core.ActConfirm {
+		wave = steps.NextWave(f.Decision, f.wave(first == core.ActStage, func(m *schema.TalosMachine) bool { return kind(m) == first && f.mayNotRoll(m) == "" }), queue)
+	}
 	for _, m := range wave {
 		calls = appendCall(calls, f.change(m.Metadata.Name))
 	}
 	return calls
+}
+
+func (f *roller) wave(reboots bool, mayStart func(*schema.TalosMachine) bool) steps.Wave {
+	return steps.Wave{Drains: reboots, MayStart: mayStart, Change: func(m *schema.TalosMachine) steps.Change { return steps.ConfigChange(f.In, m) }}
 }
 
 func appendCall(calls []core.Action, call *core.Action) []core.Action {
@@ -69,7 +76,28 @@ func (f *roller) retryAlone(r *statefile.RolloutState) *core.Action {
 	return f.resume(r)
 }
 
-// mateFailed reports whether a machine that is still draining must back out. A repair continues.
-func (f *roller) mateFailed(r *statefile.RolloutState) bool {
-	return !rollsBack(f.Next, r.Machine) && steps.MateFailed(core.Rollouts(f.Next), r.Machine)
+// backsOut reports whether a machine must give up its drain. A rollback continues.
+func (f *roller) backsOut(r *statefile.RolloutState) bool {
+	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
+	return manual || !rollsBack(f.Next, r.Machine) && steps.BacksOut(f.Decision, core.Rollouts(f.Next), r.Machine)
+}
+
+// uncordonBesideWave adds the calls that uncordon the machines which have left a wave. The wave
+// keeps the lock meanwhile, and its drains may need those machines.
+func uncordonBesideWave(d *steps.Decision) {
+	holdsLock := activity.Upgrade.HasLock(d.Next) || activity.Rollout.HasLock(d.Next)
+	if !holdsLock || d.Etcd.ReadOnly() || slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return !a.InWave && !core.Idempotent(a.Kind) }) {
+		return
+	}
+	for n, left := range d.Next.Cordons {
+		if f := core.FlightOf(d.Next, left.Machine); f.Intent != nil || f.Node != nil || f.Rollback != nil || core.Advances(f.Rollout) {
+			continue
+		}
+		if call := uncordonLeftover(d, left.Machine, &d.Next.Cordons[n].Evacuation); call != nil {
+			d.Plan.Actions, d.Plan.Busy = append(d.Plan.Actions, *call), true
+			for n := range d.Plan.Actions {
+				d.Plan.Actions[n].InWave = true
+			}
+		}
+	}
 }

@@ -55,6 +55,8 @@ var table = []row{
 	{work: activity.Defragment, next: defragment, needsWrites: true,
 		owns: []call{{kind: core.ActDefragment}, {kind: core.ActForfeit}}, record: recordDefragmentation, resolve: resolveDefragmentation},
 
+	// The rollout, or a signed reboot, removes a staged config.
+	{owns: []call{{core.ActStage, forUnstaging}}, resolve: resolveUnstage},
 	// These kubelet restarts prepare the call of other work, which plans them.
 	{owns: []call{{kind: core.ActRestartService}}, resolve: steps.ResolveVIPMove},
 	{owns: []call{{core.ActRestartService, forHungKubelet}}, resolve: steps.ResolveKubeletRestart},
@@ -71,6 +73,7 @@ const (
 	forOperation
 	forConfig
 	forHungKubelet
+	forUnstaging
 )
 
 // callOf is the only code that derives an intent's purpose. An intent does not store its owner, so
@@ -83,6 +86,8 @@ func callOf(intent statefile.Intent) call {
 		return call{kind, forOperation}
 	case kind == core.ActReboot && intent.Digest != "":
 		return call{kind, forConfig}
+	case kind == core.ActStage && intent.Facts[factUnstage] != "":
+		return call{kind, forUnstaging}
 	case kind == core.ActRestartService && intent.Facts[steps.FactHung] != "":
 		return call{kind, forHungKubelet}
 	default:
@@ -110,6 +115,7 @@ func Advance(d *steps.Decision) {
 			return
 		}
 	}
+	uncordonBesideWave(d)
 	reportRemovedMembers(d)
 	d.Plan.Busy = d.Plan.Busy || core.RunningRollout(d.Next) != nil || len(d.Next.Joins) > 0
 }

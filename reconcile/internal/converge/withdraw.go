@@ -4,11 +4,12 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
-// Withdraw replaces Advance in observe mode. It ends the agent's own work, and plans only the calls
-// that remove the cordons and Longhorn evictions that this work has left.
+// Withdraw replaces Advance in observe mode. It suspends the agent's own work, and plans only the
+// calls that remove the cordons and Longhorn evictions that this work has left.
 func Withdraw(d *steps.Decision) {
 	for _, m := range d.In.Cluster.Machines {
 		if seen, ok := d.In.Observed(m.Metadata.Name); ok && d.Excluded(m).None() && seen.Mode == talos.ModeConfigured {
@@ -17,10 +18,10 @@ func Withdraw(d *steps.Decision) {
 	}
 	for _, flight := range core.Rollouts(d.Next) {
 		if flight.Rollout != nil {
-			endRollout(d.Next, flight.Rollout) // Talos reverts a tried config by itself.
+			suspendRollout(d, flight)
 		}
-		setRollback(d.Next, flight.Machine(), nil)
 	}
+	core.ReleaseLock(d.Next, core.LockRollout)
 	upgrade.Suspend(d)
 	d.Next.Joins, d.Next.GateWaits = nil, nil
 	core.ReleaseLock(d.Next, core.LockJoins)
@@ -29,4 +30,20 @@ func Withdraw(d *steps.Decision) {
 		d.PlanCalls(uncordonLeftovers(d))
 		d.PlanCalls(steps.SyncEvictions(d))
 	}
+}
+
+// suspendRollout keeps the record of a change that was sent, until the machine is healthy with it or
+// no longer needs it. Without the record, a failure would spread when the mode ends.
+func suspendRollout(d *steps.Decision, flight statefile.Flight) {
+	r := flight.Rollout
+	m, view := d.In.Cluster.Machine(r.Machine), d.In.Seen[r.Machine].Config
+	unsent := r.Stopped == "" && (r.Phase == core.PhaseStage || r.Phase == core.PhaseDrain || r.Phase == core.PhaseLater)
+	survived := view.Active == r.Digest && !tries(r, view)
+	reverted := view.Wanted != r.Digest && view.Active != r.Digest
+	if m == nil || !d.Excluded(m).None() || unsent || view.Wanted != "" && core.Unhealthy(d.In, d.Next, r.Machine) == "" && (survived || reverted) {
+		endRollout(d.Next, r)
+		return
+	}
+	steps.ReleaseCordon(d.Next, r.Machine, r.Evacuation)
+	r.Evacuation, r.Epoch = nil, 0 // An unconfirmed try reverts, which is not the change's fault.
 }

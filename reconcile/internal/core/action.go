@@ -121,6 +121,10 @@ type Action struct {
 	UUID, Boot string
 	// Digest identifies the config to send.
 	Digest string
+	// Change identifies that config's change to its pool, if the state needs proof of it. Repair is set
+	// if the machine is failing, so that the config need not wait for such proof.
+	Change string
+	Repair bool
 	// Member is the etcd member that the action is about.
 	Member uint64
 	// Lock is the holder of the cluster lock during the call, or "".

@@ -98,6 +98,9 @@ func (d *Downtime) addRunningWork() {
 	// A call that only restarts components does not explain why a machine is silent.
 	answers := func(name string) bool { return s.Machines[name] != nil && responds(s.Machines[name]) }
 	for _, f := range s.AllFlights() {
+		if s.Observing {
+			break // The flights are only remembered.
+		}
 		if r := f.Rollout; r != nil && r.Stopped == "" {
 			switch r.Phase {
 			case PhaseDrain, PhaseStage, PhaseAgain, PhaseLater:

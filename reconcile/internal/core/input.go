@@ -41,6 +41,8 @@ type Seen struct {
 	Config ConfigView
 	// Previous compares the machine with the config that it is being rolled back to.
 	Previous *ConfigView
+	// Reverted is set for an unreachable machine if Git has the config that it ran before its failed change.
+	Reverted bool
 	outside  outsideView
 }
 

@@ -33,6 +33,12 @@ func (in *Input) CalendarWait(s *statefile.State) (preposition, what string) {
 	return "", ""
 }
 
+// Frozen reports whether a freeze applies.
+func (in *Input) Frozen(s *statefile.State) bool {
+	freezes := in.Cluster.Object.Spec.Rollout.Freezes
+	return len(freezes) > 0 && in.closed(s, calendar{freezes: freezes}) != ""
+}
+
 // WindowOpen reports whether a window is open and no freeze applies, or else when that will be.
 func (in *Input) WindowOpen(s *statefile.State) (open bool, next string) {
 	rollout := in.Cluster.Object.Spec.Rollout

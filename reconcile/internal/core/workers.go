@@ -39,7 +39,7 @@ func (c *AsideWorkers) count(in *Input, m *schema.TalosMachine, delta int) {
 			c.DownOrCordoned += delta
 		}
 	}
-	if TakesPods(in, m) {
+	if TakesPods(in, m) && len(m.Spec.Taints) == 0 {
 		c.takingPods += delta
 	}
 	c.TakesPods = c.takingPods > 0

@@ -23,6 +23,7 @@ func Decide(in core.Input) core.Plan {
 	steps.RestartHungKubelet(d)
 	converge.ExpectInitialManifests(d)
 	steps.EndGateWaits(d)
+	reportCordons(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
 	writeStatus(d)
@@ -36,6 +37,7 @@ func decide(d *steps.Decision) {
 	upgrade.TrackRequests(d)
 	converge.TrackKubeProxy(d)
 	recordObservations(d)
+	converge.TrackProofs(d)
 	converge.FollowRollbacks(d)
 	converge.AdoptEtcd(d.In, d.Next, d.Etcd)
 	ops.FollowRotation(d)

@@ -29,8 +29,8 @@ func writeStatus(d *steps.Decision) {
 		name := m.Metadata.Name
 		v := d.Verdicts[name]
 		f := core.FlightOf(d.Next, name)
-		if len(d.Next.Flights) > 0 && (v.None() || v.Reason == "ChangePending") {
-			v = cmp.Or(core.Stopped(f), v) // It has no turn while others finish or roll back.
+		if (len(d.Next.Flights) > 0 || d.In.Observes()) && (v.None() || v.Reason == "ChangePending") {
+			v = cmp.Or(core.Stopped(f), v) // It has no turn while others finish, or in observe mode.
 		}
 		if v.None() {
 			v = machineStatus(d, m)

@@ -129,7 +129,7 @@ func (d *Drive) Check(a core.Action, in core.Input) error {
 	if m := d.Cluster.Machine(core.Recipient(a)); m != nil {
 		declared = m.Spec.UUID
 	}
-	at := gate.Attempt{Action: a, Cluster: d.Cluster.Object, BundleID: d.Cluster.Object.Spec.ID, Declared: declared, UUID: carrier.UUID,
+	at := gate.Attempt{Action: a, Machines: in.Cluster.Machines, Cluster: d.Cluster.Object, BundleID: d.Cluster.Object.Spec.ID, Declared: declared, UUID: carrier.UUID,
 		Boot: a.Boot, Facts: a.Facts, State: d.State, Etcd: core.ViewEtcd(&in), LeaseHeld: true, Mode: talos.ApplyNoReboot, HasDeadline: true,
 		Partitions: []gate.Wipe{{Label: "EPHEMERAL", Wipe: true}}, Worker: d.Model.Nodes[a.Machine].Role != schema.RoleControlPlane}
 	return gate.Refuse(at)

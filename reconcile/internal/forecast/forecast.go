@@ -237,7 +237,7 @@ func (f *forecaster) refusals(state *statefile.State) func(core.Action) string {
 		if carrier == nil || target == nil {
 			return "the machine is no longer in Git"
 		}
-		a := gate.Attempt{Action: action, Cluster: in.Cluster.Object, BundleID: in.Cluster.Object.Spec.ID, Declared: carrier.Spec.UUID,
+		a := gate.Attempt{Action: action, Cluster: in.Cluster.Object, Machines: in.Cluster.Machines, BundleID: in.Cluster.Object.Spec.ID, Declared: carrier.Spec.UUID,
 			UUID: action.UUID, Boot: action.Boot, Facts: action.Facts, State: state, Etcd: etcd(), LeaseHeld: true, HasDeadline: true,
 			Worker: !core.IsControlPlane(target), Mode: gate.CallSpecs[action.Kind].Mode, Partitions: gate.CallSpecs[action.Kind].Partitions}
 		if action.Kind == core.ActBootstrap {

@@ -69,7 +69,7 @@ func TestAForecastIsWhatTheAgentThenDoes(t *testing.T) {
 				s.Do("git config config-2")
 				s.Do("machine cp-2 reboot-because=machine.files")
 			}},
-		{name: "a change that needs a reboot of each, by hand", controlPlanes: 3, workers: 2, calls: 5, of: "w-2", reason: "RebootRequired",
+		{name: "a change that needs a reboot of each, by hand", controlPlanes: 3, workers: 2, calls: 2, of: "w-2", reason: "RebootRequired",
 			change: func(s *decidetest.Story) {
 				s.Do("git reboots manual")
 				s.Do("git config config-2")

@@ -127,7 +127,7 @@ func (f *forecaster) standsBy(m *schema.TalosMachine, window bool) (waits, inLin
 	state, name := f.in.State, m.Metadata.Name
 	seen := f.in.Seen[name]
 	if core.IsControlPlane(m) || name == state.Rollout.Machine || name == state.AgentOn || seen.Mode == talos.ModeMaintenance ||
-		seen.Etcd.MemberID != 0 || state.Machines[name] == nil {
+		seen.Etcd.MemberID != 0 || state.Machines[name] == nil || converge.IsCanary(state, name) {
 		return false, false
 	}
 	switch state.Machines[name].Ready.Reason {

@@ -52,6 +52,8 @@ type Gate struct {
 type Call struct {
 	Action  core.Action
 	Cluster *schema.TalosCluster
+	// Machines are the cluster's machines in Git.
+	Machines []*schema.TalosMachine
 	// Declared is the UUID that the node receiving the call must have.
 	Declared string
 	Target   talos.Target
@@ -240,7 +242,7 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 // probe connects to the node and reads the facts that the action depends on.
 func (g *Gate) probe(ctx context.Context, c Call) (TalosSession, Attempt, error) {
 	a := Attempt{
-		Action: c.Action, Cluster: c.Cluster, BundleID: g.BundleID, Declared: c.Declared, State: c.Base, Etcd: c.Etcd, Objection: c.Objection,
+		Action: c.Action, Cluster: c.Cluster, Machines: c.Machines, BundleID: g.BundleID, Declared: c.Declared, State: c.Base, Etcd: c.Etcd, Objection: c.Objection,
 		Worker: c.Worker, Mode: CallSpecs[c.Action.Kind].Mode, Partitions: CallSpecs[c.Action.Kind].Partitions, routed: talos.Routed(ctx),
 	}
 	_, a.HasDeadline = ctx.Deadline()

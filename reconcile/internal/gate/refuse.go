@@ -36,6 +36,8 @@ type Attempt struct {
 	// Cluster is the desired cluster, and BundleID the short ID of the secrets bundle in use.
 	Cluster  *schema.TalosCluster
 	BundleID string
+	// Machines are the cluster's machines in Git.
+	Machines []*schema.TalosMachine
 	// Declared is the recipient's UUID in Git, or else in the state. UUID, Boot and Facts were read
 	// on the connection.
 	Declared, UUID, Boot string
@@ -65,6 +67,7 @@ type Attempt struct {
 func Refuse(a Attempt) error {
 	for _, check := range []func(Attempt) string{
 		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseSecondInstall, refuseDisarm, refuseQuorum,
+		refuseSpread, refuseUndrained,
 	} {
 		if why := check(a); why != "" {
 			return fmt.Errorf("%s on %s is %w: %s", a.Action.Kind, a.Action.Machine, ErrRefused, why)

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -143,7 +144,10 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 		return why
 	}
 	proc, _ := procedureFor(spec)
-	_, wait := proc.check(newSituation(d, op, spec))
+	refuse, wait := proc.check(newSituation(d, op, spec))
+	if refuse == "" && wait == "" && op.Action == schema.ActionReboot {
+		return converge.StageForReboot(d, op.Target)
+	}
 	return wait
 }
 

@@ -34,6 +34,8 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 	switch {
 	case c.Reason == "Paused", c.Reason == "Locked":
 		return Rest{Reached: true}
+	case unfinished && core.FindRollout(s, core.Advances) != nil && !s.Observing:
+		return Rest{} // That includes a rollback, and has its own timeouts.
 	case c.Sync.Result == statefile.ResultFailure && unfinished:
 		return Rest{true, timing.ComeBack} // A rollback or an uncordon usually ends sooner.
 	case c.Sync.Result == statefile.ResultFailure:
@@ -71,7 +73,7 @@ func inFlight(s *statefile.State) bool {
 	advances := func(f statefile.Flight) bool {
 		return f.Rollout != nil && f.Rollout.Stopped == "" || f.Rollback != nil || f.Node != nil && f.Node.Stopped == "" || f.Component != nil && f.Component.Stopped == ""
 	}
-	return slices.ContainsFunc(s.AllFlights(), advances) || len(s.Cordons) > 0 ||
+	return !s.Observing && slices.ContainsFunc(s.AllFlights(), advances) || len(s.Cordons) > 0 ||
 		slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
 			return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
 		})

@@ -27,6 +27,29 @@ func podsCanMove(in *core.Input, machine string) bool {
 	return slices.ContainsFunc(in.Kubernetes.Strangers, func(node kube.Node) bool { return node.TakesPodsOf(from) })
 }
 
+// nodeOf returns a machine's Node, or what Git declares of it if that could not be read.
+func nodeOf(in *core.Input, m *schema.TalosMachine) kube.Node {
+	if node, known := core.NodeOf(in, m.Metadata.Name); known {
+		return node
+	}
+	return declaredNode(in.Cluster, m)
+}
+
+// hasRoom reports whether another machine is Ready and can take a machine's pods.
+func hasRoom(in *core.Input, name string) bool {
+	in.RequestKubernetes() // A Node can have taints that are not in Git.
+	from := nodeOf(in, in.Cluster.Machine(name))
+	return in.Aside().TakesPods || slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		return m.Metadata.Name != name && core.TakesPods(in, m) && nodeOf(in, m).TakesPodsOf(from)
+	})
+}
+
+// keepsPodsIfAlone reports whether a machine may go down undrained when no node can take its pods.
+func keepsPodsIfAlone(in *core.Input, name string) bool {
+	m := in.Cluster.Machine(name)
+	return m == nil || core.IsControlPlane(m) || in.Cluster.Object.Spec.Rollout.Drain.SkipLoneWorker || core.NeedsRepair(in, in.State, name)
+}
+
 // PodsCanMoveAsDeclared is podsCanMove for a cluster whose machines are all Ready. State may be
 // nil.
 func PodsCanMoveAsDeclared(c core.Cluster, state *statefile.State, machine string) bool {

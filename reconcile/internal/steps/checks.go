@@ -192,12 +192,13 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
 
 // CheckCapacity returns a refusal if no other Ready machine can take the machine's pods.
 func (d *Decision) CheckCapacity(name, action string, skipDrain bool) string {
-	if skipDrain || d.In.Aside().TakesPods || slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
-		return m.Metadata.Name != name && core.TakesPods(d.In, m)
-	}) {
+	if skipDrain || drained(d.Next, name) || hasRoom(d.In, name) {
 		return ""
 	}
 	remedy := "start or uncordon another machine first"
+	if slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool { return m.Metadata.Name != name && core.TakesPods(d.In, m) }) {
+		remedy += ", or remove a taint"
+	}
 	if !PodsCanMoveAsDeclared(d.In.Cluster, d.Next, name) {
 		if d.In.Cluster.Object.Spec.Rollout.Drain.SkipLoneWorker {
 			return ""

@@ -31,8 +31,14 @@ func Drain(in *core.Input, machine, owner string, kept **statefile.Evacuation) P
 		*kept = cmp.Or(*kept, &statefile.Evacuation{Owner: owner, Since: in.Timestamp(), Lifted: true})
 		(*kept).Undrained = machine + " was not drained, because Kubernetes accepts no writes while etcd has an alarm"
 	}
-	if e := *kept; (e == nil || e.NodeUID == "") && in.Kubernetes != nil && !podsCanMove(in, machine) {
+	if e := *kept; (e == nil || e.NodeUID == "") && in.Kubernetes != nil && keepsPodsIfAlone(in, machine) && !podsCanMove(in, machine) {
 		return SkipDrain(in, machine, owner, kept, "no other node could take its pods")
+	}
+	if e := *kept; e != nil && e.Drained {
+		in.RequestKubernetes()
+		if node, known := core.NodeOf(in, machine); known && !node.Unschedulable {
+			e.Drained, e.Since = false, in.Timestamp() // Someone has uncordoned it, so it may have pods again.
+		}
 	}
 	return DrainNode(in, machine, owner, kept)
 }

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -17,43 +18,29 @@ import (
 // A wave is a group of workers that start a change together. The next wave starts when all have
 // finished, so the health gates are checked while no machine is down.
 
-// Change is a kind of change, and a key of State.Proved.
-type Change string
-
-// The kinds of change. Each starts with one worker.
-const (
-	LiveChange    Change = "live"
-	RebootChange  Change = "reboot"
-	TalosChange   Change = "talos"
-	KubeletChange Change = "kubelet"
-)
-
 // maxWave keeps the audit events of a wave's calls within what one state write may hold.
 const maxWave = 100
 
-// ForgetProof makes the next wave one worker again after a new commit, a failure or a finished change.
-func ForgetProof(d *Decision) {
-	if s := d.Next; d.In.Previous() != nil || slices.ContainsFunc(s.AllFlights(), core.Failed) || s.Ready.Status && s.Upgrade == nil {
-		s.Proved = nil
-	}
-}
-
-// Prove records that a machine is healthy with a change, which lets one more worker join each wave.
-func Prove(d *Decision, c Change, name string) {
-	if d.In.Cluster.Object.Spec.Rollout.ParallelWorkers == "" || core.IsControlPlane(d.In.Cluster.Machine(name)) {
-		return
-	}
-	if d.Next.Proved == nil {
-		d.Next.Proved = map[string]int{}
-	}
-	d.Next.Proved[string(c)]++
+// Wave describes the machines that may start together.
+type Wave struct {
+	// Change returns what a machine would get. A wave has one pool.
+	Change func(*schema.TalosMachine) Change
+	// MayStart has the caller's conditions for all machines but the first.
+	MayStart func(*schema.TalosMachine) bool
+	// Drains is set if the change takes the machines down.
+	Drains bool
 }
 
 // NextWave returns the first machine of a queue, which the caller has checked, and the workers
-// that start with it. mayStart has the caller's conditions for those.
-func NextWave(d *Decision, c Change, queue []*schema.TalosMachine, mayStart func(*schema.TalosMachine) bool) []*schema.TalosMachine {
-	wave, size := queue[:1:1], waveSize(d, c)
-	if size <= 1 || !mayJoinWave(d, queue[0]) {
+// that start with it.
+func NextWave(d *Decision, w Wave, queue []*schema.TalosMachine) []*schema.TalosMachine {
+	wave := queue[:1:1]
+	if len(d.Next.Proved) == 0 || !mayJoinWave(d, queue[0]) {
+		return wave
+	}
+	change := w.Change(queue[0])
+	size := waveSize(d, change, w.Drains)
+	if size <= 1 {
 		return wave
 	}
 	if d.In.RequestKubernetes(); d.In.Kubernetes == nil || d.In.Kubernetes.Problem != "" {
@@ -61,19 +48,35 @@ func NextWave(d *Decision, c Change, queue []*schema.TalosMachine, mayStart func
 	}
 	zone := zoneOf(d.In, queue[0])
 	for _, m := range queue[1:] {
-		if len(wave) < size && zoneOf(d.In, m) == zone && mayJoinWave(d, m) && mayStart(m) {
+		if len(wave) < size && zoneOf(d.In, m) == zone && mayJoinWave(d, m) && w.Change(m) == change && w.MayStart(m) &&
+			(!w.Drains || leavesRoom(d.In, append(wave, m), zone)) {
 			wave = append(wave, m)
 		}
 	}
 	return wave
 }
 
+// leavesRoom reports whether each worker's pods have a machine in their zone outside the wave.
+// Their volumes may not be able to leave the zone.
+func leavesRoom(in *core.Input, wave []*schema.TalosMachine, zone string) bool {
+	var outside []kube.Node
+	for _, m := range in.Cluster.Machines {
+		if !slices.Contains(wave, m) && core.TakesPods(in, m) && zoneOf(in, m) == zone {
+			outside = append(outside, nodeOf(in, m))
+		}
+	}
+	return !slices.ContainsFunc(wave, func(m *schema.TalosMachine) bool {
+		from := nodeOf(in, m)
+		return !slices.ContainsFunc(outside, func(to kube.Node) bool { return to.TakesPodsOf(from) })
+	})
+}
+
 // waveSize returns the limit of the next wave. One more than have finished doubles it each time.
-func waveSize(d *Decision, c Change) int {
+func waveSize(d *Decision, c Change, drains bool) int {
 	spec, proved := d.In.Cluster.Object.Spec.Rollout, d.Next.Proved[string(c)]
 	// Storage rebuilds its replicas after each reboot, and its gates judge one machine at a time.
 	storage := spec.Storage != nil && (spec.Storage.Longhorn != nil || spec.Storage.RookCeph != nil)
-	if proved == 0 || len(d.Next.Flights) > 0 || storage && (c == RebootChange || c == TalosChange) {
+	if proved == 0 || len(d.Next.Flights) > 0 || storage && drains {
 		return 1
 	}
 	workers := d.workers()
@@ -114,17 +117,12 @@ func NewDrain(d *Decision, owner string) *statefile.Evacuation {
 // a wave of one block all other work until they are resolved.
 func Together(d *Decision, holder string, wave []statefile.Flight, calls []core.Action) Result {
 	for n := range calls {
-		calls[n].InWave = len(calls) > 1 || core.InWave(d.Next, calls[n].Machine)
+		calls[n].InWave = len(calls) > 1 || core.InWave(d.Next, calls[n].Machine) || core.InWave(d.In.State, calls[n].Machine)
 	}
 	if l := d.Next.Lock; len(wave) > 1 && l != nil && l.Holder == holder {
 		l.Reason = "a wave of " + plural.Of(len(wave), "worker", "workers")
 	}
 	return Calls(calls)
-}
-
-// MateFailed reports whether another flight of a machine's wave has failed.
-func MateFailed(wave []statefile.Flight, name string) bool {
-	return slices.ContainsFunc(wave, func(f statefile.Flight) bool { return f.Machine() != name && core.Failed(f) })
 }
 
 // waitsForMate reports whether another worker of the machine's wave is down. A disruption budget

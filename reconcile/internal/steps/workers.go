@@ -44,7 +44,7 @@ func (d *Decision) workers() *workerCount {
 func TooManyWorkersDown(d *Decision, name string, drain bool) string {
 	in, next := d.In, d.Next
 	repair := core.NeedsRepair(in, next, name)
-	if repair && (!drain || !acceptsPods(in, name)) {
+	if repair && (!drain || !acceptsPods(in, name)) || drain && drained(next, name) {
 		return ""
 	}
 	total, down, others := d.workers().total, in.Aside().Down, d.workers().down

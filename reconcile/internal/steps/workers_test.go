@@ -43,7 +43,7 @@ func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
 
 // Talos learns of an uncordon after the API server, so a finished wave would shrink the next one.
 func TestWaveSize_PrefersTheNodesCordon(t *testing.T) {
-	in := &core.Input{State: &statefile.State{Proved: map[string]int{string(RebootChange): 1}}, Seen: map[string]core.Seen{},
+	in := &core.Input{State: &statefile.State{Proved: map[string]int{"config:a": 1}}, Seen: map[string]core.Seen{},
 		Cluster: core.Cluster{Object: &schema.TalosCluster{}}, Kubernetes: &core.KubernetesView{}}
 	in.Cluster.Object.Spec.Rollout = schema.RolloutSpec{ParallelWorkers: "2", MaxUnavailableWorkers: "2"}
 	worker := &schema.TalosMachine{}
@@ -53,7 +53,7 @@ func TestWaveSize_PrefersTheNodesCordon(t *testing.T) {
 		NodeReady: talos.Yes, Unschedulable: talos.Yes}}
 	size := func(nodes map[string]kube.Node) int {
 		in.Kubernetes.Nodes = nodes
-		return waveSize(&Decision{In: in, Next: in.State}, RebootChange)
+		return waveSize(&Decision{In: in, Next: in.State}, "config:a", true)
 	}
 	require.Equal(t, 2, size(map[string]kube.Node{"a": {}}))
 	require.Equal(t, 1, size(map[string]kube.Node{"a": {Unschedulable: true}}))

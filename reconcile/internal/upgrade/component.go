@@ -44,7 +44,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 		for _, i := range imageChanges(c) {
 			if i.to == seen.Config.Targets.Of(i.component) && i.to != i.from {
 				u.Done++
-				steps.Prove(d, steps.KubeletChange, c.Machine)
+				steps.ProveImage(d, c.Machine, i.component, i.to)
 				requestSync(d)
 			}
 		}

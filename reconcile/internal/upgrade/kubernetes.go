@@ -143,10 +143,15 @@ func kubeletWave(d *steps.Decision, queue []change) []*schema.TalosMachine {
 			machines = append(machines, d.In.Cluster.Machine(c.machine))
 		}
 	}
-	return steps.NextWave(d, steps.KubeletChange, machines, func(m *schema.TalosMachine) bool {
-		c := stepOf(d, m, talos.Kubelet)
-		return checkComponent(d, c) == "" && skewObjection(d, c).None()
-	})
+	return steps.NextWave(d, steps.Wave{
+		Change: func(m *schema.TalosMachine) steps.Change {
+			return steps.ImageChange(talos.Kubelet, stepOf(d, m, talos.Kubelet).image)
+		},
+		MayStart: func(m *schema.TalosMachine) bool {
+			c := stepOf(d, m, talos.Kubelet)
+			return checkComponent(d, c) == "" && skewObjection(d, c).None()
+		},
+	}, machines)
 }
 
 // stepOf returns the step that gives a machine the component's image in Git.

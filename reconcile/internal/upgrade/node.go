@@ -143,7 +143,7 @@ func (n node) wanted() bool {
 // prepare drains the machine. That precedes the install, so that a stuck drain leaves the next
 // boot unchanged.
 func (n node) prepare() steps.Result {
-	if !n.wanted() || n.signed == nil && steps.MateFailed(core.Upgrades(n.Next), n.Machine) {
+	if !n.wanted() || n.signed == nil && steps.BacksOut(n.Decision, core.Upgrades(n.Next), n.Machine) {
 		return n.end()
 	}
 	step := n.disrupt(steps.StageCheck)
@@ -167,6 +167,26 @@ func (n node) prepare() steps.Result {
 		n.setPhase(core.UpgradeInstall)
 	}
 	return n.install()
+}
+
+// prepareReboot returns the zero Result once an installed machine may reboot. One that must wait
+// for long is uncordoned meanwhile, and drained again.
+func (n node) prepareReboot() steps.Result {
+	step := n.disrupt(steps.StageCheck)
+	steps.ReclaimCordon(n.Next, n.Evacuation)
+	switch why := cmp.Or(step.Stuck, step.Wait); {
+	case step.Stage == steps.StageCall:
+		return steps.Result{}
+	case step.Stage != steps.StageDrain:
+		r := working("waiting to reboot %s: %s", n.Machine, why)
+		if r.Active = !n.overdue(n.In.Timing.Patience); !r.Active {
+			n.releaseCordon()
+		}
+		return r
+	case step.Stuck != "":
+		return n.stop(core.Verdictf("DrainFailed", "%s; %s", why, steps.FailedDrainHint(n.In, schema.ActionUpgrade, n.Machine)))
+	}
+	return stepResult(step, "draining "+n.Machine)
 }
 
 func stepResult(step steps.Step, doing string) steps.Result {
@@ -198,7 +218,7 @@ func (n node) finish() steps.Result {
 	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c statefile.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
 	if !n.retargeted() {
 		n.Next.Upgrade.Done++
-		steps.Prove(n.Decision, steps.TalosChange, n.Machine)
+		steps.ProveImage(n.Decision, n.Machine, talos.Talos, n.Image)
 		if slices.Contains(n.Wanted, n.Machine) { // Only control planes render manifests.
 			requestSync(n.Decision)
 		}
@@ -207,6 +227,14 @@ func (n node) finish() steps.Result {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
 	}
 	return n.end()
+}
+
+// releaseCordon has the machine uncordoned. It is drained again before it reboots.
+func (n node) releaseCordon() {
+	if n.Evacuation != nil && n.Evacuation.Cordoned {
+		steps.ReleaseCordon(n.Next, n.Machine, n.Evacuation)
+		n.Evacuation = nil
+	}
 }
 
 func (n node) end() steps.Result {

@@ -61,9 +61,7 @@ func (n node) reboot() steps.Result {
 		}
 		n.setPhase(core.UpgradeInstalled)
 	}
-	if why := cmp.Or(checkMachine(n.Decision, n.In.Cluster.Machine(n.Machine), n.signed)); why != "" {
-		r := working("waiting to reboot %s: %s", n.Machine, why)
-		r.Active = !n.overdue(n.In.Timing.Patience)
+	if r := n.prepareReboot(); !r.None() {
 		return r
 	}
 	return sending(n.queued(), n.call(core.ActReboot, "rebooting %s", n.Machine))

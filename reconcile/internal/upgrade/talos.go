@@ -91,7 +91,12 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 		}
 		return waiting(fmt.Sprintf("%s is unreachable, and is upgraded when it returns; %s", m.Metadata.Name, remedy))
 	}
-	wave := steps.NextWave(d, steps.TalosChange, queue, func(m *schema.TalosMachine) bool { return cmp.Or(checkMachine(d, m, nil)) == "" })
+	wave := steps.NextWave(d, steps.Wave{
+		Change: func(m *schema.TalosMachine) steps.Change {
+			return steps.ImageChange(talos.Talos, d.In.Seen[m.Metadata.Name].Config.Installer.Image)
+		},
+		MayStart: func(m *schema.TalosMachine) bool { return cmp.Or(checkMachine(d, m, nil)) == "" }, Drains: true,
+	}, queue)
 	installers, pulled := map[*schema.TalosMachine]string{}, pullImages(d, pulls, len(wave))
 	if u := d.Next.Upgrade; pulled.None() && len(pulls) > 0 && pulls[0].machine == m.Metadata.Name {
 		for _, m := range wave {

@@ -132,26 +132,6 @@ func start(d *steps.Decision) steps.Result {
 	return steps.Result{}
 }
 
-// Suspend abandons the current machine, and keeps the requests that are not fulfilled.
-func Suspend(d *steps.Decision) {
-	u := d.Next.Upgrade
-	if u == nil {
-		return
-	}
-	for _, f := range core.Upgrades(d.Next) {
-		if f.Node != nil {
-			node{Decision: d, NodeUpgrade: f.Node}.end()
-		}
-		setComponent(d.Next, f.Machine(), nil)
-	}
-	if u.Kubernetes {
-		_, u.Kubernetes = kubernetesQueue(d)
-	}
-	enterStage(u, "", 0)
-	core.ReleaseLock(d.Next, core.LockUpgrade)
-	dropIfFinished(d)
-}
-
 // dropIfFinished ends the upgrade once no request is left. A paused machine keeps its request.
 func dropIfFinished(d *steps.Decision) {
 	requested := func(m *schema.TalosMachine) bool { return d.Next.Machines[m.Metadata.Name].Upgrade != nil }

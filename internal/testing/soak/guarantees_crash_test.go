@@ -1,0 +1,69 @@
+package soak
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/statefile"
+)
+
+// killAtEachEffect plays a scenario once for each point. The scenario calls arm where the points start.
+func killAtEachEffect(t *testing.T, procedure string, workers int, scene func(s *scenario, arm func()), options ...func(*scenario)) {
+	count, stride := crashmatrix.Of(t, procedure, crashmatrix.Modelled), 4
+	if crashmatrix.Full() {
+		stride = 1
+	}
+	for n, killed := 1, true; killed; n += stride {
+		killed = false
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			play(t, 1, workers, func(s *scenario) {
+				first := s.hosts[0].process
+				scene(s, func() { s.locked(func() { killAtEffect(first, n) }) })
+				killed = first.isDead()
+				require.True(s.t, killed || n > 1, "the crash points were not reached")
+			}, options...)
+		})
+		if killed {
+			count.Found(stride)
+			count.Killed(1, 1)
+		}
+	}
+}
+
+func TestUnstage_AgentKilled(t *testing.T) {
+	t.Parallel()
+	killAtEachEffect(t, "removing staged configs in a freeze", 1, func(s *scenario, arm func()) {
+		s.commit(fileWith("good"))
+		s.await("the staged configs", func(state *statefile.State) bool {
+			return state.Machines["cp-1"].StagedDigest != "" && state.Machines["w-1"].StagedDigest != ""
+		})
+		arm()
+		s.freezeFor(24 * time.Hour)
+		s.sleep(6 * time.Minute)
+		require.Empty(s.t, s.having("good"))
+		require.Empty(s.t, s.calls("reboot"))
+	}, withReboots("manual"))
+}
+
+func TestWaveRollback_AgentKilled(t *testing.T) {
+	t.Parallel()
+	killAtEachEffect(t, "rolling back a wave of workers", 3, func(s *scenario, arm func()) {
+		s.breakWith(fragile, "w-2", "w-3")
+		s.commit(fileWith(fragile))
+		s.await("the boots", func(*statefile.State) bool {
+			return s.machine("w-2").Active.Has(fragile) && s.machine("w-3").Active.Has(fragile)
+		})
+		s.sleep(9 * time.Minute)
+		arm()
+		s.awaitStatus("w-2", "^RolloutStopped: .* was rolled back")
+		s.awaitStatus("w-3", "^RolloutStopped: .* was rolled back")
+		s.awaitCordons()
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.having(fragile))
+		require.Equal(s.t, []string{"cp-1", "w-1", "w-2", "w-2", "w-3", "w-3"}, slices.Sorted(slices.Values(s.calls("reboot"))))
+	}, inWavesOf(2))
+}

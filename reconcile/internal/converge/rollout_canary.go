@@ -1,0 +1,105 @@
+package converge
+
+import (
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// A canary is a machine that runs or has staged a change which no machine of its pool has survived.
+
+func isCanary(s *statefile.State, memory *statefile.MachineState) bool {
+	if u := memory.Unproved; u != nil {
+		return !steps.Proved(s, steps.Change(u.Change))
+	}
+	return memory.StagedDigest != ""
+}
+
+// IsCanary reports whether a machine keeps the others of its role from staging an untested config.
+func IsCanary(s *statefile.State, name string) bool {
+	memory := s.Machines[name]
+	return memory != nil && isCanary(s, memory)
+}
+
+// canaries returns the sorted canaries of each role. It omits the machines that the operator has
+// set aside, and those that are no longer in Git.
+func canaries(c core.Cluster, s *statefile.State) map[string][]string {
+	found := map[string][]string{}
+	for _, m := range c.Machines {
+		memory := s.Machines[m.Metadata.Name]
+		if _, paused := core.Paused(m.Metadata); memory != nil && m.Spec.Approved && !paused && !memory.Removed && isCanary(s, memory) {
+			found[memory.Role] = append(found[memory.Role], m.Metadata.Name)
+		}
+	}
+	return found
+}
+
+// forgetRevertedCanaries keeps an unreachable machine from holding up the revert of its change.
+func forgetRevertedCanaries(d *steps.Decision) {
+	for name, memory := range d.Next.Machines {
+		if d.In.Seen[name].Reverted && core.FlightOf(d.Next, name) == (statefile.Flight{}) {
+			memory.StagedDigest, memory.Unproved = "", nil
+		}
+	}
+}
+
+// SpreadObjection returns why a call would give an untested or failed config to a second machine,
+// or "". The gate refuses such a call.
+func SpreadObjection(c core.Cluster, s *statefile.State, a core.Action) string {
+	if a.Kind != core.ActTry && a.Kind != core.ActStage || a.Facts[factUnstage] != "" || rollsBack(s, a.Machine) {
+		return ""
+	}
+	if failed := failedElsewhere(s, a.Machine); failed != "" {
+		return "a config change has failed on " + failed + "; revert or correct the commit"
+	}
+	if a.Kind == core.ActTry || a.Repair || steps.Proved(s, steps.Change(a.Change)) || s.Machines[a.Machine] == nil {
+		return ""
+	}
+	for _, other := range canaries(c, s)[s.Machines[a.Machine].Role] {
+		if other != a.Machine {
+			return other + " has an untested config, and must be healthy with it first"
+		}
+	}
+	return ""
+}
+
+// failedElsewhere returns another machine on which the rollout has stopped or rolls back, or "".
+func failedElsewhere(s *statefile.State, name string) string {
+	for _, f := range core.Rollouts(s) {
+		if f.Machine() != name && (f.Rollback != nil || f.Rollout.Stopped != "") {
+			return f.Machine()
+		}
+	}
+	return ""
+}
+
+// TrackProofs records the changes that machines have survived. It does not depend on the rollout,
+// because an operation or a person may have rebooted the machine.
+func TrackProofs(d *steps.Decision) {
+	failed := false
+	for name, memory := range d.Next.Machines {
+		u := memory.Unproved
+		if u == nil {
+			continue
+		}
+		seen, _ := d.In.Observed(name)
+		view, flight := seen.Config, core.FlightOf(d.Next, name)
+		switch {
+		case view.Active == "", flight.Rollout != nil, flight.Rollback != nil:
+		case view.Active != u.Digest:
+			if view.Persistent != u.Digest {
+				memory.Unproved = nil
+			}
+		case view.Persistent != "" && view.Persistent != u.Digest:
+			memory.Unproved = nil
+		case core.Unhealthy(d.In, d.Next, name) == "":
+			steps.Prove(d.Next, steps.Change(u.Change))
+			memory.Unproved = nil
+		default:
+			failed = failed || core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && d.Excluded(d.In.Cluster.Machine(name)).None()
+		}
+	}
+	if failed {
+		d.Next.Proved = nil
+	}
+}

@@ -1,0 +1,180 @@
+package converge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// A staged config takes effect at any boot, also after a power cut. It is therefore staged only
+// when its reboot may follow, and removed again if that is no longer so.
+
+// factUnstage marks the call that stages a machine's active config, which removes the staged one.
+const factUnstage = "unstage"
+
+// needsStaging reports whether the machine's next call is to stage a config that is no repair.
+func (f *roller) needsStaging(name string) bool {
+	return kindOf(f.states[name], f.In.Seen[name]) == core.ActStage && !f.repairs(name)
+}
+
+// repairs reports whether a config may be what repairs the machine, so that it must not wait.
+func (f *roller) repairs(name string) bool {
+	return rollsBack(f.Next, name) || core.NeedsRepair(f.In, f.Next, name)
+}
+
+// withoutEarlyStaging drops the machines whose config must not be staged yet.
+func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*schema.TalosMachine {
+	preposition, calendar := f.In.CalendarWait(f.Next)
+	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
+	ahead := canaries(f.In.Cluster, f.Next)
+	return slices.DeleteFunc(slices.Clone(changed), func(m *schema.TalosMachine) bool {
+		name := m.Metadata.Name
+		if !f.needsStaging(name) {
+			return false
+		}
+		first := ""
+		if len(staged) > 0 && !manual && calendar == "" {
+			first = staged[0].Metadata.Name
+		} else if !steps.Proved(f.Next, steps.ConfigChange(f.In, m)) {
+			first = firstOther(ahead[string(m.Spec.Role)], name)
+		}
+		signed := fmt.Sprintf("run 'ichor node reboot %s'", name)
+		needs := fmt.Sprintf("%s has a config change that needs a reboot (changing %s)", name, cmp.Or(f.In.Seen[name].Config.Why, "it"))
+		switch waitsForSignature := manual || calendar != ""; {
+		case first == "" && calendar == "":
+			return false
+		case first != "" && (!waitsForSignature || !f.canUnstage(first)):
+			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted with the change%s", name, first, f.canaryHint(first))
+		case manual && first != "":
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged once %s has rebooted with it, or when you %s", needs, first, signed)
+		case manual:
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged %s %s, or when you %s", needs, preposition, calendar, signed)
+		default:
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it reboots %s %s, or when you %s", needs, preposition, calendar, signed)
+		}
+		return true
+	})
+}
+
+func firstOther(names []string, name string) string {
+	if n := slices.IndexFunc(names, func(other string) bool { return other != name }); n >= 0 {
+		return names[n]
+	}
+	return ""
+}
+
+// canaryHint returns a message suffix with the remedy for a canary that does not proceed by itself.
+func (f *roller) canaryHint(name string) string {
+	if _, responds := f.In.Observed(name); !responds {
+		return fmt.Sprintf("; %s is unreachable, so start it or pause it; %s", name, core.RemoveGoneHint(name))
+	}
+	if core.NeedsRepair(f.In, f.Next, name) {
+		return fmt.Sprintf("; %s is failing, so repair it, correct the commit, or pause the machine", name)
+	}
+	return ""
+}
+
+// canUnstage reports whether a machine has a config that Ichor staged, and no work that needs it.
+func (f *roller) canUnstage(name string) bool {
+	memory, view := f.Next.Machines[name], f.In.Seen[name].Config
+	_, compared := f.states[name]
+	rebooting := func(op *statefile.OperationState) bool {
+		return op.Target == name && op.Action == schema.ActionReboot && !op.Phase.Over()
+	}
+	return compared && memory.StagedDigest != "" && memory.StagedDigest == view.Persistent && view.Active == memory.ConfigDigest &&
+		core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !slices.ContainsFunc(f.Next.Operations, rebooting)
+}
+
+// unstageSurplus returns the call that removes a config which must not stay staged, or nil.
+func (f *roller) unstageSurplus() *core.Action {
+	if f.Queued(activity.Rollout) != "" || core.WaveWaits(f.Next) || activity.Trying(f.Next) {
+		return nil
+	}
+	var surplus []*schema.TalosMachine
+	for _, m := range f.In.Cluster.Machines {
+		// A config that Git has reverted is replaced by the rollout, unless that has stopped.
+		if name := m.Metadata.Name; f.canUnstage(name) && (f.states[name] != configUnstored || failedElsewhere(f.Next, name) != "") {
+			surplus = append(surplus, m)
+		}
+	}
+	if len(surplus) == 0 {
+		return nil
+	}
+	sortRollout(f.In, f.Next, surplus)
+	_, calendar := f.In.CalendarWait(f.Next)
+	ahead := canaries(f.In.Cluster, f.Next)
+	for _, m := range slices.Backward(surplus) { // The next machine to reboot keeps its config.
+		name := m.Metadata.Name
+		switch failed, other := failedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
+		case failed != "":
+			return f.unstage(name, "a change has failed on "+failed)
+		case calendar != "":
+			return f.unstage(name, "its reboot waits for "+calendar)
+		case other != "" && IsCanary(f.Next, name):
+			return f.unstage(name, other+" must be healthy with it first")
+		}
+	}
+	return nil
+}
+
+func (f *roller) unstage(name, why string) *core.Action {
+	seen := f.In.Seen[name]
+	return &core.Action{Kind: core.ActStage, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Active, Lock: core.LockRollout, Attempt: 1,
+		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, factUnstage: "yes"},
+		Why:   fmt.Sprintf("removing the staged config from %s, because %s", name, why)}
+}
+
+// Unstages reports whether a call stages the machine's active config.
+func Unstages(a core.Action) bool { return a.Facts[factUnstage] != "" }
+
+func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	memory := d.Next.Machines[intent.Machine]
+	seen, _ := d.In.Observed(intent.Machine)
+	switch view := seen.Config; {
+	case memory == nil:
+		return steps.TimedOut("the machine is no longer in the state")
+	case cmp.Or(view.Persistent, view.Active) == intent.Digest:
+		memory.PersistentDigest, memory.StagedDigest, memory.Unproved = intent.Digest, "", nil
+		return steps.Done("the machine has no staged config")
+	case intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn():
+		memory.StagedDigest = "" // Repeating the call would hold up the rollout forever.
+		return steps.RefusedByMachine(intent)
+	case steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):
+		return steps.Ineffective("the call had no effect")
+	}
+	return steps.Waiting("waiting for the machine to report the config")
+}
+
+// StageForReboot plans the calls that give a machine its config before a signed reboot. It returns
+// what the reboot waits for, or "" if it can start, with that config or without.
+func StageForReboot(d *steps.Decision, name string) string {
+	f := newRoller(d)
+	changed, _ := f.survey()
+	n := slices.IndexFunc(changed, func(m *schema.TalosMachine) bool { return m.Metadata.Name == name })
+	if n < 0 || !f.needsStaging(name) {
+		return ""
+	}
+	wait := fmt.Sprintf("staging the config change on %s first", name)
+	if d.Signed.Action != nil || retries(core.FlightOf(d.Next, name)) {
+		return wait
+	}
+	if core.AnyRollout(d.Next) != nil || f.mayNotRoll(changed[n]) != "" {
+		return ""
+	}
+	call := f.change(name)
+	if other := firstOther(canaries(d.In.Cluster, d.Next)[string(changed[n].Spec.Role)], name); SpreadObjection(d.In.Cluster, d.Next, *call) != "" {
+		if other == "" || !f.canUnstage(other) {
+			return ""
+		}
+		call = f.unstage(other, name+" is rebooted first")
+	}
+	d.Signed.Action = call
+	return wait
+}

@@ -1,0 +1,93 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/drain"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// conditionCordoned marks a machine that keeps a cordon of Ichor although no work advances on it.
+const conditionCordoned = "Cordoned"
+
+// heldCordon is a cordon of Ichor. why is what keeps it, or "" while its work advances.
+type heldCordon struct {
+	drain *statefile.Evacuation
+	why   string
+}
+
+// heldCordons returns the cordons that a state records, by machine. A machine that was shut down
+// on request is meant to have one.
+func heldCordons(s *statefile.State) map[string]heldCordon {
+	held := map[string]heldCordon{}
+	add := func(name string, e *statefile.Evacuation, stalled bool, why string) {
+		if !stalled {
+			why = ""
+		}
+		if drain.CordonPending(e) {
+			held[name] = heldCordon{e, why}
+		}
+	}
+	for n, left := range s.Cordons {
+		add(left.Machine, &s.Cordons[n].Evacuation, true, "Ichor could not remove the cordon yet")
+	}
+	for _, op := range s.Operations {
+		if op.Phase != statefile.OperationShutDown {
+			add(op.Target, op.Evacuation, op.Phase != statefile.OperationRunning, fmt.Sprintf("operation %s is %s", op.Name, op.Phase))
+		}
+	}
+	for _, f := range core.Flights(s) {
+		add(f.Machine(), core.DrainOf(f), !core.Stopped(f).None(), "its change has stopped")
+	}
+	return held
+}
+
+// reportCordons keeps conditionCordoned up to date. It must run after the calls are planned.
+func reportCordons(d *steps.Decision) {
+	held, before := heldCordons(d.Next), heldCordons(d.In.State)
+	longest := d.In.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(d.In.Timing) + d.In.Timing.Return
+	for name, memory := range d.Next.Machines {
+		c, has := held[name]
+		if !has || memory.Removed || uncordoned(d, name) {
+			core.DropCondition(memory, conditionCordoned)
+			continue
+		}
+		limit, why := d.In.Timing.Patience, c.why
+		switch {
+		case d.Cluster.Reason == "Paused":
+			why = "the cluster is paused"
+		case why == "" || before[name].why == "": // Work that has just stopped uncordons next.
+			limit, why = longest, "its change has not finished"
+		}
+		if core.FindCondition(memory, conditionCordoned) != nil || cordonAge(d, c.drain) >= limit {
+			core.RaiseCondition(d.In, memory, conditionCordoned, fmt.Sprintf("Ichor cordoned %s at %s, and %s; once the machine can run pods, run 'kubectl uncordon %s'",
+				name, c.drain.Since.Format(core.MinuteFormat), why, c.drain.Node))
+		}
+	}
+}
+
+// cordonAge uses the wall clock, because it only starts a report and the drain's moment ends with its work.
+func cordonAge(d *steps.Decision, e *statefile.Evacuation) time.Duration {
+	return d.In.Now.Sub(e.Since)
+}
+
+// uncordoned reports whether the cordon is gone or about to be removed.
+func uncordoned(d *steps.Decision, name string) bool {
+	raised := core.FindCondition(d.Next.Machines[name], conditionCordoned) != nil
+	if !raised && slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return a.Kind == core.ActUncordon }) {
+		return true
+	}
+	if raised {
+		d.In.RequestKubernetes() // A machine that is down cannot tell.
+	}
+	if node, known := core.NodeOf(d.In, name); known {
+		return !node.Unschedulable
+	}
+	seen, _ := d.In.Observed(name)
+	return seen.Unschedulable == talos.No
+}
