@@ -25,6 +25,8 @@ type APIServer struct {
 	Running int
 	Started time.Time
 	Crashes bool
+	// badImage is set while only its image makes it crash. It recovers when that is repaired.
+	badImage bool
 	// blocked is set while a container that started under an etcd alarm cannot make its first writes.
 	blocked bool
 	image   string
@@ -48,8 +50,11 @@ func (m *Machine) StepAPIServer(now time.Time) {
 	if (a.Running == 0 || a.Running != a.Revision && now.Sub(a.changed) >= podFetch+podGrace) && m.pullLeft(m.Active.Images.APIServer) == 0 {
 		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer)
 		a.image, a.CAs = m.Active.Images.APIServer, m.Active.kubernetesCAs
-		a.Crashes = a.Crashes || m.Cluster.imageFault(a.image) == ImageNeverReady
-		a.blocked = m.Cluster.ReadOnly()
+		a.badImage = !a.Crashes && m.Cluster.imageFault(a.image) == ImageNeverReady
+		a.Crashes, a.blocked = a.Crashes || a.badImage, m.Cluster.ReadOnly()
+	}
+	if a.badImage && m.Cluster.imageFault(a.image) != ImageNeverReady {
+		a.Crashes, a.badImage, a.Started = false, false, now
 	}
 	if a.blocked && !m.Cluster.ReadOnly() {
 		a.blocked, a.Started = false, now

@@ -46,6 +46,7 @@ type Cluster struct {
 	ApproverDown bool
 	pods         podTrust
 	Storage      Storage
+	Workloads    []*Workload
 	// Journal lists the mutating calls that succeeded.
 	Journal []Call
 
@@ -117,5 +118,6 @@ func (c *Cluster) Tick() {
 	c.stepTrust()
 	c.electVIP()
 	c.Heartbeats()
+	c.schedule()
 	c.Storage.tick(c)
 }

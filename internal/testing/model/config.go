@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -38,7 +39,11 @@ type Config struct {
 	// address is the static address, if any.
 	address string
 	// vip is the virtual IP, if any.
-	vip        string
+	vip  string
+	zone string
+	// taints are those that its Node is created with.
+	taints     []string
+	lines      []string
 	blackholes []netip.Prefix
 	volumes    []talos.Volume
 	settings   sync.Map // caches Has
@@ -79,8 +84,20 @@ func ParseConfig(data []byte) (*Config, error) {
 		}
 	}
 	parsed.readVolumes()
+	parsed.readScheduling()
+	for line := range strings.Lines(string(data)) {
+		parsed.lines = append(parsed.lines, strings.TrimPrefix(strings.TrimSpace(line), "- "))
+	}
 	parsedConfigs.Store(key, parsed)
 	return parsed, nil
+}
+
+// Lines returns the config's lines without their indentation. Callers must not change them.
+func (c *Config) Lines() []string {
+	if c == nil {
+		return nil
+	}
+	return c.lines
 }
 
 // Has reports whether the config contains the key.

@@ -59,6 +59,9 @@ func (m *Machine) Inject(f Fault) (remove func()) {
 // ClearFaults removes all injected faults.
 func (m *Machine) ClearFaults() { m.faults = nil }
 
+// Faulty reports whether the machine has an injected fault.
+func (m *Machine) Faulty() bool { return len(m.faults) > 0 }
+
 // fault uses up one application of a matching fault. It returns nil if there is none.
 func (m *Machine) fault(method string, kind FaultKind) *Fault {
 	sequence := method == "Reboot" || method == "Reset" || method == "Shutdown"

@@ -40,6 +40,9 @@ func (m *Machine) Register() *Node {
 	}
 	m.Node = &Node{Node: kube.Node{Name: m.Hostname, UID: uid, SystemUUID: m.UUID,
 		Ready: kube.Yes, ControlPlane: m.ControlPlane(), Addresses: []string{m.IP}, KubeletVersion: "v1.36.2"}}
+	if m.Active != nil {
+		m.Node.Taints, m.Node.Metadata = m.Active.taints, m.Active.taints
+	}
 	return m.Node
 }
 
@@ -187,12 +190,15 @@ func (k Kubernetes) Uncordon(ctx context.Context, node kube.Node, owner string) 
 	return done, err
 }
 
-// Evict evicts one pod per call.
+// Evict evicts one of [Node.Pods] per call, and the pods of workloads as their budgets allow.
 func (k Kubernetes) Evict(ctx context.Context, node kube.Node, _ kube.EvictOptions) (drain kube.Drain, err error) {
 	err = k.change(ctx, "Evict", "evict", node, func(m *Machine) error {
-		if n := m.Node; !n.Unschedulable {
+		n := m.Node
+		if !n.Unschedulable {
 			drain.Blocked = []string{node.Name + " isn't cordoned"}
-		} else if n.Pods > 0 {
+			return nil
+		}
+		if n.Pods > 0 {
 			drain.Left = []kube.Pod{{Namespace: "shop", Name: "web-0", Terminating: n.Held == "", Why: n.Held}}
 			if n.Held == "" {
 				n.Pods--
@@ -200,6 +206,7 @@ func (k Kubernetes) Evict(ctx context.Context, node kube.Node, _ kube.EvictOptio
 				drain.Left[0].Budgets = []kube.Budget{{Namespace: "shop", Name: "web"}}
 			}
 		}
+		drain.Left = append(drain.Left, m.evictReplicas()...)
 		return nil
 	})
 	return drain, err

@@ -1,0 +1,29 @@
+package model
+
+import "ichor.maesh.dev/talos"
+
+// Harm returns the setting or image by which a config breaks a machine that runs it, or "".
+func (c *Cluster) Harm(config *Config) string {
+	if config == nil {
+		return ""
+	}
+	for _, key := range []string{SettingLocksOut, SettingStopsBoot, FlagStopsAPIServer, FlagStopsKubelet, FlagStopsEtcd} {
+		if config.Has(key) {
+			return key
+		}
+	}
+	for _, component := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
+		if image := config.Images.Of(component); c.imageFault(image) == ImageNeverReady {
+			return image
+		}
+	}
+	return ""
+}
+
+// Harmed reports whether the active config breaks the machine.
+func (m *Machine) Harmed() bool {
+	return m.Cluster.Harm(m.Active) != "" || m.StopsBootWith != "" && m.Active.Has(m.StopsBootWith)
+}
+
+// RunsBrokenImage reports whether the installed Talos never becomes ready.
+func (m *Machine) RunsBrokenImage() bool { return m.Cluster.imageFault(m.Image) == ImageNeverReady }

@@ -1,0 +1,169 @@
+package model
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/kube"
+)
+
+const (
+	// podStart is how long a scheduled pod needs to become ready.
+	podStart = 10 * time.Second
+	// podToleration is how long a pod stays bound to a Node that is not Ready.
+	podToleration = 5 * time.Minute
+)
+
+// Workload is a Deployment with a PodDisruptionBudget. It tolerates no taint.
+type Workload struct {
+	Name string
+	// Zone, if set, limits the pods to the Nodes with that zone label.
+	Zone         string
+	MinAvailable int
+	replicas     []replica
+}
+
+// replica is a pod. on is nil while it is pending.
+type replica struct {
+	on                 *Machine
+	scheduled, lastRan time.Time
+}
+
+// Deploy adds a workload, whose pods are scheduled at the next tick.
+func (c *Cluster) Deploy(w Workload, replicas int) *Workload {
+	w.replicas = make([]replica, replicas)
+	c.Workloads = append(c.Workloads, &w)
+	return &w
+}
+
+// Fits reports whether the zone and taints of a machine's Node permit the workload's pods.
+func (w *Workload) Fits(m *Machine) bool {
+	return m.Node != nil && len(m.Node.Taints) == 0 && (w.Zone == "" || m.Active != nil && m.Active.zone == w.Zone)
+}
+
+// Pending reports whether a pod has no Node.
+func (w *Workload) Pending() bool { return w.count(nil) > 0 }
+
+func (w *Workload) count(on *Machine) (n int) {
+	for _, r := range w.replicas {
+		if r.on == on {
+			n++
+		}
+	}
+	return n
+}
+
+func (r replica) ready() bool {
+	return r.on != nil && r.on.RunsPods() && r.on.now().Sub(r.scheduled) >= podStart
+}
+
+// budget returns the status of the workload's budget.
+func (w *Workload) budget() kube.Budget {
+	b := kube.Budget{Namespace: "shop", Name: w.Name, Wanted: int32(w.MinAvailable), Expected: int32(len(w.replicas))}
+	for _, r := range w.replicas {
+		if r.ready() {
+			b.Healthy++
+		}
+	}
+	b.Allowed = max(0, b.Healthy-b.Wanted)
+	return b
+}
+
+// protects reports whether the budget refuses an eviction. A pod that is not ready may go while
+// the budget is met, as under Kubernetes's default policy.
+func (w *Workload) protects(r replica) bool {
+	b := w.budget()
+	return b.Allowed == 0 && (r.ready() || b.Healthy < b.Wanted)
+}
+
+// RunsPods reports whether the machine runs, and its Node is Ready.
+func (m *Machine) RunsPods() bool {
+	return m.Powered && m.Stage == StageRunning && m.Node != nil && m.Node.Ready == kube.Yes
+}
+
+// HasPods reports whether a drain would find a pod to evict.
+func (m *Machine) HasPods() bool {
+	return m.Node != nil && m.Node.Pods > 0 || slices.ContainsFunc(m.Cluster.Workloads, func(w *Workload) bool { return w.count(m) > 0 })
+}
+
+// DrainStarved reports whether a budget keeps a pod on the machine because a replacement has no Node.
+func (m *Machine) DrainStarved() bool {
+	return slices.ContainsFunc(m.Cluster.Workloads, func(w *Workload) bool { return w.count(m) > 0 && w.Pending() && w.budget().Allowed == 0 })
+}
+
+// schedule replaces the pods of lost Nodes, and binds each pending pod to the emptiest Node that fits.
+func (c *Cluster) schedule() {
+	if len(c.Workloads) == 0 || !c.Served() || c.ReadOnly() {
+		return
+	}
+	for _, w := range c.Workloads {
+		for n := range w.replicas {
+			r := &w.replicas[n]
+			if r.on != nil && r.on.RunsPods() {
+				r.lastRan = c.now()
+			}
+			if r.on != nil && r.on.Node != nil && c.now().Sub(r.lastRan) < podToleration {
+				continue
+			}
+			*r = replica{}
+			var best *Machine
+			for _, m := range c.Machines {
+				if m.RunsPods() && !m.Node.Unschedulable && w.Fits(m) && (best == nil || w.count(m) < w.count(best)) {
+					best = m
+				}
+			}
+			*r = replica{on: best, scheduled: c.now(), lastRan: c.now()}
+		}
+	}
+}
+
+// evictReplicas evicts the workloads' pods that their budgets release, and returns all that it found.
+func (m *Machine) evictReplicas() (found []kube.Pod) {
+	for _, w := range m.Cluster.Workloads {
+		for n, r := range w.replicas {
+			if r.on != m {
+				continue
+			}
+			pod := kube.Pod{Namespace: "shop", Name: fmt.Sprint(w.Name, "-", n), Terminating: !w.protects(r)}
+			if pod.Terminating {
+				w.replicas[n] = replica{}
+			} else {
+				pod.Why, pod.Budgets = "is held by the budget shop/"+w.Name, []kube.Budget{w.budget()}
+			}
+			found = append(found, pod)
+		}
+	}
+	return found
+}
+
+// readScheduling reads the zone, and the taints that a Node is created with.
+func (c *Config) readScheduling() {
+	if node := c.Provider.K8sNodeConfig(); node != nil {
+		c.zone = node.Labels()["topology.kubernetes.io/zone"]
+		const controlPlane = "node-role.kubernetes.io/control-plane"
+		if _, tainted := node.Taints()[controlPlane]; tainted {
+			c.taints = append(c.taints, controlPlane+":NoSchedule")
+		}
+	}
+	if kubelet := c.Provider.K8sKubeletConfig(); kubelet != nil {
+		taints, _ := kubelet.ExtraConfig()["registerWithTaints"].([]any)
+		for _, entry := range taints {
+			taint, _ := entry.(map[string]any)
+			c.taints = append(c.taints, strings.Replace(fmt.Sprintf("%v=%v:%v", taint["key"], taint["value"], taint["effect"]), "=:", ":", 1))
+		}
+	}
+}
+
+// UpdateNode sets and removes labels and taints. Every taint of the model repels pods.
+func (k Kubernetes) UpdateNode(ctx context.Context, node kube.Node, set, remove []string) error {
+	return k.change(ctx, "UpdateNode", "update-node", node, func(m *Machine) error {
+		n := m.Node
+		kept := slices.DeleteFunc(slices.Clone(n.Metadata), func(entry string) bool { return slices.Contains(set, entry) || slices.Contains(remove, entry) })
+		n.Metadata = append(kept, set...)
+		n.Taints = slices.DeleteFunc(slices.Clone(n.Metadata), func(entry string) bool { return !strings.Contains(entry, ":") })
+		return nil
+	})
+}
