@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,6 +23,8 @@ const standstill = 90 * time.Minute
 
 // converge stops the faults, does what the status asks a person to do, and says what has not converged in the end.
 func (r *run) converge(patience time.Duration) []string {
+	r.endInterruptions()
+	r.repairGit(r.fleet.clusters[0])
 	r.healAll()
 	r.push("what was broken is put right")
 	var left []string
@@ -51,6 +54,7 @@ func (r *run) converge(patience time.Duration) []string {
 
 // person does what the status asks a person to do.
 func (r *run) person() {
+	r.seeToPromotion()
 	for _, c := range r.fleet.clusters {
 		state := r.stateOf(c.c)
 		if state == nil {
@@ -59,6 +63,7 @@ func (r *run) person() {
 		if state.ShutdownStage() != statefile.ShutdownStopping {
 			r.seeToPower(c)
 		}
+		r.relaxBudgets(c)
 		r.seeToShutdown(c, state)
 		r.seeToConsoles(c)
 		r.seeToRefused(c, state)
@@ -233,6 +238,9 @@ func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
 		return
 	}
 	want := c.machines[stopped.Machine]
+	if want != nil && r.runsCommit(c, want.m) {
+		return // Nothing is left to repair, so the stop must end by itself.
+	}
 	key := fmt.Sprint("rollout ", stopped.Machine, stopped.Since)
 	switch {
 	case want != nil && !r.resumed[key]:
@@ -245,6 +253,14 @@ func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
 		return
 	}
 	r.resumed[key], r.lastChange = true, time.Now()
+}
+
+// runsCommit reports whether a machine is healthy with the newest commit's config.
+func (r *run) runsCommit(c *wantedCluster, m *model.Machine) (runs bool) {
+	r.locked(func() {
+		runs = machineSymptom(m).cause == "" && m.NotReady() == "" && m.Active == m.Persistent && len(c.differences(m)) == 0
+	})
+	return runs
 }
 
 // seeToOldEtcdData runs the talosctl command that the status prints for data that Ichor will not wipe.
@@ -356,18 +372,28 @@ func (r *run) unsettledMachines(c *wantedCluster, s *statefile.State) (left []st
 		if why := c.behind(m); why != "" {
 			left = append(left, why)
 		}
-		for _, key := range slices.Sorted(maps.Keys(c.settings())) {
-			line := fmt.Sprintf("%s: %q", key, c.settings()[key])
-			if !strings.Contains(string(m.Active.Bytes), line) || !strings.Contains(string(m.Persistent.Bytes), line) {
-				left = append(left, fmt.Sprintf("%s does not run with %s", name, line))
-			}
+		left = append(left, c.differences(m)...)
+	}
+	return left
+}
+
+// differences returns how a machine's config differs from Git.
+func (c *wantedCluster) differences(m *model.Machine) (left []string) {
+	name := m.Name
+	if harm := cmp.Or(c.c.Harm(m.Active), c.c.Harm(m.Persistent)); harm != "" {
+		left = append(left, name+" still has "+harm)
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.settings())) {
+		line := fmt.Sprintf("%s: %q", key, c.settings()[key])
+		if !strings.Contains(string(m.Active.Bytes), line) || !strings.Contains(string(m.Persistent.Bytes), line) {
+			left = append(left, fmt.Sprintf("%s does not run with %s", name, line))
 		}
-		if file := fmt.Sprintf("content: \"%d\"", c.reboot); c.reboot > 0 && !strings.Contains(string(m.Active.Bytes), file) {
-			left = append(left, fmt.Sprintf("%s does not run with the file %s", name, file))
-		}
-		if !strings.Contains(string(m.Active.Bytes), "kernel.panic: \"10\"") {
-			left = append(left, name+" still runs what was changed by hand")
-		}
+	}
+	if file := fmt.Sprintf("content: \"%d\"", c.reboot); c.reboot > 0 && !strings.Contains(string(m.Active.Bytes), file) {
+		left = append(left, fmt.Sprintf("%s does not run with the file %s", name, file))
+	}
+	if !strings.Contains(string(m.Active.Bytes), "kernel.panic: \"10\"") {
+		left = append(left, name+" still runs what was changed by hand")
 	}
 	return left
 }

@@ -10,7 +10,8 @@
 // history. A process is killed by letting nothing of it reach the world any more, and frozen (as by SIGSTOP) by letting it wait at its next
 // call into the world, while its deadlines pass.
 //
-// A history ([Run]) is a list of events drawn from the seed: pushes good and bad, signed and forged operations, power, partitions, a store that
+// A history ([Run]) is a list of events drawn from the seed: pushes good and bad, signed and forged operations, interruptions that are
+// aimed at work in flight or work that has failed, power, partitions, a store that
 // loses answers, agents that die or freeze, clocks that jump. The monitor judges each call that a machine accepts and each write of a state at
 // its very moment. After the events the faults stop, a person does what the status asks a person to do, and everything has to converge.
 //

@@ -23,5 +23,5 @@ func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
 		s.commitFile("worker.yaml", fleettest.FirewallPatch(model.ClientAddress+"/32"))
 		s.awaitReady()
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.calls("config-confirm"))
-	}, asReference)
+	}, asReference, unreported) // The monitor does not know that this config is harmful.
 }

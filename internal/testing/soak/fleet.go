@@ -50,6 +50,16 @@ type wantedCluster struct {
 	defragments bool
 	// reference is set by makeReference.
 	reference bool
+	// patches raises the versions. before is what a revert returns to.
+	patches, before patches
+	harmful         harmful
+	// dedicated keeps pods off the control planes, and tainted names a worker with a taint.
+	dedicated bool
+	tainted   string
+	// paused is the name of the cluster, or of a machine, with the pause annotation.
+	paused string
+	// frozen is set while a freeze is in force.
+	frozen bool
 }
 
 // backupName is what each cluster's backup is called.
@@ -118,7 +128,7 @@ func (f *fleet) files() map[string]string {
   patches:
     all: [{file: all.yaml}]
     controlPlane: [{file: controlplane.yaml}]
-`, strings.TrimSuffix(c.reboots+", "+c.rollout, ", "))
+`, strings.TrimSuffix(c.reboots+", "+c.freeze()+c.rollout, ", "))
 		if c.reference {
 			c.referenceFiles(files, folder)
 		}
@@ -150,10 +160,40 @@ spec:
 				files[folder+"machines/"+name+".yaml"] += "  labels: {topology.kubernetes.io/zone: " + zone + "}\n"
 			}
 		}
+		c.addFeatures(files, folder)
 	}
 	maps.Copy(files, f.operations)
 	maps.Copy(files, f.bad)
 	return files
+}
+
+// freeze returns the field of spec.rollout for a freeze that covers the whole history, or "".
+func (c *wantedCluster) freeze() string {
+	if !c.frozen {
+		return ""
+	}
+	return fmt.Sprintf("freezes: [{from: %q, to: %q}], ", epoch.Add(-time.Hour).Format(time.RFC3339), epoch.AddDate(0, 1, 0).Format(time.RFC3339))
+}
+
+// addFeatures adds the taints, the harmful patch and the pause to a cluster's files.
+func (c *wantedCluster) addFeatures(files map[string]string, folder string) {
+	if c.dedicated {
+		files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], "controlPlane: {", "controlPlane: {schedulable: false, ", 1)
+	}
+	fileOf := map[string]string{c.c.Name: folder + "cluster.yaml"}
+	for name := range c.machines {
+		fileOf[name] = folder + "machines/" + name + ".yaml"
+		if name == c.tainted {
+			files[fileOf[name]] += "  taints: ['" + gpuTaint + "']\n"
+		}
+		if slices.Contains(c.harmful.pool, name) {
+			files[folder+"harmful.yaml"] = c.harmful.patch
+			files[fileOf[name]] += "  patches: [{file: ../harmful.yaml}]\n"
+		}
+	}
+	if file := fileOf[c.paused]; file != "" {
+		files[file] = strings.Replace(files[file], "metadata: {name: "+c.paused, "metadata: {name: "+c.paused+", annotations: {ichor.maesh.dev/paused: a test}", 1)
+	}
 }
 
 func (f *fleet) tree() fstest.MapFS {
@@ -196,7 +236,7 @@ func (r *run) addSigned(c *cluster, name, text string, override bool) (digest st
 	}
 	r.w.mu.Lock()
 	digest = operation.Digest([]byte(text))
-	r.w.monitor.signed[digest] = true
+	r.w.monitor.signed[digest], r.w.monitor.skipsDrain[digest] = true, strings.Contains(text, "skipDrain: true")
 	r.w.mu.Unlock()
 	r.fleet.operations["operations/"+name+".yaml"] = text
 	r.fleet.operations["operations/"+name+".yaml.sig"] = string(signature)

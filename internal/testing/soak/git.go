@@ -41,6 +41,7 @@ func (c *clone) Poll(ctx context.Context) (*gitsource.Revision, error) {
 	}
 	select {
 	case <-time.After(wait):
+	case <-h.webhook:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

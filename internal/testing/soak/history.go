@@ -31,15 +31,15 @@ func events() []event {
 
 // usual are the events of this history.
 func (r *run) usual() []event {
-	list := events()
+	if r.features.calm {
+		return []event{{8, (*run).aim}, {1, (*run).pushUpgrade}}
+	}
+	list := append(events(), event{12, (*run).aim})
 	if r.w.spools != "" {
 		list = append(list, ofBackups()...)
 	}
 	if r.breaks {
 		list = append(list, breakages()...)
-	}
-	if r.parallel {
-		list = append(list, event{15, (*run).startWave})
 	}
 	if r.frozen {
 		list = append(list, event{30, (*run).freezeLong})
@@ -84,6 +84,11 @@ func (r *run) aHost() *host { return r.hosts[r.lot.IntN(len(r.hosts))] }
 // aMachine is one that Git wants.
 func (r *run) aMachine(role schema.Role) (*wantedCluster, *model.Machine) {
 	c := r.aCluster()
+	return c, r.machineOf(c, role)
+}
+
+// machineOf returns an approved machine of a role, or of any if that is empty. It may return nil.
+func (r *run) machineOf(c *wantedCluster, role schema.Role) *model.Machine {
 	var names []string
 	if role == "" {
 		names = append(c.approved(schema.RoleControlPlane), c.approved(schema.RoleWorker)...)
@@ -91,22 +96,18 @@ func (r *run) aMachine(role schema.Role) (*wantedCluster, *model.Machine) {
 		names = c.approved(role)
 	}
 	if len(names) == 0 {
-		return c, nil
+		return nil
 	}
-	return c, c.machines[names[r.lot.IntN(len(names))]].m
+	return c.machines[names[r.lot.IntN(len(names))]].m
 }
 
 func (r *run) pushLive() bool {
-	c := r.aCluster()
-	c.live++
-	r.push(fmt.Sprintf("a setting of %s that takes effect live is %d", c.c.Name, 65530+c.live))
+	r.changeLive(r.aCluster())
 	return true
 }
 
 func (r *run) pushReboot() bool {
-	c := r.aCluster()
-	c.reboot++
-	r.push(fmt.Sprintf("a file on the machines of %s, which needs a reboot, is %d", c.c.Name, c.reboot))
+	r.changeAtBoot(r.aCluster())
 	return true
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,7 +23,29 @@ type versions struct{ talos, kubernetes string }
 var upgradePath = []versions{{"v1.13.6", "v1.36.2"}, {"v1.14.1", "v1.36.3"}, {"v1.14.1", "v1.37.0"}}
 
 // declared returns the versions in Git.
-func (c *wantedCluster) declared() versions { return cmp.Or(c.versions, upgradePath[0]) }
+func (c *wantedCluster) declared() versions {
+	v := cmp.Or(c.versions, upgradePath[0])
+	return versions{addPatch(v.talos, c.patches.talos), addPatch(v.kubernetes, c.patches.kubernetes)}
+}
+
+// step returns the cluster's place in upgradePath.
+func (c *wantedCluster) step() int {
+	return slices.Index(upgradePath, cmp.Or(c.versions, upgradePath[0]))
+}
+
+// patches are added to the patch numbers of versions.
+type patches struct{ talos, kubernetes int }
+
+func addPatch(version string, by int) string {
+	if by == 0 {
+		return version
+	}
+	minor := semver.MajorMinor(version) + "."
+	patch, _ := strconv.Atoi(strings.TrimPrefix(version, minor))
+	return minor + strconv.Itoa(patch+by)
+}
+
+func lower(a, b string) bool { return semver.Compare(a, b) < 0 }
 
 func (r *run) pushUpgrade() bool { return r.moveVersions(1) }
 
@@ -30,13 +53,16 @@ func (r *run) pushRevert() bool { return r.moveVersions(-1) }
 
 func (r *run) moveVersions(by int) bool {
 	c := r.aCluster()
-	n := slices.Index(upgradePath, c.declared()) + by
+	n := c.step() + by
 	if n < 0 || n >= len(upgradePath) || n == 0 && c.reference { // Its contract needs Talos 1.14.
 		return false
 	}
 	c.versions = upgradePath[n]
+	if staging := r.staging(); staging != nil && by > 0 && staging.step() == n-1 {
+		staging.versions = c.versions
+	}
 	r.w.befell(map[int]string{1: "version raised", -1: "version reverted"}[by])
-	r.push(fmt.Sprintf("%s is at %v", c.c.Name, c.versions))
+	r.push(fmt.Sprintf("%s is at %v", c.c.Name, c.declared()))
 	return true
 }
 

@@ -24,6 +24,8 @@ type monitor struct {
 	intents map[string]*meant
 	// signed are the digests of the operations that somebody who may signed.
 	signed map[string]bool
+	// skipsDrain has those of them that permit a reboot without a drain.
+	skipsDrain map[string]bool
 	// bootstraps has the last bootstrap that was accepted, by cluster.
 	bootstraps map[string]model.Call
 	// onBoot are the calls that a boot of a machine accepted of what it must accept once.
@@ -40,7 +42,7 @@ type monitor struct {
 	notReadyAt map[sighting]uint64
 	// notifications has the titles and bodies that were delivered.
 	notifications []string
-	// reports is nil in scripted histories.
+	// reports is nil in benchmarks and on the simulator.
 	reports *reports
 	watch
 }
@@ -61,7 +63,7 @@ type taken struct {
 
 func newMonitor(w *World) *monitor {
 	return &monitor{w: w, intents: map[string]*meant{}, signed: map[string]bool{}, bootstraps: map[string]model.Call{}, onBoot: map[string][]time.Time{},
-		dropped: map[string]*meant{}, byOperation: map[string]int{}, notReadyAt: map[sighting]uint64{}, watch: newWatch()}
+		dropped: map[string]*meant{}, skipsDrain: map[string]bool{}, byOperation: map[string]int{}, notReadyAt: map[sighting]uint64{}, watch: newWatch()}
 }
 
 // breach notes a broken promise.
@@ -333,6 +335,7 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 	}
 	o.operations(what, cluster, before, after)
 	o.success(what, cluster, before, after)
+	o.reports.wrote(cluster, after)
 }
 
 func (o *monitor) intent(p *process, what, cluster string, i *statefile.Intent, before, after *statefile.State) {

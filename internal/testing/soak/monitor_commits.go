@@ -17,7 +17,9 @@ import (
 type declaration struct {
 	commit string
 	// invalid is set if one of the cluster's files is broken.
-	invalid  bool
+	invalid bool
+	// opaque is set if a script wrote files of its own, so that the declaration is not known.
+	opaque   bool
 	versions versions
 	// lines must be in the config of every machine.
 	lines    []string
@@ -28,6 +30,9 @@ type declaration struct {
 	ran bool
 	// checked has the results that were checked already.
 	checked []statefile.Result
+	// spoiled is set if a machine refuses it or fails with it.
+	spoiled bool
+	policy
 }
 
 // pushed records what a commit declares.
@@ -35,11 +40,14 @@ func (o *reports) pushed(commit string, f *fleet) {
 	if o == nil {
 		return
 	}
+	files := f.files()
 	for n, c := range f.clusters {
 		d := &declaration{commit: commit, versions: c.declared(), overCap: len(c.approved(schema.RoleControlPlane)) > c.count}
+		d.policy, d.spoiled = policyOf(c.c.Name, files), c.spoiled != ""
 		for name := range f.bad {
 			d.invalid = d.invalid || strings.HasPrefix(name, "clusters/"+c.c.Name+"/")
 		}
+		d.opaque = o.scripted && (d.invalid || c.spec != "")
 		settings := c.settings()
 		for _, key := range slices.Sorted(maps.Keys(settings)) {
 			d.lines = append(d.lines, fmt.Sprintf("%s: %q", key, settings[key]))
@@ -121,7 +129,7 @@ func (v *clusterReports) checkOutcome(commit string, outcome statefile.CommitOut
 	switch {
 	case outcome.Result == statefile.ResultSuccess:
 		v.checked["successful commit"]++
-		if !d.ran {
+		if !d.ran && !d.opaque {
 			v.breach("commit %.16s is a success on %s, but the machines never ran it: %s", commit, v.c.Name, v.difference(d))
 		}
 	case outcome.Result == statefile.ResultFailure && v.faultFree:

@@ -50,7 +50,9 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 	text := title + "\n" + body
 	if recovery { // Its other lines describe what ended the incident, and may name anything.
 		_, was, _ := strings.Cut(text, "\nWas: ")
-		text, _, _ = strings.Cut(was, "\n")
+		if text, _, _ = strings.Cut(was, "\n"); strings.Contains(text, "a cordon of Ichor stays") {
+			return // The end of that warning does not end the machine's alarm.
+		}
 	}
 	words := word.FindAllString(strings.ToLower(text), -1)
 	for _, v := range o.clusters {
@@ -83,7 +85,7 @@ func (v *clusterReports) downNow(p *part) bool {
 
 // checkAnnounced enforces that a lasting fault has been named in an alarm.
 func (v *clusterReports) checkAnnounced(p *part) {
-	if !p.faulty() || p.outage.observed < announceLimit {
+	if !p.faulty() || p.outage.observed < announceLimit || v.w.foreground != nil { // 'ichor apply' sends no notifications.
 		return
 	}
 	p.outage.announced = p.outage.announced || p.alarmed

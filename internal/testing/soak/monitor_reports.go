@@ -30,6 +30,8 @@ type reports struct {
 	clusters []*clusterReports
 	// faultFree is set if the history has no faults.
 	faultFree bool
+	// scripted is set if a test writes the commits.
+	scripted bool
 	// checked counts the cases in which each rule could have failed.
 	checked map[string]int
 	sampled time.Time
@@ -46,37 +48,61 @@ type clusterReports struct {
 	observer *process
 	// lastCutOff is the last sample at which the observer had no route to a machine.
 	lastCutOff time.Time
+	// status is the last one that was read.
+	status *reconcile.ClusterStatus
+	readAt time.Time
+	rollouts
 }
 
 func newReports(w *World, breach func(string, ...any)) *reports {
 	o := &reports{w: w, breach: breach, checked: map[string]int{}}
 	for _, c := range w.clusters {
-		o.clusters = append(o.clusters, &clusterReports{reports: o, c: c, parts: []*part{{name: partQuorum}, {name: partEtcd}}})
+		o.clusters = append(o.clusters, &clusterReports{reports: o, c: c, parts: []*part{{name: partQuorum}, {name: partEtcd}},
+			rollouts: rollouts{tracks: map[*model.Machine]*track{}, survived: map[fact]bool{}, soaked: map[string]time.Duration{}}})
 	}
 	return o
 }
 
-// tick samples every cluster when that is due. Scripted histories have no reports, so o may be nil.
+// tick samples every cluster when that is due. Benchmarks and the simulator have no reports, so o may be nil.
 func (o *reports) tick() {
-	if o == nil || time.Since(o.sampled) < sampleInterval {
-		return
-	}
-	o.sampled = time.Now()
-	for _, v := range o.clusters {
-		v.sample(v.read())
-	}
-}
-
-// accepted records a call before it takes effect.
-func (o *reports) accepted(t taken) {
 	if o == nil {
 		return
 	}
 	for _, v := range o.clusters {
-		if v.c.Cluster == t.Machine.Cluster {
-			v.trackCommits() // The call may end a state that no sample has seen.
-			v.recordTakedown(t)
+		v.trackMachines()
+	}
+	if time.Since(o.sampled) < sampleInterval {
+		return
+	}
+	o.sampled = time.Now()
+	for _, v := range o.clusters {
+		if v.statusDue() {
+			v.status, v.readAt = v.read(), time.Now()
 		}
+		v.sample(v.status)
+	}
+}
+
+// statusDue reports whether a rule needs a fresh status. Reading one at every sample is expensive.
+func (v *clusterReports) statusDue() bool {
+	return time.Since(v.readAt) >= steady || v.w.workingAgent(v.status.Lease.Holder, v.status.Revision.Applied) == nil && v.w.agentRuns() ||
+		v.status.Health.Status == "Healthy" && slices.ContainsFunc(v.parts, (*part).faulty)
+}
+
+func (w *World) agentRuns() bool {
+	return slices.ContainsFunc(w.hosts, func(h *host) bool { return h.process != nil && !h.process.isDead() })
+}
+
+// accepted records a call before it takes effect.
+func (o *reports) accepted(p *process, t taken) {
+	if o == nil {
+		return
+	}
+	v := o.of(t.Machine.Cluster)
+	v.trackCommits() // The call may end a state that no sample has seen.
+	v.recordTakedown(t)
+	if state := o.w.stateOf(v.c.Name); state != nil {
+		v.checkCall(p, t, o.w.monitor.explains(t, state))
 	}
 }
 
@@ -110,6 +136,7 @@ func (v *clusterReports) sample(status *reconcile.ClusterStatus) {
 		v.checkHealth(p, status, v.observer != nil && v.observer == previous)
 		v.checkAnnounced(p)
 	}
+	v.sampleRollouts(status)
 	v.trackCommits()
 	v.checkOutcomes(status)
 }
@@ -153,7 +180,8 @@ func (v *clusterReports) checkHealth(p *part, status *reconcile.ClusterStatus, s
 	if p.faulty() && p.outage.observed > healthyLimit && p.outage.first("health") {
 		v.checked["fault over a minute"]++
 	}
-	if !p.faulty() || status.Health.Status != "Healthy" {
+	// The result of a finished 'ichor apply' does not expire.
+	if !p.faulty() || status.Health.Status != "Healthy" || v.w.foreground != nil && v.observer == nil {
 		p.healthySince = time.Time{}
 		return
 	}

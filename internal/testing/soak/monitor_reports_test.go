@@ -57,7 +57,7 @@ func (f *forged) show(health string, d time.Duration) {
 	f.status.Health.Status = health
 	for range d / sampleInterval {
 		f.sleep(sampleInterval)
-		f.locked(func() { f.sample(&f.status) })
+		f.locked(func() { f.trackMachines(); f.sample(&f.status) })
 	}
 }
 
@@ -94,7 +94,9 @@ func TestReports_HealthyDuringFault(t *testing.T) {
 		f.send("prod: w-1 is down", true)
 
 		for name, action := range map[string]string{"w-2": "reboot", "w-3": "shutdown"} {
-			s.locked(func() { f.accepted(taken{Call: model.Call{Machine: s.machine(name), Action: action}}) })
+			s.locked(func() {
+				f.accepted(f.hosts[0].process, taken{Call: model.Call{Machine: s.machine(name), Action: action}})
+			})
 			f.power((*model.Machine).PowerOff, name)
 		}
 		f.show("Healthy", returnLimit)

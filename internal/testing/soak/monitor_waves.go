@@ -60,7 +60,7 @@ func (o *monitor) workers(t taken, i *meant, what string) {
 	if t.Action != "install" || i.Operation != "" {
 		return
 	}
-	if installing := o.installing(c); installing > finished+1 && !slices.ContainsFunc(c.Machines, (*model.Machine).Scrapped) {
+	if installing := o.installing(c); installing > finished+1 {
 		o.breach("%s is one of %d installs at once, and only %d workers run that version", what, installing, finished)
 	}
 }

@@ -72,6 +72,9 @@ func (r route) reachKubernetes(ctx context.Context, what string) error {
 	if err := r.p.point(ctx, r.c.Name+"/kubernetes", "before "+what); err != nil {
 		return err
 	}
+	if cancelled(ctx) {
+		return ctx.Err()
+	}
 	r.p.w.mu.Lock()
 	defer r.p.w.mu.Unlock()
 	if on := r.p.host.on; on != nil && on.Partitioned {
@@ -122,13 +125,19 @@ func (r route) accepted(call model.Call, effect func()) {
 		for _, h := range w.hosts {
 			h.evicted = h.evicted || h.on == m && m.Node.Unschedulable && m.Node.Held == "" && r.c.another(m, time.Now())
 		}
-	case "Cordon", "Uncordon":
+	case "Cordon", "Uncordon", "UpdateNode":
 	default:
 		w.monitor.accepted(r.p, taken{call, r.restore})
-		w.monitor.reports.accepted(taken{call, r.restore})
+		w.monitor.reports.accepted(r.p, taken{call, r.restore})
 		w.sayLocked("%s took %s from %s", m.Name, strings.TrimSpace(call.Method+" "+call.Note), r.p.id)
 	}
 	effect()
+	if call.Method == "Cordon" || call.Method == "Uncordon" {
+		w.sayLocked("%s took %s from %s", m.Name, call.Method, r.p.id)
+	}
+	if call.Method == "Cordon" || call.Method == "Evict" {
+		w.monitor.reports.draining(r.p, call)
+	}
 	if call.Dropped {
 		w.faults["machine: call taken and dropped"]++
 		w.sayLocked("%s drops it", m.Name)

@@ -107,7 +107,7 @@ func TestNotices_UnreadableHistoryIsAnnounced(t *testing.T) {
 		_, err = s.w.store.Put(s.t.Context(), key, newer, statefile.If{})
 		require.NoError(s.t, err)
 		require.Contains(s.t, s.expectNotices(20*time.Minute, `Ichor: .* \(StateUnavailable\)`), key)
-	})
+	}, unreported) // The monitor cannot read the history either.
 }
 
 func TestNotices_FailedCommitIsOneIncident(t *testing.T) {

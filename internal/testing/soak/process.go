@@ -43,6 +43,10 @@ type host struct {
 	ahead      time.Duration
 	process    *process
 	started    int
+	// webhook ends the wait for the next poll. It is nil in scripted histories.
+	webhook chan struct{}
+	// applied is the commit of the last complete 'ichor apply'.
+	applied string
 	lodging
 }
 
@@ -75,10 +79,15 @@ type process struct {
 	on      *model.Machine
 	// fetched is the commit of its latest successful poll. The world's lock guards it.
 	fetched string
+	// thawed is when its last freeze ends. stopAtIntent stops it while it writes its next intent. The
+	// world's lock guards both.
+	thawed       time.Time
+	stopAtIntent bool
 
-	mu    sync.Mutex
-	turns map[string]turn
-	dead  bool
+	mu          sync.Mutex
+	turns       map[string]turn
+	dead        bool
+	terminating bool
 	// thaw is closed when a frozen process goes on; nil: it isn't frozen.
 	thaw chan struct{}
 	// left is how many further points it lives or runs until what is due at the last of them; nil: nothing is.
@@ -164,10 +173,40 @@ func (p *process) kill(how string) {
 	}
 	p.w.say("%s dies %s", p.id, how)
 	p.w.befell("agent killed")
+	p.w.mu.Lock()
+	p.w.agentFailed = time.Now()
+	p.w.mu.Unlock()
 	if thaw != nil {
 		close(thaw)
 	}
 	p.stop()
+}
+
+// terminate stops the process as SIGTERM does: its context ends, and its calls still reach the world.
+func (p *process) terminate(how string) {
+	p.mu.Lock()
+	ignored := p.dead || p.terminating
+	p.terminating = true
+	p.mu.Unlock()
+	if !ignored {
+		p.w.say("%s gets SIGTERM %s", p.id, how)
+		p.w.befell("agent stopped")
+		p.stop()
+	}
+}
+
+// exit ends a process whose main function has returned.
+func (p *process) exit() {
+	p.mu.Lock()
+	graceful := p.terminating && !p.dead
+	p.dead = true
+	p.mu.Unlock()
+	if p.stop(); graceful {
+		p.w.say("%s has stopped", p.id)
+		p.w.mu.Lock()
+		defer p.w.mu.Unlock()
+		p.w.monitor.reports.terminated(p)
+	}
 }
 
 // freeze lets the process wait at its next call into the world.
@@ -182,6 +221,9 @@ func (p *process) freeze(how string, d time.Duration) {
 	p.mu.Unlock() // the world's lock comes before a process's
 	p.w.say("%s freezes %s for %s", p.id, how, d.Round(time.Second))
 	p.w.befell("agent frozen")
+	p.w.mu.Lock()
+	p.thawed = time.Now().Add(d)
+	p.w.mu.Unlock()
 	go func() {
 		select {
 		case <-time.After(d):
@@ -259,6 +301,7 @@ func (h *host) start() *process {
 	h.w.say("%s starts", id)
 	go func() {
 		defer close(p.done)
+		defer p.exit()
 		time.Sleep(h.w.span(time.Millisecond, time.Second, "start", id))
 		if h.w.foreground != nil {
 			h.w.foreground(ctx, p)

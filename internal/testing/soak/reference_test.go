@@ -144,7 +144,7 @@ func TestEndpoint_RemovingTheVIPIsRolledBack(t *testing.T) {
 		stopped := s.awaitRollback()
 		require.Contains(s.t, stopped.Stopped, "the cluster endpoint https://10.0.1.10:6443 no longer answers")
 		s.await("the endpoint", func(*statefile.State) bool { return s.cluster.c.EndpointServes("https://10.0.1.10") })
-	}, asReference)
+	}, asReference, unreported) // The monitor does not know that this config is harmful.
 }
 
 func TestEndpoint_Status(t *testing.T) {

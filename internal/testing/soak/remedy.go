@@ -12,6 +12,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/spelling"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -116,7 +117,13 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	if want == nil {
 		return x.Target == ""
 	}
+	waits := c.reboots == "window" && (x.Action == schema.ActionReboot || x.Action == schema.ActionUpgrade) &&
+		slices.Contains([]string{"RebootRequired", "ChangePending", "UpgradePending"}, state.Machines[x.Target].Ready.Reason)
 	switch m := want.m; {
+	case x.SkipGates, waits && m.Hung == "" && !x.SkipDrain && !x.AllowDowngrade:
+		return false // A soak and a closed window must end by themselves.
+	case x.SkipDrain && c.dedicated && m.RunsPods() && !m.Scrapped():
+		return !slices.ContainsFunc(c.c.Machines, func(to *model.Machine) bool { return takesPodsOf(to, m) && !to.Scrapped() })
 	case x.Action == schema.ActionRemove:
 		return x.Gone && m.Scrapped()
 	case m.Scrapped():

@@ -26,7 +26,9 @@ type Result struct {
 	Events, Steps int
 	Faults, Calls map[string]int
 	// Checked counts the cases in which each rule about reports could have failed.
-	Checked           map[string]int
+	Checked map[string]int
+	// Pairs counts the events that were aimed at work, by both names.
+	Pairs             map[string]int
 	Lasted, Converged time.Duration
 	Logs              string
 }
@@ -62,9 +64,13 @@ type run struct {
 	// reference: the first cluster has the shape of the reference cluster.
 	reference bool
 	// breaks: machines and etcd break in ways that only an operator can repair.
-	breaks bool
-	// parallel: the first cluster has six workers in two zones, and changes three at once.
-	parallel bool
+	breaks   bool
+	features features
+	// newest has the highest patch releases that were committed.
+	newest patches
+	// undo ends the interruptions that are in force, and pairs counts all of them.
+	undo  []func()
+	pairs map[string]int
 	// advice tracks the commands that the status prints.
 	advice advice
 	// events and enough are those of [Options].
@@ -88,8 +94,10 @@ type Options struct {
 	Reference bool
 	// Breaks adds the events that need a repair, which a third of the seeds have.
 	Breaks bool
-	// Parallel changes workers in waves, which a sixth of the seeds do.
+	// Parallel changes workers in waves, which half of the seeds do.
 	Parallel bool
+	// Calm leaves out the faults that are not aimed at work, as a third of the seeds do.
+	Calm bool
 	// FaultFree replaces the events with good commits, valid operations and agent restarts.
 	FaultFree bool
 	// Observe lets the events happen in observe mode, which ends before the clusters must converge.
@@ -103,7 +111,7 @@ type Options struct {
 }
 
 func newRun(seed uint64, keys *Keys) *run {
-	return &run{w: newWorld(seed, keys), keys: keys, seed: seed, lot: lotOf(seed, 0), stopping: make(chan struct{}), resumed: map[string]bool{},
+	return &run{w: newWorld(seed, keys), keys: keys, seed: seed, lot: lotOf(seed, 0), stopping: make(chan struct{}), resumed: map[string]bool{}, pairs: map[string]int{},
 		advice: advice{since: map[string]time.Time{}, ran: map[string]time.Time{}, pending: map[string]string{}},
 		fleet:  &fleet{operations: map[string]string{}, bad: map[string]string{}}}
 }
@@ -113,12 +121,12 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	time.Sleep(time.Until(epoch))
 	r := newRun(seed, keys)
 	r.events, r.enough, r.w.sabotage = options.events, options.enough, options.sabotage
-	r.hosted = options.Hosted || r.w.draw("hosted")%5 == 0
+	r.features = r.w.drawFeatures(options)
+	r.hosted = options.Hosted || r.w.draw("hosted")%5 == 0 && !r.features.apply && !r.features.calm
 	r.reference = options.Reference || options.events == nil && r.w.draw("reference")%3 == 0
 	r.breaks = options.Breaks || options.events == nil && r.w.draw("breakages")%3 == 0
-	r.parallel = options.Parallel || options.events == nil && r.w.draw("waves")%6 == 0
-	r.frozen = options.Frozen || r.w.draw("frozen")%5 == 0
-	if options.Restores || r.w.draw("backups")%3 == 0 {
+	r.frozen = options.Frozen || r.w.draw("frozen")%5 == 0 && !r.features.calm
+	if options.Restores || r.w.draw("backups")%3 == 0 && !r.features.calm {
 		dir, err := os.MkdirTemp("", "soak-spools-")
 		if err != nil {
 			panic(err)
@@ -126,10 +134,10 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		defer func() { _ = os.RemoveAll(dir) }()
 		r.w.spools = dir
 	}
-	pace := time.Duration(1)
 	if options.Slow {
-		pace, r.w.slowdown = slowdown, slowdown
+		r.w.slowdown = slowdown
 	}
+	pace := r.pace()
 	r.build()
 	reports := newReports(r.w, r.w.monitor.breach)
 	r.w.monitor.reports, reports.faultFree = reports, options.FaultFree
@@ -143,7 +151,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	for _, h := range r.hosts {
 		r.supervised.Go(func() { r.supervise(h) })
 	}
-	if r.lot.IntN(3) > 0 {
+	if r.lot.IntN(3) > 0 || r.features.calm {
 		r.until(12*time.Minute*pace, func() bool { return r.ready() || r.told() })
 	}
 	takeControl := func() {}
@@ -151,6 +159,13 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		takeControl = r.observe()
 	}
 	steps := 12 + r.lot.IntN(20)
+	switch {
+	case r.events != nil:
+	case r.features.calm: // Each aimed event is a small history.
+		steps /= 8
+	default:
+		steps /= 2
+	}
 	for n := 0; n < steps && !r.told(); n++ {
 		r.lot = lotOf(seed, n+1)
 		r.sleep(time.Duration(2+r.lot.IntN(60))*time.Second*pace + time.Duration(r.lot.IntN(1e9)))
@@ -166,7 +181,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	if r.enough == nil {
 		limit := cmp.Or(options.patience, patience*pace)
 		unsettled = r.converge(limit)
-		if len(unsettled) == 0 && r.events == nil && r.w.draw("lasting faults")%2 == 0 {
+		if len(unsettled) == 0 && r.events == nil && !r.features.apply && r.w.draw("lasting faults")%4 == 0 {
 			r.lastingFaults()
 			unsettled = r.converge(limit)
 		}
@@ -185,7 +200,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	r.secrets()
 	r.judgeBuckets()
 	result.Broken, result.History, result.Faults, result.Calls = r.w.monitor.broken, r.w.history(), r.w.faults, r.w.calls
-	result.Checked = reports.checked
+	result.Checked, result.Pairs = reports.checked, r.pairs
 	if result.Failed() {
 		for _, p := range r.w.monitor.processes {
 			result.Logs += "\n--- " + p.id + "\n" + p.log.String()
@@ -197,6 +212,8 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	return result
 }
 
+func (r *run) pace() time.Duration { return r.w.scaled(1) }
+
 // lotOf draws for one event of a history, whatever the others drew: 0 is what comes before them.
 func lotOf(seed uint64, event int) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0x1c408+uint64(event)))
@@ -205,7 +222,7 @@ func lotOf(seed uint64, event int) *rand.Rand {
 // build makes the machines, the fleet that wants them, and the hosts of the agents.
 func (r *run) build() {
 	clusters, agents := 1, 1
-	if r.lot.IntN(5) == 0 {
+	if r.lot.IntN(5) == 0 || r.features.promotion {
 		clusters = 2
 	}
 	switch n := r.lot.IntN(20); {
@@ -214,7 +231,10 @@ func (r *run) build() {
 	case n >= 7:
 		agents = 2
 	}
-	var shape []string
+	if r.features.apply {
+		agents, r.w.foreground = 1, r.w.runApply
+	}
+	shape := r.features.names()
 	for n := range clusters {
 		c := r.w.addCluster(clusterNames()[n], n+1, r.keys.Clusters[n])
 		want := &wantedCluster{c: c, endpoint: fmt.Sprintf("10.0.%d.10", c.number), reboots: "automatic", machines: map[string]*wantedMachine{}}
@@ -223,10 +243,8 @@ func (r *run) build() {
 		if n > 0 {
 			want.count, workers = 1, 1
 		}
-		if n == 0 && r.parallel {
-			workers, c.zones = 6, map[string]string{"w-2": "b", "w-5": "b"}
-			want.inWaves(3)
-			shape = append(shape, "in waves")
+		if n == 0 && r.features.waves {
+			workers = 3 + workers%3
 		}
 		want.backups = r.w.spools != ""
 		spare := 0
@@ -244,10 +262,15 @@ func (r *run) build() {
 			want.makeReference()
 			shape = append(shape, "like the reference cluster")
 		}
+		if n == 0 {
+			r.configure(want)
+		} else if r.reference && r.features.promotion {
+			want.makeReference() // Staging starts at its follower's versions.
+		}
 		r.fleet.clusters = append(r.fleet.clusters, want)
 	}
 	for n := range agents {
-		r.hosts = append(r.hosts, &host{w: r.w, name: fmt.Sprintf("agent-%d", n+1), number: n + 1, links: map[string]*link{}, lodging: lodging{hosted: r.hosted}})
+		r.hosts = append(r.hosts, &host{w: r.w, name: fmt.Sprintf("agent-%d", n+1), number: n + 1, links: map[string]*link{}, webhook: make(chan struct{}, 1), lodging: lodging{hosted: r.hosted}})
 	}
 	r.w.hosts = r.hosts
 	if r.w.spools != "" {
@@ -275,6 +298,7 @@ func (r *run) supervise(h *host) {
 	for r.lodge(h) {
 		p := h.start()
 		<-p.done
+		r.awaitCommit(h)
 		select {
 		case <-r.stopping:
 			return

@@ -30,7 +30,11 @@ type scenario struct {
 	unready bool
 	// noAgent is set if the script starts its own processes.
 	noAgent bool
+	// unreported turns off the rules about reports and rollouts.
+	unreported bool
 }
+
+func unreported(s *scenario) { s.unreported = true }
 
 // play brings a cluster up and runs the script on it. setup runs before the first commit.
 func play(t *testing.T, controlPlanes, workers int, script func(*scenario), setup ...func(*scenario)) {
@@ -52,6 +56,10 @@ func play(t *testing.T, controlPlanes, workers int, script func(*scenario), setu
 		r.w.hosts = r.hosts
 		for _, f := range setup {
 			f(s)
+		}
+		if !r.w.unjudged && !s.unreported {
+			r.w.monitor.reports = newReports(r.w, r.w.monitor.breach)
+			r.w.monitor.reports.scripted = true
 		}
 		var world sync.WaitGroup
 		world.Go(func() { r.w.run(r.stopping) })
@@ -163,4 +171,5 @@ func (s *scenario) patchByHand(m *model.Machine, text string) {
 	m.Active, err = model.ParseConfig(data)
 	require.NoError(s.t, err)
 	m.Persistent, m.PersistentShown, m.TouchedAt = m.Active, true, time.Now()
+	s.w.editedByHand = true
 }

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-func slowMachines(s *scenario) { s.cluster.c.Slowdown = slowdown }
+func slowMachines(s *scenario) { s.w.slowdown, s.cluster.c.Slowdown = slowdown, slowdown }
 
 func TestRandomHistoriesOfSlowMachines(t *testing.T) {
 	t.Parallel()

@@ -5,10 +5,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +28,7 @@ var (
 	reference = flag.Bool("soak.reference", false, "shape the first cluster like the reference cluster")
 	breaks    = flag.Bool("soak.breaks", false, "add the events that need a repair")
 	parallel  = flag.Bool("soak.parallel", false, "change workers in waves")
+	calm      = flag.Bool("soak.calm", false, "leave out the faults that are not aimed at work")
 	observe   = flag.Bool("soak.observe", false, "let the events happen in observe mode")
 	slow      = flag.Bool("soak.slow", false, "make the machines ten times slower")
 	minimize  = flag.Bool("soak.shrink", true, "search for the shortest history that fails in the same way")
@@ -54,7 +57,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -83,6 +86,9 @@ func command(seed uint64, options Options) string {
 	}
 	if options.Parallel {
 		text += " PARALLEL=1"
+	}
+	if options.Calm {
+		text += " CALM=1"
 	}
 	if options.Observe {
 		text += " OBSERVE=1"
@@ -139,28 +145,42 @@ func TestRandomHistories(t *testing.T) {
 	if testing.Short() {
 		*seeds = min(*seeds, 2)
 	}
-	for n := range *seeds {
-		seed := *first + uint64(n)
-		result := history(t, seed, keys, options)
-		sum.add(result)
-		if sum.seeds%50 == 0 {
-			fmt.Printf("soak: %d seeds so far, in %s: %s\n", sum.seeds, time.Since(began).Round(time.Second), sum)
-		}
-		if *verbose || result.Failed() {
-			fmt.Println(result.History)
-		}
-		if result.Failed() {
-			if *verbose {
-				fmt.Println(result.Logs)
+	var next atomic.Int64
+	var mu sync.Mutex
+	var group sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		group.Go(func() {
+			for n := next.Add(1) - 1; n < int64(*seeds); n = next.Add(1) - 1 {
+				result := runSeed(t, *first+uint64(n), keys, options)
+				mu.Lock()
+				if sum.add(result); sum.seeds%50 == 0 {
+					fmt.Printf("soak: %d seeds so far, in %s: %d failed\n", sum.seeds, time.Since(began).Round(time.Second), sum.failed)
+				}
+				mu.Unlock()
 			}
-			t.Errorf("seed %d (%s):\nbroken: %q\nnot converged: %q\nreplay it with: %s", seed, result.Shape, result.Broken, result.Unsettled, command(seed, options))
-			if !*minimize {
-				continue
-			}
-			shortest, least := shrink(result, options, func(o Options) *Result { return history(t, seed, keys, o) })
-			fmt.Printf("%s\nthe shortest history that fails so has %d of the %d events:\nbroken: %q\nnot converged: %q\nreplay it with: %s\n", shortest.History,
-				shortest.Steps, result.Steps, shortest.Broken, shortest.Unsettled, command(seed, least))
-		}
+		})
 	}
+	group.Wait()
 	fmt.Fprintf(os.Stdout, "soak: %d of %d seeds, first seed %d, in %s: %s\n", sum.seeds, *seeds, *first, time.Since(began).Round(time.Second), sum)
+}
+
+// runSeed runs a history. It reports a failure together with the shortest history that has it.
+func runSeed(t *testing.T, seed uint64, keys *Keys, options Options) *Result {
+	result := history(t, seed, keys, options)
+	if *verbose || result.Failed() {
+		fmt.Println(result.History)
+	}
+	if !result.Failed() {
+		return result
+	}
+	if *verbose {
+		fmt.Println(result.Logs)
+	}
+	t.Errorf("seed %d (%s):\nbroken: %q\nnot converged: %q\nreplay it with: %s", seed, result.Shape, result.Broken, result.Unsettled, command(seed, options))
+	if *minimize {
+		shortest, least := shrink(result, options, func(o Options) *Result { return history(t, seed, keys, o) })
+		fmt.Printf("%s\nthe shortest history that fails so has %d of the %d events:\nbroken: %q\nnot converged: %q\nreplay it with: %s\n", shortest.History,
+			shortest.Steps, result.Steps, shortest.Broken, shortest.Unsettled, command(seed, least))
+	}
+	return result
 }

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -31,10 +32,20 @@ func (s *agentStore) lane(key string) string {
 	return s.at + " " + directory
 }
 
+// cancelled ignores a deadline, so that the request of a frozen process can still arrive late.
+func cancelled(ctx context.Context) bool { return errors.Is(ctx.Err(), context.Canceled) }
+
 // pass lets a call through to the bucket, or says why not.
 func (s *agentStore) pass(ctx context.Context, what, key string) error {
 	if err := s.p.point(ctx, s.lane(key), "before "+what+" "+key); err != nil {
 		return err
+	}
+	lost := statefile.ErrUnavailable
+	if what == "put" {
+		lost = statefile.ErrUnacknowledged
+	}
+	if cancelled(ctx) {
+		return fmt.Errorf("%s %s: %w: %w", what, key, lost, ctx.Err())
 	}
 	s.p.w.mu.Lock()
 	hangs := s.p.host.store == "hangs"
@@ -43,10 +54,6 @@ func (s *agentStore) pass(ctx context.Context, what, key string) error {
 		return nil
 	}
 	s.p.w.befell("store hangs")
-	lost := statefile.ErrUnavailable
-	if what == "put" {
-		lost = statefile.ErrUnacknowledged
-	}
 	select {
 	case <-ctx.Done():
 		return fmt.Errorf("%s %s: %w: %w", what, key, lost, ctx.Err())
@@ -71,6 +78,9 @@ func (s *agentStore) Put(ctx context.Context, key string, data []byte, cond stat
 	etag, err := s.Store.Put(ctx, key, data, cond)
 	if dead := s.p.point(ctx, s.lane(key), "after put "+key); dead != nil {
 		return "", dead
+	}
+	if cancelled(ctx) { // As with the S3 client, the write may have happened.
+		return "", fmt.Errorf("put %s: %w: %w", key, statefile.ErrUnacknowledged, ctx.Err())
 	}
 	return etag, err
 }
@@ -113,7 +123,12 @@ func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond st
 	before := w.stateOf(name)
 	etag, err := s.Memory.Put(ctx, key, data, cond)
 	if err == nil {
+		known := len(w.monitor.intents)
 		w.monitor.wrote(s.p, name, before, w.stateOf(name))
+		if s.p.stopAtIntent && len(w.monitor.intents) > known {
+			s.p.stopAtIntent = false
+			s.p.after(1, s.p.terminate)
+		}
 	}
 	return etag, err
 }

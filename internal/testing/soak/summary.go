@@ -10,13 +10,13 @@ import (
 
 // summary adds up many histories.
 type summary struct {
-	seeds, failed, steps   int
-	lasted                 time.Duration
-	faults, calls, checked map[string]int
+	seeds, failed, steps          int
+	lasted                        time.Duration
+	faults, calls, checked, pairs map[string]int
 }
 
 func newSummary() *summary {
-	return &summary{faults: map[string]int{}, calls: map[string]int{}, checked: map[string]int{}}
+	return &summary{faults: map[string]int{}, calls: map[string]int{}, checked: map[string]int{}, pairs: map[string]int{}}
 }
 
 func (s *summary) add(r *Result) {
@@ -32,14 +32,34 @@ func (s *summary) add(r *Result) {
 	for kind, n := range r.Calls {
 		s.calls[kind] += n
 	}
+	for pair, n := range r.Pairs {
+		s.pairs[pair] += n
+	}
 	for kind, n := range r.Checked {
 		s.checked[kind] += n
 	}
 }
 
 func (s *summary) String() string {
-	return fmt.Sprintf("%d failed; %d steps in %s of modelled time; calls that were taken: %s; what befell: %s; reports checked: %s",
-		s.failed, s.steps, s.lasted.Round(time.Minute), list(s.calls), list(s.faults), list(s.checked))
+	return fmt.Sprintf("%d failed; %d steps in %s of modelled time; calls that were taken: %s; what befell: %s; rules checked: %s; %s",
+		s.failed, s.steps, s.lasted.Round(time.Minute), list(s.calls), list(s.faults), list(s.checked), s.coverage())
+}
+
+// coverage names the pairs of work and event that never occurred.
+func (s *summary) coverage() string {
+	var missing []string
+	for _, w := range works() {
+		for _, i := range interruptions() {
+			if s.pairs[pairName(w, i)] == 0 {
+				missing = append(missing, pairName(w, i))
+			}
+		}
+	}
+	text := fmt.Sprintf("%d of %d pairs of work and event occurred", len(s.pairs), len(s.pairs)+len(missing))
+	if len(missing) > 0 {
+		text += "; never: " + strings.Join(missing, ", ")
+	}
+	return text
 }
 
 func list(counts map[string]int) string {

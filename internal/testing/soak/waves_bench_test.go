@@ -49,11 +49,12 @@ func upgradeWorkers(t *testing.T, workers, parallel int) (took, cpu time.Duratio
 }
 
 // TestWaveTimes prints its results like a benchmark, which could not use virtual time. Without
-// -bench, it only checks the harness on a small cluster.
+// -bench, it checks the gain on a small cluster.
 func TestWaveTimes(t *testing.T) {
 	if flag.Lookup("test.bench").Value.String() == "" {
-		took, _ := upgradeWorkers(t, 3, 2)
-		require.Positive(t, took)
+		serial, _ := upgradeWorkers(t, 7, 1)
+		waves, _ := upgradeWorkers(t, 7, 4)
+		require.InDelta(t, 3.0/7, waves.Seconds()/serial.Seconds(), 0.1, "seven workers make three waves")
 		return
 	}
 	report := func(name string, took, cpu time.Duration) {

@@ -55,6 +55,8 @@ type World struct {
 	onWrite func(*statefile.State)
 	// editedByHand is set once someone other than an agent has changed a config.
 	editedByHand bool
+	// agentFailed is when an agent was last killed.
+	agentFailed time.Time
 }
 
 // cluster is a modelled cluster with its secrets.

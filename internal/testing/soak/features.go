@@ -1,0 +1,153 @@
+package soak
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
+)
+
+// features are what the first cluster of a history uses. Each is drawn independently.
+type features struct {
+	waves, zones, taints, budgets, windows, freezes, promotion bool
+	// apply replaces the agents with runs of 'ichor apply'.
+	apply bool
+	// calm leaves out the faults that are not aimed at work, so that they explain no failure.
+	calm bool
+}
+
+const (
+	// soakTime is how long the staging cluster must run a version.
+	soakTime = 15 * time.Minute
+	// A window is open for the first windowLength of each windowPeriod.
+	windowPeriod, windowLength = 20 * time.Minute, 12 * time.Minute
+	gpuTaint                   = "example.com/gpu=true:NoSchedule"
+)
+
+func (w *World) drawFeatures(options Options) features {
+	one := func(name string, in uint64) bool { return options.events == nil && w.draw("feature", name)%in == 0 }
+	f := features{waves: options.Parallel || one("waves", 2), zones: one("zones", 2), budgets: one("budgets", 2), windows: one("windows", 5)}
+	if !options.FaultFree { // These make Ichor wait for a person, or need their own events.
+		f.taints, f.freezes, f.promotion, f.apply, f.calm = one("taints", 3), one("freezes", 2), one("promotion", 6), one("apply", 6), one("calm", 3)
+		f.apply = f.apply && !options.Hosted && !options.Observe
+		f.calm = options.Calm || f.calm && !options.Breaks && !options.Frozen && !options.Restores
+	}
+	return f
+}
+
+func (f features) names() (names []string) {
+	for name, on := range map[string]bool{"waves": f.waves, "zones": f.zones, "taints": f.taints, "budgets": f.budgets, "windows": f.windows,
+		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm} {
+		if on {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// inWaves lets a cluster change that many workers at once.
+func (c *wantedCluster) inWaves(workers int) {
+	if c.c.parallel = workers; workers > 1 {
+		c.rollout = fmt.Sprintf("parallelWorkers: %d, maxUnavailableWorkers: %[1]d", workers)
+	}
+}
+
+// zoneOf returns a machine's zone, or "" if it has none.
+func (c *cluster) zoneOf(name string) string { return c.zones[name] }
+
+func (c *wantedCluster) addRollout(field string) {
+	c.rollout = strings.TrimPrefix(c.rollout+", "+field, ", ")
+}
+
+// configure gives a cluster, whose machines exist, the features of the history.
+func (r *run) configure(c *wantedCluster) {
+	f, workers := r.features, c.approved(schema.RoleWorker)
+	draw := func(name string, n int) int { return int(r.w.draw("configure", name) % uint64(n)) }
+	if f.waves {
+		c.inWaves(2 + draw("wave", 3))
+	}
+	if f.zones {
+		c.c.zones = map[string]string{}
+		for _, name := range workers {
+			c.c.zones[name] = []string{"a", "b", "b"}[draw("zone of "+name, 3)]
+		}
+	}
+	if f.taints && len(workers) > 0 {
+		c.dedicated, c.tainted = true, workers[draw("tainted", len(workers))]
+		if draw("lone worker", 2) == 0 {
+			c.addRollout("drain: {skipLoneWorker: true}")
+		}
+	}
+	if f.budgets {
+		c.c.Deploy(model.Workload{Name: "api", MinAvailable: 2}, 3)
+		if f.zones {
+			c.c.Deploy(model.Workload{Name: "db", Zone: "b", MinAvailable: 3}, 4)
+		}
+		r.relaxBudgets(c)
+	}
+	if f.windows {
+		c.reboots = "window"
+		c.addRollout(fmt.Sprintf("windows: [{schedule: '*/%.0f * * * *', duration: %.0fm}]", windowPeriod.Minutes(), windowLength.Minutes()))
+	}
+	if f.promotion {
+		c.addRollout(afterStaging())
+	}
+}
+
+func afterStaging() string {
+	return fmt.Sprintf("after: {cluster: %s, soak: %.0fm}", clusterNames()[1], soakTime.Minutes())
+}
+
+// relaxBudgets removes each budget whose workload fits fewer than two machines, because it would
+// rightly block every drain.
+func (r *run) relaxBudgets(c *wantedCluster) {
+	r.locked(func() {
+		for _, w := range c.c.Workloads {
+			fitting := 0
+			for name, want := range c.machines {
+				repels := name == c.tainted || c.dedicated && want.m.ControlPlane()
+				if want.approved && !want.m.Scrapped() && want.m.Wiped == 0 && !repels && (w.Zone == "" || c.c.zoneOf(name) == w.Zone) {
+					fitting++
+				}
+			}
+			if fitting < 2 {
+				w.MinAvailable = 0
+			}
+		}
+	})
+}
+
+// staging returns the cluster that the first one follows, or nil.
+func (r *run) staging() *wantedCluster {
+	if !r.features.promotion {
+		return nil
+	}
+	return r.fleet.clusters[1]
+}
+
+// seeToPromotion raises the cluster with the lower versions by one step, so that in the end the
+// staging cluster soaks what its follower declares. Without an agent, it ends the promotion.
+func (r *run) seeToPromotion() {
+	prod, staging := r.fleet.clusters[0], r.staging()
+	if r.features.apply && strings.Contains(prod.rollout, afterStaging()) { // Only an agent counts the time of a soak.
+		prod.rollout = strings.TrimSuffix(strings.Replace(prod.rollout, afterStaging(), "", 1), ", ")
+		r.push(prod.c.Name + " no longer follows its staging cluster")
+	}
+	if staging == nil || prod.declared() == staging.declared() {
+		return
+	}
+	behind := staging
+	if prod.step() < staging.step() {
+		behind = prod
+	}
+	if prod.step() != staging.step() {
+		behind.versions = upgradePath[behind.step()+1]
+	}
+	prod.patches = patches{max(prod.patches.talos, staging.patches.talos), max(prod.patches.kubernetes, staging.patches.kubernetes)}
+	staging.patches = prod.patches
+	r.push(fmt.Sprintf("%s is at %v", behind.c.Name, behind.declared()))
+}

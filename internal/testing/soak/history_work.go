@@ -1,0 +1,182 @@
+package soak
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// work is a stage of Ichor's work that events are aimed at.
+type work struct {
+	name string
+	// starts are the ways to cause it.
+	starts []func(*run, *wantedCluster)
+	// at reports whether a flight is in this stage. m is its machine.
+	at func(s *statefile.State, f statefile.Flight, m *model.Machine) bool
+}
+
+func works() []work {
+	type starts = []func(*run, *wantedCluster)
+	disruptive := starts{(*run).changeAtBoot, (*run).raiseTalos}
+	return []work{
+		{"try", starts{(*run).changeLive}, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool { return m.BeforeTry != nil }},
+		{"drain", disruptive, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool {
+			return cordonedByIchor(m) && m.RunsPods() && m.HasPods()
+		}},
+		{"install", starts{(*run).raiseTalos}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+			return f.Node != nil && f.Node.Phase == "installing"
+		}},
+		{"reboot", disruptive, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool { return downByCall(m) }},
+		{"Kubernetes step", starts{(*run).raiseKubernetes}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool { return f.Component != nil }},
+		{"wave", append(starts{(*run).changeLive}, disruptive...), func(s *statefile.State, _ statefile.Flight, _ *model.Machine) bool { return len(s.Flights) > 1 }},
+		{"operation", starts{(*run).requestReboot}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+			return f.Intent != nil && f.Intent.Operation != ""
+		}},
+		{"failing config", starts{(*run).breakConfig}, func(_ *statefile.State, f statefile.Flight, m *model.Machine) bool {
+			return f.Rollout != nil && m.Cluster.Harm(m.Active) != ""
+		}},
+		{"rollback", starts{(*run).breakBoot}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool { return f.Rollback != nil }},
+		{"stopped rollout", starts{(*run).breakConfig}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+			return f.Rollout != nil && f.Rollout.Stopped != ""
+		}},
+		{"stopped upgrade", starts{(*run).breakUpgrade}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+			return f.Rollout == nil && stopOf(f) != ""
+		}},
+	}
+}
+
+// stopOf returns why a flight has stopped, or "".
+func stopOf(f statefile.Flight) (why string) {
+	if f.Rollout != nil {
+		why = f.Rollout.Stopped
+	}
+	if f.Node != nil {
+		why = cmp.Or(why, f.Node.Stopped)
+	}
+	if f.Component != nil {
+		why = cmp.Or(why, f.Component.Stopped)
+	}
+	return why
+}
+
+// flightsOf returns the work on each machine. The state's own fields can concern several.
+func flightsOf(s *statefile.State) []statefile.Flight {
+	if s == nil {
+		return nil
+	}
+	all := s.AllFlights()
+	own := all[0]
+	split := []statefile.Flight{{Rollout: own.Rollout}, {Rollback: own.Rollback}, {Node: own.Node}, {Component: own.Component}, {Intent: own.Intent}}
+	return slices.DeleteFunc(append(split, all[1:]...), func(f statefile.Flight) bool { return f.Machine() == "" })
+}
+
+// machineAt returns a machine that is in a stage of work, or nil.
+func (r *run) machineAt(c *wantedCluster, w work) (found *model.Machine) {
+	r.locked(func() {
+		s := r.w.stateOf(c.c.Name)
+		for _, f := range flightsOf(s) {
+			if m := c.c.Machine(f.Machine()); found == nil && m != nil && w.at(s, f, m) {
+				found = m
+			}
+		}
+	})
+	return found
+}
+
+func (r *run) changeLive(c *wantedCluster) {
+	c.live++
+	r.push(fmt.Sprintf("a live setting of %s is %d", c.c.Name, c.live))
+}
+
+func (r *run) changeAtBoot(c *wantedCluster) {
+	c.reboot++
+	r.push(fmt.Sprintf("a file on the machines of %s, which needs a reboot, is %d", c.c.Name, c.reboot))
+}
+
+func (r *run) requestReboot(c *wantedCluster) {
+	if m := r.machineOf(c, ""); m != nil {
+		r.requestRebootOf(c, m)
+	}
+}
+
+func (r *run) requestRebootOf(c *wantedCluster, m *model.Machine) {
+	name := r.sign(c.c, nodeBody(m, schema.ActionReboot, ""), false, time.Hour)
+	r.push(fmt.Sprintf("%s: reboot %s of %s", name, m.Name, c.c.Name))
+}
+
+func (r *run) raiseTalos(c *wantedCluster)      { r.raisePatch(c, patches{talos: 1}) }
+func (r *run) raiseKubernetes(c *wantedCluster) { r.raisePatch(c, patches{kubernetes: 1}) }
+
+// raisePatch commits a patch release that the cluster has not declared before, to its staging cluster too.
+func (r *run) raisePatch(c *wantedCluster, by patches) {
+	c.before, r.newest = c.patches, patches{r.newest.talos + by.talos, r.newest.kubernetes + by.kubernetes}
+	if by.talos > 0 {
+		c.patches.talos = r.newest.talos
+	} else {
+		c.patches.kubernetes = r.newest.kubernetes
+	}
+	if staging := r.staging(); staging != nil {
+		staging.before, staging.patches = staging.patches, c.patches
+	}
+	r.push(fmt.Sprintf("%s is at %v", c.c.Name, c.declared()))
+}
+
+// harmful is a patch that Talos accepts and that breaks a machine. It stays in Git until it is reverted.
+type harmful struct {
+	patch string
+	// pool has the machines that get it.
+	pool []string
+}
+
+func (r *run) breakBoot(c *wantedCluster) {
+	r.commitHarm(c, "machine: {files: [{path: /var/harm, op: create, permissions: 0o644, content: '"+model.SettingStopsBoot+": 1'}]}\n")
+}
+
+func (r *run) breakConfig(c *wantedCluster) {
+	if r.lot.IntN(2) == 0 {
+		r.breakBoot(c)
+		return
+	}
+	patch := "machine: {kubelet: {extraArgs: {" + model.FlagStopsKubelet + ": '1'}}}\n"
+	if c.reference {
+		patch = "apiVersion: v1alpha1\nkind: KubeletConfig\nextraArgs: {" + model.FlagStopsKubelet + ": '1'}\n"
+	}
+	r.commitHarm(c, patch)
+}
+
+// commitHarm gives a harmful patch to all machines, to the workers, or to all workers but the first.
+// Half of these commits also change every machine, so that the others pass a canary.
+func (r *run) commitHarm(c *wantedCluster, patch string) {
+	pool := c.approved(schema.RoleWorker)
+	if n := r.lot.IntN(3); n == 0 || len(pool) == 0 {
+		pool = append(pool, c.approved(schema.RoleControlPlane)...)
+	} else if n == 1 && len(pool) > 1 {
+		pool = pool[1:]
+	}
+	if c.harmful = (harmful{patch, pool}); r.lot.IntN(2) == 0 && strings.Contains(patch, model.SettingStopsBoot) {
+		c.reboot++
+	}
+	r.w.befell("harmful config")
+	r.push(fmt.Sprintf("%v of %s get %q", pool, c.c.Name, patch))
+}
+
+// breakUpgrade commits a release whose installer or one of whose components is broken.
+func (r *run) breakUpgrade(c *wantedCluster) {
+	n := r.lot.IntN(4)
+	r.raisePatch(c, []patches{{talos: 1}, {kubernetes: 1}}[n/2])
+	v := c.declared()
+	image := []string{":" + v.talos, ":" + v.talos, "kube-apiserver:" + v.kubernetes, "kube-controller-manager:" + v.kubernetes}[n]
+	fault := model.ImageNeverReady
+	if n == 0 {
+		fault = model.ImageFailsInstall
+	}
+	r.w.say("the image %s has fault %d", image, fault)
+	r.w.befell("broken image")
+	r.locked(func() { c.c.Images[image] = fault })
+}

@@ -1,0 +1,158 @@
+package soak
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// A change is the set of config lines that its machine has never run, or a Talos version. Machines
+// of one role that get the same line are therefore a pool, whichever patch the line is from.
+
+// fact is a config line or a Talos version on the machines of a role.
+type fact struct {
+	role schema.Role
+	text string
+}
+
+// noteSurvival records what a machine runs without harm.
+func (v *clusterReports) noteSurvival(m *model.Machine, t *track) {
+	if m.Active == nil || !m.Up() || m.BeforeTry != nil || m.RunsBrokenImage() || m.Harmed() {
+		return
+	}
+	if m.Stage == model.StageRunning {
+		v.survived[fact{m.Role, m.Version}] = true
+	}
+	if t.counted == m.Active {
+		return
+	}
+	t.counted = m.Active
+	for _, line := range m.Active.Lines() {
+		t.ran[line], v.survived[fact{m.Role, line}] = true, true
+	}
+}
+
+// noteFirstConfig records the config that a machine is installed with, which is no change to it.
+func (v *clusterReports) noteFirstConfig(m *model.Machine, config *model.Config) {
+	if config != nil {
+		for _, line := range config.Lines() {
+			v.track(m).ran[line] = true
+		}
+	}
+}
+
+// poolMates returns the other machines of a role that Ichor manages. Pausing or removing a machine
+// is the documented way to continue without it.
+func (v *clusterReports) poolMates(m *model.Machine) []*model.Machine {
+	return slices.DeleteFunc(slices.Clone(v.c.Machines), func(other *model.Machine) bool {
+		return other == m || other.Role != m.Role || other.Active == nil || v.retired(other) ||
+			!slices.Contains(v.applied.machines, other) || slices.Contains(v.applied.paused, other.Name)
+	})
+}
+
+// checkConfigCanary enforces that a line that no machine has survived reaches only one. The
+// repair of a failing machine does not count.
+func (v *clusterReports) checkConfigCanary(m *model.Machine, config *model.Config) {
+	t, counted := v.track(m), false
+	if t.repair = nil; t.needsRepair() {
+		t.repair = config
+		return
+	}
+	for _, line := range config.Lines() {
+		if t.ran[line] || v.survived[fact{m.Role, line}] || hasLine(m, line) {
+			continue
+		}
+		for _, other := range v.poolMates(m) {
+			if !counted {
+				counted, v.checked["canary"] = true, v.checked["canary"]+1
+			}
+			if o := v.track(other); !o.ran[line] && hasLine(other, line) && !slices.Contains(o.repair.Lines(), line) {
+				v.breach("canary: %s/%s gets %q, which %s has too and no machine has survived", v.c.Name, m.Name, line, other.Name)
+				return
+			}
+		}
+	}
+}
+
+func hasLine(m *model.Machine, line string) bool {
+	return slices.Contains(m.Active.Lines(), line) || slices.Contains(m.Persistent.Lines(), line)
+}
+
+// checkInstall is checkConfigCanary for a Talos version.
+func (v *clusterReports) checkInstall(m *model.Machine, image string, signed bool) {
+	version, t := talos.ReleaseOf(image), v.track(m)
+	if t.installed, t.installedIn = version, m.Boot; signed || v.survived[fact{m.Role, version}] {
+		return
+	}
+	for _, other := range v.poolMates(m) {
+		v.checked["canary"]++
+		if o := v.track(other); o.installed == version && (o.installedIn == other.Boot || other.Version == version) {
+			v.breach("canary: %s/%s installs %s, which %s has too and no machine has survived", v.c.Name, m.Name, version, other.Name)
+		}
+	}
+}
+
+// checkStaging enforces that no new config is staged while its reboot may not start. A signed
+// reboot may start at any time.
+func (v *clusterReports) checkStaging(p *process, call taken) {
+	t, now := v.track(call.Machine), time.Now().Add(p.host.ahead)
+	if call.Action != "config-stage" || v.applied.manual || v.late(p) || t.needsRepair() || !slices.ContainsFunc(call.Config.Lines(), func(line string) bool { return !t.ran[line] }) {
+		return
+	}
+	signed := slices.ContainsFunc(v.w.stateOf(v.c.Name).Operations, func(op *statefile.OperationState) bool {
+		return op.Target == call.Machine.Name && op.Action == schema.ActionReboot && !op.Phase.Over()
+	})
+	if !signed && v.applied.closed(now) && v.applied.closed(now.Add(-steady)) {
+		v.breach("calendar: a new config is staged on %s/%s in a freeze or outside the window", v.c.Name, call.Machine.Name)
+	}
+}
+
+// countSoak adds a sample to the versions that all machines run and the applied commit permits.
+// A fault counts until an agent must have seen it.
+func (v *clusterReports) countSoak() {
+	if v.applied == nil || slices.ContainsFunc(v.parts, func(p *part) bool { return p.faulty() && p.outage.observed > 2*steady }) {
+		return
+	}
+	for n, declared := range []string{v.applied.versions.talos, v.applied.versions.kubernetes} {
+		var running []string
+		for _, m := range v.applied.machines {
+			if m.Active != nil && !v.retired(m) {
+				running = append(running, []string{m.Version, talos.ReleaseOf(m.Active.Images.Kubelet)}[n])
+			}
+		}
+		if running = slices.Compact(running); len(running) == 1 && semver.Compare(running[0], declared) <= 0 {
+			v.soaked[running[0]] += sampleInterval
+		}
+	}
+}
+
+// checkPromotion enforces that the first control plane gets only versions that staging has soaked.
+func (v *clusterReports) checkPromotion(call taken) {
+	m := call.Machine
+	if !v.applied.follows || !m.ControlPlane() || m.Active == nil {
+		return
+	}
+	version, runs := talos.ReleaseOf(call.Note), func(m *model.Machine) string { return m.Version }
+	switch {
+	case call.Action == "config-confirm" && call.Config != nil:
+		version, runs = talos.ReleaseOf(call.Config.Images.APIServer), func(m *model.Machine) string { return talos.ReleaseOf(m.Active.Images.APIServer) }
+	case call.Action != "install":
+		return
+	}
+	if !strings.HasPrefix(version, "v") || slices.ContainsFunc(v.c.Machines, func(cp *model.Machine) bool {
+		return cp.ControlPlane() && cp.Active != nil && semver.Compare(runs(cp), version) >= 0
+	}) {
+		return
+	}
+	v.checked["promotion"]++
+	if soaked := v.clusters[1].soaked[version]; soaked < soakTime-steady {
+		v.breach("promotion: %s/%s gets %s, which staging has soaked for only %s", v.c.Name, m.Name, version, soaked)
+	}
+}

@@ -1,0 +1,158 @@
+package soak
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/talos"
+)
+
+// repairLimit allows for a failure to show, a blocked drain, and the reboots of a wave.
+const repairLimit = 40 * time.Minute
+
+// failure is a harmful config at which a rollout has stopped.
+type failure struct {
+	m    *model.Machine
+	harm string
+	// configs are those of the commit. Any change to them permits a new attempt.
+	configs string
+}
+
+// stopped takes a new stop of the work on a machine. One without a cause breaks a rule, so that the
+// scripted operator cannot sign it away.
+func (v *clusterReports) stopped(m *model.Machine, t *track, why string) {
+	v.noteDisturbance()
+	if v.checked["stop"]++; !t.during(v.disturbed) {
+		v.breach("needless stop: the work on %s/%s has stopped without a fault: %s", v.c.Name, m.Name, why)
+	}
+	if t.sent.harm != "" && v.applied != nil && t.sent.configs == v.applied.configs {
+		v.failures = append(v.failures, t.sent)
+	}
+}
+
+// forgetFailures drops the failures that a commit has ended, by a new config or by pausing the machine.
+func (v *clusterReports) forgetFailures() {
+	v.failures = slices.DeleteFunc(v.failures, func(f failure) bool {
+		return f.configs != v.applied.configs || slices.Contains(v.applied.paused, f.m.Name) || v.retired(f.m)
+	})
+}
+
+// checkRemembered enforces that a config that has failed is not sent again.
+func (v *clusterReports) checkRemembered(m *model.Machine, config *model.Config) {
+	harm := v.c.Harm(config)
+	if harm == "" || v.c.Harm(m.Active) == harm {
+		return
+	}
+	v.track(m).sent = failure{m, harm, v.applied.configs}
+	if n := slices.IndexFunc(v.failures, func(f failure) bool { return f.harm == harm && f.m.Role == m.Role }); n >= 0 {
+		v.breach("failure forgotten: %s/%s gets %s, which has failed on %s", v.c.Name, m.Name, harm, v.failures[n].m.Name)
+	}
+}
+
+// noteReboot records that Ichor boots a healthy machine into a harmful config, and so must roll it back.
+func (v *clusterReports) noteReboot(m *model.Machine) {
+	if t := v.track(m); v.c.Harm(m.Persistent) != "" && !t.during(t.sick) {
+		t.rollbackDue = v.applied
+	}
+}
+
+// checkRepair enforces that a responding machine loses a harmful config that Git has reverted, or
+// that Ichor must roll back.
+func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
+	t, harm := v.track(m), v.c.Harm(m.Active)
+	if harm == "" {
+		harm = v.c.Harm(m.Persistent)
+	}
+	if harm == "" {
+		t.unrepaired, t.rollbackDue = 0, nil
+		return
+	}
+	reverted := !strings.Contains(v.applied.text, harm)
+	if strings.Contains(harm, "/") { // An image stays wanted with any version that is not lower.
+		reverted = lower(v.applied.versions.kubernetes, talos.ReleaseOf(harm))
+	}
+	if slices.Contains(v.applied.paused, m.Name) {
+		t.rollbackDue = nil // Pausing a machine ends the rollout there.
+	}
+	rollback := t.rollbackDue != nil && t.rollbackDue.configs == v.applied.configs
+	waits := v.applied.manual || v.applied.closed(time.Now()) && !rollback
+	if !able || !reverted && !rollback || waits || !m.Up() || m.LockedOut() || m.Partitioned || v.c.ReadOnly() || v.controlPlaneFails(m) {
+		return
+	}
+	if t.unrepaired += sampleInterval; t.unrepaired == sampleInterval {
+		v.checked["repair"]++
+	} else if t.unrepaired == v.w.scaled(repairLimit) {
+		v.breach("repair: %s/%s responds and still has %s, %s after it was reverted or failed", v.c.Name, m.Name, harm, t.unrepaired)
+	}
+}
+
+// controlPlaneFails reports whether a control plane other than m is down. That rightly holds up the
+// reboot of an etcd member, and the drain of a worker.
+func (v *clusterReports) controlPlaneFails(m *model.Machine) bool {
+	return v.c.KubernetesDown != "" || slices.ContainsFunc(v.applied.machines, func(cp *model.Machine) bool {
+		return cp != m && cp.ControlPlane() && !v.retired(cp) && machineSymptom(cp).cause != ""
+	})
+}
+
+// noteDisturbance records a fault of the cluster, its images, the network, the store or an agent.
+// Pauses, freezes, observe mode, commits, signed reboots, manual cordons and graceful stops are none.
+func (v *clusterReports) noteDisturbance() {
+	c := v.c
+	faulty := c.KubernetesDown != "" || c.ReadOnly() || len(c.Images) > 0 || v.w.slowdown > 1 || v.w.look != nil || v.w.agentsDisturbed() ||
+		v.applied != nil && v.applied.spoiled ||
+		slices.ContainsFunc(v.parts, (*part).faulty) ||
+		slices.ContainsFunc(c.Machines, func(m *model.Machine) bool {
+			blocked := m.Node != nil && m.Node.Unschedulable && (m.Node.Held != "" || m.DrainStarved())
+			late := slices.ContainsFunc(slices.Collect(maps.Values(m.Delays)), func(d time.Duration) bool { return d > returnLimit })
+			return blocked || late || m.Partitioned || m.Faulty() || time.Since(m.TouchedAt) < steady || m.Harmed()
+		})
+	if faulty {
+		v.disturbed = time.Now()
+	}
+}
+
+// agentsDisturbed reports whether an agent has, or has just had, a fault of its own.
+func (w *World) agentsDisturbed() bool {
+	return time.Since(w.agentFailed) < steady || slices.ContainsFunc(w.hosts, func(h *host) bool {
+		for _, l := range h.links {
+			if *l != (link{}) {
+				return true
+			}
+		}
+		return h.store != "" || h.ahead != 0 || h.process != nil && time.Since(h.process.thawed) < steady
+	})
+}
+
+// terminated enforces that a graceful stop leaves no intent whose call was never sent.
+func (o *reports) terminated(p *process) {
+	if o == nil {
+		return
+	}
+	for _, v := range o.clusters {
+		v.noteDisturbance()
+		state := o.w.stateOf(v.c.Name)
+		if state == nil || o.w.agentsDisturbed() || p.host.on != nil && p.host.on.Partitioned {
+			continue
+		}
+		o.checked["graceful stop"]++
+		for _, i := range pendingIntents(state) {
+			if m := v.c.Machine(i.Machine); i.Writer.ID == p.id && i.Outcome == "" && o.w.monitor.intents[i.Nonce].accepted == 0 && m != nil && m.Answers() && !m.LockedOut() {
+				v.breach("graceful stop: %s leaves the intent of %s on %s/%s without an outcome, and never sent it", p.id, i.Action, v.c.Name, i.Machine)
+			}
+		}
+	}
+}
+
+// applyEnded enforces that 'ichor apply' does not end by itself while it reboots a machine.
+func (o *reports) applyEnded(p *process) {
+	for _, v := range o.clusters {
+		for _, m := range v.c.Machines {
+			if v.applied != nil && !v.applied.holds(v.c.Name, m.Name) && cordonedUnsigned(m) && downByCall(m) && m.Powered && time.Since(m.Since) < steady && !o.w.agentsDisturbed() {
+				v.breach("apply: %s ends while it reboots %s/%s", p.id, v.c.Name, m.Name)
+			}
+		}
+	}
+}
