@@ -1,0 +1,26 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+)
+
+func TestDrain_TaintedWorkerIsNoRoom(t *testing.T) {
+	t.Parallel()
+	for _, change := range waveChanges[1:3] {
+		t.Run(change.name, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				s.holdDrain("w-1")
+				change.commit(s)
+				s.sleep(time.Hour)
+				require.NotContains(s.t, s.calls("reboot"), "w-1")
+				s.awaitOperation(s.follow("w-1 --skip-drain"), statefile.OperationCompleted)
+				s.awaitReady()
+			}, func(s *scenario) { s.cluster.dedicated, s.cluster.tainted = true, "w-2" })
+		})
+	}
+}
