@@ -110,10 +110,17 @@ func command(seed uint64, options Options) string {
 func TestHistories_AreDeterministic(t *testing.T) {
 	t.Parallel()
 	keys := sharedKeys(t)
-	const seed = 32 // agents that die and freeze, a flaky store
-	once := happened(t, history(t, seed, keys, Options{}))
-	require.Greater(t, len(once), 30)
-	require.Equal(t, once, happened(t, history(t, seed, keys, Options{})))
+	const seed = 32
+	faults := []event{saying((*run).kill), saying((*run).freeze), {3, (*run).storeFault}, saying((*run).heal), saying((*run).pushLive), saying((*run).signReboot)}
+	for pattern, options := range map[string]Options{"aimed: ": {}, " dies (at once|before|after)": {events: faults}} {
+		result := history(t, seed, keys, options)
+		require.Regexp(t, pattern, result.History)
+		if options.events != nil {
+			require.Positive(t, result.Faults["agent frozen"])
+			require.Contains(t, result.History, ": flaky")
+		}
+		require.Equal(t, happened(t, result), happened(t, history(t, seed, keys, options)))
+	}
 }
 
 // happening is a line of a history.
