@@ -25,8 +25,8 @@ type Rollback struct {
 
 // UnprovedChange is a config that a machine has not yet been seen to be healthy with.
 type UnprovedChange struct {
-	// Change is its key in State.Proved.
-	Change string `json:"change"`
+	// Change is its key in State.Proved, or "" if it will not count there.
+	Change string `json:"change,omitempty"`
 	Digest string `json:"digest"`
 }
 

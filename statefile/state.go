@@ -180,7 +180,7 @@ type MachineState struct {
 	PersistentDigest string `json:"persistentDigest,omitempty"`
 	// StagedDigest is the digest of a config that Ichor staged and the machine has not yet booted.
 	StagedDigest string `json:"stagedDigest,omitempty"`
-	// Unproved is set from a config call until the machine counts in State.Proved.
+	// Unproved is set until the machine is healthy with a config that no rollout of one machine watches.
 	Unproved *UnprovedChange `json:"unproved,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`

@@ -90,7 +90,7 @@ func TestApply_EndsIfItWouldWaitForAnOperator(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.2")
 		s.commit(fileWith("valid"))
 		s.requireApplied(statefile.ResultPending, "RebootRequired")
-		require.Len(s.t, s.having("valid"), 3, "every machine has it staged")
+		require.Len(s.t, s.having("valid"), 2, "one machine of each role has it staged")
 		s.setSpec(observeSpec)
 		s.requireApplied(statefile.ResultObserved, "")
 		s.cluster.spec = ""

@@ -75,6 +75,24 @@ func TestCanary_FreezeStagesNothing(t *testing.T) {
 	})
 }
 
+// A control plane that returns without quorum fails, but the pending change is not its repair.
+func TestCanary_PowerCutsInAFreezeStageNothing(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		all := s.cluster.names()
+		s.freezeFor(24 * time.Hour)
+		s.commit(fileWith(model.SettingStopsBoot))
+		s.sleep(time.Minute)
+		for _, on := range [][]string{all[:1], all[1:2], all} {
+			s.power(false, all...)
+			s.sleep(time.Minute)
+			s.power(true, on...)
+			s.sleep(10 * time.Minute)
+			require.Empty(s.t, s.having(model.SettingStopsBoot))
+		}
+	})
+}
+
 func TestCanary_SignedRebootInAFreezeBringsTheChange(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {

@@ -117,11 +117,11 @@ func TestRepair_OrdersRemedies(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.pushReboot()
-		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
+		s.awaitStatus("cp-2", "reboot it with 'ichor [^']*reboot cp-2[^']*'$")
 		s.hang("etcd", "cp-3")
-		s.awaitStatus("cp-1", `reboot cp-1[^']*' \(once etcd on cp-3 is healthy\)$`)
+		s.awaitStatus("cp-2", `reboot cp-2[^']*' \(once etcd on cp-3 is healthy\)$`)
 		s.follow("node reboot cp-3")
-		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
+		s.awaitStatus("cp-2", "reboot it with 'ichor [^']*reboot cp-2[^']*'$")
 	}, manualReboots)
 }
 
@@ -129,6 +129,8 @@ func TestRepair_OrdersRebootAfterRejoin(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.pushReboot()
+		s.awaitOperation(s.follow("node reboot cp-2"), statefile.OperationCompleted)
+		s.awaitStatus("cp-3", "a config change is staged")
 		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
 		s.locked(func() { m := s.machine("cp-3"); m.Etcd.Remove(m.Member); m.TouchedAt = time.Now() })
 		s.sleep(5 * time.Minute)

@@ -1,6 +1,8 @@
 package converge
 
 import (
+	"cmp"
+
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -32,6 +34,34 @@ func canaries(c core.Cluster, s *statefile.State) map[string][]string {
 		}
 	}
 	return found
+}
+
+// TrackStaged updates the records of a staged config from what its machine shows. Without a rollout,
+// an operation, a person or a power cut may have booted the config, or it may be gone.
+func TrackStaged(s *statefile.State, name string, view core.ConfigView) {
+	memory, flight := s.Machines[name], core.FlightOf(s, name)
+	switch staged := memory.StagedDigest; {
+	case staged == "" || view.Active == "" || flight.Rollout != nil || flight.Rollback != nil:
+	case view.Active == staged:
+		memory.Unproved = cmp.Or(memory.Unproved, &statefile.UnprovedChange{Digest: staged})
+	case flight.Intent == nil && view.Persistent != staged:
+		memory.StagedDigest = ""
+	}
+	FollowStaged(memory, view)
+}
+
+// recordUnproved notes the config that a call sends. A live change does not end the test of the
+// config that the machine already has, but the machine's health then proves neither for its pool.
+func recordUnproved(s *statefile.State, a core.Action, from string) {
+	memory := s.Machines[a.Machine]
+	switch u := memory.Unproved; {
+	case a.Kind != core.ActStage && u != nil && u.Digest == from && isCanary(s, memory):
+		if a.Kind == core.ActConfirm {
+			memory.Unproved = &statefile.UnprovedChange{Digest: a.Digest}
+		}
+	case a.Change != "":
+		memory.Unproved = &statefile.UnprovedChange{Change: a.Change, Digest: a.Digest}
+	}
 }
 
 // forgetRevertedCanaries keeps an unreachable machine from holding up the revert of its change.
@@ -93,7 +123,9 @@ func TrackProofs(d *steps.Decision) {
 		case view.Persistent != "" && view.Persistent != u.Digest:
 			memory.Unproved = nil
 		case core.Unhealthy(d.In, d.Next, name) == "":
-			steps.Prove(d.Next, steps.Change(u.Change))
+			if u.Change != "" {
+				steps.Prove(d.Next, steps.Change(u.Change))
+			}
 			memory.Unproved = nil
 		default:
 			failed = failed || core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && d.Excluded(d.In.Cluster.Machine(name)).None()

@@ -28,8 +28,8 @@ func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
 		r.Phase, r.Since, r.BootID = core.PhaseReboot, intent.At, a.Boot
 	}
 	setRollout(s, a.Machine, r)
-	if a.Change != "" {
-		s.Machines[a.Machine].Unproved = &statefile.UnprovedChange{Change: a.Change, Digest: a.Digest}
+	if a.Kind != core.ActReboot {
+		recordUnproved(s, a, r.From)
 	}
 }
 

@@ -24,9 +24,17 @@ func (f *roller) needsStaging(name string) bool {
 	return kindOf(f.states[name], f.In.Seen[name]) == core.ActStage && !f.repairs(name)
 }
 
-// repairs reports whether a config may be what repairs the machine, so that it must not wait.
+// repairs reports whether a config may be what repairs the machine, so that it must not wait. A
+// control plane may fail only because its peers are down or starting, as after a power cut.
 func (f *roller) repairs(name string) bool {
-	return rollsBack(f.Next, name) || core.NeedsRepair(f.In, f.Next, name)
+	if rollsBack(f.Next, name) {
+		return true
+	}
+	absent := func(peer string) bool {
+		m, memory := f.In.Cluster.Machine(peer), f.Next.Machines[peer]
+		return m != nil && f.Excluded(m).None() && memory != nil && memory.Unhealthy != nil && !core.NeedsRepair(f.In, f.Next, peer)
+	}
+	return core.NeedsRepair(f.In, f.Next, name) && !(slices.Contains(f.Wanted, name) && slices.ContainsFunc(f.Wanted, absent))
 }
 
 // withoutEarlyStaging drops the machines whose config must not be staged yet.
@@ -51,7 +59,7 @@ func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*
 		case first == "" && calendar == "":
 			return false
 		case first != "" && (!waitsForSignature || !f.canUnstage(first)):
-			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted with the change%s", name, first, f.canaryHint(first))
+			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted with its config change%s", name, first, f.canaryHint(first))
 		case manual && first != "":
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged once %s has rebooted with it, or when you %s", needs, first, signed)
 		case manual:
@@ -85,11 +93,15 @@ func (f *roller) canaryHint(name string) string {
 func (f *roller) canUnstage(name string) bool {
 	memory, view := f.Next.Machines[name], f.In.Seen[name].Config
 	_, compared := f.states[name]
-	rebooting := func(op *statefile.OperationState) bool {
-		return op.Target == name && op.Action == schema.ActionReboot && !op.Phase.Over()
-	}
 	return compared && memory.StagedDigest != "" && memory.StagedDigest == view.Persistent && view.Active == memory.ConfigDigest &&
-		core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !slices.ContainsFunc(f.Next.Operations, rebooting)
+		core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !hasSignedReboot(f.Next, name)
+}
+
+// hasSignedReboot reports whether an operation is about to reboot a machine, or is doing so.
+func hasSignedReboot(s *statefile.State, name string) bool {
+	return slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
+		return op.Target == name && op.Action == schema.ActionReboot && (op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning)
+	})
 }
 
 // unstageSurplus returns the call that removes a config which must not stay staged, or nil.
@@ -165,11 +177,15 @@ func StageForReboot(d *steps.Decision, name string) string {
 	if d.Signed.Action != nil || retries(core.FlightOf(d.Next, name)) {
 		return wait
 	}
-	if core.AnyRollout(d.Next) != nil || f.mayNotRoll(changed[n]) != "" {
+	// The operation's own check has decided whether another worker may go down.
+	if why := f.mayNotRoll(changed[n]); core.AnyRollout(d.Next) != nil || why != "" && why != steps.TooManyWorkersDown(d, name, false) {
 		return ""
 	}
 	call := f.change(name)
 	if other := firstOther(canaries(d.In.Cluster, d.Next)[string(changed[n].Spec.Role)], name); SpreadObjection(d.In.Cluster, d.Next, *call) != "" {
+		if other != "" && hasSignedReboot(d.Next, other) && d.Next.Machines[other].StagedDigest != "" {
+			return fmt.Sprintf("%s tests the config change first; wait for its reboot, or cancel that operation", other)
+		}
 		if other == "" || !f.canUnstage(other) {
 			return ""
 		}

@@ -109,7 +109,7 @@ func recordObservations(d *steps.Decision) {
 		if !ok || seen.Mode != talos.ModeConfigured {
 			continue
 		}
-		converge.FollowStaged(memory, seen.Config)
+		converge.TrackStaged(d.Next, name, seen.Config)
 		converge.TrackDrift(d, name, seen)
 		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && core.HeldVIP(seen) == "" {
 			memory.VIPMoves = 0

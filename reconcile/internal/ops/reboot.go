@@ -82,6 +82,9 @@ func (s Situation) rebooted(name string) string {
 		state = "is running" // Kubernetes cannot confirm more.
 	}
 	said := fmt.Sprintf("%s rebooted (boot %s, previously %s) and %s", name, core.Short(seen.BootID), core.Short(s.Op.BootID), state)
+	if view := seen.Config; view.NeedsReboot && view.Wanted != view.Active {
+		said += "; it does not have the config change in Git yet, and its status says why"
+	}
 	return said + steps.DrainNote(s.Op.Evacuation) + s.alarmNote()
 }
 

@@ -36,8 +36,8 @@ func Drain(in *core.Input, machine, owner string, kept **statefile.Evacuation) P
 	}
 	if e := *kept; e != nil && e.Drained {
 		in.RequestKubernetes()
-		if node, known := core.NodeOf(in, machine); known && !node.Unschedulable {
-			e.Drained, e.Since = false, in.Timestamp() // Someone has uncordoned it, so it may have pods again.
+		if node, known := core.NodeOf(in, machine); known && !node.Unschedulable || e.Cordoned && e.Lifted {
+			e.Drained, e.Since = false, in.Timestamp() // It has been uncordoned, so it may have pods again.
 		}
 	}
 	return DrainNode(in, machine, owner, kept)
@@ -110,9 +110,9 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 		e.Node, e.NodeUID, e.Cordoned, e.Lifted = node.Name, node.UID, false, false
 	}
 	if node.Unschedulable && drain.MayUncordon(node, owner) {
-		e.Cordoned = true
+		e.Cordoned, e.Lifted = true, false
 	} else if node.Unschedulable {
-		e.Lifted = true // The cordon is not ours to remove.
+		e.Cordoned, e.Lifted = false, true // The cordon is not ours to remove.
 	}
 	last := view.LastDrain(core.DrainKey(machine, e))
 	switch drain.Next(node, last, since, limit) {

@@ -155,9 +155,7 @@ func (n node) prepare() steps.Result {
 		return working("waiting: %s", why)
 	case checking, step.Stuck != "":
 		n.Phase = core.UpgradeDrain
-		n.Failures++
-		n.DrainSettings = steps.DrainSettings(n.In)
-		return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.FailedDrainHint(n.In, schema.ActionUpgrade, n.Machine)))
+		return n.stopDrain(why)
 	case step.Stage != steps.StageCall:
 		if k := n.In.Kubernetes; step.Act != nil && k != nil && k.LastDrain(step.Act.Drain) != nil {
 			step.Wait = k.LastDrain(step.Act.Drain).Sentence()
@@ -172,6 +170,11 @@ func (n node) prepare() steps.Result {
 // prepareReboot returns the zero Result once an installed machine may reboot. One that must wait
 // for long is uncordoned meanwhile, and drained again.
 func (n node) prepareReboot() steps.Result {
+	if n.Evacuation == nil && n.signed == nil && n.In.Frozen(n.Next) {
+		r := working("waiting to reboot %s until the freeze ends", n.Machine)
+		r.Active = false
+		return r
+	}
 	step := n.disrupt(steps.StageCheck)
 	steps.ReclaimCordon(n.Next, n.Evacuation)
 	switch why := cmp.Or(step.Stuck, step.Wait); {
@@ -184,9 +187,15 @@ func (n node) prepareReboot() steps.Result {
 		}
 		return r
 	case step.Stuck != "":
-		return n.stop(core.Verdictf("DrainFailed", "%s; %s", why, steps.FailedDrainHint(n.In, schema.ActionUpgrade, n.Machine)))
+		return n.stopDrain(why)
 	}
 	return stepResult(step, "draining "+n.Machine)
+}
+
+func (n node) stopDrain(why string) steps.Result {
+	n.Failures++
+	n.DrainSettings = steps.DrainSettings(n.In)
+	return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.FailedDrainHint(n.In, schema.ActionUpgrade, n.Machine)))
 }
 
 func stepResult(step steps.Step, doing string) steps.Result {

@@ -48,6 +48,12 @@ func (n node) watchStopped() steps.Result {
 	switch {
 	case n.signed != nil:
 		return stopped
+	case awaitsSecondDrain(n.NodeUpgrade):
+		booted := n.seen().BootID != "" && n.seen().BootID != n.BootID
+		if n.releaseCordon(); booted || n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) || n.DrainSettings != steps.DrainSettings(n.In) {
+			n.Reason, n.Stopped, n.Evacuation = "", "", nil
+			return n.enter(core.UpgradeInstalled)
+		}
 	case n.retargeted():
 		return n.giveUp()
 	case n.arrived():
@@ -71,6 +77,12 @@ func (n node) watchStopped() steps.Result {
 		n.Evacuation = nil
 	}
 	return stopped
+}
+
+// awaitsSecondDrain reports whether a machine could not be drained again after its install. It boots
+// that install next even after a revert, so its record must stay.
+func awaitsSecondDrain(n *statefile.NodeUpgrade) bool {
+	return n.Phase == core.UpgradeInstalled && n.Reason == "DrainFailed"
 }
 
 // retryDrain starts over under the usual preconditions, and keeps the count of failures.

@@ -71,7 +71,7 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 		if from := before.Target(spec).Image; from != after.Target(m.Spec).Image {
 			restart(d)
 			memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{From: from})
-			if n := core.FlightOf(d.Next, name).Node; n != nil && n.Stopped != "" {
+			if n := core.FlightOf(d.Next, name).Node; n != nil && n.Stopped != "" && !awaitsSecondDrain(n) {
 				node{Decision: d, NodeUpgrade: n}.giveUp() // The machine need not respond.
 			}
 		}
