@@ -22,6 +22,9 @@ type announcements struct {
 // word keeps hyphens, so that an operation named after a machine does not name the machine.
 var word = regexp.MustCompile(`[a-z0-9]+(-[a-z0-9]+)*`)
 
+// cordonWarning names a machine, but its end does not end that machine's alarm.
+var cordonWarning = regexp.MustCompile(`[\w-]+: a cordon of Ichor stays`)
+
 // notified takes a notification from an agent. The caller must not hold the world's lock.
 func (o *monitor) notified(p *process, title, body string, alarm bool) {
 	if p.isDead() {
@@ -50,9 +53,8 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 	text := title + "\n" + body
 	if recovery { // Its other lines describe what ended the incident, and may name anything.
 		_, was, _ := strings.Cut(text, "\nWas: ")
-		if text, _, _ = strings.Cut(was, "\n"); strings.Contains(text, "a cordon of Ichor stays") {
-			return // The end of that warning does not end the machine's alarm.
-		}
+		text, _, _ = strings.Cut(was, "\n")
+		text = cordonWarning.ReplaceAllString(text, "")
 	}
 	words := word.FindAllString(strings.ToLower(text), -1)
 	for _, v := range o.clusters {
