@@ -100,6 +100,18 @@ func TestCanary_ConfigThatIsNotStagedHoldsNothingUp(t *testing.T) {
 	})
 }
 
+func TestCanary_RevertUnstagesBesideADeadWorker(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 3, func(s *scenario) {
+		s.commit(fileWith(model.SettingStopsBoot))
+		s.awaitStatus("w-1", "^RebootRequired: a config change is staged")
+		s.die("w-3")
+		s.commit("")
+		s.sleep(3 * time.Minute)
+		require.Empty(s.t, s.having(model.SettingStopsBoot))
+	}, withReboots("manual"))
+}
+
 func TestDrain_FinishesAfterItsCordonIsTakenOver(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*scenario){

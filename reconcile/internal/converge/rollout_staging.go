@@ -59,7 +59,7 @@ func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*
 		case first == "" && calendar == "":
 			return false
 		case first != "" && (!waitsForSignature || !f.canUnstage(first)):
-			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted with its config change%s", name, first, f.canaryHint(first))
+			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted and is healthy with its config change%s", name, first, f.canaryHint(first))
 		case manual && first != "":
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged once %s has rebooted with it, or when you %s", needs, first, signed)
 		case manual:
@@ -111,8 +111,8 @@ func (f *roller) unstageSurplus() *core.Action {
 	}
 	var surplus []*schema.TalosMachine
 	for _, m := range f.In.Cluster.Machines {
-		// A config that Git has reverted is replaced by the rollout, unless that has stopped.
-		if name := m.Metadata.Name; f.canUnstage(name) && (f.states[name] != configUnstored || failedElsewhere(f.Next, name) != "") {
+		// A config that Git has reverted is replaced by the rollout, unless that has stopped or waits.
+		if name := m.Metadata.Name; f.canUnstage(name) && (f.states[name] != configUnstored || failedElsewhere(f.Next, name) != "" || f.staysOutdated(m)) {
 			surplus = append(surplus, m)
 		}
 	}
@@ -127,6 +127,8 @@ func (f *roller) unstageSurplus() *core.Action {
 		switch failed, other := failedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
 		case failed != "":
 			return f.unstage(name, "a change has failed on "+failed)
+		case f.staysOutdated(m):
+			return f.unstage(name, "Git no longer has it")
 		case calendar != "":
 			return f.unstage(name, "its reboot waits for "+calendar)
 		case other != "" && IsCanary(f.Next, name):
@@ -134,6 +136,12 @@ func (f *roller) unstageSurplus() *core.Action {
 		}
 	}
 	return nil
+}
+
+// staysOutdated reports whether Git has dropped the staged config, and the rollout cannot replace it now.
+func (f *roller) staysOutdated(m *schema.TalosMachine) bool {
+	view := f.In.Seen[m.Metadata.Name].Config
+	return view.Wanted != "" && view.Persistent != view.Wanted && f.mayNotRoll(m) != ""
 }
 
 func (f *roller) unstage(name, why string) *core.Action {
