@@ -60,6 +60,8 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.reboots(end)
 	c.upgradeNotes(in, f)
 	c.assumptions(in, f)
+	c.noteUnready(in, f)
+	c.noteRebootPolicy(in)
 	c.noteMoves(in)
 	c.noteEndpoint(in, f)
 }

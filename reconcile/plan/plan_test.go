@@ -162,6 +162,14 @@ func text(t *testing.T, write func(io.Writer) error) string {
 
 const live = "  patches: {all: [{inline: {machine: {sysctls: {vm.swappiness: \"7\"}}}}]}\n"
 
+func TestPlan_NotesANewRebootPolicy(t *testing.T) {
+	base := newRepository(t)
+	r := base.copy()
+	require.NotContains(t, text(t, r.planned(base, nil).WriteText), "the reboot policy changes")
+	r.spec("  rollout: {freezes: [{from: '2099-01-01T00:00:00Z', to: '2099-01-02T00:00:00Z'}]}\n")
+	require.Contains(t, text(t, base.planned(r, nil).WriteText), "the reboot policy changes")
+}
+
 func TestWhatHappensToEachMachine(t *testing.T) {
 	base := newRepository(t)
 	for _, c := range []struct {

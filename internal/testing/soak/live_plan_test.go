@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -62,5 +64,20 @@ func TestLivePlan_LeavesTheTimerOfATry(t *testing.T) {
 		require.NoError(s.t, nodes.DryRun(s.t.Context(), talos.Target{Name: m.Name}, "", m.Active.Bytes, true))
 		s.sleep(2 * time.Minute)
 		require.NotEmpty(s.t, s.having("tried"), "a staged dry run stops the timer")
+	})
+}
+
+func TestLivePlan_NamesAFailingMachine(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.patchOnly(fileWith(model.SettingStopsBoot), "w-1", "w-2")
+		s.push("a bad patch")
+		s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Active.Has(model.SettingStopsBoot) })
+		s.sleep(3 * time.Minute)
+		fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
+		report, err := plan.Of(s.t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: s.keys.Identities,
+			Look: &plan.Look{Nodes: func(*talos.Bundle) plan.Nodes { return unguardedNodes{model.Client{Cluster: s.cluster.c.Cluster}} }}})
+		require.NoError(s.t, err)
+		require.Contains(s.t, strings.Join(report.Clusters[0].Notes, "\n"), "w-1 is not healthy")
 	})
 }
