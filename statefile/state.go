@@ -182,6 +182,8 @@ type MachineState struct {
 	StagedDigest string `json:"stagedDigest,omitempty"`
 	// Unproved is set until the machine is healthy with a config that no rollout of one machine watches.
 	Unproved *UnprovedChange `json:"unproved,omitempty"`
+	// Withheld is the digest of a config that waited for its reboot while the machine was last healthy.
+	Withheld string `json:"withheld,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
 	// FailedVolumes are the declared volumes that failed while nothing was changing.

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -38,6 +39,92 @@ func TestCanary_FailureAfterASignedRebootStopsTheChange(t *testing.T) {
 			}, withReboots(c.reboots))
 		})
 	}
+}
+
+func TestCanary_FailureOutlastsAnotherCommit(t *testing.T) {
+	t.Parallel()
+	for file, patch := range map[string]string{
+		"all.yaml":  `machine: {sysctls: {vm.swappiness: "10"}}`,
+		"pool.yaml": strings.Replace(fileWith(model.SettingStopsBoot), "0o644", "0o600", 1),
+	} {
+		t.Run(file, func(t *testing.T) {
+			play(t, 1, 4, func(s *scenario) {
+				s.declare("maxUnavailableWorkers: 3")
+				s.patchOnly(fileWith(model.SettingStopsBoot), "w-1", "w-2", "w-3", "w-4")
+				s.push("a bad patch")
+				s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Active.Has(model.SettingStopsBoot) })
+				s.sleep(3 * time.Minute)
+				s.fleet.bad["clusters/prod/"+file] = patch
+				s.push("a commit that does not help")
+				require.False(s.t, s.until(40*time.Minute, func() bool { return len(s.having(model.SettingStopsBoot)) > 1 }))
+				s.commit("")
+				s.awaitConverged()
+			})
+		})
+	}
+}
+
+func TestCanary_PendingChangeIsNoRepair(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.freezeFor(24 * time.Hour)
+		s.commit(fileWith(model.SettingStopsBoot))
+		s.sleep(2 * time.Minute)
+		s.hang("etcd", "cp-1", "cp-2")
+		s.sleep(10 * time.Minute)
+		require.Empty(s.t, s.having(model.SettingStopsBoot))
+	})
+}
+
+func TestCanary_RepairRestoresQuorumBesideADeadMember(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		all := s.cluster.names()
+		s.locked(func() {
+			for _, name := range all {
+				s.patchByHand(s.machine(name), etcdFlag(model.FlagStopsEtcd))
+			}
+		})
+		s.power(false, all...)
+		s.power(true, all[:2]...)
+		s.sleep(5 * time.Minute)
+		s.signAction("reboot", "cp-1", "")
+		s.sleep(10 * time.Minute)
+		s.signAction("reboot", "cp-2", "")
+		s.await("quorum", func(*statefile.State) bool { return s.cluster.c.Quorums() == 1 })
+	}, withReboots("manual"))
+}
+
+func TestCanary_FreezeUnstagesAfterAFailedDrain(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.holdDrain("w-1")
+		s.patchOnly(fileWith("good"), "w-1", "w-2")
+		s.push("a patch")
+		s.awaitStatus("w-1", "was not rebooted")
+		s.freezeFor(24 * time.Hour)
+		s.sleep(3 * time.Minute)
+		require.Empty(s.t, s.having("good"))
+	})
+}
+
+func TestDrain_InstalledWaveReturnsOneAtATime(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 4, func(s *scenario) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.await("the installs", func(state *statefile.State) bool {
+			return len(state.Flights) == 2 && state.Flights[0].Node.Installs > 0 && state.Flights[1].Node.Installs > 0
+		})
+		s.enterObserveMode()
+		s.awaitCordons()
+		s.declare("")
+		s.freezeFor(time.Hour)
+		s.setSpec("")
+		s.sleep(30 * time.Minute)
+		require.Equal(s.t, "[[1]]", s.waves("reboot"))
+		s.awaitUpgraded()
+		require.Equal(s.t, "[[1] [2] [3] [4]]", s.waves("reboot"))
+	}, inWavesOf(2))
 }
 
 func TestCanary_SignedRebootsWaitForEachOther(t *testing.T) {

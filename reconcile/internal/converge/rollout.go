@@ -139,6 +139,7 @@ func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 			return action
 		}
 		f.rollBackBesideMates(r)
+		f.keepAsCanary(r)
 	}
 	endRollout(f.Next, r) // An excluded machine reverts a tried config by itself.
 	return nil
@@ -216,6 +217,10 @@ func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.
 		f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 		return nil
 	}
+	if !hasSignedReboot(f.Next, name) && len(f.withoutEarlyStaging([]*schema.TalosMachine{m}, nil)) == 0 {
+		endRollout(f.Next, r)
+		return nil
+	}
 	return f.change(name)
 }
 
@@ -287,8 +292,10 @@ func (f *roller) change(name string) *core.Action {
 	}
 	action := configAction(f.In, kind, name, seen)
 	m := f.In.Cluster.Machine(name)
-	if action.Repair = f.repairs(name); !action.Repair && kind != core.ActConfirm && steps.NeedsProof(f.In, m, kind == core.ActStage) {
-		action.Change = string(steps.ConfigChange(f.In, m))
+	change := steps.ConfigChange(f.In, m)
+	counts := steps.NeedsProof(f.In, m, kind == core.ActStage) || steps.Proved(f.Next, change)
+	if action.Repair = f.repairs(name); !action.Repair && kind != core.ActConfirm && counts {
+		action.Change = string(change)
 	}
 	return action
 }

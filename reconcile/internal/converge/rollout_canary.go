@@ -50,17 +50,27 @@ func TrackStaged(s *statefile.State, name string, view core.ConfigView) {
 	FollowStaged(memory, view)
 }
 
-// recordUnproved notes the config that a call sends. A live change does not end the test of the
-// config that the machine already has, but the machine's health then proves neither for its pool.
+// recordUnproved notes the config that a call sends. A live change or an attempt at a repair does not
+// end the test of the config that the machine has, but its health then proves neither for its pool.
 func recordUnproved(s *statefile.State, a core.Action, from string) {
 	memory := s.Machines[a.Machine]
+	continues := a.Kind != core.ActStage || a.Repair && !rollsBack(s, a.Machine)
 	switch u := memory.Unproved; {
-	case a.Kind != core.ActStage && u != nil && u.Digest == from && isCanary(s, memory):
-		if a.Kind == core.ActConfirm {
+	case continues && u != nil && u.Digest == from && isCanary(s, memory):
+		if a.Kind != core.ActTry {
 			memory.Unproved = &statefile.UnprovedChange{Digest: a.Digest}
 		}
 	case a.Change != "":
 		memory.Unproved = &statefile.UnprovedChange{Change: a.Change, Digest: a.Digest}
+	}
+}
+
+// keepAsCanary remembers that a machine has failed, when a commit other than a revert ends its rollout.
+func (f *roller) keepAsCanary(r *statefile.RolloutState) {
+	view := f.In.Seen[r.Machine].Config
+	if r.WasReady && rebooting(r) && view.Active == r.Digest && view.Wanted != r.Digest && view.Wanted != r.From &&
+		core.NeedsRepair(f.In, f.Next, r.Machine) && !rollsBack(f.Next, r.Machine) {
+		f.Next.Machines[r.Machine].Unproved = &statefile.UnprovedChange{Digest: r.Digest}
 	}
 }
 

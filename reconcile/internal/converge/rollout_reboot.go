@@ -129,6 +129,9 @@ func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (acti
 	case core.PhaseReboot:
 		return f.awaitReturn(m, r)
 	case core.PhaseLater:
+		if _, calendar := f.In.CalendarWait(f.Next); calendar != "" && !rollsBack(f.Next, name) {
+			return nil, true // Its config must not stay staged meanwhile.
+		}
 		if f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.ComeBack && (!compared || state == configStaged) {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
 				name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.FailedDrainHint(f.In, schema.ActionReboot, name))

@@ -24,17 +24,42 @@ func (f *roller) needsStaging(name string) bool {
 	return kindOf(f.states[name], f.In.Seen[name]) == core.ActStage && !f.repairs(name)
 }
 
-// repairs reports whether a config may be what repairs the machine, so that it must not wait. A
-// control plane may fail only because its peers are down or starting, as after a power cut.
+// holdsReboots reports whether a change can wait for its reboot for long.
+func holdsReboots(in *core.Input, s *statefile.State) bool {
+	return in.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsAutomatic || in.Frozen(s)
+}
+
+// TrackWithheld records a change that waits while its machine is healthy, and so is not the repair
+// of a later failure. Undoing a manual change may be one.
+func TrackWithheld(d *steps.Decision, name string, seen core.Seen) {
+	memory, view := d.Next.Machines[name], seen.Config
+	switch {
+	case view.Wanted == "":
+	case view.Wanted == view.Active || !view.NeedsReboot || core.FindCondition(memory, core.ConditionDrifted) != nil:
+		memory.Withheld = ""
+	case memory.Managed && memory.Unhealthy == nil && core.RunsReady(seen) && holdsReboots(d.In, d.Next):
+		memory.Withheld = view.Wanted
+	case memory.Withheld != view.Wanted:
+		memory.Withheld = ""
+	}
+}
+
+// repairs reports whether a config may be what repairs the machine, so that it must not wait.
 func (f *roller) repairs(name string) bool {
-	if rollsBack(f.Next, name) {
+	switch {
+	case rollsBack(f.Next, name):
+		return true
+	case !core.NeedsRepair(f.In, f.Next, name) || f.Next.Machines[name].Withheld != "":
+		return false
+	case holdsReboots(f.In, f.Next) || !slices.Contains(f.Wanted, name):
 		return true
 	}
+	// Nothing records the age of the change, and a control plane may fail only for lack of its peers.
 	absent := func(peer string) bool {
 		m, memory := f.In.Cluster.Machine(peer), f.Next.Machines[peer]
 		return m != nil && f.Excluded(m).None() && memory != nil && memory.Unhealthy != nil && !core.NeedsRepair(f.In, f.Next, peer)
 	}
-	return core.NeedsRepair(f.In, f.Next, name) && !(slices.Contains(f.Wanted, name) && slices.ContainsFunc(f.Wanted, absent))
+	return !slices.ContainsFunc(f.Wanted, absent)
 }
 
 // withoutEarlyStaging drops the machines whose config must not be staged yet.

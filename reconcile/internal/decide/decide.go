@@ -111,6 +111,7 @@ func recordObservations(d *steps.Decision) {
 		}
 		converge.TrackStaged(d.Next, name, seen.Config)
 		converge.TrackDrift(d, name, seen)
+		converge.TrackWithheld(d, name, seen)
 		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && core.HeldVIP(seen) == "" {
 			memory.VIPMoves = 0
 		}

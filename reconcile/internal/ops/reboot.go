@@ -53,7 +53,7 @@ func (s Situation) finishReboot(name string) move {
 				"check its console; %s completes once it is back, or cancel it", name, s.In.Timing.Return, state, s.Op.Name))
 		case seen.BootID != s.Op.BootID && core.NeedsRepair(s.In, s.Next, name) && seen.Config.Wanted != "" && seen.Config.Wanted != seen.Config.Active:
 			// The lock would keep out the config that may repair it.
-			return s.fail(name, fmt.Sprintf("%s; the config in Git is applied next, and %s completes once the machine is Ready", state, s.Op.Name))
+			return s.fail(name, fmt.Sprintf("%s; the config in Git may repair it, so the rollout goes next, and %s completes once the machine is Ready", state, s.Op.Name))
 		}
 		state += steps.WaitNote(s.In, name, s.Op.StepSince)
 	}

@@ -170,8 +170,8 @@ func (n node) prepare() steps.Result {
 // prepareReboot returns the zero Result once an installed machine may reboot. One that must wait
 // for long is uncordoned meanwhile, and drained again.
 func (n node) prepareReboot() steps.Result {
-	if n.Evacuation == nil && n.signed == nil && n.In.Frozen(n.Next) {
-		r := working("waiting to reboot %s until the freeze ends", n.Machine)
+	if why := n.secondDrainWaits(); why != "" {
+		r := working("waiting to reboot %s %s", n.Machine, why)
 		r.Active = false
 		return r
 	}
@@ -190,6 +190,23 @@ func (n node) prepareReboot() steps.Result {
 		return n.stopDrain(why)
 	}
 	return stepResult(step, "draining "+n.Machine)
+}
+
+// secondDrainWaits returns until when an installed machine that was uncordoned is left alone, or "".
+// Such machines go one at a time, because the limits of their wave were checked long ago.
+func (n node) secondDrainWaits() string {
+	if n.Evacuation != nil || n.signed != nil {
+		return ""
+	}
+	if preposition, what := n.In.CalendarWait(n.Next); what != "" {
+		return preposition + " " + what
+	}
+	for _, mate := range core.Upgrades(n.Next) {
+		if mate.Node != nil && mate.Node.Stopped == "" && mate.Node.Evacuation != nil {
+			return "after " + mate.Node.Machine
+		}
+	}
+	return ""
 }
 
 func (n node) stopDrain(why string) steps.Result {

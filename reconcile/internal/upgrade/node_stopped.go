@@ -23,8 +23,12 @@ func (n node) stopForRetry(v core.Verdict) steps.Result {
 func (n node) stopRolledBack() steps.Result {
 	memory := n.Next.Machines[n.Machine]
 	memory.DefaultEntry = cmp.Or(memory.DefaultEntry, entryOf(n.NodeUpgrade))
-	return n.stop(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s; detach any boot media; "+
-		"even if you revert the commit, %s", n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), bootEntryHint(n.In, n.Machine)))
+	cause := "detach any boot media"
+	if !n.Confirmed {
+		cause = "no result of the install was seen, so it may never have started; otherwise " + cause
+	}
+	return n.stop(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s; %s; "+
+		"even if you revert the commit, %s", n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), cause, bootEntryHint(n.In, n.Machine)))
 }
 
 // goBack is the remedy for a machine that runs a broken installation.
