@@ -57,8 +57,9 @@ func TestTheRowOfAProcedureIsWrittenWithWhatBecameOfIt(t *testing.T) {
 		c.Each(t, 40, 3, 5, nil, func(*testing.T, int) {})
 		c.Random(5)
 		c.Killed(0, 2)
+		c.NeededSignature()
 	})
 	line, err := os.ReadFile(file)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"procedure":"reboot","world":"modelled machines","points":40,"killed":3,"runs":5,"failures":0,"seed":5}`, strings.TrimSpace(string(line)))
+	require.JSONEq(t, `{"procedure":"reboot","world":"modelled machines","points":40,"killed":3,"runs":5,"failures":0,"signatures":1,"seed":5}`, strings.TrimSpace(string(line)))
 }
