@@ -24,3 +24,14 @@ func TestDrain_TaintedWorkerIsNoRoom(t *testing.T) {
 		})
 	}
 }
+
+// The status offers to reboot a staged worker. That command would pause if no machine can take its pods.
+func TestDrain_PrintedRebootWorksWithoutRoom(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.cluster.reboots = "manual"
+		s.commit(fileWith("good"))
+		s.awaitOperation(s.follow("node reboot w-1"), statefile.OperationCompleted)
+		require.Contains(s.t, s.having("good"), "w-1")
+	}, func(s *scenario) { s.cluster.dedicated, s.cluster.tainted = true, "w-2" })
+}

@@ -308,7 +308,7 @@ func setReady(d *steps.Decision, c *statefile.Condition, status bool, v core.Ver
 	if c.Status != status && v.Reason != c.Reason || c.Reason != v.Reason || c.Since.IsZero() {
 		c.Since = d.In.Timestamp()
 	}
-	c.Type, c.Status, c.Reason, c.Message = "Ready", status, v.Reason, Stable(orderRemedies(d, v.Message))
+	c.Type, c.Status, c.Reason, c.Message = "Ready", status, v.Reason, Stable(completeRemedies(d, v.Message))
 }
 
 // localEnd matches a connection's local address in an error. Its port varies.

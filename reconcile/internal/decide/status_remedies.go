@@ -15,13 +15,16 @@ import (
 // rebootCommand matches a command in single quotes.
 var rebootCommand = regexp.MustCompile(`\x27ichor node reboot ([a-z0-9-]+)[^\x27]*\x27`)
 
-// orderRemedies marks each reboot command in a message that the agent would refuse while another
-// etcd member is down, so that the operator repairs that member first.
-func orderRemedies(d *steps.Decision, message string) string {
+// completeRemedies adds what each reboot command in a message needs in order to run: the flag that
+// skips an impossible drain, or the repair of another etcd member.
+func completeRemedies(d *steps.Decision, message string) string {
 	return rebootCommand.ReplaceAllStringFunc(message, func(command string) string {
 		m := d.In.Cluster.Machine(rebootCommand.FindStringSubmatch(command)[1])
-		if m == nil || !core.IsControlPlane(m) {
+		if m == nil {
 			return command
+		}
+		if !core.IsControlPlane(m) {
+			return withSkipDrain(d, m.Metadata.Name, command)
 		}
 		other := d.Etcd.Unavailable(m.Metadata.Name)
 		if n := slices.IndexFunc(d.Wanted, func(name string) bool { return name != m.Metadata.Name && !d.Etcd.Joined[name] }); other == "" && n >= 0 && d.Etcd.Known {
@@ -32,6 +35,16 @@ func orderRemedies(d *steps.Decision, message string) string {
 		}
 		return command + " (once etcd on " + other + " is healthy)"
 	})
+}
+
+// withSkipDrain ignores machines that are only down for now, because waiting for them is better
+// than skipping the drain.
+func withSkipDrain(d *steps.Decision, worker, command string) string {
+	if strings.Contains(command, "--skip-drain") || d.In.Cluster.Object.Spec.Rollout.Drain.SkipLoneWorker ||
+		steps.PodsCanMoveAsDeclared(d.In.Cluster, d.Next, worker) {
+		return command
+	}
+	return strings.TrimSuffix(command, "'") + " --skip-drain' (no other machine can take its pods)"
 }
 
 // removalHint matches core.RemoveGoneHint at the end of a clause, and its machine.
