@@ -2,6 +2,7 @@ package converge
 
 import (
 	"cmp"
+	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
@@ -29,6 +30,9 @@ func CompareConfigs(s *statefile.State, name string, view core.ConfigView) confi
 	if stored == "" {
 		// After a boot, Talos reports no persistent config until one is applied.
 		stored = view.Active
+		if unrecordedTry(memory, view) {
+			stored = memory.ConfigDigest
+		}
 	}
 	if r := core.FlightOf(s, name).Rollout; r != nil {
 		ours[r.Digest], ours[r.From] = true, true
@@ -47,6 +51,13 @@ func CompareConfigs(s *statefile.State, name string, view core.ConfigView) confi
 		return configStaged
 	}
 	return configChange
+}
+
+// unrecordedTry reports whether a machine without a persistent config runs the desired one, but did
+// not boot with it. Only a try has that result, and one can outlive its rollout.
+func unrecordedTry(memory *statefile.MachineState, view core.ConfigView) bool {
+	booted := []string{memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest}
+	return view.Active == view.Wanted && memory.ConfigDigest != "" && !slices.Contains(booted, view.Active)
 }
 
 // FollowStaged records that a machine has stored, or booted with, a config that Ichor staged.

@@ -25,11 +25,12 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 	}
 	// A config that is not stored can be one of Ichor's tries that has outlived its rollout.
 	stored := view.Persistent == view.Active || view.Persistent == "" && seen.BootID != memory.BootID
+	if !changing && stored && view.Active == view.Wanted {
+		memory.ConfigDigest = view.Active // Whoever applied it, the next commit must not find it foreign.
+	}
 	switch state := CompareConfigs(s, name, view); {
 	case changing:
 	case state == ConfigSame:
-		// Whoever applied it, the next commit must not find it foreign.
-		memory.ConfigDigest = view.Active
 		core.DropCondition(memory, core.ConditionDrifted)
 	case view.Active == memory.ConfigDigest && memory.StagedDigest == "":
 		core.DropCondition(memory, core.ConditionDrifted) // Someone else has undone it.
