@@ -224,9 +224,9 @@ func upgrading(s *statefile.State) Conflict {
 
 // rolloutLeft is a change that will not have finished when an operation gets its turn.
 func rolloutLeft(s *statefile.State) Conflict {
-	r := core.AnyRollout(s)
-	if s.Rotation != nil || r == nil || changingMachine(s).Why != "" && !core.IsOperationLock(s.Lock) {
+	left := core.Rollouts(s) // These include a machine between two steps of its rollback.
+	if s.Rotation != nil || len(left) == 0 || changingMachine(s).Why != "" && !core.IsOperationLock(s.Lock) {
 		return Conflict{}
 	}
-	return conflict(nil, "a config change on %s has not finished; correct or revert the commit", r.Machine)
+	return conflict(nil, "a config change on %s has not finished; correct or revert the commit", left[0].Machine())
 }

@@ -126,6 +126,8 @@ func TrackProofs(d *steps.Decision) {
 		view, flight := seen.Config, core.FlightOf(d.Next, name)
 		switch {
 		case view.Active == "", flight.Rollout != nil, flight.Rollback != nil:
+		case d.Next.Rotation != nil && memory.StagedDigest == "" && core.Unhealthy(d.In, d.Next, name) != "":
+			memory.Unproved = &statefile.UnprovedChange{Digest: view.Active} // A rotation changes only the CAs.
 		case view.Active != u.Digest:
 			if view.Persistent != u.Digest {
 				memory.Unproved = nil

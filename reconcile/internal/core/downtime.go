@@ -215,6 +215,8 @@ func (d Downtime) Starting(name string) bool {
 		return false
 	case m.Managed && !responds(m):
 		return false // It had booted the installed system.
+	case m.Unproved != nil:
+		return false // A later change explains its failure.
 	case responds(m) && d.state.InitialManifests != nil:
 		return true // Its Node waits for the CNI, which has its own status.
 	case reason.Status.Of(m.Ready.Reason).Is(reason.Down):

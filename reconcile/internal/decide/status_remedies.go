@@ -12,8 +12,8 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// rebootCommand matches a command in single quotes.
-var rebootCommand = regexp.MustCompile(`\x27ichor node reboot ([a-z0-9-]+)[^\x27]*\x27`)
+// rebootCommand matches a command in single quotes that reboots a machine.
+var rebootCommand = regexp.MustCompile(`\x27ichor node (?:reboot|upgrade) ([a-z0-9-]+)[^\x27]*\x27`)
 
 // completeRemedies adds what each reboot command in a message needs in order to run: the flag that
 // skips an impossible drain, or the repair of another etcd member.

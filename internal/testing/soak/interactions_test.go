@@ -1,0 +1,75 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Each of these scenarios is the minimized history of a seed in which two features met.
+
+// stopsKubeletAtBoot needs a reboot, after which the Talos API works and the kubelet does not.
+var stopsKubeletAtBoot = "machine: {kubelet: {extraArgs: {" + model.FlagStopsKubelet + ": '1'}}, files: [{path: /var/harm, op: create, permissions: 0o644, content: x}]}"
+
+func TestFailure_SurvivesACARotation(t *testing.T) {
+	t.Parallel()
+	for _, reboots := range []string{"automatic", "manual"} {
+		t.Run(reboots, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				s.declare("maxUnavailableWorkers: 2")
+				s.patchOnly(stopsKubeletAtBoot, "w-1", "w-2")
+				s.push("a bad patch")
+				if reboots == "manual" {
+					s.awaitStatus("w-1", "^RebootRequired: a config change is staged")
+					s.power(false, "w-1")
+					s.power(true, "w-1")
+				}
+				s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Active.Has(model.FlagStopsKubelet) })
+				s.sleep(3 * time.Minute)
+				s.signRotation(s.cluster, talos.AuthorityTalos)
+				s.sleep(40 * time.Minute)
+				require.NotContains(s.t, s.having(model.FlagStopsKubelet), "w-2")
+				require.Equal(s.t, reboots == "manual", s.machine("w-1").Active.Has(model.FlagStopsKubelet))
+			}, withReboots(reboots))
+		})
+	}
+}
+
+// Talos reports no persistent config after a boot, so a try can look like a stored config.
+func TestTry_OutlivesItsRollout(t *testing.T) {
+	t.Parallel()
+	for _, pause := range []time.Duration{time.Minute, 10 * time.Minute} {
+		t.Run(pause.String(), func(t *testing.T) {
+			play(t, 1, 0, func(s *scenario) {
+				m := s.machine("cp-1")
+				s.commit(apiServerFlag("valid"))
+				s.await("the try", func(*statefile.State) bool { return m.BeforeTry != nil })
+				s.cluster.paused = "cp-1"
+				s.push("a pause")
+				s.sleep(pause)
+				s.cluster.paused = ""
+				s.push("the end of the pause")
+				s.awaitReady()
+				require.True(s.t, m.Persistent.Has("valid"))
+				_, text := s.notices(time.Minute)
+				require.NotContains(s.t, text, "manual change")
+			})
+		})
+	}
+}
+
+func TestRemedy_UpgradeWaitsForAnotherMember(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageFailsInstall)
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitCluster("retry with 'ichor node upgrade cp-2'")
+		s.die("cp-3")
+		s.awaitStatus("cp-2", `'ichor node upgrade cp-2' \(once etcd on cp-3 is healthy\)`)
+	})
+}
