@@ -130,6 +130,21 @@ func (v *clusterReports) recordTakedown(t taken) {
 	}
 }
 
+// rebootCutOff counts a reboot whose connection broke. No caller can tell a machine that lost power
+// at that moment from one that took the call.
+func (o *monitor) rebootCutOff(t taken) {
+	state := o.w.stateOf(t.Machine.Cluster.Name)
+	if state == nil {
+		return
+	}
+	if i := o.explains(t, state); i != nil && i.accepted == 0 && i.Operation != "" {
+		o.byOperation[i.Operation+" "+t.Action]++
+	}
+	if o.reports != nil {
+		o.reports.of(t.Machine.Cluster).recordTakedown(t)
+	}
+}
+
 // trackParts advances every part by one sample.
 func (v *clusterReports) trackParts() {
 	var elapsed time.Duration

@@ -105,6 +105,9 @@ func (r route) send(ctx context.Context, _ *model.Session, call model.Call, send
 	if _, bounded := ctx.Deadline(); !bounded {
 		w.monitor.breach("%s made a call without a deadline: %s on %s", p.id, call.Method, m.Name)
 	}
+	if broken := (*talos.CallError)(nil); errors.As(err, &broken) && broken.Code == codes.Unavailable && call.Action == "reboot" && !w.unjudged {
+		w.monitor.rebootCutOff(taken{call, r.restore})
+	}
 	if l := p.host.link(m.IP); l.lose > 0 {
 		l.lose--
 		w.faults["machine: answer lost"]++
