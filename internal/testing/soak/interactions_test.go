@@ -73,3 +73,18 @@ func TestRemedy_UpgradeWaitsForAnotherMember(t *testing.T) {
 		s.awaitStatus("cp-2", `'ichor node upgrade cp-2' \(once etcd on cp-3 is healthy\)`)
 	})
 }
+
+// A machine that has never been in sync is not still starting once a change has broken it.
+func TestFailure_OfANewMachineIsReported(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakImage("kube-apiserver:v1.36.3", model.ImageNeverReady)
+		s.bump("v1.13.6", "v1.36.3")
+		s.await("the step", func(state *statefile.State) bool { return state.Upgrade != nil && state.Upgrade.Component != nil })
+		s.hosts[0].process.kill("for the edit")
+		s.editState(func(state *statefile.State) { state.Machines["cp-1"].LastReconciled = time.Time{} })
+		s.awaitCluster("did not finish")
+		s.sleep(time.Minute)
+		require.Equal(s.t, "Degraded", s.read().Health.Status)
+	})
+}

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,7 +20,11 @@ type failure struct {
 	harm string
 	// configs are those of the commit. Any change to them permits a new attempt.
 	configs string
+	// versions are those of the machine. After an upgrade, the same setting may work.
+	versions string
 }
+
+func versionsOf(m *model.Machine) string { return fmt.Sprint(m.Version, m.Active.Images) }
 
 // stopped takes a new stop of the work on a machine. One without a cause breaks a rule, so that the
 // scripted operator cannot sign it away.
@@ -46,8 +51,11 @@ func (v *clusterReports) checkRemembered(m *model.Machine, config *model.Config)
 	if harm == "" || v.c.Harm(m.Active) == harm {
 		return
 	}
-	v.track(m).sent = failure{m, harm, v.applied.configs}
-	if n := slices.IndexFunc(v.failures, func(f failure) bool { return f.harm == harm && f.m.Role == m.Role }); n >= 0 {
+	v.track(m).sent = failure{m, harm, v.applied.configs, versionsOf(m)}
+	repeated := func(f failure) bool {
+		return f.harm == harm && f.m.Role == m.Role && f.m.Active != nil && f.versions == versionsOf(f.m)
+	}
+	if n := slices.IndexFunc(v.failures, repeated); n >= 0 {
 		v.breach("failure forgotten: %s/%s gets %s, which has failed on %s", v.c.Name, m.Name, harm, v.failures[n].m.Name)
 	}
 }

@@ -215,7 +215,7 @@ func (d Downtime) Starting(name string) bool {
 		return false
 	case m.Managed && !responds(m):
 		return false // It had booted the installed system.
-	case m.Unproved != nil:
+	case m.Unproved != nil, !Stopped(FlightOf(d.state, name)).None():
 		return false // A later change explains its failure.
 	case responds(m) && d.state.InitialManifests != nil:
 		return true // Its Node waits for the CNI, which has its own status.
