@@ -36,6 +36,9 @@ func pairName(w work, i interruption) string { return w.name + " + " + i.name }
 func (r *run) aim() bool {
 	c, all := r.fleet.clusters[0], works()
 	w := all[r.lot.IntN(len(all))]
+	if r.features.waves && r.lot.IntN(4) == 0 { // Few starts lead to a wave.
+		w = all[slices.IndexFunc(all, func(w work) bool { return w.name == "wave" })]
+	}
 	if w.name == "wave" && !r.features.waves {
 		return false
 	}

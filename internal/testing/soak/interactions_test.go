@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -86,5 +87,30 @@ func TestFailure_OfANewMachineIsReported(t *testing.T) {
 		s.awaitCluster("did not finish")
 		s.sleep(time.Minute)
 		require.Equal(s.t, "Degraded", s.read().Health.Status)
+	})
+}
+
+func TestCordon_OfAPausedMachineIsReported(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.signAction("reboot", "w-1", "")
+		s.awaitCall("reboot", "w-1")
+		s.cluster.paused = "w-1"
+		s.push("a pause")
+		s.sleep(5 * time.Minute)
+		require.Contains(s.t, fmt.Sprint(s.read().Problems), "the machine is paused")
+	})
+}
+
+func TestRemedy_UpgradeRepairsAMachineThatHangsAfterItsInstall(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.await("the install", func(state *statefile.State) bool { return state.Intent != nil && state.Intent.Action == "install" })
+		s.sleep(5 * time.Second)
+		s.hang("etcd", "cp-1")
+		s.sleep(10 * time.Minute)
+		s.awaitOperation(s.follow("node upgrade cp-1"), statefile.OperationCompleted)
+		s.awaitUpgraded()
 	})
 }

@@ -136,8 +136,10 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return semver.Compare(c.declared().talos, m.Version) < 0
 	case x.Action == schema.ActionReboot:
 		return m.Hung != "" || m.Active != nil && m.Persistent != nil && m.Active.Digest != m.Persistent.Digest
+	case x.Action == schema.ActionUpgrade && m.Hung != "":
+		return !m.RunsDefault() // It is installed, and only its reboot remains.
 	case x.Action == schema.ActionUpgrade:
-		return m.Hung == "" && state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
+		return state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
 	}
 	return true
 }

@@ -61,6 +61,8 @@ func reportCordons(d *steps.Decision) {
 		switch {
 		case d.Cluster.Reason == "Paused":
 			why = "the cluster is paused"
+		case machinePaused(d, name):
+			why = "the machine is paused"
 		case why == "" || before[name].why == "": // Work that has just stopped uncordons next.
 			limit, why = longest, "its change has not finished"
 		}
@@ -69,6 +71,13 @@ func reportCordons(d *steps.Decision) {
 				name, c.drain.Since.Format(core.MinuteFormat), why, c.drain.Node))
 		}
 	}
+}
+
+func machinePaused(d *steps.Decision, name string) (paused bool) {
+	if m := d.In.Cluster.Machine(name); m != nil {
+		_, paused = core.Paused(m.Metadata)
+	}
+	return paused
 }
 
 // cordonAge uses the wall clock, because it only starts a report and the drain's moment ends with its work.
