@@ -55,7 +55,7 @@ func (n node) advance() steps.Result {
 	m := n.In.Cluster.Machine(n.Machine)
 	switch {
 	case m == nil || !n.Excluded(m).None():
-		return n.end()
+		return n.setAside()
 	case n.Stopped != "":
 		return n.watchStopped()
 	}

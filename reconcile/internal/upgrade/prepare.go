@@ -39,13 +39,19 @@ func postponed(d *steps.Decision, reboots bool) string {
 // clusterBusy returns why the cluster is not ready for the next step of the work, or "".
 func clusterBusy(d *steps.Decision, w activity.Work) string {
 	healthy, why := d.Etcd.Healthy(d.Wanted)
+	// A worker that is down between two attempts of its config change follows when it returns.
+	rolling := core.FindRollout(d.Next, func(r *statefile.RolloutState) bool {
+		return core.Advances(r) || r.Stopped == "" && (d.In.Cluster.Machine(r.Machine) == nil || !workerDown(d, r.Machine))
+	})
 	switch {
 	case d.Next.Revision.Problem != "":
 		return "Git cannot be read, so a revert would go unnoticed"
 	case d.In.QueuedOperation() != "":
 		return fmt.Sprintf("operation %s runs first", d.In.QueuedOperation())
-	case core.RollingBack(d.Next), core.RunningRollout(d.Next) != nil:
-		return "a config change is rolling out"
+	case core.RollingBack(d.Next):
+		return "a config change is being rolled back"
+	case rolling != nil:
+		return "a config change is rolling out to " + rolling.Machine
 	case !healthy:
 		return "etcd is not healthy: " + why + core.DeadMemberHint(d.In, d.Etcd)
 	}

@@ -29,7 +29,9 @@ func TrackRequests(d *steps.Decision) {
 			continue
 		}
 		if seen.BootID != "" && seen.BootID != memory.InstalledOn {
-			memory.InstalledOn = ""
+			if memory.InstalledOn = ""; memory.DefaultEntry != nil {
+				memory.DefaultEntry.Image = ""
+			}
 		}
 		inProgress := core.FlightOf(d.Next, name).Node != nil
 		if memory.Removed || !inProgress && compared(seen) && (!needsInstall(seen, memory.Upgrade) || onlyDropsExtensions(seen, memory.Upgrade)) {
@@ -141,6 +143,9 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 		if isAhead(seen) {
 			newer += ", or run 'ichor node upgrade MACHINE --allow-downgrade'"
 		}
+	}
+	if installed := installedMessage(d, name); installed != "" {
+		return installed, newer
 	}
 	install := needsInstall(seen, d.Next.Machines[name].Upgrade)
 	if !install && !hasComponent(seen, behind) && !holdsImage(d.Next.Machines[name]) {

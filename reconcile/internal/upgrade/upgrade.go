@@ -101,6 +101,9 @@ func setComponent(s *statefile.State, name string, c *statefile.ComponentUpgrade
 
 // start selects the next machine or wave. Talos goes first, unless it needs the newer Kubernetes.
 func start(d *steps.Decision) steps.Result {
+	if r := resumeInstalled(d); !r.None() {
+		return r
+	}
 	u, machines := d.Next.Upgrade, talosQueue(d)
 	var changes []change
 	if u.Kubernetes {
@@ -134,7 +137,10 @@ func start(d *steps.Decision) steps.Result {
 
 // dropIfFinished ends the upgrade once no request is left. A paused machine keeps its request.
 func dropIfFinished(d *steps.Decision) {
-	requested := func(m *schema.TalosMachine) bool { return d.Next.Machines[m.Metadata.Name].Upgrade != nil }
+	requested := func(m *schema.TalosMachine) bool {
+		memory := d.Next.Machines[m.Metadata.Name]
+		return memory.Upgrade != nil || awaitsBoot(memory)
+	}
 	if !d.Next.Upgrade.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) && !etcdImageRises(d) &&
 		len(core.Upgrades(d.Next)) == 0 {
 		d.Next.Upgrade = nil
