@@ -144,7 +144,7 @@ func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigVie
 		return OutcomeFirstConfig
 	case upgrades(did):
 		return OutcomeUpgraded
-	case slices.Contains(did, reconcile.ActStage), reason == "RebootRequired":
+	case slices.Contains(did, reconcile.ActStage), slices.Contains(did, reconcile.ActReboot), reason == "RebootRequired":
 		return OutcomeReboot
 	case slices.Contains(did, reconcile.ActTry), slices.Contains(did, reconcile.ActConfirm), slices.Contains(did, reconcile.ActUpdateNode):
 		return OutcomeLive

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -33,7 +34,7 @@ func upgradeSentence(s reconcile.Step, in reconcile.Input) string {
 	case core.ActLegacyUpgrade:
 		text = fmt.Sprintf("%s installs %s and reboots", s.Machine, a.Image)
 	default:
-		text = fmt.Sprintf("%s reboots into Talos %s", s.Machine, seen.Config.Installer.Version)
+		text = fmt.Sprintf("%s reboots into Talos %s", s.Machine, cmp.Or(talos.ReleaseOf(a.Image), seen.Config.Installer.Version))
 	}
 	if s.PointOfNoReturn {
 		text += "; POINT OF NO RETURN: the previous etcd can no longer read the data"

@@ -94,6 +94,9 @@ func (w *clusterModel) kubernetes() *core.KubernetesView {
 		node := kube.Node{Name: cmp.Or(s.Hostname, name), UID: "forecast-" + name, SystemUUID: s.UUID, BootID: s.BootID, CordonedBy: w.cordons[name]}
 		node.Unschedulable, node.Metadata = node.CordonedBy != "", w.metadata[name]
 		node.KubeletVersion = talos.ReleaseOf(s.Config.Images.Kubelet)
+		if m := w.in.Cluster.Machine(name); m != nil {
+			node.Taints = steps.DeclaredNode(w.in.Cluster, m).Taints
+		}
 		if core.RunsReady(s) {
 			node.Ready = kube.Yes
 		}

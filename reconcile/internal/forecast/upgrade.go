@@ -15,6 +15,9 @@ func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 	case core.ActReboot, core.ActLegacyUpgrade:
 		w.boot(s)
 		s.TalosVersion, s.Installation.Schematic = c.Installer.Version, c.Installer.Schematic
+		if n := core.FlightOf(w.in.State, a.Machine).Node; n != nil && n.Image == a.Image { // Git may have changed since the install.
+			s.TalosVersion, s.Installation.Schematic = n.Version, n.Schematic
+		}
 		s.Etcd.Version, s.Installation.Cmdline = "", ""
 	case core.ActForfeit:
 		s.Etcd.Leader = w.members[slices.IndexFunc(w.members, func(m talos.EtcdMember) bool { return m.ID != s.Etcd.MemberID })].ID

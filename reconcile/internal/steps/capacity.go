@@ -32,7 +32,7 @@ func nodeOf(in *core.Input, m *schema.TalosMachine) kube.Node {
 	if node, known := core.NodeOf(in, m.Metadata.Name); known {
 		return node
 	}
-	return declaredNode(in.Cluster, m)
+	return DeclaredNode(in.Cluster, m)
 }
 
 // hasRoom reports whether another machine is Ready and can take a machine's pods.
@@ -57,11 +57,12 @@ func PodsCanMoveAsDeclared(c core.Cluster, state *statefile.State, machine strin
 	return from == nil || slices.ContainsFunc(c.Machines, func(m *schema.TalosMachine) bool {
 		name := m.Metadata.Name
 		removed := state != nil && state.Machines[name] != nil && state.Machines[name].Removed
-		return m != from && m.Spec.Approved && !removed && declaredNode(c, m).TakesPodsOf(declaredNode(c, from))
+		return m != from && m.Spec.Approved && !removed && DeclaredNode(c, m).TakesPodsOf(DeclaredNode(c, from))
 	})
 }
 
-func declaredNode(c core.Cluster, m *schema.TalosMachine) kube.Node {
+// DeclaredNode returns a Ready Node with the taints that Git declares for a machine.
+func DeclaredNode(c core.Cluster, m *schema.TalosMachine) kube.Node {
 	node := kube.Node{Ready: kube.Yes, Taints: m.Spec.Taints}
 	if core.IsControlPlane(m) && !c.Object.Spec.ControlPlanesSchedulable() {
 		node.Taints = append(slices.Clone(node.Taints), "node-role.kubernetes.io/control-plane:NoSchedule")
