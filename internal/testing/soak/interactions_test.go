@@ -114,3 +114,67 @@ func TestRemedy_UpgradeRepairsAMachineThatHangsAfterItsInstall(t *testing.T) {
 		s.awaitUpgraded()
 	})
 }
+
+func TestUpgrade_InstallSurvivesAPauseAndARevert(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.cluster.paused = "w-2"
+		s.bump("v1.13.7", "v1.36.2")
+		s.await("the install", func(state *statefile.State) bool { return state.Machines["w-1"].InstalledOn != "" })
+		s.cluster.paused = "w-1"
+		s.bump("v1.13.6", "v1.36.2")
+		s.sleep(10 * time.Minute)
+		require.NotContains(s.t, s.calls("reboot"), "w-1")
+		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-1"].Conditions), "Talos v1.13.7 is installed and starts at the next boot")
+
+		s.cluster.paused = ""
+		s.push("the end of the pause")
+		s.await("the end of the upgrade", func(state *statefile.State) bool { return state.Upgrade == nil })
+		require.True(s.t, s.machine("w-1").RunsDefault(), "no later reboot changes its version")
+		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-1"].Conditions), "Ahead")
+	})
+}
+
+func TestUpgrade_ContinuesBesideAWorkerThatDiedInItsDrain(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.holdDrain("w-1")
+		s.patchOnly(fileWith("good"), "w-1")
+		s.push("a patch")
+		s.awaitCordons("w-1")
+		s.die("w-1")
+		s.bump("v1.13.6", "v1.36.3")
+		s.await("the API server", func(*statefile.State) bool {
+			return talos.ReleaseOf(s.machine("cp-1").Active.Images.APIServer) == "v1.36.3"
+		})
+	})
+}
+
+func TestCanary_NothingIsStagedWithoutRoom(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.commit(fileWith("good"))
+		s.sleep(30 * time.Minute)
+		require.Equal(s.t, []string{"cp-1", "w-2"}, s.having("good"))
+		s.awaitOperation(s.follow("node reboot w-1"), statefile.OperationCompleted)
+		s.awaitReady()
+	}, func(s *scenario) { s.cluster.dedicated, s.cluster.tainted = true, "w-2" })
+}
+
+func TestRotation_SignedAgainDuringARollout(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		op := s.stopAt(s.signRotation(s.cluster, talos.AuthorityKubernetes), statefile.RotationAccept, "w-2")
+		s.powerOn("w-2")
+		release := s.holdDrain("w-1")
+		s.commit(fileWith("good"))
+		s.cluster.rotations.pending = false
+		s.control(s.cluster, op, false, "")
+		s.await("a drain", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "drain" })
+		again := s.signRotation(s.cluster, "")
+		s.sleep(2 * time.Minute)
+		release()
+		s.awaitRotated(again)
+		s.awaitReady()
+	})
+}

@@ -45,7 +45,7 @@ type remedy struct {
 }
 
 var (
-	quotedCommand = regexp.MustCompile(`'(ichor [^']+)'( \(once etcd on )?`)
+	quotedCommand = regexp.MustCompile(`'(ichor [^']+)'( \(once )?`)
 	capital       = regexp.MustCompile(`[A-Z]`)
 	rules         = sync.OnceValues(validate.New)
 )
@@ -181,7 +181,8 @@ func (r *run) checkRemedies(state *statefile.State) (busy bool) {
 		busy = busy || op.Phase == statefile.OperationPending && !waitsForEtcd || op.Phase == statefile.OperationRunning
 		command, is := r.advice.pending[op.Digest]
 		// Slow machines exceed every timeout. Such a pause ends by itself when the machine is back.
-		late := r.w.slowdown > 1 && strings.Contains(op.Message, op.Name+" completes once")
+		// So does the reboot of one of several failing etcd members, which look alike without a quorum.
+		late := (r.w.slowdown > 1 || r.anotherMemberHangs(state.Cluster.Name, op.Target)) && strings.Contains(op.Message, op.Name+" completes once")
 		if is && (op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused && !late) {
 			r.locked(func() { r.w.monitor.breach("the remedy %q is %s: %s", command, op.Phase, op.Message) })
 		}
@@ -190,6 +191,14 @@ func (r *run) checkRemedies(state *statefile.State) (busy bool) {
 		}
 	}
 	return busy
+}
+
+func (r *run) anotherMemberHangs(cluster, name string) (hangs bool) {
+	r.locked(func() {
+		c := r.w.cluster(cluster)
+		hangs = !hasQuorum(c.Cluster) && slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return m.Name != name && m.Hung == "etcd" })
+	})
+	return hangs
 }
 
 // runRemedy signs and pushes a remedy, and returns the name of its operation. If its plan names

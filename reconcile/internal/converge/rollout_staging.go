@@ -82,7 +82,14 @@ func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*
 		needs := fmt.Sprintf("%s has a config change that needs a reboot (changing %s)", name, cmp.Or(f.In.Seen[name].Config.Why, "it"))
 		switch waitsForSignature := manual || calendar != ""; {
 		case first == "" && calendar == "":
-			return false
+			if manual || core.IsControlPlane(m) {
+				return false
+			}
+			noRoom := f.CheckCapacity(name, schema.ActionReboot, false)
+			if noRoom == "" {
+				return false
+			}
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; waiting: %s", needs, noRoom)
 		case first != "" && (!waitsForSignature || !f.canUnstage(first)):
 			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted and is healthy with its config change%s", name, first, f.canaryHint(first))
 		case manual && first != "":

@@ -15,8 +15,8 @@ import (
 // rebootCommand matches a command in single quotes that reboots a machine.
 var rebootCommand = regexp.MustCompile(`\x27ichor node (?:reboot|upgrade) ([a-z0-9-]+)[^\x27]*\x27`)
 
-// completeRemedies adds what each reboot command in a message needs in order to run: the flag that
-// skips an impossible drain, or the repair of another etcd member.
+// completeRemedies adds what each reboot command in a message needs in order to run: room for a
+// worker's pods, or the repair of another etcd member.
 func completeRemedies(d *steps.Decision, message string) string {
 	return rebootCommand.ReplaceAllStringFunc(message, func(command string) string {
 		m := d.In.Cluster.Machine(rebootCommand.FindStringSubmatch(command)[1])
@@ -24,7 +24,7 @@ func completeRemedies(d *steps.Decision, message string) string {
 			return command
 		}
 		if !core.IsControlPlane(m) {
-			return withSkipDrain(d, m.Metadata.Name, command)
+			return withRoomForPods(d, m, command)
 		}
 		other := d.Etcd.Unavailable(m.Metadata.Name)
 		if n := slices.IndexFunc(d.Wanted, func(name string) bool { return name != m.Metadata.Name && !d.Etcd.Joined[name] }); other == "" && n >= 0 && d.Etcd.Known {
@@ -37,12 +37,16 @@ func completeRemedies(d *steps.Decision, message string) string {
 	})
 }
 
-// withSkipDrain ignores machines that are only down for now, because waiting for them is better
-// than skipping the drain.
-func withSkipDrain(d *steps.Decision, worker, command string) string {
-	if strings.Contains(command, "--skip-drain") || d.In.Cluster.Object.Spec.Rollout.Drain.SkipLoneWorker ||
-		steps.PodsCanMoveAsDeclared(d.In.Cluster, d.Next, worker) {
+// withRoomForPods skips the drain only if Git declares no room. Otherwise, waiting for the other
+// machines is better.
+func withRoomForPods(d *steps.Decision, worker *schema.TalosMachine, command string) string {
+	name := worker.Metadata.Name
+	noRoom := d.CheckCapacity(name, schema.ActionReboot, strings.Contains(command, "--skip-drain"))
+	switch refuse, _ := d.CheckSignedReboot(worker, false); {
+	case noRoom == "" || refuse != noRoom:
 		return command
+	case steps.PodsCanMoveAsDeclared(d.In.Cluster, d.Next, name):
+		return command + " (once another machine can take its pods)"
 	}
 	return strings.TrimSuffix(command, "'") + " --skip-drain' (no other machine can take its pods)"
 }

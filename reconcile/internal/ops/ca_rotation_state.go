@@ -42,7 +42,11 @@ func FollowRotation(d *steps.Decision) {
 	if d.In.NextBundle.Stale || rotation == (talos.Rotation{}) || d.Next.Rotation == nil && rotated(d) {
 		return
 	}
-	if shown := shownStage(d, rotation); shown > talos.CAOld && (d.Next.Rotation == nil || shown > bundles.StageOf(d.Next.Rotation.Phase)) {
+	shown := shownStage(d, rotation)
+	if shown == talos.CAAccept && d.Next.Rotation == nil && len(core.Flights(d.Next)) > 0 {
+		return // A rotation would hold that work forever, and a CA that is only accepted does no harm.
+	}
+	if shown > talos.CAOld && (d.Next.Rotation == nil || shown > bundles.StageOf(d.Next.Rotation.Phase)) {
 		d.Next.Rotation = &statefile.CARotation{Authority: string(rotation.Authority), From: rotation.From, To: rotation.To}
 		setRotationPhase(d, statefile.RotationPhase(shown.String()))
 	}

@@ -76,6 +76,9 @@ func isMember(in *core.Input, etcd core.EtcdView, name string) bool {
 		_, listed := etcd.Member[name]
 		return listed
 	}
+	if core.FindCondition(in.Record(name), core.ConditionMemberRemoved) != nil {
+		return false // Its data is stale.
+	}
 	seen, ok := in.Observed(name)
 	return ok && seen.Etcd.Data == talos.Yes || in.Record(name).MemberID != ""
 }
