@@ -178,3 +178,18 @@ func TestRotation_SignedAgainDuringARollout(t *testing.T) {
 		s.awaitReady()
 	})
 }
+
+func TestAlarm_UncordonDoesNotHoldUpTheRepair(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		name := s.signAction("shutdown", "w-1", "")
+		s.awaitOperation(name, statefile.OperationShutDown)
+		s.sleep(2 * time.Minute)
+		s.fill(99)
+		s.power(true, "w-1")
+		s.sleep(10 * time.Minute)
+		s.raiseQuotaAndDisarm()
+		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitCordons()
+	})
+}

@@ -126,6 +126,9 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 			if p.Wait = x.Queued; p.Done() || !drain.CordonPending(*x.Record) {
 				p = Uncordon(d.In, x.Machine, *x.Record)
 			}
+			if p.Act != nil && d.Etcd.ReadOnly() { // The call would fail in every pass, and take the turn of etcd's repair.
+				p = Progress{Wait: "waiting to uncordon " + x.Machine + " until Kubernetes accepts writes"}
+			}
 		case StageCall, StageDone:
 			return Step{Stage: stage}
 		}
