@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -106,7 +107,12 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 	case last.Outcome == statefile.OutcomeOK && d.since(last) < d.Timing.Again, d.since(last) < d.growing(last.Attempt), last.Outcome == "" && d.since(last) < d.Timing.Again:
 		return wait("%s was asked to leave etcd: %s", name, cmp.Or(last.Message, seen.Etcd.ServiceMessage, "in progress"))
 	case last.Attempt >= maxLeaves && !d.died(last) && !d.earlier(last):
-		return stop("%s did not leave etcd after %d attempts: %s", name, last.Attempt, cmp.Or(last.Message, "no reason given"))
+		why := cmp.Or(last.Message, "no reason given")
+		if !member { // Talos deletes the data only as part of a leave, which needs a working member.
+			why += fmt.Sprintf("; its member was removed, so first delete its data with 'talosctl -n %s reset --graceful=false --reboot "+
+				"--system-labels-to-wipe EPHEMERAL'", d.m.host(name))
+		}
+		return stop("%s did not leave etcd after %d attempts: %s", name, last.Attempt, why)
 	}
 	facts := map[string]string{"data": "present"}
 	if !slices.ContainsFunc(members, func(m talos.EtcdMember) bool {
@@ -115,6 +121,15 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 		facts[factLast] = "yes"
 	}
 	return d.act(ActLeave, name, facts, fmt.Sprintf("%s is leaving the old etcd; %s stays as its last member", name, d.m.Holder))
+}
+
+// host returns a machine's address without its port.
+func (m *Marker) host(name string) string {
+	n := slices.IndexFunc(m.Machines, func(machine Machine) bool { return machine.Name == name })
+	if host, _, err := net.SplitHostPort(m.Machines[n].Endpoint); err == nil {
+		return host
+	}
+	return m.Machines[n].Endpoint
 }
 
 // growing is the pause after a call that was made so many times: etcd refuses to let a member go until those that are left were connected for

@@ -272,3 +272,16 @@ func with(seen map[string]Seen, name string, mode talos.Mode, data talos.Fact) {
 	s.Mode, s.Stage, s.Etcd.Data, s.APIServer = mode, "running", data, talos.No
 	seen[name] = s
 }
+
+func TestLeave_RemovedMemberNamesItsWipe(t *testing.T) {
+	m := &Marker{Phase: PhaseLeaving, Began: time.Now(), Holder: "cp-1", Machines: []Machine{{Name: "cp-1"}, {Name: "cp-2", Endpoint: "10.0.0.2:50000"}},
+		Intents: []Intent{{Action: ActLeave, Machine: "cp-2", Outcome: statefile.OutcomeUnknown, Attempt: maxLeaves, At: time.Now()}}}
+	seen := map[string]Seen{}
+	with(seen, "cp-1", talos.ModeConfigured, talos.Yes)
+	with(seen, "cp-2", talos.ModeConfigured, talos.Yes)
+	holder := seen["cp-1"]
+	holder.Etcd.Members = []talos.EtcdMember{{ID: 1, Name: "cp-1"}}
+	seen["cp-1"] = holder
+	step := decide(input{Marker: m, Seen: seen, Now: time.Now().Add(20 * time.Minute), Timing: DefaultTiming()})
+	require.Contains(t, step.Stop, "'talosctl -n 10.0.0.2 reset --graceful=false")
+}

@@ -143,6 +143,7 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 		if op.Kind == kindRestore {
 			resume = op.Pause <= 3 && (op.Marked || r.takeIn(c, op))
 			r.powerCycleHung(c, op)
+			r.wipeAsPrinted(c, op)
 		}
 		if rotation := state.Rotation; rotation != nil && rotation.Operation == op.Digest && rotation.Phase != statefile.RotationAccept {
 			resume = true // It cannot be cancelled any more.

@@ -240,3 +240,17 @@ func (r *run) judgeBuckets() {
 		}
 	}
 }
+
+// wipeAsPrinted runs the 'talosctl reset' that a paused restore asks for.
+func (r *run) wipeAsPrinted(c *wantedCluster, op *statefile.OperationState) {
+	r.locked(func() {
+		for _, m := range c.c.Machines {
+			if strings.Contains(op.FailureReason, "'talosctl -n "+m.IP+" reset") {
+				r.w.sayLocked("someone wipes EPHEMERAL on %s/%s", c.c.Name, m.Name)
+				m.WipeEtcd()
+				m.PowerCycle()
+				m.TouchedAt, m.DownBy = time.Now(), ""
+			}
+		}
+	})
+}
