@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ichor.maesh.dev/internal/drain"
@@ -36,8 +37,10 @@ func (a *Agent) Apply(ctx context.Context, commit string, clusters []string, pro
 	}
 	a.mu.Unlock()
 	var group sync.WaitGroup
+	var working atomic.Int64
+	working.Store(int64(len(a.current())))
 	for _, w := range a.current() {
-		group.Go(func() { w.apply(ctx, progress) })
+		group.Go(func() { w.apply(ctx, &working, progress) })
 	}
 	group.Wait()
 	report := a.Report()
@@ -45,10 +48,16 @@ func (a *Agent) Apply(ctx context.Context, commit string, clusters []string, pro
 	return report, ctx.Err()
 }
 
-// apply makes passes until the cluster has been at rest for long enough.
-func (w *worker) apply(ctx context.Context, progress func(ClusterReport)) {
+// apply makes passes until the cluster has been at rest for long enough. It keeps observing while
+// other clusters are working, because its status counts as live for as long as the lease is held.
+func (w *worker) apply(ctx context.Context, working *atomic.Int64, progress func(ClusterReport)) {
 	defer w.close()
 	a := w.agent
+	rested := sync.OnceFunc(func() {
+		if working.Add(-1) == 0 {
+			a.wakeAll()
+		}
+	})
 	var rest status.Rest
 	var since time.Time
 	for {
@@ -70,10 +79,12 @@ func (w *worker) apply(ctx context.Context, progress func(ClusterReport)) {
 		if now != rest {
 			rest, since = now, a.clock.Now()
 		}
-		if rest.Reached && a.clock.Since(since) >= rest.Hold {
+		if !rest.Reached || a.clock.Since(since) < rest.Hold {
+			wait = min(wait, a.timing.Busy)
+		} else if rested(); working.Load() == 0 {
 			return
 		}
-		w.sleep(ctx, min(wait, a.timing.Busy))
+		w.sleep(ctx, wait)
 	}
 }
 

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -8,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -191,5 +194,28 @@ func TestAlarm_UncordonDoesNotHoldUpTheRepair(t *testing.T) {
 		s.raiseQuotaAndDisarm()
 		s.awaitOperation(name, statefile.OperationCompleted)
 		s.awaitCordons()
+	})
+}
+
+func TestApply_ObservesAClusterThatHasFinished(t *testing.T) {
+	t.Parallel()
+	var edge *wantedCluster
+	play(t, 3, 2, func(s *scenario) {
+		s.w.foreground = func(ctx context.Context, p *process) {
+			_, _ = p.agent.Apply(ctx, s.w.git.Tip(), []string{"prod", "edge"}, func(reconcile.ClusterReport) {})
+		}
+		<-s.hosts[0].start().done
+		s.commit(fileWith("good"))
+		run := s.hosts[0].start()
+		s.awaitCall("reboot", "cp-2")
+		s.locked(func() { edge.c.Machine("cp-1").PowerOff() })
+		s.sleep(2 * time.Minute)
+		require.False(s.t, s.stateOf(edge.c).Ready.Status)
+		<-run.done
+		require.Len(s.t, s.having("good"), 5)
+	}, func(s *scenario) {
+		edge = &wantedCluster{c: s.w.addCluster("edge", 2, sharedKeys(t).Clusters[1]), endpoint: "10.0.2.10", count: 1, reboots: "automatic", machines: map[string]*wantedMachine{}}
+		s.want(edge, "cp-1", schema.RoleControlPlane, true)
+		s.fleet.clusters, s.noAgent, s.unready = append(s.fleet.clusters, edge), true, true
 	})
 }
