@@ -68,7 +68,7 @@ func everyMending() []unasked {
 			met: []string{"config-try cp-1", "config-confirm cp-1", "config-try w-1", "config-confirm w-1"},
 			calls: map[string]int{"config-try cp-1": 2, "config-try cp-2": 2, "config-try cp-3": 2, "config-try w-1": 2,
 				"config-confirm cp-1": 2, "config-confirm cp-2": 2, "config-confirm cp-3": 2, "config-confirm w-1": 2}},
-		{name: "changed config, stored for the next boot", script: "machines 1 1\nrun\nmachine w-1 reboot-because=machine.files\nmachine cp-1 active=config-2 persistent=config-2\ngit config config-2",
+		{name: "changed config, stored for the next boot", script: "machines 1 1\ngit reboots manual\nrun\nmachine w-1 reboot-because=machine.files\nmachine cp-1 active=config-2 persistent=config-2\ngit config config-2",
 			ended: func(w *world) bool {
 				return w.model.Nodes["w-1"].Observe().PersistentDigest == "config-2" && w.model.Nodes["w-1"].Observe().ActiveDigest == "config-1"
 			},

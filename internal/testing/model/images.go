@@ -96,6 +96,17 @@ func (m *Machine) HasImage(name string) bool {
 	return stored
 }
 
+// HasBrokenImage reports whether the machine has pulled an image with a fault, which repairing the
+// registry does not remove.
+func (m *Machine) HasBrokenImage() bool {
+	for _, image := range m.stored {
+		if image.fault != 0 && m.now().Sub(image.at) <= imageLife {
+			return true
+		}
+	}
+	return false
+}
+
 // ForgetImages empties the store.
 func (m *Machine) ForgetImages() { clear(m.stored) }
 

@@ -115,7 +115,7 @@ func (v *clusterReports) noteDisturbance() {
 		slices.ContainsFunc(c.Machines, func(m *model.Machine) bool {
 			blocked := m.Node != nil && m.Node.Unschedulable && (m.Node.Held != "" || m.DrainStarved())
 			late := slices.ContainsFunc(slices.Collect(maps.Values(m.Delays)), func(d time.Duration) bool { return d > returnLimit })
-			return blocked || late || m.Partitioned || m.Faulty() || time.Since(m.TouchedAt) < steady || m.Harmed()
+			return blocked || late || m.Partitioned || m.Faulty() || time.Since(m.TouchedAt) < steady || m.Harmed() || m.HasBrokenImage()
 		})
 	if faulty {
 		v.disturbed = time.Now()

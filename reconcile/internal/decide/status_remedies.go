@@ -15,13 +15,16 @@ import (
 // rebootCommand matches a command in single quotes that reboots a machine.
 var rebootCommand = regexp.MustCompile(`\x27ichor node (?:reboot|upgrade) ([a-z0-9-]+)[^\x27]*\x27`)
 
-// completeRemedies adds what each reboot command in a message needs in order to run: room for a
-// worker's pods, or the repair of another etcd member.
+// completeRemedies adds what each reboot command in a message needs in order to run: a settled
+// config, room for a worker's pods, or the repair of another etcd member.
 func completeRemedies(d *steps.Decision, message string) string {
 	return rebootCommand.ReplaceAllStringFunc(message, func(command string) string {
 		m := d.In.Cluster.Machine(rebootCommand.FindStringSubmatch(command)[1])
 		if m == nil {
 			return command
+		}
+		if c := d.In.Seen[m.Metadata.Name].Config; strings.Contains(command, " node upgrade ") && c.Persistent != "" && c.Persistent != c.Active {
+			return command + " (once its config change has finished)"
 		}
 		if !core.IsControlPlane(m) {
 			return withRoomForPods(d, m, command)
