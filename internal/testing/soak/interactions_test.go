@@ -231,3 +231,18 @@ func TestApply_ObservesAClusterThatHasFinished(t *testing.T) {
 		s.fleet.clusters, s.noAgent, s.unready = append(s.fleet.clusters, edge), true, true
 	})
 }
+
+func TestRestore_LeavesABrokenConfigToItsRevert(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
+		s.commit(fileWith(model.SettingStopsBoot))
+		s.awaitCall("reboot", "cp-1")
+		s.sleep(5 * time.Minute)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.commit("")
+		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "cp-1 does not finish booting with its config")
+		s.awaitStatus("cp-1", "^Ready")
+		require.Empty(s.t, s.calls("reset-ephemeral"))
+	}, withBackups)
+}

@@ -57,7 +57,7 @@ func runRestore(d *steps.Decision, op *statefile.OperationState) {
 // RefuseRestore checks a restore's guards before anything is changed. An inconclusive observation
 // is not a refusal: [NextRestore] waits for it to settle.
 func RefuseRestore(s Situation) (refuse, wait string) {
-	if refuse = s.missigned(); refuse == "" && s.unsettled() == "" {
+	if refuse = cmp.Or(s.missigned(), s.brokenByConfig()); refuse == "" && s.unsettled() == "" {
 		refuse = s.RefuseRestore()
 	}
 	return refuse, ""

@@ -1,0 +1,24 @@
+package ops
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+)
+
+// brokenByConfig refuses a restore while a config change keeps a control plane from booting. The
+// machine could not start etcd after its wipe, and the restore would hold up the config's repair.
+func (s Situation) brokenByConfig() string {
+	for _, name := range s.Wanted {
+		seen, responds := s.In.Observed(name)
+		if _, gone := s.Spec.EtcdRestore.Without[name]; gone || !responds || s.Op.Marked || seen.Stage != "booting" || seen.Etcd.Service != "" {
+			continue
+		}
+		c, r := seen.Config, core.FlightOf(s.Next, name).Rollout
+		if c.NeedsReboot && c.Active != c.Wanted && core.NeedsRepair(s.In, s.Next, name) || r != nil && r.WasReady && r.Digest == c.Active {
+			return NothingChanged + fmt.Sprintf("%s does not finish booting with its config, and a restore cannot change that; "+
+				"revert or correct the commit, and resume this operation only if etcd still fails afterwards", name)
+		}
+	}
+	return ""
+}
