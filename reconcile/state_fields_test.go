@@ -27,7 +27,7 @@ var unredacted = map[string]string{
 	"BackupRequest":    "Digest",
 	"BackupSnapshot":   "Name Drill",
 	"BackupState":      "Destination LastReason LastDuration Drilling",
-	"BootEntry":        "Version Schematic",
+	"BootEntry":        "Version Schematic Image",
 	"BootstrapRecord":  "Machine UUID",
 	"UnprovedChange":   "Change Digest",
 	"CARotation":       "Authority From To Operation Phase Proved Machine Kubelet",
