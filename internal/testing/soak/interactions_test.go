@@ -246,3 +246,21 @@ func TestRestore_LeavesABrokenConfigToItsRevert(t *testing.T) {
 		require.Empty(s.t, s.calls("reset-ephemeral"))
 	}, withBackups)
 }
+
+func TestRestore_DoesNotBlameAPendingChange(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
+		s.freezeFor(24 * time.Hour)
+		s.commit(fileWith("good"))
+		s.sleep(5 * time.Minute)
+		m := s.machine("cp-1")
+		s.locked(func() { // Every config has this key, so the boot hangs whichever one is active.
+			m.StopsBootWith = "machine"
+			m.PowerCycle()
+		})
+		s.sleep(20 * time.Minute)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.await("the restore's marker", func(state *statefile.State) bool { return len(state.Operations) > 0 && state.Operations[0].Marked })
+	}, withBackups, unreported)
+}

@@ -15,7 +15,9 @@ func (s Situation) brokenByConfig() string {
 			continue
 		}
 		c, r := seen.Config, core.FlightOf(s.Next, name).Rollout
-		if c.NeedsReboot && c.Active != c.Wanted && core.NeedsRepair(s.In, s.Next, name) || r != nil && r.WasReady && r.Digest == c.Active {
+		// A change that was already waiting while the machine was healthy is not its repair.
+		repairs := c.NeedsReboot && c.Active != c.Wanted && s.Next.Machines[name].Withheld == "" && core.NeedsRepair(s.In, s.Next, name)
+		if repairs || r != nil && r.WasReady && r.Digest == c.Active {
 			return NothingChanged + fmt.Sprintf("%s does not finish booting with its config, and a restore cannot change that; "+
 				"revert or correct the commit, and resume this operation only if etcd still fails afterwards", name)
 		}
