@@ -67,3 +67,21 @@ func TestWaveRollback_AgentKilled(t *testing.T) {
 		require.Equal(s.t, []string{"cp-1", "w-1", "w-2", "w-2", "w-3", "w-3"}, slices.Sorted(slices.Values(s.calls("reboot"))))
 	}, inWavesOf(2))
 }
+
+func TestPausedInstall_AgentKilled(t *testing.T) {
+	t.Parallel()
+	killAtEachEffect(t, "finishing an install that was paused and reverted", 1, func(s *scenario, arm func()) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.await("the install", func(state *statefile.State) bool { return state.Machines["w-1"].InstalledOn != "" })
+		s.cluster.paused = "w-1"
+		s.bump("v1.13.6", "v1.36.2")
+		s.sleep(5 * time.Minute)
+		arm()
+		s.cluster.paused = ""
+		s.push("the end of the pause")
+		s.await("the end of the upgrade", func(state *statefile.State) bool { return state.Upgrade == nil })
+		require.True(s.t, s.machine("w-1").RunsDefault())
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("reboot"))
+		s.awaitCordons()
+	})
+}

@@ -15,7 +15,9 @@ import (
 
 // setAside ends the upgrade of a machine that must be left alone.
 func (n node) setAside() steps.Result {
-	if memory := n.Next.Machines[n.Machine]; memory != nil && memory.DefaultEntry != nil && !memory.DefaultEntry.Incomplete && memory.InstalledOn != "" {
+	memory := n.Next.Machines[n.Machine]
+	staying := memory != nil && !memory.Removed && core.Removing(n.Next, n.Machine) == nil
+	if staying && memory.DefaultEntry != nil && !memory.DefaultEntry.Incomplete && memory.InstalledOn != "" {
 		memory.DefaultEntry.Image = n.Image
 	}
 	return n.end()
@@ -43,6 +45,11 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 		if !d.In.Job(*action(d, core.ActAwaitInstaller, name, talos.Talos, entry.Image)).Done {
 			return working("waiting for the previous installer on %s", name)
 		}
+		if core.IsControlPlane(m) { // The snapshot from before the install may be days old.
+			if r := snapshot(d, stageTalos); !r.None() {
+				return r
+			}
+		}
 		n := &statefile.NodeUpgrade{Machine: name, Image: entry.Image, Version: entry.Version, Schematic: entry.Schematic,
 			Phase: core.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1}
 		setNode(d.Next, name, n)
@@ -55,7 +62,7 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 // installedMessage warns of the version that a machine which was set aside boots next, or is "".
 func installedMessage(d *steps.Decision, name string) string {
 	if memory := d.Next.Machines[name]; awaitsBoot(memory) && core.FlightOf(d.Next, name).Node == nil {
-		return fmt.Sprintf("Talos %s is installed and starts at the next boot; Ichor reboots the machine unless it is paused", memory.DefaultEntry.Version)
+		return fmt.Sprintf("Talos %s is installed and starts at the next boot", memory.DefaultEntry.Version)
 	}
 	return ""
 }
