@@ -3,11 +3,11 @@ package recovery
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -126,10 +126,7 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 // host returns a machine's address without its port.
 func (m *Marker) host(name string) string {
 	n := slices.IndexFunc(m.Machines, func(machine Machine) bool { return machine.Name == name })
-	if host, _, err := net.SplitHostPort(m.Machines[n].Endpoint); err == nil {
-		return host
-	}
-	return m.Machines[n].Endpoint
+	return schema.MachineSpec{Endpoint: m.Machines[n].Endpoint}.Host()
 }
 
 // growing is the pause after a call that was made so many times: etcd refuses to let a member go until those that are left were connected for

@@ -38,3 +38,19 @@ func TestWaves(t *testing.T) {
 		})
 	}
 }
+
+func TestPlan_TaintedWorkerLeavesNoRoom(t *testing.T) {
+	base := newRepository(t)
+	base.edit("clusters/prod/cluster.yaml", "count: 3", "schedulable: false, count: 3")
+	base.edit("clusters/prod/machines/w-2.yaml", "  role:", "  taints: [gpu:NoSchedule]\n  role:")
+	r := base.copy()
+	r.spec("  patches: {all: [{inline: {machine: {env: {A: b}}}}]}\n")
+	var rebooted []string
+	for _, reboot := range r.planned(base, nil).Clusters[0].Reboots {
+		if reboot.When == "now" {
+			rebooted = append(rebooted, reboot.Machine)
+		}
+	}
+	require.Contains(t, rebooted, "w-2")
+	require.NotContains(t, rebooted, "w-1", "no other machine takes its pods")
+}
