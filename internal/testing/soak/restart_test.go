@@ -96,20 +96,22 @@ func (s *scenario) forbidStops(then func(*statefile.State)) {
 }
 
 // atEveryWrite plays each work once per state write, and interrupts the first agent during that write.
+// A sample starts at the third write, which stores the outcome of the first call or precedes it.
 func atEveryWrite(t *testing.T, stride int, interrupt func(*scenario, *process), after func(*scenario, *process)) {
+	first := 3
 	if crashmatrix.Full() {
-		stride = 1
+		first, stride = 1, 1
 	}
 	for _, work := range restartWorks {
-		for n, reached := 1, true; reached; n += stride {
+		for n, reached := first, true; reached; n += stride {
 			reached = false
 			t.Run(fmt.Sprintf("%s/%d", work.name, n), func(t *testing.T) {
 				play(t, 1, 3, func(s *scenario) {
-					first, writes := s.hosts[0].process, 0
+					agent, writes := s.hosts[0].process, 0
 					s.forbidStops(func(*statefile.State) {
 						if writes++; writes == n {
 							reached = true
-							interrupt(s, first)
+							interrupt(s, agent)
 						}
 					})
 					work.start(s)
@@ -117,7 +119,7 @@ func atEveryWrite(t *testing.T, stride int, interrupt func(*scenario, *process),
 						return reached || writes > 4 && state.Lock == nil && len(s.unsettledCluster(s.cluster)) == 0
 					})
 					if reached {
-						after(s, first)
+						after(s, agent)
 					}
 					require.True(s.t, reached || n > 4, "the writes were not reached")
 					s.requireFinishesAlone(work)

@@ -104,7 +104,7 @@ func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 			r.Failures-- // The agent died, and this non-disruptive call was not the cause.
 		}
 		return steps.Ineffective("the call had no effect")
-	case d.In.IntentAge(intent) > d.In.Timing.ComeBack:
+	case !answered && d.In.IntentAge(intent) > d.In.Timing.ComeBack:
 		r.Stopped = fmt.Sprintf("%s has been unreachable for %s since its config changed (%s); %s", intent.Machine, d.In.Timing.ComeBack,
 			intent.Action, stoppedRemedy)
 		return steps.TimedOut("no response")

@@ -59,6 +59,9 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	unset := slices.ContainsFunc(imageChanges(c), func(i imageChange) bool { return seen.Config.Images.Of(i.component) != i.to })
 	late := d.In.Elapsed(core.UpgradeMoment(c.Machine), c.Since) >= d.In.Timing.ComeBack
 	if d.Eligible(c.Machine) && unset && unsettled(c.Machine, seen) == "" && (c.Failures < maxFailures || late) {
+		if late && c.Stopped == "" && c.Failures < maxFailures {
+			c.Since = d.In.Timestamp() // The component has not had its time yet, as after an agent's absence.
+		}
 		set := withConfig(action(d, core.ActSetImage, c.Machine, talos.Component(c.Component), c.To), seen)
 		set.Scheduler, set.Why = c.SchedulerTo, doing
 		return sending(d.Queued(activity.Upgrade), set)
