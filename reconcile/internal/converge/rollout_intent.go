@@ -97,6 +97,9 @@ func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 		}
 		if kind == core.ActTry && intent.Outcome == statefile.OutcomeOK {
 			// The try reverted before it was observed. The rollout determines why.
+			if d.In.SuspendedSince(intent.At) {
+				r.Epoch = 0 // Nobody watched it, so that is not the change's fault.
+			}
 			return steps.Ineffective("the tried config is no longer active")
 		}
 		again(d.In, d.Next, r, "the call had no effect")

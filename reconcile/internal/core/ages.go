@@ -175,6 +175,11 @@ func (in *Input) Stabilizing(name string) bool {
 	return RunsReady(seen) && observed < in.Timing.Quiet+in.Timing.Patience
 }
 
+// SuspendedSince reports whether this process stopped observing for a while after the given time.
+func (in *Input) SuspendedSince(at time.Time) bool {
+	return in.ages != nil && in.Now.Sub(at) > in.ages[resumedMark].passed+longestGap
+}
+
 // WatchedFor reports whether this process has been the writer long enough to observe a silence of
 // that length. Until then, a new writer must not give up on an overdue call.
 func (in *Input) WatchedFor(silence time.Duration) bool {
