@@ -175,7 +175,25 @@ func (k *Kubelet) beat(ctx context.Context, state kubeletState) {
 	}
 	node.Status.NodeInfo.KubeletVersion = version
 	node.Status.Conditions = []corev1.NodeCondition{condition}
-	_, _ = k.client.CoreV1().Nodes().UpdateStatus(ctx, node, metav1.UpdateOptions{})
+	if _, err := k.client.CoreV1().Nodes().UpdateStatus(ctx, node, metav1.UpdateOptions{}); err == nil && state.NotReady == "" {
+		k.restoreReadiness(ctx)
+	}
+}
+
+// restoreReadiness undoes what the node controller does to the pods of a Node that was not Ready.
+func (k *Kubelet) restoreReadiness(ctx context.Context) {
+	pods, err := k.client.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", k.node.Name).String()})
+	if err != nil {
+		return
+	}
+	for _, pod := range pods.Items {
+		for n, condition := range pod.Status.Conditions {
+			if condition.Type == corev1.PodReady && condition.Status == corev1.ConditionFalse && pod.Status.Phase == corev1.PodRunning {
+				pod.Status.Conditions[n].Status, pod.Status.Conditions[n].LastTransitionTime = corev1.ConditionTrue, metav1.Now()
+				_, _ = k.client.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
+			}
+		}
+	}
 }
 
 func readiness(node *corev1.Node) corev1.ConditionStatus {
