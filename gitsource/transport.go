@@ -17,6 +17,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/transport"
 	githttp "github.com/go-git/go-git/v5/plumbing/transport/http"
 	"golang.org/x/crypto/ssh"
+	"ichor.maesh.dev/internal/fileurl"
 )
 
 const (
@@ -205,7 +206,7 @@ var errNoGit = errors.New("git is not installed")
 
 // connectFile runs git itself, as git itself does for a repository on the same machine.
 func (s *Source) connectFile(ctx context.Context, service string) (*stream, error) {
-	path := s.location.endpoint.Path
+	path := fileurl.Native.Path(s.location.endpoint.Path)
 	if _, err := os.Stat(path); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net/url"
 	"strings"
+
+	"ichor.maesh.dev/internal/fileurl"
 )
 
 // LocationHash returns the value of a managed node's ichor.maesh.dev/state annotation: the first 16
@@ -33,7 +35,7 @@ func ParseStoreURL(text string) (StoreURL, error) {
 	case parsed.Scheme == "s3" && parsed.Host != "":
 		return StoreURL{Bucket: parsed.Host, Prefix: strings.Trim(parsed.Path, "/")}, nil
 	case parsed.Scheme == "file" && (parsed.Host == "" || parsed.Host == "localhost") && strings.Trim(parsed.Path, "/") != "":
-		return StoreURL{Folder: parsed.Path}, nil
+		return StoreURL{Folder: fileurl.Native.Path(parsed.Path)}, nil
 	}
 	return StoreURL{}, bad
 }

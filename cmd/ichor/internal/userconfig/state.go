@@ -2,8 +2,8 @@ package userconfig
 
 import (
 	"cmp"
-	"net/url"
-	"path/filepath"
+
+	"ichor.maesh.dev/internal/fileurl"
 )
 
 // DefaultState returns the --state of a user who has set none, or "" if there is no home directory.
@@ -12,5 +12,5 @@ func DefaultState(getenv func(string) string) string {
 	if dir == "" {
 		return ""
 	}
-	return (&url.URL{Scheme: "file", Path: filepath.ToSlash(dir)}).String()
+	return fileurl.Native.URL(dir)
 }
