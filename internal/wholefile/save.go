@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"time"
 
@@ -62,13 +61,7 @@ func SaveStream(name string, mode os.FileMode, replace bool, write func(io.Write
 	if err != nil {
 		return err
 	}
-	// The lock keeps sweepTemporary away. On Windows it would block our own writes, and an open file
-	// cannot be removed there anyway.
-	if runtime.GOOS != "windows" {
-		lock := flock.New(temporary.Name(), flock.SetFlag(os.O_RDWR))
-		_, _ = lock.TryLock() // without lock support, nothing is swept either
-		defer lock.Close()
-	}
+	lockTemporary(temporary)
 	defer func() {
 		temporary.Close()
 		os.Remove(temporary.Name())
