@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
+	"syscall"
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/statefile"
@@ -49,7 +51,8 @@ func (d *Destination) Prune(ctx context.Context, retention Retention, guard Guar
 			return result, err
 		}
 	}
-	if err := d.mark(ctx, doomed); err != nil {
+	// A full disk has no room for the marks. The next pruning drops an entry whose file is gone.
+	if err := d.mark(ctx, doomed); err != nil && !DiskFull(err) {
 		return result, err
 	}
 	var spared []string
@@ -89,4 +92,10 @@ func (d *Destination) mark(ctx context.Context, doomed []string) error {
 		}
 		return nil
 	})
+}
+
+// DiskFull reports whether a write to a directory failed for lack of space.
+func DiskFull(err error) bool {
+	const windowsDiskFull = syscall.Errno(112)
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || runtime.GOOS == "windows" && errors.Is(err, windowsDiskFull)
 }

@@ -390,6 +390,8 @@ type BackupSpec struct {
 	Retention *Retention `json:"retention,omitempty"`
 	// Drill is the schedule of restore drills. Drills are off by default.
 	Drill *Drill `json:"drill,omitempty"`
+	// IncludeFiles keeps a copy of the cluster's files and secrets bundle beside the snapshots, encrypted to its recipients.txt.
+	IncludeFiles bool `json:"includeFiles,omitempty"`
 }
 
 // BackupDestination is where snapshots are stored. Set either s3 or directory.
@@ -398,6 +400,8 @@ type BackupDestination struct {
 	S3 *S3Destination `json:"s3,omitempty"`
 	// Directory stores snapshots on the agent's host, at this path below its --backup-root.
 	Directory string `json:"directory,omitempty" is:"directory"`
+	// MustExist takes a missing or empty directory for a volume that is not mounted, even before the first snapshot.
+	MustExist bool `json:"mustExist,omitempty"`
 }
 
 // S3Destination is a bucket and a prefix in it.

@@ -26,7 +26,7 @@ type watched struct {
 	polled, restored time.Time
 }
 
-// noticeChanges makes a listing due after a restore, a change of credentials, or a write to the index.
+// noticeChanges makes a listing due after a restore, a change of credentials or files, or a write to the index.
 func (t *tender) noticeChanges(ctx context.Context, s *statefile.State) {
 	if at := restoredAt(s); !at.Equal(t.watched.restored) {
 		t.watched.restored, t.seen.Looked = at, time.Time{}
@@ -34,6 +34,10 @@ func (t *tender) noticeChanges(ctx context.Context, s *statefile.State) {
 	want, now := t.keeper.wanted(), t.now(s)
 	poll := now.Sub(t.watched.polled) >= pollEvery && t.seen.Problem.Reason == ""
 	if want.Hold.Reason != "" || t.seen.Looked.IsZero() || !poll && want.Fleet == t.watched.fleet {
+		return
+	}
+	if want.Fleet != t.watched.fleet && t.filesOutdated() {
+		t.seen.Looked = time.Time{}
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -54,7 +58,7 @@ func (t *tender) noticeChanges(ctx context.Context, s *statefile.State) {
 // connect opens the destination without sending anything, and notes whether its settings changed.
 func (t *tender) connect(ctx context.Context) (*Place, error) {
 	want, key := t.keeper.wanted(), ""
-	place, err := t.keeper.options.Opener.Open(ctx, want.Fleet, t.document(), want.Owner)
+	place, err := Reopen(ctx, t.keeper.options.Opener, want.Fleet, t.document(), want.Owner, new(t.memory()))
 	if err == nil {
 		key = place.Key
 	}

@@ -82,6 +82,9 @@ type facts struct {
 	Restored time.Time
 	// Reconfigured is set if the destination or its credentials changed since the last attempt.
 	Reconfigured bool
+	// OverRetention is set if the destination holds more than a retention that was not pruned for yet.
+	// Freed is set if snapshots were deleted since the last attempt.
+	OverRetention, Freed bool
 }
 
 // decision is the step to do now; none: the time at which to decide again, zero if only a change can bring one.
@@ -107,6 +110,8 @@ func decide(f facts) decision {
 		return decision{Step: stepLook}
 	case f.Marker:
 		return f.at(f.Looked.Add(lookAtMarker), stepLook)
+	case f.OverRetention && !f.LookFailed && !f.Order.Suspended: // It comes first, because the volume may be full.
+		return decision{Step: stepPrune}
 	case open:
 		return decision{Step: stepAttempt, Request: true}
 	}
@@ -114,7 +119,7 @@ func decide(f facts) decision {
 	if f.Order.Suspended {
 		return look
 	}
-	if !f.Restored.Equal(m.AfterRestore) || f.Reconfigured && m.LastError != "" {
+	if !f.Restored.Equal(m.AfterRestore) || m.LastError != "" && (f.Reconfigured || f.Freed || f.returned()) {
 		return decision{Step: stepAttempt}
 	}
 	attempt := f.at(f.Order.Schedule.Due(backup.History{LastAttempt: m.LastAttempt, LastSuccess: m.LastSuccess, Failed: m.LastError != ""}), stepAttempt)
@@ -127,6 +132,12 @@ func decide(f facts) decision {
 		all = append(all, f.at(f.Order.Drill.Due(backup.History{LastAttempt: m.LastDrillAttempt, Failed: m.DrillProblem != ""}), stepDrill))
 	}
 	return first(all, f.staleAt())
+}
+
+// returned reports whether the destination was listed since an attempt could not use it.
+func (f facts) returned() bool {
+	unusable := f.Memory.LastReason == reasonDirectoryMissing || f.Memory.LastReason == "DestinationUnusable"
+	return unusable && !f.LookFailed && f.Looked.After(f.Memory.LastAttempt)
 }
 
 // at is a step that is due at a time.

@@ -34,6 +34,8 @@ type Seen struct {
 	Foreign, Unlisted []string
 	// NoDelete is set if the credentials lack the delete permission, which prevents pruning.
 	NoDelete bool
+	// FilesProblem is why the copy of the cluster's files is not current, or "".
+	FilesProblem string
 }
 
 // Verdict is a status reason and message.
@@ -56,7 +58,7 @@ func judge(s situation) statefile.Condition {
 // seenThere says whether a reason is about what was seen at the destination, and stands nowhere else in the state.
 func seenThere(reason string) bool {
 	switch reason {
-	case "CredentialsUnreadable", "DestinationUnusable", "IndexForged", "RestoreInProgress", "ForeignSnapshots":
+	case "CredentialsUnreadable", "DestinationUnusable", "IndexForged", "RestoreInProgress", "ForeignSnapshots", reasonDirectoryMissing, "FilesNotCopied":
 		return true
 	}
 	return false
@@ -64,7 +66,7 @@ func seenThere(reason string) bool {
 
 func (s situation) verdict() (bool, Verdict) {
 	m := s.Memory
-	missing, lost := marked(m.Snapshots)
+	faults := s.faults()
 	switch {
 	case s.Order.Suspended:
 		return false, Verdict{"Suspended", "suspended in Git: no snapshots, drills or pruning" + s.newest()}
@@ -75,33 +77,55 @@ func (s situation) verdict() (bool, Verdict) {
 	case s.Seen.Marker:
 		return false, Verdict{"RestoreInProgress", "a restore is in progress: snapshots, drills and pruning are " +
 			"paused until it ends"}
-	case len(s.Seen.Foreign) > 0:
-		return false, Verdict{"ForeignSnapshots", fmt.Sprintf("%s not from this cluster (first: %s), so snapshots "+
-			"continue but pruning is stopped; move them away, or give this backup its own prefix",
-			plural.Of(len(s.Seen.Foreign), "snapshot under the prefix is", "snapshots under the prefix are"), s.Seen.Foreign[0])}
-	case len(lost) > 0:
-		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("the index no longer lists %s (first: %s) that Ichor "+
-			"did not prune, so it was replaced by an older version; check who can write to the destination, and "+
-			"restore the newest version of the index",
-			plural.Of(len(lost), "stored snapshot", "stored snapshots"), lost[0])}
-	case len(missing) > 0:
-		return false, Verdict{"SnapshotsMissing", fmt.Sprintf("%s missing from the destination or replaced (first: %s); "+
-			"check who can write to the destination; this is reported until retention would have pruned them",
-			plural.Of(len(missing), "stored snapshot is", "stored snapshots are"), missing[0])}
-	case s.Clock.Add(behind).Before(s.Latest):
-		return false, Verdict{"ClockBehind", fmt.Sprintf("the local clock (%s) is behind the state (%s), so no "+
-			"snapshot is due until it catches up; correct the clock, or wait if an earlier agent's clock was wrong", stamped(s.Clock), stamped(s.Latest))}
-	case s.stale():
-		return false, Verdict{"Stale", s.staleness()}
-	case m.LastError != "":
-		return false, Verdict{m.LastReason, m.LastError + s.newest()}
-	case m.Drill != nil && !m.Drill.Passed:
-		return false, Verdict{"DrillFailed", fmt.Sprintf("the drill could not restore snapshot %s: %s; drill an "+
-			"older one (ichor backup drill), and find the cause before you need a restore", m.Drill.Snapshot, m.Drill.Problem)}
+	case len(faults) > 0:
+		for _, other := range faults[1:] {
+			if other.Reason != "DrillFailed" { // The status lists that one by itself.
+				faults[0].Message += fmt.Sprintf("; also (%s): %s", other.Reason, other.Message)
+			}
+		}
+		return false, faults[0]
 	case m.LastSuccess.IsZero():
 		return false, Verdict{"Pending", "no snapshot is stored yet; taking the first one"}
 	}
 	return true, Verdict{"Succeeded", s.wellDone()}
+}
+
+// faults returns everything that is wrong with a reachable destination. That snapshots fail comes first.
+func (s situation) faults() (list []Verdict) {
+	m := s.Memory
+	switch {
+	case s.Clock.Add(behind).Before(s.Latest):
+		list = append(list, Verdict{"ClockBehind", fmt.Sprintf("the local clock (%s) is behind the state (%s), so no "+
+			"snapshot is due until it catches up; correct the clock, or wait if an earlier agent's clock was wrong", stamped(s.Clock), stamped(s.Latest))})
+	case s.stale():
+		list = append(list, Verdict{"Stale", s.staleness()})
+	case m.LastError != "":
+		list = append(list, Verdict{m.LastReason, m.LastError + s.newest()})
+	}
+	if len(s.Seen.Foreign) > 0 {
+		list = append(list, Verdict{"ForeignSnapshots", fmt.Sprintf("%s not from this cluster (first: %s), so snapshots "+
+			"continue but pruning is stopped; move them away, or give this backup its own prefix",
+			plural.Of(len(s.Seen.Foreign), "snapshot under the prefix is", "snapshots under the prefix are"), s.Seen.Foreign[0])})
+	}
+	switch missing, lost := marked(m.Snapshots); {
+	case len(lost) > 0:
+		list = append(list, Verdict{"SnapshotsMissing", fmt.Sprintf("the index no longer lists %s (first: %s) that Ichor "+
+			"did not prune, so it was replaced by an older version; check who can write to the destination, and "+
+			"restore the newest version of the index",
+			plural.Of(len(lost), "stored snapshot", "stored snapshots"), lost[0])})
+	case len(missing) > 0:
+		list = append(list, Verdict{"SnapshotsMissing", fmt.Sprintf("%s missing from the destination or replaced (first: %s); "+
+			"check who can write to the destination; this is reported until retention would have pruned them",
+			plural.Of(len(missing), "stored snapshot is", "stored snapshots are"), missing[0])})
+	}
+	if why := s.Seen.FilesProblem; why != "" {
+		list = append(list, Verdict{"FilesNotCopied", "cannot update the copy of the cluster's files: " + why})
+	}
+	if m.Drill != nil && !m.Drill.Passed {
+		list = append(list, Verdict{"DrillFailed", fmt.Sprintf("the drill could not restore snapshot %s: %s; drill an "+
+			"older one (ichor backup drill), and find the cause before you need a restore", m.Drill.Snapshot, m.Drill.Problem)})
+	}
+	return list
 }
 
 func (s situation) stale() bool {

@@ -18,6 +18,8 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/internal/sealed"
 )
 
 // State is the writer's handle to a cluster's state. [*statefile.Cluster] implements it.
@@ -40,6 +42,8 @@ type Options struct {
 	Opener Opener
 	Spool  *backup.Spool
 	Limits *Limits
+	// Identities open the copy of the cluster's files. Only backups with includeFiles need them.
+	Identities func() (*sealed.Identities, error)
 	// Drill restores a snapshot and counts what it holds; nil is [drill.Run].
 	Drill func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (drill.Counts, error)
 	// DrillLimit bounds one drill; zero is three hours.

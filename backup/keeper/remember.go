@@ -13,9 +13,10 @@ import (
 // although nothing pruned it, is kept as lost until the retention would have let it go.
 func remember(m *statefile.BackupState, location string, c backup.Contents, retention backup.Retention, guard backup.Guard) {
 	before := m.Snapshots
-	if m.Destination != location {
-		before, m.Destination = nil, location
+	if !sameLocation(m.Destination, location) {
+		before = nil
 	}
+	m.Destination = location
 	var now []statefile.BackupSnapshot
 	all := slices.Clone(c.Snapshots)
 	listed := map[string]bool{}

@@ -34,6 +34,9 @@ func (t *tender) open(ctx context.Context) (*Place, error) {
 		return place, nil
 	}
 	result, err := place.Probe(ctx)
+	if backup.DiskFull(err) {
+		return place, nil // It can still be listed and pruned.
+	}
 	if err != nil {
 		_ = place.Close()
 		return nil, &problem{unusable(err), fmt.Errorf("store: %w", err)}
@@ -97,6 +100,11 @@ func (t *tender) look(ctx context.Context, order order) error {
 		return t.write(ctx, nil)
 	}
 	defer func() { _ = place.Close() }()
+	doomed, _ := backup.Prune(c.Snapshots, order.Retention, t.guard())
+	t.prunable = len(doomed) > 0
+	if t.keepFiles(ctx, place, c); ctx.Err() != nil {
+		return ctx.Err()
+	}
 	return t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
 		remember(m, place.Location(), c, order.Retention, t.guards(s))
 	})
@@ -172,7 +180,7 @@ func (t *tender) fail(ctx context.Context, why Verdict) error {
 
 // succeed records that the attempt's snapshot is stored and listed.
 func (t *tender) succeed(ctx context.Context, snapshot backup.Snapshot, took string) error {
-	t.seen.Looked = time.Time{} // what is there now is looked at next
+	t.seen.Looked, t.prunedFor = time.Time{}, nil // what is there now is looked at next
 	return t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
 		succeeded(m, snapshot, t.now(s))
 		if took != "" {
@@ -208,7 +216,7 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 		return false, ctx.Err() // the next process finds the attempt
 	}
 	t.saw(began, c, err)
-	t.watched.reconfigured = false
+	t.watched.reconfigured, t.freed = false, false
 	if err != nil {
 		return true, t.fail(ctx, t.verdict(ofStore(err)))
 	}
@@ -361,6 +369,7 @@ func versions(s *statefile.State, member string) (talos, kubernetes string) {
 // prune deletes what the retention lets go. One that is cut off is made again by the next process.
 func (t *tender) prune(ctx context.Context, order order) error {
 	var pruned backup.Pruned
+	t.prunedFor = &order.Retention
 	place, c, err := t.contents(ctx)
 	if err == nil {
 		defer func() { _ = place.Close() }()
@@ -386,7 +395,7 @@ func (t *tender) prune(ctx context.Context, order order) error {
 			Details: map[string]string{"backup": t.name}})
 	}
 	if len(pruned.Deleted) > 0 {
-		t.seen.Looked = time.Time{} // what is left is looked at next
+		t.seen.Looked, t.freed = time.Time{}, true // what is left is looked at next
 	}
 	text := t.verdict(&problem{err: errors.New(strings.Join(problems, "; "))}).Message
 	return t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
@@ -425,6 +434,7 @@ func (t *tender) drill(ctx context.Context) (again bool, err error) {
 	if c.Marker {
 		return true, nil
 	}
+	t.keepFiles(ctx, place, c)
 	snapshot, err := c.Find("")
 	if err != nil {
 		return true, t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {

@@ -47,7 +47,13 @@ type tender struct {
 	looked   *schema.TalosEtcdBackup // what was looked at
 	proved   string                  // the key of the place that was tried with a throw-away object
 	finishAt time.Time
-	unpinned map[string]bool // the digests of restores that never began, whose copies are gone
+	// copied is the digest of the cluster's files as last verified at the destination.
+	copied string
+	// prunable is set if the last listing had snapshots beyond the retention, and prunedFor is the
+	// retention that this process last pruned for. freed is set from a deletion until the next attempt.
+	prunable, freed bool
+	prunedFor       *backup.Retention
+	unpinned        map[string]bool // the digests of restores that never began, whose copies are gone
 	// told and complained are what was logged last.
 	told, complained string
 }
@@ -169,7 +175,8 @@ func (t *tender) until(next time.Time, state *statefile.State) time.Duration {
 func (t *tender) facts(state *statefile.State, order order) facts {
 	f := facts{Order: order, Held: t.keeper.wanted().Hold.Reason != "", Now: t.now(state), Looked: t.seen.Looked,
 		LookFailed: t.seen.Problem.Reason != "", Marker: t.seen.Marker, FinishAt: t.finishAt,
-		Restored: restoredAt(state), Reconfigured: t.watched.reconfigured}
+		Restored: restoredAt(state), Reconfigured: t.watched.reconfigured, Freed: t.freed,
+		OverRetention: t.prunable && (t.prunedFor == nil || *t.prunedFor != order.Retention)}
 	if !same(t.looked, t.document()) {
 		f.Looked = time.Time{}
 	}

@@ -32,7 +32,7 @@ var statuses = []Info{
 	// Cluster health and bootstrap.
 	{"NoMachines", Warning, NeedsOperator, "No machine is approved", "boot the machines in maintenance mode, and run 'ichor approve --all --cluster CLUSTER --push'", ""},
 	{"MachinesNotReady", Progress, 0, "Some machines are not Ready; each has its own reason", "", ""},
-	{"OriginUnknown", Warning, 0, "Ichor cannot tell whether the cluster is new until every control plane responds", "power on or unapprove the missing control planes", "guides/troubleshooting.md#etcd-is-not-bootstrapped"},
+	{"OriginUnknown", Warning, 0, "Ichor cannot tell whether the cluster is new until every control plane and backup destination responds", "power on or unapprove the missing control planes, or make the destination readable", "guides/troubleshooting.md#etcd-is-not-bootstrapped"},
 	{"NotBootstrapped", Progress, 0, "etcd is not bootstrapped", "", "guides/troubleshooting.md#etcd-is-not-bootstrapped"},
 	{"WaitingForBootstrap", Progress, 0, "The bootstrap waits until every control plane is configured", "", "guides/troubleshooting.md#etcd-is-not-bootstrapped"},
 	{"Bootstrapping", Progress, 0, "etcd is being bootstrapped", "", ""},
@@ -177,6 +177,8 @@ var backups = []Info{
 	{"IndexForged", Critical, NeedsOperator, "The index failed authentication, so backups stop", "check who can write to the bucket, and restore the last valid etcd-index.json", "threats.md#bucket-access"},
 	{"SnapshotsMissing", Fault, NeedsOperator, "Snapshots or the index were deleted or replaced", "check who can write to the bucket", "threats.md#bucket-access"},
 	{"ForeignSnapshots", Fault, NeedsOperator, "Snapshots of another cluster are under the prefix, so pruning stops", "move them away, or give this backup its own prefix", ""},
+	{"DirectoryMissing", Fault, NeedsOperator, "The backup directory is missing or empty", "mount its volume, and check --backup-root", "stores.md#a-missing-volume"},
+	{"FilesNotCopied", Fault, NeedsOperator, "The copy of the cluster's files is not current", "fix the cause in the message", "guides/new-laptop.md"},
 	{"ClockBehind", Fault, 0, "The newest snapshot or the state is dated in the future", "correct the clock of the agent", ""},
 	{"DrillFailed", Critical, NeedsOperator, "A snapshot could not be restored", "drill an older snapshot with 'ichor backup drill SNAPSHOT --cluster CLUSTER --backup BACKUP', and check the disks of the members", "backups.md#check-a-backup"},
 }

@@ -1,0 +1,130 @@
+package clustercopy
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/statefile"
+)
+
+const (
+	// Key is the name of the copy in a backup destination.
+	Key = "cluster-files.tar.gz.age"
+	// manifestName is the archive member that authenticates the others.
+	manifestName = ".ichor-copy.json"
+	// maxSize bounds the uncompressed archive.
+	maxSize = 64 << 20
+)
+
+type manifest struct {
+	Cluster string `json:"cluster"`
+	Digest  string `json:"digest"`
+}
+
+// Encrypt returns the stored form of a copy from [Collect]. Anyone who knows the recipients can
+// encrypt to them, so the cluster's sealer also authenticates the files.
+func (c *Copy) Encrypt(sealer *statefile.Sealer) ([]byte, error) {
+	recipients, err := sealed.ParseRecipients(c.recipients, c.Files[c.recipients])
+	if err != nil {
+		return nil, err
+	}
+	content, _ := json.Marshal(manifest{c.Cluster, c.Digest()}) // Strings always encode.
+	members := maps.Clone(c.Files)
+	if members[manifestName], err = statefile.EncodeRecord(sealer, Key, 1, statefile.NewNonce(), content); err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	compressed := gzip.NewWriter(&out)
+	archive := tar.NewWriter(compressed)
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if err := archive.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(members[name]))}); err != nil {
+			return nil, err
+		}
+		if _, err := archive.Write(members[name]); err != nil {
+			return nil, err
+		}
+	}
+	if err := errors.Join(archive.Close(), compressed.Close()); err != nil {
+		return nil, err
+	}
+	return sealed.Seal(recipients, out.Bytes())
+}
+
+// Open decrypts a stored copy, and authenticates it with the sealer that sealerOf returns for it.
+func Open(data []byte, identities *sealed.Identities, sealerOf func(*Copy) (*statefile.Sealer, error)) (*Copy, error) {
+	plain, err := identities.Decrypt(Key, data)
+	if err != nil {
+		return nil, err
+	}
+	files, err := unpack(plain)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a copy of a cluster's files: %w", Key, err)
+	}
+	signed := files[manifestName]
+	delete(files, manifestName)
+	record, err := statefile.DecodeRecord(nil, Key, signed)
+	if err != nil {
+		return nil, err
+	}
+	var m manifest
+	if err := json.Unmarshal(record.Content, &m); err != nil {
+		return nil, fmt.Errorf("%s has an invalid manifest: %w", Key, err)
+	}
+	c := &Copy{Cluster: m.Cluster, Files: files}
+	sealer, err := sealerOf(c)
+	if err != nil {
+		return nil, err
+	}
+	if record, err = statefile.DecodeRecord(sealer, Key, signed); err != nil {
+		return nil, err
+	}
+	if !record.Checked || m.Digest != c.Digest() {
+		return nil, &statefile.StateForgedError{Key: Key, Why: "its files do not match its manifest"}
+	}
+	return c, nil
+}
+
+// unpack reads an archive of regular files that stay inside a repository and outside its .git.
+func unpack(data []byte) (map[string][]byte, error) {
+	compressed, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	limited := &io.LimitedReader{R: compressed, N: maxSize}
+	archive, files, total := tar.NewReader(limited), map[string][]byte{}, int64(0)
+	for {
+		header, err := archive.Next()
+		switch {
+		case limited.N == 0, err == nil && header.Size > maxSize-total:
+			return nil, fmt.Errorf("it is larger than %d MiB", maxSize>>20)
+		case errors.Is(err, io.EOF):
+			return files, nil
+		case err != nil:
+			return nil, err
+		case header.Typeflag != tar.TypeReg || !safeName(header.Name):
+			return nil, fmt.Errorf("%.100q is not a regular file of a repository", header.Name)
+		}
+		total += header.Size
+		if files[header.Name], err = io.ReadAll(archive); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// safeName also refuses the spellings of .git that macOS and Windows accept.
+func safeName(name string) bool {
+	return fs.ValidPath(name) && name != "." && !strings.Contains(name, `\`) && !slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool {
+		part = strings.ToLower(strings.TrimRight(part, ". "))
+		return part == ".git" || part == "git~1"
+	})
+}

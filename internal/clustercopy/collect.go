@@ -1,0 +1,110 @@
+// Package clustercopy makes and opens the encrypted copy of a cluster's files that is kept beside
+// its snapshots. docs/dev/formats.md describes the format.
+package clustercopy
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/schema"
+)
+
+// Copy is the part of a repository that one cluster needs.
+type Copy struct {
+	Cluster string
+	// Files are by their path in the repository.
+	Files map[string][]byte
+	// recipients names the file in Files that the copy is encrypted to.
+	recipients string
+}
+
+// Collect reads a cluster's documents, the files that they reference, and its recipients. It adds the
+// clusters without which those files would be invalid. It omits operations, which must not run again.
+func Collect(fleet *schema.Fleet, cluster string) (*Copy, error) {
+	object := fleet.Cluster(cluster)
+	if object == nil {
+		return nil, fmt.Errorf("there is no TalosCluster %s", cluster)
+	}
+	c := &Copy{Cluster: cluster, Files: map[string][]byte{}}
+	read := func(name string) error {
+		_, data, err := fleet.ReadRef("", schema.FileRef{File: name})
+		if err == nil {
+			c.Files[name] = data
+		}
+		return err
+	}
+	clusters, documents := closure(fleet, cluster)
+	for _, document := range documents {
+		for _, name := range append([]string{document}, fleet.References(document)...) {
+			if err := read(name); err != nil {
+				return nil, err
+			}
+		}
+	}
+	_ = read(".gitattributes") // It is optional, and so is the next bundle.
+	for _, name := range clusters {
+		o := fleet.Cluster(name)
+		_ = read(path.Join(path.Dir(o.Source.File), o.Spec.NextSecrets().File))
+		bundle, _, _ := fleet.ReadRef(o.Source.File, o.Spec.Secrets) // It was read above.
+		switch list, text, err := sealed.NearestRecipients(fleet.Tree, bundle); {
+		case err != nil && o == object:
+			return nil, fmt.Errorf("cannot read the recipients for %s: %w", bundle, err)
+		case err == nil:
+			if c.Files[list] = text; o == object {
+				c.recipients = list
+			}
+		}
+	}
+	return c, nil
+}
+
+// closure returns a cluster, those that it waits for or shares a file with, and their documents' files.
+func closure(fleet *schema.Fleet, cluster string) (clusters, files []string) {
+	filesOf, clustersIn := map[string][]string{}, map[string][]string{}
+	add := func(cluster, file string) {
+		filesOf[cluster], clustersIn[file] = append(filesOf[cluster], file), append(clustersIn[file], cluster)
+	}
+	for _, o := range fleet.Clusters {
+		add(o.Metadata.Name, o.Source.File)
+	}
+	for _, o := range fleet.Machines {
+		add(o.Spec.ClusterRef.Name, o.Source.File)
+	}
+	for _, o := range fleet.Backups {
+		add(o.Spec.ClusterRef.Name, o.Source.File)
+	}
+	found := map[string]bool{}
+	for queue := []string{cluster}; len(queue) > 0; queue = queue[1:] {
+		if slices.Contains(clusters, queue[0]) {
+			continue
+		}
+		object := fleet.Cluster(queue[0])
+		if object == nil {
+			continue
+		}
+		clusters = append(clusters, queue[0])
+		if after := object.Spec.Rollout.After; after != nil {
+			queue = append(queue, after.Cluster)
+		}
+		for _, file := range filesOf[queue[0]] {
+			if !found[file] {
+				found[file], queue = true, append(queue, clustersIn[file]...)
+			}
+		}
+	}
+	return clusters, slices.Sorted(maps.Keys(found))
+}
+
+// Digest identifies the names and content of the files.
+func (c *Copy) Digest() string {
+	sum := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(c.Files)) {
+		fmt.Fprintf(sum, "%d:%s%d:%s", len(name), name, len(c.Files[name]), c.Files[name])
+	}
+	return hex.EncodeToString(sum.Sum(nil))
+}

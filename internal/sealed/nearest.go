@@ -1,0 +1,21 @@
+package sealed
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+)
+
+// NearestRecipients reads the recipients.txt in or above a file's directory, and returns its name.
+func NearestRecipients(tree fs.FS, name string) (string, []byte, error) {
+	for folder := path.Dir(name); ; folder = path.Dir(folder) {
+		list := path.Join(folder, "recipients.txt")
+		text, err := fs.ReadFile(tree, list)
+		if err == nil || !errors.Is(err, fs.ErrNotExist) {
+			return list, text, err
+		}
+		if folder == "." {
+			return "", nil, errors.New("no recipients.txt in its directory or any parent")
+		}
+	}
+}
